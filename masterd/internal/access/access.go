@@ -47,14 +47,14 @@ type Input struct {
 func ListRemaining(in Input) remaining.List {
 	a, out := newAssessment(in), entries{}
 	for _, n := range in.State.Nodes {
-		a.examine(n).addEntries(out)
+		a.examineNode(n).addEntries(out)
 	}
 	a.addOtherSources(out)
 	a.addDisks(out)
-	a.addMachines(out)
+	a.addRemovedMachines(out)
 	a.addCopies(out)
 	a.addRootKeys(out)
-	a.addGrants(out)
+	a.addServiceCertificates(out)
 	a.addPersonCertificates(out)
 	a.visitStaleServices(out.add)
 	a.addKnownRoots(out)

@@ -16,27 +16,27 @@ import (
 type assessment struct {
 	Input
 
-	// keys has the records of the keys and certificates that are revoked at present. byPrint
+	// keys has the records of the keys and certificates that are revoked at present. byFingerprint
 	// indexes those that no node may accept, and partial those that only some nodes have lost.
-	// byPrint also has the records of addUnrecordedKeys, which are not in keys.
-	keys    []*state.RevokedKey
-	byPrint map[string]*state.RevokedKey
-	partial map[string][]*state.RevokedKey
+	// byFingerprint also has the records of addUnrecordedKeys, which are not in keys.
+	keys          []*state.RevokedKey
+	byFingerprint map[string]*state.RevokedKey
+	partial       map[string][]*state.RevokedKey
 
-	places state.NodePlaces // each node's index in the node sets of scoped records
-	limits []*narrowedKey   // the keys that are still valid, but for fewer logins
+	places       state.NodePlaces // each node's index in the node sets of scoped records
+	narrowedKeys []*narrowedKey   // the keys that are still valid, but for fewer logins
 
 	// versions and ends are the points at which something was revoked or narrowed: the maps,
 	// sorted, and the --until dates that have passed. A clearance advances only to such a point.
 	versions []cluster.Version
 	ends     []time.Time
 
-	stored    map[cluster.NodeID]state.Clearance // from the state
-	fallback  state.Clearance                    // of the nodes that are not in stored
-	dismissed map[string]bool                    // IDs of entries and of causes
+	stored           map[cluster.NodeID]state.Clearance // from the state
+	defaultClearance state.Clearance                    // of the nodes that are not in stored
+	dismissed        map[string]bool                    // IDs of entries and of causes
 
 	// Caches, which are filled on demand.
-	beyond     map[position][]*state.RevokedKey // see listUncovered
+	uncovered  map[position][]*state.RevokedKey // see listUncovered
 	successors map[cluster.NodeID]*state.Node   // see findSuccessor
 }
 
@@ -48,17 +48,17 @@ type position struct {
 
 func newAssessment(in Input) *assessment {
 	a := &assessment{
-		Input:     in,
-		byPrint:   map[string]*state.RevokedKey{},
-		partial:   map[string][]*state.RevokedKey{},
-		places:    in.Revocations.Nodes.IndexPlaces(),
-		stored:    map[cluster.NodeID]state.Clearance{},
-		beyond:    map[position][]*state.RevokedKey{},
-		dismissed: in.indexDismissed(),
+		Input:         in,
+		byFingerprint: map[string]*state.RevokedKey{},
+		partial:       map[string][]*state.RevokedKey{},
+		places:        in.Revocations.Nodes.IndexPlaces(),
+		stored:        map[cluster.NodeID]state.Clearance{},
+		uncovered:     map[position][]*state.RevokedKey{},
+		dismissed:     in.indexDismissed(),
 	}
 	for i := range in.Revocations.Keys {
 		if k := &in.Revocations.Keys[i]; k.IsRevoked(in.findLaterTime()) {
-			a.byPrint[k.Fingerprint] = k
+			a.byFingerprint[k.Fingerprint] = k
 			a.addKey(k)
 		}
 	}
@@ -68,11 +68,11 @@ func newAssessment(in Input) *assessment {
 		a.addKey(k)
 	}
 	a.addUnrecordedKeys()
-	a.addLimits()
+	a.addNarrowedKeys()
 	slices.SortFunc(a.versions, cluster.Version.Compare)
 	for _, g := range in.Revocations.Cleared {
 		if len(g.Nodes) == 0 {
-			a.fallback = g.Clearance
+			a.defaultClearance = g.Clearance
 		}
 		for _, id := range g.Nodes {
 			a.stored[id] = g.Clearance
@@ -94,7 +94,7 @@ func (a *assessment) findKeyOn(node cluster.NodeID, fingerprint string) *state.R
 	if k := a.findPartialOn(node, fingerprint); k != nil {
 		return k
 	}
-	return a.byPrint[fingerprint]
+	return a.byFingerprint[fingerprint]
 }
 
 // findPartialOn returns the record by which a node has lost a key that others kept, or nil.
@@ -126,10 +126,10 @@ func (a *assessment) selectKeysOf(node cluster.NodeID, keys []*state.RevokedKey)
 func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*state.RevokedKey {
 	at := position{c.Version, c.Time}
 	whole := state.Clearance{Version: c.Version, Time: c.Time} // c without its exceptions
-	keys, ok := a.beyond[at]
+	keys, ok := a.uncovered[at]
 	if !ok {
 		keys = slices.Clip(slices.DeleteFunc(slices.Clone(a.keys), whole.Covers))
-		a.beyond[at] = keys
+		a.uncovered[at] = keys
 	}
 	keys = a.selectKeysOf(node, keys)
 	for _, fingerprint := range c.Except {

@@ -46,8 +46,8 @@ func (a *assessment) describePersonCertificate(c *state.PersonCertificate) expos
 	return f
 }
 
-// addGrants lists the revoked certificates of services that have not expired.
-func (a *assessment) addGrants(out entries) {
+// addServiceCertificates lists the revoked certificates of services that have not expired.
+func (a *assessment) addServiceCertificates(out entries) {
 	for _, g := range a.Revocations.Grants {
 		if a.hasPassed(g.Expires) {
 			continue

@@ -38,8 +38,8 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 func (a *assessment) groupClearances() (list []state.ClearedNodes, changed bool) {
 	groups := map[string]*state.ClearedNodes{}
 	for _, id := range slices.SortedFunc(maps.Keys(a.State.Nodes), state.CompareID) {
-		c := a.examine(a.State.Nodes[id]).computeClearance()
-		changed = changed || !reflect.DeepEqual(c, a.findStored(id))
+		c := a.examineNode(a.State.Nodes[id]).computeClearance()
+		changed = changed || !reflect.DeepEqual(c, a.findStoredClearance(id))
 		key := fmt.Sprint(c)
 		if groups[key] == nil {
 			groups[key] = &state.ClearedNodes{Clearance: c}
@@ -54,11 +54,11 @@ func (a *assessment) groupClearances() (list []state.ClearedNodes, changed bool)
 	return list, changed
 }
 
-func (a *assessment) findStored(id cluster.NodeID) state.Clearance {
+func (a *assessment) findStoredClearance(id cluster.NodeID) state.Clearance {
 	if c, ok := a.stored[id]; ok {
 		return c
 	}
-	return a.fallback
+	return a.defaultClearance
 }
 
 // computeClearance returns what the node has completed, earlier or by its report. A clearance outlasts
@@ -71,7 +71,7 @@ func (m *member) computeClearance() state.Clearance {
 		if m.isAckSufficient() {
 			reached.Version = m.heard.Ack.Version
 		}
-		reached = m.normalize(reached)
+		reached = m.roundDownClearance(reached)
 		c.Version = slices.MaxFunc([]cluster.Version{c.Version, reached.Version}, cluster.Version.Compare)
 		if m.Clocks.Common.Doubt == "" { // a wrong date would cover ends that are yet to come
 			c.Time = slices.MaxFunc([]time.Time{c.Time, reached.Time}, time.Time.Compare)
@@ -103,9 +103,9 @@ func (m *member) listOpenKeys(c state.Clearance) (open []string) {
 	return slices.Compact(open)
 }
 
-// normalize lowers a clearance to the newest revocation that it covers. So nodes that have
+// roundDownClearance lowers a clearance to the newest revocation that it covers. So nodes that have
 // completed the same revocations have equal clearances, and a map that revokes nothing changes none.
-func (a *assessment) normalize(c state.Clearance) (out state.Clearance) {
+func (a *assessment) roundDownClearance(c state.Clearance) (out state.Clearance) {
 	for _, end := range a.ends {
 		isLatestCovered := !end.After(c.Time) && end.After(out.Time)
 		if isLatestCovered {

@@ -27,17 +27,17 @@ func (m *member) checkConnections() {
 			}
 			m.addConnection(k, c, remaining.NotEnforced, "has the key, and the node has not ended it")
 		case isUnidentified(c):
-			m.addDoubtful(m.pending, c, "began while the key was accepted, and sshd does not report its key")
-			m.addDoubtful(excluded, c, "began before --from excluded that place, and sshd does not report its key")
+			m.addDoubtfulConnection(m.pending, c, "began while the key was accepted, and sshd does not report its key")
+			m.addDoubtfulConnection(excluded, c, "began before --from excluded that place, and sshd does not report its key")
 		case c.Method == "":
-			m.addDoubtful(m.listPossibleKeys(c), c, "may have the key, and the node has not ended it")
+			m.addDoubtfulConnection(m.listPossibleKeys(c), c, "may have the key, and the node has not ended it")
 		}
 	}
 	for _, c := range r.Logins.Unfinished {
-		m.addDoubtful(m.listPossibleKeys(c), c, "may have passed with the key, and sshd waits for a further method")
+		m.addDoubtfulConnection(m.listPossibleKeys(c), c, "may have passed with the key, and sshd waits for a further method")
 	}
 	if r.Partial {
-		m.addUnlisted(r.RootKeys.Sessions)
+		m.addUnreportedConnections(r.RootKeys.Sessions)
 	}
 }
 
@@ -52,22 +52,22 @@ func (m *member) listPossibleKeys(c rpc.SSHConnection) []*state.RevokedKey {
 // connection concerns all keys, so a long report would otherwise keep the master busy.
 const maxDoubts = 50
 
-// addDoubtful lists a connection for each person whose key sshd accepted when it began. Nodes'
+// addDoubtfulConnection lists a connection for each person whose key sshd accepted when it began. Nodes'
 // keys are left out: they work only from the node's addresses, by which noded ends connections.
-func (m *member) addDoubtful(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
+func (m *member) addDoubtfulConnection(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
 	refused := m.heard.Report.refused[connection{c.PID, c.From}]
-	for _, k := range m.selectDoubtful(keys, m.identifyConnection(c), refused) {
+	for _, k := range m.selectDoubtfulKeys(keys, m.identifyConnection(c), refused) {
 		m.addConnection(k, c, remaining.Unidentified, text)
 	}
 }
 
-// selectDoubtful returns the keys of people that may have opened a connection or session, and counts
+// selectDoubtfulKeys returns the keys of people that may have opened a connection or session, and counts
 // them in m.doubts. refused covers the keys that sshd already refused when it began.
-func (m *member) selectDoubtful(keys []*state.RevokedKey, cause string, refused state.Clearance) []*state.RevokedKey {
+func (m *member) selectDoubtfulKeys(keys []*state.RevokedKey, cause string, refused state.Clearance) []*state.RevokedKey {
 	var list []*state.RevokedKey
 	for _, k := range keys {
 		isCounted := k.Holder.Kind == remaining.Person && m.doubts[k] < maxDoubts
-		mayHaveOpened := isCounted && m.isSettled(k) && !refused.Covers(k)
+		mayHaveOpened := isCounted && m.isJudgedByReport(k) && !refused.Covers(k)
 		isDoubtful := mayHaveOpened && !m.dismissed[cause]
 		if isDoubtful {
 			m.doubts[k]++
@@ -80,7 +80,7 @@ func (m *member) selectDoubtful(keys []*state.RevokedKey, cause string, refused 
 // addConnection lists a connection, unless k is nil, the report is older than the revocation, or a
 // renewal has left the connection open on purpose.
 func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason remaining.Reason, text string) {
-	needsEntry := k != nil && m.isSettled(k) && !m.outlivesRenewal(k, c)
+	needsEntry := k != nil && m.isJudgedByReport(k) && !m.outlivesRenewal(k, c)
 	if !needsEntry {
 		return
 	}
@@ -99,10 +99,10 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 	m.add(f)
 }
 
-// addUnlisted lists the people whose connections a node of an earlier release does
+// addUnreportedConnections lists the people whose connections a node of an earlier release does
 // not report. problem says why its sshd reports no keys. If it is empty, the node has ended all
 // connections but idle shared ones, and the entry waits for its upgrade without making verify fail.
-func (m *member) addUnlisted(problem string) {
+func (m *member) addUnreportedConnections(problem string) {
 	for _, k := range slices.Concat(m.pending, m.listNarrowedKeys()) {
 		mayHaveConnections := isPersonalSSHKey(k) && m.reported.Covers(k)
 		if !mayHaveConnections {

@@ -18,7 +18,7 @@ func (a *assessment) addCopies(out entries) {
 		witness := a.Nodes[candidate.UUID]
 		for _, caller := range witness.Ack.Callers {
 			n := a.State.Node(caller.Node)
-			isCopy := n != nil && witness.Answers && a.Nodes[n.UUID].hasRunBeside(caller, witness.dateInstance(caller))
+			isCopy := n != nil && witness.Answers && a.Nodes[n.UUID].isCopiedBy(caller, witness.dateInstance(caller))
 			if !isCopy {
 				continue
 			}
@@ -49,9 +49,9 @@ func (n Node) dateInstance(i rpc.Instance) time.Time {
 	return n.Heard.Add(-time.Duration(i.AgeMS) * time.Millisecond)
 }
 
-// hasRunBeside reports whether the noded at the node's address is another one, and has run both before
+// isCopiedBy reports whether the noded at the node's address is another one, and has run both before
 // and after a call. So a restart is no copy.
-func (n Node) hasRunBeside(caller rpc.Instance, at time.Time) bool {
+func (n Node) isCopiedBy(caller rpc.Instance, at time.Time) bool {
 	own := n.Ack.Instance
 	isAnother := !own.ID.IsZero() && own.ID != caller.ID
 	ranBefore := isAnother && at.Sub(n.dateInstance(own)) > ageError

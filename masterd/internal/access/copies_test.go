@@ -22,7 +22,7 @@ func TestRestartIsNoCopy(t *testing.T) {
 		"release 0.3.0":    {rpc.Instance{}, other, time.Second, false},
 	} {
 		n := Node{Ack: rpc.MapAck{Instance: c.answers}, Heard: time.Unix(1e9, 0)}
-		if got := n.hasRunBeside(c.calls, n.Heard.Add(-c.ago)); got != c.want {
+		if got := n.isCopiedBy(c.calls, n.Heard.Add(-c.ago)); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -89,14 +89,14 @@ func mergeExposures(all []exposure) remaining.Entry {
 	if hasOneBrief {
 		e.Brief = new(safetext.Line(*f.brief))
 	}
-	e.Remedies = mergeRemedies(lead, selectDismissed(e, lead, details))
+	e.Remedies = mergeRemedies(lead, selectIDsToDismiss(e, lead, details))
 	e.Remedy = safetext.Line(legacy.FormatRemedies(e.Remedies))
 	return e
 }
 
-// selectDismissed returns the IDs for an entry's dismissal. If the entry has no room for all its
+// selectIDsToDismiss returns the IDs for an entry's dismissal. If the entry has no room for all its
 // sessions, these are the IDs of the sessions that it shows.
-func selectDismissed(e remaining.Entry, all []exposure, details []string) (ids []string) {
+func selectIDsToDismiss(e remaining.Entry, all []exposure, details []string) (ids []string) {
 	omitsSessions := len(details) > maxDetails && e.Credential == remaining.Process
 	if !omitsSessions {
 		return []string{e.ID}

@@ -35,8 +35,8 @@ func (in Input) listLostCertificates() (list []*state.RevokedKey) {
 	return list
 }
 
-// describeFormer reads the map that precedes the one which took a certificate away.
-func (in Input) describeFormer(certificate *state.RevokedKey) formerCandidate {
+// describeFormerCandidate reads the map that precedes the one which took a certificate away.
+func (in Input) describeFormerCandidate(certificate *state.RevokedKey) formerCandidate {
 	f, chain := formerCandidate{certificate: certificate}, in.State.Chain
 	i, _ := slices.BinarySearchFunc(chain, certificate.Version, func(e state.ChainEntry, v cluster.Version) int {
 		return e.Version.Compare(v)
@@ -94,14 +94,14 @@ func (a *assessment) addUnrecordedKeys() {
 		if isRecorded[certificate.Version] {
 			continue
 		}
-		for _, key := range a.describeFormer(certificate).keys {
-			needsRecord := a.byPrint[key] == nil && !slices.Contains(listed, key)
+		for _, key := range a.describeFormerCandidate(certificate).keys {
+			needsRecord := a.byFingerprint[key] == nil && !slices.Contains(listed, key)
 			if needsRecord {
 				k := *certificate
 				k.Credential = remaining.SSHKey
 				k.Fingerprint = key
 				k.Renewed = len(a.State.Shared) > 0
-				a.byPrint[key] = &k
+				a.byFingerprint[key] = &k
 			}
 		}
 	}
@@ -134,7 +134,7 @@ func (a *assessment) addKnownSharedKeys(out entries) {
 		return
 	}
 	for _, certificate := range a.listLostCertificates() {
-		keys := a.findKnownSharedKeys(a.describeFormer(certificate))
+		keys := a.findKnownSharedKeys(a.describeFormerCandidate(certificate))
 		if len(keys) == 0 {
 			return // the nodes that lost the role earlier know none either
 		}

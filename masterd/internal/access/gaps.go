@@ -156,7 +156,7 @@ func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 // root there anyway.
 func (m *member) mustRefuse(k *state.RevokedKey) bool {
 	isForeignSSHKey := k.Credential == remaining.SSHKey && k.Node != m.node.UUID
-	return isForeignSSHKey && (m.hadKey(m.node.UUID, k) || m.byPrint[k.Fingerprint] == k)
+	return isForeignSSHKey && (m.hadKey(m.node.UUID, k) || m.byFingerprint[k.Fingerprint] == k)
 }
 
 // noteGaps notes the checks that did not run on another node.
@@ -185,7 +185,7 @@ func (p *prover) noteGaps(m *member) {
 // mayBeOwnLeftover reports whether a session had a shared key that the node may have had, too. The list
 // leaves out its processes, because they may be any candidate's.
 func (p *prover) mayBeOwnLeftover(l rpc.Leftover) bool {
-	k := p.byPrint[l.Key]
+	k := p.byFingerprint[l.Key]
 	if k == nil {
 		return slices.Contains(p.Proof.keys, l.Key)
 	}

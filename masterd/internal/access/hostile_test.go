@@ -40,7 +40,7 @@ func TestLongReportIsCheap(t *testing.T) {
 	r := reportConnections(connections...)
 	r.RootKeys.Shared = []rpc.SharedFile{{File: "/f", Nodes: slices.Repeat([]cluster.NodeID{statetest.ID(1)}, state.MaxNodes)}}
 	w.report(4, r)
-	m := newAssessment(w.observe()).examine(w.S.Node(statetest.ID(4)))
+	m := newAssessment(w.observe()).examineNode(w.S.Node(statetest.ID(4)))
 	if writers := m.heard.Report.RootKeys.Shared[0].Nodes; len(m.exposures) > 100 || len(writers) != 1 {
 		t.Errorf("%d exposures and %d writers", len(m.exposures), len(writers))
 	}

@@ -13,8 +13,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// checkLines lists the revoked keys in lines that Rolekey did not write.
-func (m *member) checkLines() {
+// checkUnmanagedLines lists the revoked keys in lines that Rolekey did not write.
+func (m *member) checkUnmanagedLines() {
 	for _, line := range m.heard.Report.RootKeys.Keys {
 		k := m.findSSHKey(sshkeys.Fingerprint(line.Key))
 		admitsRevokedKey := k != nil && m.isLineInForce(m.node.UUID, line)
@@ -44,14 +44,14 @@ func (a *assessment) isLineInForce(node cluster.NodeID, line rpc.RootKey) bool {
 	return !line.Refuses && !a.hasPassedOn(node, line.Expires)
 }
 
-// checkWritten lists revoked keys that are back in Rolekey's lines of a file that the node
+// checkManagedLines lists revoked keys that are back in Rolekey's lines of a file that the node
 // cannot correct.
-func (m *member) checkWritten() {
+func (m *member) checkManagedLines() {
 	for _, key := range m.heard.Report.Written {
 		k := m.findSSHKey(sshkeys.Fingerprint(key))
 		isOffMap := k != nil && k.Ends.IsZero() // the map still lists a key that has an end
 		mayWork := isOffMap && !m.hasPassedOn(m.node.UUID, k.Expires)
-		isBack := mayWork && m.isSettled(k) && !m.heard.Enforces
+		isBack := mayWork && m.isJudgedByReport(k) && !m.heard.Enforces
 		if isBack {
 			m.addUnconfirmed(k)
 		}

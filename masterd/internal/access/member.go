@@ -11,7 +11,7 @@ import (
 )
 
 // member is the assessment of one node of the cluster. describeMember sets the fields up to
-// reported, and examine sets the others.
+// reported, and examineNode sets the others.
 type member struct {
 	*assessment
 	node  *state.Node
@@ -34,10 +34,10 @@ type member struct {
 	doubts map[*state.RevokedKey]int // unidentified connections and sessions, up to maxDoubts
 }
 
-// examine finds the ways in which revoked keys may still work on a node. The order of the checks
-// matters: checkLimits sets narrowed, checkConnections creates doubts, and checkOffers leaves out
+// examineNode finds the ways in which revoked keys may still work on a node. The order of the checks
+// matters: checkNarrowedKeys sets narrowed, checkConnections creates doubts, and checkOffers leaves out
 // what an earlier check has explained.
-func (a *assessment) examine(n *state.Node) *member {
+func (a *assessment) examineNode(n *state.Node) *member {
 	m := a.describeMember(n)
 	m.pending = a.listUncovered(n.UUID, m.cleared)
 	for _, k := range m.pending {
@@ -45,11 +45,11 @@ func (a *assessment) examine(n *state.Node) *member {
 			m.checkUnreported(k)
 		}
 	}
-	m.checkLimits()
+	m.checkNarrowedKeys()
 	hasReportToCheck := m.heard.Report != nil && len(a.keys)+len(m.narrowed) > 0
 	if hasReportToCheck {
-		m.checkLines()
-		m.checkWritten()
+		m.checkUnmanagedLines()
+		m.checkManagedLines()
 		m.checkSharedFiles()
 		m.checkConnections()
 		m.checkLeftovers()
@@ -64,7 +64,7 @@ func (a *assessment) examine(n *state.Node) *member {
 // describeMember determines which revocations a node is known to have enforced. A node that
 // has gone back to an older map has not enforced the later ones, whatever it said before.
 func (a *assessment) describeMember(n *state.Node) *member {
-	m := &member{assessment: a, node: n, heard: a.Nodes[n.UUID], cleared: a.findStored(n.UUID)}
+	m := &member{assessment: a, node: n, heard: a.Nodes[n.UUID], cleared: a.findStoredClearance(n.UUID)}
 	r := m.heard.Report
 	hasValidReport := r != nil && m.isAckValid()
 	if hasValidReport {
@@ -92,9 +92,9 @@ func (m *member) hasEnforced(k *state.RevokedKey) bool {
 	return acknowledged || !k.Version.Newer(m.cleared.Version) || !k.Version.Newer(m.reported.Version)
 }
 
-// isSettled reports whether the node's report decides about a key. Otherwise the report may be
-// older than the revocation, and checkUnreported or checkLimits has judged the key.
-func (m *member) isSettled(k *state.RevokedKey) bool {
+// isJudgedByReport reports whether the node's report decides about a key. Otherwise the report may be
+// older than the revocation, and checkUnreported or checkNarrowedKeys has judged the key.
+func (m *member) isJudgedByReport(k *state.RevokedKey) bool {
 	return m.cleared.Covers(k) || m.reported.Covers(k) || m.hasNothingToConfirm(k)
 }
 

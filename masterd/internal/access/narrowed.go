@@ -13,14 +13,14 @@ import (
 // narrowedKey is a key that is still valid, but that earlier maps accepted from more addresses, with
 // laxer options or for longer. It counts as revoked for the logins that it has lost.
 type narrowedKey struct {
-	key         *state.RevokedKey // the change as a revocation, so that a clearance can cover it
-	record      *state.NarrowedPerson
-	from        []netip.Prefix // the present --from; empty means anywhere
-	losesPlaces bool           // --from is narrower; other limits end no connection when they are set
+	key            *state.RevokedKey // the change as a revocation, so that a clearance can cover it
+	record         *state.NarrowedPerson
+	from           []netip.Prefix // the present --from; empty means anywhere
+	losesAddresses bool           // --from is narrower; other limits end no connection when they are set
 }
 
-// addLimits adds each key to which the record of a narrowed person applies.
-func (a *assessment) addLimits() {
+// addNarrowedKeys adds each key to which the record of a narrowed person applies.
+func (a *assessment) addNarrowedKeys() {
 	if len(a.Revocations.Narrowed) == 0 {
 		return
 	}
@@ -37,7 +37,7 @@ func (a *assessment) addLimits() {
 			key := record.DescribeAsKey()
 			key.Fingerprint = k.Fingerprint()
 			if record.LimitsKey(key.Fingerprint) {
-				a.limits = append(a.limits, &narrowedKey{key, record, p.From, record.LosesPlaces(p.From)})
+				a.narrowedKeys = append(a.narrowedKeys, &narrowedKey{key, record, p.From, record.LosesPlaces(p.From)})
 			}
 		}
 	}
@@ -52,15 +52,15 @@ func (l *narrowedKey) excludes(from netip.Addr) bool {
 	return allows(l.record.Was) && !allows(l.from)
 }
 
-// checkLimits lists the keys that the node may accept without a limit that a map has added. It
+// checkNarrowedKeys lists the keys that the node may accept without a limit that a map has added. It
 // notes the limits for which the node's connections matter.
-func (m *member) checkLimits() {
-	for _, l := range m.limits {
+func (m *member) checkNarrowedKeys() {
+	for _, l := range m.narrowedKeys {
 		isPending := !m.cleared.Covers(l.key) && m.hadKey(m.node.UUID, l.key)
 		if !isPending {
 			continue
 		}
-		if l.losesPlaces {
+		if l.losesAddresses {
 			m.narrowed = append(m.narrowed, l)
 		}
 		if !m.hasEnforced(l.key) {
@@ -69,7 +69,7 @@ func (m *member) checkLimits() {
 			f.detail = l.describeExcess() + "; " + f.detail
 			continue
 		}
-		lacksReport := l.losesPlaces && !m.reported.Covers(l.key)
+		lacksReport := l.losesAddresses && !m.reported.Covers(l.key)
 		if lacksReport {
 			m.addUnknown(l.key, "the node enforces the narrower --from, but has not reported its connections: "+
 				m.explainMissingReport())
@@ -101,7 +101,7 @@ func (l *narrowedKey) describeExcess() string {
 	if len(l.record.Options) > 0 {
 		logins = append(logins, "without the touch or verification that the key's options demand")
 	}
-	if l.losesPlaces {
+	if l.losesAddresses {
 		logins = append(logins, "from places that --from does not allow any more")
 	}
 	return cmp.Or(strings.Join(logins, ", or "), "beyond the person's --until")

@@ -102,7 +102,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 	}
 	for _, n := range in.State.SortedNodes() {
 		if n.UUID != loss.Node {
-			m := p.examine(n)
+			m := p.examineNode(n)
 			p.countNode(m)
 			p.noteGaps(m)
 		}
@@ -117,7 +117,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 	found := describePlaces(list, func(e remaining.Entry) bool {
 		return p.IsHeld(e) && e.Reason != remaining.KnownSharedKey
 	})
-	if known := p.listKnown(); len(known) > 0 {
+	if known := p.listKnownSecrets(); len(known) > 0 {
 		found = append(found, "it knows "+joinSome(known, maxNames, ", "))
 	}
 	notChecked := p.unchecked.listFindings()
@@ -133,7 +133,7 @@ func (p *prover) findCredentials() {
 	if i < 0 {
 		return
 	}
-	p.former = p.describeFormer(lost[i])
+	p.former = p.describeFormerCandidate(lost[i])
 	p.Proof.keys = slices.Clone(p.former.keys)
 	hasOwnKey := false
 	for _, k := range p.assessment.keys {
@@ -144,7 +144,7 @@ func (p *prover) findCredentials() {
 	}
 	p.hadSharing = !hasOwnKey
 	for _, key := range p.Proof.keys {
-		if k := p.byPrint[key]; k != nil {
+		if k := p.byFingerprint[key]; k != nil {
 			p.revoked = append(p.revoked, k)
 		}
 	}
@@ -161,9 +161,9 @@ func (p *prover) findReport(m *member) *Report {
 	return r
 }
 
-// listKnown names the keys and secrets in use that the node got as a candidate. A dismissal does not
+// listKnownSecrets names the keys and secrets in use that the node got as a candidate. A dismissal does not
 // make it forget them.
-func (p *prover) listKnown() (known []string) {
+func (p *prover) listKnownSecrets() (known []string) {
 	lost := p.former.certificate
 	if lost == nil {
 		return nil

@@ -37,9 +37,9 @@ func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.in
 func ListQuestions(in Input) map[cluster.NodeID]Questions {
 	a, out := newAssessment(in), map[cluster.NodeID]Questions{}
 	if in.HasRevokedSSHKeys() {
-		newest := a.normalize(state.Clearance{Version: in.State.Head().Version, Time: in.findLaterTime()})
+		newest := a.roundDownClearance(state.Clearance{Version: in.State.Head().Version, Time: in.findLaterTime()})
 		for id, n := range in.State.Nodes {
-			m := a.examine(n)
+			m := a.examineNode(n)
 			isBehind := m.heard.Report == nil ||
 				newest.Version.Newer(m.reported.Version) ||
 				newest.Time.After(m.reported.Time)

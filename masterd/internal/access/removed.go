@@ -8,8 +8,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addMachines lists the keys that removed machines still accept.
-func (a *assessment) addMachines(out entries) {
+// addRemovedMachines lists the keys that removed machines still accept.
+func (a *assessment) addRemovedMachines(out entries) {
 	for i := range a.Revocations.Machines {
 		m := &a.Revocations.Machines[i]
 		acceptsPeople := len(m.People) > 0 && !a.hasPassedOn(m.Node, m.Expiry.People)
@@ -17,14 +17,14 @@ func (a *assessment) addMachines(out entries) {
 			out.add(a.placeOnMachine(m, describeMachine(m)))
 		}
 		for _, fingerprint := range m.Keys {
-			k := a.byPrint[fingerprint]
+			k := a.byFingerprint[fingerprint]
 			isForeignSSHKey := k != nil && k.Credential == remaining.SSHKey && k.Node != m.Node
 			if isForeignSSHKey {
-				a.addMachineKey(out, m, k)
+				a.addKeyOnMachine(out, m, k)
 			}
 			if k := a.findPartialOn(m.Node, fingerprint); k != nil {
 				// The state may merge partial records. With the machine's version, the entry keeps its ID.
-				a.addMachineKey(out, m, &state.RevokedKey{
+				a.addKeyOnMachine(out, m, &state.RevokedKey{
 					Holder:      k.Holder,
 					Credential:  k.Credential,
 					Fingerprint: fingerprint,
@@ -54,9 +54,9 @@ func describeMachine(m *state.RemovedMachine) exposure {
 	}
 }
 
-// addMachineKey lists a key that was revoked before it expired on a removed machine. The
+// addKeyOnMachine lists a key that was revoked before it expired on a removed machine. The
 // connections of a person remain after that.
-func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *state.RevokedKey) {
+func (a *assessment) addKeyOnMachine(out entries, m *state.RemovedMachine, k *state.RevokedKey) {
 	f := describeKey(k, remaining.RemovedMachine, remaining.SSHKey)
 	f.until = m.FindExpiry(k)
 	f.detail = "the machine was removed from the cluster, so it hears of no revocation"

@@ -132,7 +132,7 @@ func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offl
 // still log in with their default keys. A key that the cluster has revoked has its own entries.
 func (a *assessment) addRootKeys(out entries) {
 	lost := a.indexLostKeys()
-	maps.DeleteFunc(lost, func(fingerprint string, _ []lostKey) bool { return a.byPrint[fingerprint] != nil })
+	maps.DeleteFunc(lost, func(fingerprint string, _ []lostKey) bool { return a.byFingerprint[fingerprint] != nil })
 	if len(lost) == 0 {
 		return
 	}

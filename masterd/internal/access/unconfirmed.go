@@ -162,8 +162,8 @@ func (m *member) mayBeOmitted(k *state.RevokedKey) bool {
 		return false
 	}
 	if k.Holder.Kind == remaining.Person {
-		return m.isSettled(k)
+		return m.isJudgedByReport(k)
 	}
 	mayLackLines := len(m.heard.Report.RootKeys.Problems) > 0
-	return mayLackLines && !m.cleared.Covers(k) && m.isSettled(k)
+	return mayLackLines && !m.cleared.Covers(k) && m.isJudgedByReport(k)
 }
