@@ -178,7 +178,7 @@ func (m *candidate) Ready() error {
 		e.Node = name
 		return e
 	}
-	if m.settling() {
+	if m.isMasterExpected() {
 		return cluster.Errorf(cluster.CodeUnavailable, "a master is being elected").WithHint("try again in a moment")
 	}
 	return m.orLocked(cluster.Errorf(cluster.CodeNoQuorum, "there is no master at present: a majority of the voters must be up to elect one").

@@ -37,7 +37,7 @@ func (m *candidate) forCertificate() func() (*state.State, error) {
 	replayed := sync.OnceValue(m.replayed)
 	return func() (*state.State, error) {
 		s := m.node.State()
-		if !s.Founded() && !m.settling() {
+		if !s.Founded() && !m.isMasterExpected() {
 			s = replayed()
 		}
 		if s == nil || !s.Founded() {

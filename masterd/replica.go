@@ -129,15 +129,15 @@ func (m *candidate) behind(s *state.State, at cluster.Version) error {
 // unsure returns the error for a state that may be old. Its code tells whether to try
 // again in a moment, or that this node has lost the others.
 func (m *candidate) unsure(why string) error {
-	if m.settling() {
+	if m.isMasterExpected() {
 		return cluster.Errorf(cluster.CodeUnavailable, "this candidate is catching up with the cluster: %s", why).WithHint("try again in a moment")
 	}
 	return m.orLocked(cluster.Errorf(cluster.CodeNoQuorum, "this candidate has heard from no master for %s: %s", m.age().Round(time.Second), why).
 		WithHint("ask another candidate; if none has a master, start the other voters, or see gnt-cluster recover --help"))
 }
 
-// settling reports whether there is a master, or may be one in a moment.
-func (m *candidate) settling() bool {
+// isMasterExpected reports whether there is a master, or may be one in a moment.
+func (m *candidate) isMasterExpected() bool {
 	return m.node.Leader() != "" || time.Since(m.node.Heard()) < silence || time.Since(m.memory.began) < silence
 }
 

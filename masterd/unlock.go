@@ -135,7 +135,7 @@ const lockedLimit = 2 * time.Second
 // findLocked asks the voters whether they wait for somebody to unlock them. It asks only if
 // they have no leader. Their noded answers, since a locked masterd has no key to serve with.
 func (m *candidate) findLocked(ctx context.Context) []string {
-	if m.settling() {
+	if m.isMasterExpected() {
 		return nil
 	}
 	return m.askLocked(ctx)

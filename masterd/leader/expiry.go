@@ -136,8 +136,8 @@ func (l *Leader) FindMargins() clocks.Margins {
 	return margins
 }
 
-// stateEnds replaces a node's expiries with the ends that can be promised.
-func stateEnds(u *state.Unreachable, m clocks.Margin) {
+// applyMargin replaces a node's expiries with the ends that can be promised.
+func applyMargin(u *state.Unreachable, m clocks.Margin) {
 	convert := func(expiry *time.Time) *time.Time {
 		if expiry == nil || m.Doubt != "" {
 			return nil

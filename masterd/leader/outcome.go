@@ -78,7 +78,7 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 			c := l.push.contacts.getContact(id)
 			u := l.push.contacts.describeUnreachable(n, st.Params, l.now())
 			extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
-			stateEnds(&u, margins.FindMargin(id))
+			applyMargin(&u, margins.FindMargin(id))
 			if c.lagsOnlyInMasterd(l.getPublishedMap().At()) {
 				u.SSHUntil = stampTime(c.At)
 			}

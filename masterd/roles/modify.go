@@ -44,26 +44,26 @@ func PlanModify(s *state.State, req Modify) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	m := modification{s: s, n: n, req: req, asked: req, notAgain: is(req.MasterCandidate, false) && !req.GanetiSync}
+	m := modification{s: s, n: n, req: req, asked: req, adminDemotes: is(req.MasterCandidate, false) && !req.GanetiSync}
 	if err := m.checkPrereq(); err != nil {
 		return Plan{}, err
 	}
 	m.ignoreUnset()
-	m.promoteSelf()
+	m.promoteIfWanted()
 	if err := m.demoteIncapable(); err != nil {
 		return Plan{}, err
 	}
-	return m.plan()
+	return m.buildPlan()
 }
 
-// flags returns the five flags of the request.
-func (r Modify) flags() []*bool {
+// listFlags returns the five flags of the request.
+func (r Modify) listFlags() []*bool {
 	return []*bool{r.Offline, r.MasterCandidate, r.Drained, r.MasterCapable, r.VMCapable}
 }
 
 func (r Modify) checkArguments() error {
 	given, on := 0, 0
-	for _, f := range r.flags() {
+	for _, f := range r.listFlags() {
 		if f != nil {
 			given++
 		}
@@ -90,12 +90,12 @@ func (r Modify) adjustsPool() bool { return r.AutoPromote && r.mightDemote() }
 
 // modification turns a request into a plan. It removes flags without effect from req.
 type modification struct {
-	s        *state.State
-	n        *state.Node
-	req      Modify
-	asked    Modify // req as it came
-	notAgain bool   // an administrator's request sets master_candidate to false
-	messages []Message
+	s            *state.State
+	n            *state.Node
+	req          Modify
+	asked        Modify // req as it came
+	adminDemotes bool   // an administrator's request sets master_candidate to false
+	messages     []Message
 }
 
 func (m *modification) checkPrereq() error {
@@ -158,19 +158,19 @@ func (m *modification) ignoreUnset() {
 	}
 }
 
-// promoteSelf promotes a node that returns or becomes master capable, if the pool has
+// promoteIfWanted promotes a node that returns or becomes master capable, if the pool has
 // room. A node that was a candidate when it was set offline is promoted in any case.
 // Unlike Ganeti (issue 1682), it does not promote a node that is not master capable, that
 // remains drained or offline, or that the same request puts into another state.
-func (m *modification) promoteSelf() {
+func (m *modification) promoteIfWanted() {
 	r, f := &m.req, m.n.Flags
 	back := is(r.Drained, false) || is(r.Offline, false)
 	capable := is(r.MasterCapable, true) && !f.MasterCapable
-	again := is(r.Offline, false) && m.n.WasCandidate && !m.notAgain
+	again := is(r.Offline, false) && m.n.WasCandidate && !m.adminDemotes
 	if !back && !capable || f.MasterCandidate || r.NoPromotion || !again && !roomForOne(m.s) {
 		return
 	}
-	after := m.target()
+	after := m.computeFlags()
 	if !after.MasterCapable || after.Drained || after.Offline || m.n.WasScoped || m.n.Isolation == state.IsolationEnding {
 		return
 	}
@@ -203,57 +203,57 @@ func (m *modification) demoteIncapable() error {
 	return nil
 }
 
-// target returns the flags after the request. The request sets at most one of the three
+// computeFlags returns the flags after the request. The request sets at most one of the three
 // states, and setting one unsets the others.
-func (m *modification) target() cluster.Flags {
+func (m *modification) computeFlags() cluster.Flags {
 	r, f := m.req, m.n.Flags
-	set(&f.MasterCapable, r.MasterCapable)
-	set(&f.VMCapable, r.VMCapable)
+	setIfGiven(&f.MasterCapable, r.MasterCapable)
+	setIfGiven(&f.VMCapable, r.VMCapable)
 	if is(r.MasterCandidate, true) || is(r.Drained, true) || is(r.Offline, true) {
 		f.MasterCandidate, f.Drained, f.Offline = is(r.MasterCandidate, true), is(r.Drained, true), is(r.Offline, true)
 		return f
 	}
-	set(&f.MasterCandidate, r.MasterCandidate)
-	set(&f.Drained, r.Drained)
-	set(&f.Offline, r.Offline)
+	setIfGiven(&f.MasterCandidate, r.MasterCandidate)
+	setIfGiven(&f.Drained, r.Drained)
+	setIfGiven(&f.Offline, r.Offline)
 	return f
 }
 
-func (m *modification) plan() (Plan, error) {
+func (m *modification) buildPlan() (Plan, error) {
 	n := m.n
 	isMaster := n.UUID == m.s.Master
 	p := Plan{
-		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: m.target(), Messages: m.messages,
+		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: m.computeFlags(), Messages: m.messages,
 	}
 	p.OldRole, p.NewRole = p.OldFlags.Role(isMaster), p.NewFlags.Role(isMaster)
 	if p.OldFlags.Offline && !p.NewFlags.Offline {
 		p.Messages = append(p.Messages, makeWarning("online-without-readd", nil, "Transitioning node from offline to online state without using re-add. Please make sure the node is healthy!"))
 	}
-	p.Results = results(m.req, p.OldFlags, p.NewFlags)
-	m.keepOut(&p)
+	p.Results = listResults(m.req, p.OldFlags, p.NewFlags)
+	m.planStaysOut(&p)
 	m.planHold(&p)
 	m.planIsolation(&p)
 	p.setSteps(m.req.adjustsPool())
 	return p, nil
 }
 
-// keepOut records the decision of an administrator. A node that an administrator demoted
+// planStaysOut records the decision of an administrator. A node that an administrator demoted
 // is not promoted automatically, only by an administrator. Setting the node master
 // capable revokes the decision.
-func (m *modification) keepOut(p *Plan) {
+func (m *modification) planStaysOut(p *Plan) {
 	switch out := m.n.StaysOut; {
 	case m.s.FeatureLevel < state.LevelAnswers:
 	case out && is(m.req.MasterCapable, true) && !p.NewFlags.MasterCandidate:
 		p.StaysOut = new(false)
-	case !out && m.notAgain && !p.NewFlags.MasterCandidate:
+	case !out && m.adminDemotes && !p.NewFlags.MasterCandidate:
 		p.StaysOut = new(true)
 		p.Messages = append(p.Messages, info("Node %s stays out of the candidate pool until an administrator promotes it", m.n.Name))
 	}
 }
 
-// results lists the changed flags in Ganeti's order. The capabilities are listed if they
+// listResults lists the changed flags in Ganeti's order. The capabilities are listed if they
 // were requested, the states if they changed.
-func results(r Modify, old, flags cluster.Flags) []Flag {
+func listResults(r Modify, old, flags cluster.Flags) []Flag {
 	out := []Flag{}
 	if r.MasterCapable != nil {
 		out = append(out, Flag{"master_capable", *r.MasterCapable})
@@ -278,7 +278,7 @@ func results(r Modify, old, flags cluster.Flags) []Flag {
 
 func is(b *bool, want bool) bool { return b != nil && *b == want }
 
-func set(to, from *bool) {
+func setIfGiven(to, from *bool) {
 	if from != nil {
 		*to = *from
 	}

@@ -76,7 +76,7 @@ func NextVoters(v View) VoterStep {
 	}
 	want := v.wanted()
 	for _, next := range []func([]cluster.NodeID) (VoterStep, bool){
-		v.repairMap, v.removeStrangers, v.addStandby, v.demoteSurplus, v.addVoters, v.moveMap,
+		v.repairMap, v.removeFormerCandidates, v.addStandby, v.demoteSurplus, v.addVoters, v.moveMap,
 	} {
 		if s, ok := next(want); ok {
 			return s
@@ -184,11 +184,11 @@ func (v View) pick(voters []cluster.NodeID) []cluster.NodeID {
 	return pickVoters(voters, v.Leader, v.reachable)
 }
 
-// removeStrangers removes nodes from raft that are no longer candidates. Voters come
+// removeFormerCandidates removes nodes from raft that are no longer candidates. Voters come
 // first, and among them those that do not answer; then the non-voters.
-func (v View) removeStrangers([]cluster.NodeID) (VoterStep, bool) {
-	strangers := v.deadFirst(subtract(subtract(v.RaftVoters, v.Candidates), v.MapVoters))
-	if id, ok := v.mayLeave(strangers); ok {
+func (v View) removeFormerCandidates([]cluster.NodeID) (VoterStep, bool) {
+	former := v.deadFirst(subtract(subtract(v.RaftVoters, v.Candidates), v.MapVoters))
+	if id, ok := v.mayLeave(former); ok {
 		return VoterStep{Kind: RemoveRaft, Node: id}, true
 	}
 	if gone := subtract(v.RaftNonvoters, v.Candidates); len(gone) > 0 {

@@ -23,7 +23,7 @@ func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 		entry.Grants = s.rosterGrants(n)
 		nodes = append(nodes, entry)
 	}
-	roster, err := s.roster.Next(nodes, s.settings())
+	roster, err := s.roster.Next(nodes, s.deriveSettings())
 	if err != nil {
 		return nil, nil, fmt.Errorf("derive map: %w", err)
 	}
@@ -43,9 +43,9 @@ func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 	return m, roster, nil
 }
 
-// settings returns the settings for the roster, or nil if some nodes could not read them
+// deriveSettings returns the settings for the roster, or nil if some nodes could not read them
 // yet.
-func (s *State) settings() *candmap.Settings {
+func (s *State) deriveSettings() *candmap.Settings {
 	if s.FeatureLevel < LevelSettings {
 		return nil
 	}
@@ -61,20 +61,20 @@ func (s *State) settings() *candmap.Settings {
 	return out
 }
 
-// says encodes a map without its position in the chain, for comparison.
-func says(m *candmap.Map) ([]byte, error) {
+// encodeContent encodes a map without its position in the chain, for comparison.
+func encodeContent(m *candmap.Map) ([]byte, error) {
 	c := *m
 	c.Epoch, c.Version, c.Previous, c.Issued = 1, 1, cluster.Digest{}, minTime
 	return c.Encode()
 }
 
-// sameContent reports whether two maps differ only in their position in the chain.
-func sameContent(a, b *candmap.Map) (bool, error) {
-	x, err := says(a)
+// hasSameContent reports whether two maps differ only in their position in the chain.
+func hasSameContent(a, b *candmap.Map) (bool, error) {
+	x, err := encodeContent(a)
 	if err != nil {
 		return false, err
 	}
-	y, err := says(b)
+	y, err := encodeContent(b)
 	return bytes.Equal(x, y), err
 }
 

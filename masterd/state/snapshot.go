@@ -159,7 +159,7 @@ func (s *State) restore() error {
 	if err != nil {
 		return err
 	}
-	if same, err := sameContent(m, head); err != nil || !same {
+	if same, err := hasSameContent(m, head); err != nil || !same {
 		return errors.Join(errors.New("the head of the chain is not what the state yields"), err)
 	}
 	s.headMap, s.roster, s.index = head, roster, indexJobs(s.Jobs)
