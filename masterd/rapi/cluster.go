@@ -40,3 +40,13 @@ func (a *api) drainQueue(r *http.Request) (any, error) {
 func (a *api) redistributeConfig(r *http.Request) (any, error) {
 	return submitJob(a, r, ops.ClusterRedistConf, wire.Redistribute{EvenIfDrained: hasFlag(r, flagEvenIfDrained)})
 }
+
+func (a *api) verifyCluster(r *http.Request) (any, error) {
+	v := wire.Verify{IgnoreErrors: []string{}}
+	if r.ContentLength != 0 {
+		if err := decodeBody(r, &v); err != nil {
+			return nil, err
+		}
+	}
+	return submitJob(a, r, ops.ClusterVerify, v)
+}

@@ -97,13 +97,3 @@ func (a *api) removeNode(r *http.Request) (any, error) {
 	req := ops.NodeRemoveRequest{Force: hasFlag(r, flagForce)}
 	return submitNodeJob(a, r, ops.NodeRemove, &req, &req.NodeRequest)
 }
-
-func (a *api) verifyCluster(r *http.Request) (any, error) {
-	v := wire.Verify{IgnoreErrors: []string{}}
-	if r.ContentLength != 0 {
-		if err := decodeBody(r, &v); err != nil {
-			return nil, err
-		}
-	}
-	return submitJob(a, r, ops.ClusterVerify, v)
-}
