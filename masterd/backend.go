@@ -15,9 +15,13 @@ import (
 )
 
 var (
-	_ rapi.Backend    = (*Daemon)(nil)
-	_ rapi.Rememberer = (*Daemon)(nil)
-	_ rapi.KeyFinder  = (*Daemon)(nil)
+	_ rapi.Backend         = (*Daemon)(nil)
+	_ rapi.Rememberer      = (*Daemon)(nil)
+	_ rapi.KeyFinder       = (*Daemon)(nil)
+	_ rapi.RemainingLister = (*Daemon)(nil)
+	_ rapi.SearchDescriber = (*Daemon)(nil)
+	_ rapi.MapConfirmer    = (*Daemon)(nil)
+	_ rapi.LoginsReporter  = (*Daemon)(nil)
 )
 
 // State implements rapi.Backend.
@@ -139,12 +143,6 @@ func (d *Daemon) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKey
 	return calls{m}.RootKeys(ctx, node)
 }
 
-var (
-	_ rapi.RemainingLister = (*Daemon)(nil)
-	_ rapi.SearchDescriber = (*Daemon)(nil)
-	_ rapi.MapConfirmer    = (*Daemon)(nil)
-)
-
 // RefreshRemaining implements rapi.RemainingLister.
 func (d *Daemon) RefreshRemaining(ctx context.Context) (remaining.List, error) {
 	l, err := d.findLeader()
@@ -184,8 +182,6 @@ func (d *Daemon) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
 	}
 	return l.ConfirmMap(ctx)
 }
-
-var _ rapi.LoginsReporter = (*Daemon)(nil)
 
 // FetchLogins implements rapi.LoginsReporter.
 func (d *Daemon) FetchLogins(ctx context.Context, node cluster.NodeID) (rpc.LoginsReport, error) {

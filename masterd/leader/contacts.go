@@ -19,29 +19,11 @@ import (
 	"rolekey/rpc"
 )
 
-// Contact returns what is known of the last calls to a node.
-func (l *Leader) Contact(node cluster.NodeID) Contact { return l.push.contacts.getContact(node) }
-
-// Expect makes publications wait for a node again that had been given up.
-func (l *Leader) Expect(node cluster.NodeID) { l.push.contacts.resetFailures(node) }
-
-// Unacknowledged counts the nodes that have not confirmed that they follow the
-// newest map.
-func (l *Leader) Unacknowledged(st *state.State) int {
-	at, n := l.getPublishedMap().At(), 0
-	for id, node := range st.Nodes {
-		if c := l.push.contacts.getContact(id); !node.Flags.Offline && (at.Newer(c.Ack.Version) || !c.enforcesMap()) {
-			n++
-		}
-	}
-	return n
-}
-
 // contactTable remembers what each node acknowledged to this master last. After a change of master
 // it is empty. For a node that has not answered yet, it assumes the longest trust that the
 // parameters allow.
 type contactTable struct {
-	mu    sync.Mutex
+	mu    sync.Mutex // guards nodes and until
 	nodes map[cluster.NodeID]Contact
 	// until is when the lease of the newest beacon expires. A node that does not answer this
 	// master may have heard that beacon from others.
@@ -50,19 +32,35 @@ type contactTable struct {
 	clocks nodeClocks
 }
 
-// Contact is what a master knows of its last calls to a node.
+// Contact is what a master knows from its deliveries of maps and beacons to one node. It is a copy,
+// which needs no lock. It describes the last answer, and the failures since then:
+//
+//	At     Failures
+//	zero   0          no delivery has ended in this term
+//	zero   > 0        the node has not acknowledged anything to this master
+//	set    0          the node is taken to answer, and Ack is its latest answer
+//	set    > 0        the node has stopped answering or refuses; Ack may be outdated
+//
+// An answer clears the failures. A failure keeps the last answer, because the leases in it are needed
+// to tell how long the node may trust an old map.
+//
+// A node that keeps failing or answering slowly is given up. It still gets every map, but as a rule
+// no publication waits for it; see isAwaited. One quick answer, or [Leader.Expect], ends that.
 type Contact struct {
-	Ack      rpc.MapAck
-	At       time.Time // of the last answer; zero: none
-	asked    time.Time // of the last attempt
-	Failures int       // attempts since the last answer
-	slow     int       // slow answers since the last quick one
-	refused  bool      // the last attempt failed at once, because nothing listened
-	Err      string
-	code     cluster.Code // of Err
-	silence  health.Silence
+	Ack      rpc.MapAck // the last answer, with its expiry times limited to what a map can allow
+	At       time.Time  // when Ack arrived, by the master's clock
+	asked    time.Time  // when an attempt last began or ended; the reconciler's pause counts from it
+	Failures int        // failed attempts in a row
+	slow     int        // slow answers since the last quick one
 
-	leaseUntil time.Time // Ack.LeaseUntil as the node says it, without a limit
+	// These fields describe the last failure.
+	refused bool           // it came at once, because nothing listened
+	Err     string         // its text, as one line of limited length
+	code    cluster.Code   // its error code
+	silence health.Silence // its cause, as the status shows it
+
+	// These times are the node's claims.
+	leaseUntil time.Time // Ack.LeaseUntil before it was limited; it reveals a map dated in the future
 	freshAt    time.Time // the node's clock at its last answer with a fresh map
 }
 
@@ -75,12 +73,20 @@ const (
 // isGivenUp reports whether the node keeps failing, or answering slowly.
 func (c Contact) isGivenUp() bool { return c.Failures >= givenUpAfter || c.slow >= givenUpAsSlow }
 
-// isAwaited reports whether a publication waits for the node. Where nothing listened, that costs no
-// time: the call fails at once again, or noded is back.
-func (c Contact) isAwaited() bool { return !c.isGivenUp() || c.refused && c.slow < givenUpAsSlow }
+// isAwaited reports whether a publication waits for the node. It does so even for a node that was
+// given up because its port was closed: the call either fails at once again, or noded is back.
+func (c Contact) isAwaited() bool {
+	failsQuickly := c.refused && c.slow < givenUpAsSlow
+	return !c.isGivenUp() || failsQuickly
+}
 
 // enforcesMap reports whether the node enforces the whole map that it holds.
 func (c Contact) enforcesMap() bool { return c.Ack.EnforcesMap() }
+
+// enforcesVersion reports whether the node enforces the whole of a map, or of a newer one.
+func (c Contact) enforcesVersion(at cluster.Version) bool {
+	return !at.Newer(c.Ack.Version) && c.enforcesMap()
+}
 
 // enforcesKeys reports whether noded and sshd follow a map or a newer one, whatever masterd does.
 func (c Contact) enforcesKeys(at cluster.Version) bool {
@@ -108,7 +114,8 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 	ack.Callers = slices.Clone(ack.Callers[:min(len(ack.Callers), rpc.MaxCallers)])
 	claimed := ack.LeaseUntil
 	ack.LeaseUntil = pickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
-	if ack.SSHUntil = pickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease)); !ack.SSHUntil.IsZero() {
+	ack.SSHUntil = pickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease))
+	if !ack.SSHUntil.IsZero() {
 		ack.SSHUntil = pickLater(ack.SSHUntil, now)
 	}
 	ack.PeopleUntil = pickEarlier(ack.PeopleUntil, now.Add(candmap.MaxLease+candmap.MaxPeopleLease))
@@ -118,7 +125,9 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 	if ack.Fresh {
 		c.freshAt = cmp.Or(ack.Time, now)
 	}
-	if last := r.nodes[id]; slow > 0 && now.Add(-slow).Before(last.At) {
+	last := r.nodes[id]
+	overlapsLast := slow > 0 && now.Add(-slow).Before(last.At)
+	if overlapsLast {
 		c.slow = max(last.slow, 1) // calls that waited at the same time count as one
 	} else if slow > 0 {
 		c.slow = last.slow + 1
@@ -156,13 +165,16 @@ func sanitizeText(text string) string {
 // explainLag returns why a node does not follow a map, in its own words, and the code if it
 // refused the map. Both are empty if the node does not answer.
 func (c Contact) explainLag(at cluster.Version) (code, text string) {
+	unreachable := c.Failures > 0 && (c.code == cluster.CodeUnavailable || c.code == "")
+	notHeardYet := c.At.IsZero() && c.Failures == 0
 	switch {
-	case c.Failures > 0 && (c.code == cluster.CodeUnavailable || c.code == ""), c.At.IsZero() && c.Failures == 0:
+	case unreachable, notHeardYet:
 		return "", ""
 	case c.Failures > 0:
 		return string(c.code), c.Err
 	case at.Newer(c.Ack.Version):
-		return "", sanitizeText(strings.Join(append([]string{"it still follows map " + c.Ack.Version.String()}, c.Ack.Faults.ListTexts()...), "; "))
+		texts := append([]string{"it still follows map " + c.Ack.Version.String()}, c.Ack.Faults.ListTexts()...)
+		return "", sanitizeText(strings.Join(texts, "; "))
 	case c.Ack.OnlyMasterdLags:
 		return "", "sshd follows the map, but " + describeFaults(c.Ack)
 	}
@@ -214,7 +226,7 @@ func (r *contactTable) noteUnknownVoters(id cluster.NodeID) {
 	r.nodes[id] = c
 }
 
-// updateReadiness changes that part of a node's last acknowledgement.
+// updateReadiness changes the readiness in a node's last acknowledgement.
 func (r *contactTable) updateReadiness(id cluster.NodeID, update func(*readiness.Node)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -248,4 +260,23 @@ func (r *contactTable) getContact(id cluster.NodeID) Contact {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.nodes[id]
+}
+
+// Contact returns what is known of the last calls to a node.
+func (l *Leader) Contact(node cluster.NodeID) Contact { return l.push.contacts.getContact(node) }
+
+// Expect makes publications wait for a node again that had been given up.
+func (l *Leader) Expect(node cluster.NodeID) { l.push.contacts.resetFailures(node) }
+
+// Unacknowledged counts the nodes that have not confirmed that they follow the
+// newest map.
+func (l *Leader) Unacknowledged(st *state.State) int {
+	at, n := l.getPublishedMap().At(), 0
+	for id, node := range st.Nodes {
+		c := l.push.contacts.getContact(id)
+		if !node.Flags.Offline && !c.enforcesVersion(at) {
+			n++
+		}
+	}
+	return n
 }

@@ -21,7 +21,9 @@ func (r *contactTable) notePublished(until time.Time) {
 
 // findLeaseExpiry returns until when, at the latest, a node trusts the map that it holds, for calls and
 // for SSH logins.
-func (r *contactTable) findLeaseExpiry(id cluster.NodeID, lease, sshLease time.Duration, now time.Time) (rpcUntil, sshUntil time.Time) {
+func (r *contactTable) findLeaseExpiry(
+	id cluster.NodeID, lease, sshLease time.Duration, now time.Time,
+) (rpcUntil, sshUntil time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.nodes[id]
@@ -49,7 +51,8 @@ func (r *contactTable) findLeaseExpiry(id cluster.NodeID, lease, sshLease time.D
 // describeUnreachable returns until when, at the latest, an unreachable node trusts an older map,
 // and its sshd an older key.
 func (r *contactTable) describeUnreachable(n *state.Node, p state.Params, now time.Time) state.Unreachable {
-	rpcUntil, sshUntil := r.findLeaseExpiry(n.UUID, time.Duration(p.LeaseSeconds)*time.Second, time.Duration(p.SSHLeaseSeconds)*time.Second, now)
+	lease, sshLease := time.Duration(p.LeaseSeconds)*time.Second, time.Duration(p.SSHLeaseSeconds)*time.Second
+	rpcUntil, sshUntil := r.findLeaseExpiry(n.UUID, lease, sshLease, now)
 	u := state.Unreachable{Node: string(n.Name), RPCUntil: stampTime(rpcUntil), SSHUntil: stampTime(sshUntil)}
 	if p.Policy == cluster.PolicyBestEffort {
 		u.RPCUntil = nil // it trusts the map for ever
@@ -57,7 +60,7 @@ func (r *contactTable) describeUnreachable(n *state.Node, p state.Params, now ti
 	if r.getContact(n.UUID).Ack.SSHCommand {
 		u.SSHUntil = u.RPCUntil
 		if p.SSH().Authorize != cluster.AuthorizeCommand { // it may have changed to keys with an expiry time since
-			u.SSHUntil = stampTime(rpcUntil.Add(time.Duration(p.SSHLeaseSeconds) * time.Second))
+			u.SSHUntil = stampTime(rpcUntil.Add(sshLease))
 		}
 	}
 	if !p.SSHSetup || sshUntil.IsZero() {
@@ -90,7 +93,8 @@ func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 	st, out := l.cfg.Raft.State(), map[string]time.Time{}
 	records := readLeaseRecords(st, o)
 	for _, id := range o.missed {
-		if n := st.Node(id); n != nil && !l.Contact(id).lagsOnlyInMasterd(l.getPublishedMap().At()) {
+		n := st.Node(id)
+		if n != nil && !l.Contact(id).lagsOnlyInMasterd(l.getPublishedMap().At()) {
 			end := l.push.contacts.findPeopleExpiry(id, st.Params, l.now())
 			for _, longer := range records.ListLongerLeases(l.push.contacts.getContact(id).Ack.Version) {
 				end = pickLater(end, longer.People)
@@ -109,7 +113,8 @@ func (r *contactTable) findPeopleExpiry(id cluster.NodeID, p state.Params, now t
 	return pickLater(r.getContact(id).Ack.PeopleUntil, rpcUntil.Add(p.PeopleLease()))
 }
 
-// FindMargins returns what the nodes' clocks mean for the ends that this master states.
+// FindMargins returns what must be added to the expiry times that this master reports, because the
+// nodes' clocks may differ from its own.
 func (l *Leader) FindMargins() clocks.Margins {
 	st, now, seen := l.cfg.Raft.State(), l.now(), &l.push.contacts.clocks
 	lease := time.Duration(st.Params.LeaseSeconds) * time.Second
@@ -136,7 +141,8 @@ func (l *Leader) FindMargins() clocks.Margins {
 	return margins
 }
 
-// applyMargin replaces a node's expiries with the ends that can be promised.
+// applyMargin adds a margin to a node's expiry times. If the clocks allow no promise, it removes the
+// times and records why.
 func applyMargin(u *state.Unreachable, m clocks.Margin) {
 	convert := func(expiry *time.Time) *time.Time {
 		if expiry == nil || m.Doubt != "" {

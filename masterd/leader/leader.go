@@ -1,12 +1,3 @@
-// Package leader does the work of the elected master.
-//
-// A Leader commits every change as one raft entry, which holds the intent and the
-// candidate map that follows from it. It collects the signatures of a majority of the
-// voters on that map, and delivers the map to all nodes. It confirms the newest map by
-// beacons, runs the jobs, and makes the nodes match the intent.
-//
-// A map is published only after it is committed. The next Leader completes what this one
-// has begun. A Leader that cannot commit stops leading.
 package leader
 
 import (
@@ -48,39 +39,48 @@ type Config struct {
 	Log     *zap.Logger
 }
 
-// Leader is the master for one raft term. All that it starts ends with that term.
+// Leader is the master for one raft term. All that it starts ends with that term, and none of its
+// fields is stored: the next Leader has the replicated state, and asks the nodes for the rest.
+//
+// Call Run once. After Ready has reported true, the other methods may be called concurrently. There
+// is no lock for the whole Leader, so that a call to a slow node does not hold up unrelated work.
 type Leader struct {
-	cfg        Config
-	calls      required.ByLeader // the other methods of cfg.Nodes
-	push       *pusher
-	clock      *clock
-	access     *accessWatch
-	rootKeys   *rootKeyWatch
-	rotator    *rotator.Driver
-	unrecorded unrecorded
-	work       func(context.Context) error // runs the jobs
+	// New sets these fields. The values that they point to do their own locking.
+	cfg      Config
+	calls    required.ByLeader           // the methods of cfg.Nodes that the released interface lacks
+	push     *pusher                     // delivers maps and beacons, and holds the contacts
+	clock    *clock                      // the time that the voters have confirmed
+	access   *accessWatch                // the nodes' answers about remaining access
+	rootKeys *rootKeyWatch               // root's default SSH keys on each node
+	rotator  *rotator.Driver             // rotates the authorities for services
+	work     func(context.Context) error // runs the jobs
 
-	term    context.Context // ends with the term
-	ready   chan struct{}   // closed when this node has named itself master
-	wake    chan struct{}   // starts the next round of the reconciler at once
-	sooner  chan struct{}   // asks for a beacon at once
-	signed  chan struct{}   // tells that a map was signed
-	refused chan struct{}   // tells that a voter has refused a time
-	former  cluster.NodeID  // the previous master, if that was another node
-	watch   nodeWatch
+	// Run sets term and former before it closes ready. They do not change afterwards.
+	term   context.Context // ends with the term
+	former cluster.NodeID  // the previous master, if that was another node
+	ready  chan struct{}   // closed when a published map names this node as the master
+
+	// Each of these channels wakes one loop. It buffers one signal, and senders do not block.
+	wake    chan struct{} // start the next round of the reconciler
+	sooner  chan struct{} // send a beacon
+	signed  chan struct{} // make raft's voters follow the map, as after one was signed
+	refused chan struct{} // read the voters' clocks, because one has refused a time
 
 	newestRequest atomic.Pointer[mapRequest] // of the last map that this master committed
-
-	running  runningClock
-	restarts restartQueues
+	signing       atomic.Int32               // counts the changes that collect the signatures of their maps
 	workLocks
+
+	// The state of single tasks; see their types.
+	watch      nodeWatch
+	unrecorded unrecorded
+	running    runningClock
+	restarts   restartQueues
 	admissions admissions
-	signing    atomic.Int32 // counts the changes that collect the signatures of their maps
 	reconcilerState
 }
 
-// workLocks are locks for work that must be done one at a time. A caller can stop waiting for
-// them.
+// workLocks serialize work that must not overlap. Each is a channel of capacity 1: a send locks it,
+// and a receive unlocks it. Unlike with a mutex, a caller can stop waiting when its context ends.
 type workLocks struct {
 	publishing chan struct{} // collect signatures of maps
 	delivering chan struct{} // deliver the map of a new node
@@ -97,9 +97,20 @@ func newLocks() workLocks {
 // New makes a leader; Run runs it once.
 func New(cfg Config) *Leader {
 	l := &Leader{
-		cfg: cfg, clock: newClock(cfg.Now), ready: make(chan struct{}), wake: make(chan struct{}, 1), sooner: make(chan struct{}, 1), signed: make(chan struct{}, 1), workLocks: newLocks(),
-		refused:         make(chan struct{}, 1),
-		reconcilerState: reconcilerState{promotionQueued: map[cluster.NodeID]time.Time{}, isolationAsked: map[cluster.NodeID]time.Time{}, overruledAudited: map[cluster.NodeID]cluster.Digest{}, believed: map[cluster.NodeID]belief{}},
+		cfg:       cfg,
+		clock:     newClock(cfg.Now),
+		ready:     make(chan struct{}),
+		wake:      make(chan struct{}, 1),
+		sooner:    make(chan struct{}, 1),
+		signed:    make(chan struct{}, 1),
+		workLocks: newLocks(),
+		refused:   make(chan struct{}, 1),
+		reconcilerState: reconcilerState{
+			promotionQueued:  map[cluster.NodeID]time.Time{},
+			isolationAsked:   map[cluster.NodeID]time.Time{},
+			overruledAudited: map[cluster.NodeID]cluster.Digest{},
+			believed:         map[cluster.NodeID]belief{},
+		},
 	}
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
 	l.push, l.access, l.rootKeys = newPusher(&l.cfg), newAccessWatch(), newRootKeyWatch()
@@ -134,6 +145,7 @@ func (l *Leader) Run(ctx context.Context) error {
 	return err
 }
 
+// runTerm begins the term, and runs the master's loops until ctx ends or one of them fails.
 func (l *Leader) runTerm(ctx context.Context) error {
 	l.term = ctx
 	if err := l.beginTerm(ctx); err != nil {
@@ -194,7 +206,8 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 	if st.Master == l.cfg.Self {
 		return nil
 	}
-	result, err := l.commitCommand(ctx, state.KindSetMaster, state.SetMaster{Node: l.cfg.Self}, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
+	meta := state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}
+	result, err := l.commitCommand(ctx, state.KindSetMaster, state.SetMaster{Node: l.cfg.Self}, meta)
 	if err != nil {
 		return err
 	}

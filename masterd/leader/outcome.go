@@ -13,17 +13,22 @@ import (
 	"rolekey/rpc"
 )
 
-// Outcome is the result of one publication.
+// Outcome is the result of one publication. Each node that was not marked offline is in exactly one
+// of effective and missed, and acks has the answers of exactly the nodes in effective. The zero
+// Outcome means that nothing was published, or that the caller did not wait for the result.
+//
+// An Outcome is not updated: a missed node may confirm the map later, which only its [Contact] shows.
 type Outcome struct {
 	effective []cluster.NodeID // nodes that enforce this map or a newer one
-	missed    []cluster.NodeID
+	missed    []cluster.NodeID // nodes that had not confirmed that when the wait ended
 	acks      map[cluster.NodeID]rpc.MapAck
 }
 
+// answer is the result of a delivery to one node.
 type answer struct {
 	node cluster.NodeID
 	ack  rpc.MapAck
-	ok   bool
+	ok   bool // the node enforces the delivered map or a newer one
 }
 
 // addAnswer counts a node that confirmed the map.
@@ -43,8 +48,16 @@ func (o *Outcome) noteMissed(nodes []cluster.NodeID) {
 	}
 }
 
+// summarizeOutcome converts an Outcome to the form in which a job reports it.
 func (w worker) summarizeOutcome(o Outcome) engine.Spread {
-	s := engine.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
+	s := engine.Spread{
+		Done:        len(o.effective),
+		All:         len(o.effective) + len(o.missed),
+		Unreachable: w.l.listUnreachable(o),
+		Unsaved:     w.l.listUnsaved(o),
+		Notes:       describeOverruled(w.State(), o.acks),
+		PeopleUntil: w.l.listPeopleExpiry(o),
+	}
 	if len(o.missed) > 0 {
 		s.Allowance, s.HasConfirmed = w.l.FindMargins().Common.Allowance, w.hasConfirmed
 	}
@@ -74,19 +87,22 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 	var out []state.Unreachable
 	records := readLeaseRecords(st, o)
 	for _, id := range o.missed {
-		if n := st.Node(id); n != nil {
-			c := l.push.contacts.getContact(id)
-			u := l.push.contacts.describeUnreachable(n, st.Params, l.now())
-			extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
-			applyMargin(&u, margins.FindMargin(id))
-			if c.lagsOnlyInMasterd(l.getPublishedMap().At()) {
-				u.SSHUntil = stampTime(c.At)
-			}
-			u.Code, u.Answer = c.explainLag(l.getPublishedMap().At())
-			out = append(out, u)
-			l.cfg.Log.Warn("a node has not confirmed the map", zap.String("of", string(n.Name)), zap.Stringer("confirmed", c.Ack.Version),
-				zap.String("error", c.Err), zap.Strings("problems", c.Ack.Problems))
+		n := st.Node(id)
+		if n == nil {
+			continue
 		}
+		c := l.push.contacts.getContact(id)
+		u := l.push.contacts.describeUnreachable(n, st.Params, l.now())
+		extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
+		applyMargin(&u, margins.FindMargin(id))
+		if c.lagsOnlyInMasterd(l.getPublishedMap().At()) {
+			u.SSHUntil = stampTime(c.At) // sshd has followed the map since that answer at the latest
+		}
+		u.Code, u.Answer = c.explainLag(l.getPublishedMap().At())
+		out = append(out, u)
+		l.cfg.Log.Warn("a node has not confirmed the map",
+			zap.String("of", string(n.Name)), zap.Stringer("confirmed", c.Ack.Version),
+			zap.String("error", c.Err), zap.Strings("problems", c.Ack.Problems))
 	}
 	return out
 }
@@ -113,7 +129,9 @@ func listNotAsking(st *state.State, acks map[cluster.NodeID]rpc.MapAck) (nodes [
 		return nil
 	}
 	for _, n := range st.SortedNodes() {
-		if ack, ok := acks[n.UUID]; ok && !ack.SSHCommand && len(ack.Faults) > 0 {
+		ack, confirmed := acks[n.UUID]
+		failedToSwitch := confirmed && !ack.SSHCommand && len(ack.Faults) > 0
+		if failedToSwitch {
 			nodes = append(nodes, n.Name)
 		}
 	}

@@ -48,19 +48,22 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 	}
 	l.push.startBackground(func() { l.cfg.Raft.AnnounceCommit(l.term) }) // a voter signs only what it has applied
 	o, err := l.publishMap(ctx, result.Version, meta.RequestID, addsNewNode(body), before)
-	return result, o, voterclocks.SetOutcome(err, "the change is committed, and takes effect when a majority agrees with a master's clock")
+	return result, o, voterclocks.SetOutcome(err,
+		"the change is committed, and takes effect when a majority agrees with a master's clock")
 }
 
 // checkClock fails if no majority confirms the clock. It asks the voters only if the last
 // confirmation is older than a lease, or the wall clock has jumped since. No voter would
 // sign a map with a time in the future, and no other map could follow it.
 func (l *Leader) checkClock(ctx context.Context) error {
-	late := l.clock.checkConfirmed(l.getPublishedMap().Lease())
-	if late == nil && len(l.clock.listTimes()) == 1 {
+	unconfirmed := l.clock.checkConfirmed(l.getPublishedMap().Lease())
+	isTrusted := unconfirmed == nil && len(l.clock.listTimes()) == 1 // after a jump there are two times
+	if isTrusted {
 		return nil
 	}
-	if _, err := l.makeBeacon(ctx, beaconTimeout); err != nil && !errors.Is(err, signer.ErrClockOnly) {
-		return cmp.Or(late, err)
+	_, err := l.makeBeacon(ctx, beaconTimeout)
+	if err != nil && !errors.Is(err, signer.ErrClockOnly) {
+		return cmp.Or(unconfirmed, err)
 	}
 	return nil
 }
@@ -68,18 +71,21 @@ func (l *Leader) checkClock(ctx context.Context) error {
 // publishMap collects signatures for all committed maps up to v that lack them, and delivers
 // the newest to all nodes. It returns when every node that answers holds it, or when the
 // caller's context ends; then the publication goes on. The deliveries carry the ID of the
-// request.
-func (l *Leader) publishMap(ctx context.Context, v cluster.Version, request string, admission bool, before *candmap.Roster) (Outcome, error) {
+// request. admission says that the map only adds a new node; before is the roster that preceded it.
+func (l *Leader) publishMap(
+	ctx context.Context, v cluster.Version, request string, admission bool, before *candmap.Roster,
+) (Outcome, error) {
 	var o Outcome
 	var err error
 	ended := make(chan struct{})
 	l.signing.Add(1)
-	if !l.push.startBackground(func() {
+	started := l.push.startBackground(func() {
 		defer close(ended)
 		term := rpc.WithRequestID(l.term, request)
 		var d delivery
 		d, err = l.signMaps(term, v)
-		if l.signing.Add(-1); err == nil && admission {
+		l.signing.Add(-1)
+		if err == nil && admission {
 			o = l.deliverAdmission(term, v, before)
 		} else if err == nil {
 			o = l.push.deliverToAll(term, d, nil)
@@ -87,7 +93,8 @@ func (l *Leader) publishMap(ctx context.Context, v cluster.Version, request stri
 		if slices.ContainsFunc(o.missed, l.mayBeServing) {
 			l.requestBeacon() // others may reach these nodes, by gossip
 		}
-	}) {
+	})
+	if !started {
 		return Outcome{}, errClosing
 	}
 	select {
@@ -98,7 +105,8 @@ func (l *Leader) publishMap(ctx context.Context, v cluster.Version, request stri
 	}
 }
 
-// mayBeServing is false for a new node that still waits for the answer to its admission.
+// mayBeServing reports whether a node may accept calls. A new node does not while it waits for the
+// answer to its admission.
 func (l *Leader) mayBeServing(id cluster.NodeID) bool {
 	n := l.cfg.Raft.State().Node(id)
 	return n == nil || n.Joined || n.Incarnation > 1 || !l.push.contacts.getContact(id).At.IsZero()
@@ -132,7 +140,7 @@ func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, err
 	return l.buildDelivery(before), nil
 }
 
-// buildDelivery returns the published map, ready for nodes that hold the roster before.
+// buildDelivery returns a delivery of the published map, with what the roster has gained over before.
 func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	held := l.getPublishedMap()
 	d := delivery{env: held.Envelope, at: held.At()}
@@ -150,7 +158,9 @@ func listMoved(before, after *candmap.Roster) (moved []cluster.NodeID) {
 		return nil
 	}
 	for _, n := range after.Nodes() {
-		if old := before.Node(n.UUID); old != nil && old.Incarnation == n.Incarnation && !slices.Equal(old.Addresses, n.Addresses) {
+		old := before.Node(n.UUID)
+		sameInstallation := old != nil && old.Incarnation == n.Incarnation
+		if sameInstallation && !slices.Equal(old.Addresses, n.Addresses) {
 			moved = append(moved, n.UUID)
 		}
 	}

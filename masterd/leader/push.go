@@ -36,7 +36,11 @@ const (
 	rostersAtOnce = 32
 )
 
-// pusher delivers maps and beacons to all nodes in parallel, and notes their answers.
+// pusher delivers maps and beacons to all nodes in parallel, and notes their answers in contacts. It
+// is safe for concurrent use, and deliveries to the same node may overlap.
+//
+// A delivery can outlast the call that started it, but not Leader.Run: startBackground counts it in
+// pending, and drainDeliveries sets closed before it waits for pending.
 type pusher struct {
 	call     Nodes
 	contacts *contactTable
@@ -52,10 +56,11 @@ type pusher struct {
 	rosterSlots chan struct{} // held while a node gets the documents that it lacks
 	largeSlots  chan struct{} // held while a node gets a large map
 	deltas      deltaCache
-	mu          sync.Mutex
-	delivering  map[cluster.NodeID]int // counts the publications that are on their way to each node
-	closed      bool                   // startBackground refuses
-	pending     sync.WaitGroup         // deliveries that nobody waited for
+
+	mu         sync.Mutex             // guards delivering and closed
+	delivering map[cluster.NodeID]int // counts the publications that are on their way to each node
+	closed     bool                   // the term has ended
+	pending    sync.WaitGroup         // the goroutines of startBackground
 }
 
 // errClosing refuses work after the end of the term.
@@ -78,20 +83,25 @@ func (p *pusher) startBackground(f func()) bool {
 
 // delivery is one map, and the nodes that get it.
 type delivery struct {
-	nodes   []cluster.NodeID
-	offline []cluster.NodeID // they get it, too, but are not counted or waited for
-	moved   []cluster.NodeID // they are waited for, whatever has failed at their former addresses
-	env     candmap.Envelope
-	at      cluster.Version
-	docs    [][]byte
-	change  []byte // makes the new roster from the one before; nil: there is none
+	nodes   []cluster.NodeID // the nodes that the Outcome counts
+	offline []cluster.NodeID // these get the map, too, but are not counted or waited for
+	moved   []cluster.NodeID // nodes with new addresses, which are waited for even if they were given up
+	env     candmap.Envelope // the signed map
+	at      cluster.Version  // its version
+	docs    [][]byte         // the roster documents to send with it
+	change  []byte           // makes the new roster from the one before; nil: there is none
 }
 
 // newPusher makes the pusher of a term.
 func newPusher(cfg *Config) *pusher {
 	return &pusher{
-		call: cfg.Nodes, contacts: newContactTable(), now: cfg.Now, log: cfg.Log, chain: cfg.Keeper.Since, rosterSlots: make(chan struct{}, rostersAtOnce),
-		largeSlots: make(chan struct{}, largeAtOnce),
+		call:        cfg.Nodes,
+		contacts:    newContactTable(),
+		now:         cfg.Now,
+		log:         cfg.Log,
+		chain:       cfg.Keeper.Since,
+		rosterSlots: make(chan struct{}, rostersAtOnce),
+		largeSlots:  make(chan struct{}, largeAtOnce),
 		deltas: deltaCache{
 			findMap:  cfg.Keeper.FindMap,
 			previous: func() cluster.Digest { return cfg.Keeper.View().Map.Previous },
@@ -102,7 +112,7 @@ func newPusher(cfg *Config) *pusher {
 	}
 }
 
-// scaleTimeout returns a time limit as it is for this cluster.
+// scaleTimeout lengthens a time limit by perNode for each node of the cluster.
 func (p *pusher) scaleTimeout(limit time.Duration) time.Duration {
 	if p.size == nil {
 		return limit
@@ -110,7 +120,8 @@ func (p *pusher) scaleTimeout(limit time.Duration) time.Duration {
 	return limit + time.Duration(p.size())*perNode
 }
 
-// buildMessage returns what the nodes get first.
+// buildMessage returns the first message to each node: the map, with as much of the roster as
+// heavyDocs allows.
 func (d delivery) buildMessage() rpc.MapDelivery {
 	m := rpc.MapDelivery{Maps: []candmap.Envelope{d.env}}
 	switch change := [][]byte{d.change}; {
@@ -141,7 +152,9 @@ func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, a
 	what, listed := d.buildMessage(), map[cluster.NodeID]bool{}
 	for _, n := range d.nodes {
 		listed[n] = true
-		if p.startDelivery(ctx, n, d.at, what, answers) && (p.contacts.getContact(n).isAwaited() || slices.Contains(d.moved, n)) {
+		started := p.startDelivery(ctx, n, d.at, what, answers)
+		awaited := started && (p.contacts.getContact(n).isAwaited() || slices.Contains(d.moved, n))
+		if awaited {
 			waits[n] = true
 		}
 	}
@@ -173,7 +186,7 @@ func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 	asked := 0
 	for _, n := range d.nodes {
 		c := p.contacts.getContact(n)
-		if !c.At.IsZero() && !d.at.Newer(c.Ack.Version) && c.enforcesMap() {
+		if !c.At.IsZero() && c.enforcesVersion(d.at) {
 			o.addAnswer(answer{n, c.Ack, true})
 			continue
 		}
@@ -195,7 +208,9 @@ func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 
 // startDelivery delivers to one node in the background. After the end of the term it returns false
 // instead.
-func (p *pusher) startDelivery(ctx context.Context, n cluster.NodeID, at cluster.Version, what rpc.MapDelivery, answers chan<- answer) bool {
+func (p *pusher) startDelivery(
+	ctx context.Context, n cluster.NodeID, at cluster.Version, what rpc.MapDelivery, answers chan<- answer,
+) bool {
 	p.countDelivery(n, 1)
 	return p.startBackground(func() {
 		var ack rpc.MapAck
@@ -204,7 +219,8 @@ func (p *pusher) startDelivery(ctx context.Context, n cluster.NodeID, at cluster
 			return err
 		})
 		p.countDelivery(n, -1)
-		answers <- answer{n, ack, err == nil && !at.Newer(ack.Version) && ack.EnforcesMap()}
+		confirmed := err == nil && !at.Newer(ack.Version) && ack.EnforcesMap()
+		answers <- answer{n, ack, confirmed}
 	})
 }
 
@@ -234,7 +250,9 @@ func (p *pusher) deliverToNode(parent context.Context, node cluster.NodeID, what
 		what = rpc.MapDelivery{Maps: what.Maps} // the map alone revokes roles; the roster follows in parts
 		ack, err = calls.putNewestMap(parent, what)
 	}
-	if c := cluster.CodeOf(err); c == cluster.CodeBadSignature || c == cluster.CodeConflict {
+	code := cluster.CodeOf(err)
+	needsChain := code == cluster.CodeBadSignature || code == cluster.CodeConflict
+	if needsChain {
 		// If the chain is too long for one delivery, the next one continues after the map
 		// that the node acknowledged.
 		if maps := p.chain(p.contacts.getContact(node).Ack.Version); len(maps) > 0 {
@@ -249,7 +267,8 @@ func (p *pusher) deliverToNode(parent context.Context, node cluster.NodeID, what
 }
 
 // deliverBeacon delivers a beacon to every node and returns when all have answered or
-// failed. No node waits for a slot: silent ones would hold them all until the lease has expired.
+// failed. The number of parallel calls is not limited: otherwise calls to silent nodes could delay
+// the others until their leases expire.
 func (p *pusher) deliverBeacon(parent context.Context, nodes []cluster.NodeID, env candmap.Envelope) {
 	ctx, cancel := context.WithTimeout(parent, p.scaleTimeout(beaconTimeout))
 	defer cancel()

@@ -38,13 +38,15 @@ type accessWatch struct {
 	turn        chan struct{} // held while confirmations are committed
 }
 
-// accessAnswers are the answers of one incarnation of a node.
+// accessAnswers are the answers of one incarnation of a node. Requests are numbered because they may
+// overlap. Neither stored nor ended exceeds number. If ended exceeds stored, a request has failed since
+// the report was fetched, so the report may be outdated.
 type accessAnswers struct {
 	incarnation uint64
 	report      *access.Report
 	reportError string
-	generation  uint64
-	erased      cluster.Version
+	generation  uint64          // of the lock that the node uses
+	erased      cluster.Version // a map under which it had no keys of a candidate
 	services    access.Services
 	features    int
 
@@ -109,7 +111,12 @@ func (w *accessWatch) noteRead(at *time.Time, now time.Time) {
 // observeAccess returns all that this master knows about remaining access.
 func (l *Leader) observeAccess() access.Input {
 	st := l.cfg.Raft.State()
-	in := access.Input{State: st, Revocations: l.access.listRevocations(st), Nodes: make(map[cluster.NodeID]access.Node, len(st.Nodes)), Now: l.now()}
+	in := access.Input{
+		State:       st,
+		Revocations: l.access.listRevocations(st),
+		Nodes:       make(map[cluster.NodeID]access.Node, len(st.Nodes)),
+		Now:         l.now(),
+	}
 	for id, n := range st.Nodes {
 		in.Nodes[id] = l.observeNode(n, st.Head().Version)
 	}
@@ -129,11 +136,16 @@ func (l *Leader) observeAccess() access.Input {
 func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 	c, a := l.push.contacts.getContact(n.UUID), l.access.getAnswers(n)
 	out := access.Node{
-		Ack: c.Ack, Heard: c.At, FreshAt: c.freshAt, Silence: c.silence, Enforces: !c.At.IsZero() && c.enforcesKeys(c.Ack.Version), Answers: !c.At.IsZero() && c.Failures == 0,
-		Report: a.report, ReportError: a.reportError, Generation: a.generation, Erased: a.erased, Services: a.services, Features: a.features,
+		Ack: c.Ack, Heard: c.At, FreshAt: c.freshAt, Silence: c.silence,
+		Enforces: !c.At.IsZero() && c.enforcesKeys(c.Ack.Version),
+		Answers:  !c.At.IsZero() && c.Failures == 0,
+		Report:   a.report, ReportError: a.reportError,
+		Generation: a.generation, Erased: a.erased, Services: a.services, Features: a.features,
 		MissedReport: a.ended > a.stored,
 	}
-	if code, text := c.explainLag(head); code != "" || out.Answers && !out.Enforces {
+	code, text := c.explainLag(head)
+	refusesOrLags := code != "" || out.Answers && !out.Enforces
+	if refusesOrLags {
 		out.Answers, out.Problem = true, text
 	}
 	return out

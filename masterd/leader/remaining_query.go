@@ -20,6 +20,9 @@ import (
 	"rolekey/rpc"
 )
 
+// This file asks the nodes about remaining access, and notes their answers in Leader.access. Package
+// access judges them. A failed call adds no evidence, so what it should have confirmed stays open.
+
 // Limits of the requests about remaining access.
 const (
 	accessAtOnce  = 128
@@ -28,8 +31,8 @@ const (
 	accessPerNode = 5 * time.Millisecond
 )
 
-// askAboutAccess asks the nodes that have something unsettled. With everybody, it also asks all
-// others for their reports.
+// askAboutAccess asks the nodes for which package access has open questions. If everybody is set, it
+// also asks every node for a report with a new search for keys.
 func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, everybody bool) {
 	questions := access.ListQuestions(in)
 	for id := range in.State.Nodes {
@@ -54,15 +57,19 @@ func (l *Leader) askNodes(ctx context.Context, st *state.State, questions map[cl
 			order = append(order, id)
 		}
 	}
-	task.ForEach(append(order, silent...), accessAtOnce, func(_ int, id cluster.NodeID) { l.askNode(ctx, st, st.Node(id), questions[id]) })
+	task.ForEach(append(order, silent...), accessAtOnce, func(_ int, id cluster.NodeID) {
+		l.askNode(ctx, st, st.Node(id), questions[id])
+	})
 }
 
-// askNode asks one node, and notes its answers.
+// askNode asks one node, and notes its answers. It delivers the newest map first, so that the answers
+// describe the node after the revocation.
 func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q access.Questions) {
-	a := l.access.updateAnswers(n, func(a *accessAnswers) { a.noteRequest(st.Head().Version, l.now()) })
-	defer l.access.updateAnswers(n, func(now *accessAnswers) {
-		if now.busy--; q.Report {
-			now.ended = max(now.ended, a.number)
+	number := l.access.updateAnswers(n, func(a *accessAnswers) { a.noteRequest(st.Head().Version, l.now()) }).number
+	defer l.access.updateAnswers(n, func(a *accessAnswers) {
+		a.busy--
+		if q.Report {
+			a.ended = max(a.ended, number)
 		}
 	})
 	if !l.contactNode(ctx, n) {
@@ -72,7 +79,7 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 	defer cancel()
 	var all task.Fanout
 	if q.Report {
-		all.Go(func() { l.askReport(ctx, n, a.number, q.Search) })
+		all.Go(func() { l.askReport(ctx, n, number, q.Search) })
 	}
 	if q.Lock && !l.push.contacts.getContact(n.UUID).Ack.MasterdLocked {
 		all.Go(func() { l.askLock(ctx, n, st.Lock) })
@@ -90,10 +97,12 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 // and reports whether the node answers. A node that has failed before gets little time.
 func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	c, held := l.push.contacts.getContact(n.UUID), l.getPublishedMap()
-	if c.Failures == 0 && c.enforcesKeys(held.At()) && !c.Ack.MasterdLocked {
+	upToDate := c.Failures == 0 && c.enforcesKeys(held.At()) && !c.Ack.MasterdLocked
+	if upToDate {
 		return true
 	}
-	if c.Failures > 0 || n.Flags.Offline && c.At.IsZero() {
+	probablyDown := c.Failures > 0 || n.Flags.Offline && c.At.IsZero()
+	if probablyDown {
 		var cancel context.CancelFunc
 		ctx, cancel = slack.WithTimeout(ctx, givenUpTimeout)
 		defer cancel()
@@ -102,6 +111,8 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	return err == nil
 }
 
+// askReport fetches a node's access report for the request with this number. Requests may overlap, and
+// the report of an earlier one never replaces that of a later one.
 func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, search bool) {
 	before, asked := l.observeNode(n, l.getPublishedMap().At()), l.now()
 	reply, partial, err := l.fetchAccess(ctx, n.UUID, search)
@@ -113,8 +124,10 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 		reply.Version = before.Ack.Version
 	}
 	report := access.NewReport(before, reply, asked)
-	if report.Partial = partial; !before.Enforces {
-		if s, err := l.cfg.Nodes.State(ctx, n.UUID); err == nil { // otherwise its acknowledgement decides
+	report.Partial = partial
+	if !before.Enforces {
+		// Ask which keys the node has written. Without an answer, its acknowledgement decides.
+		if s, err := l.cfg.Nodes.State(ctx, n.UUID); err == nil {
 			report.Written = slices.Concat(s.People, s.Authorized)
 		}
 	}
@@ -125,9 +138,11 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 	})
 }
 
-// fetchAccess gets a node's report. A node of 0.2.0 lists only its other lines, and one of 0.1.0,
-// which knows no people, nothing; then partial is true.
-func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID, search bool) (reply rpc.AccessReport, partial bool, err error) {
+// fetchAccess gets a node's report. It is partial for older releases: a node of 0.2.0 lists only the
+// key lines that Rolekey does not manage, and one of 0.1.0, which knows no people, lists nothing.
+func (l *Leader) fetchAccess(
+	ctx context.Context, node cluster.NodeID, search bool,
+) (reply rpc.AccessReport, partial bool, err error) {
 	if l.cfg.Access != nil {
 		if search {
 			reply, err = l.calls.SearchAccess(ctx, node)
@@ -140,29 +155,47 @@ func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID, search bo
 		}
 	}
 	reply.RootKeys, err = l.cfg.Nodes.RootKeys(ctx, node)
-	if cluster.CodeOf(err) == cluster.CodeNotFound && l.cfg.Raft.State().FeatureLevel < state.LevelPeople {
+	predatesPeople := cluster.CodeOf(err) == cluster.CodeNotFound && l.cfg.Raft.State().FeatureLevel < state.LevelPeople
+	if predatesPeople {
 		err = nil
 	}
 	return reply, true, err
 }
 
+// askLock notes which generation of the lock a candidate uses. A claim above the state's generation
+// counts as the state's.
 func (l *Leader) askLock(ctx context.Context, n *state.Node, lock state.Lock) {
-	if reply, err := l.cfg.Nodes.Lock(ctx, n.UUID, rpc.LockRequest{Generation: lock.Generation, On: lock.On}); err == nil {
-		l.access.updateAnswers(n, func(a *accessAnswers) { a.generation = max(a.generation, min(reply.Generation, lock.Generation)) })
+	reply, err := l.cfg.Nodes.Lock(ctx, n.UUID, rpc.LockRequest{Generation: lock.Generation, On: lock.On})
+	if err == nil {
+		l.access.updateAnswers(n, func(a *accessAnswers) {
+			a.generation = max(a.generation, min(reply.Generation, lock.Generation))
+		})
 	}
 }
 
-// askServices gives the node a moment to fetch the newest revocation lists.
+// askServices notes which revocation lists a node's services have loaded. The node gets a second to
+// fetch the newest ones.
 func (l *Leader) askServices(ctx context.Context, st *state.State, n *state.Node) {
-	want := rpc.GrantsSettleRequest{Trust: st.Roster().Settings().Grants, List: st.Roster().Node(n.UUID).Grants, WaitMS: time.Second.Milliseconds()}
+	want := rpc.GrantsSettleRequest{
+		Trust:  st.Roster().Settings().Grants,
+		List:   st.Roster().Node(n.UUID).Grants,
+		WaitMS: time.Second.Milliseconds(),
+	}
 	if report, err := l.cfg.Nodes.GrantsSettle(ctx, n.UUID, want); err == nil {
 		services := access.NewServices(st.GrantsOf(n.UUID), &report)
 		l.access.updateAnswers(n, func(a *accessAnswers) { a.services = services })
 	}
 }
 
+// askErased asks a former candidate whether its keys are gone, and notes it if so. The answer does not
+// count if it names a map that is not published yet, because it would then cover later demotions.
 func (l *Leader) askErased(ctx context.Context, n *state.Node) {
-	if s, err := l.cfg.Nodes.State(ctx, n.UUID); err == nil && !s.MasterKeys && !s.MasterdLocked && len(s.KeyFiles) == 0 && !s.Version.Newer(l.getPublishedMap().At()) {
+	s, err := l.cfg.Nodes.State(ctx, n.UUID)
+	if err != nil {
+		return
+	}
+	hasKeys := s.MasterKeys || s.MasterdLocked || len(s.KeyFiles) > 0 // locked keys are still on the disk
+	if !hasKeys && !s.Version.Newer(l.getPublishedMap().At()) {
 		l.noteErased(n, s.Version)
 	}
 }
@@ -172,8 +205,8 @@ func (l *Leader) noteErased(n *state.Node, version cluster.Version) {
 	l.access.updateAnswers(n, func(a *accessAnswers) { a.erased = version })
 }
 
-// storeConfirmations commits what the nodes have confirmed, if that is new. After a failure, the
-// next master lists more than is open until the nodes have answered it.
+// storeConfirmations commits what the nodes have newly confirmed. A failure is safe and only logged: the
+// next master then reports these revocations as open until the nodes have answered it, too.
 func (l *Leader) storeConfirmations(ctx context.Context) {
 	if l.cfg.Raft.State().FeatureLevel < state.LevelVerbatim {
 		return
@@ -189,13 +222,14 @@ func (l *Leader) storeConfirmations(ctx context.Context) {
 		return
 	}
 	meta := state.Meta{Time: candmap.Stamp(l.now()), Actor: selfActor, RequestID: rpc.NewRequestID()}
-	if _, err := l.proposeCommand(ctx, state.KindRevocationsConfirm, confirm, meta); err != nil && ctx.Err() == nil {
+	_, err := l.proposeCommand(ctx, state.KindRevocationsConfirm, confirm, meta)
+	if err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("what the nodes confirmed of revocations is not stored yet", zap.Error(err))
 	}
 }
 
-// SurveyNodes implements access.Prover. The job has just sent its map to all nodes that are online, so
-// one whose last delivery has failed gets no second wait. An offline node holds up no change.
+// SurveyNodes implements access.Prover. It skips nodes whose last delivery failed, because the job has
+// just tried to reach them with its map. Offline nodes get only givenUpTimeout to answer.
 func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	l, st := w.l, w.State()
 	online, offline := map[cluster.NodeID]access.Questions{}, map[cluster.NodeID]access.Questions{}

@@ -25,7 +25,9 @@ import (
 	"rolekey/rpc"
 )
 
-// worker is what jobs use of the leader. Calls to a single node go to Nodes directly.
+// worker is the Leader as jobs see it: it implements engine.Master. It is a separate type so that
+// these methods stay out of Leader's released API, and it has no state of its own. Calls to a single
+// node go to the embedded Nodes, unless a method of worker overrides them.
 type worker struct {
 	Nodes
 	l *Leader
@@ -95,12 +97,13 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	if gone.Flags.Offline {
 		return nil
 	}
-	told, cancel := slack.WithTimeout(ctx, pushTimeout)
+	bounded, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	held := w.l.getPublishedMap()
 	d := rpc.MapDelivery{Maps: append(w.l.cfg.Keeper.Chain(), held.Envelope), Docs: w.State().Roster().DocList()}
-	if _, err := w.PutMapAt(told, makeTarget(gone, gone.Addresses[0]), d); err != nil {
-		return cluster.Errorf(cluster.CodeUnavailable, "node %s was not told that it is removed; the other nodes refuse it: %v", gone.Name, err)
+	if _, err := w.PutMapAt(bounded, makeTarget(gone, gone.Addresses[0]), d); err != nil {
+		return cluster.Errorf(cluster.CodeUnavailable,
+			"node %s was not told that it is removed; the other nodes refuse it: %v", gone.Name, err)
 	}
 	defer w.l.askRemovedForRootKeys(ctx, gone)
 	if !gone.Flags.MasterCandidate {
@@ -124,7 +127,8 @@ func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 		return err
 	}
 	if level := w.State().FeatureLevel; max(v.Features, v.Knows) < level {
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "its noded, %.60s, knows feature level %d, and the cluster is at level %d", v.Software, v.Features, level).
+		return cluster.Errorf(cluster.CodeUnsupportedFormat,
+			"its noded, %.60s, knows feature level %d, and the cluster is at level %d", v.Software, v.Features, level).
 			WithHint("upgrade rolekey on that node first")
 	}
 	w.l.Expect(node)
@@ -147,10 +151,12 @@ func (w worker) AnswersAt(ctx context.Context, node cluster.NodeID, addr netip.A
 	return err
 }
 
-// makeTarget is a node's noded at an address that the roster may not list.
+// makeTarget returns the target for a node's noded at an address that the roster may not list. The
+// server must show one of the node's pinned keys.
 func makeTarget(n *state.Node, addr netip.Addr) rpc.Target {
 	return rpc.Target{Addr: netip.AddrPortFrom(addr, n.Ports.Noded), Expect: func(cs tls.ConnectionState) error {
-		if len(cs.PeerCertificates) != 1 || !slices.Contains(n.Server, pki.PinOf(cs.PeerCertificates[0])) {
+		isPinned := len(cs.PeerCertificates) == 1 && slices.Contains(n.Server, pki.PinOf(cs.PeerCertificates[0]))
+		if !isPinned {
 			return fmt.Errorf("another server than node %s answers at %s", n.Name, addr)
 		}
 		return nil
@@ -182,12 +188,16 @@ func (w worker) Verify(ctx context.Context, op json.RawMessage, tell func(string
 func (w worker) Voting(ctx context.Context) roles.View { return w.l.probeVoters(ctx) }
 
 // DisableLines implements engine.Master.
-func (w worker) DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
+func (w worker) DisableLines(
+	ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest,
+) (rpc.DisableLinesReply, error) {
 	return w.l.calls.DisableLines(ctx, node, r)
 }
 
 // KillLeftovers implements engine.Master.
-func (w worker) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
+func (w worker) KillLeftovers(
+	ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest,
+) (rpc.KillLeftoversReply, error) {
 	return w.l.calls.KillLeftovers(ctx, node, r)
 }
 
@@ -197,7 +207,8 @@ func (w worker) ListKeySources() []cluster.Name { return access.ListKeySources(w
 // Audit implements engine.Master.
 func (w worker) Audit(e audit.Event) { w.l.cfg.Audit.Write(e) }
 
-// verifier is what verify asks: nodes, and the hooks on them.
+// verifier is the Leader as package verify sees it. It has the fields of worker, so that each can be
+// converted to the other.
 type verifier struct {
 	Nodes
 	l *Leader
