@@ -13,8 +13,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Every write passes guardWrite, with its declaration from package ops. Only this file submits
-// jobs and commits commands, and only calls.go uses the backend's other methods that write.
+// Every write passes checkCaller and then checkMaster, with its declaration from package ops. There
+// are three kinds: submitJob queues a job, commitCommand commits without one, and runCall does the
+// rest. Only this file submits jobs and commits commands, and only calls.go uses the backend's other
+// methods that write, so that a handler cannot forget the checks.
 
 // checkCaller refuses a caller who may not ask for an operation.
 func checkCaller(r *http.Request, op ops.Info) error {
@@ -26,7 +28,7 @@ func checkCaller(r *http.Request, op ops.Info) error {
 	case !c.Permission.Allows(op.Permission):
 		return errForbidden
 	case !c.Local && !op.OverRAPI:
-		return op.Forbidden // nil: the job fails
+		return op.Forbidden // if this is nil, the job is queued and fails when it runs
 	}
 	return nil
 }
@@ -45,7 +47,8 @@ type officeChecker interface {
 	CheckOffice(ctx context.Context) error
 }
 
-// checkOffice returns why this node does not work as master, or nil.
+// checkOffice returns why this node does not work as master, or nil. For a GET, the error omits what
+// has become of the change, because there is none.
 func (a *api) checkOffice(r *http.Request) error {
 	b, ok := a.b.(officeChecker)
 	switch {
@@ -57,7 +60,8 @@ func (a *api) checkOffice(r *http.Request) error {
 	return b.CheckOffice(r.Context())
 }
 
-// checkMaster returns the state if this node is the master, and the cluster has a feature level.
+// checkMaster returns the state. It fails unless this node is the master, and the cluster has at least
+// the given feature level.
 func (a *api) checkMaster(r *http.Request, level int) (*state.State, error) {
 	if err := a.checkOffice(r); err != nil {
 		return nil, err
@@ -76,7 +80,9 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 	if err := checkCaller(r, op); err != nil {
 		return 0, err
 	}
-	if id, err := a.findSubmittedJob(r); id != 0 || err != nil { // also a former master answers this
+	// A repeated request gets the number of its first job, even if this node is no longer the master.
+	id, err := a.findSubmittedJob(r)
+	if id != 0 || err != nil {
 		return id, err
 	}
 	s, err := a.checkMaster(r, op.Level)
@@ -90,12 +96,18 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 	if err := checkIgnoreHooks(options, op.IsRevocation(encoded.Body)); err != nil {
 		return 0, err
 	}
-	id, err := a.b.Submit(r.Context(), []json.RawMessage{encoded.Body}, []string{encoded.Summary}, nameActor(r), requestID(r))
+	bodies, summaries := []json.RawMessage{encoded.Body}, []string{encoded.Summary}
+	id, err = a.b.Submit(r.Context(), bodies, summaries, nameActor(r), requestID(r))
 	return id, a.explainLostLeadership(err)
 }
 
 func readOptions(r *http.Request) opcode.Options {
-	return opcode.Options{DryRun: hasFlag(r, flagDryRun), NoRotate: hasFlag(r, flagNoRotate), RAPI: !getCaller(r).Local, IgnoreHooks: hasFlag(r, flagIgnoreHooks)}
+	return opcode.Options{
+		DryRun:      hasFlag(r, flagDryRun),
+		NoRotate:    hasFlag(r, flagNoRotate),
+		RAPI:        !getCaller(r).Local,
+		IgnoreHooks: hasFlag(r, flagIgnoreHooks),
+	}
 }
 
 // checkIgnoreHooks refuses to skip the hooks of anything but a revocation by root.
@@ -124,7 +136,7 @@ func (a *api) commitCommand(r *http.Request, c ops.Command) error {
 	return a.explainLostLeadership(a.b.Change(r.Context(), c.Kind(), c.Body(), nameActor(r), requestID(r)))
 }
 
-// callBody carries out a request that is allowed in a state, and returns the answer.
+// callBody carries out a request that has passed its checks against s, and returns the answer.
 type callBody[R any] func(r *http.Request, s *state.State, req R) (any, error)
 
 // runCall makes the checks that a call declares, and carries it out.
@@ -145,13 +157,13 @@ func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBo
 		}
 	}
 	out, err := do(r, s, req)
-	if cluster.CodeOf(err) == cluster.CodeNotMaster { // it was the master when it began
+	if cluster.CodeOf(err) == cluster.CodeNotMaster { // leadership was lost midway, so the call may have had an effect
 		err = unsureError{err}
 	}
 	return out, err
 }
 
-// decodeCall is runCall for a request that is the body.
+// decodeCall decodes the HTTP body as the request of a call, and passes it to runCall.
 func decodeCall[R any](a *api, r *http.Request, call *ops.Call[R], do callBody[R]) (any, error) {
 	var req R
 	if err := decodeBody(r, &req); err != nil {
@@ -169,6 +181,7 @@ func (a *api) explainLostLeadership(err error) error {
 	if now := a.b.Ready(); errors.Is(now, &cluster.Error{Code: cluster.CodeNotMaster}) {
 		return unsureError{now}
 	}
-	return cluster.Errorf(cluster.CodeNoQuorum, "this node stopped being the master while it made the change, which may still take effect").
+	return cluster.Errorf(cluster.CodeNoQuorum,
+		"this node stopped being the master while it made the change, which may still take effect").
 		WithHint("when the cluster has a master again, see gnt-job list there before you repeat the command")
 }

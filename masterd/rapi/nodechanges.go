@@ -11,11 +11,17 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
+// The handlers in this file change nothing themselves. Each queues a job through submitJob, which
+// checks the caller, and answers with the job's number.
+
+// maxNodeRef limits the name or UUID in a path. It is the length of the longest DNS name.
+const maxNodeRef = 253
+
 // resolveNodeName returns the name of the node in the request's path. If the node is not known,
 // the job fails and not the request, as in Ganeti.
 func (a *api) resolveNodeName(r *http.Request) (string, error) {
 	ref := mux.Vars(r)["node"]
-	if len(ref) > 253 {
+	if len(ref) > maxNodeRef {
 		return "", errNotFound
 	}
 	s, err := a.b.State()
@@ -30,7 +36,9 @@ func (a *api) resolveNodeName(r *http.Request) (string, error) {
 
 // submitNodeJob queues a job about the node in the request's path. node is the part of req that
 // names it.
-func submitNodeJob[R any](a *api, r *http.Request, job *ops.Job[R], req *R, node *ops.NodeRequest) (id int64, err error) {
+func submitNodeJob[R any](
+	a *api, r *http.Request, job *ops.Job[R], req *R, node *ops.NodeRequest,
+) (id int64, err error) {
 	if node.Node, err = a.resolveNodeName(r); err != nil {
 		return 0, err
 	}
@@ -45,6 +53,8 @@ func (a *api) modifyNode(r *http.Request) (any, error) {
 	return a.submitModification(r, req)
 }
 
+// submitModification queues a change of a node's role or addresses. "rolekey ganeti sync" may ask for
+// only some of these changes.
 func (a *api) submitModification(r *http.Request, req ops.NodeModifyRequest) (any, error) {
 	if getCaller(r).isGanetiSync() {
 		if err := req.CheckSyncRequest(); err != nil {
@@ -70,6 +80,7 @@ func (a *api) acceptHostKeys(r *http.Request) (any, error) {
 	return submitNodeJob(a, r, ops.NodeAcceptHostKeys, &req, &req.NodeRequest)
 }
 
+// setRole is modifyNode for a body that is the name of a role. Only a failover gives the master role.
 func (a *api) setRole(r *http.Request) (any, error) {
 	var word string
 	if err := decodeBody(r, &word); err != nil {

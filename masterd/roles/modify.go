@@ -16,11 +16,17 @@ type Modify struct {
 	Offline         *bool  `json:"offline"`
 	MasterCapable   *bool  `json:"master_capable"`
 	VMCapable       *bool  `json:"vm_capable"`
-	AutoPromote     bool   `json:"auto_promote"`
-	Force           bool   `json:"force"` // root accepts that a node which was in a scope becomes master capable
-	RAPI            bool   `json:"rapi"`  // the request came over RAPI, which may promote nodes only if the cluster allows it
-	GanetiSync      bool   `json:"-"`     // the request is one of "rolekey ganeti sync", and sets only MasterCandidate
-	NoPromotion     bool   `json:"-"`     // the node is not promoted automatically, even if the pool has room
+
+	// AutoPromote allows other nodes to be promoted in place of a demoted one.
+	AutoPromote bool `json:"auto_promote"`
+	// Force says that root accepts that a node which was in a scope becomes master capable.
+	Force bool `json:"force"`
+	// RAPI says that the request came over RAPI, which may promote nodes only if the cluster allows it.
+	RAPI bool `json:"rapi"`
+	// GanetiSync says that the request is one of "rolekey ganeti sync", and sets only MasterCandidate.
+	GanetiSync bool `json:"-"`
+	// NoPromotion keeps the node from being promoted automatically, even if the pool has room.
+	NoPromotion bool `json:"-"`
 }
 
 // Find returns the node that ref names; see state.State.Find.
@@ -31,7 +37,8 @@ func Find(s *state.State, ref string) (*state.Node, error) {
 	if len(ref) > 64 {
 		ref = ref[:64] + "…"
 	}
-	return nil, refuse(UnknownEntity, "Node '%s' not known", ref).withFileHint("After node:, write a name that gnt-node list shows")
+	return nil, refuse(UnknownEntity, "Node '%s' not known", ref).
+		withFileHint("After node:, write a name that gnt-node list shows")
 }
 
 // PlanModify plans a change of flags, with the semantics of Ganeti's
@@ -44,7 +51,8 @@ func PlanModify(s *state.State, req Modify) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	m := modification{s: s, n: n, req: req, asked: req, adminDemotes: is(req.MasterCandidate, false) && !req.GanetiSync}
+	m := modification{s: s, n: n, req: req, asked: req}
+	m.adminDemotes = is(req.MasterCandidate, false) && !req.GanetiSync
 	if err := m.checkPrereq(); err != nil {
 		return Plan{}, err
 	}
@@ -88,7 +96,11 @@ func (r Modify) mightDemote() bool {
 // adjustsPool reports whether other nodes may be promoted to replace a demoted one.
 func (r Modify) adjustsPool() bool { return r.AutoPromote && r.mightDemote() }
 
-// modification turns a request into a plan. It removes flags without effect from req.
+// modification turns a request into a plan. It only reads the state s and the node n.
+//
+// After the checks, PlanModify rewrites req into what will happen: it drops flags without effect, and
+// adds the promotion or demotion that the others imply. Each rewrite adds a message for the job's log.
+// Decisions that depend on what the caller said use asked and adminDemotes, which do not change.
 type modification struct {
 	s            *state.State
 	n            *state.Node
@@ -98,22 +110,30 @@ type modification struct {
 	messages     []Message
 }
 
+func (m *modification) addInfo(format string, args ...any) {
+	m.messages = append(m.messages, info(format, args...))
+}
+
+// checkPrereq refuses a request that the node's role, the caller or the size of the pool rules out.
 func (m *modification) checkPrereq() error {
 	r, n := m.req, m.n
-	if (r.MasterCandidate != nil || r.Drained != nil || r.Offline != nil) && n.UUID == m.s.Master {
+	setsRole := r.MasterCandidate != nil || r.Drained != nil || r.Offline != nil
+	if setsRole && n.UUID == m.s.Master {
 		return refuse(WrongInput, "The master role can be changed only via master-failover")
 	}
-	// Ganeti does not check the second case, and promotes a node that is not master
-	// capable.
-	if is(r.MasterCandidate, true) && (!n.Flags.MasterCapable || is(r.MasterCapable, false)) {
+	// Ganeti checks only the present flag, so it promotes a node that the same request makes incapable.
+	incapable := !n.Flags.MasterCapable || is(r.MasterCapable, false)
+	if is(r.MasterCandidate, true) && incapable {
 		return refuse(WrongState, "Node %s is not master capable, cannot make it a master candidate", n.Name)
 	}
 	if err := cmp.Or(m.checkMark(), m.checkSync(), m.checkRAPI()); err != nil {
 		return err
 	}
-	if n.Flags.MasterCandidate && r.mightDemote() && !r.adjustsPool() {
+	shrinksPool := n.Flags.MasterCandidate && r.mightDemote() && !r.adjustsPool()
+	if shrinksPool {
 		if p := Pool(m.s, n.UUID); p.Now < p.Should {
-			return refuse(WrongState, "Not enough master candidates, please pass auto promote option to allow promotion (--auto-promote or RAPI auto_promote=True)")
+			return refuse(WrongState, "Not enough master candidates, please pass auto promote option to allow "+
+				"promotion (--auto-promote or RAPI auto_promote=True)")
 		}
 	}
 	return nil
@@ -123,17 +143,21 @@ func (m *modification) checkPrereq() error {
 // keys of the whole cluster to another machine.
 func (m *modification) checkRAPI() error {
 	r, p := m.req, m.s.Params
+	changesCapability := r.MasterCapable != nil && *r.MasterCapable != m.n.Flags.MasterCapable
+	promotes := is(r.MasterCandidate, true) && !m.n.Flags.MasterCandidate
 	switch {
 	case !r.RAPI:
 		return nil
-	case r.MasterCapable != nil && *r.MasterCapable != m.n.Flags.MasterCapable && !p.MasterCapabilityRAPIModifiable:
+	case changesCapability && !p.MasterCapabilityRAPIModifiable:
 		return refuse(WrongState, "The master_capable flag cannot be changed over RAPI in this cluster").
-			withHint("On the master, as root: gnt-node modify --master-capable=%t %s, or gnt-cluster modify --master-capability-rapi-modifiable=yes", *r.MasterCapable, m.n.Name)
+			withHint("On the master, as root: gnt-node modify --master-capable=%t %s, "+
+				"or gnt-cluster modify --master-capability-rapi-modifiable=yes", *r.MasterCapable, m.n.Name)
 	case MayPromote(m.s, true):
 		return nil
-	case is(r.MasterCandidate, true) && !m.n.Flags.MasterCandidate, r.adjustsPool():
+	case promotes, r.adjustsPool():
 		return refuse(WrongState, "RAPI may not promote nodes to master candidates in this cluster").
-			withHint("On the master, as root: gnt-node modify --master-candidate=yes %s, or gnt-cluster modify --rapi-may-promote=yes", m.n.Name)
+			withHint("On the master, as root: gnt-node modify --master-candidate=yes %s, "+
+				"or gnt-cluster modify --rapi-may-promote=yes", m.n.Name)
 	}
 	return nil
 }
@@ -152,45 +176,50 @@ func (m *modification) ignoreUnset() {
 		{"offline", &m.req.Offline, f.Offline},
 	} {
 		if is(*flag.want, false) && !flag.have {
-			m.messages = append(m.messages, info("Ignoring request to unset flag %s, already unset", flag.name))
+			m.addInfo("Ignoring request to unset flag %s, already unset", flag.name)
 			*flag.want = nil
 		}
 	}
 }
 
 // promoteIfWanted promotes a node that returns or becomes master capable, if the pool has
-// room. A node that was a candidate when it was set offline is promoted in any case.
+// room. A node that was a candidate when it was set offline needs no room.
 // Unlike Ganeti (issue 1682), it does not promote a node that is not master capable, that
 // remains drained or offline, or that the same request puts into another state.
 func (m *modification) promoteIfWanted() {
 	r, f := &m.req, m.n.Flags
-	back := is(r.Drained, false) || is(r.Offline, false)
-	capable := is(r.MasterCapable, true) && !f.MasterCapable
-	again := is(r.Offline, false) && m.n.WasCandidate && !m.adminDemotes
-	if !back && !capable || f.MasterCandidate || r.NoPromotion || !again && !roomForOne(m.s) {
+	returns := is(r.Drained, false) || is(r.Offline, false)
+	becomesCapable := is(r.MasterCapable, true) && !f.MasterCapable
+	regainsRole := is(r.Offline, false) && m.n.WasCandidate && !m.adminDemotes
+	considered := (returns || becomesCapable) && !f.MasterCandidate && !r.NoPromotion
+	wanted := considered && (regainsRole || roomForOne(m.s))
+	if !wanted {
 		return
 	}
 	after := m.computeFlags()
-	if !after.MasterCapable || after.Drained || after.Offline || m.n.WasScoped || m.n.Isolation == state.IsolationEnding {
+	available := after.MasterCapable && !after.Drained && !after.Offline
+	untrusted := m.n.WasScoped || m.n.Isolation == state.IsolationEnding
+	if !available || untrusted {
 		return
 	}
-	if m.n.StaysOut && !capable {
-		m.messages = append(m.messages, info("Not promoting the node to master candidate: an administrator has demoted it"))
+	if m.n.StaysOut && !becomesCapable {
+		m.addInfo("Not promoting the node to master candidate: an administrator has demoted it")
 		return
 	}
 	if !MayPromote(m.s, r.RAPI) {
-		m.messages = append(m.messages, info("Not promoting the node to master candidate: RAPI may not promote nodes in this cluster"))
+		m.addInfo("Not promoting the node to master candidate: RAPI may not promote nodes in this cluster")
 		return
 	}
 	r.MasterCandidate = new(true)
-	m.messages = append(m.messages, info("Auto-promoting node to master candidate"))
-	if again && !roomForOne(m.s) {
+	m.addInfo("Auto-promoting node to master candidate")
+	if regainsRole && !roomForOne(m.s) {
 		p := Pool(m.s)
-		m.messages = append(m.messages, info("The node was a candidate before it was set offline; now more nodes are candidates (%d) than desired (%d)",
-			p.Now+1, m.s.Params.CandidatePoolSize))
+		m.addInfo("The node was a candidate before it was set offline; "+
+			"now more nodes are candidates (%d) than desired (%d)", p.Now+1, m.s.Params.CandidatePoolSize)
 	}
 }
 
+// demoteIncapable demotes a candidate that the request makes not master capable.
 func (m *modification) demoteIncapable() error {
 	if !is(m.req.MasterCapable, false) || !m.n.Flags.MasterCandidate {
 		return nil
@@ -198,7 +227,7 @@ func (m *modification) demoteIncapable() error {
 	if m.n.UUID == m.s.Master {
 		return refuse(WrongState, "Master must remain master capable")
 	}
-	m.messages = append(m.messages, info("Demoting from master candidate"))
+	m.addInfo("Demoting from master candidate")
 	m.req.MasterCandidate = new(false)
 	return nil
 }
@@ -209,7 +238,8 @@ func (m *modification) computeFlags() cluster.Flags {
 	r, f := m.req, m.n.Flags
 	setIfGiven(&f.MasterCapable, r.MasterCapable)
 	setIfGiven(&f.VMCapable, r.VMCapable)
-	if is(r.MasterCandidate, true) || is(r.Drained, true) || is(r.Offline, true) {
+	entersState := is(r.MasterCandidate, true) || is(r.Drained, true) || is(r.Offline, true)
+	if entersState {
 		f.MasterCandidate, f.Drained, f.Offline = is(r.MasterCandidate, true), is(r.Drained, true), is(r.Offline, true)
 		return f
 	}
@@ -227,7 +257,9 @@ func (m *modification) buildPlan() (Plan, error) {
 	}
 	p.OldRole, p.NewRole = p.OldFlags.Role(isMaster), p.NewFlags.Role(isMaster)
 	if p.OldFlags.Offline && !p.NewFlags.Offline {
-		p.Messages = append(p.Messages, makeWarning("online-without-readd", nil, "Transitioning node from offline to online state without using re-add. Please make sure the node is healthy!"))
+		p.Messages = append(p.Messages, makeWarning("online-without-readd", nil,
+			"Transitioning node from offline to online state without using re-add. "+
+				"Please make sure the node is healthy!"))
 	}
 	p.Results = listResults(m.req, p.OldFlags, p.NewFlags)
 	m.planStaysOut(&p)
@@ -241,13 +273,16 @@ func (m *modification) buildPlan() (Plan, error) {
 // is not promoted automatically, only by an administrator. Setting the node master
 // capable revokes the decision.
 func (m *modification) planStaysOut(p *Plan) {
-	switch out := m.n.StaysOut; {
-	case m.s.FeatureLevel < state.LevelAnswers:
-	case out && is(m.req.MasterCapable, true) && !p.NewFlags.MasterCandidate:
+	if m.s.FeatureLevel < state.LevelAnswers || p.NewFlags.MasterCandidate {
+		return
+	}
+	switch {
+	case m.n.StaysOut && is(m.req.MasterCapable, true):
 		p.StaysOut = new(false)
-	case !out && m.adminDemotes && !p.NewFlags.MasterCandidate:
+	case !m.n.StaysOut && m.adminDemotes:
 		p.StaysOut = new(true)
-		p.Messages = append(p.Messages, info("Node %s stays out of the candidate pool until an administrator promotes it", m.n.Name))
+		p.Messages = append(p.Messages,
+			info("Node %s stays out of the candidate pool until an administrator promotes it", m.n.Name))
 	}
 }
 
@@ -276,6 +311,7 @@ func listResults(r Modify, old, flags cluster.Flags) []Flag {
 	return out
 }
 
+// is reports whether an optional flag is given and has the wanted value.
 func is(b *bool, want bool) bool { return b != nil && *b == want }
 
 func setIfGiven(to, from *bool) {

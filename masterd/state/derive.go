@@ -12,7 +12,9 @@ import (
 	"rolekey/cluster"
 )
 
-// Derive returns the next map according to the state, and the roster that it names.
+// Derive returns the next map according to the state, and the roster that it names. Every replica
+// derives the map again, and refuses a command that carries another one. So the result must depend on
+// the arguments alone, and be the same in every release that knows the state's feature level.
 func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 	if !s.Founded() {
 		return nil, nil, errors.New("derive map: there is no cluster")

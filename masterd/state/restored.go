@@ -34,8 +34,11 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	}
 	open := indexReturned(next.Returned)
 	next.Carried = slices.DeleteFunc(d.listRestored(next.Nodes.IndexPlaces()), func(c Returned) bool {
-		_, known := open[c.id()]
-		return known || r.Replace != nil && c.Node == r.Self // no earlier map knows the new machine
+		_, alreadyReturned := open[c.id()]
+		// If this node is restored on a new machine, its keys are new. A map from before the recovery
+		// cannot list them, and that must not be taken for a revocation.
+		onNewMachine := r.Replace != nil && c.Node == r.Self
+		return alreadyReturned || onNewMachine
 	})
 	d.requireListing(next.Carried, newest)
 	d.recordEmptyNodes(next)

@@ -10,7 +10,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Command returns an entry of the log that carries an update of the job; nil in a dry run.
+// Command builds the raft command of an operation. The body must carry u, so that the change and the
+// job's progress are committed together; u is nil in a dry run. A Command may be called more than once.
 type Command func(u *state.JobUpdate) (kind string, body any)
 
 // UpdateOnly is the Command of an operation that changes the state in its steps, or not at all.
@@ -21,7 +22,9 @@ func (r *Run) Change(ctx context.Context, kind string, body any) (Spread, error)
 	return r.Master.Change(ctx, kind, body, r.Job.Actor, r.Job.RequestID)
 }
 
-// Commit commits one command together with the steps that are left, and then runs these.
+// Commit commits one command together with the steps that are left, runs these, and returns the result
+// of the operation. An error does not mean that nothing has changed: the publication or a step may
+// have failed after the commit.
 func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (json.RawMessage, error) {
 	if err := left.encode(); err != nil {
 		return nil, err
@@ -32,7 +35,7 @@ func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (js
 		return command(&u)
 	}
 	r.WarnOfCommand(build)
-	kind, body := build()
+	kind, body := build() // after the warnings, so that the update includes them
 	if _, err := r.commitAndReport(ctx, kind, body); err != nil {
 		r.noteRefusal(err)
 		return nil, err
@@ -40,11 +43,13 @@ func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (js
 	return r.RunSteps(ctx, left)
 }
 
-// CommitPhase commits the change of one phase of a step, with the lines collected so far.
+// CommitPhase commits the change of one phase of a step, with the log lines collected so far.
 func (r *Run) CommitPhase(ctx context.Context, kind string, body func(*state.JobUpdate) any) (Spread, error) {
 	return r.commitAndReport(ctx, kind, body(new(r.BuildUpdate())))
 }
 
+// commitAndReport commits a command that carries the pending update of the job. It begins the next
+// update with the nodes that the change has reached.
 func (r *Run) commitAndReport(ctx context.Context, kind string, body any) (Spread, error) {
 	spread, err := r.Change(ctx, kind, body)
 	if err != nil {
@@ -69,9 +74,11 @@ func (r *Run) BuildFinalUpdate(result json.RawMessage) *state.JobUpdate {
 	return &u
 }
 
-// CommitCluster commits a change of the whole cluster. The same entry notes what is left
-// to do.
-func (r *Run) CommitCluster(ctx context.Context, kind string, left *Checkpoint, body func(*state.JobUpdate) any) (json.RawMessage, error) {
+// CommitCluster is Commit for a change that concerns no single node. It also runs the hooks, and in a
+// dry run only checks the change.
+func (r *Run) CommitCluster(
+	ctx context.Context, kind string, left *Checkpoint, body func(*state.JobUpdate) any,
+) (json.RawMessage, error) {
 	if r.DryRun {
 		return r.DryRunCluster(kind, left, body(nil))
 	}

@@ -17,19 +17,26 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Spread tells which nodes a change has reached. Package jobs converts its released Spread to this one.
+// Spread tells which nodes a change had reached when the master stopped waiting for them. Nodes that
+// are marked offline are not counted. All is 0 if the change yielded no new map.
+//
+// Each counted node has either confirmed that it enforces the map, or is listed in Unreachable, unless
+// it was removed meanwhile. So Unreachable also has nodes that answer, but refuse the map or enforce
+// only part of it; their Answer says why. The job stores that list, so that its client can tell where
+// revoked access may still work, and until when.
 type Spread struct {
-	Done, All   int // nodes that confirmed it, of those that are not offline
-	Unreachable []state.Unreachable
-	Unsaved     []string // warnings about nodes that confirmed it and cannot store it
-	Problems    []string // of nodes that confirmed it, as "node: text"
-	Notes       []string // warnings about maps that a recovery has overruled
+	Done, All   int                 // nodes that confirmed the change, and nodes that are counted
+	Unreachable []state.Unreachable // nodes that did not confirm it
+	Unsaved     []string            // warnings about nodes that confirmed it and cannot store it
+	Problems    []string            // of nodes that confirmed it, as "node: text"
+	Notes       []string            // warnings about maps that a recovery has overruled
 
 	NotAskingNodes []cluster.Name // nodes whose sshd does not follow ssh_authorize=command
 
 	// PeopleUntil says when the SSH keys of people expire on an unreachable node, by its name.
 	PeopleUntil map[string]time.Time
-	// Allowance is included in the times of Unreachable, but not in PeopleUntil.
+	// Allowance is the margin for differences between clocks. The times of Unreachable include it,
+	// and those of PeopleUntil do not.
 	Allowance time.Duration
 	// Faults are those that nodes have sent with their confirmation.
 	Faults map[cluster.Name]fault.List
@@ -37,7 +44,8 @@ type Spread struct {
 	HasConfirmed func(cluster.NodeID) bool
 }
 
-// ConfirmMap reports the nodes that do not follow the newest map yet.
+// ConfirmMap delivers the newest map to the nodes that have not confirmed it, and reports those that
+// still do not follow it.
 func (r *Run) ConfirmMap(ctx context.Context) error {
 	spread, err := r.Master.Confirm(ctx)
 	spread = spread.omitNode(r.Rejoining)
@@ -60,7 +68,8 @@ func (s Spread) omitNode(node string) Spread {
 	return s
 }
 
-// ReportSpread adds a line about the spread of a change to the job's progress.
+// ReportSpread adds a line about the spread of a change to the job's progress, and replaces the job's
+// list of unreachable nodes.
 func (r *Run) ReportSpread(s Spread) {
 	if r.AdjustSpread != nil {
 		s = r.AdjustSpread(s)
@@ -73,6 +82,7 @@ func (r *Run) ReportSpread(s Spread) {
 	r.recordUnreachable(s)
 }
 
+// describeBounds says until when an unreachable node may trust an older map.
 func describeBounds(u state.Unreachable) string {
 	if u.EndUnknown != "" {
 		return "the end of its trust is not known, because " + u.EndUnknown
@@ -86,7 +96,12 @@ func describeUnconfirmed(s *state.State, u state.Unreachable) finding.Finding {
 	if u.GrantsUntil != nil {
 		detail += "; its certificates for services expire at " + FormatExpiry(u.GrantsUntil)
 	}
-	f := finding.Finding{Code: "node-unconfirmed", Severity: finding.Warning, Subjects: finding.AboutNode(u.Node, detail), Text: "the change is not yet in force"}
+	f := finding.Finding{
+		Code:     "node-unconfirmed",
+		Severity: finding.Warning,
+		Subjects: finding.AboutNode(u.Node, detail),
+		Text:     "the change is not yet in force",
+	}
 	if u.Answer == "" {
 		n := cmp.Or(s.Find(u.Node), &state.Node{Name: cluster.Name(u.Node)})
 		f.Remedies = []finding.Remedy{
@@ -131,8 +146,8 @@ func (r *Run) recordUnreachable(s Spread) {
 	}
 }
 
-// RecordLateServices replaces the list of unreachable nodes with one that is about their services,
-// too. A later confirmation of the map proves nothing about those.
+// RecordLateServices replaces the list of unreachable nodes with one that also has the nodes whose
+// services lag. ClearConfirmed leaves that list alone: a confirmed map proves nothing about services.
 func (r *Run) RecordLateServices(list []state.Unreachable) {
 	r.Update.Unreachable, r.hasSkippedWork = &list, true
 }
@@ -145,7 +160,9 @@ func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 	}
 	left, cleared := []state.Unreachable{}, []string{}
 	for _, u := range r.ListUnreachable() {
-		if n := r.State().NodeByName(cluster.Name(u.Node)); n != nil && r.LastSpread.HasConfirmed(n.UUID) && isProved(n) {
+		n := r.State().NodeByName(cluster.Name(u.Node))
+		hasCaughtUp := n != nil && r.LastSpread.HasConfirmed(n.UUID) && isProved(n)
+		if hasCaughtUp {
 			cleared = append(cleared, u.Node)
 		} else {
 			left = append(left, u)
@@ -153,7 +170,8 @@ func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 	}
 	if len(cleared) > 0 {
 		r.Update.Unreachable = &left
-		r.Update.Progress = append(r.Update.Progress, "confirmed at a later attempt: "+strings.Join(LimitNames(cleared, maxOfflineNamed), ", "))
+		r.Update.Progress = append(r.Update.Progress,
+			"confirmed at a later attempt: "+strings.Join(LimitNames(cleared, maxOfflineNamed), ", "))
 	}
 }
 

@@ -26,7 +26,8 @@ type NodeModifyRequest struct {
 	wire.NodeModify
 }
 
-// NodeSetParams changes the role of a node, or its addresses.
+// NodeSetParams changes the role of a node, or its addresses. Promotions and demotions are such jobs.
+// Package nodeops carries it out.
 var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Info: Info{
 		ID: opcode.NodeSetParams, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, ForGanetiSync: true,
@@ -34,7 +35,8 @@ var NodeSetParams = declare(Job[NodeModifyRequest]{
 		Denied: cluster.Errorf(cluster.CodeForbidden, "changing where a node is needs the permission admin"),
 	},
 	Raise: func(r NodeModifyRequest) Needs {
-		if r.Moves() { // root's known_hosts and ssh on every node take addresses and ports from the roster
+		// A new address or port redirects root's ssh on every node, so it needs a higher permission.
+		if r.Moves() {
 			return Needs{state.LevelSettings, cluster.PermissionAdmin}
 		}
 		return Needs{}
@@ -48,18 +50,23 @@ var NodeSetParams = declare(Job[NodeModifyRequest]{
 func (r NodeModifyRequest) ToModify(o opcode.Options) roles.Modify {
 	return roles.Modify{
 		Node: r.Node, MasterCandidate: r.MasterCandidate, Drained: r.Drained, Offline: r.Offline,
-		MasterCapable: r.MasterCapable, VMCapable: r.VMCapable, AutoPromote: r.AutoPromote, Force: r.Force, RAPI: o.RAPI,
+		MasterCapable: r.MasterCapable, VMCapable: r.VMCapable,
+		AutoPromote: r.AutoPromote, Force: r.Force, RAPI: o.RAPI,
 	}
 }
 
 // describeModifyHook describes a change of a node that stays in the cluster.
 func describeModifyHook(s *state.State, r NodeModifyRequest, n *state.Node) hooks.Op {
 	out := hooks.Op{Hook: rpc.HookNodeModify, Nodes: []cluster.NodeID{s.Master, n.UUID}, Vars: map[string]string{
-		"MASTER_CANDIDATE": hooks.Flag(r.MasterCandidate), "OFFLINE": hooks.Flag(r.Offline), "DRAINED": hooks.Flag(r.Drained),
-		"MASTER_CAPABLE": hooks.Flag(r.MasterCapable), "VM_CAPABLE": hooks.Flag(r.VMCapable),
+		"MASTER_CANDIDATE": hooks.Flag(r.MasterCandidate),
+		"OFFLINE":          hooks.Flag(r.Offline),
+		"DRAINED":          hooks.Flag(r.Drained),
+		"MASTER_CAPABLE":   hooks.Flag(r.MasterCapable),
+		"VM_CAPABLE":       hooks.Flag(r.VMCapable),
 	}}
 	maps.Copy(out.Vars, hooks.Place("NODE_", n.Addresses))
-	if addrs, err := r.ResolveAddresses(n); err == nil && !slices.Equal(addrs, n.Addresses) {
+	addrs, err := r.ResolveAddresses(n)
+	if err == nil && !slices.Equal(addrs, n.Addresses) {
 		maps.Copy(out.Vars, hooks.Place("NEW_", addrs))
 	}
 	return out
@@ -73,7 +80,10 @@ type NodeRenameRequest struct {
 
 // NodeRename gives a node another name.
 var NodeRename = declare(Job[NodeRenameRequest]{
-	Info:  Info{ID: opcode.NodeRename, Needs: Needs{state.LevelSettings, cluster.PermissionAdmin}, OverRAPI: true, Traits: InForce},
+	Info: Info{
+		ID: opcode.NodeRename, Needs: Needs{state.LevelSettings, cluster.PermissionAdmin}, OverRAPI: true,
+		Traits: InForce,
+	},
 	About: NodeRenameRequest.nameNode,
 	Hook: func(s *state.State, r NodeRenameRequest, n *state.Node) hooks.Op {
 		return addNewName(describeModifyHook(s, NodeModifyRequest{}, n), r.NewName)
@@ -160,7 +170,10 @@ const (
 
 // TagsSet adds tags to a node or to the cluster.
 var TagsSet = declare(Job[wire.Tags]{
-	Info:  Info{ID: opcode.TagsSet, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true, Traits: ServicesFollow},
+	Info: Info{
+		ID: opcode.TagsSet, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true,
+		Traits: ServicesFollow,
+	},
 	About: nameTagged,
 })
 

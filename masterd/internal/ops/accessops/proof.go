@@ -12,12 +12,14 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// SurveyNodes asks the nodes what is left of the access of those from which the job has taken a
-// role. It does not ask these themselves: they may be down, and their word proves nothing.
+// SurveyNodes finds the nodes from which the job has taken a role, and asks all other nodes what is
+// left of their access. The former are not asked: they may be down, and their answers prove nothing.
+// The master keeps the answers for recordProof.
 func SurveyNodes(ctx context.Context, r *engine.Run) {
 	var lost []cluster.NodeID
 	for i, raw := range r.Job.Ops {
-		if request := opcode.ParseRequest(raw); request.TakesRole() && isInEffect(r, i) {
+		request := opcode.ParseRequest(raw)
+		if request.TakesRole() && isInEffect(r, i) {
 			id, _ := resolveNode(r.State(), request.Node)
 			lost = append(lost, id)
 		}
@@ -28,13 +30,18 @@ func SurveyNodes(ctx context.Context, r *engine.Run) {
 }
 
 // recordProof reports what the survey has shown about the node from which an operation has taken a
-// role, and returns the entries that concern that node.
+// role, and returns the entries of remaining access that concern that node or its credentials.
 func recordProof(r *engine.Run, op int) remaining.List {
 	id, name := resolveNode(r.State(), opcode.ParseRequest(r.Job.Ops[op]).Node)
-	proof, concernsNode := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Surveyed: r.Surveyed}), matchNode(name)
-	entries := slices.DeleteFunc(slices.Clone(r.Master.Remaining()), func(e remaining.Entry) bool { return !concernsNode(e) && !proof.IsHeld(e) })
+	proof := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Surveyed: r.Surveyed})
+	concernsNode := matchNode(name)
+	isUnrelated := func(e remaining.Entry) bool { return !concernsNode(e) && !proof.IsHeld(e) }
+	entries := slices.DeleteFunc(slices.Clone(r.Master.Remaining()), isUnrelated)
+
+	// A shared SSH key that the node knows gets its own warning instead of the general finding.
 	r.RecordAccess(op, entries.OmitReason(remaining.KnownSharedKey), proof.OpensRoot)
-	if slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Reason == remaining.KnownSharedKey }) {
+	isSharedKey := func(e remaining.Entry) bool { return e.Reason == remaining.KnownSharedKey }
+	if slices.ContainsFunc(entries, isSharedKey) {
 		rotateops.WarnOfSharedKey(r, name)
 	}
 	for _, f := range proof.Findings {

@@ -18,6 +18,9 @@ import (
 	"rolekey/masterd/state"
 )
 
+// runDestroyStep follows the commit of a demotion. It asks the node to destroy its candidate keys, and
+// waits until raft no longer counts its vote. If the keys remain, the job reports that and goes on:
+// the node may be down or hostile, and the map has already taken its role.
 func runDestroyStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	warning := destroyKeys(ctx, r, left)
 	err := awaitVoteLoss(ctx, r, left.Node.Name)
@@ -25,6 +28,8 @@ func runDestroyStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint)
 	return err
 }
 
+// runLeaveStep follows the commit of a removal. It replaces the gossip key, tells the node that it is
+// removed, and waits until raft no longer counts its vote.
 func runLeaveStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	warning := errors.Join(rotateops.RotateGossip(ctx, r), dismissNode(ctx, r, &left.Node))
 	err := awaitVoteLoss(ctx, r, left.Node.Name)
@@ -32,8 +37,11 @@ func runLeaveStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) e
 	return err
 }
 
+// destroyKeys asks a former candidate to destroy its keys. The error says what may remain.
 func destroyKeys(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
-	if n := r.State().Node(left.Node.UUID); n != nil && n.Flags.MasterCandidate {
+	n := r.State().Node(left.Node.UUID)
+	isCandidateAgain := n != nil && n.Flags.MasterCandidate
+	if isCandidateAgain {
 		return nil // an earlier master has given it new keys
 	}
 	reply, err := r.Master.KeyDestroy(ctx, left.Node.UUID)
@@ -44,25 +52,29 @@ func destroyKeys(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 // its certificates for services expire.
 func dismissNode(ctx context.Context, r *engine.Run, gone *state.Node) error {
 	err := r.Master.Dismiss(ctx, gone)
-	if until := grantops.FindLastExpiry(gone, r.Now()); err != nil && until != nil {
-		return cluster.Errorf(cluster.CodeOf(err), "%v; its certificates for services are revoked, and expire at %s", err, engine.FormatExpiry(until))
+	until := grantops.FindLastExpiry(gone, r.Now())
+	if err != nil && until != nil {
+		return cluster.Errorf(cluster.CodeOf(err),
+			"%v; its certificates for services are revoked, and expire at %s", err, engine.FormatExpiry(until))
 	}
 	return err
 }
 
-// checkLoss tries so often: a voter may need a moment to answer if it has just started or
-// its machine is busy.
+// How often checkLoss asks the voters, and the pause in between. A voter may need a moment to answer
+// if it has just started or its machine is busy.
 const (
 	lossTries = 4
 	lossPause = 400 * time.Millisecond
 )
 
-// checkLoss returns an error if the cluster could not decide any more without a node.
+// checkLoss returns an error if the voters would have no working majority without a node. It also
+// returns the view of the voters that it has judged.
 func checkLoss(ctx context.Context, r *engine.Run, id cluster.NodeID) (v roles.View, err error) {
 	tries := 0
 	err = task.Retry(ctx, task.Backoff{First: lossPause, Max: lossPause}, func() (bool, error) {
 		v, tries = r.Master.Voting(ctx), tries+1
-		if err := roles.CheckLoss(v, id, r.NameNode); err == nil || tries == lossTries {
+		err := roles.CheckLoss(v, id, r.NameNode)
+		if err == nil || tries == lossTries {
 			return true, err
 		}
 		return false, nil
@@ -76,7 +88,8 @@ func checkLoss(ctx context.Context, r *engine.Run, id cluster.NodeID) (v roles.V
 func awaitRaftRemoval(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	return r.AwaitRaft(ctx, engine.RaftLimit, func(v roles.View) error {
 		if slices.Contains(v.RaftVoters, id) || slices.Contains(v.RaftNonvoters, id) {
-			return fmt.Errorf("raft has not yet removed node %s after its previous role; try again in a moment", r.NameNode(id))
+			return fmt.Errorf(
+				"raft has not yet removed node %s after its previous role; try again in a moment", r.NameNode(id))
 		}
 		return nil
 	})
@@ -89,16 +102,18 @@ func awaitVotes(ctx context.Context, r *engine.Run) error {
 	return r.AwaitRaft(ctx, engine.VotesLimit, func(v roles.View) error {
 		for _, id := range v.RaftVoters {
 			if !slices.Contains(v.MapVoters, id) {
-				return fmt.Errorf("raft still counts the vote of node %s, which the candidate map does not list as a voter: "+
-					"until that has changed, stop no other voter; gnt-cluster verify tells", r.NameNode(id))
+				return fmt.Errorf(
+					"raft still counts the vote of node %s, which the candidate map does not list as a voter: "+
+						"until that has changed, stop no other voter; gnt-cluster verify tells", r.NameNode(id))
 			}
 		}
 		return nil
 	})
 }
 
-// awaitVoteLoss waits until nothing depends on a node that has lost its role. If that takes too long,
-// the job says so. The node must not be added again then: its machine may be about to lose its disk.
+// awaitVoteLoss waits until raft no longer counts the vote of a node that has lost its role. If that
+// takes too long, the job reports it and goes on. Only a job that adds the node again fails, because
+// the machine may be about to lose its disk while raft still needs its vote.
 func awaitVoteLoss(ctx context.Context, r *engine.Run, node cluster.Name) error {
 	err := awaitVotes(ctx, r)
 	switch {

@@ -13,14 +13,22 @@ import (
 	"rolekey/masterd/state"
 )
 
+// Package roles decides what a change of role does, and this file carries out its plan. A promotion
+// creates the node's keys before the commit, because the new map must list them. A demotion destroys
+// them after the commit (demote.go), so that it takes effect without the node's help.
+
 // changeRole carries out a plan between the two phases of its hooks. It plans again after
 // the pre phase, during which the state may have changed.
-func changeRole(ctx context.Context, r *engine.Run, plan func(*state.State) (roles.Plan, error)) (json.RawMessage, error) {
+func changeRole(
+	ctx context.Context, r *engine.Run, plan func(*state.State) (roles.Plan, error),
+) (json.RawMessage, error) {
 	p, err := plan(r.State())
 	if err != nil {
 		return nil, err
 	}
-	if n := r.State().Node(p.Node); n != nil && !p.NoOp() && !r.DryRun {
+	n := r.State().Node(p.Node)
+	willCommit := n != nil && !p.NoOp() && !r.DryRun
+	if willCommit {
 		if err := r.PrepareCommit(ctx, n, takesRole(p)); err != nil {
 			return nil, err
 		}
@@ -94,18 +102,23 @@ func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
 	case err == nil:
 		return nil
 	case cluster.CodeOf(err) == cluster.CodeUnsupportedFormat:
-		return &roles.PrereqError{Class: roles.Environment, Msg: fmt.Sprintf("Node %s cannot be online: %v", p.Name, err), Hint: cluster.HintOf(err)}
+		return &roles.PrereqError{
+			Class: roles.Environment,
+			Msg:   fmt.Sprintf("Node %s cannot be online: %v", p.Name, err),
+			Hint:  cluster.HintOf(err),
+		}
 	}
 	return p.NoVersion()
 }
 
-// roleChange is a plan, with what its first steps have found out.
+// roleChange is a plan, with the results of the checks and steps that precede its commit. These take
+// time, in which the voters or the node may change. The commit is refused unless precondition still holds.
 type roleChange struct {
 	plan         roles.Plan
 	precondition *state.Premise
-	voters       []cluster.NodeID // the map's voters after a loss of role; nil: as before
-	keys         *state.CandidateKeys
-	cert         []byte // of a promotion
+	voters       []cluster.NodeID     // the map's voters after a loss of role; nil: as before
+	keys         *state.CandidateKeys // the new public keys of a promoted node
+	cert         []byte               // its new candidate certificate
 }
 
 // makeCommand is the engine.Command that makes the change.
@@ -134,16 +147,19 @@ func appendPostStep(p roles.Plan) roles.Plan {
 // the pre phase: its scripts could veto the change or delay it.
 func takesRole(p roles.Plan) bool {
 	was, is := p.OldFlags, p.NewFlags
-	return p.Demotes() || is.Offline && !was.Offline || is.Drained && !was.Drained
+	goesOffline := is.Offline && !was.Offline
+	getsDrained := is.Drained && !was.Drained
+	return p.Demotes() || goesOffline || getsDrained
 }
 
 // endUnchanged ends an operation whose node is already as requested, or already removed.
 func endUnchanged(ctx context.Context, r *engine.Run, id cluster.NodeID, results [][2]string) (json.RawMessage, error) {
 	known := roles.KnownSharedKeys(r.State(), id)
-	if len(known) == 0 || r.NoRotate || r.DryRun {
+	skipsRotation := len(known) == 0 || r.NoRotate || r.DryRun
+	if skipsRotation {
 		return json.Marshal(results)
 	}
-	// The node lost its role, and the shared key that it knows still opens the others.
+	// The node lost its role earlier, but other nodes still accept a shared SSH key that it knows.
 	left := &engine.Checkpoint{Op: r.Index, Results: results}
 	rotateops.RetireSharedKeys(left, known)
 	return r.Commit(ctx, left, engine.UpdateOnly)
