@@ -161,12 +161,12 @@ type Request struct {
 // submitsJob reports whether the request creates a job, whose number is the answer.
 func (r *Request) submitsJob() bool { _, ok := r.Out.(*int64); return ok }
 
-// isTraceable reports whether sending the request again never carries it out twice. For a job the
+// isExecutedAtMostOnce reports whether sending the request again never carries it out twice. For a job the
 // master returns the existing one.
-func (r *Request) isTraceable() bool { return r.submitsJob() || r.Method == http.MethodGet }
+func (r *Request) isExecutedAtMostOnce() bool { return r.submitsJob() || r.Method == http.MethodGet }
 
 // mayRepeat reports whether a request whose answer was lost may be sent again. A PUT has the same
 // effect twice, but a client that follows the master could undo what was changed during an election.
 func (c *Client) mayRepeat(r *Request) bool {
-	return r.isTraceable() || r.Method == http.MethodPut && !c.follows
+	return r.isExecutedAtMostOnce() || r.Method == http.MethodPut && !c.follows
 }

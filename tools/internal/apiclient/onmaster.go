@@ -138,7 +138,7 @@ func classifyRefusal(r *Request, err error) error {
 		return err
 	}
 	unsure := refused.body.Unsure || refused.body.Reason == cluster.CodeNoQuorum
-	if refused.body.Reason == cluster.CodeNoQuorum && !r.isTraceable() {
+	if refused.body.Reason == cluster.CodeNoQuorum && !r.isExecutedAtMostOnce() {
 		return err // it says what is known
 	}
 	return &retryableError{err, ElectionLimit, unsure}

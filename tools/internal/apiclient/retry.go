@@ -92,7 +92,7 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 		}
 		return err
 	})
-	if c.follows && r.repeated && r.submitsJob() && isUnreached(err) {
+	if c.follows && r.repeated && r.submitsJob() && isMasterUnreached(err) {
 		return errAnswerLost.WithHint("gnt-job list on the master shows whether there is a job; the master could not be asked: %v", err)
 	}
 	if r.repeated {
@@ -104,8 +104,8 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 var errAnswerLost = cluster.Errorf(cluster.CodeUnavailable, "the answer was lost, so the command may or may not have been carried out").
 	WithHint("check the cluster before you repeat the command")
 
-// isUnreached reports whether an error means that no master in office has answered.
-func isUnreached(err error) bool {
+// isMasterUnreached reports whether an error means that no master in office has answered.
+func isMasterUnreached(err error) bool {
 	return errors.As(err, new(*TunnelError)) || errors.As(err, new(*officeError)) || cluster.CodeOf(err) == cluster.CodeUnavailable
 }
 

@@ -71,7 +71,7 @@ func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 		}
 	}
 	for _, f := range all {
-		if isAccess(f) && slices.Contains(f.ListNames(finding.KindNode), node) {
+		if isRemainingAccess(f) && slices.Contains(f.ListNames(finding.KindNode), node) {
 			ends = append(ends, f.Until)
 		}
 	}
@@ -83,19 +83,19 @@ func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 
 // condenseNode returns the finding with a node's deadline, and one for all access that remains there.
 func condenseNode(node string, own finding.List, deadline string) finding.List {
-	access := slices.DeleteFunc(slices.Clone(own), func(f finding.Finding) bool { return !isAccess(f) })
+	access := slices.DeleteFunc(slices.Clone(own), func(f finding.Finding) bool { return !isRemainingAccess(f) })
 	if len(access) == 0 {
 		late := own[0]
 		late.Subjects = finding.AboutNode(node, "it does not answer; its trust in the old map "+deadline)
 		if len(late.Remedies) > 0 { // the master gives the remedy for a machine that is gone
 			restart := finding.RunOnNode(node, "systemctl restart rolekey-noded").WithCondition("if the machine runs")
-			late.Remedies = selectLikeliest(finding.List{{Remedies: []finding.Remedy{restart}}, late})
+			late.Remedies = selectMainRemedies(finding.List{{Remedies: []finding.Remedy{restart}}, late})
 		}
 		return finding.List{late}
 	}
 	merged := finding.Finding{
-		Code: finding.Code(accessCodes + remaining.Unreachable), Severity: access.FindWorst(), Advisory: !own.LeavesOpen(),
-		Text: access[0].Text, Remedies: selectLikeliest(slices.Concat(access, own.SelectCode(CodeUnconfirmed))),
+		Code: finding.Code(accessCodePrefix + remaining.Unreachable), Severity: access.FindWorst(), Advisory: !own.LeavesOpen(),
+		Text: access[0].Text, Remedies: selectMainRemedies(slices.Concat(access, own.SelectCode(CodeUnconfirmed))),
 	}
 	for _, f := range access {
 		if merged.Subjects = append(merged.Subjects, f.Subjects...); f.Text != access[0].Text {
@@ -123,10 +123,10 @@ func (j *Job) describeDeadline(node string, all finding.List) string {
 	return "expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
 }
 
-// selectLikeliest returns the remedy that brings a node back and the one that gives it up. The master
+// selectMainRemedies returns the remedy that brings a node back and the one that gives it up. The master
 // lists the likeliest way back first, and giving up as the last command of the cluster. For an offline
 // node that is a dismissal, of which each finding has its own.
-func selectLikeliest(list finding.List) (remedies []finding.Remedy) {
+func selectMainRemedies(list finding.List) (remedies []finding.Remedy) {
 	for _, f := range list {
 		if len(remedies) == 0 && len(f.Remedies) > 0 {
 			remedies = append(remedies, f.Remedies[0])

@@ -20,13 +20,15 @@ const (
 	CodeUnconfirmed finding.Code = "node-unconfirmed"
 	CodeLostFiles   finding.Code = "lost-files"
 
-	accessCodes = "remaining-" // followed by a remaining.Reason
+	accessCodePrefix = "remaining-" // followed by a remaining.Reason
 )
 
-func isAccess(f finding.Finding) bool { return strings.HasPrefix(string(f.Code), accessCodes) }
+func isRemainingAccess(f finding.Finding) bool {
+	return strings.HasPrefix(string(f.Code), accessCodePrefix)
+}
 
 func hasReason(f finding.Finding, reason remaining.Reason) bool {
-	return f.Code == finding.Code(accessCodes+reason)
+	return f.Code == finding.Code(accessCodePrefix+reason)
 }
 
 // ListFindings returns the findings of the job, and never nil. If the job stores none, they are

@@ -80,7 +80,7 @@ func Render(e Ending, reader finding.Reader) (out Output, err error) {
 }
 
 func (v View) hidesFinding(f finding.Finding) bool {
-	isLogged := !isAccess(f) || hasReason(f, remaining.KnownRoot)
+	isLogged := !isRemainingAccess(f) || hasReason(f, remaining.KnownRoot)
 	return f.Advisory && (v == ShowOpen || v == ShowAfterLog && isLogged)
 }
 

@@ -28,9 +28,9 @@ func (j *Job) listResultLines() (lines []string) {
 	return lines
 }
 
-// describeSpread returns the job's last count of the nodes that have the change. Where that
+// describeNodeCount returns the job's last count of the nodes that have the change. Where that
 // count would read as success, or a receipt has its own, only the offline nodes are named.
-func (j *Job) describeSpread(omitsCount bool) string {
+func (j *Job) describeNodeCount(omitsCount bool) string {
 	for _, p := range slices.Backward(j.Progress) {
 		switch offline, ok := legacy.ParseSpread(p.Text); {
 		case !ok:

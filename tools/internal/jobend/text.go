@@ -33,7 +33,7 @@ func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines
 	add(e.Quiet, e.Details...)
 	if e.View == ShowAll {
 		add(false, e.Job.listResultLines()...)
-		add(true, e.Job.describeSpread(len(open) > 0 || isProved))
+		add(true, e.Job.describeNodeCount(len(open) > 0 || isProved))
 	}
 	isCut, omitted := false, "all of them"
 	if e.IsTerminal {
@@ -41,8 +41,8 @@ func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines
 			omitted = "all times and remedies"
 		}
 	}
-	for _, p := range listPoints(list) {
-		if e.DryRun && isAccess(p.Finding) {
+	for _, p := range listParagraphs(list) {
+		if e.DryRun && isRemainingAccess(p.Finding) {
 			p.Text = "after this change, " + p.Text
 		}
 		isNotice := p.Severity.Rank() <= finding.Busy.Rank()
@@ -85,7 +85,7 @@ func (e Ending) formatHeadline(open finding.List) string {
 }
 
 func (e Ending) formatVerdict(open finding.List) string {
-	access := slices.DeleteFunc(slices.Clone(open), func(f finding.Finding) bool { return !isAccess(f) })
+	access := slices.DeleteFunc(slices.Clone(open), func(f finding.Finding) bool { return !isRemainingAccess(f) })
 	switch {
 	case e.DryRun:
 		return "The change would not be complete" + e.formatPlaces(open) + "."
@@ -121,19 +121,19 @@ func awaitsOnlyNodes(open finding.List) bool {
 	return len(open) > 0 && !slices.ContainsFunc(open, func(f finding.Finding) bool { return !isCausedByLateNode(f) })
 }
 
-// point is one cause in the text.
-type point struct {
+// paragraph is one cause in the text.
+type paragraph struct {
 	finding.Finding
 	late []finding.Subject // nodes that have not confirmed the change; all are named, with their bounds
 }
 
-// listPoints groups findings by cause. A late node on which access remains for that reason is one
-// point, not two.
-func listPoints(list finding.List) (points []point) {
+// listParagraphs groups findings by cause. A late node on which access remains for that reason is one
+// paragraph, not two.
+func listParagraphs(list finding.List) (paragraphs []paragraph) {
 	isUnconfirmed := func(f finding.Finding) bool { return f.Code == CodeUnconfirmed }
 	late := list.SelectCode(CodeUnconfirmed)
 	for _, group := range slices.DeleteFunc(slices.Clone(list), isUnconfirmed).GroupByCause() {
-		p, nodes := point{Finding: group}, group.ListNames(finding.KindNode)
+		p, nodes := paragraph{Finding: group}, group.ListNames(finding.KindNode)
 		late = slices.DeleteFunc(late, func(f finding.Finding) bool {
 			belongs := isCausedByLateNode(group) && len(f.Subjects) == 1 && slices.Contains(nodes, f.Subjects[0].Name)
 			if belongs {
@@ -141,12 +141,12 @@ func listPoints(list finding.List) (points []point) {
 			}
 			return belongs
 		})
-		points = append(points, p)
+		paragraphs = append(paragraphs, p)
 	}
 	for _, group := range late.GroupByCause() {
-		points = slices.Insert(points, 0, point{omitDetails(group), group.Subjects})
+		paragraphs = slices.Insert(paragraphs, 0, paragraph{omitDetails(group), group.Subjects})
 	}
-	return points
+	return paragraphs
 }
 
 func omitDetails(f finding.Finding) finding.Finding {

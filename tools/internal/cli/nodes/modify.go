@@ -34,7 +34,7 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 			if m.MasterCandidate == nil && m.Drained == nil && m.Offline == nil && m.MasterCapable == nil && m.VMCapable == nil && !m.Moves() {
 				return core.UsageErrorf("Please give at least one of the parameters.")
 			}
-			if err := confirmUnmarking(cmd.Context(), a, s, args[0], &m); err != nil {
+			if err := confirmMasterCapable(cmd.Context(), a, s, args[0], &m); err != nil {
 				return err
 			}
 			return modifyNode(cmd.Context(), a, s, args[0], m)
@@ -58,7 +58,7 @@ func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node stri
 	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, func(e *jobend.Ending) error {
 		out, err := decodeNodeChange(e.Job, node)
 		e.JSON = roleChanged{ModifyReport: out, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
-		shortenSummary(a, e, node)
+		renameNodeInSummary(a, e, node)
 		switch {
 		case a.AsJSON || err != nil:
 			return err
@@ -74,21 +74,21 @@ func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node stri
 		}
 		return nil
 	})
-	if refusal, ok := errors.AsType[*core.PrereqError](err); ok && refusal.Hint == "" && demotesMaster(ctx, a, node, m) {
+	if refusal, ok := errors.AsType[*core.PrereqError](err); ok && refusal.Hint == "" && isDemotionOfMaster(ctx, a, node, m) {
 		refusal.Hint = "move the master role to another candidate first: gnt-cluster master-failover --to NODE"
 	}
 	return a.SuggestNodes(ctx, err, node)
 }
 
-func demotesMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
+func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
 	var n wire.Node
 	demotes := m.MasterCandidate != nil && !*m.MasterCandidate || m.Offline != nil && *m.Offline || m.Drained != nil && *m.Drained
 	return demotes && a.Client.Get(ctx, core.BuildNodePath(node, ""), &n) == nil && n.RoleName == cluster.RoleMaster
 }
 
-// confirmUnmarking asks before a node that is or was in a scope becomes master capable, and notes
+// confirmMasterCapable asks before a node that is or was in a scope becomes master capable, and notes
 // the consent in the request. If the node cannot be read, the job says why, or refuses.
-func confirmUnmarking(ctx context.Context, a *core.App, s jobrun.Submission, node string, m *wire.NodeModify) error {
+func confirmMasterCapable(ctx context.Context, a *core.App, s jobrun.Submission, node string, m *wire.NodeModify) error {
 	if m.MasterCapable == nil || !*m.MasterCapable || m.Force || a.Client.IsRemote() {
 		return nil
 	}

@@ -47,9 +47,9 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
 	e.Result, e.Quiet = "Node "+node+" is removed.", len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
 	e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
-	shortenSummary(a, e, node)
+	renameNodeInSummary(a, e, node)
 	if wantsSentence(a) && len(e.Job.Findings.SelectCode(remaining.CodeReceipt)) > 0 { // it was a candidate
-		describeLoss(e, "Removed "+node)
+		setResultWithReceipt(e, "Removed "+node)
 		noteSingleVoter(e, fetchMap(ctx, a))
 	}
 }

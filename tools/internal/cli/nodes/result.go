@@ -65,13 +65,13 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 	others := slices.DeleteFunc(slices.Clone(changes), func(c [2]string) bool { return c == demoted })
 	switch {
 	case len(others) == 0:
-		describeLoss(e, "Demoted "+node)
+		setResultWithReceipt(e, "Demoted "+node)
 	case len(others) > 1:
 		return false
 	case others[0] == drained:
-		describeLoss(e, "Drained "+node)
+		setResultWithReceipt(e, "Drained "+node)
 	case others[0] == setOffline:
-		describeLoss(e, "Set "+node+" offline")
+		setResultWithReceipt(e, "Set "+node+" offline")
 	case others[0] == promoted:
 		e.Result = "Promoted " + node + describePowers(m)
 	default:
@@ -80,8 +80,8 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 	return true
 }
 
-// describeLoss joins what was done and the job's receipt in one line.
-func describeLoss(e *jobend.Ending, done string) {
+// setResultWithReceipt joins what was done and the job's receipt in one line.
+func setResultWithReceipt(e *jobend.Ending, done string) {
 	e.Result = done
 	isReceipt := func(f finding.Finding) bool { return f.Code == remaining.CodeReceipt }
 	if i := slices.IndexFunc(e.Job.Findings, isReceipt); i >= 0 {
@@ -90,8 +90,8 @@ func describeLoss(e *jobend.Ending, done string) {
 	}
 }
 
-// shortenSummary makes the summary of remaining access name the node as the user did.
-func shortenSummary(a *core.App, e *jobend.Ending, node string) {
+// renameNodeInSummary makes the summary of remaining access name the node as the user did.
+func renameNodeInSummary(a *core.App, e *jobend.Ending, node string) {
 	for i, f := range e.Job.Findings {
 		if f.Code == remaining.CodeSummary && !a.AsJSON && len(f.Subjects) == 1 {
 			e.Job.Findings[i].Text = strings.Replace(f.Text, f.Subjects[0].Name, node, 1)
