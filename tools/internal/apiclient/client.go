@@ -18,7 +18,17 @@ import (
 // maxAnswer limits the size of an answer, which may contain all jobs.
 const maxAnswer = 256 << 20
 
-// Client calls RAPI on masterd's socket or over the network.
+// Client calls RAPI by one of three routes, which its constructor determines:
+//
+//   - [New]: masterd's socket on this machine.
+//   - [NewRemote]: HTTPS to a master candidate. The field remote is set.
+//   - [NewTunneled]: masterd's socket on the master, through a [Tunnel]. The field tunnel is set.
+//
+// A client that follows the master looks for the new one after an election. A tunneled client
+// always does, and a remote one after [Client.FollowMaster].
+//
+// No lock guards base and candidates. A remote client changes them when it discovers candidates,
+// switches to another one or locates the master, so such calls must not run concurrently.
 type Client struct {
 	// Layout locates the sockets and files of this machine.
 	Layout paths.Layout
@@ -27,21 +37,23 @@ type Client struct {
 	// AsGanetiSync marks all requests with wire.GanetiSyncHeader.
 	AsGanetiSync bool
 
-	http   http.Client
-	base   string // scheme and host
-	remote bool
-	server Server // over the network
-	hasCA  bool   // over the network: the person's own CA certificate verifies servers
+	http        http.Client
+	base        string                      // scheme and host of the next request
+	follows     bool                        // requests go to the current master
+	answered    atomic.Bool                 // at least one request has succeeded
+	unconfirmed atomic.Pointer[Unconfirmed] // see GetUnconfirmed
 
-	follows bool        // requests go to the current master
-	located atomic.Bool // over the network: base is that master
-	cutOff  atomic.Bool // the tunnel has failed, and this node answers reads
-	tunnel  Tunnel      // nil: masterd on this machine, or the network
-	here    *Client     // with a tunnel: this machine's daemons, if it is a node of that cluster
+	// Only for a remote client.
+	remote     bool
+	server     Server
+	hasCA      bool        // the person's own CA certificate verifies servers; required for follows
+	candidates []string    // URLs of the candidates; nil until discoverCandidates has run
+	located    atomic.Bool // base is the master; reset after a retryable error
 
-	candidates  []string    // over the network: where all candidates are, this one included
-	answered    atomic.Bool // RAPI has answered this command
-	unconfirmed atomic.Pointer[Unconfirmed]
+	// Only for a tunneled client.
+	tunnel Tunnel
+	here   *Client     // this machine's daemons; nil unless it is a node of the same cluster
+	cutOff atomic.Bool // the tunnel has failed, so reads go to this machine first
 }
 
 // IsRemote reports whether the client works over the network.
@@ -74,7 +86,8 @@ func (c *Client) Get(ctx context.Context, path string, out any) error {
 
 // GetOnce is Get without a second attempt.
 func (c *Client) GetOnce(ctx context.Context, path string, out any) error {
-	return c.CallOnce(ctx, &Request{Method: http.MethodGet, Path: path, Out: out, ID: rpc.NewRequestID(), allowUnconfirmed: !c.remote})
+	r := Request{Method: http.MethodGet, Path: path, Out: out, ID: rpc.NewRequestID(), allowUnconfirmed: !c.remote}
+	return c.CallOnce(ctx, &r)
 }
 
 // Disconnect closes the idle connections. A client that follows the master then looks for it again.
@@ -101,7 +114,8 @@ func (c *Client) send(ctx context.Context, r *Request) error {
 	defer answer.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	if err != nil {
-		return &retryableError{fmt.Errorf("read the master daemon's answer: %w", err), SilenceLimit, true}
+		err = fmt.Errorf("read the master daemon's answer: %w", err)
+		return &retryableError{error: err, within: SilenceLimit, unsure: true}
 	}
 	if answer.StatusCode != http.StatusOK {
 		return c.decodeRefusal(ctx, answer.StatusCode, text)
@@ -149,24 +163,26 @@ func (c *Client) encodeRequest(ctx context.Context, r *Request) (*http.Request, 
 	return q, nil
 }
 
-// Request is a call that may be repeated. By its id, the master recognises a repetition.
+// Request is one call of RAPI, which may take several attempts.
 type Request struct {
-	Method, Path     string
-	In, Out          any
-	ID               string
-	repeated         bool
-	allowUnconfirmed bool // an unconfirmed answer is sufficient
+	Method, Path string
+	In, Out      any    // the bodies of request and answer, or nil; an Out of type *int64 receives a job's ID
+	ID           string // the same in all attempts, so that the master recognizes a repetition
+
+	repeated         bool // an earlier attempt may have been executed
+	allowUnconfirmed bool // a node that reaches no majority may answer from its own state
 }
 
 // submitsJob reports whether the request creates a job, whose number is the answer.
 func (r *Request) submitsJob() bool { _, ok := r.Out.(*int64); return ok }
 
-// isExecutedAtMostOnce reports whether sending the request again never carries it out twice. For a job the
-// master returns the existing one.
+// isExecutedAtMostOnce reports whether a repetition of the request cannot make a second change.
+// A GET makes none, and for a repeated submission the master returns the existing job.
 func (r *Request) isExecutedAtMostOnce() bool { return r.submitsJob() || r.Method == http.MethodGet }
 
 // mayRepeat reports whether a request whose answer was lost may be sent again. A PUT has the same
 // effect twice, but a client that follows the master could undo what was changed during an election.
 func (c *Client) mayRepeat(r *Request) bool {
-	return r.isExecutedAtMostOnce() || r.Method == http.MethodPut && !c.follows
+	isSafePut := r.Method == http.MethodPut && !c.follows
+	return r.isExecutedAtMostOnce() || isSafePut
 }

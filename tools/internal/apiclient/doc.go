@@ -1,5 +1,14 @@
-// Package apiclient connects commands to the cluster: to RAPI, on masterd's socket or over
-// the network, and to the local sockets of both daemons. It retries what may succeed later,
-// never repeats a change that may have been executed, and explains why a daemon does not
-// answer. It prints nothing.
+// Package apiclient connects commands to the cluster: to the remote API (RAPI), and to the local
+// sockets of both daemons. It explains why a daemon does not answer, and prints nothing.
+//
+// [Client.Call] retries while a daemon starts or the cluster is briefly unavailable. A retry must not
+// make a change twice. So after an attempt that may have been executed, such as one whose answer
+// was lost, Call repeats only these requests:
+//
+//   - A GET, which changes nothing.
+//   - The submission of a job. All attempts have the same request ID, by which the master finds
+//     the job of an earlier attempt.
+//   - A PUT, which is idempotent, unless the client follows the master.
+//
+// Any other request fails, and the user has to check whether it took effect.
 package apiclient

@@ -31,30 +31,32 @@ func IsRetryable(err error) bool { return errors.As(err, new(*retryableError)) }
 // retryableError is an error that may disappear by itself.
 type retryableError struct {
 	error
-	within time.Duration // how long to keep trying
+	within time.Duration // how long to keep trying, counted from the first failure
 	unsure bool          // the request may have been carried out, and its answer lost
 }
 
 // Unwrap returns the cause for errors.As.
-func (l *retryableError) Unwrap() error { return l.error }
+func (e *retryableError) Unwrap() error { return e.error }
 
-// Retry calls try again while it fails with a retryable error. repeated tells try that an
-// earlier attempt may have been executed.
+// Retry calls try until it returns nil or an error that is not retryable, or until the time limit
+// of the latest error has passed. Once an attempt may have been executed, repeated is true in all
+// later ones, and try must decide whether it is safe to go on.
 func Retry(ctx context.Context, try func(repeated bool) error) error {
-	var failed time.Time // the time of the first failure
+	var firstFailure time.Time
 	repeated := false
 	backoff := task.Backoff{First: 10 * time.Millisecond, Max: maxRetryPause}
 	for pause := backoff.First; ; pause = backoff.Next(pause) {
 		err := try(repeated)
-		var l *retryableError
-		if !errors.As(err, &l) {
+		retryable, ok := errors.AsType[*retryableError](err)
+		if !ok {
 			return err
 		}
-		if repeated = repeated || l.unsure; failed.IsZero() {
-			failed = time.Now()
+		repeated = repeated || retryable.unsure
+		if firstFailure.IsZero() {
+			firstFailure = time.Now()
 		}
-		if time.Since(failed) >= l.within {
-			return l.error
+		if time.Since(firstFailure) >= retryable.within {
+			return retryable.error
 		}
 		if task.Pause(ctx, pause) != nil {
 			return ctx.Err()
@@ -62,8 +64,9 @@ func Retry(ctx context.Context, try func(repeated bool) error) error {
 	}
 }
 
-// Call makes a call. in and out are encoded as JSON, and may be nil. A refusal is a
-// *cluster.Error. If this node is not the master, the error names the master.
+// Call sends in as JSON and decodes the answer into out; both may be nil. It retries as the package
+// comment describes, and treats the request as the submission of a job if out is an *int64.
+// A refusal is a *cluster.Error. If this node is not the master, the error names the master.
 func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error {
 	if err := CheckPath(path); err != nil {
 		return err
@@ -71,7 +74,8 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 	if err := c.checkRequestSendable(path, in); err != nil {
 		return err
 	}
-	r := Request{Method: verb, Path: path, In: in, Out: out, ID: rpc.NewRequestID(), allowUnconfirmed: verb == http.MethodGet && !c.remote}
+	r := Request{Method: verb, Path: path, In: in, Out: out, ID: rpc.NewRequestID()}
+	r.allowUnconfirmed = verb == http.MethodGet && !c.remote
 	if r.submitsJob() {
 		c.discoverCandidates(ctx)
 	}
@@ -84,16 +88,20 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 		}
 		r.repeated = repeated
 		err := c.CallOnce(ctx, &r)
-		if repeated && len(c.candidates) > 1 && cluster.CodeOf(err) == cluster.CodeNotMaster {
-			err = &retryableError{err, UnavailableLimit, true} // only the master knows whether it was executed
+		// Only the master knows whether the earlier attempt was executed.
+		mustFindMaster := repeated && len(c.candidates) > 1 && cluster.CodeOf(err) == cluster.CodeNotMaster
+		if mustFindMaster {
+			err = &retryableError{error: err, within: UnavailableLimit, unsure: true}
 		}
 		if IsRetryable(err) {
 			c.switchCandidate()
 		}
 		return err
 	})
-	if c.follows && r.repeated && r.submitsJob() && isMasterUnreached(err) {
-		return errAnswerLost.WithHint("gnt-job list on the master shows whether there is a job; the master could not be asked: %v", err)
+	isJobUncertain := r.repeated && r.submitsJob() && isMasterUnreached(err)
+	if c.follows && isJobUncertain {
+		return errAnswerLost.WithHint(
+			"gnt-job list on the master shows whether there is a job; the master could not be asked: %v", err)
 	}
 	if r.repeated {
 		return markSent(err)
@@ -101,28 +109,34 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 	return err
 }
 
-var errAnswerLost = cluster.Errorf(cluster.CodeUnavailable, "the answer was lost, so the command may or may not have been carried out").
+var errAnswerLost = cluster.Errorf(cluster.CodeUnavailable,
+	"the answer was lost, so the command may or may not have been carried out").
 	WithHint("check the cluster before you repeat the command")
 
 // isMasterUnreached reports whether an error means that no master in office has answered.
 func isMasterUnreached(err error) bool {
-	return errors.As(err, new(*TunnelError)) || errors.As(err, new(*officeError)) || cluster.CodeOf(err) == cluster.CodeUnavailable
+	return errors.As(err, new(*TunnelError)) ||
+		errors.As(err, new(*officeError)) ||
+		cluster.CodeOf(err) == cluster.CodeUnavailable
 }
 
-// PollJob asks about an existing job. It continues after the election of a new master or
-// the restart of a daemon.
+// PollJob asks about an existing job. It keeps trying for JobLimit while a master is elected or a
+// daemon restarts. own says that the caller has submitted the job. The job then exists, so
+// "not found" is retried too: the candidate that answers may not have received it yet.
 func (c *Client) PollJob(ctx context.Context, path string, in, out any, own bool) error {
 	r := Request{Method: http.MethodGet, Path: path, In: in, Out: out, ID: rpc.NewRequestID()}
 	return Retry(ctx, func(bool) error {
 		err := c.CallOnce(ctx, &r)
-		switch code := cluster.CodeOf(err); {
-		case errors.As(err, new(*TunnelError)): // it has waited already
+		code := cluster.CodeOf(err)
+		isReplicaBehind := own && code == cluster.CodeNotFound
+		switch {
+		case errors.As(err, new(*TunnelError)): // the search for the master has had its own time limit
 		case errors.As(err, new(*frozenError)):
 			return markSent(err)
-		case IsCausedByClocks(err): // no election ends it
-		case code == cluster.CodeNoQuorum, code == cluster.CodeUnavailable, own && code == cluster.CodeNotFound:
+		case IsCausedByClocks(err): // waiting does not help while the clocks differ
+		case code == cluster.CodeNoQuorum, code == cluster.CodeUnavailable, isReplicaBehind:
 			c.switchCandidate()
-			return &retryableError{err, JobLimit, false}
+			return MarkRetryable(err, JobLimit)
 		}
 		return err
 	})

@@ -10,13 +10,15 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// condenseDownNodes rewrites the displayed findings for a terminal. A node that is down gets one finding
-// with two remedies, and one deadline in the form of a late node. It reports whether there is such a node.
+// condenseDownNodes shortens the displayed findings for a terminal, and reports whether it has. A node
+// that is down causes several findings, each with its own times and remedies. They are merged, so
+// that the reader gets one deadline for the node and the main remedies.
 //
-// The deadlines follow from all findings, also those that are not displayed. If some of them are
-// missing, a deadline could be too early, so the list stays as it is.
+// A deadline must never be too early. It is therefore computed from all findings, including hidden
+// ones, and nothing is merged if the master has dropped findings to save space.
 func (j *Job) condenseDownNodes(shown, all finding.List) (list finding.List, isCondensed bool) {
-	if j.OnlyServices || len(all.SelectCode(finding.CodeShortened)) > 0 {
+	isShortened := len(all.SelectCode(finding.CodeShortened)) > 0
+	if j.OnlyServices || isShortened {
 		return shown, false
 	}
 	byNode := map[string]finding.List{}
@@ -53,7 +55,8 @@ func (j *Job) findDownNode(f finding.Finding) string {
 	}
 	isDown := hasReason(f, remaining.Unreachable) || hasReason(f, remaining.Offline)
 	if u := j.findUnreachable(nodes[0]); u != nil {
-		isDown = u.Answer == "" && (isDown || f.Code == CodeUnconfirmed || hasReason(f, remaining.Unknown))
+		mayBeCausedBySilence := isDown || isUnconfirmed(f) || hasReason(f, remaining.Unknown)
+		isDown = u.Answer == "" && mayBeCausedBySilence
 	}
 	if !isDown {
 		return ""
@@ -61,12 +64,13 @@ func (j *Job) findDownNode(f finding.Finding) string {
 	return nodes[0]
 }
 
-// findDeadline returns the latest of a node's bounds and of the ends of all access that remains there.
-// It is nil if one of them is.
+// findDeadline returns the time by which a node's trust in the old map and all access that remains
+// there have expired, or nil if any of them has no end. The node must come from findDownNode.
 func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 	var ends []*time.Time
 	if u := j.findUnreachable(node); u != nil {
-		if ends = append(ends, u.RPCUntil, u.SSHUntil); u.GrantsUntil != nil {
+		ends = append(ends, u.RPCUntil, u.SSHUntil)
+		if u.GrantsUntil != nil {
 			ends = append(ends, u.GrantsUntil)
 		}
 	}
@@ -83,7 +87,7 @@ func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 
 // condenseNode returns the finding with a node's deadline, and one for all access that remains there.
 func condenseNode(node string, own finding.List, deadline string) finding.List {
-	access := slices.DeleteFunc(slices.Clone(own), func(f finding.Finding) bool { return !isRemainingAccess(f) })
+	access := selectRemainingAccess(own)
 	if len(access) == 0 {
 		late := own[0]
 		late.Subjects = finding.AboutNode(node, "it does not answer; its trust in the old map "+deadline)
@@ -94,11 +98,15 @@ func condenseNode(node string, own finding.List, deadline string) finding.List {
 		return finding.List{late}
 	}
 	merged := finding.Finding{
-		Code: finding.Code(accessCodePrefix + remaining.Unreachable), Severity: access.FindWorst(), Advisory: !own.LeavesOpen(),
-		Text: access[0].Text, Remedies: selectMainRemedies(slices.Concat(access, own.SelectCode(CodeUnconfirmed))),
+		Code:     finding.Code(accessCodePrefix + remaining.Unreachable),
+		Severity: access.FindWorst(),
+		Advisory: !own.LeavesOpen(),
+		Text:     access[0].Text,
+		Remedies: selectMainRemedies(slices.Concat(access, own.SelectCode(CodeUnconfirmed))),
 	}
 	for _, f := range access {
-		if merged.Subjects = append(merged.Subjects, f.Subjects...); f.Text != access[0].Text {
+		merged.Subjects = append(merged.Subjects, f.Subjects...)
+		if f.Text != access[0].Text {
 			merged.Text = "revoked access may still work on a node that does not answer"
 		}
 	}
@@ -123,9 +131,9 @@ func (j *Job) describeDeadline(node string, all finding.List) string {
 	return "expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
 }
 
-// selectMainRemedies returns the remedy that brings a node back and the one that gives it up. The master
-// lists the likeliest way back first, and giving up as the last command of the cluster. For an offline
-// node that is a dismissal, of which each finding has its own.
+// selectMainRemedies returns the remedies that bring a node back or give it up. It relies on the
+// master's order: the first remedy is the likeliest way back, and the last one that runs in the
+// cluster gives the node up. For an offline node, that is a dismissal, which differs for each finding.
 func selectMainRemedies(list finding.List) (remedies []finding.Remedy) {
 	for _, f := range list {
 		if len(remedies) == 0 && len(f.Remedies) > 0 {

@@ -31,17 +31,25 @@ func hasReason(f finding.Finding, reason remaining.Reason) bool {
 	return f.Code == finding.Code(accessCodePrefix+reason)
 }
 
-// ListFindings returns the findings of the job, and never nil. If the job stores none, they are
-// derived from the fields and the log that release 0.3.0 has. What those fields call open stays
-// open in any case, so commands of all releases agree.
+func isUnconfirmed(f finding.Finding) bool { return f.Code == CodeUnconfirmed }
+
+// ListFindings returns the findings of the job, and never nil.
+//
+// Masters up to release 0.3.0 store no findings, and the cancellation of a job is written only to
+// its log. In both cases the findings are derived from the log and the other fields.
+//
+// Otherwise they are the stored ones, with two corrections. Those for unconfirmed nodes are replaced:
+// see listUnconfirmed. And if none is open, what the results call open is added, because older
+// commands decide by the results, and this one must not report success where they do not.
 func (j *Job) ListFindings() finding.List {
 	list := append(finding.List{}, j.Findings...)
-	if j.Findings == nil || j.Status == "canceled" { // whoever cancels a job writes only to its log
+	lacksFindings := j.Findings == nil || j.Status == "canceled"
+	if lacksFindings {
 		list = j.deriveAccess()
 		return append(list, slices.Concat(j.listUnconfirmed(), j.deriveResults(list), j.deriveWarnings())...)
 	}
 	if len(j.Unreachable) > 0 {
-		list = append(j.listUnconfirmed(), slices.DeleteFunc(list, func(f finding.Finding) bool { return f.Code == CodeUnconfirmed })...)
+		list = append(j.listUnconfirmed(), slices.DeleteFunc(list, isUnconfirmed)...)
 	}
 	if !list.LeavesOpen() {
 		list = append(list, j.deriveResults(nil)...)
@@ -49,8 +57,16 @@ func (j *Job) ListFindings() finding.List {
 	return list
 }
 
-// listUnconfirmed describes the unreachable nodes with the reader's times and the master's remedies.
-// Stored findings may have been shortened, and so lack some of the nodes.
+// listUnconfirmed returns a finding with CodeUnconfirmed for each node in j.Unreachable.
+//
+// The master stores such findings too, and clients of the remote API get those. The command
+// replaces them for three reasons:
+//
+//   - The master limits the size of stored findings, so they may lack some of the nodes.
+//   - Their times are part of a sentence, and in UTC. Commands print local times.
+//   - They state how long the node trusts the old map, which misleads if only its services are late.
+//
+// The master's remedies are kept, unless j.OnlyServices is set: they depend on the cluster's state.
 func (j *Job) listUnconfirmed() (list finding.List) {
 	remedies := map[string][]finding.Remedy{}
 	for _, f := range j.Findings.SelectCode(CodeUnconfirmed) {
@@ -75,25 +91,32 @@ func AdviseGrantsStatus() finding.Remedy {
 	return finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what the nodes have")
 }
 
-// deriveAccess returns the remaining access. An entry is open only where the job says that it is
-// not done: a role change lists entries, and is complete nevertheless.
+// deriveAccess converts j.Remaining to findings. An entry alone does not make a job incomplete: a role
+// change can list entries and still be done. So a finding is open only if it is about a person on an
+// unconfirmed node, or if the results call the job incomplete where the access remains.
 func (j *Job) deriveAccess() finding.List {
 	entries := j.Remaining.OmitReason(remaining.KnownRoot) // the log has these
 	list, incomplete := append(finding.List{}, entries.ListFindings()...), j.ListIncomplete()
 	for i, e := range entries {
 		isLate := slices.ContainsFunc(j.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
-		isAwaited := isLate && e.Holder.Kind == remaining.Person || slices.Contains(incomplete, cmp.Or(string(e.Node), legacy.WholeCluster))
+		isPersonOnLateNode := isLate && e.Holder.Kind == remaining.Person
+		isIncomplete := slices.Contains(incomplete, cmp.Or(string(e.Node), legacy.WholeCluster))
+		isAwaited := isPersonOnLateNode || isIncomplete
 		list[i].Advisory = list[i].Advisory || !isAwaited
 	}
 	return list
 }
 
-// deriveResults returns what the results call open, except for the nodes that access explains.
+// deriveResults returns an open finding for each result that names unfinished work. It skips an
+// incomplete node for which access has an open finding, because that finding gives the reason.
 func (j *Job) deriveResults(access finding.List) (list finding.List) {
 	explained := selectOpen(access).ListNames(finding.KindNode)
 	for _, value := range j.ListIncomplete() {
 		subject, omitted := legacy.ParseIncomplete(value)
-		f := finding.Finding{Code: "incomplete", Severity: finding.Warning, Omitted: omitted, Text: "a part of the change is not done"}
+		f := finding.Finding{
+			Code: "incomplete", Severity: finding.Warning, Omitted: omitted,
+			Text: "a part of the change is not done",
+		}
 		if subject.Name != "" {
 			f.Subjects = []finding.Subject{subject}
 		}
@@ -112,11 +135,14 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 		})
 	}
 	for _, text := range j.ListWaiting() {
-		list = append(list, finding.Finding{Code: "rotation-waits", Severity: finding.Warning, Text: "the renewal is not finished: " + text})
+		list = append(list, finding.Finding{
+			Code: "rotation-waits", Severity: finding.Warning, Text: "the renewal is not finished: " + text,
+		})
 	}
 	return list
 }
 
+// deriveWarnings parses the warnings and notices in the job's log. All of them are advisory.
 func (j *Job) deriveWarnings() (list finding.List) {
 	for _, line := range dropRepeats(j.Log) {
 		if f, ok := legacy.ParseJobLine(line); ok {
@@ -146,7 +172,8 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 	if n.EndUnknown != "" {
 		text = "the end of its trust is not known, because " + n.EndUnknown + "; " + text
 	} else if !j.OnlyServices && !hasOnlyLateServices(n) {
-		text = fmt.Sprintf("RPC trust expires: %s; SSH trust expires: %s; %s", output.FormatTimeOr(n.RPCUntil, "no bound"), output.FormatTimeOr(n.SSHUntil, "no bound"), text)
+		text = fmt.Sprintf("RPC trust expires: %s; SSH trust expires: %s; %s",
+			output.FormatTimeOr(n.RPCUntil, "no bound"), output.FormatTimeOr(n.SSHUntil, "no bound"), text)
 	}
 	if n.GrantsUntil != nil {
 		text += "; its certificates for services expire at " + output.FormatTime(*n.GrantsUntil)
@@ -154,21 +181,28 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 	return text
 }
 
-// hasOnlyLateServices reports whether a node follows the map, but its services do not. Then its trust in
-// the old map has expired.
+// hasOnlyLateServices reports whether a node follows the map, but its services do not. No field says
+// so. Such a node answers, and both bounds of its trust in the old map are the same time in the past.
 func hasOnlyLateServices(n wire.Unreachable) bool {
-	return n.GrantsUntil != nil && n.Answer != "" && n.RPCUntil != nil && n.SSHUntil != nil && n.RPCUntil.Equal(*n.SSHUntil) && n.RPCUntil.Before(time.Now())
+	answersWithGrants := n.GrantsUntil != nil && n.Answer != ""
+	hasOneBound := n.RPCUntil != nil && n.SSHUntil != nil && n.RPCUntil.Equal(*n.SSHUntil)
+	return answersWithGrants && hasOneBound && n.RPCUntil.Before(time.Now())
 }
 
 func selectOpen(list finding.List) finding.List {
 	return slices.DeleteFunc(slices.Clone(list), func(f finding.Finding) bool { return f.Advisory })
 }
 
+func selectRemainingAccess(list finding.List) finding.List {
+	return slices.DeleteFunc(slices.Clone(list), func(f finding.Finding) bool { return !isRemainingAccess(f) })
+}
+
 func dropRepeats(lines []string) (first []string) {
 	seen := map[string]bool{}
 	for _, line := range lines {
 		if !seen[line] {
-			seen[line], first = true, append(first, line)
+			seen[line] = true
+			first = append(first, line)
 		}
 	}
 	return first

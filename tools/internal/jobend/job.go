@@ -11,18 +11,25 @@ import (
 )
 
 // Job is what a command knows of a job.
+//
+// Its fields overlap, because the master also serves commands of older releases. A node that has not
+// confirmed a change appears in Progress, Unreachable and Findings, and older masters lack
+// Findings, or Remaining as well. Use [Job.ListFindings], which reconciles the fields, to
+// learn what is open. The status "success" does not mean that nothing is.
 type Job struct {
 	ID          int64
 	Status      string
-	Result      []json.RawMessage // of the opcodes
+	Result      []json.RawMessage // one for each opcode
 	Progress    []wire.Progress
-	Unreachable []wire.Unreachable
+	Unreachable []wire.Unreachable // nodes that have not confirmed the change, even if they answer
 	Err         *string
 	Remaining   remaining.List // nil: the master's release does not record it
 	Findings    finding.List   // nil: the job stores none; see ListFindings
 	Log         []string
 
-	OnlyServices bool // the job changes no map, so the bounds of a node's trust do not matter
+	// OnlyServices is set by a command whose job changes grants but no map. The text then does not
+	// say how long a node trusts the old map.
+	OnlyServices bool
 }
 
 // ListFields returns the fields of the remote API that fill a Job, for each release of the master,
@@ -36,7 +43,9 @@ func ListFields() [][]string {
 func (j *Job) DecodeFields(values []json.RawMessage) error {
 	*j = Job{ID: j.ID, Log: j.Log}
 	into := []any{&j.Status, &j.Result, &j.Progress, &j.Unreachable, &j.Err, &j.Remaining, &j.Findings}
-	if lists := ListFields(); len(values) > len(into) || len(values) < len(lists[len(lists)-1]) {
+	lists := ListFields()
+	oldest := lists[len(lists)-1]
+	if len(values) > len(into) || len(values) < len(oldest) {
 		return fmt.Errorf("read job: %d fields, want %d", len(values), len(into))
 	}
 	for i, value := range values {

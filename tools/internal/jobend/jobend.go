@@ -1,8 +1,24 @@
-// Package jobend decides how a command ends. Render turns the findings of a job, or of an operation
-// without a job, into text, JSON and an exit code.
+// Package jobend decides how a command ends. [Render] turns the findings of a job, or of an operation
+// without a job, into text, JSON and an exit code. It prints nothing and calls no daemon.
 //
-// The exit code depends only on whether a finding is advisory. So a finding with an unknown code
-// counts and is displayed, and no wording changes a decision.
+// A finding is open unless it is advisory. The exit code is [ExitOpen] if any finding is open,
+// whatever its code or text, so a finding of a newer master counts although this release does not
+// know it. The text may merge or hide findings; the JSON and the exit code are derived from all.
+//
+// # Where sentences are parsed
+//
+// A job's log and progress are plain text, in forms that cannot change because released commands
+// parse them. This package parses them too:
+//
+//   - With every master, progress.go recognizes the count "effective on ..." and lines of results,
+//     such as the plan of a dry run, because the job has no field for either. It also recognizes
+//     warnings, which the master both logs and stores as findings, so that they are printed once.
+//   - If a job stores no findings or was canceled, [Job.ListFindings] takes its warnings from the
+//     log. They are advisory, but one of them, [CodeLostFiles], makes a command ask the user.
+//   - A value of the result "incomplete" is parsed to tell a node from a person or a count. It is
+//     open in each case.
+//
+// None of this parsing affects the exit code.
 package jobend
 
 import (
@@ -29,7 +45,8 @@ const (
 	ShowOpen          // only what is open
 )
 
-// Ending is what a command has done.
+// Ending is the input of Render: what a command has done, and how to present it. The findings in Job,
+// Findings and Printed all count for the JSON and the exit code. The text omits those in Printed.
 type Ending struct {
 	Job      Job          // empty for an operation without a job
 	Findings finding.List // those of the command itself
@@ -43,7 +60,7 @@ type Ending struct {
 	Quiet   bool // scripts get the result only if something is open
 	// Verdict follows the result if something is open. If it is empty, the findings determine it.
 	Verdict string
-	Nodes   int // of the cluster; 0: not known
+	Nodes   int // the size of the cluster, or 0 if it is not known
 
 	View   View
 	DryRun bool
@@ -79,9 +96,11 @@ func Render(e Ending, reader finding.Reader) (out Output, err error) {
 	return out, err
 }
 
+// hidesFinding reports whether the text omits f. No view hides an open finding.
 func (v View) hidesFinding(f finding.Finding) bool {
 	isLogged := !isRemainingAccess(f) || hasReason(f, remaining.KnownRoot)
-	return f.Advisory && (v == ShowOpen || v == ShowAfterLog && isLogged)
+	isPrinted := v == ShowAfterLog && isLogged
+	return f.Advisory && (v == ShowOpen || isPrinted)
 }
 
 // encodeJSON appends the member findings to the command's object, and keeps the order of the others.
@@ -94,7 +113,8 @@ func (e Ending) encodeJSON(list finding.List) (json.RawMessage, error) {
 	if !isObject {
 		return nil, fmt.Errorf("print JSON: %T is no object", e.JSON)
 	}
-	if b.Truncate(len(members)); len(members) > len("{") {
+	b.Truncate(len(members))
+	if len(members) > len("{") {
 		b.WriteByte(',')
 	}
 	b.WriteString(`"findings":`)

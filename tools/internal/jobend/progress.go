@@ -10,8 +10,9 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// IsKeptForEnd reports whether Render says what a line of a job's log or progress says. A command
-// prints only the other lines while its job runs.
+// IsKeptForEnd reports whether a line of a job's log or progress is a warning, a notice, a result or
+// a count of nodes. Render reports those, so a command does not print them while its job runs.
+// They are recognized by their first words.
 func IsKeptForEnd(line string) bool {
 	_, isFinding := legacy.ParseJobLine(line)
 	_, isResult := legacy.ParseResultLine(line)
@@ -28,8 +29,8 @@ func (j *Job) listResultLines() (lines []string) {
 	return lines
 }
 
-// describeNodeCount returns the job's last count of the nodes that have the change. Where that
-// count would read as success, or a receipt has its own, only the offline nodes are named.
+// describeNodeCount returns the last line of progress that counts the nodes which have the change,
+// or "". With omitsCount, it returns only the offline nodes, which it parses from that line.
 func (j *Job) describeNodeCount(omitsCount bool) string {
 	for _, p := range slices.Backward(j.Progress) {
 		switch offline, ok := legacy.ParseSpread(p.Text); {

@@ -13,54 +13,103 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// formatText returns the result, the findings that are displayed, and what holds for all of them.
-func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines []Line) {
-	open := selectOpen(list)
-	add := func(isNote bool, texts ...string) {
-		for _, text := range texts {
-			if text != "" {
-				lines = append(lines, Line{safetext.Line(text), isNote && len(open) == 0})
-			}
+// textBuilder collects the lines of an ending.
+type textBuilder struct {
+	lines  []Line
+	isOpen bool // a displayed finding is open, so scripts get every line
+}
+
+// addLines appends the texts that are not empty. It escapes them, because they may quote other nodes.
+func (b *textBuilder) addLines(isNote bool, texts ...string) {
+	for _, text := range texts {
+		if text != "" {
+			b.lines = append(b.lines, Line{Text: safetext.Line(text), IsNote: isNote && !b.isOpen})
 		}
 	}
-	add(e.Quiet, e.formatHeadline(open))
-	list = slices.DeleteFunc(list, isSummaryOfPeople)
-	isProved := len(list.SelectCode(remaining.CodeSummary)) > 0
-	for _, f := range list.SelectCode(remaining.CodeReceipt, remaining.CodeSummary) {
-		add(e.Quiet || e.Result == "" && !isProved, f.Text)
-	}
-	list = slices.DeleteFunc(list, isPartOfResult)
-	add(e.Quiet, e.Details...)
-	if e.View == ShowAll {
-		add(false, e.Job.listResultLines()...)
-		add(true, e.Job.describeNodeCount(len(open) > 0 || isProved))
-	}
-	isCut, omitted := false, "all of them"
+}
+
+// formatText returns the result, then the findings in shown, and last whether the cluster finishes
+// the change by itself. all also has the findings that are not displayed. It modifies shown.
+func (e Ending) formatText(shown, all finding.List, reader finding.Reader) []Line {
+	open := selectOpen(shown)
+	b := &textBuilder{isOpen: len(open) > 0}
+	shown = slices.DeleteFunc(shown, isSummaryOfPeople)
+	e.addResult(b, shown, open)
+
+	shown = slices.DeleteFunc(shown, isPartOfResult)
+	isCondensed := false
 	if e.IsTerminal {
-		if list, isCut = e.Job.condenseDownNodes(list, all); isCut {
-			omitted = "all times and remedies"
-		}
+		shown, isCondensed = e.Job.condenseDownNodes(shown, all)
 	}
-	for _, p := range listParagraphs(list) {
+	isCut := e.addFindings(b, shown, reader)
+	switch {
+	case isCondensed:
+		e.addReference(b, "all times and remedies", reader)
+	case isCut:
+		e.addReference(b, "all of them", reader)
+	}
+	if e.isFinishedByCluster(shown, open) {
+		b.addLines(false, "The cluster keeps trying; you need not repeat the command.")
+	}
+	return b.lines
+}
+
+// addResult adds the lines that say what was done.
+func (e Ending) addResult(b *textBuilder, shown, open finding.List) {
+	b.addLines(e.Quiet, e.formatHeadline(open))
+	hasSummary := len(shown.SelectCode(remaining.CodeSummary)) > 0
+	isReceiptAlone := e.Result == "" && !hasSummary
+	for _, f := range shown.SelectCode(remaining.CodeReceipt, remaining.CodeSummary) {
+		b.addLines(e.Quiet || isReceiptAlone, f.Text)
+	}
+	b.addLines(e.Quiet, e.Details...)
+	if e.View == ShowAll {
+		b.addLines(false, e.Job.listResultLines()...)
+		// Beside an open finding, the count would suggest success. The receipt of a summary has its own.
+		omitsCount := len(open) > 0 || hasSummary
+		b.addLines(true, e.Job.describeNodeCount(omitsCount))
+	}
+}
+
+// addFindings adds a paragraph for each cause. It reports whether subjects or details of a warning
+// or an error were left out.
+func (e Ending) addFindings(b *textBuilder, shown finding.List, reader finding.Reader) (isCut bool) {
+	for _, p := range listParagraphs(shown) {
 		if e.DryRun && isRemainingAccess(p.Finding) {
 			p.Text = "after this change, " + p.Text
 		}
 		isNotice := p.Severity.Rank() <= finding.Busy.Rank()
+		// A script that gets the result must also learn what the result does not cover.
 		isAboutUnknown := p.Code == remaining.CodeNotSearched || p.Code == readiness.CodeRecipientsUnknown
 		limitsResult := isAboutUnknown && !e.Quiet && e.Result != ""
-		add(isNotice && !limitsResult, slices.Insert(reader.FormatLines(p.Finding), 1, formatSubjects(p.late)...)...)
-		isCut = isCut || !isNotice && p.late == nil && exceedsDisplay(p.Finding)
+		lines := slices.Insert(reader.FormatLines(p.Finding), 1, formatSubjects(p.late)...)
+		b.addLines(isNotice && !limitsResult, lines...)
+
+		mayHideProblems := !isNotice && p.late == nil
+		isCut = isCut || mayHideProblems && exceedsDisplay(p.Finding)
 	}
-	if isCut && e.Job.ID != 0 {
-		add(false, "To see "+omitted+":", "    "+reader.FormatCommand(finding.RunInCluster(fmt.Sprintf("gnt-job info %d", e.Job.ID))))
-	} else if isCut && e.JSON != nil {
-		add(false, "--json lists "+omitted+".")
+	return isCut
+}
+
+// addReference adds where the reader finds what the text has omitted.
+func (e Ending) addReference(b *textBuilder, omitted string, reader finding.Reader) {
+	switch {
+	case e.Job.ID != 0:
+		info := finding.RunInCluster(fmt.Sprintf("gnt-job info %d", e.Job.ID))
+		b.addLines(false, "To see "+omitted+":", "    "+reader.FormatCommand(info))
+	case e.JSON != nil:
+		b.addLines(false, "--json lists "+omitted+".")
 	}
-	// The cluster starts no unit, and does not repeat options such as --kill-processes.
-	if !e.Failed && awaitsOnlyNodes(open) && len(list.SelectCode("service-dead")) == 0 && len(e.Job.SelectResults(opcode.ResultOption)) == 0 {
-		add(false, "The cluster keeps trying; you need not repeat the command.")
+}
+
+// isFinishedByCluster reports whether all that is open ends without the user, once the late nodes
+// follow. The cluster starts no dead unit, and does not repeat options such as --kill-processes.
+func (e Ending) isFinishedByCluster(shown, open finding.List) bool {
+	if e.Failed || !awaitsOnlyNodes(open) {
+		return false
 	}
-	return lines
+	hasDeadUnit := len(shown.SelectCode("service-dead")) > 0
+	return !hasDeadUnit && len(e.Job.SelectResults(opcode.ResultOption)) == 0
 }
 
 // isSummaryOfPeople reports whether a finding is one that the commands for people put among the details.
@@ -68,11 +117,13 @@ func isSummaryOfPeople(f finding.Finding) bool {
 	return f.Code == remaining.CodeSummary && len(f.ListNames(finding.KindPerson)) > 0
 }
 
-// isPartOfResult reports whether the first lines say what a finding says. The summary names what was not checked.
+// isPartOfResult reports whether addResult covers a finding. It prints the receipt and the summary,
+// and the summary names what was not checked.
 func isPartOfResult(f finding.Finding) bool {
 	return f.Code == remaining.CodeReceipt || f.Code == remaining.CodeSummary || f.Code == remaining.CodeNotChecked
 }
 
+// formatHeadline returns the result and, if something is open, the verdict on the same line.
 func (e Ending) formatHeadline(open finding.List) string {
 	if len(open) == 0 || e.Failed {
 		return e.Result
@@ -84,8 +135,9 @@ func (e Ending) formatHeadline(open finding.List) string {
 	return strings.TrimSuffix(e.Result, ".") + ". " + verdict
 }
 
+// formatVerdict says in one sentence what is open, and where.
 func (e Ending) formatVerdict(open finding.List) string {
-	access := slices.DeleteFunc(slices.Clone(open), func(f finding.Finding) bool { return !isRemainingAccess(f) })
+	access := selectRemainingAccess(open)
 	switch {
 	case e.DryRun:
 		return "The change would not be complete" + e.formatPlaces(open) + "."
@@ -100,8 +152,9 @@ func (e Ending) formatVerdict(open finding.List) string {
 // formatPlaces names or counts the nodes of the findings. It is empty unless they name all that they
 // affect, because a count that is too low would say that the other nodes are done.
 func (e Ending) formatPlaces(list finding.List) string {
+	lacksNodeNames := func(f finding.Finding) bool { return f.Omitted > 0 || len(f.ListNames(finding.KindNode)) == 0 }
 	switch nodes := list.ListNames(finding.KindNode); {
-	case slices.ContainsFunc(list, func(f finding.Finding) bool { return f.Omitted > 0 || len(f.ListNames(finding.KindNode)) == 0 }):
+	case slices.ContainsFunc(list, lacksNodeNames):
 		return ""
 	case len(nodes) == 1:
 		return " on " + nodes[0]
@@ -121,16 +174,15 @@ func awaitsOnlyNodes(open finding.List) bool {
 	return len(open) > 0 && !slices.ContainsFunc(open, func(f finding.Finding) bool { return !isCausedByLateNode(f) })
 }
 
-// paragraph is one cause in the text.
+// paragraph is the findings with one cause, merged for the text.
 type paragraph struct {
 	finding.Finding
 	late []finding.Subject // nodes that have not confirmed the change; all are named, with their bounds
 }
 
-// listParagraphs groups findings by cause. A late node on which access remains for that reason is one
-// paragraph, not two.
+// listParagraphs groups findings by cause. If access remains on a node because it has not confirmed
+// the change, both facts share a paragraph. The other unconfirmed nodes come first.
 func listParagraphs(list finding.List) (paragraphs []paragraph) {
-	isUnconfirmed := func(f finding.Finding) bool { return f.Code == CodeUnconfirmed }
 	late := list.SelectCode(CodeUnconfirmed)
 	for _, group := range slices.DeleteFunc(slices.Clone(list), isUnconfirmed).GroupByCause() {
 		p, nodes := paragraph{Finding: group}, group.ListNames(finding.KindNode)
@@ -159,8 +211,8 @@ func omitDetails(f finding.Finding) finding.Finding {
 
 // exceedsDisplay reports whether finding.Reader only counts some of the subjects or details.
 func exceedsDisplay(f finding.Finding) bool {
-	return f.CountHiddenDetails() > 0 ||
-		slices.ContainsFunc(f.Subjects, func(s finding.Subject) bool { return len(f.ListNames(s.Kind)) > finding.MaxNamed })
+	hasTooManyOfKind := func(s finding.Subject) bool { return len(f.ListNames(s.Kind)) > finding.MaxNamed }
+	return f.CountHiddenDetails() > 0 || slices.ContainsFunc(f.Subjects, hasTooManyOfKind)
 }
 
 // formatSubjects names all subjects. Those of one kind with the same detail share a line.
@@ -184,7 +236,8 @@ func formatSubjects(subjects []finding.Subject) (lines []string) {
 func FormatInFull(list finding.List, reader finding.Reader) (lines []string) {
 	for _, group := range list.GroupByCause() {
 		if exceedsDisplay(group) {
-			lines = append(lines, slices.Insert(reader.FormatLines(omitDetails(group)), 1, formatSubjects(group.Subjects)...)...)
+			brief := reader.FormatLines(omitDetails(group))
+			lines = append(lines, slices.Insert(brief, 1, formatSubjects(group.Subjects)...)...)
 		} else {
 			lines = append(lines, reader.FormatLines(group)...)
 		}

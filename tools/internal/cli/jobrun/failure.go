@@ -30,14 +30,12 @@ func (j *State) DecodeError(id int64) error {
 	return errors.New(text)
 }
 
-// decodeFailure decodes Ganeti's form of an error in a result: ["OpPrereqError", ["text",
-// "class"]]. text is the job's own error, which may contain more.
+// decodeFailure converts the result of a failed opcode to an error, or returns nil if it is no error
+// of a known kind. Ganeti's form has no field for a hint, so the hint is parsed from text, the job's
+// own error, in which it follows the message.
 func decodeFailure(result json.RawMessage, text string) error {
-	var parts []json.RawMessage
-	var kind string
-	var args []any
-	if json.Unmarshal(result, &parts) != nil || len(parts) != 2 ||
-		json.Unmarshal(parts[0], &kind) != nil || json.Unmarshal(parts[1], &args) != nil || len(args) == 0 {
+	kind, args := decodeException(result)
+	if len(args) == 0 {
 		return nil
 	}
 	msg := fmt.Sprint(args[0])
@@ -52,4 +50,16 @@ func decodeFailure(result json.RawMessage, text string) error {
 		return cluster.Errorf(cluster.CodeInternal, "%s", msg).WithHint("%s", hint)
 	}
 	return nil
+}
+
+// decodeException decodes Ganeti's form of an error, such as ["OpPrereqError", ["text", "class"]].
+// It returns zero values if result has another form.
+func decodeException(result json.RawMessage) (kind string, args []any) {
+	var parts []json.RawMessage
+	isPair := json.Unmarshal(result, &parts) == nil && len(parts) == 2
+	isException := isPair && json.Unmarshal(parts[0], &kind) == nil && json.Unmarshal(parts[1], &args) == nil
+	if !isException {
+		return "", nil
+	}
+	return kind, args
 }

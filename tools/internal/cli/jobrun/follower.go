@@ -11,13 +11,15 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Follower holds functions that await calls when a job changes.
+// Follower displays a running job. After each change of the job, AwaitJob calls Line, Progress and
+// Update in this order, on the caller's goroutine. Line and Progress must not be nil.
 type Follower struct {
-	Line     func(wire.LogEntry)
-	Progress func(wire.Progress)
-	Update   func(*State)   // called after the others; may be nil
-	own      bool           // this command has submitted it, so it exists
-	screen   *output.Screen // has the status line; may be nil
+	Line     func(wire.LogEntry) // receives each new line of the log
+	Progress func(wire.Progress) // receives each new line of progress
+	Update   func(*State)        // receives the whole job; may be nil
+
+	own    bool           // this command has submitted the job: see apiclient.Client.PollJob
+	screen *output.Screen // its status line is cleared if the wait fails; may be nil
 }
 
 // NewOwnFollower returns a follower that prints the progress of this command's job as notes. It
@@ -25,7 +27,8 @@ type Follower struct {
 func NewOwnFollower(a *core.App, id int64) Follower {
 	s := output.NewScreen(a.Notes)
 	f := buildFollower(s, id, func(text string) {
-		if s.ClearStatus(); !jobend.IsKeptForEnd(text) {
+		s.ClearStatus()
+		if !jobend.IsKeptForEnd(text) {
 			s.PrintLine(text)
 		}
 	})
@@ -43,7 +46,8 @@ func NewOwnFollower(a *core.App, id int64) Follower {
 // progress is a single line, which is updated until the job has finished.
 func NewFollower(s *output.Screen, id int64) Follower { return buildFollower(s, id, s.PrintLine) }
 
-// buildFollower is NewFollower with a function that prints the lines of progress that stay.
+// buildFollower returns a follower that prints to s. printProgress receives every line of progress if
+// s is not a terminal, and otherwise only the last one, when the job has finished.
 func buildFollower(s *output.Screen, id int64, printProgress func(string)) Follower {
 	return Follower{
 		screen: s,
@@ -82,9 +86,10 @@ func NewPlainFollower(a *core.App, id int64) Follower {
 	if !a.IsInteractive() {
 		return f
 	}
-	screen, update, printed := f.screen, f.Update, map[string]bool{}
+	screen, update := f.screen, f.Update
+	printed := map[string]bool{} // a new master that resumes the job may log a line again
 	f.Line = func(l wire.LogEntry) {
-		if !jobend.IsKeptForEnd(l.Text) && !printed[l.Text] { // the next master repeats lines
+		if !jobend.IsKeptForEnd(l.Text) && !printed[l.Text] {
 			printed[l.Text] = true
 			screen.PrintLine(output.TrimInfoLabel(l.Text))
 		}
@@ -95,16 +100,21 @@ func NewPlainFollower(a *core.App, id int64) Follower {
 			return
 		}
 		shown := *j
-		shown.Progress = slices.DeleteFunc(slices.Clone(j.Progress), func(p wire.Progress) bool { return jobend.IsKeptForEnd(p.Text) })
+		shown.Progress = slices.DeleteFunc(slices.Clone(j.Progress), func(p wire.Progress) bool {
+			return jobend.IsKeptForEnd(p.Text)
+		})
 		update(&shown)
 	}
 	return f
 }
 
-// ShortenEnding reports whether NewPlainFollower has printed lines on a terminal. These count the
-// nodes, so the ending keeps its own count only if that names offline nodes.
+// ShortenEnding reports whether NewPlainFollower has printed log lines on a terminal. Those lines say
+// how many nodes have the change, so it then removes the job's progress from e, except for lines
+// that name offline nodes.
 func ShortenEnding(a *core.App, e *jobend.Ending) bool {
-	if !a.IsInteractive() || !slices.ContainsFunc(e.Job.Log, func(line string) bool { return !jobend.IsKeptForEnd(line) }) {
+	isPrinted := func(line string) bool { return !jobend.IsKeptForEnd(line) }
+	hasPrintedLog := a.IsInteractive() && slices.ContainsFunc(e.Job.Log, isPrinted)
+	if !hasPrintedLog {
 		return false
 	}
 	e.Job.Progress = slices.DeleteFunc(slices.Clone(e.Job.Progress), func(p wire.Progress) bool {

@@ -13,7 +13,8 @@ import (
 // jobs that the master has canceled because of that.
 func ChangeLogin(ctx context.Context, a *core.App, verb, path string, body any) error {
 	var canceled wire.CanceledJobs
-	if err := a.Client.Call(ctx, verb, path, body, &canceled); err != nil || len(canceled.IDs) == 0 {
+	err := a.Client.Call(ctx, verb, path, body, &canceled)
+	if err != nil || len(canceled.IDs) == 0 {
 		return err
 	}
 	ids := make([]string, len(canceled.IDs))

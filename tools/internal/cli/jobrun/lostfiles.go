@@ -13,10 +13,14 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// ChangeNode is RunJob for a request that may take grants from a node. At a terminal, it asks
-// before a node destroys files that a recovery did not know. Scripts get the job's warning.
+// ChangeNode is RunJob for a request that may take grants from a node. After a recovery, a node may
+// hold granted files that the recovered state lacks, and it deletes them when it loses the grant.
+// At a terminal, ChangeNode asks before that happens. Scripts get the job's warning.
 func ChangeNode(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
-	if _, typed := a.OpenInput().(*keyboard.Reader); typed && a.IsInteractive() && !s.DryRun && !s.Submit {
+	_, hasKeyboard := a.OpenInput().(*keyboard.Reader)
+	canAsk := hasKeyboard && a.IsInteractive()
+	awaitsChange := !s.DryRun && !s.Submit
+	if canAsk && awaitsChange {
 		if err := confirmLostFiles(ctx, a, findLostFiles(ctx, a, verb, path, body)); err != nil {
 			return err
 		}
@@ -39,9 +43,12 @@ func confirmLostFiles(ctx context.Context, a *core.App, lost finding.List) error
 // not stop a revocation: the real request reports them.
 func findLostFiles(ctx context.Context, a *core.App, verb, path string, body any) finding.List {
 	var recovery wire.Suspended
+	hasUnknownFiles := a.Client.Get(ctx, "/2/suspended", &recovery) == nil && len(recovery.UnknownFiles) > 0
+	if !hasUnknownFiles {
+		return nil
+	}
 	var id int64
-	if a.Client.Get(ctx, "/2/suspended", &recovery) != nil || len(recovery.UnknownFiles) == 0 ||
-		a.Client.Call(ctx, verb, AppendQuery(path, "dry-run=1"), body, &id) != nil {
+	if a.Client.Call(ctx, verb, AppendQuery(path, "dry-run=1"), body, &id) != nil {
 		return nil
 	}
 	state, _ := AwaitJob(ctx, a, id, NewFollower(output.NewScreen(io.Discard), id))
@@ -52,12 +59,14 @@ func findLostFiles(ctx context.Context, a *core.App, verb, path string, body any
 func ConfirmLosses(ctx context.Context, a *core.App, body wire.GrantsConfirm) error {
 	var plan wire.GrantsPlan
 	body.DryRun = true
-	if err := a.Client.Call(ctx, http.MethodPost, "/2/grants/confirm", body, &plan); err != nil || len(plan.Losses) == 0 {
+	err := a.Client.Call(ctx, http.MethodPost, "/2/grants/confirm", body, &plan)
+	if err != nil || len(plan.Losses) == 0 {
 		return err
 	}
 	for _, loss := range plan.Losses {
 		a.PrintWarning("WARNING: %s", loss)
 	}
-	a.PrintWarning("To keep one, copy it from /var/lib/rolekey/grants on the node, and give it to gnt-cluster secret set or file set.")
+	a.PrintWarning("To keep one, copy it from /var/lib/rolekey/grants on the node, " +
+		"and give it to gnt-cluster secret set or file set.")
 	return a.RequireConfirmation("Overwrite or delete these files? (--yes-do-it does not ask.)")
 }

@@ -15,7 +15,10 @@ type LastKeys struct {
 
 // DecodeLastKeys reads LastKeys from a job's result.
 func DecodeLastKeys(job jobend.Job) LastKeys {
-	return LastKeys{len(job.SelectResults(opcode.ResultLastLogin)) > 0, len(job.SelectResults(opcode.ResultLastRecipient)) > 0}
+	return LastKeys{
+		LastLogin:     len(job.SelectResults(opcode.ResultLastLogin)) > 0,
+		LastRecipient: len(job.SelectResults(opcode.ResultLastRecipient)) > 0,
+	}
 }
 
 // ClusterChanged is the JSON of a change of the cluster.

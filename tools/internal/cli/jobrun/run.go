@@ -16,14 +16,15 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// State is a job that a command follows.
+// State is what AwaitJob has received of a job: its newest fields, and its whole log so far.
 type State struct{ jobend.Job }
 
 // Describer adds a command's JSON and result to the ending of a job that has succeeded, and prints
-// what belongs on standard output. The ending has the job, and so all that it leaves open.
+// what belongs on standard output. It need not report the job's findings: App.End does that.
 type Describer func(*jobend.Ending) error
 
-// RunJob submits a job, waits for it, and ends the command.
+// RunJob submits a job, waits for it, and prints its result. If the job succeeds but leaves something
+// open, the error has the exit code core.ExitPending. With s.Submit, it only prints the job's ID.
 func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
 	var id int64
 	if err := a.Client.Call(ctx, verb, s.AddQuery(path), body, &id); err != nil {
@@ -32,7 +33,7 @@ func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, b
 	return FollowJob(ctx, a, s, id, describe)
 }
 
-// FollowJob is the part of RunJob that follows the submission.
+// FollowJob is RunJob for a job that has been submitted already.
 func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describe Describer) error {
 	switch {
 	case s.Submit && a.AsJSON:
@@ -51,19 +52,23 @@ func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describ
 	}
 	state, err := AwaitJob(ctx, a, id, newFollower(a, id))
 	e := jobend.Ending{Job: state.Job, DryRun: s.DryRun}
-	if err = cmp.Or(err, state.DecodeError(id)); err == nil {
+	err = cmp.Or(err, state.DecodeError(id))
+	if err == nil {
 		err = describe(&e)
 	}
 	if err != nil {
 		return a.EndWithError(ctx, e, err)
 	}
-	if list := e.Job.ListFindings(); list.LeavesOpen() && len(list.ListNames(finding.KindNode)) > 1 {
+	findings := e.Job.ListFindings()
+	needsClusterSize := findings.LeavesOpen() && len(findings.ListNames(finding.KindNode)) > 1
+	if needsClusterSize { // for "on 2 of 5 nodes"
 		e.Nodes = countNodes(ctx, a)
 	}
 	return a.End(ctx, e)
 }
 
-// countNodes returns the size of the cluster, or 0. The job may have taken the caller's own access away.
+// countNodes returns the size of the cluster, or 0 after an error. An error must not fail the
+// command, because the job may have revoked the caller's own access.
 func countNodes(ctx context.Context, a *core.App) int {
 	ctx, cancel := slack.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -74,17 +79,21 @@ func countNodes(ctx context.Context, a *core.App) int {
 	return len(nodes)
 }
 
-// AwaitJob waits until a job has finished. A command that changes something uses RunJob or
-// FollowJob, which also report what the job leaves open.
+// AwaitJob waits until a job has finished, and passes each change to f. Each request says what the
+// command has seen, and the master delays its answer until there is more or its time limit ends.
+//
+// An error means that the job could not be followed; [State.DecodeError] says whether it has failed.
+// A command that changes something uses RunJob or FollowJob, which also report what is left open.
 func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, error) {
 	fields := jobend.ListFields()
 	req := wire.WaitRequest{Fields: fields[0]}
 	state := State{jobend.Job{ID: id}}
-	shown := 0
+	shown := 0 // the number of lines of progress that f has received
 	for {
-		var reply *wire.WaitReply // nil: there are none yet
+		var reply *wire.WaitReply // stays nil if the job has not changed
 		err := a.Client.PollJob(ctx, fmt.Sprintf("/2/jobs/%d/wait", id), req, &reply, f.own)
-		if cluster.CodeOf(err) == cluster.CodeBadFormat && len(fields) > 1 {
+		mayBeOlderMaster := cluster.CodeOf(err) == cluster.CodeBadFormat && len(fields) > 1
+		if mayBeOlderMaster { // ask again with the fields of the previous release
 			fields = fields[1:]
 			req.Fields, req.PreviousJobInfo = fields[0], nil
 			continue
@@ -103,7 +112,8 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 		}
 		req.PreviousJobInfo = reply.JobInfo
 		for _, l := range reply.LogEntries {
-			req.PreviousLogSerial, state.Log = &l.Serial, append(state.Log, l.Text)
+			req.PreviousLogSerial = &l.Serial
+			state.Log = append(state.Log, l.Text)
 			f.Line(l)
 		}
 		for ; shown < len(state.Progress); shown++ {
@@ -118,19 +128,22 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 	}
 }
 
-// explainDetach says that a job continues, and why this command cannot follow it.
+// explainDetach returns the error of a command that can no longer follow its job. Unless the job is
+// unknown, it also tells the user that the job continues.
 func explainDetach(a *core.App, id int64, err error) error {
 	if cluster.CodeOf(err) == cluster.CodeNotFound {
 		return fmt.Errorf("wait for job %d: %w", id, err)
 	}
 	a.PrintNote("Job %d continues without this command; see gnt-job info %d", id, id)
 	if errors.As(err, new(*apiclient.TunnelError)) {
-		a.Deniable = nil // there is a master
-		return cluster.Errorf(cluster.CodeUnavailable, "The master has accepted job %d, but this command cannot follow it to its end: %v", id, err).
+		a.Deniable = nil // a master has accepted the job, so omit the advice for revoking without one
+		return cluster.Errorf(cluster.CodeUnavailable,
+			"The master has accepted job %d, but this command cannot follow it to its end: %v", id, err).
 			WithHint("do not repeat the command; run gnt-job watch %d on the master", id)
 	}
 	if cluster.CodeOf(err) == cluster.CodeNotMaster { // its text says to run the command again, which is wrong here
-		return cluster.Errorf(cluster.CodeNotMaster, "This node is no longer a master candidate, so it cannot follow job %d to its end", id).
+		return cluster.Errorf(cluster.CodeNotMaster,
+			"This node is no longer a master candidate, so it cannot follow job %d to its end", id).
 			WithHint("run gnt-job watch %d on the master; gnt-cluster getmaster prints its name", id)
 	}
 	return fmt.Errorf("wait for job %d: %w", id, err)

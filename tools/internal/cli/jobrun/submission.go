@@ -6,18 +6,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Submission holds the flags of commands that submit a job.
+// Submission holds the options of a command that submits a job. DryRun, NoRotate and IgnoreHooks are
+// sent to the master; the others determine how the command waits. The zero value runs the job and
+// waits for it.
 type Submission struct {
 	Submit  bool // submit the job and do not wait
-	PrintID bool
+	PrintID bool // print the job's ID before waiting
 	DryRun  bool // only check and print what would change
 	Plain   bool // the job's log is the command's result: see NewPlainFollower
 
 	NoRotate    bool // keep the shared SSH key although a node loses its role
-	IgnoreHooks bool
+	IgnoreHooks bool // run no hooks, so that none can veto or delay a revocation
 }
 
-// AddFlags adds the flags to a command.
+// AddFlags adds --submit, --print-jobid and --dry-run to a command.
 func (s *Submission) AddFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.Submit, "submit", false, "print the job ID and return without waiting")
 	cmd.Flags().BoolVar(&s.PrintID, "print-jobid", false, "print the job ID before waiting for the job")
@@ -26,13 +28,15 @@ func (s *Submission) AddFlags(cmd *cobra.Command) {
 
 // AddRotateFlag adds --no-rotate and --ignore-hooks to a command that can take a role away.
 func (s *Submission) AddRotateFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.NoRotate, "no-rotate", false, "do not replace the candidates' shared SSH key, although the node that loses its role knows it")
+	cmd.Flags().BoolVar(&s.NoRotate, "no-rotate", false,
+		"do not replace the candidates' shared SSH key, although the node that loses its role knows it")
 	s.AddHooksFlag(cmd)
 }
 
 // AddHooksFlag adds --ignore-hooks to a command that can take access away.
 func (s *Submission) AddHooksFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.IgnoreHooks, "ignore-hooks", false, "skip hooks, so that none can veto or delay a revocation (only for root on the master; recorded in the audit log)")
+	cmd.Flags().BoolVar(&s.IgnoreHooks, "ignore-hooks", false, "skip hooks, so that none can veto or delay a revocation "+
+		"(only for root on the master; recorded in the audit log)")
 }
 
 // ChooseWording returns was, or would for a dry run.

@@ -31,7 +31,7 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 			if err := at.fillRequest(&m); err != nil {
 				return err
 			}
-			if m.MasterCandidate == nil && m.Drained == nil && m.Offline == nil && m.MasterCapable == nil && m.VMCapable == nil && !m.Moves() {
+			if m.MasterCandidate == nil && !hasOtherSettings(m) {
 				return core.UsageErrorf("Please give at least one of the parameters.")
 			}
 			if err := confirmMasterCapable(cmd.Context(), a, s, args[0], &m); err != nil {
@@ -41,65 +41,74 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 		},
 	})
 	f := cmd.Flags()
-	f.VarP(flagvalue.Switch{To: &m.MasterCandidate}, "master-candidate", "C", "make the node a master candidate, or a regular node")
+	f.VarP(flagvalue.Switch{To: &m.MasterCandidate}, "master-candidate", "C",
+		"make the node a master candidate, or a regular node")
 	f.VarP(flagvalue.Switch{To: &m.Drained}, "drained", "D", "set or unset the drained flag")
 	f.VarP(flagvalue.Switch{To: &m.Offline}, "offline", "O", "set or unset the offline flag")
-	f.Var(flagvalue.Switch{To: &m.MasterCapable}, "master-capable", "whether the node may become a master candidate")
-	f.Var(flagvalue.Switch{To: &m.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
+	f.Var(flagvalue.Switch{To: &m.MasterCapable}, "master-capable",
+		"whether the node may become a master candidate")
+	f.Var(flagvalue.Switch{To: &m.VMCapable}, "vm-capable",
+		"whether the node may host virtual machines (a flag for Ganeti's tools)")
 	f.BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
 	at.addFlags(f, "replace the node's addresses; the first is the primary one (repeatable)")
-	f.BoolVarP(&m.Force, "force", "f", false, "accept new addresses although the node does not answer there; do not ask before a node that was in a scope becomes master capable")
+	f.BoolVarP(&m.Force, "force", "f", false, "accept new addresses although the node does not answer there; "+
+		"do not ask before a node that was in a scope becomes master capable")
 	s.AddFlags(cmd)
 	s.AddRotateFlag(cmd)
 	return cmd
 }
 
+// hasOtherSettings reports whether m sets a flag other than MasterCandidate, or moves the node.
+func hasOtherSettings(m wire.NodeModify) bool {
+	setsState := m.Drained != nil || m.Offline != nil
+	setsCapability := m.MasterCapable != nil || m.VMCapable != nil
+	return setsState || setsCapability || m.Moves()
+}
+
+// modifyNode runs the job that applies m to a node, and prints its result.
 func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node string, m wire.NodeModify) error {
-	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, func(e *jobend.Ending) error {
-		out, err := decodeNodeChange(e.Job, node)
-		e.JSON = roleChanged{ModifyReport: out, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
-		renameNodeInSummary(a, e, node)
-		switch {
-		case a.AsJSON || err != nil:
-			return err
-		case len(out.Changes) == 0:
-			a.PrintNote("%s", describeUnchanged(e.Job, node, m))
-			return nil
-		case wantsSentence(a) && !s.DryRun && describeRoleChange(ctx, a, e, node, out.Changes):
-			return nil
-		}
-		a.PrintData("%s node %s", s.ChooseWording("Modified", "Would modify"), node)
-		for _, c := range out.Changes {
-			a.PrintData(" - %-5s -> %s", c[0], c[1])
-		}
-		return nil
-	})
-	if refusal, ok := errors.AsType[*core.PrereqError](err); ok && refusal.Hint == "" && isDemotionOfMaster(ctx, a, node, m) {
+	describe := func(e *jobend.Ending) error { return describeModification(ctx, a, s, e, node, m) }
+	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, describe)
+	refusal, isRefused := errors.AsType[*core.PrereqError](err)
+	lacksHint := isRefused && refusal.Hint == ""
+	if lacksHint && isDemotionOfMaster(ctx, a, node, m) {
 		refusal.Hint = "move the master role to another candidate first: gnt-cluster master-failover --to NODE"
 	}
 	return a.SuggestNodes(ctx, err, node)
 }
 
+// isDemotionOfMaster reports whether m would take the role of candidate from the current master.
+// It returns false if the node cannot be read.
 func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
+	demotes := m.MasterCandidate != nil && !*m.MasterCandidate
+	setsOffline := m.Offline != nil && *m.Offline
+	drains := m.Drained != nil && *m.Drained
+	takesRole := demotes || setsOffline || drains
+	if !takesRole {
+		return false
+	}
 	var n wire.Node
-	demotes := m.MasterCandidate != nil && !*m.MasterCandidate || m.Offline != nil && *m.Offline || m.Drained != nil && *m.Drained
-	return demotes && a.Client.Get(ctx, core.BuildNodePath(node, ""), &n) == nil && n.RoleName == cluster.RoleMaster
+	err := a.Client.Get(ctx, core.BuildNodePath(node, ""), &n)
+	return err == nil && n.RoleName == cluster.RoleMaster
 }
 
-// confirmMasterCapable asks before a node that is or was in a scope becomes master capable, and notes
-// the consent in the request. If the node cannot be read, the job says why, or refuses.
+// confirmMasterCapable asks before a node that is or was in a scope becomes master capable, and
+// passes the consent on as m.Force. If the node cannot be read, m.Force stays false, so the master
+// still refuses such a node.
 func confirmMasterCapable(ctx context.Context, a *core.App, s jobrun.Submission, node string, m *wire.NodeModify) error {
-	if m.MasterCapable == nil || !*m.MasterCapable || m.Force || a.Client.IsRemote() {
+	becomesCapable := m.MasterCapable != nil && *m.MasterCapable
+	mayNeedConsent := becomesCapable && !m.Force && !a.Client.IsRemote()
+	if !mayNeedConsent {
 		return nil
 	}
 	var d wire.NodeDetails
-	if err := a.Client.Get(ctx, core.BuildNodePath(node, "/details"), &d); err == nil && d.WasScoped {
-		m.Force = true
-	}
+	err := a.Client.Get(ctx, core.BuildNodePath(node, "/details"), &d)
+	m.Force = err == nil && d.WasScoped
 	if !m.Force || s.DryRun {
 		return nil
 	}
-	a.PrintWarning("WARNING: Node %s is or was in a scope. Scoped people were root there, and what they left behind is root on all nodes once it is a master candidate.", node)
+	a.PrintWarning("WARNING: Node %s is or was in a scope. Scoped people were root there, "+
+		"and what they left behind is root on all nodes once it is a master candidate.", node)
 	a.PrintWarning("Unless you trust them with that, install the machine again first. They lose their access to it.")
 	return a.RequireConfirmation("Make " + node + " master capable? (--force does not ask.)")
 }

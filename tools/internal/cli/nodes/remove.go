@@ -28,7 +28,12 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 			}
 			err := jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
 				job := e.Job
-				e.JSON = roleChanged{ModifyReport{job.ID, args[0], [][2]string{}, job.Unreachable}, job.Remaining, job.ListIncomplete(), jobrun.DecodeLastKeys(job)}
+				e.JSON = roleChanged{
+					ModifyReport: ModifyReport{job.ID, args[0], [][2]string{}, job.Unreachable},
+					Remaining:    job.Remaining,
+					Incomplete:   job.ListIncomplete(),
+					LastKeys:     jobrun.DecodeLastKeys(job),
+				}
 				if !s.DryRun {
 					describeRemoval(cmd.Context(), a, e, args[0])
 				}
@@ -37,18 +42,22 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 			return a.SuggestNodes(cmd.Context(), err, args[0])
 		},
 	})
-	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if no administrator can log in to the master afterwards")
+	cmd.Flags().BoolVar(&force, "yes-do-it", false,
+		"proceed even if no administrator can log in to the master afterwards")
 	s.AddFlags(cmd)
 	s.AddRotateFlag(cmd)
 	return cmd
 }
 
-// describeRemoval sets the result of a removal. Scripts get it only together with the proof.
+// describeRemoval sets the result of a removal. Without a terminal, it is printed only if the job
+// has a summary of remaining access, or leaves something open.
 func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
-	e.Result, e.Quiet = "Node "+node+" is removed.", len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
+	e.Result = "Node " + node + " is removed."
+	e.Quiet = len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
 	e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
 	renameNodeInSummary(a, e, node)
-	if wantsSentence(a) && len(e.Job.Findings.SelectCode(remaining.CodeReceipt)) > 0 { // it was a candidate
+	wasCandidate := len(e.Job.Findings.SelectCode(remaining.CodeReceipt)) > 0
+	if wantsSentence(a) && wasCandidate {
 		setResultWithReceipt(e, "Removed "+node)
 		noteSingleVoter(e, fetchMap(ctx, a))
 	}

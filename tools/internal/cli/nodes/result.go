@@ -34,15 +34,42 @@ type roleChanged struct {
 	jobrun.LastKeys
 }
 
+// decodeNodeChange returns the changes that a job has made to a node. The job's result also has a
+// pair for each node on which it is incomplete; those pairs are left out.
 func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
 	changes, err := job.DecodeChanges()
 	changes = slices.DeleteFunc(changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
 	return ModifyReport{job.ID, node, changes, job.Unreachable}, err
 }
 
-// A person at a terminal gets the result of a role change as a sentence. Scripts get Ganeti's list of flags.
+// describeModification reports a successful job of modifyNode in one of three forms: JSON, a sentence
+// for a person at a terminal, or Ganeti's list of changed flags, which scripts parse. A terminal
+// also gets the list for a dry run, and for changes that no sentence covers.
+func describeModification(
+	ctx context.Context, a *core.App, s jobrun.Submission, e *jobend.Ending, node string, m wire.NodeModify,
+) error {
+	report, err := decodeNodeChange(e.Job, node)
+	e.JSON = roleChanged{ModifyReport: report, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
+	renameNodeInSummary(a, e, node)
+	if a.AsJSON || err != nil {
+		return err
+	}
+	if len(report.Changes) == 0 {
+		a.PrintNote("%s", describeUnchanged(e.Job, node, m))
+		return nil
+	}
+	prefersSentence := wantsSentence(a) && !s.DryRun
+	if prefersSentence && describeRoleChange(ctx, a, e, node, report.Changes) {
+		return nil
+	}
+	a.PrintData("%s node %s", s.ChooseWording("Modified", "Would modify"), node)
+	for _, c := range report.Changes {
+		a.PrintData(" - %-5s -> %s", c[0], c[1])
+	}
+	return nil
+}
 
-// The changes of flags in a job's result.
+// The changes in a job's result for which describeRoleChange has a sentence.
 var (
 	promoted   = [2]string{"master_candidate", "True"}
 	demoted    = [2]string{"master_candidate", "False"}
@@ -50,6 +77,7 @@ var (
 	setOffline = [2]string{"offline", "True"}
 )
 
+// wantsSentence reports whether the output is text, and both output streams are terminals.
 func wantsSentence(a *core.App) bool {
 	return !a.AsJSON && a.IsInteractive() && output.IsTerminal(a.Out)
 }
@@ -62,6 +90,7 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 		m = fetchMap(ctx, a)
 		noteSingleVoter(e, m)
 	}
+	// Draining a candidate or setting it offline also demotes it. The sentence names only the cause.
 	others := slices.DeleteFunc(slices.Clone(changes), func(c [2]string) bool { return c == demoted })
 	switch {
 	case len(others) == 0:
@@ -80,7 +109,8 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 	return true
 }
 
-// setResultWithReceipt joins what was done and the job's receipt in one line.
+// setResultWithReceipt sets the result to done, followed by the job's receipt: the finding that says
+// what the nodes have revoked. It removes that finding, which would otherwise be printed twice.
 func setResultWithReceipt(e *jobend.Ending, done string) {
 	e.Result = done
 	isReceipt := func(f finding.Finding) bool { return f.Code == remaining.CodeReceipt }
@@ -90,21 +120,24 @@ func setResultWithReceipt(e *jobend.Ending, done string) {
 	}
 }
 
-// renameNodeInSummary makes the summary of remaining access name the node as the user did.
+// renameNodeInSummary replaces the node's full name in the summary of remaining access with the name
+// that the user typed. JSON keeps the full name.
 func renameNodeInSummary(a *core.App, e *jobend.Ending, node string) {
 	for i, f := range e.Job.Findings {
-		if f.Code == remaining.CodeSummary && !a.AsJSON && len(f.Subjects) == 1 {
+		isSummaryOfNode := f.Code == remaining.CodeSummary && len(f.Subjects) == 1
+		if isSummaryOfNode && !a.AsJSON {
 			e.Job.Findings[i].Text = strings.Replace(f.Text, f.Subjects[0].Name, node, 1)
 		}
 	}
 }
 
-// describePowers says what a candidate may do. It says nothing without a map.
+// describePowers returns the end of a sentence that says what a candidate may do, or "" if m is nil.
 func describePowers(m *wire.Map) string {
+	hasSSHKey := func(c wire.MapCandidate) bool { return len(c.SSH) > 0 }
 	switch {
 	case m == nil:
 		return ""
-	case m.SSHReach == cluster.ReachNone || !slices.ContainsFunc(m.Candidates, func(c wire.MapCandidate) bool { return len(c.SSH) > 0 }):
+	case m.SSHReach == cluster.ReachNone || !slices.ContainsFunc(m.Candidates, hasSSHKey):
 		return ": it may call every node and become the master, but gets no SSH access"
 	case m.SSHReach == cluster.ReachMaster:
 		return ": it may call every node and become the master; only the master may log in to other nodes"
@@ -112,11 +145,12 @@ func describePowers(m *wire.Map) string {
 	return ": it may call every node, log in there as root, and become the master"
 }
 
-// noteSingleVoter says so if the cluster depends on one node. Further voters of three or more
-// candidates are added in the background.
+// noteSingleVoter adds a line to the result if the master is the only voter. It counts candidates
+// rather than voters, because with three or more candidates the master adds voters in the background.
 func noteSingleVoter(e *jobend.Ending, m *wire.Map) {
 	if m != nil && len(m.Candidates) < 3 {
-		e.Details = append(e.Details, "Only "+string(m.MasterName)+" votes, so nothing can be changed while it is down. Three master candidates survive the loss of any one.")
+		e.Details = append(e.Details, "Only "+string(m.MasterName)+" votes, so nothing can be changed while it is down. "+
+			"Three master candidates survive the loss of any one.")
 	}
 }
 
@@ -133,7 +167,7 @@ func fetchMap(ctx context.Context, a *core.App) *wire.Map {
 
 // describeUnchanged says why a command has changed no flag.
 func describeUnchanged(job jobend.Job, node string, m wire.NodeModify) string {
-	isOnlyRole := m.MasterCandidate != nil && m.Drained == nil && m.Offline == nil && m.MasterCapable == nil && m.VMCapable == nil && !m.Moves()
+	isOnlyRole := m.MasterCandidate != nil && !hasOtherSettings(m)
 	switch {
 	case len(job.Progress) > 0: // it may have filled the pool, or replaced a shared key
 		return "The role and settings of " + node + " are unchanged."

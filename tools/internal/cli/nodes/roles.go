@@ -28,14 +28,17 @@ func NewDemoteCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// newRoleCommand completes a command that gives nodes a role.
+// newRoleCommand adds arguments, flags and action to cmd, which then makes nodes master candidates
+// or regular nodes. Each node gets a job of its own.
 func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Command {
 	m := wire.NodeModify{MasterCandidate: &candidate}
 	var s jobrun.Submission
 	cmd = a.AddJSONFlag(cmd)
 	cmd.Args = core.AtLeastOne
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return forEachNode(cmd.Context(), a, args, func(node string) error { return modifyNode(cmd.Context(), a, s, node, m) })
+		return forEachNode(cmd.Context(), a, args, func(node string) error {
+			return modifyNode(cmd.Context(), a, s, node, m)
+		})
 	}
 	if !candidate {
 		cmd.Flags().BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
@@ -45,9 +48,11 @@ func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Comm
 	return cmd
 }
 
-// forEachNode calls do for every node. With several nodes it explains each error at once, and ends
-// with the worst exit code: a refused change counts more than one that some nodes have not
-// confirmed.
+// forEachNode calls do for each node in turn. It continues after an error unless ctx is done, so
+// that one refusal does not leave the other nodes with their roles.
+//
+// With several nodes, it prints each error at once, and returns only an exit code: that of the
+// first failure, or else ExitPending if a change leaves something open.
 func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node string) error) error {
 	if len(nodes) == 1 {
 		return do(nodes[0])
@@ -58,12 +63,14 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 		if err == nil {
 			continue
 		}
-		if core.FindExitCode(err) != core.ExitPending { // that has been reported
+		nodeCode := core.FindExitCode(err)
+		if nodeCode != core.ExitPending { // App.End has printed what is open
 			a.PrintWarning("Node %s:", node)
 			core.PrintError(a.Err, err)
 		}
-		if code == core.ExitOK || code == core.ExitPending {
-			code = core.FindExitCode(err)
+		hasEarlierFailure := code != core.ExitOK && code != core.ExitPending
+		if !hasEarlierFailure {
+			code = nodeCode
 		}
 		if ctx.Err() != nil {
 			break
@@ -72,5 +79,5 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 	if code == core.ExitOK {
 		return nil
 	}
-	return &core.ExitError{Code: code, Text: ""}
+	return &core.ExitError{Code: code}
 }
