@@ -14,10 +14,12 @@ import (
 // auditLine is what the page reads of a line of the audit log.
 type auditLine struct {
 	Event
-	Act    audit.Act         `json:"act"`
-	Remote string            `json:"remote"`
-	Before map[string]string `json:"before"`
-	After  map[string]string `json:"after"`
+	Act       audit.Act         `json:"act"`
+	Code      string            `json:"code"`
+	RequestID string            `json:"request_id"`
+	Remote    string            `json:"remote"`
+	Before    map[string]string `json:"before"`
+	After     map[string]string `json:"after"`
 }
 
 // listEvents reads lines of the audit log of the node self, and returns the newest first. It leaves

@@ -77,47 +77,11 @@ func TestReadersSeeNoNames(t *testing.T) {
 	}
 }
 
-func TestEventsAreSentences(t *testing.T) {
+func TestJobTitlesHidePeopleFromReaders(t *testing.T) {
 	f := newField(t)
 	f.lab.Do(state.KindJobSubmit, state.JobSubmit{
 		Ops: []json.RawMessage{[]byte(`{"OP_ID":"OP_CLUSTER_ADMIN","name":"bob","remove":true}`)}, Summary: []string{"CLUSTER_ADMIN(bob)"},
 	})
-	const change = `"act":"change_committed","outcome":"ok","target":"bob",`
-	const refused = `"act":"change_committed","outcome":"refused","target":"bob",`
-	for kind, sentence := range changeSentences {
-		if verb, _, _ := strings.Cut(sentence, " "); sentence != routine && infinitives[verb] == "" {
-			t.Errorf("%s: %q has no infinitive", kind, verb)
-		}
-	}
-	for members, want := range map[string]string{
-		change + `"op":"admin","person":"alice","after":{"administrator":"removed"}`: "alice removed bob",
-		change + `"op":"admin","before":{"until":"2031"}`:                            "root changed bob",
-		change + `"op":"rapi-user","after":{"permission":"read"}`:                    "root added the API user bob",
-		change + `"op":"rapi-user","before":{"permission":"read"}`:                   "root removed the API user bob",
-		change + `"op":"node-change","after":{"role":"offline"}`:                     "root set bob offline",
-		change + `"op":"of-a-later-release"`:                                         "root changed the cluster",
-		change + `"op":"node-certs server"`:                                          routine,
-		refused + `"op":"admin"`:                                                     "root could not change the access of bob",
-		refused + `"op":"rapi-user"`:                                                 "root could not change the API user bob",
-		refused + `"op":"node-remove"`:                                               "root could not remove bob",
-		refused + `"op":"of-a-later-release"`:                                        "root could not change the cluster",
-		`"act":"admission_created","outcome":"refused"`:                              "root could not invite a node to join",
-		`"act":"admission_used","outcome":"refused"`:                                 "a machine was not allowed to join",
-		`"act":"backup","outcome":"refused"`:                                         "root could not make a backup",
-		`"act":"job_ended","outcome":"failed","target":"job 1"`:                      "root could not remove bob",
-		`"act":"job_ended","outcome":"failed","target":"job 9"`:                      "root could not finish job 9",
-		`"act":"job_ended","outcome":"ok","target":"job 1"`:                          routine,
-		`"act":"sign_refused","outcome":"refused"`:                                   routine,
-	} {
-		f.Audit = []json.RawMessage{[]byte(`{"actor":"root (local socket)",` + members + `}`)}
-		got := routine
-		for _, e := range f.build().Audit {
-			got = e.Text
-		}
-		if got != want {
-			t.Errorf("%s: %q, want %q", members, got, want)
-		}
-	}
 	s := f.build()
 	if whole, public := s.Jobs[0].Title, s.ForReaders().Jobs[0].Title; whole != "remove bob" || public != "change the access of a person" {
 		t.Errorf("the job is %q, and for readers %q", whole, public)

@@ -120,6 +120,7 @@ func TestPageShowsItAll(t *testing.T) {
 	w.RunOnMaster("sh", "-c", `set -e; d=$(mktemp -d); ssh-keygen -q -t ed25519 -N "" -f "$d/k"
 gnt-cluster admin add alice --ssh-key "$d/k.pub" --from 10.0.0.0/8 --until 2400h
 ssh-keygen -q -t ed25519 -N "" -f "$d/b"; gnt-cluster admin add bob --ssh-key "$d/b.pub"; rm -r "$d"
+gnt-node promote node4; gnt-node demote --dry-run node4; gnt-node demote node4
 gnt-cluster grants apply - <<'END'
 [authority.web]
 renew = "automatic"
@@ -139,13 +140,16 @@ END`)
 	w.says("#connections", "As of")
 	w.says("#grants", "https")
 	w.says("#verify", "answered")
+	w.says("#audit", "root checked what it would take to demote node4.example (dry run).")
+	w.says("#audit", "root demoted node4.example.")
+	w.says("#audit", "root ran verify on the cluster.")
 	w.says("#headline", "All is well")
 	w.checkLayout("healthy")
 	for _, look := range []struct {
 		name          string
 		width, height int64
 		dark          bool
-	}{{"light", 1440, 900, false}, {"dark", 1440, 900, true}, {"phone", 390, 844, false}, {"readme", 1200, 900, false}} {
+	}{{"light", 1440, 900, false}, {"dark", 1440, 900, true}, {"phone", 390, 844, false}, {"readme", 1320, 1110, false}} {
 		w.dark(look.dark)
 		w.do(chromedp.EmulateViewport(look.width, look.height))
 		if wide := ask[int](w.browser, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {

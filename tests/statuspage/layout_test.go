@@ -3,7 +3,9 @@ package statuspage
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -68,4 +70,18 @@ func TestLongWordsFit(t *testing.T) {
 	if got, want := ask[string](b, copied), "systemctl restart rolekey-noded"; got != want {
 		t.Errorf("the first command is %q, want %q", got, want)
 	}
+}
+
+// TestLongEventsWrap: a sentence of many words, and one with a word that is longer than a line.
+func TestLongEventsWrap(t *testing.T) {
+	s := serve(t, 3)
+	const line = `{"time":"2026-01-01T00:00:00Z","act":"rapi_called","outcome":"refused","person":"anna-lena","target":%q}` + "\n"
+	lines := fmt.Sprintf(line+line, "/2/nodes/web-01.example.com", "/"+strings.Repeat("w", 250))
+	if err := os.WriteFile(s.AuditLog, []byte(lines), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b := open(t)
+	b.do(chromedp.Navigate(s.url))
+	b.until("the events are shown", `document.querySelectorAll("#audit tbody tr").length === 2`)
+	b.checkLayout("long-events")
 }

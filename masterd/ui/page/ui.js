@@ -254,7 +254,7 @@ function showPeople() {
     p.from.length ? p.from.join(", ") : "anywhere",
     make("span", "", p.ended ? "expired " : "", p.until ? ends(p.until) : "no expiry"),
   ]);
-  fill("people", data.people, list.length ? table("people", ["Name", "May", "From", "Until"], list) : note("No person has access. Only the candidates are root on the nodes."));
+  fill("people", data.people, list.length ? table("people", ["Name", "May", "From", "Until"], list) : note("No person has access."));
 }
 
 // showRootChoice offers the nodes, and keeps the chosen one.
