@@ -44,7 +44,7 @@ def note_page(app, doctree):
     page = app.env.docname
     metadata = app.env.metadata[page]
     metadata["anchors"] = {i for node in doctree.findall(nodes.Element) for i in node["ids"]}
-    if page.startswith("examples/") or page.isupper():
+    if page.startswith("examples/") or posixpath.basename(page).isupper():
         metadata["orphan"] = ""
 
 

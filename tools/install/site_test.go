@@ -15,7 +15,8 @@ func TestSiteConvertsAndChecksLinks(t *testing.T) {
 	in(t, "../..", "cp", "-r", "--parents", "docs/conf.py", "docs/_site", versionFile, "tools/install/pages.sh", "tools/install/site.sh", source.dir)
 	const index = "Start\n=====\n\n`g`_\n\n.. _g: ../man/tool.8.rst\n\n.. toctree::\n\n   man/tool.8\n\n" +
 		"`a <../man/tool.8.rst#admin-remove>`__ `b <../examples/web>`__ `c <../examples/web/a.conf>`__\n" +
-		"`d <api.yaml>`__ `the\nformat <../internal/README.rst#x>`__\n"
+		"`d <api.yaml>`__ `the\nformat <../internal/format.go#x>`__ `n <../internal/README.rst#notes>`__\n"
+	source.write("internal/README.rst", "Notes\n=====\n\n`back <../docs/index.rst>`__ `more <x/README.rst>`__\n")
 	source.write("docs/index.rst", index)
 	source.write("docs/api.yaml", "openapi\n")
 	source.write("examples/web/a.conf", "listen 443\n")
@@ -23,9 +24,10 @@ func TestSiteConvertsAndChecksLinks(t *testing.T) {
 	in(t, source.dir, "tools/install/site.sh", "--strict", "sphinx-build", "cache", "html")
 	files := source.files()
 	for name, texts := range map[string][]string{
-		"index.html":               {`"man/tool.8.html#admin-remove">a<`, `"examples/web/README.html">b<`, `"examples/web/a.conf.html">c<`, "format (in the source:"},
+		"index.html":               {`"man/tool.8.html#admin-remove">a<`, `"examples/web/README.html">b<`, `"examples/web/a.conf.html">c<`, "format (in the source:", `"internal/README.html#notes">n<`},
 		"man/tool.8.html":          {`"../index.html#start">back<`, "--force"},
 		"examples/web/a.conf.html": {"listen 443"},
+		"internal/README.html":     {`"../index.html">back<`, "more (in the source:"},
 		"api.yaml":                 {"openapi"},
 		"searchindex.js":           {"listen"},
 	} {
