@@ -24,21 +24,26 @@ func (k *Keeper) Deliver(ctx context.Context, maps []Envelope, docs [][]byte) (A
 	return k.deliver(ctx, &delivery{maps, docs, k.Doubt})
 }
 
-// delivery is what Deliver was called with, and what this node doubts at the moment.
+// delivery holds the arguments of Deliver. doubt is a function because its result may change while the
+// delivery waits for k.turn.
 type delivery struct {
 	maps  []Envelope
 	docs  [][]byte
 	doubt func() Doubt
 }
 
+// deliver works in three stages. It verifies the maps without a lock, so that a flood of invalid maps
+// delays no valid one. Under k.turn it puts the newest valid map in force (Effects.Revoke). Under k.disk
+// it applies that map (Effects.Apply) and stores it. The locks are separate so that storing one map does
+// not keep the next from coming into force.
 func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 	seen := k.View()
 	if seen.Map == nil {
 		return Ack{}, k.noMap()
 	}
-	// Before waiting for the turn, so that a flood of invalid maps delays no valid one.
 	taken, err := k.follow(seen.Map, d)
-	if len(taken) == 0 && cluster.CodeOf(err) == cluster.CodeBadSignature {
+	isUnauthentic := len(taken) == 0 && cluster.CodeOf(err) == cluster.CodeBadSignature
+	if isUnauthentic {
 		return k.Ack(), err
 	}
 	if err := k.take(ctx, k.turn); err != nil {
@@ -48,10 +53,9 @@ func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 	return k.settled(ctx), k.judge(held, d.maps, err)
 }
 
-// settled settles and returns the acknowledgement. If a newer map came into force in the
-// meantime, it settles that one, too. Otherwise the acknowledgement would describe an
-// unfinished newer map, and the sender of the older one would believe that this node does
-// not apply maps.
+// settled applies and stores the view in force, and returns the acknowledgement. If a newer map came into
+// force in the meantime, it does the same for that one. Otherwise the acknowledgement would describe an
+// unfinished newer map, and the sender of the older one would believe that this node does not apply maps.
 func (k *Keeper) settled(ctx context.Context) Ack {
 	for {
 		k.settle(ctx, false)
@@ -62,9 +66,12 @@ func (k *Keeper) settled(ctx context.Context) Ack {
 	}
 }
 
-// enforceNewer is the part of Deliver that needs the turn, which it gives back at the
-// end. It does not wait for a disk.
-func (k *Keeper) enforceNewer(ctx context.Context, seen *View, taken []*Verified, err error, d *delivery) (*Verified, error) {
+// enforceNewer puts the newest valid map of d in force, and returns the map that was in force until then.
+// taken and err are the result of verifying d against seen; if another delivery has replaced that map, d
+// is verified again. The caller holds k.turn, which enforceNewer releases.
+func (k *Keeper) enforceNewer(
+	ctx context.Context, seen *View, taken []*Verified, err error, d *delivery,
+) (*Verified, error) {
 	defer k.giveBack(k.turn)
 	old := k.View()
 	if old.Map != seen.Map {
@@ -106,8 +113,8 @@ func (k *Keeper) follow(held *Verified, d *delivery) ([]*Verified, error) {
 	return taken, err
 }
 
-// judge returns nil if the map was known already. It also detects forks of earlier
-// versions, and keeps the evidence of every fork.
+// judge turns the error of the verification into that of Deliver, which is nil if the map was known
+// already. It also detects forks of earlier versions, and keeps the evidence of every fork.
 func (k *Keeper) judge(held *Verified, maps []Envelope, err error) error {
 	if errors.Is(err, ErrKnown) {
 		k.news.Lock()
@@ -173,6 +180,7 @@ type pairs struct {
 	seen map[[2]cluster.Digest]struct{}
 }
 
+// first records a pair, and reports whether it is new. Once the set is full, no pair counts as new.
 func (p *pairs) first(pair [2]cluster.Digest) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

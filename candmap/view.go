@@ -30,8 +30,8 @@ func (v *View) Complete() bool {
 	return v.Map != nil && v.Roster != nil && v.Roster.Hash() == v.Map.Roster
 }
 
-// Effects apply a new view to this node. They are called one at a time, when the view is
-// already in force.
+// Effects apply a new view to this node, when the view is already in force. Calls of the same
+// method never overlap, but Revoke for a newer view may run during Apply for an older one.
 type Effects interface {
 	// Revoke closes the connections of every peer whose tier differs between the views,
 	// and waits for the handlers that still run. It cannot fail. Its context has the

@@ -14,11 +14,11 @@ import (
 	"rolekey/sshkeys"
 )
 
-// The search ends in time for the master, which waits 5 s for a report. Otherwise a silent sshd or home
-// would make the node count as silent.
+// The master waits 5 s for an access report. The search for keys is cut short before that, because an sshd
+// or a home directory that hangs would otherwise make the whole node count as unreachable.
 const (
-	accessReportTime = 4500 * time.Millisecond
-	minSearchTime    = time.Second
+	accessReportTime = 4500 * time.Millisecond // from the start of the report to the end of the search
+	minSearchTime    = time.Second             // for the search, even if the other parts were slow
 )
 
 // serveAccess reports the ways into root's account that the map does not control.
@@ -26,7 +26,12 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 	return m.reportAccess(ctx, q.Arg() == rpc.SearchAgain), nil
 }
 
-// reportAccess takes the inventory by which the master, noded deny and noded check judge.
+// reportAccess collects the evidence of who can still act as root on this node: root's key files, the open
+// sessions, the local denials, and a search for revoked keys in other places. With searchAgain, that search
+// refreshes its cached results; see package keysearch.
+//
+// The report has no conclusion; the master, noded deny and noded check draw their own. A check that fails
+// must appear in the report, so that they do not take it for a check that found nothing.
 func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessReport {
 	began := time.Now()
 	ctx = m.sshd.ShareEndpoints(ctx)
@@ -35,29 +40,41 @@ func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessR
 	out.RootKeys = m.listRootKeys(ctx)
 	out.Logins = m.reportLogins(ctx)
 	out.Denied = m.denied.List()
-	ctx, cancel := context.WithTimeout(ctx, max(slack.Add(accessReportTime)-time.Since(began), slack.Add(minSearchTime)))
+	timeLeft := slack.Add(accessReportTime) - time.Since(began)
+	ctx, cancel := context.WithTimeout(ctx, max(timeLeft, slack.Add(minSearchTime)))
 	defer cancel()
 	out.Search = m.searchKeys(ctx, searchAgain, &out.RootKeys)
 	return out
 }
 
-// searchKeys asks sshd about lost keys, and looks for them in other accounts. It adds the sources of
-// keys that it finds there to root.
+// searchKeys offers the revoked keys to sshd, and meanwhile looks for them in other accounts. If an account
+// that can become root trusts a certificate authority, searchKeys adds that to the sources of keys in root.
 func (m *member) searchKeys(ctx context.Context, again bool, root *rpc.RootKeysReply) *rpc.KeySearch {
 	v, out := m.view(), &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
-	if err != nil || v.Map == nil || m.cfg.simulated {
-		return out // the list of root's keys has the error
+	canSearch := err == nil && v.Map != nil && !m.cfg.simulated
+	if !canSearch {
+		return out // listRootKeys reports an error of the settings
 	}
-	lost := keysearch.Lost{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust()), HasOtherSource: root.OtherKeys}
-	lost.ListValid = func() []cluster.SSHKey { return m.ssh.ListUnrestrictedKeys(set) }
+	lost := keysearch.Lost{
+		People:         m.ssh.ListLostKeys(v, m.trust()),
+		Nodes:          m.ssh.ListLostNodeKeys(v, m.trust()),
+		HasOtherSource: root.OtherKeys,
+		ListValid:      func() []cluster.SSHKey { return m.ssh.ListUnrestrictedKeys(set) },
+	}
+	isRootsFile := func(path string) bool { return slices.Contains(set.Reads(), path) }
 	var offers task.Fanout
 	offers.Go(func() { out.Offers, out.Unchecked = m.offers.Ask(ctx, m.sshd, lost, again) })
 	found := m.accounts.Search(ctx, keysearch.Query{
-		Paths: m.cfg.Paths, Root: set.Account, Lost: lost, IsPersonKey: m.ssh.IsPersonKey, Connections: m.logins.ListOtherAccounts(ctx), Again: again,
+		Paths:       m.cfg.Paths,
+		Root:        set.Account,
+		Lost:        lost,
+		IsPersonKey: m.ssh.IsPersonKey,
+		Connections: m.logins.ListOtherAccounts(ctx),
+		Again:       again,
 		ListFiles: func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error) {
 			files, err := m.sshd.ListKeyFilesOf(ctx, a, groups)
-			return slices.DeleteFunc(files, func(path string) bool { return slices.Contains(set.Reads(), path) }), err
+			return slices.DeleteFunc(files, isRootsFile), err
 		},
 	})
 	offers.Wait()
@@ -67,19 +84,23 @@ func (m *member) searchKeys(ctx context.Context, again bool, root *rpc.RootKeysR
 	return out
 }
 
-// serveRootKeys reports which keys open root's account apart from the map, and on a node in a scope
-// with which keys root may log in to others.
+// serveRootKeys reports the keys that open root's account independently of the map. A node in a scope also
+// reports which private keys root has, because a person could use them to reach nodes outside the scope.
 func (m *member) serveRootKeys(ctx context.Context, _ *rpc.Request) (any, error) {
 	out := m.listRootKeys(ctx)
 	m.accounts.AddSources(&out)
-	if v := m.view(); v.Map != nil && v.Map.IsScopeNode(m.id.Node) {
-		if set, err := m.sshd.Settings(ctx); err == nil { // out has the error
+	v := m.view()
+	isInScope := v.Map != nil && v.Map.IsScopeNode(m.id.Node)
+	if isInScope {
+		if set, err := m.sshd.Settings(ctx); err == nil { // listRootKeys reports the error
 			out.Private = report.ListPrivateKeys(set.Account.Home)
 		}
 	}
 	return out, nil
 }
 
+// listRootKeys lists the keys in root's key files that Rolekey did not write. If sshd does not tell sessions
+// which key opened them, the field Sessions says why.
 func (m *member) listRootKeys(ctx context.Context) rpc.RootKeysReply {
 	out := m.ssh.RootKeys(ctx)
 	switch tells, err := m.command.Tells(); {

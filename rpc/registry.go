@@ -8,8 +8,8 @@ import (
 	"rolekey/cluster"
 )
 
-// registry has every open connection, from before its handshake until its socket is
-// closed.
+// registry has every open connection, from before its handshake until its socket is closed. A
+// connection is a stranger, and is counted under its network, until know counts it under its peer.
 type registry struct {
 	limits *Limits
 
@@ -78,10 +78,11 @@ func (r *registry) add(c *conn) (victim *conn, ok bool) {
 	return nil, true
 }
 
-// oldestIdle returns the oldest stranger without calls for which may is true, or nil.
-func (r *registry) oldestIdle(may func(*conn) bool) *conn {
+// oldestIdle chooses a connection to close: the oldest stranger that has no running call and satisfies
+// mayClose. It returns nil if there is none. The caller holds mu.
+func (r *registry) oldestIdle(mayClose func(*conn) bool) *conn {
 	for e := r.strangers.Front(); e != nil; e = e.Next() {
-		if c := e.Value.(*conn); !c.busy.Load() && may(c) {
+		if c := e.Value.(*conn); !c.busy.Load() && mayClose(c) {
 			return c
 		}
 	}

@@ -29,7 +29,7 @@ type Handler func(ctx context.Context, q *Request) (any, error)
 
 // Request is a call that the caller may make. Only its handler may use it.
 type Request struct {
-	Grant Grant         // what the caller was when the call came; Effect asks again
+	Grant Grant         // the caller's rights when the call arrived; Effect checks them again
 	Stamp Stamp         // of a mutating call
 	ID    string        // for logs
 	HTTP  *http.Request // its body is bounded
@@ -37,14 +37,14 @@ type Request struct {
 	method *Method
 	srv    *Server
 	conn   *conn
-	exempt bool
-	slot   slotKey // of a call that holds memory
+	exempt bool    // the call delivers a map, so Revoke does not wait for it
+	slot   slotKey // set if the call counts against the limit of large calls
 
 	deadline   time.Time
-	body       *timedBody              // nil: none; guarded by conn.mu
-	patient    *patientBody            // nil: it needs no turn
-	cancel     context.CancelCauseFunc // guarded by conn.mu
-	prev, next *Request                // guarded by conn.mu
+	body       *timedBody              // nil without a body; guarded by conn.mu
+	patient    *patientBody            // set if a large body must wait for its turn to be read
+	cancel     context.CancelCauseFunc // ends the handler's context; guarded by conn.mu
+	prev, next *Request                // in the connection's list of running calls; guarded by conn.mu
 }
 
 // Arg returns the argument of the call: the variable in the path, or the method's
@@ -69,6 +69,9 @@ func (q *Request) TLS() *tls.ConnectionState { return q.HTTP.TLS }
 func (q *Request) Peer() Peer { return q.conn.peer }
 
 // Decode reads the body, one JSON document without unknown fields, into v.
+//
+// Once a call that delivers a map is decoded, Revoke does not wait for it. The map may revoke its own
+// sender, and the call would then wait for itself.
 func (q *Request) Decode(v any) error {
 	err := decodeBody(q.HTTP, v)
 	if q.patient != nil {
@@ -114,8 +117,8 @@ type brokenBodyError struct{ error }
 func (e brokenBodyError) Unwrap() error { return e.error }
 
 // IsAbandoned reports whether a call has failed only because its caller has gone, as the master does
-// when a majority has signed. That is no refusal. A call that this node has judged or cut off is one,
-// even if the caller does not wait for the answer.
+// when a majority has signed. Such a call does not count as refused. A call that this node has rejected
+// or cut off does, even if the caller does not wait for the answer.
 func (q *Request) IsAbandoned(err error) bool {
 	switch {
 	case q.conn.isRevoked():
@@ -143,10 +146,10 @@ func errTooLarge(limit int64) *cluster.Error {
 	return cluster.Errorf(cluster.CodeTooLarge, "the body is larger than %d bytes", limit)
 }
 
-// Handle registers a method. It panics if the table of the daemon is wrong, and
-// must be called before Run.
+// Handle registers a method, and must be called before Run. It panics if the method has no timeout, or
+// if it is mutating and either is not reserved for the master or the server has no store for terms.
 func (s *Server) Handle(m Method, h Handler) {
-	if s.served.Load() || m.Timeout <= 0 || m.Mutating && (s.cfg.Terms == nil || m.Tier != TierMaster) {
+	if s.served.Load() || !s.canServe(&m) {
 		panic("rpc: method " + m.Name + " cannot be served")
 	}
 	s.shortestCall = min(cmp.Or(s.shortestCall, m.Timeout), m.Timeout)
@@ -155,16 +158,27 @@ func (s *Server) Handle(m Method, h Handler) {
 	}).Methods(m.Verb).Name(m.Name)
 }
 
-// serve checks whether the caller may make the call, before it reads anything of
-// the body.
+func (s *Server) canServe(m *Method) bool {
+	canCheckStamp := s.cfg.Terms != nil && m.Tier == TierMaster
+	return m.Timeout > 0 && (!m.Mutating || canCheckStamp)
+}
+
+// serve handles one call. It authorizes the caller by the current view before it reads any of the body.
+//
+// The call is registered with its connection before the view is read. So a concurrent revocation cannot
+// miss it: either the call sees the new view, or Revoke finds the call.
 func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Request) {
 	c := r.Context().Value(connKey{}).(*conn)
-	q := &Request{ID: RequestID(r.Header), HTTP: r, method: m, srv: s, conn: c, deadline: time.Now().Add(slack.Add(m.Timeout))}
+	q := &Request{
+		ID: RequestID(r.Header), HTTP: r, method: m, srv: s, conn: c,
+		deadline: time.Now().Add(slack.Add(m.Timeout)),
+	}
 	if !c.begin(q) {
+		// The connection accepts no calls. It stays open only to acknowledge a map that it has delivered.
 		if !c.sparing() {
-			c.abort() // as Revoke will: the caller sees its connection end, not this call alone
+			c.abort()
 		}
-		panic(http.ErrAbortHandler) // nobody waits for words
+		panic(http.ErrAbortHandler) // makes net/http end the call without a response
 	}
 	defer c.end(q)
 	view := s.cfg.View()
@@ -182,7 +196,7 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 			s.refuse(w, q, errManyCalls)
 			return
 		}
-		defer s.slots.give(key) // not before the answer has left
+		defer s.slots.give(key) // after the answer is written, which also takes memory
 		q.slot = key
 	}
 	out, err := s.admit(q, h, w)
@@ -213,7 +227,8 @@ func (s *Server) grant(view *candmap.View, peer *Peer) Grant {
 	return g
 }
 
-var errManyCalls = cluster.Errorf(cluster.CodeBusy, "too many large calls are running, from this peer or from all peers of its kind").
+var errManyCalls = cluster.Errorf(cluster.CodeBusy,
+	"too many large calls are running, from this peer or from all peers of its kind").
 	WithHint("try again when other calls have finished")
 
 // admit sets the limits of the call and runs its handler.
@@ -232,7 +247,7 @@ func (s *Server) admit(q *Request, h Handler, w http.ResponseWriter) (out any, e
 	}
 	ctx := q.HTTP.Context()
 	if m.Delivers {
-		ctx = context.WithoutCancel(ctx) // it may be what ends its own connection
+		ctx = context.WithoutCancel(ctx) // the map may close the connection on which it arrived
 	}
 	if m.Delivers || m.Mutating {
 		ctx = audit.WithCaller(ctx, q.Caller())
@@ -245,13 +260,16 @@ func (s *Server) admit(q *Request, h Handler, w http.ResponseWriter) (out any, e
 	q.conn.supervise(q, cancel)
 	defer func() {
 		if v := recover(); v != nil {
-			s.log.Error("rpc handler panicked", zap.String("method", m.Name), zap.Any("value", v), zap.ByteString("stack", debug.Stack()))
+			s.log.Error("rpc handler panicked",
+				zap.String("method", m.Name), zap.Any("value", v), zap.ByteString("stack", debug.Stack()))
 			err = fmt.Errorf("serve %s: panic", m.Name)
 		}
 	}()
 	return h(&callContext{ctx, q}, q)
 }
 
+// boundBody limits the size of the body and the time in which it must arrive. Callers below the tier of
+// candidates get the tightest limits.
 func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 	r, m := q.HTTP, q.method
 	if r.ContentLength == 0 || r.Body == http.NoBody {
@@ -293,7 +311,7 @@ func (s *Server) answer(w http.ResponseWriter, q *Request, out any) {
 		_, _ = w.Write(v) // a peer that left needs no answer
 	case MapPull:
 		w.Header()["Content-Type"] = contentJSON
-		_ = writePull(w, &v) // same
+		_ = writePull(w, &v) // a peer that left needs no answer
 	default:
 		text, err := json.Marshal(v)
 		if err != nil {
@@ -348,6 +366,7 @@ func (s *Server) wrongVerb(w http.ResponseWriter, r *http.Request) {
 	s.stray(w, r, http.StatusMethodNotAllowed)
 }
 
+// stray refuses and audits a request that matches no method.
 func (s *Server) stray(w http.ResponseWriter, r *http.Request, status int) {
 	c := r.Context().Value(connKey{}).(*conn)
 	e := *cluster.Errorf(cluster.CodeNotFound, "this server has no such call")

@@ -82,6 +82,8 @@ func (f File) Apply(b Block) (Report, error) {
 	return Report{}, fmt.Errorf("write %s: %w", f.Path, ErrBusy)
 }
 
+// apply makes one attempt to read, splice and replace the file. Other writers take no lock, so it compares
+// the file again just before the rename, and returns errChanged if the content differs.
 func (f File) apply(b Block) (Report, error) {
 	if !filepath.IsAbs(f.Path) {
 		return Report{}, fmt.Errorf("write %q: %w: want an absolute path", f.Path, ErrUnsafe)
@@ -95,8 +97,7 @@ func (f File) apply(b Block) (Report, error) {
 		return Report{}, fmt.Errorf("write %s: %w", f.Path, err)
 	}
 	if b.file == authorizedKeys {
-		// Repair before writing: if sshd refuses a folder, revocations do not count
-		// either.
+		// Repair owners and modes first: the new file inherits those of the old one.
 		f.repair(&report, &old)
 	}
 	if !report.Changed {
@@ -183,7 +184,8 @@ func (f File) read() (state, error) {
 		return state{}, fmt.Errorf("read key file: %w", err)
 	}
 	if len(content) > MaxFile {
-		return state{}, fmt.Errorf("%s has %d MiB, and the limit is %d MiB: remove lines that nobody needs", f.Path, info.Size()>>20, MaxFile>>20)
+		return state{}, fmt.Errorf("%s has %d MiB, and the limit is %d MiB: remove lines that nobody needs",
+			f.Path, info.Size()>>20, MaxFile>>20)
 	}
 	return state{content, info}, nil
 }
@@ -193,7 +195,8 @@ func (f File) read() (state, error) {
 func (f File) folders() (dirs []string, below bool) {
 	dir := filepath.Dir(f.Path)
 	rel, err := filepath.Rel(f.Account.Home, dir)
-	if f.Account.Home == "" || err != nil || rel == ".." || strings.HasPrefix(rel, "../") {
+	isOutsideHome := f.Account.Home == "" || err != nil || rel == ".." || strings.HasPrefix(rel, "../")
+	if isOutsideHome {
 		return []string{dir}, false
 	}
 	if rel == "." {

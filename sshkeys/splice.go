@@ -15,15 +15,15 @@ const MaxFile = 16 << 20
 type Report struct {
 	// Changed is true if the new content differs from the old one.
 	Changed bool
-	// Damage lists, for people, markers that Rolekey would not leave like that.
+	// Damage has a message for each irregularity of the block, such as a BEGIN without END.
 	Damage []string
 	// Kept counts foreign lines that stood between our markers.
 	Kept int
 	// Foreign are lines that Rolekey did not write and that hold a key of the
 	// block, a former key, or a key with our comment. They are never changed.
 	Foreign []Foreign
-	// Repaired lists, for people, owners and modes that were repaired. Unsafe lists
-	// those that sshd may refuse and that Rolekey must not change.
+	// Repaired has a message for each owner or mode that was corrected. Unsafe has one for
+	// each that sshd may refuse and that Rolekey must not change.
 	Repaired, Unsafe []string
 	// Disabled and InPlace count the lines that were changed in place, because the
 	// file could not be replaced: revoked lines that are comments, and lines that
@@ -91,15 +91,16 @@ func joinKept(lines []line, drop []bool) []byte {
 	return out
 }
 
-// claimer reads the lines once and decides which ones are ours.
+// claimer reads the lines in order and decides by the markers which ones belong to this cluster.
+// The package comment has the rule.
 type claimer struct {
 	lines  []line
-	drop   []bool
+	drop   []bool // for each line: it is ours, so the new block replaces it
 	report Report
 
-	ours   bool         // after our BEGIN
-	begins int          // how many of ours there were
-	other  cluster.UUID // after another cluster's BEGIN
+	ours   bool         // the current line is after our BEGIN and before its END
+	begins int          // how many of our BEGINs were read
+	other  cluster.UUID // the other cluster whose block the current line is in, or zero
 	outer  cluster.UUID // the other cluster whose block ours is nested in
 }
 

@@ -12,9 +12,9 @@ import (
 	"rolekey/cluster"
 )
 
-// Bounds of what waits for the disk, and times.
+// Limits of the queue of unwritten lines, and of the goroutine that writes them.
 const (
-	maxQueue   = 1 << 20         // bytes
+	maxQueue   = 1 << 20         // in bytes; a line that does not fit is dropped and counted as lost
 	retryPause = 2 * time.Second // before the next attempt after an error
 	syncPause  = time.Second     // the longest time before a written line is synced to disk
 	flushLimit = 2 * time.Second // how long the end of Run waits for the disk

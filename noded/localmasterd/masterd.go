@@ -32,18 +32,19 @@ type Masterd struct {
 	at     paths.Layout
 	client *rpc.LocalClient
 
-	offered atomic.Pointer[rpc.MapDelivery] // of a recovery that this node does not know of yet
-	news    atomic.Pointer[rpc.MapPull]     // that this node lost when it was restarted
+	// masterd's answer to a view may carry maps for noded. They wait here for TakeRecovery and TakeNews.
+	offered atomic.Pointer[rpc.MapDelivery] // the map of a recovery that noded does not hold yet
+	news    atomic.Pointer[rpc.MapPull]     // the newest maps and beacon, which a restarted noded may lack
 
-	locked atomic.Bool // it waits for somebody to unlock its keys
-	unsure atomic.Bool // it may soon say something else
+	locked atomic.Bool // masterd waits for somebody to unlock its keys
+	unsure atomic.Bool // masterd is locked or starting, so LookLocked must ask it again
 
-	turn chan struct{} // held by whoever tells it of the cluster
+	turn chan struct{} // a lock, held while a view is sent to masterd
 	mu   sync.Mutex    // guards told and acts
 	told told
-	acts bool // it may take this node for a candidate
+	acts bool // masterd may hold a view in which this node is a candidate
 
-	silent atomic.Bool // it let the last view time out
+	silent atomic.Bool // the last attempt to send a view timed out
 }
 
 // New returns masterd, whose sockets dial connects to.

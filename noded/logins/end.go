@@ -30,8 +30,9 @@ type verdict struct {
 	key, person string // the revoked key, and whose it was
 }
 
-// endRevoked ends those of the logins that are revoked, and returns their number. It also
-// counts those about which sshd is about to tell more.
+// endRevoked ends the revoked logins of a survey. It returns how many logins need another sweep: those
+// that it has ended, those that are still exiting, and those whose key sshd may be about to report. For a
+// login that stays although its key is uncertain, it records the revoked keys, in case it has one of them.
 func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
 	defer s.record.save()
 	defer s.watchUnfinished(v)
@@ -48,7 +49,7 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 		}
 		if why.cause != "" && !wait {
 			verdicts[l] = why
-		} else if revoked.mayHaveAdmitted(l) && (l.id.certainty != exact || s.cfg.Journal != nil && l.logged == nil) {
+		} else if revoked.mayHaveAdmitted(l) && s.isKeyUncertain(l) {
 			s.record.addDoubts(l.name(), s.nameKeys(revoked.listKeys(l.conn.Remote.Addr())))
 		}
 	}
@@ -58,6 +59,11 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 		s.end(l, list, why)
 	}
 	return found + v.dying
+}
+
+// isKeyUncertain reports whether the key of a login is not known exactly, or the journal may yet name another.
+func (s *Sessions) isKeyUncertain(l *login) bool {
+	return l.id.certainty != exact || s.cfg.Journal != nil && l.logged == nil
 }
 
 // suspendLogins stops the processes of the logins that are about to be ended, and then lists all
@@ -94,7 +100,9 @@ func (s *Sessions) listRevokedKeys(r revocation, l *login, now Access) revokedKe
 		maps.Copy(out.accepted, out.all)
 	}
 	for key, person := range s.record.findDoubts(l.name()) {
-		if k, ok := now.findKey(key); !ok || !now.lets(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())}) {
+		k, ok := now.findKey(key)
+		isAllowedAgain := ok && now.lets(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
+		if !isAllowedAgain {
 			out.all[key], out.accepted[key] = person, person
 		}
 	}
@@ -114,12 +122,12 @@ func (r revocation) mayHaveAdmitted(l *login) bool { return r.refused == 0 || l.
 
 // grace says how long to wait for sshd to tell how a login was made.
 type grace struct {
-	age   time.Duration // of a login that may be under way
-	after time.Duration // since sshd refuses the key
+	age   time.Duration // at most this long after the login began
+	after time.Duration // at most this long after sshd began to refuse the key
 }
 
-// After its time the address decides about a login from a node. Nothing but the key tells who
-// a person is.
+// The wait for a node's login is short, because its address can decide instead. A person may come from any
+// address, and is recognized only by the key.
 var (
 	withNodes  = grace{time.Second, 100 * time.Millisecond}
 	withPeople = grace{5 * time.Second, 500 * time.Millisecond}
@@ -130,13 +138,15 @@ var (
 // began after the refusal do not matter.
 func (r revocation) waits(l *login, why cause, now time.Duration) bool {
 	p := withNodes
+	isUnaffected := why == "" && (!r.people || l.isIdentified())
 	switch {
-	case r.empty(), why == byKey, why == "" && (!r.people || l.isIdentified()):
+	case r.empty(), why == byKey, isUnaffected:
 		return false
 	case why != byAddress && r.people:
 		p = withPeople
 	}
-	if len(l.auth.files) > 0 || l.logged != nil && l.logged.Key != "" || now-l.began() > p.age {
+	hasSSHDTold := len(l.auth.files) > 0 || l.logged != nil && l.logged.Key != ""
+	if hasSSHDTold || now-l.began() > p.age {
 		return false
 	}
 	return r.refused == 0 || l.began() <= r.refused && now-r.refused < p.after
@@ -159,11 +169,14 @@ func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdic
 			return verdict{byDoubt, key, person}
 		}
 	}
-	from := l.conn.Remote.Addr()
-	if r.mayHaveAdmitted(l) && slices.ContainsFunc(r.From, func(p netip.Prefix) bool { return p.Contains(from) }) && !l.isStillAccepted(now) {
+	if r.mayHaveAdmitted(l) && r.hasAddress(l.conn.Remote.Addr()) && !l.isStillAccepted(now) {
 		return verdict{cause: byAddress}
 	}
 	return verdict{}
+}
+
+func (r revocation) hasAddress(a netip.Addr) bool {
+	return slices.ContainsFunc(r.From, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 // isStillAccepted reports whether trusted information says that sshd would accept the login again.
@@ -174,7 +187,9 @@ func (l *login) isStillAccepted(now Access) bool {
 		trusted, keys, certified = true, listFingerprints(l.auth.keys), l.auth.own.certified
 	}
 	return trusted && !slices.ContainsFunc(keys, func(key string) bool {
-		if _, ofNode := (Access{Ours: now.Ours}).findKey(key); !ofNode && slices.Contains(certified, key) {
+		_, ofNode := (Access{Ours: now.Ours}).findKey(key)
+		isAcceptedByAuthority := !ofNode && slices.Contains(certified, key)
+		if isAcceptedByAuthority {
 			return false
 		}
 		k, ok := now.findKey(key)
@@ -210,7 +225,8 @@ func removeFiles(v survey, ending map[*login]verdict) {
 // started, as if a terminal was closed. Ganeti's daemons and instances get no signal.
 func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 	s.cfg.Log.Warn("ending an SSH session that lost its authorization",
-		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title), zap.String("from", formatRemote(l.conn.Remote)),
+		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title),
+		zap.String("from", formatRemote(l.conn.Remote)),
 		zap.String("told_by", string(why.cause)), zap.String("key", why.key))
 	s.auditEnd(l, why)
 	s.countEnded(why.key, l.conn)

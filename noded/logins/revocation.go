@@ -30,7 +30,8 @@ func (r revocation) size() int { return len(r.From) + len(r.Keys) + len(r.Limits
 func (r revocation) empty() bool { return r.size() == 0 }
 
 func (r revocation) equal(o revocation) bool {
-	return slices.Equal(r.From, o.From) && slices.Equal(r.Keys, o.Keys) && maps.EqualFunc(r.Limits, o.Limits, slices.Equal)
+	return slices.Equal(r.From, o.From) && slices.Equal(r.Keys, o.Keys) &&
+		maps.EqualFunc(r.Limits, o.Limits, slices.Equal)
 }
 
 func (r revocation) clone() revocation {
@@ -62,8 +63,8 @@ func (s *Sessions) forgive(keys []cluster.SSHKey) {
 	})
 }
 
-// Expire has all sessions of the listed nodes ended, whose keys expired that long
-// ago.
+// Expire makes the next sweeps end all sessions of the listed nodes. ago is the time since their keys
+// expired.
 func (s *Sessions) Expire(list []sshkeys.Authorized, ago time.Duration) {
 	var expired revocation
 	for _, a := range list {
@@ -99,12 +100,14 @@ func lost(old, next []sshkeys.Authorized) (r revocation) {
 	var gone []sshkeys.Authorized
 	for _, a := range old {
 		now := after[a.Node]
-		if !slices.ContainsFunc(a.Keys, func(k cluster.SSHKey) bool { return slices.ContainsFunc(now.Keys, k.Equal) }) {
+		isKept := func(k cluster.SSHKey) bool { return slices.ContainsFunc(now.Keys, k.Equal) }
+		if !slices.ContainsFunc(a.Keys, isKept) {
 			gone = append(gone, a)
 			continue
 		}
 		keep(a)
-		r.From = union(r.From, slices.DeleteFunc(slices.Clone(a.From), func(p netip.Prefix) bool { return covers(now, p) }))
+		lostFrom := slices.DeleteFunc(slices.Clone(a.From), func(p netip.Prefix) bool { return covers(now, p) })
+		r.From = union(r.From, lostFrom)
 	}
 	for _, a := range gone {
 		r.From = union(r.From, a.From)

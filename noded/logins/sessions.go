@@ -63,6 +63,17 @@ type Config struct {
 }
 
 // Sessions are the logins of one account. All methods may be called concurrently.
+//
+// A revocation passes through three stages:
+//
+//  1. Revoke, RevokePeople or Expire adds keys and addresses to pending. That resets clean and
+//     pending.refused, because earlier sweeps prove nothing about the additions.
+//  2. RefusedFor sets pending.refused, once sshd accepts none of the revoked keys.
+//  3. pending is emptied when refused is set and clean has reached two.
+//
+// Sweeps run from the first stage on, one at a time under the lock sweeping. They work on a copy of
+// pending, so a new revocation does not wait for a sweep. mu may be taken while sweeping or filing is
+// held, but not the other way round.
 type Sessions struct {
 	cfg  Config
 	proc processes.Dir
@@ -104,7 +115,7 @@ type Sessions struct {
 }
 
 // New returns the sessions of this machine. It loads what an earlier run left to
-// end. Run must run.
+// end. The caller must start Run.
 func New(cfg Config) *Sessions {
 	s := newSessions(cfg)
 	s.load()
@@ -113,9 +124,11 @@ func New(cfg Config) *Sessions {
 
 func newSessions(cfg Config) *Sessions {
 	s := &Sessions{
-		cfg: cfg, proc: processes.System, root: "/", turn: make(chan struct{}, 1), wake: make(chan struct{}, 1),
-		loggedIn: make(chan struct{}, 1), endedByKey: map[string]int{}, ended: map[string]bool{}, former: owners{}, quotas: loginQuotas{},
-		record: record{path: cfg.Record, log: cfg.Log}, logged: loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
+		cfg: cfg, proc: processes.System, root: "/",
+		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), loggedIn: make(chan struct{}, 1),
+		endedByKey: map[string]int{}, ended: map[string]bool{}, former: owners{}, quotas: loginQuotas{},
+		record:  record{path: cfg.Record, log: cfg.Log},
+		logged:  loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
 		backlog: make(chan struct{}),
 	}
 	s.backlogRead = sync.OnceFunc(func() { close(s.backlog) })
@@ -204,7 +217,8 @@ func (s *Sessions) round(ctx context.Context) time.Duration {
 		return sweepRetry
 	case s.done():
 		if err := s.save(); err != nil {
-			s.cfg.Log.Warn("the revoked SSH sessions have ended, but the file that lists them cannot be removed", zap.Error(err))
+			s.cfg.Log.Warn("the revoked SSH sessions have ended, but the file that lists them cannot be removed",
+				zap.Error(err))
 			return fileRetry
 		}
 		if s.isWatching() {

@@ -29,13 +29,17 @@ const (
 // countWriterTries returns writerTries with the slack.
 func countWriterTries() int { return int(slack.Add(writerTries*writerWait) / writerWait) }
 
-// keyFiles is what this run knows of the authorized_keys files.
+// keyFiles is what this run knows of the authorized_keys files. Files.mu guards it.
+//
+// wrote, text and keys describe the last write that succeeded for all files. A write that fails may still
+// have reached some of them, so it can extend until and lease but does not shorten them: the master
+// concludes from these times when the keys have expired on a node that it cannot reach.
 type keyFiles struct {
 	until   time.Time        // the expiry time of the nodes' keys; zero: unknown
 	lease   time.Time        // the latest expiry time of people's keys; zero: unknown
 	wrote   []string         // the files that hold the block
 	text    string           // the block
-	keys    string           // what the block authorizes, without the expiry time
+	keys    string           // the nodes' entries in the block, without the expiry time
 	tried   string           // the same for the last attempt, which may have failed
 	report  sshkeys.Report   // says why sshd may refuse the files
 	problem error            // of the last attempt to write them
@@ -61,7 +65,8 @@ func (f *Files) Authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	f.cfg.Command.Expose(ctx, v, f.cfg.Node)
 	f.keys.checked = sshd.Managed(v)
 	for range 3 { // again if sshd begins to ask noded, or ceases to
-		if f.keys.problem = f.authorizePatiently(ctx, v, t); f.keys.problem != nil || !f.cfg.Command.Follow(ctx, v, f.cfg.Node) {
+		f.keys.problem = f.authorizePatiently(ctx, v, t)
+		if f.keys.problem != nil || !f.cfg.Command.Follow(ctx, v, f.cfg.Node) {
 			break
 		}
 	}
@@ -85,6 +90,8 @@ func (f *Files) authorizePatiently(ctx context.Context, v *candmap.View, t Trust
 	}
 }
 
+// authorize makes one attempt to build the block and write it. If some entries are invalid, it writes the
+// others and returns an error. The caller holds mu.
 func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	set, err := f.settings(ctx, v)
 	if set == nil {
@@ -93,7 +100,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	f.recordBlock(set, v.At())
 	list := sshd.Authorized(v.Map.Map)
 	if f.said.asks = f.cfg.Command.Replaces(v, set); f.said.asks {
-		list = nil
+		list = nil // sshd gets the nodes' keys from noded at each login
 	}
 	holders := f.listHolders(set)
 	f.loadWithheld(holders)
@@ -103,11 +110,14 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	defer f.hear(set)
 	keys := fmt.Sprintf("%v", list)
 	until, options := f.expiry(v, set, t, keys != f.keys.tried)
-	if len(list) == 0 && !sshd.ForbidsReach(v) { // without a time, the master would assume that no key expires here
+	// A node that admits no other nodes by design keeps its time. Without one, the master would assume
+	// that no key expires here.
+	hasNoExpiry := len(list) == 0 && !sshd.ForbidsReach(v)
+	if hasNoExpiry {
 		until = time.Time{}
 	}
 	block, blockErr := sshkeys.AuthorizedBlock(v.Map.Cluster, list, until, options)
-	if block.Cluster().IsZero() {
+	if block.Cluster().IsZero() { // no block could be built
 		return blockErr
 	}
 	block.Former = f.keys.former
@@ -126,8 +136,8 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	return errors.Join(blockErr, peopleErr, err, noteErr)
 }
 
-// settings returns sshd's settings. Without them keys are still revoked where an earlier run
-// has written them. It returns nil if there is nothing to write, or nowhere.
+// settings returns sshd's settings. If they cannot be read, it returns a guess together with the error, so
+// that keys are still revoked in the known files. It returns nil if there is nothing to write, or nowhere.
 func (f *Files) settings(ctx context.Context, v *candmap.View) (*sshd.Settings, error) {
 	set, err := f.readSettings(ctx, v)
 	switch {
@@ -157,7 +167,7 @@ func (f *Files) readSettings(ctx context.Context, v *candmap.View) (*sshd.Settin
 	return f.cfg.SSHD.CurrentFor(ctx, v, f.cfg.Node)
 }
 
-// hear notes what sshd said.
+// hear records why sshd would refuse candidates, and which files must be watched.
 func (f *Files) hear(set *sshd.Settings) {
 	f.said.refusals = set.ListFaults(f.said.asks)
 	if p := f.cfg.SSHD.Problem(); p != "" { // this has to be mended first
@@ -214,9 +224,10 @@ func (f *Files) recordRepairs(reports map[string]sshkeys.Report, same bool) {
 		r := reports[path]
 		f.log(r)
 		f.keys.report.Unsafe = append(f.keys.report.Unsafe, r.Unsafe...)
+		wasEdited := r.Changed && same && slices.Contains(f.keys.wrote, path)
 		if n := len(r.Damage) + len(r.Repaired); n > 0 {
 			f.repairs.count(path, n)
-		} else if r.Changed && same && slices.Contains(f.keys.wrote, path) {
+		} else if wasEdited {
 			f.repairs.count(path, 1)
 		}
 	}
@@ -230,7 +241,8 @@ func (f *Files) log(r sshkeys.Report) {
 		f.cfg.Log.Warn("sshd may refuse authorized_keys", zap.Strings("why", r.Unsafe))
 	}
 	if r.Disabled+r.InPlace > 0 {
-		f.cfg.Log.Error("lines were changed in place because the file cannot be replaced", zap.Int("revoked", r.Disabled), zap.Int("written", r.InPlace))
+		f.cfg.Log.Error("lines were changed in place because the file cannot be replaced",
+			zap.Int("revoked", r.Disabled), zap.Int("written", r.InPlace))
 	}
 }
 

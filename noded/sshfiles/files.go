@@ -45,6 +45,7 @@ type Files struct {
 	history func() *keyhistory.History // opens it at the first call
 	places  func() *keyPlaces          // likewise
 
+	// mu guards the fields below. Authorize holds it while it writes the files.
 	mu             sync.Mutex
 	presenceKeeper presenceKeeper
 	repairs        repairs
@@ -54,11 +55,11 @@ type Files struct {
 	filter         func([]sshkeys.Person) []sshkeys.Person // nil: all people of the map are admitted
 }
 
-// said is what sshd said when authorized_keys was written last.
+// said is what sshd's settings implied at the last attempt to write authorized_keys.
 type said struct {
-	asks     bool       // it asks noded at each login
-	refusals fault.List // why it refuses candidates
-	files    []string   // patterns of the files that matter
+	asks     bool       // sshd asks noded at each login
+	refusals fault.List // why sshd refuses candidates
+	files    []string   // patterns of the files to watch
 	client   []string   // those of them that ssh reads
 }
 
@@ -136,4 +137,5 @@ func (f *Files) Revoked(old, next *candmap.View) {
 	}
 }
 
+// maxFormer limits how many revoked keys Revoked remembers.
 const maxFormer = 256

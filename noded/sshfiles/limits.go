@@ -10,14 +10,14 @@ import (
 	"rolekey/sshkeys"
 )
 
-// limits are those of the line of a person's key.
+// limits are the restrictions in the authorized_keys line of a person's key.
 type limits struct {
 	From    []netip.Prefix     `json:"from,omitempty"` // none: anywhere
 	Until   time.Time          `json:"until,omitzero"` // zero: no end
 	Options cluster.KeyOptions `json:"options,omitzero"`
 }
 
-// limitsByKey has them by the fingerprint of the key.
+// limitsByKey maps the fingerprint of a key to its restrictions.
 type limitsByKey map[string]limits
 
 func listLimits(people []sshkeys.Person) limitsByKey {
@@ -45,7 +45,8 @@ func (f *Files) readLimits(path string) (limitsByKey, error) {
 // no address is left.
 func (l limits) narrowKey(p sshkeys.Person, k cluster.SSHKey) (_ sshkeys.Person, ok bool) {
 	o := p.Options.Find(k)
-	o.NoTouchRequired, o.VerifyRequired = o.NoTouchRequired && l.Options.NoTouchRequired, o.VerifyRequired || l.Options.VerifyRequired
+	o.NoTouchRequired = o.NoTouchRequired && l.Options.NoTouchRequired
+	o.VerifyRequired = o.VerifyRequired || l.Options.VerifyRequired
 	p.Keys, p.Options = []cluster.SSHKey{k}, p.Options.With(k, o)
 	if !l.Until.IsZero() && l.Until.Before(p.Until) {
 		p.Until = l.Until

@@ -35,7 +35,7 @@ func (f *Files) put(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (m
 	if b.Len() > 0 {
 		all = appendMissing(all, listPaths(set.Targets)...)
 	}
-	f.places().replace(all) // before a file is written
+	f.places().replace(all) // before a file is written, so that the next run finds it after a crash
 
 	var superseded, done []string
 	accepted, err := p.writeTargets()
@@ -96,7 +96,8 @@ func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 		return nil
 	}
 	if target := resolveLink(file); err != nil && target != "" {
-		return fmt.Errorf("%w; it leads to %s: delete the ROLEKEY markers and the lines with a comment rolekey:... there (noded check prints the command)", err, target)
+		return fmt.Errorf("%w; it leads to %s: delete the ROLEKEY markers "+
+			"and the lines with a comment rolekey:... there (noded check prints the command)", err, target)
 	}
 	return err
 }

@@ -2,6 +2,11 @@
 // them expire, and when others have changed them. It also ends the sessions of keys that the
 // files no longer have.
 //
+// Package sshfiles writes the files, and package logins ends the sessions. This package keeps the
+// two in order. A key is marked as revoked before it is removed from authorized_keys, because the
+// file may be the only record that it was valid. Package logins learns that sshd refuses the key
+// only after the removal, because it keeps looking for new sessions until then.
+//
 // The kernel reports changes of the files. In case it does not, Run also reads them regularly.
 package upkeep
 
@@ -33,7 +38,7 @@ type Config struct {
 	Sessions  *logins.Sessions
 	View      func() *candmap.View
 	Trust     func() sshfiles.Trust
-	Until     func() time.Time // when sessions end; zero: they do not end by the time
+	Until     func() time.Time // when the sessions of nodes' keys expire; zero: never
 	News      *wake.Bell       // rings when the view or its freshness changed
 	Unwatched bool             // do not ask the kernel about changes of files
 	Now       func() time.Time
@@ -46,11 +51,14 @@ type Upkeep struct {
 	cfg   Config
 	watch *filewatch.Watcher // nil: the files are not watched
 
+	// authorizing is held from reading the view to writing the file, so that an older view never
+	// overwrites a newer one. It guards began and the stores to followed.
 	authorizing sync.Mutex
-	began       bool                              // Authorize was called; under authorizing
-	followed    atomic.Pointer[followed]          // nil: it is not known
-	lookNow     atomic.Bool                       // at all files
-	progress    pending.Progress[<-chan struct{}] // of Run, by News
+	began       bool                     // Authorize has been called
+	followed    atomic.Pointer[followed] // nil before the first write, and after one that failed
+
+	lookNow  atomic.Bool                       // set by Recheck
+	progress pending.Progress[<-chan struct{}] // which ring of News Run has handled
 }
 
 // New returns the upkeep of a node's files.
@@ -76,8 +84,8 @@ func (u *Upkeep) Follows(v *candmap.View) bool {
 	return f != nil && !v.At().Newer(f.view.At())
 }
 
-// Authorize makes authorized_keys follow the current view. The lock keeps the later of two
-// calls from writing the older view.
+// Authorize makes authorized_keys follow the current view, which must have a map. It marks the sessions of
+// the keys that it removes as revoked, but does not wait for their end; see [logins.Sessions.Settle].
 func (u *Upkeep) Authorize(ctx context.Context) error {
 	u.authorizing.Lock()
 	defer u.authorizing.Unlock()
@@ -85,8 +93,10 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 	admitted := u.cfg.Files.People(v, t)
 	revoked := u.revokeWritten(ctx, v, admitted)
 	err := u.cfg.Files.Authorize(ctx, v, t)
-	// Somebody's time may have ended meanwhile. Then the file does not show it any more.
-	if u.cfg.Sessions.RevokePeople(admitted, u.cfg.Files.People(v, t)) || revoked {
+	// A person whose access expired during the write may be gone from the file, so the next call
+	// would not find that key.
+	expired := u.cfg.Sessions.RevokePeople(admitted, u.cfg.Files.People(v, t))
+	if expired || revoked {
 		defer u.cfg.Sessions.Wake()
 	}
 	if err != nil {
@@ -103,12 +113,13 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 	return nil
 }
 
-// revokeWritten revokes what authorized_keys allows and the view does not, which admits these
-// people. The file may have let somebody in whose key no map of this run has revoked: this node
-// may have missed a map, somebody may have restored an old file, or a person's time is over.
+// revokeWritten marks as revoked the keys that authorized_keys allows and v does not, and reports whether
+// any mark is new. admitted are the people whom v allows. Comparing maps does not find all such keys: this
+// node may have missed a map, somebody may have restored an old file, or a person's access has expired.
 func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []sshkeys.Person) bool {
 	nodes, people, _ := u.cfg.Files.Written(ctx) // what cannot be read is reported when it is written
-	if !u.began {                                // an earlier run may have ended between the file and the sessions
+	if !u.began {
+		// An earlier run may have stopped after writing the file and before ending the sessions.
 		u.began, people = true, append(people, u.cfg.Files.ListPossiblePeople(v.Map.Map)...)
 	}
 	revoked := u.cfg.Sessions.Revoke(nodes, sshd.Authorized(v.Map.Map))
@@ -147,6 +158,8 @@ func (u *Upkeep) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
+// maintain updates the files after news, after a change by others, when a person's access expires, and
+// at least once in a round. News is frequent, so it alone causes no search for changes by others.
 func (u *Upkeep) maintain(ctx context.Context) error {
 	var events <-chan struct{}
 	if u.watch != nil {
@@ -158,26 +171,30 @@ func (u *Upkeep) maintain(ctx context.Context) error {
 	for onlyNews := false; ; {
 		news, repairs := u.cfg.News.Wait(), u.cfg.Files.Repairs()
 		v := u.cfg.View()
-		all := u.lookNow.Swap(false) || u.followed.Load() == nil || !onlyNews && !time.Now().Before(due)
-		check := all || !onlyNews
+		isForced := u.lookNow.Swap(false) || u.followed.Load() == nil
+		checkAll := isForced || !onlyNews && !time.Now().Before(due)
+		check := checkAll || !onlyNews
 		delay := u.cfg.Files.FindClientDelay(v)
 		if v.Map != nil {
 			err := u.followKeys(ctx, v, check)
-			if delay == 0 || all {
-				err, delay = errors.Join(err, u.followRoster(ctx, v, check && u.haveClientFilesChanged() || all)), 0
+			if delay == 0 || checkAll {
+				checkClient := check && u.haveClientFilesChanged() || checkAll
+				err, delay = errors.Join(err, u.followRoster(ctx, v, checkClient)), 0
 			}
-			if err != nil || !calm.hasEvents() && delay == 0 {
+			isComplete := !calm.hasEvents() && delay == 0
+			if err != nil || isComplete {
 				u.progress.Finish(news, err)
 			}
 			if u.cfg.Files.Repairs() != repairs {
 				calm.answered()
 			}
 		}
-		if all {
+		if checkAll {
 			due = time.Now().Add(wake.Align(chooseRound(v)))
 		}
+		pause := min(time.Until(due), cmp.Or(delay, round), u.untilNextEnd(v))
 		var err error
-		if onlyNews, err = calm.wait(ctx, min(time.Until(due), cmp.Or(delay, round), u.untilNextEnd(v)), news); err != nil {
+		if onlyNews, err = calm.wait(ctx, pause, news); err != nil {
 			return err
 		}
 	}
@@ -200,8 +217,11 @@ func chooseRound(v *candmap.View) time.Duration {
 // followKeys makes authorized_keys and the sessions follow a view. Without check it does not read the file
 // again, and writes only what has not been written for this view.
 func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
-	if f := u.followed.Load(); check || f == nil || *f != (followed{v, u.cfg.Trust().Fresh}) {
-		if keysErr = task.Contain(func() error { return u.Authorize(ctx) }); keysErr != nil && ctx.Err() == nil {
+	last := u.followed.Load()
+	isDue := check || last == nil || *last != (followed{v, u.cfg.Trust().Fresh})
+	if isDue {
+		keysErr = task.Contain(func() error { return u.Authorize(ctx) })
+		if keysErr != nil && ctx.Err() == nil {
 			u.cfg.Log.Warn("SSH's files are not up to date", zap.Error(keysErr))
 		}
 	}
@@ -212,7 +232,7 @@ func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (k
 	return keysErr
 }
 
-// followRoster does the same for the files of ssh.
+// followRoster makes ssh's client files follow a view. With check it also undoes changes by others.
 func (u *Upkeep) followRoster(ctx context.Context, v *candmap.View, check bool) error {
 	err := task.Contain(func() error { return u.cfg.Files.Derive(ctx, v, check) })
 	if err != nil && ctx.Err() == nil {

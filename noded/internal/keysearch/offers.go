@@ -1,5 +1,3 @@
-// Package keysearch looks for lost keys where root's key files do not show them: it offers
-// them to every sshd of the machine, and reads the key files of other accounts. It changes nothing.
 package keysearch
 
 import (
@@ -39,9 +37,12 @@ type Lost struct {
 	ListValid func() []cluster.SSHKey
 }
 
-// Offers asks sshd about lost keys, and keeps its answers. The zero value is ready to use.
+// Offers asks sshd about lost keys, and caches its answers. The zero value is ready to use.
+//
+// A key is accepted if any endpoint of sshd accepts it, refused if all that were asked refuse it, and
+// unanswered otherwise. An accepted key is offered at every call, so that a repair shows at once.
 type Offers struct {
-	mu       sync.Mutex
+	mu       sync.Mutex              // guards all fields, and is held during the offers
 	answers  map[string]rpc.KeyOffer // by fingerprint
 	offered  time.Time               // when the last offer ended
 	gaps     []unchecked.Check       // of that offer, which included all keys without an answer
@@ -49,9 +50,14 @@ type Offers struct {
 }
 
 // Ask returns sshd's answers about the latest lost keys, and the listeners that gave none. It offers the
-// keys that are new, were accepted or got no answer, and with again the latest ones, too. The first such request
-// after a loss is the proof of that revocation, so it repeats no keys of nodes for a person, nor the reverse.
-func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, again bool) ([]rpc.KeyOffer, []unchecked.Check) {
+// keys that are new, were accepted or got no answer.
+//
+// With again it also repeats the latest keys that were refused. If only people have lost keys since the last
+// such call, it repeats only keys of people, and likewise for nodes: the call is then the check of that
+// revocation.
+func (o *Offers) Ask(
+	ctx context.Context, server *sshd.Server, lost Lost, again bool,
+) ([]rpc.KeyOffer, []unchecked.Check) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.updateAnswers(lost, again, func(due []cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check) {
@@ -65,10 +71,11 @@ func (o *Offers) updateAnswers(lost Lost, again bool, offer offerFunc) (offers [
 	forPeople, forNodes := o.hasNewLoss(lost.People), o.hasNewLoss(lost.Nodes)
 	answers := map[string]rpc.KeyOffer{}
 	nodesInDoubt := lost.HasOtherSource || len(o.gaps) > 0 || len(selectUnanswered(lost.Nodes, o.answers)) > 0
-	due := slices.Concat(
-		o.selectDue(lost.People, again && (forPeople || !forNodes), answers),
-		o.selectDue(lost.Nodes, again && (forNodes || !forPeople) && nodesInDoubt, answers))
-	if retries := again || len(due) > 0 || time.Since(o.offered) >= retryPause; retries {
+	repeatPeople := again && (forPeople || !forNodes)
+	repeatNodes := again && (forNodes || !forPeople) && nodesInDoubt
+	due := slices.Concat(o.selectDue(lost.People, repeatPeople, answers), o.selectDue(lost.Nodes, repeatNodes, answers))
+	retryUnanswered := again || len(due) > 0 || time.Since(o.offered) >= retryPause
+	if retryUnanswered {
 		due = append(due, selectUnanswered(slices.Concat(lost.People, lost.Nodes), answers)...)
 	}
 	if len(due) > 0 {
@@ -79,7 +86,8 @@ func (o *Offers) updateAnswers(lost Lost, again bool, offer offerFunc) (offers [
 			answers[a.Key] = a
 		}
 	}
-	if o.answers = answers; again {
+	o.answers = answers
+	if again {
 		o.repeated = answers
 	}
 	for _, k := range slices.Concat(lost.People, lost.Nodes) {
@@ -107,8 +115,10 @@ func selectUnanswered(keys []cluster.SSHKey, answers map[string]rpc.KeyOffer) []
 func (o *Offers) selectDue(lost []cluster.SSHKey, again bool, kept map[string]rpc.KeyOffer) (due []cluster.SSHKey) {
 	for i, k := range lost {
 		known, ok := o.answers[k.Fingerprint()]
+		isNew := i < maxOfferedKeys && !ok
+		isRepeated := i < repeatedKeys && again
 		switch {
-		case known.AcceptedBy != "", i < maxOfferedKeys && !ok, i < repeatedKeys && again:
+		case known.AcceptedBy != "", isNew, isRepeated:
 			due = append(due, k)
 		case i < maxOfferedKeys:
 			kept[known.Key] = known
@@ -117,10 +127,11 @@ func (o *Offers) selectDue(lost []cluster.SSHKey, again bool, kept map[string]rp
 	return due
 }
 
-// OfferOnce returns sshd's answer about each key, and keeps none.
+// OfferOnce returns sshd's answer about each key, and caches none. A key without an answer is neither
+// accepted nor refused.
 func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer) {
 	for some := range slices.Chunk(keys, repeatedKeys) {
-		answers, _ := new(Offers).offerKeys(ctx, listTargets(ctx, server, nil), some) // a key without an answer is neither accepted nor refused
+		answers, _ := new(Offers).offerKeys(ctx, listTargets(ctx, server, nil), some)
 		offers = append(offers, answers...)
 	}
 	return offers
@@ -128,7 +139,9 @@ func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) 
 
 // offerKeys returns one item for each key. An endpoint that has accepted a key and does not answer
 // counts as accepting it.
-func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.SSHKey) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
+func (o *Offers) offerKeys(
+	ctx context.Context, list targetList, keys []cluster.SSHKey,
+) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
 	for _, k := range keys {
 		offer := rpc.KeyOffer{Key: k.Fingerprint(), Refused: len(list.targets) > 0 && !list.partial}
 		if list.partial {
@@ -139,7 +152,8 @@ func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
 	gaps = list.gaps
-	for _, a := range task.Collect(list.targets, endpointsAtOnce, func(t target) (reply, error) { return t.askTwice(ctx, keys) }) {
+	ask := func(t target) (reply, error) { return t.askTwice(ctx, keys) }
+	for _, a := range task.Collect(list.targets, endpointsAtOnce, ask) {
 		if a.Err != nil {
 			gaps = append(gaps, describeUnasked(a.Item.name, a.Err))
 		}
@@ -148,7 +162,9 @@ func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.
 			accepts := answered && a.Value.accepted[i]
 			refuses := answered && !accepts && a.Value.credible
 			hasAccepted := o.answers[offers[i].Key].AcceptedBy == a.Item.name
-			if offers[i].Refused = offers[i].Refused && refuses; accepts || hasAccepted && !refuses {
+			mayStillAccept := hasAccepted && !refuses
+			offers[i].Refused = offers[i].Refused && refuses
+			if accepts || mayStillAccept {
 				offers[i].AcceptedBy = cmp.Or(offers[i].AcceptedBy, a.Item.name)
 			}
 		}
@@ -158,11 +174,12 @@ func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.
 
 // reply is what one target has said.
 type reply struct {
-	accepted []bool // for the first keys
+	accepted []bool // in the order of the keys; shorter if some got no answer
 	credible bool   // its refusals count: it has accepted a valid key, or there is none to offer
 }
 
-// askTwice continues after a first failure. That try is short, so that a slow sshd can finish the second.
+// askTwice offers the keys, and after a failure tries the remaining ones once more. The first try is short,
+// so that a slow sshd has time to finish the second.
 func (t target) askTwice(ctx context.Context, keys []cluster.SSHKey) (r reply, err error) {
 	first, cancel := context.WithTimeout(ctx, slack.Add(offerTime)/4)
 	defer cancel()
