@@ -31,7 +31,7 @@ func (v *View) Complete() bool {
 }
 
 // Effects apply a new view to this node, when the view is already in force. Calls of the same
-// method never overlap, but Revoke for a newer view may run during Apply for an older one.
+// method never overlap, but Revoke and Apply may run concurrently.
 type Effects interface {
 	// Revoke closes the connections of every peer whose tier differs between the views,
 	// and waits for the handlers that still run. It cannot fail. Its context has the

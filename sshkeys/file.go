@@ -102,7 +102,7 @@ func (f File) apply(b Block) (Report, error) {
 	}
 	if !report.Changed {
 		f.discardTemp()
-		return report, f.settle(old, b.file)
+		return report, f.syncUnchanged(old, b.file)
 	}
 	f.noteLinks(&report, old)
 	err = f.write(old, want, b.file)
@@ -134,10 +134,10 @@ func (f File) discardTemp() {
 	}
 }
 
-// settle syncs a file whose content is right already: the call that wrote it may
+// syncUnchanged syncs a file whose content is right already: the call that wrote it may
 // have been interrupted before its last sync. For a file without unsaved changes
 // that costs next to nothing.
-func (f File) settle(old state, kind fileKind) error {
+func (f File) syncUnchanged(old state, kind fileKind) error {
 	if kind != authorizedKeys || old.info == nil {
 		return nil
 	}
@@ -245,7 +245,7 @@ func (f File) write(old state, data []byte, kind fileKind) error {
 	o.Check = func() error {
 		selinux.LabelReplacement(o.Temp, f.Path)
 		// Only a few microseconds remain between the check and the rename.
-		return errors.Join(watch.begin(), f.same(old), watch.check())
+		return errors.Join(watch.begin(), f.checkUnchanged(old), watch.check())
 	}
 	return atomicfile.Write(f.Path, data, o)
 }
@@ -310,8 +310,8 @@ func (f File) makeFolders() error {
 	return nil
 }
 
-// same returns an error if the file does not have the content that was read.
-func (f File) same(old state) error {
+// checkUnchanged returns an error if the file does not have the content that was read.
+func (f File) checkUnchanged(old state) error {
 	now, err := f.read()
 	if err != nil {
 		return err

@@ -57,7 +57,7 @@ func Splice(old []byte, b Block) ([]byte, Report, error) {
 	}
 	block := b.Bytes()
 	out := make([]byte, 0, len(old)+len(block))
-	if at := blockPlace(drop); at == 0 {
+	if at := findBlockStart(drop); at == 0 {
 		out = append(out, block...)
 		block = nil
 	} else {
@@ -71,8 +71,8 @@ func Splice(old []byte, b Block) ([]byte, Report, error) {
 	return out, report, nil
 }
 
-// blockPlace returns the index of the first dropped line, or 0 if there is none.
-func blockPlace(drop []bool) int {
+// findBlockStart returns the index of the first dropped line, or 0 if there is none.
+func findBlockStart(drop []bool) int {
 	for i, d := range drop {
 		if d {
 			return i
@@ -107,10 +107,10 @@ type claimer struct {
 func claim(lines []line) ([]bool, Report) {
 	c := claimer{lines: lines, drop: make([]bool, len(lines))}
 	for i, l := range lines {
-		c.step(i, l)
+		c.readLine(i, l)
 	}
 	if last := len(lines) - 1; c.ours {
-		c.damaged(last, "BEGIN without END before it")
+		c.reportDamage(last, "BEGIN without END before it")
 		if lines[last].kind == cutLine && c.other.IsZero() {
 			c.drop[last] = true
 			c.report.Kept--
@@ -119,16 +119,16 @@ func claim(lines []line) ([]bool, Report) {
 	return c.drop, c.report
 }
 
-func (c *claimer) damaged(i int, what string) {
+func (c *claimer) reportDamage(i int, what string) {
 	c.report.Damage = append(c.report.Damage, fmt.Sprintf("line %d: %s", i+1, what))
 }
 
-func (c *claimer) step(i int, l line) {
+func (c *claimer) readLine(i int, l line) {
 	switch l.kind {
 	case beginOurs:
-		c.begin(i)
+		c.readBegin(i)
 	case endOurs:
-		c.end(i)
+		c.readEnd(i)
 	case beginOther:
 		c.other = l.id
 	case endOther:
@@ -143,18 +143,18 @@ func (c *claimer) step(i int, l line) {
 	}
 }
 
-func (c *claimer) begin(i int) {
+func (c *claimer) readBegin(i int) {
 	c.begins++
 	if c.ours {
-		c.damaged(i, "BEGIN after a BEGIN without END")
+		c.reportDamage(i, "BEGIN after a BEGIN without END")
 	} else if c.begins > 1 {
-		c.damaged(i, "a second block")
+		c.reportDamage(i, "a second block")
 	}
 	c.drop[i], c.ours = true, true
 	switch {
 	case c.other.IsZero():
 	case c.overlaps(i):
-		c.damaged(i, "the block overlaps the one of cluster "+c.other.String())
+		c.reportDamage(i, "the block overlaps the one of cluster "+c.other.String())
 	default:
 		c.outer, c.other = c.other, cluster.UUID{}
 	}
@@ -174,9 +174,9 @@ func (c *claimer) overlaps(i int) bool {
 	return false
 }
 
-func (c *claimer) end(i int) {
+func (c *claimer) readEnd(i int) {
 	if !c.ours {
-		c.damaged(i, "END without BEGIN")
+		c.reportDamage(i, "END without BEGIN")
 		c.claimRun(i)
 	}
 	if c.other.IsZero() {

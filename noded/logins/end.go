@@ -43,7 +43,7 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 	verdicts := map[*login]verdict{}
 	for _, l := range v.logins {
 		why := revoked.judgeLogin(l, s.listRevokedKeys(revoked, l, now), now)
-		wait := v.sshd.Tells && revoked.waits(l, why.cause, processes.SinceBoot())
+		wait := v.sshd.Tells && revoked.shouldAwaitKey(l, why.cause, processes.SinceBoot())
 		if why.cause != "" || wait {
 			found++
 		}
@@ -56,7 +56,7 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 	removeFiles(v, verdicts)
 	list := s.suspendLogins(v, verdicts)
 	for l, why := range verdicts {
-		s.end(l, list, why)
+		s.endLogin(l, list, why)
 	}
 	return found + v.dying
 }
@@ -133,10 +133,10 @@ var (
 	withPeople = grace{5 * time.Second, 500 * time.Millisecond}
 )
 
-// waits reports whether sshd may soon tell how a login was made: in the journal, or with the first
+// shouldAwaitKey reports whether sshd may soon tell how a login was made: in the journal, or with the first
 // program that it starts. why is what the login would be ended for as it is. Logins that
 // began after the refusal do not matter.
-func (r revocation) waits(l *login, why cause, now time.Duration) bool {
+func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool {
 	p := withNodes
 	isUnaffected := why == "" && (!r.people || l.isIdentified())
 	switch {
@@ -221,9 +221,9 @@ func removeFiles(v survey, ending map[*login]verdict) {
 	}
 }
 
-// end kills the processes of sshd that serve a login, and hangs up on what they
+// endLogin kills the processes of sshd that serve a login, and hangs up on what they
 // started, as if a terminal was closed. Ganeti's daemons and instances get no signal.
-func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
+func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
 	s.cfg.Log.Warn("ending an SSH session that lost its authorization",
 		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title),
 		zap.String("from", formatRemote(l.conn.Remote)),

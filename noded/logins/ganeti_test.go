@@ -40,7 +40,7 @@ func TestEndSparesGaneti(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(s.root, "usr/sbin/ganeti-noded"), nil)
-	s.end(&login{serves: []processes.Process{sshd}}, []processes.Process{sshd, shell, daemon, job}, verdict{cause: byAddress})
+	s.endLogin(&login{serves: []processes.Process{sshd}}, []processes.Process{sshd, shell, daemon, job}, verdict{cause: byAddress})
 	got := [...]bool{finishSSHD(), finishShell(), finishDaemon(), finishJob()}
 	if want := [...]bool{true, true, false, false}; got != want {
 		t.Errorf("signaled: %v, want %v", got, want)

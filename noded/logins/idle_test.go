@@ -309,7 +309,7 @@ func TestKilledLoginIsEndedOnce(t *testing.T) {
 	const noPID = 1 << 30
 	s := newOffice(t, "").s
 	both := []processes.Process{{ID: processes.ID{PID: noPID}, Began: 1}, {ID: processes.ID{PID: noPID + 1}, Began: 2}}
-	s.end(&login{serves: both}, nil, verdict{cause: byKey})
+	s.endLogin(&login{serves: both}, nil, verdict{cause: byKey})
 	rest := &login{serves: both[1:]}
 	if s.forgetClosed([]*login{rest}); !s.isDying(rest) || len(s.ended) != 1 {
 		t.Errorf("the rest counts as another login; killed: %v", s.ended)

@@ -56,15 +56,15 @@ func (s *Sessions) revoked() revocation {
 	return s.pending.clone()
 }
 
-// done reports whether nothing is left to look for.
-func (s *Sessions) done() bool {
+// isDone reports whether nothing is left to look for.
+func (s *Sessions) isDone() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.pending.empty()
 }
 
 // ListPending reports the search for revoked logins until it has ended.
-func (s *Sessions) ListPending() []pending.Work { return pending.ReportIf(!s.done(), pending.Sessions) }
+func (s *Sessions) ListPending() []pending.Work { return pending.ReportIf(!s.isDone(), pending.Sessions) }
 
 // untilNext returns how long to wait for the next sweep. After one that found
 // nothing, a sweep proves something only if some time has passed.
@@ -93,9 +93,9 @@ func (s *Sessions) noteOldest(began time.Duration) {
 	s.oldest = began
 }
 
-// count notes how many logins a sweep found. The search ends after two sweeps in a
+// recordSweep notes how many logins a sweep found. The search ends after two sweeps in a
 // row, some time apart, that found none, once sshd refuses what is revoked.
-func (s *Sessions) count(found int) {
+func (s *Sessions) recordSweep(found int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {

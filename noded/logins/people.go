@@ -17,7 +17,7 @@ import (
 // that is new.
 func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 	for _, p := range next {
-		s.forgive(p.Keys)
+		s.reinstateKeys(p.Keys)
 		s.widen(p)
 	}
 	lost := lostByPeople(old, next)

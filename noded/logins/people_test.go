@@ -75,7 +75,7 @@ func TestG4PersonForgiven(t *testing.T) {
 		t.Errorf("after the same map again: %v", s.pending)
 	}
 	s.RevokePeople(nil, []sshkeys.Person{person("a", nil, 1), person("b", nil, 2)})
-	if !s.done() {
+	if !s.isDone() {
 		t.Errorf("after the return of all: %v", s.pending)
 	}
 }

@@ -44,13 +44,13 @@ func (r revocation) clone() revocation {
 // authorized again stay.
 func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 	for _, a := range next {
-		s.forgive(a.Keys)
+		s.reinstateKeys(a.Keys)
 	}
-	return s.add(lost(old, next))
+	return s.add(findLostAccess(old, next))
 }
 
-// forgive spares the sessions of keys that are good again.
-func (s *Sessions) forgive(keys []cluster.SSHKey) {
+// reinstateKeys spares the sessions of keys that are good again.
+func (s *Sessions) reinstateKeys(keys []cluster.SSHKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.endedByKey) > 0 {
@@ -78,7 +78,7 @@ func (s *Sessions) Expire(list []sshkeys.Authorized, ago time.Duration) {
 	s.Wake()
 }
 
-// lost lists what old authorizes and next does not. It compares keys, not roles: a
+// findLostAccess lists what old authorizes and next does not. It compares keys, not roles: a
 // node that lost its role and got it back has a new key, so the sessions by its old
 // key end. While a node renews its key, both keys are authorized, and the sessions
 // by the old one stay.
@@ -86,7 +86,7 @@ func (s *Sessions) Expire(list []sshkeys.Authorized, ago time.Duration) {
 // Nodes may share a key. A key that another node keeps, or kept, is not listed: it
 // does not tell whose session it is. The node that lost it is known by its addresses
 // alone.
-func lost(old, next []sshkeys.Authorized) (r revocation) {
+func findLostAccess(old, next []sshkeys.Authorized) (r revocation) {
 	after, kept := map[cluster.NodeID]sshkeys.Authorized{}, map[string]bool{}
 	keep := func(a sshkeys.Authorized) {
 		for _, k := range a.Keys {

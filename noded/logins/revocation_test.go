@@ -42,7 +42,7 @@ func TestLostByMap(t *testing.T) {
 			want.From = append(want.From, e.From...)
 			want.Keys = append(want.Keys, keyText(e.SSH[0]))
 		}
-		if got := lost(c.old, c.next); !got.equal(want) {
+		if got := findLostAccess(c.old, c.next); !got.equal(want) {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}
@@ -93,7 +93,7 @@ func TestG4UnauthorizedKeys(t *testing.T) {
 		for _, k := range c.keys {
 			want.Keys = append(want.Keys, keyText(ct.Candidate(k, true).SSH[0]))
 		}
-		if got := lost(c.old, c.next); !got.equal(want) {
+		if got := findLostAccess(c.old, c.next); !got.equal(want) {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}

@@ -143,7 +143,7 @@ func (s *Sessions) Wake() { wake.Poke(s.wake) }
 // Settle writes to the disk only if it fails. Run makes the further sweeps, in this
 // run of the program or in the next.
 func (s *Sessions) Settle(ctx context.Context) error {
-	if s.done() {
+	if s.isDone() {
 		return nil
 	}
 	defer s.Wake()
@@ -181,17 +181,17 @@ func (s *Sessions) Run(ctx context.Context) error {
 }
 
 func (s *Sessions) repeatSweeps(ctx context.Context) error {
-	s.learn(ctx)
+	s.classifyProcesses(ctx)
 	for {
-		if err := wake.Pause(ctx, s.round(ctx), s.wake); err != nil {
+		if err := wake.Pause(ctx, s.sweepIfDue(ctx), s.wake); err != nil {
 			return err
 		}
 	}
 }
 
-// learn finds out which processes do not serve the account, so that the first
+// classifyProcesses finds out which processes do not serve the account, so that the first
 // sweep is fast.
-func (s *Sessions) learn(ctx context.Context) {
+func (s *Sessions) classifyProcesses(ctx context.Context) {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
 	if d, err := s.cfg.SSHD(ctx); err == nil {
@@ -199,8 +199,8 @@ func (s *Sessions) learn(ctx context.Context) {
 	}
 }
 
-// round sweeps if it is time to, and returns how long to wait for the next round.
-func (s *Sessions) round(ctx context.Context) time.Duration {
+// sweepIfDue sweeps if it is time to, and returns how long to wait for the next round.
+func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
 	if wait := s.untilNext(); wait > 0 {
 		return wait
 	}
@@ -210,12 +210,12 @@ func (s *Sessions) round(ctx context.Context) time.Duration {
 		if ctx.Err() == nil {
 			s.cfg.Log.Warn("revoked SSH sessions may still run", zap.Error(err))
 		}
-		if s.done() {
+		if s.isDone() {
 			return fileRetry
 		}
 	case found > 0:
 		return sweepRetry
-	case s.done():
+	case s.isDone():
 		if err := s.save(); err != nil {
 			s.cfg.Log.Warn("the revoked SSH sessions have ended, but the file that lists them cannot be removed",
 				zap.Error(err))
@@ -247,7 +247,7 @@ func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 		return 0, err
 	}
 	if found = s.endRevoked(ctx, revoked, v); !revoked.empty() {
-		s.count(found)
+		s.recordSweep(found)
 	}
 	return found, nil
 }

@@ -171,29 +171,29 @@ func TestSessionsOfOtherAddress(t *testing.T) {
 func TestSweepsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSessions(Config{})
-		again := func() { time.Sleep(sweepPause); s.count(0) }
+		again := func() { time.Sleep(sweepPause); s.recordSweep(0) }
 		twice := revocation{From: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.1/32")}}
 		if !s.add(twice) || s.add(twice) || len(s.pending.From) != 1 {
 			t.Errorf("pending %v", s.pending)
 		}
 		s.RefusedFor(0)
-		s.count(0)
-		if s.count(0); s.done() {
+		s.recordSweep(0)
+		if s.recordSweep(0); s.isDone() {
 			t.Error("two sweeps at once are enough")
 		}
-		s.count(1)
-		if again(); s.done() {
+		s.recordSweep(1)
+		if again(); s.isDone() {
 			t.Error("two sweeps that are not in a row are enough")
 		}
 		s.add(revocation{Keys: []string{"AAAA"}})
 		for range 5 {
 			again()
 		}
-		if s.done() {
+		if s.isDone() {
 			t.Error("the search ends while the key still opens")
 		}
 		s.RefusedFor(0)
-		if again(); !s.done() {
+		if again(); !s.isDone() {
 			t.Errorf("after clean sweeps: %v", s.pending)
 		}
 	})
@@ -242,7 +242,7 @@ func TestSweepFileDamaged(t *testing.T) {
 	s.proc = processes.Dir(t.TempDir())
 	write(t, s.cfg.File, []byte("junk"))
 	s.load()
-	if s.round(t.Context()); atomicfile.Exists(s.cfg.File) {
+	if s.sweepIfDue(t.Context()); atomicfile.Exists(s.cfg.File) {
 		t.Error("a file that cannot be read is kept")
 	}
 }
@@ -281,7 +281,7 @@ func TestSweepsFollowEarlierConnections(t *testing.T) {
 		t.Helper()
 		s.UseProcesses(proc)
 		s.pending.refused, s.clean = refused, 0
-		if got := s.round(t.Context()); got != want {
+		if got := s.sweepIfDue(t.Context()); got != want {
 			t.Errorf("%s: the next sweep is in %s, want %s", when, got, want)
 		}
 	}

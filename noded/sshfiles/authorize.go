@@ -93,7 +93,7 @@ func (f *Files) authorizePatiently(ctx context.Context, v *candmap.View, t Trust
 // authorize makes one attempt to build the block and write it. If some entries are invalid, it writes the
 // others and returns an error. The caller holds mu.
 func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
-	set, err := f.settings(ctx, v)
+	set, err := f.findSettings(ctx, v)
 	if set == nil {
 		return err
 	}
@@ -105,11 +105,11 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	holders := f.listHolders(set)
 	f.loadWithheld(holders)
 	allowed, lease := f.listAllowed(v, t)
-	list, allowed = f.unheard(set, t, list, allowed)
+	list, allowed = f.omitUnconfirmedKeys(set, t, list, allowed)
 	people := f.applyFilter(allowed)
-	defer f.hear(set)
+	defer f.recordSSHDState(set)
 	keys := fmt.Sprintf("%v", list)
-	until, options := f.expiry(v, set, t, keys != f.keys.tried)
+	until, options := f.chooseExpiry(v, set, t, keys != f.keys.tried)
 	// A node that admits no other nodes by design keeps its time. Without one, the master would assume
 	// that no key expires here.
 	hasNoExpiry := len(list) == 0 && !sshd.ForbidsReach(v)
@@ -136,9 +136,9 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	return errors.Join(blockErr, peopleErr, err, noteErr)
 }
 
-// settings returns sshd's settings. If they cannot be read, it returns a guess together with the error, so
+// findSettings returns sshd's settings. If they cannot be read, it returns a guess together with the error, so
 // that keys are still revoked in the known files. It returns nil if there is nothing to write, or nowhere.
-func (f *Files) settings(ctx context.Context, v *candmap.View) (*sshd.Settings, error) {
+func (f *Files) findSettings(ctx context.Context, v *candmap.View) (*sshd.Settings, error) {
 	set, err := f.readSettings(ctx, v)
 	switch {
 	case err == nil:
@@ -167,8 +167,8 @@ func (f *Files) readSettings(ctx context.Context, v *candmap.View) (*sshd.Settin
 	return f.cfg.SSHD.CurrentFor(ctx, v, f.cfg.Node)
 }
 
-// hear records why sshd would refuse candidates, and which files must be watched.
-func (f *Files) hear(set *sshd.Settings) {
+// recordSSHDState records why sshd would refuse candidates, and which files must be watched.
+func (f *Files) recordSSHDState(set *sshd.Settings) {
 	f.said.refusals = set.ListFaults(f.said.asks)
 	if p := f.cfg.SSHD.Problem(); p != "" { // this has to be mended first
 		f.said.refusals = fault.MakeList(fault.SSHDSetup, p)
@@ -184,8 +184,8 @@ func (f *Files) hear(set *sshd.Settings) {
 	}
 }
 
-// expiry returns the expiry time to write, and the options to write it with.
-func (f *Files) expiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
+// chooseExpiry returns the expiry time to write, and the options to write it with.
+func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
 	now, options := f.cfg.Now(), set.Options
 	options.MinRSABits = v.Map.MinRSABits
 	until := expiry(v.Map.Map, f.keys.until, now, f.dateByOwnClock(t), changed)
@@ -222,7 +222,7 @@ func (f *Files) recordRepairs(reports map[string]sshkeys.Report, same bool) {
 	f.keys.report = sshkeys.Report{}
 	for _, path := range slices.Sorted(maps.Keys(reports)) {
 		r := reports[path]
-		f.log(r)
+		f.logReport(r)
 		f.keys.report.Unsafe = append(f.keys.report.Unsafe, r.Unsafe...)
 		wasEdited := r.Changed && same && slices.Contains(f.keys.wrote, path)
 		if n := len(r.Damage) + len(r.Repaired); n > 0 {
@@ -233,7 +233,7 @@ func (f *Files) recordRepairs(reports map[string]sshkeys.Report, same bool) {
 	}
 }
 
-func (f *Files) log(r sshkeys.Report) {
+func (f *Files) logReport(r sshkeys.Report) {
 	for _, d := range slices.Concat(r.Damage, r.Repaired) {
 		f.cfg.Log.Warn("authorized_keys was repaired", zap.String("what", d))
 	}

@@ -11,11 +11,11 @@ import (
 	"rolekey/sshkeys"
 )
 
-// unheard leaves out what the key files and the note of denied keys do not allow, as long as this run of
+// omitUnconfirmedKeys leaves out what the key files and the note of denied keys do not allow, as long as this run of
 // noded has heard nothing from the cluster. Its map may be older than the one that an earlier run has
 // enforced: a disk that is full or read-only does not keep the newer one. Before the first run, there was
 // no such map.
-func (f *Files) unheard(set *sshd.Settings, t Trust, nodes []sshkeys.Authorized, people []sshkeys.Person) ([]sshkeys.Authorized, []sshkeys.Person) {
+func (f *Files) omitUnconfirmedKeys(set *sshd.Settings, t Trust, nodes []sshkeys.Authorized, people []sshkeys.Person) ([]sshkeys.Authorized, []sshkeys.Person) {
 	f.keys.heard = f.keys.heard || t.Fresh || len(f.places().list()) == 0
 	if f.keys.heard {
 		return nodes, people

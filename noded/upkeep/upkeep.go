@@ -101,7 +101,7 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 	}
 	if err != nil {
 		u.followed.Store(nil)
-		if u.refuses(ctx, v, t) {
+		if u.hasOnlyAllowedKeys(ctx, v, t) {
 			u.cfg.Sessions.RefusedFor(0)
 		}
 		return fmt.Errorf("authorized_keys does not follow the map: %w", err)
@@ -126,9 +126,9 @@ func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []
 	return u.cfg.Sessions.RevokePeople(people, admitted) || revoked
 }
 
-// refuses reports whether authorized_keys allows nothing that the view does not. That may be so
+// hasOnlyAllowedKeys reports whether authorized_keys allows nothing that the view does not. That may be so
 // although the file does not follow the view: on a full disk new keys are missing.
-func (u *Upkeep) refuses(ctx context.Context, v *candmap.View, t sshfiles.Trust) bool {
+func (u *Upkeep) hasOnlyAllowedKeys(ctx context.Context, v *candmap.View, t sshfiles.Trust) bool {
 	nodes, people, err := u.cfg.Files.Written(ctx)
 	allowed := logins.Access{Ours: sshd.Authorized(v.Map.Map), People: u.cfg.Files.People(v, t)}
 	return err == nil && u.cfg.View() == v && allowed.Includes(logins.Access{Ours: nodes, People: people})
@@ -148,7 +148,7 @@ const round = 25 * time.Second
 // in the cluster's part of SSH's files.
 func (u *Upkeep) Run(ctx context.Context) error {
 	g := task.New(ctx)
-	g.Go("files", u.maintain)
+	g.Go("files", u.maintainFiles)
 	g.Go("sshd", func(ctx context.Context) error {
 		return u.cfg.Files.WatchSSHD(ctx, func() { u.Recheck(); u.cfg.News.Ring() })
 	})
@@ -158,9 +158,9 @@ func (u *Upkeep) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// maintain updates the files after news, after a change by others, when a person's access expires, and
+// maintainFiles updates the files after news, after a change by others, when a person's access expires, and
 // at least once in a round. News is frequent, so it alone causes no search for changes by others.
-func (u *Upkeep) maintain(ctx context.Context) error {
+func (u *Upkeep) maintainFiles(ctx context.Context) error {
 	var events <-chan struct{}
 	if u.watch != nil {
 		events = u.watch.News()
