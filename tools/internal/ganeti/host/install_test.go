@@ -49,6 +49,21 @@ func TestInstallAndUninstall(t *testing.T) {
 	expectError(t, m.Install(t.Context(), "all"), "unknown mode")
 }
 
+// TestHookKeepsItsBytes: installed hooks are compared with this text, also after an upgrade.
+func TestHookKeepsItsBytes(t *testing.T) {
+	const script = `#!/bin/sh
+# Written by "rolekey ganeti adopt", and removed by "rolekey ganeti release".
+[ -x PROGRAM ] || exit 0
+exec PROGRAM ganeti sync --hook
+`
+	for program, word := range map[string]string{"/usr/bin/rolekey": `'/usr/bin/rolekey'`, "/it's": `'/it'\''s'`} {
+		l := Local{program: program}
+		if got, want := string(l.renderHook()), strings.ReplaceAll(script, "PROGRAM", word); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestHookOutlivesProgram(t *testing.T) {
 	m := newMachine(t)
 	m.program = m.layout.In("/it's $here/rolekey")
