@@ -6,6 +6,9 @@
 // ESC, so a JSON document keeps its meaning. A byte that is not valid UTF-8 becomes an
 // escape such as \xff. Escaping a text twice has the same result as escaping it once.
 //
+// The package also quotes words for a shell (QuoteWord), and limits the length of lists
+// (JoinNames) and texts (CutText, Shorten). These functions do not replace unsafe characters.
+//
 // All functions may be used concurrently. A Writer may be if its Out may be.
 package safetext
 

@@ -1,6 +1,28 @@
 package safetext
 
-import "strings"
+import (
+	"strings"
+	"unicode/utf8"
+)
+
+// CutText returns a text of at most limit bytes unchanged. It cuts a longer one at the last
+// character boundary within the limit, and appends the mark, which does not count toward the limit.
+func CutText(s string, limit int, mark string) string {
+	if len(s) <= limit {
+		return s
+	}
+	for limit > 0 && !utf8.RuneStart(s[limit]) {
+		limit--
+	}
+	return s[:limit] + mark
+}
+
+// CutToValidUTF8 returns the first limit bytes of a text, without those that are not valid UTF-8
+// and would change when encoded as JSON. Replicas of different releases compute their state with
+// it, so its result must never change.
+func CutToValidUTF8(s string, limit int) string {
+	return strings.ToValidUTF8(s[:min(len(s), limit)], "")
+}
 
 // omitted stands for the end of a text that Shorten has cut.
 const omitted = " …"
@@ -22,5 +44,5 @@ func Shorten(s string, limit int) string {
 	if i := strings.LastIndexByte(s[:room+1], ' '); i >= room/2 {
 		return s[:i] + omitted
 	}
-	return strings.ToValidUTF8(s[:room], "") + omitted
+	return CutToValidUTF8(s, room) + omitted
 }

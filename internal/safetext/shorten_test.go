@@ -5,6 +5,31 @@ import (
 	"unicode/utf8"
 )
 
+func TestCutForms(t *testing.T) {
+	for _, c := range []struct {
+		text          string
+		limit         int
+		marked, valid string
+	}{
+		{"", 0, "", ""},
+		{"abc", 3, "abc", "abc"},
+		{"abc", 2, "ab…", "ab"},
+		{"€", 2, "…", ""},
+		{"a€b", 3, "a…", "a"},
+		{"a€b", 4, "a€…", "a€"},
+		{"a\xffb", 9, "a\xffb", "ab"},
+		{"a\xffbc", 3, "a\xffb…", "ab"},
+		{"ab\x80", 2, "a…", "ab"},
+	} {
+		if got := CutText(c.text, c.limit, "…"); got != c.marked {
+			t.Errorf("CutText(%q, %d) = %q, want %q", c.text, c.limit, got, c.marked)
+		}
+		if got := CutToValidUTF8(c.text, c.limit); got != c.valid {
+			t.Errorf("CutToValidUTF8(%q, %d) = %q, want %q", c.text, c.limit, got, c.valid)
+		}
+	}
+}
+
 func TestShorten(t *testing.T) {
 	const text = "the disk is full; run journalctl --vacuum-size=1G"
 	for limit, want := range map[int]string{len(text): text, 36: "the disk is full; …", 16: "the disk is …", 6: "th …", 3: ""} {
