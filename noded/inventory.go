@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/keysearch"
 	"rolekey/rpc"
@@ -28,7 +29,7 @@ func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) (problems,
 }
 
 func findDeniedKeys(r rpc.AccessReport, d rpc.Denial) (problems finding.List) {
-	again := finding.RunOnNode("", "noded deny "+finding.QuoteWord(d.Name)).WithCondition("then")
+	again := finding.RunOnNode("", "noded deny "+safetext.QuoteWord(d.Name)).WithCondition("then")
 	for _, k := range r.RootKeys.Keys {
 		if slices.Contains(d.Keys, k.Key.Fingerprint()) && !k.Refuses {
 			problems = append(problems, describeError("unmanaged-line", fmt.Sprintf("a key of %s is in line %d of %q, which Rolekey did not write", d.Name, k.Line, k.File),

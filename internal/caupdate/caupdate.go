@@ -9,11 +9,9 @@ package caupdate
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
-	"strings"
-	"sync"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/safetext"
 )
 
 // Source returns the file that has the CA certificate on every node.
@@ -42,11 +40,6 @@ func FormatCAUpdate(file, fetch string) string {
 	return fmt.Sprintf("%[3]s | openssl x509 >%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
 }
 
-var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w./@:-]+$`) })
-
 func quoteWord(s string) string {
-	if plainWord().MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return safetext.QuoteUnlessPlain(s, "_./@:-")
 }

@@ -2,7 +2,6 @@ package finding
 
 import (
 	"fmt"
-	"strings"
 
 	"rolekey/cluster"
 )
@@ -28,7 +27,7 @@ type Remedy struct {
 	Condition string `json:"condition,omitempty"`
 	Where     Place  `json:"where,omitempty"`
 	Node      string `json:"node,omitempty"` // for the place Node; empty: the machine that is checked
-	// Command is one line for a shell, without prose. Values in it have passed QuoteWord.
+	// Command is one line for a shell, without prose. Values in it have passed safetext.QuoteWord.
 	Command string `json:"command,omitempty"`
 	// Advice says what to do if no command can do it.
 	Advice string `json:"advice,omitempty"`
@@ -67,19 +66,6 @@ func (r Remedy) DescribeUse() string {
 		return r.Condition + ", " + where
 	}
 	return r.Condition + where
-}
-
-// QuoteWord returns a text as one word of the shell.
-func QuoteWord(text string) string {
-	if text != "" && !strings.ContainsFunc(text, needsQuotes) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}
-
-func needsQuotes(r rune) bool {
-	plain := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("/._+:,@%=-", r)
-	return !plain
 }
 
 // DescribePorts names all ports at which other nodes connect to a node, for advice about firewalls.

@@ -182,7 +182,7 @@ func (r Reader) FormatCommand(remedy Remedy) string {
 	command := remedy.Command
 	if command != "" && remedy.Where == Cluster {
 		for _, option := range r.Options {
-			command += " " + QuoteWord(option)
+			command += " " + safetext.QuoteWord(option)
 		}
 	}
 	return safetext.Line(command)

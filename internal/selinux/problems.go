@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/safetext"
 )
 
 // socketType is the type that Rolekey's policy module gives noded's socket.
@@ -126,12 +126,7 @@ func formatRestoreOwn(at paths.Layout) string {
 	return "restorecon -Ri " + at.GrantsDir() + " " + at.NodedSock()
 }
 
-var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w./-]+$`) })
-
 // quoteWord makes a path one word of a shell's command line.
 func quoteWord(path string) string {
-	if plainWord().MatchString(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	return safetext.QuoteUnlessPlain(path, "_./-")
 }

@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -98,7 +99,7 @@ func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Mes
 	}
 	if len(list) > maxNamed {
 		out = append(out, warnOfPerson("scope-excludes-node", name, fmt.Sprintf("gets no access to %d more selected nodes", len(list)-maxNamed),
-			finding.RunInCluster("gnt-cluster admin show "+finding.QuoteWord(name)).WithCondition("to see all")))
+			finding.RunInCluster("gnt-cluster admin show "+safetext.QuoteWord(name)).WithCondition("to see all")))
 	}
 	return out
 }
@@ -151,7 +152,7 @@ func warnOfOtherPowers(s *state.State, name string) (out []Message) {
 	if u := s.RAPI.User(name); u != nil && u.Permission != cluster.PermissionRead {
 		out = append(out, warnOfPerson("beyond-scope", name,
 			fmt.Sprintf("the scope does not limit the user %s of the remote API, who has a password and the permission %s", name, u.Permission),
-			finding.RunInCluster("gnt-cluster rapi-user remove "+finding.QuoteWord(name)).WithCondition("if it is the same person")))
+			finding.RunInCluster("gnt-cluster rapi-user remove "+safetext.QuoteWord(name)).WithCondition("if it is the same person")))
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -158,7 +159,7 @@ func warnOfPerson(code finding.Code, name, text string, remedies ...finding.Reme
 
 // adviseModify returns the remedy that changes a person.
 func adviseModify(condition, name, options string) finding.Remedy {
-	return finding.RunInCluster(strings.Join([]string{"gnt-cluster admin modify", finding.QuoteWord(name), options}, " ")).WithCondition(condition)
+	return finding.RunInCluster(strings.Join([]string{"gnt-cluster admin modify", safetext.QuoteWord(name), options}, " ")).WithCondition(condition)
 }
 
 // warnOfFile returns a warning about a list of administrators. Its plan shows it, and no job.

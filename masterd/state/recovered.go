@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 )
 
 // Recovered is what the state knows about the last recovery. It is immutable.
@@ -257,7 +257,7 @@ func (r *Returned) describeDecision() string {
 
 // AdviseOnReturned returns the command that revokes the access again, and the one that confirms it.
 func (s *State) AdviseOnReturned(r *Returned) (revoke, confirm string) {
-	name := finding.QuoteWord(s.NameHolder(r))
+	name := safetext.QuoteWord(s.NameHolder(r))
 	confirm = fmt.Sprintf("gnt-cluster suspended confirm %s:%s", r.Kind.Holder(), name)
 	if !s.HasRecoveryRecord() {
 		if confirm = "run noded trust --yes HASH on every node"; r.Kind.IsPersonal() {
@@ -291,10 +291,10 @@ func (s *State) AdviseOnReturned(r *Returned) (revoke, confirm string) {
 }
 
 func (s *State) adviseOnPerson(r *Returned) string {
-	modify := "gnt-cluster admin modify " + finding.QuoteWord(r.Name)
+	modify := "gnt-cluster admin modify " + safetext.QuoteWord(r.Name)
 	switch {
 	case !r.Listed:
-		return "gnt-cluster admin remove " + finding.QuoteWord(r.Name)
+		return "gnt-cluster admin remove " + safetext.QuoteWord(r.Name)
 	case r.Kind == ReturnedSSHKey:
 		return modify + " --remove-ssh-key " + r.Value
 	case r.Kind == ReturnedFrom:

@@ -10,7 +10,6 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 )
@@ -42,7 +41,7 @@ func replaceUnprintable(text string) string {
 func joinLines(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // quoteWord quotes a name or a path for a command that the user may copy.
-func quoteWord(word string) string { return finding.QuoteWord(replaceUnprintable(word)) }
+func quoteWord(word string) string { return safetext.QuoteWord(replaceUnprintable(word)) }
 
 var derivedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ssconf_[a-z_]{1,64}$`) })
 

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"rolekey/internal/safetext"
 )
 
 // Manage makes the path program answer questions as this sshd, and the path dropIns the
@@ -12,7 +14,7 @@ func (d *Server) Manage(program, dropIns string) {
 	d.t.Helper()
 	words := d.Command().Args
 	for i, w := range words {
-		words[i] = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
+		words[i] = safetext.QuoteWordAlways(w)
 	}
 	WriteScript(d.t, program, "#!/bin/sh\nexec "+strings.Join(words, " ")+" \"$@\"\n")
 	if err := os.Symlink(filepath.Join(d.Dir, "dropins"), dropIns); err != nil {

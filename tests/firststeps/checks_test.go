@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"rolekey/internal/safetext"
 	"rolekey/tests/kit"
 )
 
@@ -44,8 +45,8 @@ func (n *newcomer) fetchDailyBackup() {
 	laptop, master := n.at["admin"], n.at["node1"]
 	master.Must(n.T, "echo value | gnt-cluster secret set new && ! gnt-cluster backup - --recipient emergency.pub >/dev/full")
 	n.want(master.Must(n.T, "gnt-cluster status"), "is older than a secret")
-	laptop.Must(n.T, "cp .ssh/emergency.pub . && env -i PATH=/usr/bin:/bin sh -c "+quoted(command))
-	laptop.Must(n.T, "cp .ssh/emergency open && ssh-keygen -p -f open -N '' -P "+quoted(password)+" && gnt-cluster backup --verify cluster-*.backup --identity open")
+	laptop.Must(n.T, "cp .ssh/emergency.pub . && env -i PATH=/usr/bin:/bin sh -c "+safetext.QuoteWordAlways(command))
+	laptop.Must(n.T, "cp .ssh/emergency open && ssh-keygen -p -f open -N '' -P "+safetext.QuoteWordAlways(password)+" && gnt-cluster backup --verify cluster-*.backup --identity open")
 	if out := master.Must(n.T, "gnt-cluster status && gnt-cluster secret remove new"); strings.Contains(out, "NOTICE") {
 		n.Errorf("the cluster is not ready:\n%s", out)
 	}

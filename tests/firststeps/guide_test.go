@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/safetext"
 	"rolekey/tests/kit"
 	"rolekey/tests/machines"
 )
@@ -165,7 +166,7 @@ func (n *newcomer) types(where, command string) string {
 			answer = a(n)
 		}
 	}
-	line := fmt.Sprintf("TERM=vt100 script -qefc %s /run/screen", quoted(command))
+	line := fmt.Sprintf("TERM=vt100 script -qefc %s /run/screen", safetext.QuoteWordAlways(command))
 	switch {
 	case strings.Contains(command, "emergency"):
 		line = withAskpass + line
@@ -178,5 +179,3 @@ func (n *newcomer) types(where, command string) string {
 	}
 	return renderScreen(out)
 }
-
-func quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

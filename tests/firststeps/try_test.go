@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/safetext"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
@@ -84,7 +85,7 @@ func (r *reader) checkREADME() {
 	}
 	for _, s := range steps {
 		certs := filepath.Dir(paths.Layout{Root: filepath.Join(r.getClusterDir(), s.Where)}.IdentityCert())
-		r.checkStep(fmt.Sprintf("(cd %s && devcluster exec %s %s)", quoted(certs), s.Where, s.Command), s.Output)
+		r.checkStep(fmt.Sprintf("(cd %s && devcluster exec %s %s)", safetext.QuoteWordAlways(certs), s.Where, s.Command), s.Output)
 	}
 }
 
@@ -168,7 +169,7 @@ func (r *reader) typeCommand(command string) (screen string, code int) {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), hangLimit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "script", "-qec", "bash -c "+quoted(fmt.Sprintf(shellScript, command)), os.DevNull)
+	cmd := exec.CommandContext(ctx, "script", "-qec", "bash -c "+safetext.QuoteWordAlways(fmt.Sprintf(shellScript, command)), os.DevNull)
 	cmd.Dir, cmd.SysProcAttr = r.home, r.attr
 	cmd.Env = []string{
 		"HOME=" + r.home, "PATH=" + os.Getenv("PATH"), "TERM=vt100", "SHELL_STATE=" + filepath.Join(r.home, "state"),

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/safetext"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/internal/example"
@@ -74,7 +75,7 @@ func (w *world) showServices(t *testing.T) {
 func (w *world) run(t *testing.T, where, command string, input ...string) lab.Result {
 	t.Helper()
 	if where == workstation {
-		command = "runuser -l alice -c '" + strings.ReplaceAll(command, "'", `'\''`) + "'"
+		command = "runuser -l alice -c " + safetext.QuoteWordAlways(command)
 	}
 	return w.RunCommand(t, w.at[where], command, input...)
 }

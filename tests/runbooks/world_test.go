@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/safetext"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
@@ -112,7 +113,7 @@ if [ "$verb" = start ] || [ "$verb" = restart ]; then devcluster start --dir DIR
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	for _, n := range nodes {
-		text := strings.ReplaceAll(script, "DIR", "'"+w.Dir()+"'")
+		text := strings.ReplaceAll(script, "DIR", safetext.QuoteWordAlways(w.Dir()))
 		w.Check(os.WriteFile(filepath.Join(n.Root, "bin/systemctl"), []byte(text), 0o755))
 	}
 }

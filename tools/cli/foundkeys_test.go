@@ -12,11 +12,11 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
-	"rolekey/tools/internal/cli/core"
 )
 
 // foundCluster is a master whose two nodes have keys in lines of others.
@@ -79,7 +79,7 @@ func TestAdminFound(t *testing.T) {
 // TestAdminFoundCommandsAreSafe: what a node reports stays text in the shell.
 func TestAdminFoundCommandsAreSafe(t *testing.T) {
 	m := foundCluster(t)
-	r, err := exec.Command("sh", "-c", "printf '%s\\n' "+core.QuoteWord("a'b$(echo c)")).Output()
+	r, err := exec.Command("sh", "-c", "printf '%s\\n' "+safetext.QuoteWordAlways("a'b$(echo c)")).Output()
 	if err != nil || string(r) != "a'b$(echo c)\n" {
 		t.Errorf("%q, %v", r, err)
 	}

@@ -28,13 +28,13 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/input/recipients/keytest"
 	"rolekey/internal/paths"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/core"
 )
 
 // The test program is also the relay that the fake ssh starts.
@@ -69,7 +69,7 @@ func newSite(t *testing.T) *site {
 	}
 	self, err := os.Executable()
 	s.check(err)
-	s.writeProgram("rolekey", `exec `+core.QuoteWord(self)+` "$@"`)
+	s.writeProgram("rolekey", `exec `+safetext.QuoteWordAlways(self)+` "$@"`)
 	s.writeProgram("ssh", `cd `+s.dir+`
 if [ "$1" = -G ]; then for host; do :; done; cat "$host.config" || cat config; exit; fi
 echo "$*" >>seen

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"rolekey/internal/safetext"
 )
 
 // overlaid are folders of this machine in which a node sees the machine's files. Its own
@@ -248,9 +250,9 @@ func (s *machineSpec) installPrograms() error {
 	}
 	lib := ""
 	if s.Tools.SSHDLib != "" {
-		lib = "LD_LIBRARY_PATH=" + shellQuote(s.Tools.SSHDLib) + " "
+		lib = "LD_LIBRARY_PATH=" + safetext.QuoteWordAlways(s.Tools.SSHDLib) + " "
 	}
-	script := fmt.Sprintf("#!/bin/sh\n%sexec %s -f /etc/ssh/sshd_config \"$@\"\n", lib, shellQuote(s.Tools.SSHD)) // a build may have another default
+	script := fmt.Sprintf("#!/bin/sh\n%sexec %s -f /etc/ssh/sshd_config \"$@\"\n", lib, safetext.QuoteWordAlways(s.Tools.SSHD)) // a build may have another default
 	return replace(systemSSHD, func(path string) error { return os.WriteFile(path, []byte(script), 0o755) })
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/waittest"
@@ -195,7 +196,7 @@ func fakeBin(t *testing.T) string {
 	}
 	bin := t.TempDir()
 	for _, name := range []string{"noded", "masterd", "gnt-cluster", "gnt-node"} {
-		script := fmt.Sprintf("#!/bin/sh\nexec env %s=%s %s \"$@\"\n", programEnv, name, shellQuote(exe))
+		script := fmt.Sprintf("#!/bin/sh\nexec env %s=%s %s \"$@\"\n", programEnv, name, safetext.QuoteWordAlways(exe))
 		if err := os.WriteFile(filepath.Join(bin, name), []byte(script), 0o755); err != nil {
 			t.Fatal(err)
 		}

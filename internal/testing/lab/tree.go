@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"rolekey/internal/safetext"
 )
 
 // nodedConfig is noded.toml.
@@ -127,17 +129,17 @@ func nodePath(n Node, bin, rest string) string {
 // writeWrappers writes programs that behave as on a separate machine: ssh uses the node's
 // address and files, and sshd -T shows the node's configuration.
 func writeWrappers(n Node, t *sshTools) error {
-	config := shellQuote(filepath.Join(n.Root, "etc/ssh/ssh_config"))
-	own := shellQuote(filepath.Join(n.Root, "bin/ssh"))
+	config := safetext.QuoteWordAlways(filepath.Join(n.Root, "etc/ssh/ssh_config"))
+	own := safetext.QuoteWordAlways(filepath.Join(n.Root, "bin/ssh"))
 	lib := ""
 	if t.SSHDLib != "" {
-		lib = "LD_LIBRARY_PATH=" + shellQuote(t.SSHDLib) + " "
+		lib = "LD_LIBRARY_PATH=" + safetext.QuoteWordAlways(t.SSHDLib) + " "
 	}
 	for name, line := range map[string]string{
-		"ssh":  fmt.Sprintf("exec %s -b %s -F %s \"$@\"", shellQuote(t.Client["ssh"]), n.Address, config),
-		"scp":  fmt.Sprintf("exec %s -S %s \"$@\"", shellQuote(t.Client["scp"]), own),
-		"sftp": fmt.Sprintf("exec %s -S %s \"$@\"", shellQuote(t.Client["sftp"]), own),
-		"sshd": fmt.Sprintf("%sexec %s -f %s \"$@\"", lib, shellQuote(t.SSHD), shellQuote(filepath.Join(n.Root, "etc/ssh/sshd_config"))),
+		"ssh":  fmt.Sprintf("exec %s -b %s -F %s \"$@\"", safetext.QuoteWordAlways(t.Client["ssh"]), n.Address, config),
+		"scp":  fmt.Sprintf("exec %s -S %s \"$@\"", safetext.QuoteWordAlways(t.Client["scp"]), own),
+		"sftp": fmt.Sprintf("exec %s -S %s \"$@\"", safetext.QuoteWordAlways(t.Client["sftp"]), own),
+		"sshd": fmt.Sprintf("%sexec %s -f %s \"$@\"", lib, safetext.QuoteWordAlways(t.SSHD), safetext.QuoteWordAlways(filepath.Join(n.Root, "etc/ssh/sshd_config"))),
 	} {
 		path := filepath.Join(n.Root, "bin", name)
 		if err := os.WriteFile(path, []byte("#!/bin/sh\n"+line+"\n"), 0o755); err != nil {
@@ -146,8 +148,6 @@ func writeWrappers(n Node, t *sshTools) error {
 	}
 	return nil
 }
-
-func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 // checkDir refuses names that sshd_config and ssh_config cannot quote. They have no escape
 // for a quotation mark, and they expand % and $.

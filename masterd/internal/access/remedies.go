@@ -12,6 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -80,11 +81,11 @@ func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy
 	case !isSupported:
 		return finding.Remedy{}
 	case m.isRemoved(k.Holder):
-		return finding.RunInCluster("gnt-cluster admin remove " + finding.QuoteWord(k.Holder.Name) + " " + option)
+		return finding.RunInCluster("gnt-cluster admin remove " + safetext.QuoteWord(k.Holder.Name) + " " + option)
 	case !k.Ends.IsZero(): // the map still lists an expired key, so the option would need a removal
 		return finding.Remedy{}
 	}
-	return finding.RunInCluster("gnt-cluster admin modify " + finding.QuoteWord(k.Holder.Name) + " " + option)
+	return finding.RunInCluster("gnt-cluster admin modify " + safetext.QuoteWord(k.Holder.Name) + " " + option)
 }
 
 // adviseInquiry returns the remedies for connections that may be legitimate. No command ends one.

@@ -8,6 +8,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -89,7 +90,7 @@ func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time,
 		revocation: revocation{number: int64(authority.Number)},
 		detail:     i.Restart + " has run since before the last revocation, which restarts nothing",
 		remedies: []finding.Remedy{
-			finding.RunOnNode(n.Name, "systemctl try-restart "+finding.QuoteWord(i.Restart)).
+			finding.RunOnNode(n.Name, "systemctl try-restart "+safetext.QuoteWord(i.Restart)).
 				WithCondition("while the unit runs on its other nodes"),
 			adviseDismissal("if the program reads the list by itself, or reads none, as Kubernetes does"),
 		},

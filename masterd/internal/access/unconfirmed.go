@@ -8,6 +8,7 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -58,7 +59,7 @@ func (m *member) addUnconfirmed(k *state.RevokedKey) {
 	if m.hasDenied(k) {
 		f.detail += ". At its last report the node refused the key by noded deny, which root there can undo"
 	} else if m.isDenialUseful(k, reason, leftScope) {
-		deny := finding.RunOnNode(m.node.Name, "noded deny "+finding.QuoteWord(k.Holder.Name))
+		deny := finding.RunOnNode(m.node.Name, "noded deny "+safetext.QuoteWord(k.Holder.Name))
 		f.remedies = append(remedies, deny.WithCondition("if noded runs but cannot reach the master"))
 	}
 	reasonSaysAll := reason == remaining.Unreachable && f.detail == detail

@@ -3,13 +3,14 @@ package health
 import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
 // FormatOfflineCommand returns the command that sets a node offline. Without --auto-promote, the master
 // refuses that for a candidate that another node could replace.
 func FormatOfflineCommand(n *state.Node) string {
-	name := finding.QuoteWord(string(n.Name))
+	name := safetext.QuoteWord(string(n.Name))
 	if n.Flags.MasterCandidate {
 		return "gnt-node modify --offline=yes --auto-promote " + name
 	}
@@ -27,7 +28,7 @@ func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 
 // ListRemedies returns what ends the condition on a node. No command has a word from the node.
 func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
-	name := finding.QuoteWord(string(n.Name))
+	name := safetext.QuoteWord(string(n.Name))
 	onNode := func(condition, command string) finding.Remedy {
 		return finding.RunOnNode(n.Name, command).WithCondition(condition)
 	}

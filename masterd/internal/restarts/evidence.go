@@ -160,7 +160,7 @@ func (s Service) AdviseRestart() []finding.Remedy {
 	if s.Item.Unit() == "" || IsStopped(FindService(s.Report, s.Item.Unit())) {
 		return []finding.Remedy{finding.GiveAdvice("restart the service, and name its unit in the grant")}
 	}
-	list := []finding.Remedy{finding.RunOnNode(s.Node.Name, "systemctl try-restart "+finding.QuoteWord(s.Item.Unit()))}
+	list := []finding.Remedy{finding.RunOnNode(s.Node.Name, "systemctl try-restart "+safetext.QuoteWord(s.Item.Unit()))}
 	if s.Item.Reload != "" {
 		list = append(list, finding.RunInCluster("gnt-cluster grants edit").WithCondition("to write restart instead of reload"))
 	}

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/grants"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -103,12 +103,12 @@ func DescribeDeath(r *rpc.GrantsReport, unit string) string {
 // FormatStart returns the command that starts a unit on its node or, if systemd has started it, shows
 // why it fails.
 func FormatStart(r *rpc.GrantsReport, unit string) string {
-	start := "systemctl start " + finding.QuoteWord(unit)
+	start := "systemctl start " + safetext.QuoteWord(unit)
 	if FindService(r, unit).StartLimit {
-		return "systemctl reset-failed " + finding.QuoteWord(unit) + " && " + start
+		return "systemctl reset-failed " + safetext.QuoteWord(unit) + " && " + start
 	}
 	if FindService(r, unit).Failure != "" {
-		return "systemctl status " + finding.QuoteWord(unit)
+		return "systemctl status " + safetext.QuoteWord(unit)
 	}
 	return start
 }

@@ -212,7 +212,7 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 		return s.withProgress(unprovable, "the grant names no unit, so make sure that the service has loaded its files")
 	}
 	s.remedy = "systemctl restart " + s.Unit + " (on " + string(s.Node) + ")"
-	s.restart = finding.RunOnNode(s.Node, "systemctl restart "+finding.QuoteWord(s.Unit))
+	s.restart = finding.RunOnNode(s.Node, "systemctl restart "+safetext.QuoteWord(s.Unit))
 	at := slices.IndexFunc(r.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Unit })
 	if at < 0 {
 		return s

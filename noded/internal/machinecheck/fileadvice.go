@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -24,19 +24,19 @@ func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 	dir := filepath.Dir(f.Path)
 	if !errors.Is(err, sshkeys.ErrUnsafe) {
 		if errors.Is(err, fs.ErrNotExist) {
-			return runHere("install -d -m 755 " + finding.QuoteWord(dir))
+			return runHere("install -d -m 755 " + safetext.QuoteWord(dir))
 		}
 		return m.adviseOnWrite(dir, err)
 	}
 	for _, path := range []string{dir, f.Path} {
 		if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 {
-			link, copied := finding.QuoteWord(path), finding.QuoteWord(path+".copy")
+			link, copied := safetext.QuoteWord(path), safetext.QuoteWord(path+".copy")
 			return runHere("cp -RL "+link+" "+copied, "chmod go-rwx "+copied, "rm "+link, "mv "+copied+" "+link).addCondition("to replace the link by a copy")
 		}
 	}
 	if folders := listUnsafeFolders(f); len(folders) > 0 {
 		words := strings.Join(folders, " ")
-		return runHere("chown "+finding.QuoteWord(f.Account.Name)+" "+words, "chmod go-w "+words)
+		return runHere("chown "+safetext.QuoteWord(f.Account.Name)+" "+words, "chmod go-w "+words)
 	}
 	return giveAdvice("make " + f.Path + " a regular file")
 }
@@ -45,9 +45,9 @@ func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 func adviseOnReading(f sshkeys.File) remedies {
 	var commands []string
 	for _, path := range sshd.ListUnreadable(f) {
-		switch word := finding.QuoteWord(path); {
+		switch word := safetext.QuoteWord(path); {
 		case isWithin(path, resolvePath(f.Account.Home)):
-			commands = append(commands, "chown -h "+finding.QuoteWord(f.Account.Name+":")+" "+word, "chmod u+rX "+word)
+			commands = append(commands, "chown -h "+safetext.QuoteWord(f.Account.Name+":")+" "+word, "chmod u+rX "+word)
 		case path == resolvePath(f.Path):
 			commands = append(commands, "chmod a+r "+word)
 		default:
@@ -65,7 +65,7 @@ func (m *Machine) adviseOnLinkedBlock(path string) remedies {
 	if slices.ContainsFunc(listBlocks(text), func(id cluster.UUID) bool { return id != m.Cluster }) {
 		script = fmt.Sprintf(`/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{%s}`, m.Cluster, script)
 	}
-	return runHere("sed -i --follow-symlinks '"+script+"' "+finding.QuoteWord(path), "systemctl reload rolekey-noded").addCondition("to delete the cluster's lines there")
+	return runHere("sed -i --follow-symlinks '"+script+"' "+safetext.QuoteWord(path), "systemctl reload rolekey-noded").addCondition("to delete the cluster's lines there")
 }
 
 // listUnsafeFolders returns, quoted, the folders above a key file that sshd refuses.
@@ -74,7 +74,7 @@ func listUnsafeFolders(f sshkeys.File) (words []string) {
 		if info, err := os.Stat(dir); err == nil {
 			st, _ := info.Sys().(*syscall.Stat_t)
 			if info.Mode().Perm()&0o022 != 0 || st != nil && st.Uid != 0 && int(st.Uid) != f.Account.UID {
-				words = append(words, finding.QuoteWord(dir))
+				words = append(words, safetext.QuoteWord(dir))
 			}
 		}
 		if dir == f.Account.Home || dir == filepath.Dir(dir) {
@@ -89,9 +89,9 @@ func (m *Machine) adviseOnWrite(dir string, err error) remedies {
 	var at *fs.PathError
 	switch {
 	case errors.As(err, &attribute):
-		return runHere("chattr -" + attribute.flag + " " + finding.QuoteWord(attribute.path))
+		return runHere("chattr -" + attribute.flag + " " + safetext.QuoteWord(attribute.path))
 	case errors.Is(err, errMountPoint) && errors.As(err, &at):
-		file, copied := finding.QuoteWord(at.Path), finding.QuoteWord(at.Path+".copy")
+		file, copied := safetext.QuoteWord(at.Path), safetext.QuoteWord(at.Path+".copy")
 		return runHere("cp -p "+file+" "+copied, "umount "+file, "mv -b "+copied+" "+file, restartNoded).addCondition("if you will not mount it again")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return giveAdvice("free space or inodes on the file system of " + findExisting(dir) + "; df and df -i show which")
@@ -108,9 +108,9 @@ func (m *Machine) adviseOnReadOnly(dir string) remedies {
 	outside, _ := readMounts(systemMounts) // if it cannot be read, the sandbox is the likely cause
 	switch holder := outside.findHolder(resolvePath(dir)); {
 	case slices.Contains(holder.options, "ro"):
-		return runHere("mount -o remount,rw "+finding.QuoteWord(holder.point), restartNoded).addCondition("unless dmesg shows that the disk fails")
+		return runHere("mount -o remount,rw "+safetext.QuoteWord(holder.point), restartNoded).addCondition("unless dmesg shows that the disk fails")
 	case holder.readOnly:
-		return runHere("mount -o remount,bind,rw "+finding.QuoteWord(holder.point), restartNoded)
+		return runHere("mount -o remount,bind,rw "+safetext.QuoteWord(holder.point), restartNoded)
 	}
 	return m.openSandbox(dir)
 }
@@ -122,7 +122,7 @@ const dropIns = "/systemd/system/rolekey-noded.service.d"
 func (m *Machine) openSandbox(dir string) remedies {
 	var commands []string
 	if findExisting(dir) != dir {
-		commands = append(commands, "mkdir -p -m 700 "+finding.QuoteWord(dir))
+		commands = append(commands, "mkdir -p -m 700 "+safetext.QuoteWord(dir))
 	}
 	commands = append(commands, m.disableRestrictions(dir)...)
 	lines := []string{"[Service]", "ReadWritePaths=-" + dir}
@@ -133,7 +133,7 @@ func (m *Machine) openSandbox(dir string) remedies {
 		lines = append(lines, "ProtectHome=no")
 	}
 	folder := m.Paths.In("/etc" + dropIns)
-	return runHere(append(commands, "mkdir -p "+finding.QuoteWord(folder), appendLines(filepath.Join(folder, "zz-writable.conf"), lines...),
+	return runHere(append(commands, "mkdir -p "+safetext.QuoteWord(folder), appendLines(filepath.Join(folder, "zz-writable.conf"), lines...),
 		"systemctl daemon-reload", restartNoded)...)
 }
 
@@ -146,7 +146,7 @@ func (m *Machine) disableRestrictions(dir string) (commands []string) {
 			text, _ := os.ReadFile(file)
 			for i, line := range strings.Split(string(text), "\n") {
 				if restrictsFolder(line, dir) {
-					commands = append(commands, fmt.Sprintf("sed -i --follow-symlinks '%ds/^/#/' %s", i+1, finding.QuoteWord(file)))
+					commands = append(commands, fmt.Sprintf("sed -i --follow-symlinks '%ds/^/#/' %s", i+1, safetext.QuoteWord(file)))
 				}
 			}
 		}

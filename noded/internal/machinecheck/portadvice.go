@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 )
 
 // move gives a setting another port.
@@ -67,9 +67,9 @@ func (m *Machine) adviseOnPort(c conflict, moves []move) remedies {
 func (m *Machine) moveMetrics(to move) remedies {
 	file, restart := m.findConfig(to.daemon)
 	setting := fmt.Sprintf("%s = %q", metricsKey, netip.AddrPortFrom(to.addresses[0], to.to))
-	commands := []string{fmt.Sprintf("sed -i --follow-symlinks -e '1i %s' -e '/^ *%s *=/d' %s", setting, metricsKey, finding.QuoteWord(file)), restart}
+	commands := []string{fmt.Sprintf("sed -i --follow-symlinks -e '1i %s' -e '/^ *%s *=/d' %s", setting, metricsKey, safetext.QuoteWord(file)), restart}
 	if info, err := os.Stat(file); err != nil || info.Size() == 0 {
-		commands = append([]string{"echo >>" + finding.QuoteWord(file), "chmod a+r " + finding.QuoteWord(file)}, commands...)
+		commands = append([]string{"echo >>" + safetext.QuoteWord(file), "chmod a+r " + safetext.QuoteWord(file)}, commands...)
 	}
 	return runHere(commands...)
 }
@@ -90,7 +90,7 @@ func (m *Machine) movePorts(moves []move) remedies {
 	if text, _ := os.ReadFile(file); otherTableForm().Match(text) {
 		return giveAdvice(fmt.Sprintf("set %s in the table ports of %s", strings.Join(settings, " and "), file)).addStep(restartNoded)
 	}
-	return runHere(fmt.Sprintf(`f=%s; grep -qs '^\[ports]' "$f" || printf '\n[ports]\n' >>"$f"; sed -i --follow-symlinks %s "$f" && %s`, finding.QuoteWord(file), strings.Join(edits, " "), restartNoded))
+	return runHere(fmt.Sprintf(`f=%s; grep -qs '^\[ports]' "$f" || printf '\n[ports]\n' >>"$f"; sed -i --follow-symlinks %s "$f" && %s`, safetext.QuoteWord(file), strings.Join(edits, " "), restartNoded))
 }
 
 // adviseOnAddress returns the remedy for an address that the machine does not have.

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
@@ -158,10 +158,10 @@ func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) remedies {
 	}
 	read := "grep -hs ''"
 	for _, path := range set.Reads() {
-		read += " " + finding.QuoteWord(path)
+		read += " " + safetext.QuoteWord(path)
 	}
 	return runHere(
-		"{ "+read+" || true; } >"+finding.QuoteWord(own), "chmod "+mode+" "+finding.QuoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
+		"{ "+read+" || true; } >"+safetext.QuoteWord(own), "chmod "+mode+" "+safetext.QuoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
 	).addCondition("to have sshd read only a copy")
 }
 
@@ -179,6 +179,6 @@ func listBlocks(text []byte) (list []cluster.UUID) {
 
 // removeBlock keeps the lines of people, because one of them may be root's last key.
 func removeBlock(path string, id cluster.UUID) remedies {
-	return runHere(fmt.Sprintf(`sed -i --follow-symlinks '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`, id, finding.QuoteWord(path))).
+	return runHere(fmt.Sprintf(`sed -i --follow-symlinks '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`, id, safetext.QuoteWord(path))).
 		addCondition("to remove all but the keys of people; if the lines come back, the file is shared")
 }

@@ -5,6 +5,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/safetext"
 )
 
 const (
@@ -50,7 +51,7 @@ func (r remedies) formatLine() string {
 func appendLines(file string, lines ...string) string {
 	command := `printf '%s\n'`
 	for _, l := range lines {
-		command += " " + finding.QuoteWord(l)
+		command += " " + safetext.QuoteWord(l)
 	}
-	return command + " >>" + finding.QuoteWord(file)
+	return command + " >>" + safetext.QuoteWord(file)
 }

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/safetext"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -101,8 +101,8 @@ func (m *Machine) adviseOnAccount(name string) remedies {
 	switch {
 	case err != nil:
 	case slices.Contains(lines, "[ssh]"):
-		script := finding.QuoteWord(`/^\s*user\s*=/d;/^\[ssh\]$/a ` + setting)
-		return runHere("sed -i --follow-symlinks "+script+" "+finding.QuoteWord(path), restartNoded).addCondition("to keep " + name)
+		script := safetext.QuoteWord(`/^\s*user\s*=/d;/^\[ssh\]$/a ` + setting)
+		return runHere("sed -i --follow-symlinks "+script+" "+safetext.QuoteWord(path), restartNoded).addCondition("to keep " + name)
 	case !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(strings.TrimLeft(l, "[ \t\"'"), "ssh") }):
 		return runHere(appendLines(path, "", "[ssh]", setting), restartNoded).addCondition("to keep " + name)
 	}
@@ -121,7 +121,7 @@ func checkPeople(ctx context.Context, m *Machine, r *result) {
 		}
 		for _, why := range refusals {
 			r.addFinding(rpc.CheckError, fmt.Sprintf("a key of administrator %s does not work: %s", p.Name, why),
-				runOnMaster("gnt-cluster admin modify "+finding.QuoteWord(p.Name)+" --add-ssh-key FILE --remove-ssh-key FINGERPRINT").
+				runOnMaster("gnt-cluster admin modify "+safetext.QuoteWord(p.Name)+" --add-ssh-key FILE --remove-ssh-key FINGERPRINT").
 					addCondition("on the master, with a key that this sshd accepts"), p.Name)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/paths"
+	"rolekey/internal/safetext"
 	"rolekey/sshkeys"
 )
 
@@ -62,15 +62,15 @@ func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusa
 	case s.name == "PubkeyAcceptedAlgorithms" || s.name == "RequiredRSASize":
 		return m.adviseOnKeyType(ctx)
 	case s.name == "UsePAM":
-		return runHere("usermod -p '*' " + finding.QuoteWord(a.Name))
+		return runHere("usermod -p '*' " + safetext.QuoteWord(a.Name))
 	case refusal.Code == fault.NoPlainFile: // other keys may depend on the patterns
 		return giveAdvice("add a plain file, such as .ssh/authorized_keys, to the end of that setting").addStep(m.restartSSHD())
 	case refusal.Code == fault.UnusedFile:
-		return runHere(`sed -i --follow-symlinks '/^\s*authorized_keys\s*=/d' `+finding.QuoteWord(m.Paths.NodedConfig()), restartNoded)
+		return runHere(`sed -i --follow-symlinks '/^\s*authorized_keys\s*=/d' `+safetext.QuoteWord(m.Paths.NodedConfig()), restartNoded)
 	case s.file != "" && (s.name == "AllowUsers" || s.name == "AllowGroups" && a.GID == 0):
-		return runHere(fmt.Sprintf("sed -i --follow-symlinks '%da %s %s' %s", s.line, s.name, a.Name, finding.QuoteWord(s.file)), m.restartSSHD())
+		return runHere(fmt.Sprintf("sed -i --follow-symlinks '%da %s %s' %s", s.line, s.name, a.Name, safetext.QuoteWord(s.file)), m.restartSSHD())
 	case known && s.file != "" && s.followsMatch():
-		return runHere(fmt.Sprintf("sed -i --follow-symlinks '%dc %s %s' %s", s.line, s.name, value, finding.QuoteWord(s.file)), m.restartSSHD())
+		return runHere(fmt.Sprintf("sed -i --follow-symlinks '%dc %s %s' %s", s.line, s.name, value, safetext.QuoteWord(s.file)), m.restartSSHD())
 	case known:
 		return runHere(m.setForAccount(a.Name, s.name, value), m.restartSSHD())
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/safetext"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/machines"
@@ -62,7 +63,7 @@ func (m *Machine) Run(ctx context.Context, command string, input ...string) (lab
 	defer context.AfterFunc(ctx, func() { session.Close() })()
 	var out, problems bytes.Buffer
 	session.Stdin, session.Stdout, session.Stderr = strings.NewReader(strings.Join(input, "")), &out, &problems
-	err = session.Run("exec sudo -H LANG=C.UTF-8 bash -c '" + strings.ReplaceAll("cd; "+command, "'", `'\''`) + "'")
+	err = session.Run("exec sudo -H LANG=C.UTF-8 bash -c " + safetext.QuoteWordAlways("cd; "+command))
 	r := lab.Result{Stdout: out.String(), Stderr: problems.String()}
 	if ended, ok := errors.AsType[*ssh.ExitError](err); ok {
 		r.Code, err = ended.ExitStatus(), nil

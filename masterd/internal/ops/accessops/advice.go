@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
@@ -25,7 +26,7 @@ func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 		if op.Remove && strings.EqualFold(u.Name, op.Name) {
 			r.ReportWarning("rapi-user-stays", finding.About(finding.KindPerson, op.Name),
 				fmt.Sprintf("the RAPI user %s (permission %s) stays, and can log in with a password", u.Name, u.Permission),
-				finding.RunInCluster("gnt-cluster rapi-user remove "+finding.QuoteWord(u.Name)).WithCondition("if that is the same person"))
+				finding.RunInCluster("gnt-cluster rapi-user remove "+safetext.QuoteWord(u.Name)).WithCondition("if that is the same person"))
 		}
 	}
 	if op.Remove {

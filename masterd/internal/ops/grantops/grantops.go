@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
@@ -76,6 +77,6 @@ func warnOfMissingValues(r *engine.Run) {
 	byName := func(a, b need) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name)) }
 	for _, v := range slices.SortedFunc(maps.Keys(nodes), byName) {
 		r.ReportWarning("value-missing", finding.About(finding.KindNode, slices.Compact(nodes[v])...), fmt.Sprintf("the %s %s has no value yet", v.kind, v.name),
-			finding.RunInCluster(fmt.Sprintf("gnt-cluster %s set %s <FILE", v.kind, finding.QuoteWord(v.name))))
+			finding.RunInCluster(fmt.Sprintf("gnt-cluster %s set %s <FILE", v.kind, safetext.QuoteWord(v.name))))
 	}
 }

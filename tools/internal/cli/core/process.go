@@ -2,7 +2,6 @@ package core
 
 import (
 	"bytes"
-	"strings"
 	"time"
 )
 
@@ -26,6 +25,3 @@ func (h *LimitedBuffer) Write(p []byte) (int, error) {
 	h.More = h.More || n < len(p)
 	return len(p), nil
 }
-
-// QuoteWord quotes a text as one word for any shell of the Bourne family.
-func QuoteWord(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
@@ -150,7 +151,7 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 	case code == cluster.CodeNotMaster && direct && a.Client.IsRemote():
 		f.Remedies = []finding.Remedy{askMaster}
 	case code == cluster.CodeLocked && own.Name != "":
-		unlock := finding.RunOnWorkstation("gnt-cluster unlock " + finding.QuoteWord(string(own.Name)) + " --identity FILE")
+		unlock := finding.RunOnWorkstation("gnt-cluster unlock " + safetext.QuoteWord(string(own.Name)) + " --identity FILE")
 		f.Remedies = []finding.Remedy{unlock}
 	case code == cluster.CodeNoMap && direct:
 		f.Text, f.Remedies = "this machine is in no cluster", []finding.Remedy{
@@ -178,7 +179,7 @@ func describeOtherNode(ctx context.Context, a *core.App, f finding.Finding, own 
 	if _, err := a.FetchSSHRoute(ctx, string(own.Master)); err != nil {
 		ask = finding.RunOnNode(own.Master, "gnt-cluster status").WithCondition(ask.Condition)
 	}
-	f.Remedies = []finding.Remedy{ask, finding.RunOnWorkstation("gnt-cluster status --via " + finding.QuoteWord(string(own.Master)))}
+	f.Remedies = []finding.Remedy{ask, finding.RunOnWorkstation("gnt-cluster status --via " + safetext.QuoteWord(string(own.Master)))}
 	return f
 }
 

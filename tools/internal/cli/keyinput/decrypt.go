@@ -20,6 +20,7 @@ import (
 
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/backup"
 	"rolekey/pki"
 	"rolekey/tools/internal/cli/core"
@@ -92,7 +93,7 @@ func (d *decrypter) explainFailure(path string, err error) error {
 	switch {
 	case errors.As(err, &gpg):
 		return core.UsageErrorf("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
-			"If your OpenPGP key is elsewhere, run gpg -d there on the output of: gnt-cluster backup --sealed-key %s\nGive the result with --identity", name, gpg, core.QuoteWord(path))
+			"If your OpenPGP key is elsewhere, run gpg -d there on the output of: gnt-cluster backup --sealed-key %s\nGive the result with --identity", name, gpg, safetext.QuoteWordAlways(path))
 	case otherKey && len(d.identities) == 0:
 		return core.UsageErrorf("%s is encrypted. Give --identity: the file with the age identity or SSH private key that decrypts it. Or give what age -d makes of it on your workstation", name)
 	case otherKey:

@@ -66,7 +66,7 @@ func visitNodes(a *core.App, nodes []string, done string, visit func(node string
 
 // unlockNode fetches the encrypted lock key, and sends the open one back.
 func unlockNode(ctx context.Context, node, name string, open func(context.Context, []string) (cluster.Secret, error)) (said string, err error) {
-	text, err := rootShell(ctx, node, "rolekey cluster unlock --sealed "+core.QuoteWord(name), nil)
+	text, err := rootShell(ctx, node, "rolekey cluster unlock --sealed "+safetext.QuoteWordAlways(name), nil)
 	if err != nil {
 		return "", err
 	}

@@ -271,7 +271,7 @@ func addCommands(r wire.FoundKeys) []string {
 		if of[name] == nil {
 			names = append(names, name)
 		}
-		of[name] = append(of[name], core.QuoteWord(k.Key))
+		of[name] = append(of[name], safetext.QuoteWordAlways(k.Key))
 	}
 	commands := []string{}
 	for _, name := range names {

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/input/teamfile"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
@@ -147,8 +146,6 @@ func repeatOption(option string, values []string) (words []string) {
 	return words
 }
 
-var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`) })
-
 // formatAdminCommand returns a command of gnt-cluster admin for a shell. It reaches the same cluster as this one.
 func formatAdminCommand(a *core.App, words []string) string {
 	for _, o := range [][2]string{{"--root", a.Root}, {"--profile", a.Remote.Profile}, {"--via", a.Remote.Via}} {
@@ -161,10 +158,7 @@ func formatAdminCommand(a *core.App, words []string) string {
 	}
 	command := "gnt-cluster admin"
 	for _, w := range words {
-		if !plainWord().MatchString(w) {
-			w = core.QuoteWord(w)
-		}
-		command += " " + w
+		command += " " + safetext.QuoteWord(w)
 	}
 	return command
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 )
@@ -199,5 +200,5 @@ const copyScript = `umask 077; f=$1; test -d "$f" && { echo "$f is a directory t
 
 // buildCommand returns the command line for the node, which works in any shell.
 func (c *copyFile) buildCommand() string {
-	return fmt.Sprintf("exec sh -c %s copyfile %s %s %o %d %s", core.QuoteWord(copyScript), core.QuoteWord(c.path), c.owner, c.mode, c.size, c.sum)
+	return fmt.Sprintf("exec sh -c %s copyfile %s %s %o %d %s", safetext.QuoteWordAlways(copyScript), safetext.QuoteWordAlways(c.path), c.owner, c.mode, c.size, c.sum)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/ganeti"
@@ -16,7 +16,7 @@ func (s *survey) explainNoPersonKey() Problem {
 	return Problem{
 		Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended. A key that root's ssh on a node offers does not count",
 		Remedy: "authorize the same key, without options, on each node: with the program that distributes your keys, or with /usr/sbin/gnt-cluster command " +
-			finding.QuoteWord(`echo "PUBLIC KEY" >>`+finding.QuoteWord(s.findNode(s.self).facts.NameSiteFile())),
+			safetext.QuoteWord(`echo "PUBLIC KEY" >>`+safetext.QuoteWord(s.findNode(s.self).facts.NameSiteFile())),
 	}
 }
 

@@ -3,14 +3,13 @@ package command
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/ganeti"
@@ -103,7 +102,7 @@ func (a *app) reportUnreleased(open []release.Open, again string) error {
 func formatReleaseCommand(opts release.Options, identity string) string {
 	command := "rolekey ganeti release"
 	if identity != "" {
-		command += fmt.Sprintf(" --identity '%s'", strings.ReplaceAll(identity, "'", `'\''`))
+		command += " --identity " + safetext.QuoteWordAlways(identity)
 	}
 	if opts.KeysBy != "" {
 		command += " --keys-by=" + string(opts.KeysBy)

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/safetext"
 )
 
 const (
@@ -115,7 +116,7 @@ func (l *Local) placeHooks(mode cluster.GanetiMode) (err error) {
 
 // renderHook returns a script that does not fail once the program is gone.
 func (l *Local) renderHook() []byte {
-	program := "'" + strings.ReplaceAll(l.program, "'", `'\''`) + "'"
+	program := safetext.QuoteWordAlways(l.program)
 	return []byte("#!/bin/sh\n# Written by \"rolekey ganeti adopt\", and removed by \"rolekey ganeti release\".\n" +
 		"[ -x " + program + " ] || exit 0\nexec " + program + " ganeti sync --hook\n")
 }

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 )
@@ -42,7 +43,7 @@ func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 		if !k.Dismissed {
 			list = append(list, finding.Finding{Code: finding.Code(wire.GanetiKeyAuthorized), Severity: finding.Warning, Text: k.Describe(), Remedies: []finding.Remedy{
 				finding.RunOnNode(master, "rolekey ganeti adopt").WithCondition("to prove that Ganeti works without the key, and to see which lines can go"),
-				finding.RunOnNode(master, "rolekey ganeti dismiss "+finding.QuoteWord(k.Fingerprint)).WithCondition("if the key is meant to stay"),
+				finding.RunOnNode(master, "rolekey ganeti dismiss "+safetext.QuoteWord(k.Fingerprint)).WithCondition("if the key is meant to stay"),
 			}})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/machinekeys"
@@ -99,7 +100,7 @@ func (c *comparison) runOnMaster(command string) finding.Remedy {
 }
 
 func (c *comparison) checkMember(m rolesync.Member) {
-	node, name := finding.AboutNode(m.Name, ""), finding.QuoteWord(string(m.Name))
+	node, name := finding.AboutNode(m.Name, ""), safetext.QuoteWord(string(m.Name))
 	remove := finding.RunInCluster("rolekey node remove " + name).WithCondition("if it is not in use")
 	role := rolesync.FindRole(c.Config, c.View.FindRecord(m.Name))
 	switch {
@@ -124,7 +125,7 @@ func (c *comparison) checkMember(m rolesync.Member) {
 
 func (c *comparison) checkUnpromoted(m rolesync.Member) {
 	const text = "it is a master candidate in Ganeti, but not in Rolekey, so it cannot serve as Ganeti's master"
-	why, name := rolesync.ExplainBlock(c.View, m), finding.QuoteWord(string(m.Name))
+	why, name := rolesync.ExplainBlock(c.View, m), safetext.QuoteWord(string(m.Name))
 	promote := finding.RunInCluster("rolekey node promote " + name).WithCondition("if you trust it")
 	demote := c.runOnMaster(gntNode + " modify --master-candidate=no " + name).WithCondition("otherwise")
 	switch node := finding.AboutNode(m.Name, why); {

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 )
@@ -31,7 +32,7 @@ func (c *comparison) checkNodes() {
 func (c *comparison) checkMembership(n ganeti.Node) {
 	if !c.View.FindMember(n.Name).Joined {
 		c.addError(wire.GanetiRoleDiffers, finding.AboutNode(n.Name, ""), "it is a node of Ganeti, but not of Rolekey",
-			finding.RunInCluster("rolekey node add "+finding.QuoteWord(string(n.Name))),
+			finding.RunInCluster("rolekey node add "+safetext.QuoteWord(string(n.Name))),
 			finding.RunOnNode(n.Name, "rolekey noded join -").WithCondition("then, with the token that this prints"))
 	}
 }
@@ -70,7 +71,7 @@ func (c *comparison) checkCerts(n ganeti.Node, certs map[string]string) {
 	}
 	node, text := finding.AboutNode(n.Name, ""), c.describeCerts(certs)
 	stop := finding.GiveAdvice("stop Ganeti's daemons there")
-	readd := c.runOnMaster(gntNode + " add --readd " + finding.QuoteWord(string(n.Name))).WithCondition("to bring it back instead")
+	readd := c.runOnMaster(gntNode + " add --readd " + safetext.QuoteWord(string(n.Name))).WithCondition("to bring it back instead")
 	switch {
 	case len(c.Config.CandidateCerts) == 0 && len(certs) == 0:
 		c.addError(wire.GanetiCertsStale, node, text, c.runOnMaster(gntCluster+" renew-crypto --new-node-certificates"))

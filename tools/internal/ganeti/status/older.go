@@ -6,6 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
@@ -38,13 +39,13 @@ func (c *comparison) addOlder() {
 	if plan.KeepsMaster {
 		successor := "NODE"
 		if len(plan.Successors) > 0 {
-			successor = finding.QuoteWord(string(plan.Successors[0]))
+			successor = safetext.QuoteWord(string(plan.Successors[0]))
 		}
 		c.addKeptAccess(c.View.Master, finding.RunOnNode(c.View.Master, "rolekey cluster master-failover --to "+successor).WithCondition("first"))
 	}
 	for _, name := range plan.Removed {
 		c.addError(wire.GanetiNodeRemoved, finding.AboutNode(name, ""), "it keeps its grants, although Ganeti's configuration lacks it",
-			finding.RunInCluster("rolekey node remove "+finding.QuoteWord(string(name))).WithCondition("if it is not in use"))
+			finding.RunInCluster("rolekey node remove "+safetext.QuoteWord(string(name))).WithCondition("if it is not in use"))
 	}
 	c.addError(wire.GanetiUnchecked, nil,
 		fmt.Sprintf("Ganeti's configuration is ignored, and so is every demotion: its serial number is %d, but Rolekey has the roles of %d, as after a failover to a candidate that missed changes",
@@ -56,7 +57,7 @@ func (c *comparison) addOlder() {
 func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
 	code, remedies := wire.GanetiDemotionIgnored, []finding.Remedy{c.adviseAcceptance()}
 	if !c.View.CanAcceptOlder() {
-		code, remedies = wire.GanetiRoleDiffers, append(first, runHere("on Rolekey's master", "rolekey node demote "+finding.QuoteWord(string(name))))
+		code, remedies = wire.GanetiRoleDiffers, append(first, runHere("on Rolekey's master", "rolekey node demote "+safetext.QuoteWord(string(name))))
 	}
 	c.addError(code, finding.AboutNode(name, ""), "it keeps its access as a master candidate of Rolekey, although it is none in Ganeti", remedies...)
 }
