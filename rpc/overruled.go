@@ -3,10 +3,10 @@ package rpc
 import (
 	"fmt"
 	"net/http"
-	"strings"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 )
 
 // Overruled is a map that a recovery, or a restored backup, did not know: it is
@@ -44,14 +44,10 @@ func (o *Overruled) String() string {
 
 func refs(nodes []NodeRef) string {
 	var names []string
-	for _, n := range nodes[:min(toldNodes, len(nodes))] {
+	for _, n := range nodes {
 		names = append(names, string(n.Name))
 	}
-	text := strings.Join(names, ", ")
-	if more := len(nodes) - toldNodes; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return safetext.JoinNames(names, toldNodes)
 }
 
 // OverruledClaim names the map that a node held when a recovery that did not know it came into

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 )
 
 // maxDescribed limits the readings in one message.
@@ -86,13 +87,10 @@ func (c Comparison) Describe(now time.Time) string {
 		return undecided + c.DescribeTimes(now)
 	}
 	var parts []string
-	for _, r := range c.Wrong[:min(len(c.Wrong), maxDescribed)] {
+	for _, r := range c.Wrong {
 		parts = append(parts, fmt.Sprintf("the clock of %s %s", r.Node, c.DescribeWrong(r, now)))
 	}
-	if more := len(c.Wrong) - len(parts); more > 0 {
-		parts = append(parts, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(parts, "; ")
+	return safetext.JoinItems(parts, maxDescribed, "; ")
 }
 
 // DescribeWrong completes a sentence whose subject is the clock r.

@@ -2,11 +2,11 @@ package grants
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 )
 
 // Phase is the part of a rotation that the services must confirm.
@@ -96,15 +96,11 @@ func (a Awaited) NameService() string {
 
 // JoinAwaited names the first few services, and counts the others.
 func JoinAwaited(list []Awaited) string {
-	const most = 3
 	var names []string
-	for _, a := range list[:min(len(list), most)] {
+	for _, a := range list {
 		names = append(names, a.String())
 	}
-	if len(list) > most {
-		names = append(names, fmt.Sprintf("and %d more", len(list)-most))
-	}
-	return strings.Join(names, ", ")
+	return safetext.JoinItems(names, maxNamed, ", ")
 }
 
 // RotationOverdue is how long a rotation may wait until it is an error in verify, and an alert.

@@ -1,13 +1,13 @@
 package grants
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/safetext"
 )
 
 // IsOverdue reports whether the rotation has waited for RotationOverdue.
@@ -72,15 +72,10 @@ func groupAwaited(list []Awaited) string {
 		}
 	}
 	for i, name := range services {
-		services[i] += " on " + joinFirst(nodes[name], ", ")
+		services[i] += " on " + safetext.JoinItems(nodes[name], maxNamed, ", ")
 	}
-	return joinFirst(services, "; ")
+	return safetext.JoinItems(services, maxNamed, "; ")
 }
 
-func joinFirst(names []string, separator string) string {
-	const most = 3
-	if more := len(names) - most; more > 0 {
-		return fmt.Sprintf("%s%sand %d more", strings.Join(names[:most], separator), separator, more)
-	}
-	return strings.Join(names, separator)
-}
+// maxNamed is how many services or nodes a text names.
+const maxNamed = 3

@@ -1,7 +1,6 @@
 package remaining
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -68,16 +67,9 @@ func formatPlaces(subjects []finding.Subject) string {
 		nodes[s.Detail] = append(nodes[s.Detail], s.Name)
 	}
 	for i, detail := range places {
-		if places[i] = joinFirst(slices.Compact(nodes[detail]), ", "); detail != "" {
+		if places[i] = safetext.JoinItems(slices.Compact(nodes[detail]), finding.MaxNamed, ", "); detail != "" {
 			places[i] = detail + " on " + places[i]
 		}
 	}
-	return " (" + joinFirst(places, "; ") + ")"
-}
-
-func joinFirst(texts []string, separator string) string {
-	if more := len(texts) - finding.MaxNamed; more > 0 {
-		return fmt.Sprintf("%s%sand %d more", strings.Join(texts[:finding.MaxNamed], separator), separator, more)
-	}
-	return strings.Join(texts, separator)
+	return " (" + safetext.JoinItems(places, finding.MaxNamed, "; ") + ")"
 }

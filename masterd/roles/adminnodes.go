@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -85,7 +84,7 @@ func warnOfIdleSelectors(s *state.State, a *state.Admin, matches []state.ScopeMa
 	if len(idle) == 0 {
 		return nil
 	}
-	return []Message{warnOfPerson("selector-unused", a.Name, "in the scope, no node matches "+joinFirst(idle))}
+	return []Message{warnOfPerson("selector-unused", a.Name, "in the scope, no node matches "+safetext.JoinNames(idle, maxNamed))}
 }
 
 func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Message) {
@@ -109,9 +108,9 @@ func (c *NodeAccess) describeScope(s *state.State, a *state.Admin) []Message {
 	if c.After == 0 {
 		return []Message{info("With the scope %s, %s is root on no node", FormatScope(s, a.Scope), a.Name)}
 	}
-	out := []Message{info("With the scope %s, %s is root on %d of %d nodes: %s", FormatScope(s, a.Scope), a.Name, c.After, len(s.Nodes), joinFirst(c.Nodes))}
+	out := []Message{info("With the scope %s, %s is root on %d of %d nodes: %s", FormatScope(s, a.Scope), a.Name, c.After, len(s.Nodes), safetext.JoinNames(c.Nodes, maxNamed))}
 	for names := range slices.Chunk(c.Grants, maxNamed) {
-		m := warnOfPerson("scope-reads-grants", a.Name, "as root on the nodes of the scope, can read the keys, secrets and files of these grants: "+joinFirst(names))
+		m := warnOfPerson("scope-reads-grants", a.Name, "as root on the nodes of the scope, can read the keys, secrets and files of these grants: "+safetext.JoinNames(names, maxNamed))
 		if len(c.Gained) == 0 { // scripts get warnings only
 			m = Message{Text: m.Text}
 		}
@@ -133,7 +132,7 @@ func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []
 	if len(lost) == 0 {
 		return nil
 	}
-	return []Message{warnOfPerson("secrets-known", old.Name, "on the lost nodes, could read the keys and secrets of these grants: "+joinFirst(lost),
+	return []Message{warnOfPerson("secrets-known", old.Name, "on the lost nodes, could read the keys and secrets of these grants: "+safetext.JoinNames(lost, maxNamed),
 		finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("to replace a secret"))}
 }
 
@@ -146,7 +145,7 @@ func warnOfOtherPowers(s *state.State, name string) (out []Message) {
 		}
 	}
 	if len(named) > 0 {
-		out = append(out, warnOfPerson("beyond-scope", name, "the scope does not limit the grants that name admin:"+name+": "+joinFirst(named),
+		out = append(out, warnOfPerson("beyond-scope", name, "the scope does not limit the grants that name admin:"+name+": "+safetext.JoinNames(named, maxNamed),
 			finding.RunInCluster("gnt-cluster grants edit").WithCondition("to change them")))
 	}
 	if u := s.RAPI.User(name); u != nil && u.Permission != cluster.PermissionRead {
@@ -155,16 +154,4 @@ func warnOfOtherPowers(s *state.State, name string) (out []Message) {
 			finding.RunInCluster("gnt-cluster rapi-user remove "+safetext.QuoteWord(name)).WithCondition("if it is the same person")))
 	}
 	return out
-}
-
-// joinFirst names the first entries of a list, and counts the others.
-func joinFirst[T ~string](list []T) string {
-	var names []string
-	for _, name := range list[:min(len(list), maxNamed)] {
-		names = append(names, string(name))
-	}
-	if len(list) > maxNamed {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(list)-maxNamed)
-	}
-	return strings.Join(names, ", ")
 }

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -115,5 +116,5 @@ func (r AdminRequest) checkRepeatedScope(s *state.State, old *state.Admin) error
 
 // FormatScope returns the first selectors of a scope, for a message. c may be nil.
 func FormatScope(s *state.State, c *state.Scope) string {
-	return cmp.Or(joinFirst(s.ListSelectors(c)), state.ScopeAll)
+	return cmp.Or(safetext.JoinNames(s.ListSelectors(c), maxNamed), state.ScopeAll)
 }

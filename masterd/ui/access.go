@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -61,11 +62,8 @@ func describeRoot(s *state.State, a *state.Admin, count state.NodeCount) string 
 	if a.Scope == nil {
 		return "root on all nodes"
 	}
-	selectors := s.ListSelectors(a.Scope)
-	if more := len(selectors) - mostSelectors; more > 0 {
-		selectors = append(selectors[:mostSelectors], fmt.Sprintf("%d more", more))
-	}
-	text := fmt.Sprintf("root on %d of %d nodes: %s", count.Open, len(s.Nodes), strings.Join(selectors, ", "))
+	selectors := safetext.JoinWithCount(s.ListSelectors(a.Scope), mostSelectors, ", ", ", %d more")
+	text := fmt.Sprintf("root on %d of %d nodes: %s", count.Open, len(s.Nodes), selectors)
 	if count.Excluded > 0 {
 		text += fmt.Sprintf(" (%d selected, but excluded)", count.Excluded)
 	}

@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -140,7 +141,7 @@ func (c *check) reportLines(severity, text string, lines []strayLine) *Finding {
 	}
 	const foreign = "in lines that Rolekey did not write: "
 	f := c.reportPerson(severity, lines[0].name, text+". "+sshkeys.Fingerprint(lines[0].key)+" is "+foreign+joinNames(places)).
-		setCause(text, foreign+joinFirst(places, finding.MaxNamed))
+		setCause(text, foreign+safetext.JoinNames(places, finding.MaxNamed))
 	f.setRemedies(RepairNone, giveAdvice("remove these lines on the nodes"), runInCluster("gnt-cluster admin found").WithCondition("to list all of them"))
 	return f
 }

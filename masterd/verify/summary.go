@@ -3,11 +3,10 @@ package verify
 import (
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/safetext"
 )
 
 // writeSummary ends the report with the number of causes, and the worst error.
@@ -53,14 +52,7 @@ func describeAttempts(n int) string {
 const mostNames = 20
 
 // joinNames joins names, and counts those beyond the limit.
-func joinNames(names []string) string { return joinFirst(names, mostNames) }
-
-func joinFirst(names []string, limit int) string {
-	if more := len(names) - limit; more > 0 {
-		return strings.Join(names[:limit], ", ") + " and " + strconv.Itoa(more) + " more"
-	}
-	return strings.Join(names, ", ")
-}
+func joinNames(names []string) string { return safetext.JoinNames(names, mostNames) }
 
 func formatWarnings(warnings int) string {
 	if warnings == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -278,9 +279,5 @@ func describeFailure(a answer) string {
 
 // joinTexts joins the first searchListed texts and counts the others.
 func joinTexts(texts []string) string {
-	more := ""
-	if n := len(texts) - searchListed; n > 0 {
-		texts, more = texts[:searchListed], fmt.Sprintf(" and %d more", n)
-	}
-	return strings.Join(texts, "; ") + more
+	return safetext.JoinWithCount(texts, searchListed, "; ", " and %d more")
 }

@@ -3,6 +3,7 @@ package access
 import (
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -54,7 +55,7 @@ func (a *assessment) addServiceCertificates(out entries) {
 		}
 		what := "revoked certificates"
 		if len(g.Grants) > 0 {
-			what = "the revoked certificates of grant " + joinSome(g.Grants, maxNames, ", ")
+			what = "the revoked certificates of grant " + safetext.JoinItems(g.Grants, maxNames, ", ")
 		}
 		out.add(exposure{
 			entryKey:   entryKey{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate},

@@ -84,7 +84,7 @@ func mergeExposures(all []exposure) remaining.Entry {
 	slices.Sort(e.Keys)
 	slices.Sort(e.Nodes)
 	e.Keys, e.Nodes = slices.Compact(e.Keys), slices.Compact(e.Nodes)
-	e.Detail = safetext.Line(joinSome(details, maxDetails, "; "))
+	e.Detail = safetext.Line(safetext.JoinItems(details, maxDetails, "; "))
 	hasOneBrief := f.brief != nil && len(details) == 1
 	if hasOneBrief {
 		e.Brief = new(safetext.Line(*f.brief))
@@ -165,18 +165,6 @@ func appendNew(list []string, s string) []string {
 		return list
 	}
 	return append(list, s)
-}
-
-// joinSome joins the first texts, and counts the others.
-func joinSome[T ~string](texts []T, limit int, separator string) string {
-	var parts []string
-	for _, text := range texts[:min(len(texts), limit)] {
-		parts = append(parts, string(text))
-	}
-	if more := len(texts) - limit; more > 0 {
-		parts = append(parts, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(parts, separator)
 }
 
 // quote bounds a text from a node.

@@ -9,6 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -100,5 +101,5 @@ func describeProcesses(processes []rpc.LeftoverProcess) string {
 	for _, p := range processes {
 		names = append(names, fmt.Sprintf("%.32s (%d)", p.Name, p.PID))
 	}
-	return joinSome(names, maxNames, ", ")
+	return safetext.JoinItems(names, maxNames, ", ")
 }

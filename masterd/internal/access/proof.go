@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -118,7 +119,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 		return p.IsHeld(e) && e.Reason != remaining.KnownSharedKey
 	})
 	if known := p.listKnownSecrets(); len(known) > 0 {
-		found = append(found, "it knows "+joinSome(known, maxNames, ", "))
+		found = append(found, "it knows "+safetext.JoinItems(known, maxNames, ", "))
 	}
 	notChecked := p.unchecked.listFindings()
 	summary := describeSummary(string(loss.Name), finding.About(remaining.KindHolder, loss.Name), found, notChecked)

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -134,7 +135,7 @@ func (a *assessment) addUnheard(out entries) {
 			credential: remaining.SSHKey,
 			revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
 			detail: "revocations may have been lost in the recovery, and these nodes have not been heard since: " +
-				joinSome(unheard, maxNames, ", "),
+				safetext.JoinItems(unheard, maxNames, ", "),
 			remedies: []finding.Remedy{
 				finding.GiveAdvice("bring them back, or review gnt-cluster admin list, rapi-user list and grants show"),
 				a.adviseOnUnheard(),

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -50,7 +51,7 @@ func describeMachine(m *state.RemovedMachine) exposure {
 		revocation: revocation{version: m.Version},
 		until:      m.Expiry.People,
 		detail: "the machine was removed from the cluster, and still accepts the SSH keys of its last map, " +
-			"among them those of " + joinSome(m.People, maxNames, ", "),
+			"among them those of " + safetext.JoinItems(m.People, maxNames, ", "),
 	}
 }
 

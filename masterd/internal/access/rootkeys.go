@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/machinekey"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -205,7 +206,7 @@ func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) 
 	isSameMachine := func(name cluster.Name) bool { return name == k.name }
 	others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), isSameMachine)
 	if len(others) > 0 {
-		f.detail += "; the same key is on " + joinSome(others, maxNames, ", ")
+		f.detail += "; the same key is on " + safetext.JoinItems(others, maxNames, ", ")
 	}
 	f.remedies = []finding.Remedy{
 		deletion.WithCondition("if nobody needs it"),

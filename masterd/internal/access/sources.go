@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -51,7 +52,7 @@ func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string
 	f.severity, f.nodes, f.cause = remaining.Waiting, nodes, cause
 	f.brief = new("sshd has an AuthorizedKeysCommand, TrustedUserCAKeys, a cert-authority line " +
 		"or an unknown configuration, whose keys Rolekey cannot see")
-	f.detail = "on " + joinSome(nodes, maxNames, ", ") + ", " + *f.brief
+	f.detail = "on " + safetext.JoinItems(nodes, maxNames, ", ") + ", " + *f.brief
 	f.remedies = []finding.Remedy{
 		finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the sources"),
 		adviseDismissal("when none of them has a revoked key"),

@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -84,7 +85,7 @@ func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.Li
 		found := describePlaces(entries.SelectPeople(), func(e remaining.Entry) bool {
 			return slices.Contains(names, e.Holder.Name)
 		})
-		whose := prefix + joinSome(names, maxNames, ", ")
+		whose := prefix + safetext.JoinItems(names, maxNames, ", ")
 		return finding.List{describeSummary(whose, finding.About(finding.KindPerson, names...), found, notChecked)}
 	}
 	return slices.Concat(
@@ -187,7 +188,7 @@ func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []st
 	}
 	slices.Sort(nodes)
 	if len(nodes) > 0 {
-		places = slices.Insert(places, 0, "on "+joinSome(slices.Compact(nodes), maxDetails, ", "))
+		places = slices.Insert(places, 0, "on "+safetext.JoinItems(slices.Compact(nodes), maxDetails, ", "))
 	}
 	if len(places) == 0 {
 		return nil

@@ -175,13 +175,6 @@ func limitText(text string) string {
 	return safetext.Shorten(safetext.Line(strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")), maxFindingText)
 }
 
-func joinSubjects(names []string) string {
-	if more := len(names) - MaxNamed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:MaxNamed], ", "), more)
-	}
-	return strings.Join(names, ", ")
-}
-
 // describeFinding returns a finding as one line, without its people. It names more subjects than a
 // display does, because below state.LevelFindings the log is the only record.
 func describeFinding(f finding.Finding) string {
@@ -190,7 +183,7 @@ func describeFinding(f finding.Finding) string {
 	for _, s := range f.Subjects {
 		if !named[s.Kind] {
 			named[s.Kind] = true
-			parts = append(parts, string(s.Kind)+" "+joinSubjects(f.ListNames(s.Kind)))
+			parts = append(parts, string(s.Kind)+" "+safetext.JoinNames(f.ListNames(s.Kind), MaxNamed))
 		}
 	}
 	parts = append(parts, f.Text)

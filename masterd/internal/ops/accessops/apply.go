@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
-	"strings"
 
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
@@ -69,15 +69,8 @@ func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
 	if len(losers) > 0 || relocks && r.State().Lock.On {
 		left.AddStep(stepRelock)
 	}
-	left.AddNote(accessNote{Person: joinPeople(losers)})
+	left.AddNote(accessNote{Person: safetext.JoinNames(losers, maxPeopleNamed)})
 	return left
-}
-
-func joinPeople(names []string) string {
-	if len(names) > maxPeopleNamed {
-		return strings.Join(names[:maxPeopleNamed], ", ") + " and " + strconv.Itoa(len(names)-maxPeopleNamed) + " more"
-	}
-	return strings.Join(names, ", ")
 }
 
 // dryRunTeam says what an operation would do, and what access would remain.

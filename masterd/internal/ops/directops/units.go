@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops"
@@ -129,8 +130,5 @@ func checkReloads(ctx context.Context, askUnits AskUnits, node cluster.NodeID, l
 // joinFirstNodes joins the first names, and counts the others.
 func joinFirstNodes(names []string) string {
 	const limit = 5
-	if more := len(names) - limit; more > 0 {
-		return fmt.Sprintf("%s and %d more nodes", strings.Join(names[:limit], ", "), more)
-	}
-	return strings.Join(names, ", ")
+	return safetext.JoinWithCount(names, limit, ", ", " and %d more nodes")
 }

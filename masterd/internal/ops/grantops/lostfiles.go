@@ -1,12 +1,11 @@
 package grantops
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 )
@@ -39,14 +38,11 @@ func warnOfKeptFiles(r *engine.Run, s, next *state.State) {
 func describeGrants(l *grants.List) string {
 	const unknown = "any grant that a newer map gave it"
 	var names []string
-	for _, item := range l.Items[:min(len(l.Items), engine.MaxNamed)] {
+	for _, item := range l.Items {
 		names = append(names, item.Name)
-	}
-	if more := len(l.Items) - len(names); more > 0 {
-		names = append(names, fmt.Sprintf("%d more", more))
 	}
 	if len(names) == 0 {
 		return unknown
 	}
-	return "its grants " + strings.Join(names, ", ") + ", and of " + unknown
+	return "its grants " + safetext.JoinWithCount(names, engine.MaxNamed, ", ", ", %d more") + ", and of " + unknown
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/safetext"
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
@@ -69,15 +70,13 @@ func noteUnhealthy(a *core.App, nodes []wire.Node) {
 			names = append(names, fmt.Sprintf("%s (%s)", n.Name, n.Health))
 		}
 	}
-	if more := len(names) - mostUnhealthy; more > 0 {
-		names = append(names[:mostUnhealthy], fmt.Sprintf("and %d more", more))
-	}
 	switch {
 	case a.AsJSON: // it has the member health
 	case len(nodes) > 1 && !slices.ContainsFunc(nodes, func(n wire.Node) bool { return n.MapVersion > 0 }):
 		a.PrintNote("The health of these nodes is not known here. On the master: gnt-node list -o +health")
 	case len(names) > 0:
-		a.PrintNote("Not healthy: %s. On the master, gnt-cluster verify says what to do.", strings.Join(names, ", "))
+		a.PrintNote("Not healthy: %s. On the master, gnt-cluster verify says what to do.",
+			safetext.JoinItems(names, mostUnhealthy, ", "))
 	}
 	noteLocked(a, nodes)
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/candmap"
-	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/remaining"
@@ -116,7 +115,8 @@ func describeOwner(k wire.FoundKey) string {
 	case k.Node != "":
 		return "master candidate " + k.Node
 	case len(k.Machines) > 0:
-		return "a machine's: root on " + joinMachines(k.Machines) + " has the private key, and no change of role revokes it"
+		return "a machine's: root on " + safetext.JoinNames(k.Machines, mostMachines) +
+			" has the private key, and no change of role revokes it"
 	case why != "":
 		return "nobody's in the list of administrators, and cannot be: " + why
 	case isWrittenByRolekey(k):
@@ -129,18 +129,8 @@ func describeOwner(k wire.FoundKey) string {
 	return "nobody's in the list of administrators"
 }
 
-// joinMachines names the first machines, and counts the others.
-func joinMachines(machines []cluster.Name) string {
-	const most = 3
-	var names []string
-	for _, name := range machines[:min(len(machines), most)] {
-		names = append(names, string(name))
-	}
-	if len(machines) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(machines)-most)
-	}
-	return strings.Join(names, ", ")
-}
+// mostMachines is how many of the machines that have a private key are named.
+const mostMachines = 3
 
 // isWrittenByRolekey reports whether a line with the key has the comment of Rolekey's lines.
 func isWrittenByRolekey(k wire.FoundKey) bool {
