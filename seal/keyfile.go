@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 )
 
 // Limits of the keyring file.
@@ -210,8 +211,5 @@ func parseKeyLine(line string) (*dataKey, error) {
 
 // clip shortens a word that an error quotes, so that it cannot show a whole key.
 func clip(s string) string {
-	if len(s) > 16 {
-		return s[:16] + "…"
-	}
-	return s
+	return safetext.CutText(s, 16, "…")
 }

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/safetext"
 )
 
 // Visitor describes a login: who wants to log in, from where and with which keys.
@@ -209,10 +210,7 @@ func (c Config) one(name string) string {
 const longValue = 100
 
 func shorten(value string) string {
-	if len(value) <= longValue {
-		return value
-	}
-	return value[:longValue] + "…"
+	return safetext.CutText(value, longValue, "…")
 }
 
 // algorithmsOf returns the algorithms by which a client can prove that it has the

@@ -60,7 +60,7 @@ func splitLine(line string) (zapcore.Level, string) {
 	}
 	line = strings.TrimPrefix(line, "memberlist: ")
 	if len(line) > maxLine {
-		line = strings.ToValidUTF8(line[:maxLine], "") + "…"
+		line = safetext.CutToValidUTF8(line, maxLine) + "…"
 	}
 	return level, safetext.Line(line)
 }

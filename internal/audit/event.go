@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 )
 
 // Bounds of a line. The texts alone, all of bytes that JSON escapes, fit into
@@ -178,11 +178,7 @@ func (l *line) clip(s string) string {
 		return s
 	}
 	l.Cut = true
-	n := maxText
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return strings.Clone(s[:n])
+	return strings.Clone(safetext.CutText(s, maxText, ""))
 }
 
 func (l *line) clipAll(v Values) Values {

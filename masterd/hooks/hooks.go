@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -200,14 +201,7 @@ func plain(text string, limit int) string {
 		}
 		return r
 	}, text)
-	return clip(text, limit)
-}
-
-func clip(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit], "") + " …"
+	return safetext.CutText(text, limit, " …")
 }
 
 // failed reports whether a script ran, or was to run, and did not succeed.
@@ -240,16 +234,16 @@ const (
 func (a *Abort) Error() string {
 	text := "hooks execution failed:"
 	for _, r := range a.Failed {
-		text += fmt.Sprintf("\n  node: %s, script: %s, output: %s", r.Node, r.Script, clip(r.said(), maxVetoShare))
+		text += fmt.Sprintf("\n  node: %s, script: %s, output: %s", r.Node, r.Script, safetext.CutText(r.said(), maxVetoShare, " …"))
 	}
-	return clip(text, maxVeto)
+	return safetext.CutText(text, maxVeto, " …")
 }
 
 // Args are the error's arguments in Ganeti's opresult.
 func (a *Abort) Args() []any {
 	list := [][3]string{}
 	for _, r := range a.Failed[:min(len(a.Failed), maxVetoes)] {
-		list = append(list, [3]string{string(r.Node), r.Script, clip(r.said(), maxVetoShare)})
+		list = append(list, [3]string{string(r.Node), r.Script, safetext.CutText(r.said(), maxVetoShare, " …")})
 	}
 	return []any{list}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
 
@@ -34,9 +35,7 @@ func Find(s *state.State, ref string) (*state.Node, error) {
 	if n := s.Find(ref); n != nil {
 		return n, nil
 	}
-	if len(ref) > 64 {
-		ref = ref[:64] + "…"
-	}
+	ref = safetext.CutText(ref, 64, "…")
 	return nil, refuse(UnknownEntity, "Node '%s' not known", ref).
 		withFileHint("After node:, write a name that gnt-node list shows")
 }

@@ -6,6 +6,7 @@ import (
 	"unicode"
 
 	"rolekey/candmap"
+	"rolekey/internal/safetext"
 )
 
 // MaxKeyComment limits the comment of a person's SSH key, in bytes.
@@ -18,7 +19,7 @@ const maxFingerprint = 64
 // cut to MaxKeyComment bytes.
 func CleanKeyComment(text string) string {
 	text = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, ""), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
-	return strings.TrimSpace(strings.ToValidUTF8(text[:min(len(text), MaxKeyComment)], ""))
+	return strings.TrimSpace(safetext.CutToValidUTF8(text, MaxKeyComment))
 }
 
 // checkComments checks sizes only: which characters are printable depends on the release, and

@@ -10,6 +10,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
+	"rolekey/internal/safetext"
 )
 
 // Meta describes the origin of a command.
@@ -46,7 +47,8 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 	}
 	c := Command{
 		V: commandFormat, Kind: kind, Time: candmap.Stamp(meta.Time),
-		Actor: clip(meta.Actor, MaxActor), RequestID: clip(meta.RequestID, MaxRequestID), Body: raw,
+		Actor:     safetext.CutToValidUTF8(meta.Actor, MaxActor),
+		RequestID: safetext.CutToValidUTF8(meta.RequestID, MaxRequestID), Body: raw,
 	}
 	if s.FeatureLevel >= clocks.Level {
 		c.Running = meta.Running

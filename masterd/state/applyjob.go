@@ -6,12 +6,12 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/safetext"
 )
 
 var null = json.RawMessage("null")
@@ -96,7 +96,7 @@ func (d *draft) linkJob(u *JobUpdate) error {
 	j.dropPeople()
 	u.appendLog(&j, d)
 	for _, text := range u.Progress {
-		j.Progress = append(slices.Clip(j.Progress), Progress{d.now, clip(text, MaxLogText)})
+		j.Progress = append(slices.Clip(j.Progress), Progress{d.now, safetext.CutToValidUTF8(text, MaxLogText)})
 	}
 	j.Progress = j.Progress[max(0, len(j.Progress)-MaxProgress):]
 	if u.Unreachable != nil {
@@ -104,7 +104,7 @@ func (d *draft) linkJob(u *JobUpdate) error {
 	}
 	set(&j.Error, u.Error)
 	set(&j.Step, u.Step)
-	j.Error = clip(j.Error, MaxError)
+	j.Error = safetext.CutToValidUTF8(j.Error, MaxError)
 	if u.Data != nil {
 		j.Data = u.Data
 	}
@@ -197,7 +197,8 @@ func (u *JobUpdate) appendLog(j *Job, d *draft) {
 	j.Log = slices.Clone(j.Log)
 	for _, l := range u.Log {
 		j.LogSerial++
-		e := LogEntry{j.LogSerial, d.now, clip(cmp.Or(l.Type, "message"), MaxStep), clip(l.Text, MaxLogText)}
+		kind := safetext.CutToValidUTF8(cmp.Or(l.Type, "message"), MaxStep)
+		e := LogEntry{j.LogSerial, d.now, kind, safetext.CutToValidUTF8(l.Text, MaxLogText)}
 		j.Log[l.Op] = append(slices.Clip(j.Log[l.Op]), e)
 	}
 	for entries, size := logSize(j); entries > MaxLogEntries || size > MaxLogBytes; entries-- {
@@ -252,7 +253,12 @@ func (s *State) SortedJobs() []*Job {
 func stampUnreachable(list []Unreachable) []Unreachable {
 	out := make([]Unreachable, len(list))
 	for i, u := range list {
-		out[i] = Unreachable{Node: clip(u.Node, MaxSummary), Code: clip(u.Code, MaxStep), Answer: clip(u.Answer, MaxAnswer), EndUnknown: clip(u.EndUnknown, MaxAnswer)}
+		out[i] = Unreachable{
+			Node:       safetext.CutToValidUTF8(u.Node, MaxSummary),
+			Code:       safetext.CutToValidUTF8(u.Code, MaxStep),
+			Answer:     safetext.CutToValidUTF8(u.Answer, MaxAnswer),
+			EndUnknown: safetext.CutToValidUTF8(u.EndUnknown, MaxAnswer),
+		}
 		if u.RPCUntil != nil {
 			out[i].RPCUntil = new(candmap.Stamp(*u.RPCUntil))
 		}
@@ -264,13 +270,4 @@ func stampUnreachable(list []Unreachable) []Unreachable {
 		}
 	}
 	return out
-}
-
-// clip cuts a text after n bytes and removes invalid UTF-8, which would change when it is
-// encoded.
-func clip(s string, n int) string {
-	if len(s) > n {
-		s = s[:n]
-	}
-	return strings.ToValidUTF8(s, "")
 }

@@ -2,13 +2,15 @@ package state
 
 import (
 	"slices"
+
+	"rolekey/internal/safetext"
 )
 
 // Summary returns a job's summary as the state stores it. A text that is too long is cut.
 func (s *State) Summary(text string) string {
 	const mark = "…)"
 	if most := s.maxSummary(); len(text) > most {
-		return clip(text, most-len(mark)) + mark
+		return safetext.CutToValidUTF8(text, most-len(mark)) + mark
 	}
 	return text
 }
@@ -30,7 +32,7 @@ func (c JobSubmit) fitted(s *State, person string) JobSubmit {
 	}
 	c.Revokes = s.mayUseReserve(c.Ops)
 	if c.Person = ""; s.FeatureLevel >= LevelVerbatim {
-		c.Person = clip(person, MaxActor)
+		c.Person = safetext.CutToValidUTF8(person, MaxActor)
 	}
 	return c
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -24,7 +25,7 @@ const maxRelease = 60
 func (c *check) checkReleases() {
 	users := map[string][]string{}
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
-		r := strings.ToValidUTF8(a.Software[:min(len(a.Software), maxRelease)], "")
+		r := safetext.CutToValidUTF8(a.Software, maxRelease)
 		users[r] = append(users[r], string(n.Name))
 	})
 	if len(users) < 2 {

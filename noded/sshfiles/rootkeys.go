@@ -137,7 +137,8 @@ func (f *Files) listUnmanaged(s keySource, text []byte) (list []unmanagedLine) {
 
 func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 	out := rpc.RootKey{
-		Key: k.Key, File: s.file.Path, Line: k.Line, Comment: clip(k.Comment, longComment), Options: clipOptions(k.Options),
+		Key: k.Key, File: s.file.Path, Line: k.Line,
+		Comment: safetext.CutToValidUTF8(k.Comment, longComment), Options: clipOptions(k.Options),
 		Refuses: k.Refuses, First: k.AboveBlock || s.first, Skipped: s.fixed,
 	}
 	if k.Expires.UTC().Year() < farFuture.Year() { // JSON has no form for some later times
@@ -155,14 +156,10 @@ func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 	return out
 }
 
-func clip(text string, limit int) string {
-	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
-}
-
 // clipOptions returns each name once, and no more than a line can have that sshd accepts.
 func clipOptions(names []string) (list []string) {
 	for _, name := range names {
-		if name = clip(name, longOption); len(list) < manyOptions && !slices.Contains(list, name) {
+		if name = safetext.CutToValidUTF8(name, longOption); len(list) < manyOptions && !slices.Contains(list, name) {
 			list = append(list, name)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/input/strictoml"
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/safetext"
 )
 
 // maxComment is more than a cluster keeps of the comment of a key, in bytes.
@@ -127,7 +128,7 @@ func parseKey(text string) (Key, error) {
 		return Key{}, err
 	}
 	options, err := k.ParseOptionsWith("the person's key ")
-	return Key{cluster.SSHKey{Type: k.Public.Type(), Blob: k.Public.Marshal()}, options, strings.ToValidUTF8(k.Comment[:min(len(k.Comment), maxComment)], "")}, err
+	return Key{cluster.SSHKey{Type: k.Public.Type(), Blob: k.Public.Marshal()}, options, safetext.CutToValidUTF8(k.Comment, maxComment)}, err
 }
 
 func parseRecipient(raw any) (string, error) {

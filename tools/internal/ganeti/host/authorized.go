@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/sshkeys"
@@ -75,7 +76,7 @@ func describeLine(key cluster.SSHKey, options []string, comment, file string) ga
 	}
 	return ganeti.KeyLine{
 		Fingerprint: key.Fingerprint(), Type: key.Type, HasOptions: len(options) > 0, IsAuthority: slices.Contains(options, "cert-authority"),
-		Comment: strings.ToValidUTF8(comment[:min(len(comment), maxComment)], ""), File: file,
+		Comment: safetext.CutToValidUTF8(comment, maxComment), File: file,
 	}
 }
 
