@@ -10,14 +10,14 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 )
 
 // Unfinished is the problem in an acknowledgement that was sent before the view was
 // applied.
 //
 // Deprecated: Use the codes in Ack.Faults.
-const Unfinished = legacy.NodeUnfinished
+const Unfinished = textform.NodeUnfinished
 
 // done records which parts of the view have reached the files. Whatever differs from the
 // view in force is still to be done, so nothing else must be remembered when an effect
@@ -181,6 +181,6 @@ func (k *Keeper) Ack() Ack {
 			a.Faults = append(a.Faults, fault.Fault{Code: fault.Unfinished, Text: "it has not finished applying the map"})
 		}
 	}
-	a.Enforced, a.Problems = !a.Faults.WeakensMap(), legacy.FormatAckProblems(a.Faults)
+	a.Enforced, a.Problems = !a.Faults.WeakensMap(), textform.FormatAckProblems(a.Faults)
 	return a
 }

@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -92,7 +92,7 @@ func (m *member) addClockFindings(ctx context.Context, reply *rpc.CheckReply) {
 		if isAboutOther || f.Severity != finding.Error {
 			f.Severity, f.Advisory = finding.Warning, true
 		} else {
-			row := rpc.CheckFinding{Check: checkClock, Severity: rpc.CheckError, Text: f.Text, Remedy: legacy.FormatRemedies(f.Remedies)}
+			row := rpc.CheckFinding{Check: checkClock, Severity: rpc.CheckError, Text: f.Text, Remedy: textform.FormatRemedies(f.Remedies)}
 			for _, s := range f.Subjects {
 				row.Text += "; " + s.Detail
 			}

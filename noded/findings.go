@@ -2,7 +2,7 @@ package noded
 
 import (
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 )
 
 // describeError returns a finding about this machine, for its own root.
@@ -23,7 +23,7 @@ func formatProblems(list finding.List) []string {
 	lines := make([]string, len(list))
 	for i, f := range list {
 		if lines[i] = f.Text; len(f.Remedies) > 0 {
-			lines[i] += "; " + legacy.FormatRemedies(f.Remedies)
+			lines[i] += "; " + textform.FormatRemedies(f.Remedies)
 		}
 	}
 	return lines

@@ -8,7 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/noded/report"
 	"rolekey/rpc"
 )
@@ -90,7 +90,7 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 
 // addFaults adds faults to an acknowledgement, also in the form that older masters read.
 func addFaults(r *rpc.MapAck, faults fault.List) {
-	r.Faults, r.Problems = append(r.Faults, faults...).LimitSize(), append(r.Problems, legacy.FormatAckProblems(faults)...)
+	r.Faults, r.Problems = append(r.Faults, faults...).LimitSize(), append(r.Problems, textform.FormatAckProblems(faults)...)
 }
 
 // inform adds what only candidates are told, because strangers need not know it. Without probe it

@@ -5,7 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 )
 
 // FactsRequest asks a node for facts that only verify needs, and that take the node
@@ -23,7 +23,7 @@ type FactsRequest struct {
 // a file. No repair follows the link.
 //
 // Deprecated: Use the codes and facts of the faults that the node reports.
-const SymbolicLink = legacy.NodeSymbolicLink
+const SymbolicLink = textform.NodeSymbolicLink
 
 // NodeFacts is what a node finds out about its disk and its surroundings.
 type NodeFacts struct {

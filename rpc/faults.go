@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 )
 
 // EnforcesMap reports whether the node enforces the whole map that it holds. A node that cannot
@@ -27,7 +27,7 @@ func (a *MapAck) UnmarshalJSON(text []byte) error {
 	}
 	a.Problems, a.Enforced, a.Faults = wire.Problems.value, wire.Enforced.value, wire.Faults.value
 	if wire.Problems.present && !wire.Enforced.present && !wire.Faults.present {
-		a.Enforced, a.Faults = true, parseFaults(a.Problems, legacy.ParseAckProblem)
+		a.Enforced, a.Faults = true, parseFaults(a.Problems, textform.ParseAckProblem)
 	}
 	a.Enforced = a.EnforcesMap() // by all faults, before some are dropped
 	a.Faults = a.Faults.LimitSize()
@@ -56,7 +56,7 @@ func parseFaults(texts []string, parse func(string) fault.Fault) (faults fault.L
 // ListBlockFaults returns the bounded BlockFaults of a node of any release.
 func (s NodeState) ListBlockFaults() fault.List {
 	if len(s.BlockFaults) == 0 {
-		return parseFaults(s.BlockProblems, legacy.ParseBlockProblem).LimitSize()
+		return parseFaults(s.BlockProblems, textform.ParseBlockProblem).LimitSize()
 	}
 	return s.BlockFaults.LimitSize()
 }
@@ -64,13 +64,13 @@ func (s NodeState) ListBlockFaults() fault.List {
 // AddBlockFaults adds to BlockFaults, and to BlockProblems for older masters.
 func (s *NodeState) AddBlockFaults(faults ...fault.Fault) {
 	s.BlockFaults = append(s.BlockFaults, faults...).LimitSize()
-	s.BlockProblems = append(s.BlockProblems, legacy.FormatBlockProblems(faults)...)
+	s.BlockProblems = append(s.BlockProblems, textform.FormatBlockProblems(faults)...)
 }
 
 // ListModeFaults returns the bounded ModeFaults of a node of any release.
 func (f NodeFacts) ListModeFaults() fault.List {
 	if len(f.ModeFaults) == 0 {
-		return parseFaults(f.Modes, legacy.ParseModeProblem).LimitSize()
+		return parseFaults(f.Modes, textform.ParseModeProblem).LimitSize()
 	}
 	return f.ModeFaults.LimitSize()
 }
@@ -84,7 +84,7 @@ func (p ProbedLogin) ClassifyError() fault.Code { return classifyLogin(p.Fault, 
 func classifyLogin(code fault.Code, text string) fault.Code {
 	switch code {
 	case "":
-		return legacy.ParseLoginError(text)
+		return textform.ParseLoginError(text)
 	case fault.UnknownHostKey, fault.LoginRefused, fault.NoCommand, fault.TooSlow, fault.Blocked:
 		return code
 	}

@@ -10,7 +10,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
 )
 
@@ -73,12 +73,12 @@ func (d MapDelivery) encode() ([]byte, error) {
 // fewer keys than it should.
 //
 // Deprecated: Use the codes and facts of the faults that the node reports.
-const SSHDProblem = legacy.NodeSSHDPrefix
+const SSHDProblem = textform.NodeSSHDPrefix
 
 // SSHTrialProblem is the problem of a node that is still testing whether its sshd asks noded.
 //
 // Deprecated: Use the codes and facts of the faults that the node reports.
-const SSHTrialProblem = legacy.NodeSSHDTrial
+const SSHTrialProblem = textform.NodeSSHDTrial
 
 // MapAck says what the node enforces after it got a map or a beacon.
 type MapAck struct {
@@ -360,7 +360,7 @@ type RefusedKey struct {
 // RemedyMark stands between one of a node's BlockProblems and its remedy.
 //
 // Deprecated: Use the codes and facts of the faults that the node reports.
-const RemedyMark = legacy.NodeRemedyPrefix
+const RemedyMark = textform.NodeRemedyPrefix
 
 // HeldSSHKey is an SSH key of root whose private half is on a node, and where it
 // is.

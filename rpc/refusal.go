@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 )
 
 // RequestIDHeader has the ID under which both ends log a call.
@@ -89,7 +89,7 @@ func readRefusal(status int, body io.Reader, node string) error {
 	}
 	var b refusalBody
 	if json.Unmarshal(text, &b) != nil || b.Code == "" {
-		e := cluster.Errorf(cluster.CodeUnavailable, legacy.UnexpectedStatus, status)
+		e := cluster.Errorf(cluster.CodeUnavailable, textform.UnexpectedStatus, status)
 		e.Node = node
 		return e
 	}

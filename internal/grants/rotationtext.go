@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 )
 
@@ -27,7 +27,7 @@ func (r Rotation) describeWith(awaited string) string {
 // DescribeRemedy says what lets the rotation continue.
 func (r Rotation) DescribeRemedy() string {
 	if r.IsStuck() {
-		return legacy.FormatRemedies(r.ListRemedies())
+		return textform.FormatRemedies(r.ListRemedies())
 	}
 	return r.describeCondition() + ": " + r.Command
 }

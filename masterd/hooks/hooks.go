@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
@@ -214,7 +214,7 @@ func (r Result) said() string {
 	switch {
 	case r.Output == "":
 		return r.Reason
-	case r.Reason == "", legacy.IsExitCodeReason(r.Reason):
+	case r.Reason == "", textform.IsExitCodeReason(r.Reason):
 		return r.Output
 	}
 	return r.Reason + ": " + r.Output

@@ -10,7 +10,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/callerror"
@@ -110,7 +110,7 @@ func newContactTable() *contactTable { return &contactTable{nodes: map[cluster.N
 // its leases is the node's own claim, so it is limited to the longest that any map allows. An SSH
 // lease that has expired counts as expiring now.
 func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Time, slow time.Duration) {
-	ack.Problems = legacy.FormatAckProblems(ack.Faults) // these are bounded
+	ack.Problems = textform.FormatAckProblems(ack.Faults) // these are bounded
 	ack.Callers = slices.Clone(ack.Callers[:min(len(ack.Callers), rpc.MaxCallers)])
 	claimed := ack.LeaseUntil
 	ack.LeaseUntil = pickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))

@@ -12,7 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/slack"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
@@ -84,7 +84,7 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 	o := w.l.push.deliverToAll(ctx, d, nil)
 	s := w.summarizeOutcome(o)
 	for _, n := range w.State().SortedNodes() {
-		for _, p := range legacy.FormatAckProblems(o.acks[n.UUID].Faults) {
+		for _, p := range textform.FormatAckProblems(o.acks[n.UUID].Faults) {
 			s.Problems = append(s.Problems, string(n.Name)+": "+p)
 		}
 	}

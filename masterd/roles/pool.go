@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
@@ -147,7 +147,7 @@ func makeWarning(code finding.Code, about []finding.Subject, text string, remedi
 	f := finding.Finding{Code: code, Severity: finding.Warning, Subjects: about, Text: text, Advisory: true, Remedies: remedies}
 	line := f.Summarize()
 	if len(remedies) > 0 {
-		line += ". Remedy: " + legacy.FormatRemedies(remedies)
+		line += ". Remedy: " + textform.FormatRemedies(remedies)
 	}
 	return Message{Warning: true, Text: line, Finding: &f}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -120,7 +120,7 @@ func (f *field) verified(ok bool, report ...string) {
 	for _, line := range report {
 		u.Log = append(u.Log, state.LogLine{Text: line})
 	}
-	u.Findings = legacy.ParseVerifyLog(report)
+	u.Findings = textform.ParseVerifyLog(report)
 	f.lab.Do(state.KindJobUpdate, u)
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/verdict"
 )
@@ -57,7 +57,7 @@ func listProblems(list finding.List) []Problem {
 	for _, f := range list {
 		if f.Severity.Rank() >= finding.Warning.Rank() && len(out) < mostFindings {
 			shown := showFinding(f)
-			out = append(out, Problem{shown.Level, shown.Text, strings.Join(shown.Details, "; "), safetext.Line(legacy.FormatRemedies(f.Remedies))})
+			out = append(out, Problem{shown.Level, shown.Text, strings.Join(shown.Details, "; "), safetext.Line(textform.FormatRemedies(f.Remedies))})
 		}
 	}
 	return out

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -60,9 +60,9 @@ func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) 
 // checkClocks reports the clocks that differ from most others. The master's counts like any other.
 func (c *check) checkClocks() {
 	for _, shared := range c.clockFindings {
-		severity := legacy.VerifyWarning
+		severity := textform.VerifyWarning
 		if shared.Severity == finding.Error {
-			severity = legacy.VerifyError
+			severity = textform.VerifyError
 		}
 		if len(shared.Subjects) == 0 {
 			c.addFinding(severity, CodeNodeTime, "cluster", "", shared.Text).setRemedies(RepairNone, shared.Remedies...)

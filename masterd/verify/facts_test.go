@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -66,7 +66,7 @@ func TestFactsOfNodes(t *testing.T) {
 // TestLinkIsNotRepaired: the report does not claim a repair that is impossible.
 func TestLinkIsNotRepaired(t *testing.T) {
 	f := newField(t)
-	f.facts = map[cluster.NodeID]rpc.NodeFacts{statetest.ID(4): f.told(rpc.NodeFacts{Modes: []string{"/x" + legacy.NodeSymbolicLink, "/y has mode 0644"}})}
+	f.facts = map[cluster.NodeID]rpc.NodeFacts{statetest.ID(4): f.told(rpc.NodeFacts{Modes: []string{"/x" + textform.NodeSymbolicLink, "/y has mode 0644"}})}
 	if _, got := f.run(); len(got) != 2 || f.report.Findings[0].Repair != RepairNone || f.report.Findings[1].Repair != RepairNode {
 		t.Errorf("%q", got)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
 )
@@ -53,12 +53,12 @@ func (f *Finding) AsFinding() finding.Finding {
 	return *f.typed
 }
 
-func (f *Finding) makeRow() legacy.VerifyRow {
-	return legacy.VerifyRow{Level: f.Severity, Code: f.Code, Object: f.Kind, Name: f.Name, Text: f.Text, Remedy: f.Remedy}
+func (f *Finding) makeRow() textform.VerifyRow {
+	return textform.VerifyRow{Level: f.Severity, Code: f.Code, Object: f.Kind, Name: f.Name, Text: f.Text, Remedy: f.Remedy}
 }
 
 // Error reports whether the finding is an error, which makes verify fail.
-func (f *Finding) Error() bool { return f.Severity == legacy.VerifyError }
+func (f *Finding) Error() bool { return f.Severity == textform.VerifyError }
 
 // Report is the result of verify.
 type Report struct {
@@ -80,18 +80,18 @@ func (r Report) OK() bool {
 
 // Line returns a line of the report in the form that the opcode requested.
 func (r Report) Line(severity, code, kind, name, text string) string {
-	return legacy.VerifyRow{Level: severity, Code: code, Object: kind, Name: name, Text: text}.FormatLine(r.codes)
+	return textform.VerifyRow{Level: severity, Code: code, Object: kind, Name: name, Text: text}.FormatLine(r.codes)
 }
 
 // RemedyMark begins the line with the remedy, which follows a finding in the report.
-const RemedyMark = legacy.VerifyRemedyPrefix
+const RemedyMark = textform.VerifyRemedyPrefix
 
 // addFinding records a finding, whose text is also its cause. Cause and remedies can be changed until
 // the next finding or line. After maxFindings, it only counts.
 func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	c.writePending()
 	if slices.Contains(c.opts.IgnoreErrors, code) {
-		severity = legacy.VerifyWarning
+		severity = textform.VerifyWarning
 	}
 	f := &Finding{Severity: severity, Code: code, Kind: kind, Name: name, Text: sanitizeText(text)}
 	f.typed = new(f.makeRow().AsFinding())

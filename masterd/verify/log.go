@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/state"
 )
 
@@ -47,23 +47,23 @@ func (c *check) writeRepeats() {
 	c.writePending()
 	for _, f := range c.unwritten.GroupByCause() {
 		f.Subjects = finding.About(finding.KindNode, f.ListNames(finding.KindNode)...) // readers of the log may not see people
-		row := legacy.VerifyRow{Level: legacy.VerifyError, Object: "cluster", Text: "more of the same, which --verbose lists: " + f.Summarize()}
+		row := textform.VerifyRow{Level: textform.VerifyError, Object: "cluster", Text: "more of the same, which --verbose lists: " + f.Summarize()}
 		if f.Severity == finding.Warning {
-			row.Level = legacy.VerifyWarning
+			row.Level = textform.VerifyWarning
 		}
 		if f.Severity == finding.OK {
-			row.Level = legacy.VerifyNotice
+			row.Level = textform.VerifyNotice
 		}
 		c.writeLine(row.FormatLine(false))
 	}
 }
 
 func (c *check) writeSection(format string, args ...any) {
-	c.writeLine(legacy.VerifySectionPrefix + fmt.Sprintf(format, args...))
+	c.writeLine(textform.VerifySectionPrefix + fmt.Sprintf(format, args...))
 }
 
 // writeRemark writes a notice that only explains other lines of the log.
-func (c *check) writeRemark(text string) { c.writeLine(legacy.VerifyNoticePrefix + text) }
+func (c *check) writeRemark(text string) { c.writeLine(textform.VerifyNoticePrefix + text) }
 
 // reportNotice records something that is no fault, and the people whom it names.
 func (c *check) reportNotice(text string, people ...string) {
@@ -89,5 +89,5 @@ func (c *check) reportNodeNotice(n *state.Node, text, detail string) {
 }
 
 func makeNotice(text string) finding.Finding {
-	return finding.Finding{Code: legacy.CodeVerifyNotice, Severity: finding.OK, Advisory: true, Text: sanitizeText(text)}
+	return finding.Finding{Code: textform.CodeVerifyNotice, Severity: finding.OK, Advisory: true, Text: sanitizeText(text)}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -35,8 +35,8 @@ func TestOnlyKnownRemedyOfNode(t *testing.T) {
 		"gnt-cluster modify --ssh-key-type=ecdsa; gnt-cluster destroy": false,
 	} {
 		f := newField(t)
-		f.at(3).BlockProblems = []string{"refused" + legacy.NodeRemedyPrefix + remedy}
-		if _, got := f.run(); len(got) != 1 || strings.Contains(got[0], legacy.NodeRemedyPrefix) == taken {
+		f.at(3).BlockProblems = []string{"refused" + textform.NodeRemedyPrefix + remedy}
+		if _, got := f.run(); len(got) != 1 || strings.Contains(got[0], textform.NodeRemedyPrefix) == taken {
 			t.Errorf("%s: %q", remedy, got)
 		}
 	}

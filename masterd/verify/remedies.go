@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
@@ -79,10 +79,10 @@ func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 
 // setRemedies replaces the repair and the default remedies of a finding.
 func (f *Finding) setRemedies(r Repair, remedies ...finding.Remedy) {
-	if len(legacy.FormatRemedies(remedies)) > maxRemedy { // a cut command would be useless
+	if len(textform.FormatRemedies(remedies)) > maxRemedy { // a cut command would be useless
 		remedies = []finding.Remedy{giveAdvice("the node reports too much to repeat here: check it yourself")}
 	}
-	f.Repair, f.typed.Remedies, f.Remedy = r, remedies, replaceUnprintable(legacy.FormatRemedies(remedies))
+	f.Repair, f.typed.Remedies, f.Remedy = r, remedies, replaceUnprintable(textform.FormatRemedies(remedies))
 }
 
 // setRemedy is setRemedies for advice that has no command.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 )
 
@@ -31,13 +31,13 @@ func (c *check) writeSummary() {
 		result = fmt.Sprintf("No errors%s. %s answered; %s%s rejected.", formatWarnings(causes[finding.Warning]),
 			formatCount(len(c.answers), "node"), logins, describeAttempts(c.count.refusedCalls+c.count.refusedLogins))
 	}
-	c.notices = append(c.notices, legacy.MakeVerifySummary(result))
-	c.writeLine(legacy.VerifySummaryTitle)
+	c.notices = append(c.notices, textform.MakeVerifySummary(result))
+	c.writeLine(textform.VerifySummaryTitle)
 	c.writeLine("  " + result)
 	if len(errs) > 0 {
 		f := slices.MinFunc(errs, func(a, b *Finding) int { return slices.Index(worst, a.Code) - slices.Index(worst, b.Code) })
-		c.writeLine(legacy.VerifyWorstPrefix + f.makeRow().Describe())
-		c.writeLine(legacy.VerifyAdvicePrefix + f.Remedy)
+		c.writeLine(textform.VerifyWorstPrefix + f.makeRow().Describe())
+		c.writeLine(textform.VerifyAdvicePrefix + f.Remedy)
 	}
 }
 

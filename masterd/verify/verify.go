@@ -16,7 +16,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
@@ -268,6 +268,6 @@ func (c *check) reportReadiness() {
 	report := health.AssessReadiness(s, nodes, c.now)
 	c.notices = append(c.notices, report.Notices...)
 	for _, f := range report.HidePeople().Notices {
-		c.writeRemark(f.Summarize() + "; " + legacy.FormatRemedies(f.Remedies))
+		c.writeRemark(f.Summarize() + "; " + textform.FormatRemedies(f.Remedies))
 	}
 }

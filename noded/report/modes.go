@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
 )
 
@@ -48,7 +48,7 @@ func (g guarded) wrong() fault.List {
 	}
 	var out fault.List
 	if info.Mode()&fs.ModeSymlink != 0 {
-		out = append(out, fault.Fault{Code: fault.SymbolicLink, Text: g.path + legacy.NodeSymbolicLink})
+		out = append(out, fault.Fault{Code: fault.SymbolicLink, Text: g.path + textform.NodeSymbolicLink})
 	} else if info.Mode().Perm()&^g.most != 0 {
 		out = append(out, fault.Fault{Code: fault.WrongMode, Text: fmt.Sprintf("%s has mode %04o, want at most %04o", g.path, info.Mode().Perm(), g.most)})
 	}

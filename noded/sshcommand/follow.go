@@ -9,7 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 )
@@ -24,7 +24,7 @@ const (
 	longestBackOff = 6 * time.Hour
 )
 
-var errUnderWay error = fault.Fault{Code: fault.SSHDTrial, Text: legacy.NodeSSHDTrial}
+var errUnderWay error = fault.Fault{Code: fault.SSHDTrial, Text: textform.NodeSSHDTrial}
 
 // Follow makes sshd ask noded or not, as the roster says. The caller must have written
 // authorized_keys by the last answer of Replaces. It must do so again if Follow returns

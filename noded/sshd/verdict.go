@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -36,7 +36,7 @@ func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor
 
 // Refusals returns ListFaults as texts.
 func (l *Logins) Refusals(asksNoded bool) []string {
-	return legacy.FormatBlockProblems(l.ListFaults(asksNoded))
+	return textform.FormatBlockProblems(l.ListFaults(asksNoded))
 }
 
 // ListFaults returns why sshd refuses candidates, each reason once. asksNoded says that sshd

@@ -12,7 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/paths"
 	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshcommand"
@@ -95,7 +95,7 @@ func (f *Files) Repairs() int {
 func (f *Files) Warnings() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Concat(f.keys.report.Unsafe, legacy.FormatBlockProblems(f.said.refusals))
+	return slices.Concat(f.keys.report.Unsafe, textform.FormatBlockProblems(f.said.refusals))
 }
 
 // Watched returns patterns of the files to watch for changes by others.

@@ -17,7 +17,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
@@ -48,7 +48,7 @@ func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.Client
 					return nil
 				}
 			}
-			return fault.Fault{Code: fault.UnknownHostKey, Text: fmt.Sprintf("its %s %s is not in the roster", legacy.LoginHostKey, ssh.FingerprintSHA256(key))}
+			return fault.Fault{Code: fault.UnknownHostKey, Text: fmt.Sprintf("its %s %s is not in the roster", textform.LoginHostKey, ssh.FingerprintSHA256(key))}
 		},
 	}
 }
@@ -102,7 +102,7 @@ var errConnect = errors.New("connect")
 // it calls use, unless that is nil. An sshd that has answered has time until ctx ends.
 func probeWith(ctx context.Context, t rpc.SSHTarget, user string, dial dialer, auth ssh.AuthMethod, use func(*ssh.Client) error) error {
 	if len(t.Keys) == 0 {
-		return fault.Fault{Code: fault.UnknownHostKey, Text: "the roster lists no " + legacy.LoginHostKey + " for this node"}
+		return fault.Fault{Code: fault.UnknownHostKey, Text: "the roster lists no " + textform.LoginHostKey + " for this node"}
 	}
 	to := netip.AddrPortFrom(t.Address, t.Port)
 	raw, err := openConnection(ctx, dial, to)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
@@ -22,10 +22,10 @@ import (
 const callTime = 5 * time.Second
 
 // errSlow ends a login that has used up its time.
-var errSlow error = fault.Fault{Code: fault.TooSlow, Text: legacy.LoginTooSlow}
+var errSlow error = fault.Fault{Code: fault.TooSlow, Text: textform.LoginTooSlow}
 
 // errBlocked says that sshd closed the connection before the handshake, on purpose.
-var errBlocked error = fault.Fault{Code: fault.Blocked, Text: legacy.LoginBlocked + " temporarily (PerSourcePenalties or MaxStartups)"}
+var errBlocked error = fault.Fault{Code: fault.Blocked, Text: textform.LoginBlocked + " temporarily (PerSourcePenalties or MaxStartups)"}
 
 // blockNotices are what sshd then sends instead of its version, from OpenSSH 9.8 on and before.
 var blockNotices = []string{"Not allowed at this time", "Exceeded MaxStartups"}

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/rpc"
 )
 
@@ -106,7 +106,7 @@ func classifyError(err error) fault.Code {
 	if f, ok := errors.AsType[fault.Fault](err); ok {
 		return f.Code
 	}
-	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok && e.What == legacy.LoginHostKey {
+	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok && e.What == textform.LoginHostKey {
 		return fault.UnknownHostKey
 	}
 	if errors.Is(err, io.EOF) || isRefusal(err) {
@@ -156,7 +156,7 @@ func (b *Bait) Sign(random io.Reader, data []byte) (*ssh.Signature, error) {
 }
 
 // errNoAnswer says that a login worked, but no command did.
-var errNoAnswer error = fault.Fault{Code: fault.NoCommand, Text: "root can log in, and " + legacy.LoginNoCommand}
+var errNoAnswer error = fault.Fault{Code: fault.NoCommand, Text: "root can log in, and " + textform.LoginNoCommand}
 
 // maxSaid limits how much of an answer is kept, in bytes.
 const maxSaid = 16 << 10

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
 	"rolekey/internal/slack"
 	"rolekey/internal/unitctl"
@@ -48,7 +48,7 @@ func (r *Reloader) listUnloaded() []rpc.UnitReport {
 	for _, name := range slices.Sorted(maps.Keys(r.units)) {
 		switch u := r.units[name]; {
 		case u.needsReload():
-			list = append(list, u.describeActivity(&u.reload, legacy.UnitDue))
+			list = append(list, u.describeActivity(&u.reload, textform.UnitDue))
 		case r.needsRestart(u):
 			list = append(list, r.describeRestart(u))
 		}
@@ -67,7 +67,7 @@ func (r *Reloader) describeRestart(u *unit) rpc.UnitReport {
 	if r.isInTurn(u) {
 		return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: "it is being restarted", Pending: true, Restart: true}
 	}
-	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, legacy.UnitDue))
+	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, textform.UnitDue))
 	report.Restart, report.Blocked = true, report.Pending && u.turn.blocked
 	return report
 }

@@ -204,7 +204,7 @@ var pure = map[string]string{
 	"cluster":                   "the domain's words are values",
 	"internal/clocks":           "every surface blames the same clock",
 	"internal/finding":          "every display shows the same findings",
-	"internal/finding/legacy":   "it converts between findings and text",
+	"internal/finding/textform": "it converts between findings and text",
 	"internal/grants":           "every replica and every node must derive the same",
 	"internal/settings":         "every replica must check the same",
 	"masterd/state":             "every replica must compute the same",

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// legacyFile writes and parses the texts by which releases up to 0.3.0 decide.
-const legacyFile = "internal/finding/legacy/legacy.go"
+// textformFile writes and parses the messages whose wording is protocol.
+const textformFile = "internal/finding/textform/textform.go"
 
 // readsOtherText lists the files that match words which are not Rolekey's messages, and whose they are.
 var readsOtherText = map[string]string{
@@ -150,8 +150,8 @@ func TestNoDecisionByWording(t *testing.T) {
 				continue
 			}
 			matching[s.path] = true
-			if s.path != legacyFile && readsOtherText[s.path] == "" {
-				t.Errorf("%s:%d decides by wording: use a code or a member; what an older release wrote is parsed in %s", s.path, fset.Position(n.Pos()).Line, legacyFile)
+			if s.path != textformFile && readsOtherText[s.path] == "" {
+				t.Errorf("%s:%d decides by wording: use a code or a member; what an older release wrote is parsed in %s", s.path, fset.Position(n.Pos()).Line, textformFile)
 			}
 		}
 	}

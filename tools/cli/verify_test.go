@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/inspect"
 )
@@ -27,7 +27,7 @@ func storeVerifyFindings(t *testing.T, severity finding.Severity) *machine {
 			Remedies: []finding.Remedy{finding.RunOnNode(node, "noded check")},
 		})
 	}
-	u.Findings = append(u.Findings, legacy.MakeVerifySummary("The result."))
+	u.Findings = append(u.Findings, textform.MakeVerifySummary("The result."))
 	m.ends(u)
 	return m
 }

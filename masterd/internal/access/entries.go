@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 )
@@ -90,7 +90,7 @@ func mergeExposures(all []exposure) remaining.Entry {
 		e.Brief = new(safetext.Line(*f.brief))
 	}
 	e.Remedies = mergeRemedies(lead, selectIDsToDismiss(e, lead, details))
-	e.Remedy = safetext.Line(legacy.FormatRemedies(e.Remedies))
+	e.Remedy = safetext.Line(textform.FormatRemedies(e.Remedies))
 	return e
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/task"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -87,7 +87,7 @@ func (r *Run) CancelOvertaken(ctx context.Context) error {
 
 // cancelAll cancels jobs at the same time, so that a full queue does not delay the revocation.
 func (r *Run) cancelAll(ctx context.Context, list []cancellation) error {
-	line := state.LogLine{Text: legacy.FormatCanceledBy(r.Job.ID)}
+	line := state.LogLine{Text: textform.FormatCanceledBy(r.Job.ID)}
 	errs := task.Map(list, task.Unlimited, func(c cancellation) error {
 		u := state.JobUpdate{ID: c.job.ID, Status: state.JobCanceled, Log: []state.LogLine{line}}
 		if _, err := r.Change(ctx, state.KindJobUpdate, u); !isTooLate(err) {
@@ -108,7 +108,7 @@ func (r *Run) ListCanceled() (texts []string) {
 			ids = append(ids, c.job.ID)
 		}
 	}
-	line := legacy.FormatCanceledBy(r.Job.ID)
+	line := textform.FormatCanceledBy(r.Job.ID)
 	isLine := func(e state.LogEntry) bool { return e.Text == line }
 	for id, j := range s.Jobs {
 		if j.Status == state.JobCanceled && slices.ContainsFunc(slices.Concat(j.Log...), isLine) {

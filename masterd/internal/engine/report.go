@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/ops"
@@ -75,7 +75,7 @@ func (r *Run) ReportWithResult(f finding.Finding, kind, value string) {
 	f.Severity = cmp.Or(f.Severity, finding.Warning)
 	f.Advisory = f.Advisory || r.DryRun || ops.Lookup(r.Body()).Has(ops.CompletesLater)
 	if r.addReport(report{Finding: f, op: r.Index, ofStep: !f.Advisory && r.HasCommitted(), result: [2]string{kind, value}}) {
-		r.Log(legacy.FormatJobLine(f, describeFinding(f)))
+		r.Log(textform.FormatJobLine(f, describeFinding(f)))
 	}
 }
 
@@ -195,7 +195,7 @@ func describeFinding(f finding.Finding) string {
 		line += ". This ends by " + FormatExpiry(f.Until)
 	}
 	if len(f.Remedies) > 0 {
-		line += ". Remedy: " + legacy.FormatRemedies(f.Remedies)
+		line += ". Remedy: " + textform.FormatRemedies(f.Remedies)
 	}
 	return safetext.Line(line)
 }

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -74,9 +74,9 @@ func (r *Run) ReportSpread(s Spread) {
 	if r.AdjustSpread != nil {
 		s = r.AdjustSpread(s)
 	}
-	text := legacy.FormatSpread(s.Done, s.All) + describeOffline(r.State())
+	text := textform.FormatSpread(s.Done, s.All) + describeOffline(r.State())
 	for _, u := range s.Unreachable {
-		text += legacy.FormatLateNode(u.Node, u.Code, u.Answer, describeBounds(u))
+		text += textform.FormatLateNode(u.Node, u.Code, u.Answer, describeBounds(u))
 	}
 	r.Update.Progress = append(r.Update.Progress, safetext.Shorten(text, state.MaxLogText))
 	r.recordUnreachable(s)
@@ -142,7 +142,7 @@ func (r *Run) recordUnreachable(s Spread) {
 	}
 	r.LastSpread = s
 	for _, note := range s.Notes {
-		r.ReportWarning("overruled", nil, legacy.TrimNotePrefix(note))
+		r.ReportWarning("overruled", nil, textform.TrimNotePrefix(note))
 	}
 }
 

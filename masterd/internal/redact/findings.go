@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )
@@ -81,7 +81,7 @@ func (f Filter) mustHide(one finding.Finding) bool {
 	if one.Code == removedMachine { // it says whose keys the machine accepts
 		return true
 	}
-	texts := []string{one.Text, legacy.FormatRemedies(one.Remedies)}
+	texts := []string{one.Text, textform.FormatRemedies(one.Remedies)}
 	for _, s := range one.Subjects {
 		texts = append(texts, s.Name, s.Detail)
 	}

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -88,13 +88,13 @@ func keepNodeResults(result json.RawMessage) json.RawMessage {
 // hideIncompletePeople hides the people whom a renewal names. The result stays incomplete.
 func hideIncompletePeople(result json.RawMessage) json.RawMessage {
 	isPerson := func(p [2]string) bool {
-		return p[0] == opcode.ResultIncomplete && legacy.IsIncompletePerson(p[1])
+		return p[0] == opcode.ResultIncomplete && textform.IsIncompletePerson(p[1])
 	}
 	var pairs [][2]string
 	if json.Unmarshal(result, &pairs) != nil || !slices.ContainsFunc(pairs, isPerson) {
 		return result
 	}
-	return encode(append(slices.DeleteFunc(pairs, isPerson), [2]string{opcode.ResultIncomplete, legacy.FormatIncompletePerson(Hidden)}))
+	return encode(append(slices.DeleteFunc(pairs, isPerson), [2]string{opcode.ResultIncomplete, textform.FormatIncompletePerson(Hidden)}))
 }
 
 func encode[T any](texts T) json.RawMessage {

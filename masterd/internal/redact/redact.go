@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -54,11 +54,11 @@ func (f Filter) HideInLine(text string) string {
 	if !f.isAboutPerson(text) {
 		return text
 	}
-	return legacy.ReplaceLineText(text, Hidden)
+	return textform.ReplaceLineText(text, Hidden)
 }
 
 func (f Filter) isAboutPerson(text string) bool {
-	return legacy.MentionsPerson(text) || f.namesPerson(text)
+	return textform.MentionsPerson(text) || f.namesPerson(text)
 }
 
 // namesPerson reports whether a name is a word of the text.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -66,7 +66,7 @@ func (s Status) isUsing(t state.RestartTurn) bool {
 
 // IsPending reports whether a unit's reload or restart is under way, and nothing has failed.
 // Releases before 0.3.0 say that in Problem.
-func IsPending(u rpc.UnitReport) bool { return u.Pending || legacy.IsUnitDue(u.Problem) }
+func IsPending(u rpc.UnitReport) bool { return u.Pending || textform.IsUnitDue(u.Problem) }
 
 // HasDied reports whether a unit ended at its last reload or restart, and has not run since.
 func HasDied(r *rpc.GrantsReport, unit string) bool {

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
@@ -230,7 +230,7 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 		return s.withProgress(failed, "its restart waits: "+quoteNode(u.Problem))
 	case u.Pending && u.Restart:
 		return s.withProgress(queued, "its restart is under way")
-	case u.Pending || legacy.IsUnitDue(u.Problem):
+	case u.Pending || textform.IsUnitDue(u.Problem):
 		return s.withProgress(pending, "its reload is under way")
 	}
 	return s.withProgress(failed, "it has not loaded its files: "+quoteNode(u.Problem))

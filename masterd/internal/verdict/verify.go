@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/opcode"
@@ -68,7 +68,7 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	for _, f := range found {
 		repaired := v.OK && f.Severity == finding.Error
 		misdated := f.Code == codeClusterCert && j.End.Sub(h.Now) > maxVerifyLead
-		if f.Code == legacy.CodeVerifySummary {
+		if f.Code == textform.CodeVerifySummary {
 			v.Summary = safetext.Line(f.Text) + "."
 		} else if f.Severity.Rank() > finding.Busy.Rank() && !repaired && !misdated && !isWatched(f, h) && !isOver(f, h.Now, removed) {
 			f.Text += " (last verify)"

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 )
 
@@ -44,7 +44,7 @@ func (r remedies) formatLine() string {
 	if len(r) == 1 && r[0].Command != "" && r[0].Condition != "" {
 		return r[0].Command + "  # " + r[0].Condition
 	}
-	return legacy.FormatRemedies(r)
+	return textform.FormatRemedies(r)
 }
 
 // appendLines returns a command that appends lines to a file.

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/rpc"
 	"rolekey/tools/internal/output"
 )
@@ -21,7 +21,7 @@ type Call func(verb, path string, req, resp any) error
 // Fetch has the running daemon check its machine.
 func Fetch(req rpc.CheckRequest, call Call) (reply rpc.CheckReply, err error) {
 	err = call(http.MethodPost, rpc.LocalCheck, req, &reply)
-	if cluster.CodeOf(err) == cluster.CodeUnavailable && legacy.IsUnknownLocalCall(err) {
+	if cluster.CodeOf(err) == cluster.CodeUnavailable && textform.IsUnknownLocalCall(err) {
 		err = cluster.Errorf(cluster.CodeUnavailable, "the noded that runs is of an older release, which has no checks").
 			WithHint("systemctl restart rolekey-noded rolekey-masterd; then: noded check")
 	}

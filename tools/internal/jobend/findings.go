@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -100,7 +100,7 @@ func (j *Job) deriveAccess() finding.List {
 	for i, e := range entries {
 		isLate := slices.ContainsFunc(j.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
 		isPersonOnLateNode := isLate && e.Holder.Kind == remaining.Person
-		isIncomplete := slices.Contains(incomplete, cmp.Or(string(e.Node), legacy.WholeCluster))
+		isIncomplete := slices.Contains(incomplete, cmp.Or(string(e.Node), textform.WholeCluster))
 		isAwaited := isPersonOnLateNode || isIncomplete
 		list[i].Advisory = list[i].Advisory || !isAwaited
 	}
@@ -112,7 +112,7 @@ func (j *Job) deriveAccess() finding.List {
 func (j *Job) deriveResults(access finding.List) (list finding.List) {
 	explained := selectOpen(access).ListNames(finding.KindNode)
 	for _, value := range j.ListIncomplete() {
-		subject, omitted := legacy.ParseIncomplete(value)
+		subject, omitted := textform.ParseIncomplete(value)
 		f := finding.Finding{
 			Code: "incomplete", Severity: finding.Warning, Omitted: omitted,
 			Text: "a part of the change is not done",
@@ -145,7 +145,7 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 // deriveWarnings parses the warnings and notices in the job's log. All of them are advisory.
 func (j *Job) deriveWarnings() (list finding.List) {
 	for _, line := range dropRepeats(j.Log) {
-		if f, ok := legacy.ParseJobLine(line); ok {
+		if f, ok := textform.ParseJobLine(line); ok {
 			list = append(list, f)
 		}
 	}

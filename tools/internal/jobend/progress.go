@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/tools/internal/output"
 )
 
@@ -14,15 +14,15 @@ import (
 // a count of nodes. Render reports those, so a command does not print them while its job runs.
 // They are recognized by their first words.
 func IsKeptForEnd(line string) bool {
-	_, isFinding := legacy.ParseJobLine(line)
-	_, isResult := legacy.ParseResultLine(line)
-	_, isSpread := legacy.ParseSpread(line)
+	_, isFinding := textform.ParseJobLine(line)
+	_, isResult := textform.ParseResultLine(line)
+	_, isSpread := textform.ParseSpread(line)
 	return isFinding || isResult || isSpread
 }
 
 func (j *Job) listResultLines() (lines []string) {
 	for _, line := range dropRepeats(j.Log) {
-		if text, ok := legacy.ParseResultLine(line); ok {
+		if text, ok := textform.ParseResultLine(line); ok {
 			lines = append(lines, text)
 		}
 	}
@@ -33,7 +33,7 @@ func (j *Job) listResultLines() (lines []string) {
 // or "". With omitsCount, it returns only the offline nodes, which it parses from that line.
 func (j *Job) describeNodeCount(omitsCount bool) string {
 	for _, p := range slices.Backward(j.Progress) {
-		switch offline, ok := legacy.ParseSpread(p.Text); {
+		switch offline, ok := textform.ParseSpread(p.Text); {
 		case !ok:
 		case !omitsCount:
 			return LocalizeTimes(p.Text)

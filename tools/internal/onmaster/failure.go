@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 )
 
 const (
@@ -67,7 +67,7 @@ func describeFailure(to login, exit int, said string) *cluster.Error {
 
 // explainLogin says why the relay has not run after a login.
 func explainLogin(to login, said string) *cluster.Error {
-	if legacy.IsUnknownCommand(said, RelayCommand) {
+	if textform.IsUnknownCommand(said, RelayCommand) {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s runs a release of Rolekey before 0.3.0, which does not serve --on-master", to.host).
 			WithHint("upgrade it, or log in to the master and run the command there")
 	}

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
@@ -29,7 +29,7 @@ import (
 // findings for what is left and what was repaired.
 // It notes no steps: the next master verifies again, and every repair may be repeated.
 func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report verify.Report) (bool, finding.List, error) {
-	r.Log(legacy.VerifySectionPrefix + "Repairing")
+	r.Log(textform.VerifySectionPrefix + "Repairing")
 	if err := r.FlushLog(ctx); err != nil {
 		return false, nil, err
 	}
@@ -57,10 +57,10 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 	if !r.DryRun {
 		put := len(cured.GroupByCause())
 		summary := summarizeRepairs(put, put+len(left.GroupByCause()), m.hasQueued)
-		r.Log(legacy.VerifySummaryTitle)
+		r.Log(textform.VerifySummaryTitle)
 		r.Log("  " + summary)
-		found = slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Code == legacy.CodeVerifySummary })
-		found = append(found, legacy.MakeVerifySummary(summary))
+		found = slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Code == textform.CodeVerifySummary })
+		found = append(found, textform.MakeVerifySummary(summary))
 	}
 	return whole, found, r.FlushLog(ctx)
 }
@@ -106,7 +106,7 @@ func (m *repairer) logRow(level string, f *verify.Finding, text string) {
 
 // addOutcome records what a repair has come to for the object of a finding.
 func (m *repairer) addOutcome(level string, f *verify.Finding, text string, remedies ...finding.Remedy) {
-	outcome := legacy.VerifyRow{Level: level, Code: f.Code, Object: f.Kind, Name: f.Name, Text: safetext.Shorten(text, state.MaxLogText)}.AsFinding()
+	outcome := textform.VerifyRow{Level: level, Code: f.Code, Object: f.Kind, Name: f.Name, Text: safetext.Shorten(text, state.MaxLogText)}.AsFinding()
 	outcome.Remedies = remedies
 	m.outcomes = append(m.outcomes, outcome)
 }
@@ -139,7 +139,7 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 		}
 		if what, do := m.planRepair(f); m.r.DryRun {
 			m.r.LogDryRun("see to it that " + what + " (" + nameSubject(f) + ")")
-			m.addOutcome(legacy.VerifyNotice, f, "a repair would see to it that "+what)
+			m.addOutcome(textform.VerifyNotice, f, "a repair would see to it that "+what)
 			m.done[key] = nil
 		} else {
 			m.done[key] = do(ctx)
@@ -169,17 +169,17 @@ func (m *repairer) logOnce(level string, f *verify.Finding, text string) bool {
 // reportRepair says what has become of a finding, and reports whether it was seen to be gone.
 func (m *repairer) reportRepair(f *verify.Finding) bool {
 	what, _ := m.planRepair(f)
-	level, failure := legacy.VerifyWarning, ""
+	level, failure := textform.VerifyWarning, ""
 	switch err := m.done[identifyRepair(f)]; {
 	case f.Repair == verify.RepairNone:
-		m.logRow(legacy.VerifyNotice, f, "not repaired: "+f.Remedy)
+		m.logRow(textform.VerifyNotice, f, "not repaired: "+f.Remedy)
 		return false
 	case m.r.DryRun:
 		return false
 	case err != nil:
 		failure = fmt.Sprintf("not repaired: %s: %v", what, err)
 	case needsJob(f.Repair):
-		level, failure, m.hasQueued = legacy.VerifyNotice, "not repaired yet: "+what, true
+		level, failure, m.hasQueued = textform.VerifyNotice, "not repaired yet: "+what, true
 		defer m.reportRest(f)
 	default:
 		failure = m.second.explainFailure(f)
@@ -190,8 +190,8 @@ func (m *repairer) reportRepair(f *verify.Finding) bool {
 		}
 		return false
 	}
-	m.logOnce(legacy.VerifyRepaired, f, what)
-	m.addOutcome(legacy.VerifyRepaired, f, "repaired: "+what)
+	m.logOnce(textform.VerifyRepaired, f, what)
+	m.addOutcome(textform.VerifyRepaired, f, "repaired: "+what)
 	m.reportRest(f)
 	return true
 }
@@ -199,9 +199,9 @@ func (m *repairer) reportRepair(f *verify.Finding) bool {
 // reportRest names the step that a repair leaves to the administrator, if there is one.
 func (m *repairer) reportRest(f *verify.Finding) {
 	if f.Rest != "" {
-		m.logRow(legacy.VerifyNotice, f, "left to do by hand: "+f.Rest)
+		m.logRow(textform.VerifyNotice, f, "left to do by hand: "+f.Rest)
 		remedies := f.AsFinding().Remedies // the last one is that step
-		m.addOutcome(legacy.VerifyWarning, f, "a step is left to do by hand after the repair", remedies[max(len(remedies)-1, 0):]...)
+		m.addOutcome(textform.VerifyWarning, f, "a step is left to do by hand after the repair", remedies[max(len(remedies)-1, 0):]...)
 	}
 }
 

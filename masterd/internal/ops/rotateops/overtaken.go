@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
@@ -147,7 +147,7 @@ func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command str
 	about, result, loss := finding.AboutNode(h.Name, ""), h.Name, "has lost its SSH access"
 	switch {
 	case h.Kind == remaining.Person:
-		about, result, loss = finding.About(finding.KindPerson, h.Name), legacy.FormatIncompletePerson(h.Name), "access was revoked"
+		about, result, loss = finding.About(finding.KindPerson, h.Name), textform.FormatIncompletePerson(h.Name), "access was revoked"
 	case h.Kind != remaining.Node:
 		about, result, loss = nil, engine.WholeCluster, "The shared SSH key has lost its reach"
 	case i&asCandidate != 0:

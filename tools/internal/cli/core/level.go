@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -25,7 +25,7 @@ func (a *App) RequireLevel(ctx context.Context, subject string, level int) error
 
 // ExplainUnknownPath replaces the answer of an earlier release that lacks the path of a command.
 func ExplainUnknownPath(err error, command string) error {
-	if e, ok := errors.AsType[*cluster.Error](err); ok && legacy.IsUnknownPath(e.Message) {
+	if e, ok := errors.AsType[*cluster.Error](err); ok && textform.IsUnknownPath(e.Message) {
 		return cluster.Errorf(cluster.CodeConflict, "The master runs a release without %s", command).WithHint("upgrade rolekey on all nodes")
 	}
 	return err

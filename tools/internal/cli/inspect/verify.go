@@ -13,7 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
@@ -26,7 +26,7 @@ import (
 )
 
 // VerifyRow is an error, a warning or a repair in the form of --error-codes.
-type VerifyRow = legacy.VerifyRow
+type VerifyRow = textform.VerifyRow
 
 // VerifyReport is the JSON of gnt-cluster verify.
 type VerifyReport struct {
@@ -41,7 +41,7 @@ type VerifyReport struct {
 	Summary   []string       `json:"summary"`
 	Findings  finding.List   `json:"findings"` // one for each cause
 
-	log    legacy.VerifyLog
+	log    textform.VerifyLog
 	result finding.List // the finding with the summary, if there is one
 }
 
@@ -50,14 +50,14 @@ type VerifyReport struct {
 func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
 	found := j.Findings
 	if found == nil {
-		found = legacy.ParseVerifyLog(r.Lines)
+		found = textform.ParseVerifyLog(r.Lines)
 	}
-	if r.result = found.SelectCode(legacy.CodeVerifySummary); len(r.result) == 0 { // the list is shortened
-		r.result = legacy.ParseVerifyLog(r.Lines).SelectCode(legacy.CodeVerifySummary)
+	if r.result = found.SelectCode(textform.CodeVerifySummary); len(r.result) == 0 { // the list is shortened
+		r.result = textform.ParseVerifyLog(r.Lines).SelectCode(textform.CodeVerifySummary)
 	}
-	r.Findings = slices.DeleteFunc(found.GroupByCause(), func(f finding.Finding) bool { return f.Code == legacy.CodeVerifySummary })
+	r.Findings = slices.DeleteFunc(found.GroupByCause(), func(f finding.Finding) bool { return f.Code == textform.CodeVerifySummary })
 	r.OK = !hasVerifyErrors(j) && (repaired || found.FindWorst() != finding.Error)
-	r.Errors, r.Warnings, r.Repaired = r.selectRows(legacy.VerifyError), r.selectRows(legacy.VerifyWarning), r.selectRows(legacy.VerifyRepaired)
+	r.Errors, r.Warnings, r.Repaired = r.selectRows(textform.VerifyError), r.selectRows(textform.VerifyWarning), r.selectRows(textform.VerifyRepaired)
 	r.Remaining, r.Summary = j.Remaining, append([]string{}, r.log.Summary...)
 }
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/tools/internal/cli/core"
 )
 
@@ -39,7 +39,7 @@ func decodeFailure(result json.RawMessage, text string) error {
 		return nil
 	}
 	msg := fmt.Sprint(args[0])
-	hint := legacy.ParseJobHint(text, msg)
+	hint := textform.ParseJobHint(text, msg)
 	if kind == "OpPrereqError" && len(args) == 2 {
 		return &core.PrereqError{Class: fmt.Sprint(args[1]), Text: msg, Hint: hint}
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"
@@ -118,7 +118,7 @@ func ShortenEnding(a *core.App, e *jobend.Ending) bool {
 		return false
 	}
 	e.Job.Progress = slices.DeleteFunc(slices.Clone(e.Job.Progress), func(p wire.Progress) bool {
-		offline, _ := legacy.ParseSpread(p.Text)
+		offline, _ := textform.ParseSpread(p.Text)
 		return offline == ""
 	})
 	return true

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/remaining"
@@ -130,7 +130,7 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 		if mayStillRun := isCutOff || out.Job != 0 && core.MayLackMaster(err); mayStillRun {
 			return reportTeamError(a, TeamRefused{}, err)
 		}
-		if !legacy.IsTeamOutdated(err.Error()) || f.version != "" || plans == maxTeamPlans {
+		if !textform.IsTeamOutdated(err.Error()) || f.version != "" || plans == maxTeamPlans {
 			return explainRefusedTeam(ctx, a, file, err)
 		}
 		a.PrintNote("Another job has changed the list first. The file is compared with it again.")
@@ -174,7 +174,7 @@ func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 	for _, e := range plan.Remaining {
 		isLate := slices.ContainsFunc(plan.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
 		if (remaining.List{e}).IsPending() && !isLate {
-			out.Incomplete = append(out.Incomplete, cmp.Or(string(e.Node), legacy.WholeCluster))
+			out.Incomplete = append(out.Incomplete, cmp.Or(string(e.Node), textform.WholeCluster))
 		}
 	}
 	out.Incomplete = slices.Compact(slices.Sorted(slices.Values(out.Incomplete)))

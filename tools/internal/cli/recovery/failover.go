@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
@@ -77,7 +77,7 @@ func runFailover(ctx context.Context, a *core.App, to string) error {
 // convertToGanetiError gives the refusal of a node that is the master already Ganeti's error class.
 func convertToGanetiError(err error) error {
 	var e *cluster.Error
-	if errors.As(err, &e) && e.Code == cluster.CodeConflict && legacy.IsAlreadyMaster(e.Message) {
+	if errors.As(err, &e) && e.Code == cluster.CodeConflict && textform.IsAlreadyMaster(e.Message) {
 		return &core.PrereqError{Class: "wrong_input", Text: e.Message}
 	}
 	return err

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -64,7 +64,7 @@ func (s *survey) checkSoftware(n node) []Problem {
 		l.addIf(!o.Uncertain, o.Text, o.Remedy)
 	}
 	for _, obstacle := range n.facts.Obstacles {
-		text, remedy := legacy.ParseObstacle(obstacle)
+		text, remedy := textform.ParseObstacle(obstacle)
 		isNew := n.statusErr == nil && n.status.State != stateRemoved // otherwise checkMembership has it
 		l.addIf(isNew, text, cmp.Or(remedy, "see rolekey noded check on the node"))
 	}

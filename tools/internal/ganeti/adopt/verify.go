@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/task"
 	"rolekey/tools/internal/ganeti/machinekeys"
 )
@@ -48,7 +48,7 @@ func (f verifyRow) String() string {
 	if f.Object == "cluster" {
 		f.Name = "" // Ganeti's format has "None" there
 	}
-	return legacy.FormatObstacle(strings.TrimSpace(f.Code+" "+f.Name)+": "+f.Text, f.Remedy)
+	return textform.FormatObstacle(strings.TrimSpace(f.Code+" "+f.Name)+": "+f.Text, f.Remedy)
 }
 
 // verifyCluster stores a report, without which verify would fail, and adds verify's findings to the result.

@@ -14,7 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
 	"rolekey/tools/internal/daemonsocket"
@@ -114,7 +114,7 @@ func (l *Local) AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]
 func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 	var status rpc.StatusReply
 	if err := l.callNoded(ctx, http.MethodGet, rpc.LocalStatus, nil, &status); err != nil {
-		f.Obstacles = []string{legacy.FormatObstacle(fmt.Sprintf("noded does not answer (%v)", err), "systemctl enable --now rolekey-noded rolekey-masterd")}
+		f.Obstacles = []string{textform.FormatObstacle(fmt.Sprintf("noded does not answer (%v)", err), "systemctl enable --now rolekey-noded rolekey-masterd")}
 		owner, err := l.findOwner()
 		if !owner.Cluster.IsZero() {
 			f.Member = owner.Cluster.String()
@@ -125,7 +125,7 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 	case "member":
 		f.Member = status.Cluster.String()
 	case "removed":
-		f.Member, f.Obstacles = status.Cluster.String(), []string{legacy.FormatObstacle("the machine was removed from its Rolekey cluster", "noded leave --yes")}
+		f.Member, f.Obstacles = status.Cluster.String(), []string{textform.FormatObstacle("the machine was removed from its Rolekey cluster", "noded leave --yes")}
 	default:
 		f.Obstacles = l.listObstacles(ctx)
 	}
@@ -139,7 +139,7 @@ func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
 	}
 	for _, finding := range reply.Findings {
 		if finding.Severity == rpc.CheckFatal {
-			obstacles = append(obstacles, legacy.FormatObstacle(finding.Text, finding.Remedy))
+			obstacles = append(obstacles, textform.FormatObstacle(finding.Text, finding.Remedy))
 		}
 	}
 	return obstacles

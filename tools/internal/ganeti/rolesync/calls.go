@@ -11,7 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
@@ -83,7 +83,7 @@ func listActiveJobs(ctx context.Context, c *apiclient.Client) (ids []int64, err 
 			return nil, errors.New("read the list of jobs: a row has not two cells")
 		}
 		id, _ := row[0][1].(float64)
-		if actor, _ := row[1][1].(string); legacy.IsGanetiSyncActor(actor) {
+		if actor, _ := row[1][1].(string); textform.IsGanetiSyncActor(actor) {
 			ids = append(ids, int64(id))
 		}
 	}

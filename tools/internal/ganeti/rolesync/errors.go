@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/tools/internal/apiclient"
 )
 
@@ -52,5 +52,5 @@ func Describe(err error) string {
 }
 
 func joinLines(text string) string {
-	return strings.Join(strings.Fields(legacy.DropJobHint(text)), " ")
+	return strings.Join(strings.Fields(textform.DropJobHint(text)), " ")
 }

@@ -7,7 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -44,7 +44,7 @@ func FormatFinding(f finding.Finding) string {
 		text += " (" + strings.Join(details, "; ") + ")"
 	}
 	if len(f.Remedies) > 0 {
-		text += "; " + legacy.FormatRemedies(f.Remedies)
+		text += "; " + textform.FormatRemedies(f.Remedies)
 	}
 	return text
 }

@@ -3,7 +3,7 @@ package status
 import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -11,7 +11,7 @@ import (
 func (r Report) ListRecords() []wire.GanetiFinding {
 	records := []wire.GanetiFinding{}
 	for _, f := range r.Findings {
-		record := wire.GanetiFinding{Code: wire.GanetiCode(f.Code), Warning: f.Severity == finding.Warning, Text: f.Text, Remedy: legacy.FormatRemedies(f.Remedies)}
+		record := wire.GanetiFinding{Code: wire.GanetiCode(f.Code), Warning: f.Severity == finding.Warning, Text: f.Text, Remedy: textform.FormatRemedies(f.Remedies)}
 		for _, node := range f.Subjects { // at most one
 			if record.Node = cluster.Name(node.Name); node.Detail != "" {
 				record.Text += ": " + node.Detail

@@ -1,9 +1,10 @@
-// Package legacy writes and parses the forms of text by which releases up to 0.3.0 exchange
-// findings in RPC, in the remote API and in the logs of jobs. These forms are protocol, and must not
-// be reworded: an older master or command would report a false success.
+// Package textform writes and parses the fixed forms of text in RPC, in the remote API and in the
+// logs of jobs. Releases up to 0.3.0 exchange findings only in these forms, and the current release
+// parses some of its own, too, such as the rows of verify and the line "effective on ...". So the
+// forms are protocol, and must not be reworded: a master or command could report a false success.
 //
 // No other package decides by the wording of a message; tests/floors checks that.
-package legacy
+package textform
 
 import (
 	"cmp"
