@@ -31,7 +31,7 @@ func IsRetryable(err error) bool { return errors.As(err, new(*retryableError)) }
 // retryableError is an error that may disappear by itself.
 type retryableError struct {
 	error
-	within time.Duration // how long to keep trying, counted from the first failure
+	within time.Duration // how long to keep trying
 	unsure bool          // the request may have been carried out, and its answer lost
 }
 
@@ -41,8 +41,11 @@ func (e *retryableError) Unwrap() error { return e.error }
 // Retry calls try until it returns nil or an error that is not retryable, or until the time limit
 // of the latest error has passed. Once an attempt may have been executed, repeated is true in all
 // later ones, and try must decide whether it is safe to go on.
+//
+// The time counts from the first failure, and again from the first attempt that may have been
+// executed, so that try can find out what became of it.
 func Retry(ctx context.Context, try func(repeated bool) error) error {
-	var firstFailure time.Time
+	var start time.Time
 	repeated := false
 	backoff := task.Backoff{First: 10 * time.Millisecond, Max: maxRetryPause}
 	for pause := backoff.First; ; pause = backoff.Next(pause) {
@@ -51,11 +54,12 @@ func Retry(ctx context.Context, try func(repeated bool) error) error {
 		if !ok {
 			return err
 		}
+		isFirstUnsure := retryable.unsure && !repeated
 		repeated = repeated || retryable.unsure
-		if firstFailure.IsZero() {
-			firstFailure = time.Now()
+		if start.IsZero() || isFirstUnsure {
+			start = time.Now()
 		}
-		if time.Since(firstFailure) >= retryable.within {
+		if time.Since(start) >= retryable.within {
 			return retryable.error
 		}
 		if task.Pause(ctx, pause) != nil {

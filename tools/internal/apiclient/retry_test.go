@@ -2,9 +2,12 @@ package apiclient
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"rolekey/masterd/rapi/wire"
 )
@@ -29,4 +32,22 @@ func TestJobOutlivesItsServer(t *testing.T) {
 	if err := c.PollJob(t.Context(), "/2/jobs/1/wait", nil, &reply, true); err != nil || reply == nil || c.base != c.candidates[1] {
 		t.Errorf("%+v, %v, at the end from %s", reply, err, c.base)
 	}
+}
+
+// An answer that is lost after a long election is followed up like any other.
+func TestLateLostAnswerIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		elected := time.Now().Add(2 * SilenceLimit)
+		wasRepeated := false
+		err := Retry(t.Context(), func(repeated bool) error {
+			wasRepeated = repeated
+			if time.Now().Before(elected) {
+				return MarkRetryable(errSilent, UnavailableLimit)
+			}
+			return &retryableError{error: io.EOF, within: SilenceLimit, unsure: true}
+		})
+		if took := time.Since(elected); err != io.EOF || !wasRepeated || took > SilenceLimit+2*maxRetryPause {
+			t.Errorf("after %s: %v; repeated: %t", took, err, wasRepeated)
+		}
+	})
 }
