@@ -58,7 +58,7 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 		return do(nodes[0])
 	}
 	code := core.ExitOK
-	for _, node := range nodes {
+	for i, node := range nodes {
 		err := do(node)
 		if err == nil {
 			continue
@@ -73,6 +73,9 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 			code = nodeCode
 		}
 		if ctx.Err() != nil {
+			for _, skipped := range nodes[i+1:] {
+				a.PrintWarning("Node %s: not changed, because the command was interrupted", skipped)
+			}
 			break
 		}
 	}
