@@ -39,6 +39,8 @@ func (l *auditLine) composeSentence(s *state.State, self cluster.Name) string {
 // nameSubject returns who acted, for the start of a sentence. Names keep their case.
 func (l *auditLine) nameSubject() string {
 	actor, _, _ := strings.Cut(l.Actor, " (") // the way by which the request came
+	_, name, _ := strings.Cut(actor, " ")
+	isAPIUser := l.Actor == state.FormatUserActor(name)
 	switch {
 	case l.Act == audit.AdmissionUsed || l.Act == audit.ExpiredRenewed:
 		return cmp.Or(l.Target, "A machine")
@@ -46,8 +48,8 @@ func (l *auditLine) nameSubject() string {
 		return "The master"
 	case l.Person != "":
 		return l.Person
-	case strings.HasPrefix(actor, "user "):
-		return "The API " + actor
+	case isAPIUser:
+		return "The API user " + name
 	case actor != "":
 		return strings.TrimPrefix(actor, "node ")
 	case l.Remote != "":
