@@ -63,6 +63,9 @@ func (k *Keeper) settled(ctx context.Context) Ack {
 		if !a.Faults.HasCode(fault.Unfinished) || ctx.Err() != nil {
 			return a
 		}
+		if k.take(ctx, k.turn) == nil { // waits for the newer map's Effects.Revoke
+			k.giveBack(k.turn)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
@@ -136,4 +137,42 @@ func TestHungDiskDoesNotDelayTheNextRevocation(t *testing.T) {
 	if !strings.Contains(n.take(), "apply:1.3") {
 		t.Error("the later view was not applied")
 	}
+}
+
+// Revoke marks the sessions that Apply ends. So a delivery that is still storing an older map must
+// neither apply nor acknowledge a newer one whose Revoke is running.
+func TestG4ApplyWaitsForRevoke(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, 1)
+		stored, revoked, acks := make(chan struct{}), make(chan struct{}), make(chan candmap.Ack, 2)
+		n.store.Fail = func(op string) error {
+			if op == "SaveCurrent" {
+				<-stored
+			}
+			return nil
+		}
+		deliverNext := func() {
+			ack, _ := n.deliver(n.next(1))
+			acks <- ack
+		}
+		go deliverNext()
+		synctest.Wait()
+		n.onRevoke = func(_, _ *candmap.View) { <-revoked }
+		go deliverNext()
+		synctest.Wait()
+		close(stored)
+		synctest.Wait()
+		if got := n.take(); got != "revoke:1.1>1.2 apply:1.2 revoke:1.2>1.3 announce" || n.k.Ack().Enforced {
+			t.Errorf("during Revoke: %s; %+v", got, n.k.Ack())
+		}
+		close(revoked)
+		for range 2 {
+			if ack := <-acks; !ack.Enforced || !ack.Durable || ack.Version.String() != "1.3" {
+				t.Errorf("ack = %+v", ack)
+			}
+		}
+		if got := n.take(); got != "apply:1.3 announce" {
+			t.Errorf("after Revoke: %q", got)
+		}
+	})
 }

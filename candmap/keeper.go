@@ -37,6 +37,9 @@ type Keeper struct {
 	turn chan struct{}
 	// staged holds documents of a roster that is not complete. It is guarded by turn.
 	staged map[cluster.Digest][]byte
+	// revoked is the newest view for which Effects.Revoke has returned, or the one that was loaded.
+	// Only this view is applied, because Apply completes what Revoke has begun. It is written under turn.
+	revoked atomic.Pointer[View]
 
 	// disk is a lock for the work that makes files match the view. It is separate from
 	// turn, so that a hanging disk does not delay the next revocation.
@@ -89,6 +92,7 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	if err := k.load(); err != nil {
 		return nil, fmt.Errorf("make keeper: %w", err)
 	}
+	k.revoked.Store(k.View())
 	return k, nil
 }
 

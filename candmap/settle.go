@@ -42,6 +42,7 @@ func (k *Keeper) enforce(ctx context.Context, old, next *View, taken []*Verified
 		prev = v
 	}
 	k.swap(next)
+	defer k.revoked.Store(next) // also after a panic, so that the files still follow the view
 	k.cfg.Effects.Revoke(context.WithoutCancel(ctx), old, next)
 }
 
@@ -65,7 +66,7 @@ func (k *Keeper) swap(next *View) {
 	k.hear(k.newest.Time)
 }
 
-// settle applies and persists the view in force, and every view that comes into force
+// settle applies and persists the view in k.revoked, and every view that replaces it
 // meanwhile. If another call is doing that and ctx ends first, that call or Run does the
 // work. Data that may be lost in a crash is left to Run, unless all is set.
 func (k *Keeper) settle(ctx context.Context, all bool) {
@@ -75,9 +76,9 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	defer k.giveBack(k.disk)
 	ctx = context.WithoutCancel(ctx)
 	for {
-		view := k.View()
+		view := k.revoked.Load()
 		k.settleOnce(ctx, view)
-		if k.View() == view {
+		if k.revoked.Load() == view {
 			break
 		}
 	}
@@ -98,7 +99,7 @@ func (k *Keeper) saveRest() {
 	if k.chain.owesAuthority() {
 		k.note(fault.ChainUnsaved, k.chain.save())
 	}
-	k.saveRoster(k.View().Roster)
+	k.saveRoster(k.revoked.Load().Roster)
 }
 
 func (k *Keeper) saveRoster(r *Roster) {

@@ -31,7 +31,8 @@ func (v *View) Complete() bool {
 }
 
 // Effects apply a new view to this node, when the view is already in force. Calls of the same
-// method never overlap, but Revoke and Apply may run concurrently.
+// method never overlap. Apply gets a view only after Revoke has returned for it, but may still run
+// when Revoke gets the next one.
 type Effects interface {
 	// Revoke closes the connections of every peer whose tier differs between the views,
 	// and waits for the handlers that still run. It cannot fail. Its context has the
