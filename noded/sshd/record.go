@@ -18,7 +18,7 @@ import (
 
 // Files in the node's folder. Package sshfiles writes the second.
 const (
-	recordFile = "sshd.json"
+	recordFile = "sshd-settings.json"
 	placesFile = "authorized_keys_files"
 )
 

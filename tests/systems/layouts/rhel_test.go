@@ -94,7 +94,7 @@ func (s site) breakSSHD() {
 	s.want(s.node, 0, "grep 'expiry-time=.* rolekey:person:alice' .ssh/authorized_keys && ! grep $p .ssh/authorized_keys")
 	s.want(s.node, 1, "noded check", "OpenSSL version mismatch")
 
-	s.want(s.node, 0, "systemctl stop rolekey-noded && rm /var/lib/rolekey/node/sshd.json") // as after an upgrade
+	s.want(s.node, 0, "systemctl stop rolekey-noded && rm /var/lib/rolekey/node/sshd-settings.json") // as after an upgrade
 	s.wantExpiriesAfterStart()
 
 	s.node.Must(s.t, "mv /usr/sbin/sshd.intact /usr/sbin/sshd && systemctl restart sshd")
