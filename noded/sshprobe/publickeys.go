@@ -11,8 +11,8 @@ import (
 	"rolekey/cluster"
 )
 
-// keysPerConnection is below sshd's default MaxAuthTries, which it would log as an error.
-const keysPerConnection = 5
+// maxAuthTries is sshd's default. It logs an error when it has refused that many keys on one connection.
+const maxAuthTries = 6
 
 // ErrNoKeyNeeded says that an sshd lets a client in before it offers a key.
 var ErrNoKeyNeeded = errors.New("it accepts logins without a key")
@@ -20,7 +20,14 @@ var ErrNoKeyNeeded = errors.New("it accepts logins without a key")
 // OfferPublicKeys asks an sshd whether it would accept keys, which needs no private half. It returns
 // the answers for the first keys, and an error if those are not all. The caller must know whose socket
 // connect reaches, because the host key is not checked.
+//
+// Up to six keys share one connection, so a sixth should be one that sshd is expected to accept. A longer
+// list is offered in groups of five.
 func OfferPublicKeys(ctx context.Context, connect func(context.Context) (net.Conn, error), user string, keys []cluster.SSHKey) (accepted []bool, err error) {
+	keysPerConnection := maxAuthTries
+	if len(keys) > maxAuthTries {
+		keysPerConnection--
+	}
 	for len(accepted) < len(keys) {
 		rest := keys[len(accepted):]
 		answers, err := offerOnOneConnection(ctx, connect, user, rest[:min(len(rest), keysPerConnection)])

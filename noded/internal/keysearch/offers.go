@@ -21,6 +21,7 @@ import (
 const (
 	repeatedKeys    = 5                       // the latest lost keys, which are offered again on request
 	maxOfferedKeys  = 40                      // that are offered once, as after the removal of many people
+	maxRefusals     = 5                       // on one connection; by default sshd logs a sixth as an error
 	offerTime       = 3500 * time.Millisecond // for both tries, of which the first gets a quarter
 	retryPause      = 30 * time.Second        // until a routine report repeats the offers that got no answer
 	endpointsAtOnce = 4
@@ -183,37 +184,74 @@ type reply struct {
 func (t target) askTwice(ctx context.Context, keys []cluster.SSHKey) (r reply, err error) {
 	first, cancel := context.WithTimeout(ctx, slack.Add(offerTime)/4)
 	defer cancel()
-	if t.completeReply(first, keys, &r) != nil {
+	r, err = t.offerFirstKeys(first, keys)
+	if err == nil {
+		err = t.completeReply(first, keys, &r)
+	}
+	if err != nil {
 		err = t.completeReply(ctx, keys, &r)
 	}
 	return r, err
 }
 
-// completeReply makes the offers to which r has no answer.
+// offerFirstKeys offers the latest lost keys and a valid one on the same connection, because
+// connections to sshd are the largest cost of a proof. The valid key comes last, since an accepted
+// key ends the connection.
+func (t target) offerFirstKeys(ctx context.Context, keys []cluster.SSHKey) (reply, error) {
+	lost, valid := keys[:min(len(keys), maxRefusals)], t.chooseValidKey()
+	answers, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, slices.Concat(lost, valid))
+	n := min(len(answers), len(lost))
+	if slices.Contains(answers[n:], false) {
+		err = errRefusesValid
+	}
+	return reply{accepted: answers[:n], credible: err == nil}, err
+}
+
+// completeReply makes the offers to which r has no answer. The valid key gets a connection of its own,
+// so that the refusals of a slow sshd count even if it does not get to the last key.
 func (t target) completeReply(ctx context.Context, keys []cluster.SSHKey, r *reply) error {
 	var control task.Fanout
 	var controlErr error
 	if !r.credible {
 		control.Go(func() { controlErr = t.offerValidKey(ctx) })
 	}
-	accepted, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, keys[len(r.accepted):])
+	accepted, err := t.offerInGroups(ctx, keys[len(r.accepted):])
 	control.Wait()
 	r.accepted, r.credible = append(r.accepted, accepted...), controlErr == nil
 	return cmp.Or(err, controlErr)
 }
 
+// offerInGroups offers keys that sshd should refuse. It returns the answers for the first keys, and an
+// error if those are not all.
+func (t target) offerInGroups(ctx context.Context, keys []cluster.SSHKey) (accepted []bool, err error) {
+	for group := range slices.Chunk(keys, maxRefusals) {
+		answers, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, group)
+		accepted = append(accepted, answers...)
+		if err != nil {
+			return accepted, err
+		}
+	}
+	return accepted, nil
+}
+
 var errRefusesValid = errors.New("it refuses a valid key, too, from the loopback address of the probe")
 
 // offerValidKey detects an sshd that refuses every key from the probe's address, as with AllowUsers. It
-// signs nothing, so it is no login. The key is chosen for each try, because it may just have been revoked.
+// signs nothing, so it is no login.
 func (t target) offerValidKey(ctx context.Context) error {
-	if t.listValid == nil {
-		return nil
-	}
-	valid := t.listValid()
-	accepted, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, valid[:min(len(valid), 1)])
+	accepted, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, t.chooseValidKey())
 	if slices.Contains(accepted, false) {
 		return errRefusesValid
 	}
 	return err
+}
+
+// chooseValidKey returns one key that sshd must accept, or none. It is chosen for each try, because the
+// last one may just have been revoked.
+func (t target) chooseValidKey() []cluster.SSHKey {
+	if t.listValid == nil {
+		return nil
+	}
+	valid := t.listValid()
+	return valid[:min(len(valid), 1)]
 }

@@ -152,6 +152,29 @@ func TestRefusalNeedsAcceptedValidKey(t *testing.T) {
 	}
 }
 
+func TestValidKeyNeedsNoConnectionOfItsOwn(t *testing.T) {
+	slack.Set(time.Minute)
+	defer slack.Set(0)
+	valid := sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())
+	at := sshdtest.Mock(t, sshdtest.NewKey(t), sshdtest.Only(valid), nil)
+	for count, want := range map[int]int32{1: 1, 5: 1, 6: 2, 11: 3} {
+		var lost []cluster.SSHKey
+		for range count {
+			lost = append(lost, sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey()))
+		}
+		var connections atomic.Int32
+		one := target{user: "root", listValid: func() []cluster.SSHKey { return []cluster.SSHKey{valid} }}
+		one.connect = func(ctx context.Context) (net.Conn, error) {
+			connections.Add(1)
+			return new(net.Dialer).DialContext(ctx, "tcp", at.String())
+		}
+		r, err := one.askTwice(t.Context(), lost)
+		if err != nil || !r.credible || !slices.Equal(r.accepted, make([]bool, count)) || connections.Load() != want {
+			t.Errorf("%d keys: %+v, %v; %d connections, want %d", count, r, err, connections.Load(), want)
+		}
+	}
+}
+
 func TestUnansweredOffersAreRepeated(t *testing.T) {
 	var lost Lost
 	for i := range 2 * repeatedKeys {

@@ -9,7 +9,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/noded/sshd"
-	"rolekey/noded/sshprobe"
 	"rolekey/rpc"
 )
 
@@ -31,7 +30,7 @@ func OfferAtPort(ctx context.Context, server *sshd.Server, port uint16, keys []c
 	}
 	penalties, known := server.FindPenalties(ctx, e)
 	connect := func(ctx context.Context) (net.Conn, error) { return connectTCP(ctx, e.Address, penalties, known) }
-	return sshprobe.OfferPublicKeys(ctx, connect, set.Account.Name, keys)
+	return target{user: set.Account.Name, connect: connect}.offerInGroups(ctx, keys)
 }
 
 // selectEndpoint prefers the port, and then IPv4, which has many loopback addresses.
