@@ -113,6 +113,9 @@ func (f *fleet) awaitRest(ctx context.Context) error {
 
 // measureStep adds a sample, and returns when the nodes are at rest.
 func (f *fleet) measureStep(ctx context.Context, s step) (err error) {
+	if err := f.settle(ctx); err != nil { // the load of the last step may have caused an election
+		return err
+	}
 	var siege *kit.Siege
 	switch s.name {
 	case demotion:
@@ -158,7 +161,12 @@ func (f *fleet) runStep(ctx context.Context, s step) (time.Duration, error) {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == cli.ExitPending || s.name == verification) {
 		fmt.Fprintf(os.Stderr, "bench: %s: %.600s\n", f.name, err)
 		f.late++
+		master := f.master.Name
 		err = f.settle(ctx)
+		wasAborted := s.name == verification && f.master.Name != master
+		if err == nil && wasAborted {
+			err = errors.New("the master changed, so verify may not have run to its end")
+		}
 	}
 	return time.Since(began), err
 }

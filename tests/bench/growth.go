@@ -194,7 +194,7 @@ func showGrowth(what string, all []*grown, times func(*grown) roleTimes) {
 		if g.size == 8 {
 			limit = atMost(200)
 		}
-		show(fmt.Sprintf("%s one node of %d, until the last has it on disk", what, g.size), "ms", slices.Clone(times(g).took), limit)
+		show(fmt.Sprintf("%s one node of %d, whole job", what, g.size), "ms", slices.Clone(times(g).took), limit)
 	}
 	for _, small := range all[:2] {
 		var ratios []float64
