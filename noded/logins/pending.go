@@ -64,7 +64,9 @@ func (s *Sessions) isDone() bool {
 }
 
 // ListPending reports the search for revoked logins until it has ended.
-func (s *Sessions) ListPending() []pending.Work { return pending.ReportIf(!s.isDone(), pending.Sessions) }
+func (s *Sessions) ListPending() []pending.Work {
+	return pending.ReportIf(!s.isDone(), pending.Sessions)
+}
 
 // untilNext returns how long to wait for the next sweep. After one that found
 // nothing, a sweep proves something only if some time has passed.

@@ -17,7 +17,9 @@ import (
 	"rolekey/noded/sshdtest"
 )
 
-func (m *machine) locateRecord() string { return filepath.Join(m.cfg.Paths.NodeDir(), "sshd-settings.json") }
+func (m *machine) locateRecord() string {
+	return filepath.Join(m.cfg.Paths.NodeDir(), "sshd-settings.json")
+}
 
 func (m *machine) describeOwner(path string) string {
 	var st syscall.Stat_t
