@@ -76,16 +76,19 @@ func (m *member) adviseDeletion(k *state.RevokedKey, line rpc.RootKey) finding.R
 // adviseOption returns the command that applies an option to the revoked keys of a person, and
 // takes nothing else away. It is empty if the node or the key is not one that the option works for.
 func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy {
+	formatCommand := func(command string) string {
+		return command + " " + safetext.QuoteWord(k.Holder.Name) + " " + option
+	}
 	isSupported := k.Holder.Kind == remaining.Person && !m.heard.Report.Partial && !m.node.Flags.Offline
 	switch {
 	case !isSupported:
 		return finding.Remedy{}
 	case m.isRemoved(k.Holder):
-		return finding.RunInCluster("gnt-cluster admin remove " + safetext.QuoteWord(k.Holder.Name) + " " + option)
+		return finding.RunInCluster(formatCommand("gnt-cluster admin remove"))
 	case !k.Ends.IsZero(): // the map still lists an expired key, so the option would need a removal
 		return finding.Remedy{}
 	}
-	return finding.RunInCluster("gnt-cluster admin modify " + safetext.QuoteWord(k.Holder.Name) + " " + option)
+	return finding.RunInCluster(formatCommand("gnt-cluster admin modify"))
 }
 
 // adviseInquiry returns the remedies for connections that may be legitimate. No command ends one.
