@@ -68,6 +68,10 @@ const LevelEvidence = 8
 // LevelReadiness is the level from which the state records who can open the recovery key.
 const LevelReadiness = 9
 
+// levelMachineReach is the level from which the record of a removed machine omits the keys of
+// candidates under ssh_reach=none.
+const levelMachineReach = 9
+
 // LevelHookTags is the level from which hooks receive the tags.
 const LevelHookTags = 4
 

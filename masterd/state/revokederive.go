@@ -123,7 +123,7 @@ func (r *Revocations) deriveMachines(s *State, chain []*candmap.Map) {
 		}
 		m := RemovedMachine{Node: t.UUID, Name: t.Name, Version: chain[i].At(), Expiry: computeExpiry(chain[i], t.Removed, s.Params.SSH().Authorize)}
 		if m.Expiry.People.After(s.headMap.Issued) {
-			r.addMachine(m, chain[i], nil, t.Removed)
+			r.addMachine(m, chain[i], nil, t.Removed, s.FeatureLevel)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (r *Revocations) followMachines(before, after *State) {
 	for _, n := range before.sortedIDs(func(n *Node) bool { return after.Nodes[n.UUID] == nil }) {
 		m := RemovedMachine{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Version: after.headMap.At()}
 		m.Expiry = computeExpiry(before.headMap, after.headMap.Issued, before.Params.SSH().Authorize)
-		r.addMachine(m, after.headMap, listScopedOn(before.headMap, n.UUID), after.headMap.Issued)
+		r.addMachine(m, after.headMap, listScopedOn(before.headMap, n.UUID), after.headMap.Issued, after.FeatureLevel)
 		if last := len(r.Machines) - 1; after.FeatureLevel >= LevelInventory && last >= 0 && r.Machines[last].Version == m.Version && r.Machines[last].Node == m.Node {
 			r.noteEnds(&r.Machines[last])
 		}
@@ -155,7 +155,7 @@ func (m *RemovedMachine) isSame(n *Node) bool {
 // addMachine records a removed machine with the keys that it may accept: those of its last map,
 // those of the people whose scope contained it, and revoked ones of which it has not confirmed
 // that it refuses them.
-func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []candmap.Person, removed time.Time) {
+func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []candmap.Person, removed time.Time, level int) {
 	cleared := r.FindClearance(m.Node)
 	for _, l := range r.Leases {
 		if l.Version.Newer(cleared.Version) {
@@ -163,6 +163,9 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 		}
 	}
 	held := &candmap.Map{Candidates: last.Candidates, People: slices.Concat(last.People, scoped)}
+	if level >= levelMachineReach {
+		held.SSHReach = last.SSHReach
+	}
 	for _, p := range held.People {
 		if !slices.Contains(m.People, p.Name) {
 			m.People = append(m.People, p.Name)
@@ -183,7 +186,8 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 		}
 	}
 	slices.Sort(m.Keys)
-	if m.Keys = slices.Compact(m.Keys); len(m.Keys) > 0 {
+	// Under ssh_reach=none the machine may accept no key, but findMarkedMachine needs its addresses.
+	if m.Keys = slices.Compact(m.Keys); len(m.Keys) > 0 || held.SSHReach == cluster.ReachNone {
 		r.Machines = append(slices.Clip(r.Machines), m)
 		r.limitMachines(removed)
 	}
