@@ -266,6 +266,17 @@ func (p *pusher) deliverToNode(parent context.Context, node cluster.NodeID, what
 	return ack, err
 }
 
+// updateReturningNode delivers the map to an offline node that is about to be set online. Without the
+// present CA and certificates, it would refuse the master's orders. Its last acknowledgement proves
+// nothing: its disk may have been restored, which no beacon shows while it is offline.
+func (p *pusher) updateReturningNode(ctx context.Context, node cluster.NodeID, env candmap.Envelope) {
+	what := rpc.MapDelivery{Maps: []candmap.Envelope{env}}
+	if _, err := p.deliverToNode(ctx, node, what); cluster.CodeOf(err) == cluster.CodeBadSignature {
+		p.contacts.noteUnknownVoters(node)      // it needs the chain from the beginning
+		_, _ = p.deliverToNode(ctx, node, what) // it notes the result
+	}
+}
+
 // deliverBeacon delivers a beacon to every node and returns when all have answered or
 // failed. The number of parallel calls is not limited: otherwise calls to silent nodes could delay
 // the others until their leases expire.

@@ -138,3 +138,42 @@ func TestAuthorityMissed(t *testing.T) {
 		c.readd(away)
 	})
 }
+
+// TestOfflineNodeMissedRenewal: an offline node returns with a disk from before a renewal, and is set
+// online at once. The pool has room, so the node must accept the master's order to create keys. If
+// its disk was restored, the master remembers that it has confirmed the newest map.
+func TestOfflineNodeMissedRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	for what, r := range everyRenewal {
+		for how, isDown := range map[string]bool{"down": true, "restored": false} {
+			t.Run(what+"/"+how, func(t *testing.T) {
+				suite.KeepInCI(t, what == "all" || what == "authority")
+				Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
+					n := c.Node(4)
+					c.Must(Offline(n, true))
+					c.Await(Limit, n.clean)
+					disk := n.Backup("old")
+					if isDown {
+						n.Crash()
+					}
+					change := r.change
+					change.ID = opcode.ClusterRenewCrypto
+					c.Must(change)
+					c.Settle()
+					if !isDown {
+						n.Crash()
+						n.PutBack(disk)
+					}
+					n.Start()
+					c.Must(Offline(n, false))
+					c.Settle()
+					st, err := c.State()
+					c.must(err)
+					if got := len(st.Candidates()); got != len(c.Nodes) {
+						t.Errorf("%d nodes are candidates, want all", got)
+					}
+				})
+			})
+		}
+	}
+}
