@@ -76,6 +76,8 @@ type Awaited struct {
 	Grant  string       `json:"grant"` // empty: the master does not know what the node gets
 	Unit   string       `json:"unit,omitempty"`
 	Reason string       `json:"reason"` // one line of printable text
+	// IsCause is set on the master if the service or its node has failed, and does not just wait for another.
+	IsCause bool `json:"-"`
 }
 
 // String names the service, and says why it is awaited.
@@ -94,13 +96,22 @@ func (a Awaited) NameService() string {
 	return "all services"
 }
 
-// JoinAwaited names the first few services, and counts the others.
+// JoinAwaited names the first few services, and counts the others. The causes of the wait come first.
 func JoinAwaited(list []Awaited) string {
-	var names []string
+	var causes, others []string
+	seen := map[string]bool{}
 	for _, a := range list {
-		names = append(names, a.String())
+		text := a.String()
+		switch {
+		case seen[text]: // two grants may name one unit
+		case a.IsCause:
+			causes = append(causes, text)
+		default:
+			others = append(others, text)
+		}
+		seen[text] = true
 	}
-	return safetext.JoinItems(names, maxNamed, ", ")
+	return safetext.JoinItems(append(causes, others...), maxNamed, ", ")
 }
 
 // RotationOverdue is how long a rotation may wait until it is an error in verify, and an alert.

@@ -90,3 +90,28 @@ func TestFormerCandidateIsAskedBeforeAStep(t *testing.T) {
 		}
 	}
 }
+
+// TestWaitNamesItsCause: the text names few services, and those that wait for the silent node must not
+// displace it. A unit with two grants is named once.
+func TestWaitNamesItsCause(t *testing.T) {
+	l := newLab(t, grants.RenewAutomatic)
+	for i := 2; i <= 4; i++ {
+		l.Add(i)
+	}
+	takeStep(l, state.AuthoritiesPrepare)
+	in := makeInput(l, withUnit(rpc.UnitReport{Pending: true, Restart: true, Blocked: true}))
+	in.Answers[statetest.ID(4)] = Answer{Silent: true}
+	r := MakePlan(in).Rotations[0]
+	text := r.DescribeWait()
+	if !strings.Contains(text, "next root: web.service on node4.lab.test (the node does not answer), web.service on node1") {
+		t.Errorf("the cause is not first: %s", text)
+	}
+	if len(r.Awaited) != 4 || r.Awaited[3].Node != statetest.Name(4) {
+		t.Fatalf("the list is not in the order of the nodes: %v", r.Awaited)
+	}
+	second := r.Awaited[0]
+	second.Grant = "second"
+	if r.Awaited = append(r.Awaited, second); r.DescribeWait() != text {
+		t.Errorf("with a second grant of one unit: %s", r.DescribeWait())
+	}
+}

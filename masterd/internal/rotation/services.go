@@ -43,6 +43,7 @@ func (s service) needsTurn() bool { return s.progress == queued || s.blocked }
 
 func (s service) withProgress(p progress, reason string) service {
 	s.progress, s.Reason = p, reason
+	s.IsCause = p == failed && !s.blocked
 	return s
 }
 

@@ -109,7 +109,7 @@ func TestPreviewChangesNothing(t *testing.T) {
 		w.demote(statetest.ID(2))
 		next := w.lab.S
 		w.lab.S = now
-		silent := grants.Awaited{Node: statetest.Name(3), Grant: "a", Unit: "a.service", Reason: "the node does not answer"}
+		silent := grants.Awaited{Node: statetest.Name(3), Grant: "a", Unit: "a.service", Reason: "the node does not answer", IsCause: true}
 		if got := w.driver.PreviewRotations(t.Context(), next); len(got) != 2 || !got[0].Exposed || !slices.Contains(got[0].Awaited, silent) {
 			t.Errorf("%s: %+v", name, got)
 		}
