@@ -99,9 +99,14 @@ type stepError struct {
 }
 
 // stepOnMaster is step for a command that may be repeated. It begins at a node, and follows the master's role.
+// If ctx ends, the error includes the last answer.
 func (c *Cluster) stepOnMaster(ctx context.Context, on Node, argv ...string) (out string, err error) {
 	ended := task.Retry(ctx, task.Backoff{First: 20 * time.Millisecond, Max: time.Second}, func() (bool, error) {
-		out, err = c.step(ctx, on, "", argv...)
+		answer, stepErr := c.step(ctx, on, "", argv...)
+		if stepErr != nil && ctx.Err() != nil {
+			return true, errors.Join(stepErr, context.Cause(ctx))
+		}
+		out, err = answer, stepErr
 		if failed, _ := errors.AsType[stepError](err); failed.code != exitNoQuorum && failed.code != exitNotMaster {
 			return true, nil
 		}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"rolekey/internal/testing/suite"
 )
@@ -152,14 +151,39 @@ func TestUpExplainsFailureAndCleansUp(t *testing.T) {
 func TestUpShowsLogsOfFailedStep(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	bin := fakeBin(t)
-	must(t, os.WriteFile(filepath.Join(bin, "gnt-node"), []byte("#!/bin/sh\necho no quorum >&2; exit 4\n"), 0o755))
+	must(t, os.WriteFile(filepath.Join(bin, "gnt-node"), []byte("#!/bin/sh\necho name in use >&2; exit 1\n"), 0o755))
 	var progress strings.Builder
-	_, err := Up(testContext(t), Config{Nodes: 2, Bin: bin, Progress: &progress, FormLimit: 20 * time.Second})
-	if err == nil || !strings.Contains(err.Error(), "gnt-node add node2.example: exit code 4: no quorum") {
+	_, err := Up(testContext(t), Config{Nodes: 2, Bin: bin, Progress: &progress})
+	if err == nil || !strings.Contains(err.Error(), "gnt-node add node2.example: exit code 1: name in use") {
 		t.Errorf("Up with a failing gnt-node: %v", err)
 	}
 	if !strings.Contains(progress.String(), "args [--root") {
 		t.Errorf("no log in progress: %q", progress.String())
+	}
+}
+
+// TestInterruptedRetryKeepsLastAnswer ends the context while the second attempt runs.
+func TestInterruptedRetryKeepsLastAnswer(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	c, dir := up(t, Config{Nodes: 1, Bare: true}), t.TempDir()
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	n, err := c.Node(ctx, "node1")
+	must(t, err)
+	const script = `cd "$0"; mkdir first && { echo no quorum >&2; exit 4; }; mkdir second; exec tail -f /dev/null`
+	ended := make(chan error, 1)
+	go func() {
+		_, err := c.stepOnMaster(ctx, n, "sh", "-c", script, dir)
+		ended <- err
+	}()
+	eventually(t, "the second attempt", func() bool {
+		_, err := os.Stat(filepath.Join(dir, "second"))
+		return err == nil
+	})
+	cancel()
+	err = <-ended
+	if failed, _ := errors.AsType[stepError](err); failed.code != exitNoQuorum || !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the first answer and the cancellation", err)
 	}
 }
 
