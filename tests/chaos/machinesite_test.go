@@ -100,11 +100,12 @@ func (m *machineSite) Autolock(master Node) error {
 }
 
 // Recover implements Site.
-func (m *machineSite) Recover(node int) error {
+func (m *machineSite) Recover(node int) (string, error) {
 	if isMaster(m.ctx, m.nodes[node]) {
-		return nil // an earlier attempt has succeeded
+		return "", nil // an earlier attempt has succeeded
 	}
-	return convertResult(m.RunCommand(m.nodes[node], "gnt-cluster", "recover", "--recovery-key", recoveryFile, "--identity", identityFile, "--yes-do-it"))
+	r, err := m.RunCommand(m.nodes[node], "gnt-cluster", "recover", "--recovery-key", recoveryFile, "--identity", identityFile, "--yes-do-it")
+	return r.Stderr, convertResult(r, err)
 }
 
 // Backup implements Site.

@@ -28,6 +28,8 @@ type operator struct {
 	offline map[int]bool
 	scopes  map[string][]string // the selectors of scoped people
 	removed []string            // names of the machines that are no members any more
+
+	tagRemovals []Event // of the tags that were not added again
 }
 
 // Play carries out a script, ends its faults, applies the remedies, and returns the history.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"rolekey/internal/pending"
@@ -93,9 +94,17 @@ func (o *operator) recoverCluster(ctx context.Context, e Event) error {
 	if err := second(); err != nil {
 		return err
 	}
-	return o.continueFromOlderState(ctx, e, func() error {
-		return o.within(recovery, func() error { return o.site.Recover(node) }) // it refuses while it knows a leader
+	return o.continueFromOlderState(ctx, e, func() (string, error) { return o.insistOnRecovery(node) })
+}
+
+// insistOnRecovery repeats a recovery, which a node refuses while it knows a leader.
+func (o *operator) insistOnRecovery(node int) (warnings string, err error) {
+	err = o.within(recovery, func() error {
+		more, err := o.site.Recover(node)
+		warnings += more
+		return err
 	})
+	return warnings, err
 }
 
 // restoreCluster makes a backup, removes a person, and restores the backup on a node that is cut off.
@@ -121,7 +130,7 @@ func (o *operator) restoreCluster(ctx context.Context, e Event) error {
 	if err := o.cutOff(e.Node); err != nil {
 		return err
 	}
-	return o.continueFromOlderState(ctx, e, func() error { return o.insistOnRestore(restore, e) })
+	return o.continueFromOlderState(ctx, e, func() (string, error) { return "", o.insistOnRestore(restore, e) })
 }
 
 // insistOnRestore repeats a restore that fails, without the maps: the node has been erased for it.
@@ -148,21 +157,44 @@ func (o *operator) revokeAndInspect(ctx context.Context, e Event) (err error) {
 
 // continueFromOlderState runs a recovery or a restore, and lets the other nodes return. Until they have,
 // the cluster cannot know what they had revoked.
-func (o *operator) continueFromOlderState(ctx context.Context, e Event, command func() error) error {
+func (o *operator) continueFromOlderState(ctx context.Context, e Event, command func() (warnings string, err error)) error {
 	endOpening := o.beginOpening("")
-	if err := errors.Join(command(), o.mendAll(ctx)); err != nil {
+	warnings, err := command()
+	if err := errors.Join(err, o.mendAll(ctx)); err != nil {
 		return err
 	}
 	returned, err := o.awaitHeard(ctx)
 	o.awaitListed(ctx, func() {})
 	endOpening()
-	// These scopes no longer follow their tags, and the cluster says so. Root then sets them again.
-	isSuspended := slices.ContainsFunc(returned, func(r wire.ReturnedAccess) bool { return r.Name == e.Person && r.Kind == "scope" })
-	if err != nil || e.On == nil || !isSuspended && e.Kind != RestoreWithMaps {
+	if err != nil || len(o.scopes) == 0 {
 		return err
 	}
 	o.inspect(ctx, recentKeys)
-	return o.setScope(ctx, e.Person, e.On)
+	// A voter that has just returned from a fault may lack more than the event's change.
+	return o.correctScopes(ctx, func(name string) bool {
+		isSuspended := slices.ContainsFunc(returned, func(r wire.ReturnedAccess) bool { return r.Name == name && r.Kind == "scope" })
+		isAdvised := strings.Contains(warnings, "gnt-cluster admin modify "+name+" --on")
+		isNewerThanBackup := e.Kind == RestoreWithMaps && e.On != nil && name == e.Person
+		return isSuspended || isAdvised || isNewerThanBackup
+	})
+}
+
+// correctScopes does what docs/backup.rst asks of root after a recovery. It corrects the tags, and sets
+// the scopes again that no longer follow them.
+func (o *operator) correctScopes(ctx context.Context, isOutdated func(person string) bool) error {
+	for _, removal := range slices.Clone(o.tagRemovals) {
+		if err := o.changeScopeNode(ctx, removal); err != nil {
+			return err
+		}
+	}
+	for _, name := range scopedPeople {
+		if o.present[name] && isOutdated(name) {
+			if err := o.setScope(ctx, name, o.scopes[name]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // awaitHeard waits until the master has compared the maps of all nodes, and returns what it has found.

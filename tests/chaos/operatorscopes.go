@@ -68,7 +68,15 @@ func (o *operator) changeScopeNode(ctx context.Context, e Event) error {
 	if o.do(ctx, buildScopeCommand(e, o.world.Nodes()[e.Node].Short())) == judge.Unknown {
 		return errors.New(o.record.last())
 	}
+	o.updateTagRemovals(e)
 	return nil
+}
+
+func (o *operator) updateTagRemovals(e Event) {
+	o.tagRemovals = slices.DeleteFunc(o.tagRemovals, func(old Event) bool { return old.Node == e.Node && old.Tag == e.Tag })
+	if e.Kind == RemoveTag {
+		o.tagRemovals = append(o.tagRemovals, Event{Kind: RemoveTag, Node: e.Node, Tag: e.Tag})
+	}
 }
 
 func buildScopeCommand(e Event, node string) command {

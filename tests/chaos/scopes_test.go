@@ -77,3 +77,12 @@ func TestG4RecoveryRevivesNoSelector(t *testing.T) {
 	r, err := playVirtual(t, p, s)
 	judgeScript(t, r, err)
 }
+
+// TestG4RecoveryNamesOutdatedScopes: with this seed, the voter that recovers has missed a change of one
+// person's scope and the removal of the other. The scope follows its tags once root has done as advised.
+func TestG4RecoveryNamesOutdatedScopes(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	p := newScopePlan(586057208)
+	r, err := playVirtual(t, p, NewScopeScript(p, 25))
+	judgeScript(t, r, err)
+}

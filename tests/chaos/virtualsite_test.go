@@ -3,6 +3,7 @@ package chaos
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,9 +45,9 @@ func (v virtualSite) Autolock(Node) error {
 }
 
 // Recover implements Site.
-func (v virtualSite) Recover(node int) error {
-	_, err := v.c.Nodes[node].Recover(v.owner)
-	return err
+func (v virtualSite) Recover(node int) (string, error) {
+	done, err := v.c.Nodes[node].Recover(v.owner)
+	return strings.Join(done.Scopes, "\n"), err
 }
 
 // Backup implements Site.
