@@ -153,22 +153,31 @@ func touchSSHConfigs(nodes []lab.Node) (err error) {
 	return err
 }
 
-// runStep counts a change that a node has confirmed too late, and a verify that finds fault, and waits for
-// all nodes then. Each of a hundred machines has only a small share of the processors.
+// runStep returns the time until a command has run to its end. It repeats a verify that a change of the
+// master may have aborted, as an administrator must, and the time includes all attempts.
 func (f *fleet) runStep(ctx context.Context, s step) (time.Duration, error) {
+	const maxAttempts = 5
 	began := time.Now()
-	_, err := f.command(ctx, s.args...)
+	for range maxAttempts {
+		if wasAborted, err := f.attemptStep(ctx, s); err != nil || !wasAborted {
+			return time.Since(began), err
+		}
+	}
+	return 0, fmt.Errorf("the master changed during each of %d attempts", maxAttempts)
+}
+
+// attemptStep counts a change that a node has confirmed too late, and a verify that fails, and waits for
+// all nodes then. Each of a hundred machines has only a small share of the processors.
+func (f *fleet) attemptStep(ctx context.Context, s step) (wasAborted bool, err error) {
+	_, err = f.command(ctx, s.args...)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == cli.ExitPending || s.name == verification) {
 		fmt.Fprintf(os.Stderr, "bench: %s: %.600s\n", f.name, err)
 		f.late++
 		master := f.master.Name
 		err = f.settle(ctx)
-		wasAborted := s.name == verification && f.master.Name != master
-		if err == nil && wasAborted {
-			err = errors.New("the master changed, so verify may not have run to its end")
-		}
+		wasAborted = s.name == verification && f.master.Name != master
 	}
-	return time.Since(began), err
+	return wasAborted, err
 }
 
 // readWork returns the work since the start of the fleet.
