@@ -6,13 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
-	"rolekey/rpc"
 )
 
 // Nodes answer the master three times in a lease. To know their health sooner, the master
@@ -63,8 +61,8 @@ type nodeWatch struct {
 func (l *Leader) watchNodes(ctx context.Context) error {
 	for {
 		for _, id := range l.selectRechecks(l.cfg.Raft.State(), time.Now()) {
-			what := rpc.MapDelivery{Maps: []candmap.Envelope{l.getPublishedMap().Envelope}}
-			l.push.startBackground(func() { _, _ = l.push.deliverToNode(ctx, id, what) }) // it notes the result
+			env := l.getPublishedMap().Envelope
+			l.push.startBackground(func() { l.push.redeliverMap(ctx, id, env) })
 		}
 		if err := task.Pause(ctx, l.watch.choosePause()); err != nil {
 			return err

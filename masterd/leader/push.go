@@ -250,12 +250,14 @@ func (p *pusher) deliverToNode(parent context.Context, node cluster.NodeID, what
 		what = rpc.MapDelivery{Maps: what.Maps} // the map alone revokes roles; the roster follows in parts
 		ack, err = calls.putNewestMap(parent, what)
 	}
-	code := cluster.CodeOf(err)
-	needsChain := code == cluster.CodeBadSignature || code == cluster.CodeConflict
-	if needsChain {
-		// If the chain is too long for one delivery, the next one continues after the map
-		// that the node acknowledged.
-		if maps := p.chain(p.contacts.getContact(node).Ack.Version); len(maps) > 0 {
+	// The chain continues after the map that the node acknowledged, because it may be too long for one
+	// delivery. A node whose disk was restored no longer holds that map, and needs the whole chain.
+	acknowledged, beginning := p.contacts.getContact(node).Ack.Version, cluster.Version{}
+	for _, from := range slices.Compact([]cluster.Version{acknowledged, beginning}) {
+		if !needsChain(err) {
+			break
+		}
+		if maps := p.chain(from); len(maps) > 0 {
 			ack, err = calls.putMaps(parent, rpc.MapDelivery{Maps: maps, Docs: what.Docs})
 		}
 	}
@@ -266,15 +268,15 @@ func (p *pusher) deliverToNode(parent context.Context, node cluster.NodeID, what
 	return ack, err
 }
 
-// updateReturningNode delivers the map to an offline node that is about to be set online. Without the
-// present CA and certificates, it would refuse the master's orders. Its last acknowledgement proves
-// nothing: its disk may have been restored, which no beacon shows while it is offline.
-func (p *pusher) updateReturningNode(ctx context.Context, node cluster.NodeID, env candmap.Envelope) {
-	what := rpc.MapDelivery{Maps: []candmap.Envelope{env}}
-	if _, err := p.deliverToNode(ctx, node, what); cluster.CodeOf(err) == cluster.CodeBadSignature {
-		p.contacts.noteUnknownVoters(node)      // it needs the chain from the beginning
-		_, _ = p.deliverToNode(ctx, node, what) // it notes the result
-	}
+// needsChain reports whether a node has refused a map that it may accept after the earlier ones.
+func needsChain(err error) bool {
+	code := cluster.CodeOf(err)
+	return code == cluster.CodeBadSignature || code == cluster.CodeConflict
+}
+
+// redeliverMap delivers a map to a node whatever it has acknowledged, and notes the result.
+func (p *pusher) redeliverMap(ctx context.Context, node cluster.NodeID, env candmap.Envelope) {
+	_, _ = p.deliverToNode(ctx, node, rpc.MapDelivery{Maps: []candmap.Envelope{env}}) // it notes the result
 }
 
 // deliverBeacon delivers a beacon to every node and returns when all have answered or

@@ -21,7 +21,8 @@ const reconcilePause = time.Second
 // older one, and certificates to candidates that lack them.
 func (l *Leader) runReconciler(ctx context.Context) error {
 	for {
-		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.commitTick, l.ensureCredentials, l.promoteAgain, l.ensureIsolation, l.archiveJobs)
+		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.recheckOfflineNodes,
+			l.commitTick, l.ensureCredentials, l.promoteAgain, l.ensureIsolation, l.archiveJobs)
 		if err := wake.Pause(ctx, l.chooseReconcilePause(), l.wake); err != nil {
 			return err
 		}
@@ -98,6 +99,25 @@ func (l *Leader) updateNode(ctx context.Context, n *state.Node, at cluster.Versi
 		return
 	}
 	l.cfg.Log.Info("node caught up", zap.String("node", string(n.Name)), zap.Stringer("version", at))
+}
+
+// offlineRecheckPause is the time after which an offline node gets the map again.
+const offlineRecheckPause = 30 * time.Second
+
+// recheckOfflineNodes delivers the newest map again to the offline nodes that have confirmed it. They
+// get no beacons, so nothing else would show that a restored disk has brought back an older map.
+func (l *Leader) recheckOfflineNodes(ctx context.Context) {
+	held := l.getPublishedMap()
+	for id, n := range l.cfg.Raft.State().Nodes {
+		if !n.Flags.Offline {
+			continue
+		}
+		c := l.push.contacts.getContact(id)
+		if !c.isBehind(held.At()) && l.now().Sub(c.asked).Abs() >= offlineRecheckPause {
+			l.push.contacts.noteAttempt(id, l.now())
+			l.push.startBackground(func() { l.push.redeliverMap(ctx, id, held.Envelope) })
+		}
+	}
 }
 
 // runEach runs duties one after another. One that panics is logged, and the others go on.

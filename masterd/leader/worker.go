@@ -118,7 +118,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 }
 
 // Answers implements engine.Master. It asks for the version, which a node tells anybody, even
-// if its map is old, and then delivers the newest map.
+// if its map is old, and then delivers the newest map, without which it might refuse the master's orders.
 func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
@@ -131,7 +131,7 @@ func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 			"its noded, %.60s, knows feature level %d, and the cluster is at level %d", v.Software, v.Features, level).
 			WithHint("upgrade rolekey on that node first")
 	}
-	w.l.push.updateReturningNode(ctx, node, w.l.getPublishedMap().Envelope)
+	w.l.push.redeliverMap(ctx, node, w.l.getPublishedMap().Envelope)
 	w.l.Expect(node)
 	return nil
 }

@@ -177,3 +177,53 @@ func TestOfflineNodeMissedRenewal(t *testing.T) {
 		}
 	}
 }
+
+// TestG4OfflineNodeRestored: an offline node returns with a disk from before a renewal, while the
+// master remembers that it has confirmed a later map. It drops the key of a demoted node, also if the
+// demotion preceded its return and no map follows.
+func TestG4OfflineNodeRestored(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	for what, r := range everyRenewal {
+		for order, isDemotedFirst := range map[string]bool{"demoted first": true, "restored first": false} {
+			t.Run(what+"/"+order, func(t *testing.T) {
+				suite.KeepInCI(t, what == "all")
+				Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
+					n, demotion := c.Node(4), Candidate(c.other(), false)
+					c.Must(Offline(n, true))
+					c.Settle()
+					disk := n.Backup("old")
+					change := r.change
+					change.ID = opcode.ClusterRenewCrypto
+					c.Must(change)
+					if isDemotedFirst {
+						c.Must(demotion)
+					}
+					c.Settle()
+					c.Pass(10 * time.Second) // the master has stopped asking about the revocations
+					n.Crash()
+					n.PutBack(disk)
+					n.Start()
+					limit := 35 * time.Second
+					if !isDemotedFirst {
+						c.Must(demotion)
+						limit = time.Second
+					}
+					c.Await(limit, func() error { return n.compareRootKeys(c.Master()) })
+				})
+			})
+		}
+	}
+}
+
+// compareRootKeys returns nil if both nodes authorize the same SSH keys for root.
+func (n *Node) compareRootKeys(other *Node) error {
+	got, err := n.Authorized()
+	want, otherErr := other.Authorized()
+	if err := errors.Join(err, otherErr); err != nil {
+		return err
+	}
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("%s authorizes %x, want %x", n.Short(), got, want)
+	}
+	return nil
+}
