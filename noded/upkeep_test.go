@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,10 +16,12 @@ import (
 
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
+	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
+	"rolekey/internal/wake"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
@@ -91,10 +95,9 @@ func TestG8ManagerRewrites(t *testing.T) {
 	}
 }
 
-// TestG4EndsWhileItWrites: a person's time ends after the upkeep has looked who lost access,
-// and before it writes the file without that person. The sessions end all the same.
-func TestG4EndsWhileItWrites(t *testing.T) {
-	at := paths.Layout{Root: t.TempDir()}
+// newSSHFiles returns the SSH files of a node with this clock. Root's keys are in .ssh/a.
+func newSSHFiles(t *testing.T, at paths.Layout, clock func() time.Time) *sshfiles.Files {
+	t.Helper()
 	in := func(name string) string { return filepath.Join(at.Root, name) }
 	for _, dir := range []string{at.RootHome(), at.NodeDir(), in("etc/ssh")} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -110,7 +113,16 @@ func TestG4EndsWhileItWrites(t *testing.T) {
 	}
 	sshdtest.Program(t, in("sshd"), "OpenSSH_9.2p1", in("conf"))
 	server := sshd.New(sshd.Config{Paths: at, Overrides: sshd.Overrides{SSHD: in("sshd"), SSHDConfig: in("conf"), HostKeys: []string{in("host.pub")}}, Log: zap.NewNop()})
+	return sshfiles.New(sshfiles.Config{
+		Cluster: ct.Cluster, Node: ct.NodeID(1), SSHD: server, Paths: at, Log: zap.NewNop(), Now: clock,
+		Command:    sshcommand.New(sshcommand.Config{SSHD: server, Paths: at, Now: time.Now, Log: zap.NewNop()}),
+		Identities: func(cluster.NodeID, []cluster.SSHKey) ([]string, string, error) { return nil, "", nil },
+	})
+}
 
+// TestG4EndsWhileItWrites: a person's time ends after the upkeep has looked who lost access,
+// and before it writes the file without that person. The sessions end all the same.
+func TestG4EndsWhileItWrites(t *testing.T) {
 	now := candmap.Stamp(time.Now())
 	bob := ct.Person("bob", 1)
 	bob.Until = now.Add(time.Second)
@@ -128,13 +140,10 @@ func TestG4EndsWhileItWrites(t *testing.T) {
 	sweeps := 0
 	sessions := logins.New(logins.Config{
 		SSHD: func(context.Context) (logins.SSHD, error) { return logins.SSHD{Account: "nobody here"}, nil },
-		File: in("sweep"), Step: func(string) error { sweeps++; return nil }, Log: zap.NewNop(),
+		File: filepath.Join(t.TempDir(), "sweep"), Step: func(string) error { sweeps++; return nil }, Log: zap.NewNop(),
 	})
 	u := upkeep.New(upkeep.Config{
-		Files: sshfiles.New(sshfiles.Config{
-			Cluster: ct.Cluster, Node: ct.NodeID(1), SSHD: server, Paths: at, Log: zap.NewNop(), Now: clock,
-			Command: sshcommand.New(sshcommand.Config{SSHD: server, Paths: at, Now: time.Now, Log: zap.NewNop()}),
-		}),
+		Files:    newSSHFiles(t, paths.Layout{Root: t.TempDir()}, clock),
 		Sessions: sessions,
 		View:     func() *candmap.View { return view }, Trust: func() sshfiles.Trust { return sshfiles.Trust{Fresh: true, Last: now} },
 		Unwatched: true, Log: zap.NewNop(),
@@ -144,5 +153,37 @@ func TestG4EndsWhileItWrites(t *testing.T) {
 	}
 	if err := sessions.Settle(t.Context()); err != nil || sweeps == 0 {
 		t.Errorf("nobody looks for bob's sessions: %v", err)
+	}
+}
+
+// TestKeysFollowCorrectedClock: after the clock is set, in either direction, the next news corrects
+// the expiry time of the keys, although the map is the same and was never seen stale.
+func TestKeysFollowCorrectedClock(t *testing.T) {
+	var now atomic.Pointer[time.Time]
+	now.Store(new(candmap.Stamp(time.Now())))
+	clock := func() time.Time { return *now.Load() }
+	m := ct.Map(1)
+	ct.SetPeople(m, ct.Person("bob", 1))
+	view := &candmap.View{Map: ct.Verified(m, 1), Roster: ct.Roster(1)}
+	at, news := paths.Layout{Root: t.TempDir()}, new(wake.Bell)
+	u := upkeep.New(upkeep.Config{
+		Files: newSSHFiles(t, at, clock), News: news, Now: clock, Unwatched: true, Log: zap.NewNop(),
+		Sessions: logins.New(logins.Config{File: filepath.Join(t.TempDir(), "sweep"), Log: zap.NewNop()}),
+		View:     func() *candmap.View { return view },
+		Trust:    func() sshfiles.Trust { return sshfiles.Trust{Fresh: true, Last: clock()} },
+		Until:    func() time.Time { return time.Time{} },
+	})
+	var running sync.WaitGroup
+	running.Go(func() { _ = u.Run(t.Context()) }) // it ends with the test
+	t.Cleanup(running.Wait)
+	for _, step := range []time.Duration{0, 2 * m.PeopleLease(), -m.PeopleLease()} {
+		now.Store(new(clock().Add(step)))
+		news.Ring()
+		eventually(t, "the news is handled", func() bool { return len(u.ListPending()) == 0 })
+		text, err := os.ReadFile(filepath.Join(at.RootHome(), ".ssh/a"))
+		want := clock().Add(m.PeopleLease()).UTC().Format(`expiry-time="20060102150405Z"`)
+		if err != nil || !strings.Contains(string(text), want) {
+			t.Errorf("after a step of %v: no key has %s (error: %v):\n%s", step, want, err, text)
+		}
 	}
 }

@@ -57,6 +57,7 @@ type Upkeep struct {
 	began       bool                     // Authorize has been called
 	followed    atomic.Pointer[followed] // nil before the first write, and after one that failed
 
+	checked  time.Time                         // by the wall clock: when Run last called Authorize; only Run uses it
 	lookNow  atomic.Bool                       // set by Recheck
 	progress pending.Progress[<-chan struct{}] // which ring of News Run has handled
 }
@@ -215,11 +216,15 @@ func chooseRound(v *candmap.View) time.Duration {
 }
 
 // followKeys makes authorized_keys and the sessions follow a view. Without check it does not read the file
-// again, and writes only what has not been written for this view.
+// again, and writes only what has not been written for this view, unless the clock was set.
 func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
 	last := u.followed.Load()
-	isDue := check || last == nil || *last != (followed{v, u.cfg.Trust().Fresh})
+	// Timers do not notice that the clock was set, but sshd compares the keys' expiry times with it.
+	now := u.cfg.Now().Round(0)
+	isOverdue := now.Sub(u.checked).Abs() > round
+	isDue := check || isOverdue || last == nil || *last != (followed{v, u.cfg.Trust().Fresh})
 	if isDue {
+		u.checked = now
 		keysErr = task.Contain(func() error { return u.Authorize(ctx) })
 		if keysErr != nil && ctx.Err() == nil {
 			u.cfg.Log.Warn("SSH's files are not up to date", zap.Error(keysErr))
