@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -65,8 +66,8 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 		Before: audit.Values{"master": string(f.reply.Previous)}, Version: f.reply.Version,
 	}.Of(err))
 	if errors.Is(err, context.DeadlineExceeded) && cluster.CodeOf(err) == cluster.CodeInternal {
-		err = cluster.Errorf(cluster.CodeNoQuorum, "no node became master within %s", failoverLimit).
-			WithHint("gnt-cluster getmaster tells who is master; the command may be run again")
+		err = cluster.Errorf(cluster.CodeNoQuorum, "the failover was not complete within %s", failoverLimit).
+			WithHint("do not stop the old master yet; gnt-cluster getmaster tells who is master; the command may be run again")
 	}
 	return f.reply, err
 }
@@ -120,7 +121,7 @@ func (f *failover) takeOver(ctx context.Context) error {
 			return err
 		}
 		if leads {
-			return f.awaitOffice(ctx)
+			return f.awaitOffice(ctx, self)
 		}
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "the voters elected another node each time, which holds more of the log").
@@ -199,14 +200,15 @@ func (f *failover) catchUp(ctx context.Context, leader raft.ServerID) error {
 	return task.Until(ctx, electionLook, func() (bool, error) { return f.m.node.LastIndex() >= seen.Last, nil })
 }
 
-// awaitOffice waits until the elected node has published the map that names it master.
-func (f *failover) awaitOffice(ctx context.Context) error {
+// awaitOffice waits until the elected node has published the map that names it master, and can
+// work without the old one.
+func (f *failover) awaitOffice(ctx context.Context, self *state.Node) error {
 	err := task.Until(ctx, electionLook, func() (bool, error) {
 		if f.m.office.holder() != nil {
-			return true, nil
+			return f.isIndependent(self), nil
 		}
 		if !f.m.node.Leads() {
-			return false, cluster.Errorf(cluster.CodeNoQuorum, "this node was elected, and lost leadership before its map was published").
+			return false, cluster.Errorf(cluster.CodeNoQuorum, "this node was elected, and lost leadership before the failover was complete").
 				WithHint("gnt-cluster getmaster tells who is master; the command may be run again")
 		}
 		return false, nil
@@ -239,22 +241,51 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 	if err := f.m.checkSuccessorClock(ctx, to); err != nil {
 		return err
 	}
+	term := f.m.node.Term()
 	if err := l.HandOver(ctx, to, f.did); err != nil {
 		return err
 	}
-	return f.awaitSuccessor(ctx, to)
+	return f.awaitSuccessor(ctx, to, term)
 }
 
-// awaitSuccessor waits until the map in force on this node names the new master.
-func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node) error {
-	old := f.m.self.UUID
+// awaitSuccessor waits until the map in force on this node names the new master, and that master
+// can work without this node, which led in oldTerm.
+func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm uint64) error {
+	n, old := f.m.node, f.m.self.UUID
 	return task.Until(ctx, electionLook, func() (bool, error) {
 		switch now := f.m.keeper.View().Map.Master; {
+		case n.Term() > oldTerm && n.Leads():
+			return false, cluster.Errorf(cluster.CodeUnavailable, "%s did not keep the master role, and %s was elected again", to.Name, f.reply.Previous).
+				WithHint("check the load and the network of %s; the command may be run again", to.Name)
 		case now == to.UUID:
-			return true, nil
+			return f.isIndependent(to), nil
 		case now != old:
-			return false, cluster.Errorf(cluster.CodeUnavailable, "%s became master instead", f.m.node.State().NameOf(now))
+			return false, cluster.Errorf(cluster.CodeUnavailable, "%s became master instead", n.State().NameOf(now))
 		}
 		return false, nil
 	})
+}
+
+// isIndependent reports whether a new master needs the vote of no particular other node, in the map
+// or in raft. If the old master was the only voter, its vote is needed until the new one has moved
+// it. A failover must not succeed earlier, because the administrator may stop the old master next.
+func (f *failover) isIndependent(master *state.Node) bool {
+	servers, err := f.m.node.Servers()
+	if err != nil {
+		return false
+	}
+	var inMap, inRaft []raft.ServerID
+	for _, c := range f.m.keeper.View().Map.Candidates {
+		if c.Voter {
+			inMap = append(inMap, consensus.ServerID(c.UUID, c.Incarnation))
+		}
+	}
+	for _, s := range servers {
+		if s.Suffrage == raft.Voter {
+			inRaft = append(inRaft, s.ID)
+		}
+	}
+	alone := []raft.ServerID{consensus.ServerID(master.UUID, master.Incarnation)}
+	mayLoseOther := func(voters []raft.ServerID) bool { return len(voters) >= 3 || slices.Equal(voters, alone) }
+	return mayLoseOther(inMap) && mayLoseOther(inRaft)
 }

@@ -126,6 +126,62 @@ func TestFailoverToStandby(t *testing.T) {
 	}
 }
 
+// TestOldMasterMayStopAfterFailover: the old master loses power as soon as the command has succeeded.
+// With two candidates, it had the only vote.
+func TestOldMasterMayStopAfterFailover(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	for _, candidates := range []int{2, 4} {
+		t.Run(fmt.Sprint(candidates), func(t *testing.T) {
+			Run(t, candidates, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
+				old, to := c.Master(), c.standby()
+				_, err := old.failover(string(to.Name))
+				c.must(err)
+				old.PowerOff()
+				c.Pass(3 * c.opts.Timing.Election)
+				if !slices.Contains(c.Masters(), to) {
+					t.Fatal("the new master does not work without the old one")
+				}
+				c.Must(Change{ID: opcode.ClusterSetParams, FailoverBy: cluster.FailoverByMaster})
+				c.Heal()
+				old.Start()
+			})
+		})
+	}
+}
+
+// TestFailoverToStalledNode cuts the second of two candidates off at each step of its takeover, for
+// longer than a leader may be silent. The old master may be elected again; then the command must
+// fail, and must not wait for its time limit.
+func TestFailoverToStalledNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 2, Options{}, func(t *testing.T, c *Cluster) {
+		for after, hadEnded := step, false; !hadEnded; after += 2 * step {
+			old, to := c.Master(), c.standby()
+			result := make(chan error, 1)
+			go func() {
+				_, err := old.failover(string(to.Name))
+				result <- err
+			}()
+			for len(result) == 0 && slices.Contains(c.Masters(), old) {
+				c.Pass(step)
+			}
+			c.Pass(after)
+			hadEnded = len(result) > 0
+			c.Partition(to)
+			c.Pass(3 * c.opts.Timing.Election)
+			c.Heal()
+			c.Settle()
+			c.Pass(c.opts.Timing.Election)
+			if len(result) == 0 {
+				t.Errorf("cut off after %v: the cluster has settled, but the command still waits", after)
+			}
+			if err := <-result; err == nil && c.Master() != to {
+				t.Errorf("cut off after %v: the command succeeded, but the old master has the role", after)
+			}
+		}
+	})
+}
+
 // TestFailoverByMaster: with failover_by=master another voter is told what to do instead. The master
 // still hands over, and a dead one is replaced.
 func TestFailoverByMaster(t *testing.T) {
