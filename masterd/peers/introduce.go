@@ -75,8 +75,9 @@ func (i *introducer) run(ctx context.Context) error {
 	}
 }
 
-// introduce delivers the map and roster of this candidate if the node holds an older
-// map. A node with a newer one refuses rightly.
+// introduce delivers what a node lacks of this candidate's map and roster. A node with the same map
+// may still lack the roster, which names the certificate authorities. A node with a newer map refuses
+// rightly.
 func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, introduceLimit)
 	defer cancel()
@@ -86,20 +87,25 @@ func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 		return err
 	}
 	view, at := i.keeper.View(), held.Version
-	if !held.OK || !view.Complete() || !view.At().Newer(at) {
+	if !held.OK || !view.Complete() || at.Newer(view.At()) {
 		return nil
 	}
-	docs := view.Roster.DocList()
+	var docs [][]byte // an empty delivery only asks which documents the node lacks
+	if view.At().Newer(at) {
+		docs = view.Roster.DocList()
+	}
 	for range introduceRounds {
 		var ack rpc.MapAck
 		if err := i.client.Call(ctx, to, rpc.MethodMapPut, "", rpc.MapDelivery{Maps: i.keeper.Since(at), Docs: upTo(docs, introduceBytes)}, &ack); err != nil {
 			return err
 		}
-		at, docs = ack.Version, view.Roster.Select(ack.Missing)
-		if !view.At().Newer(at) && len(ack.Missing) == 0 {
-			i.log.Info("a node that did not recognise this one holds its map now", zap.Stringer("node", node), zap.Stringer("version", at))
+		if at = ack.Version; !view.At().Newer(at) && len(ack.Missing) == 0 {
+			if len(docs) > 0 {
+				i.log.Info("a node that did not recognise this one holds its map now", zap.Stringer("node", node), zap.Stringer("version", at))
+			}
 			return nil
 		}
+		docs = view.Roster.Select(ack.Missing)
 	}
 	return errors.New("it still lacks a part after many deliveries")
 }

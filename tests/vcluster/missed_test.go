@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/opcode"
+	"rolekey/rpc"
 )
 
 // TestG7VoterMissedRenewal: voters are down while keys or certificates are replaced. When they
@@ -59,6 +60,50 @@ func missed(t *testing.T, c *Cluster, r listed, away int) {
 	c.Await(Limit, func() error {
 		return errors.Join(r.whole(c), c.none(before, func() []cluster.Digest { return r.now(c) }))
 	})
+}
+
+// takeMapAlone gives a node the maps of a view without the roster. A node that was away gets the same
+// by asking other nodes which maps they hold.
+func (n *Node) takeMapAlone(v rpc.LocalViewReply) (ack rpc.MapAck) {
+	n.c.t.Helper()
+	stranger, maps := n.thief(nil), rpc.MapDelivery{Maps: append(v.Chain, v.Map)}
+	n.c.Await(Limit, func() error { return stranger.Call(n, rpc.Noded, rpc.MethodMapPut, "", maps, &ack) })
+	if ack.Hash != v.Map.Hash() {
+		n.c.t.Fatalf("%s holds map %s, not the delivered one", n.Short(), ack.Version)
+	}
+	return ack
+}
+
+// TestG7VoterHasMapWithoutRoster: a voter has missed a renewal, and its vote is needed. It has the newest
+// map, but not the roster. It cannot fetch that if it knows none of the new keys.
+func TestG7VoterHasMapWithoutRoster(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	for what, r := range everyRenewal {
+		t.Run(what, func(t *testing.T) {
+			suite.KeepInCI(t, what == "authority")
+			Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+				master, away, third := c.Master(), c.Node(2), c.Node(3)
+				away.Crash()
+				r.change.ID = opcode.ClusterRenewCrypto
+				c.Must(r.change)
+				last, err := master.View()
+				c.must(err)
+				master.Crash()
+				startMasterd := third.StopMasterd() // it would deliver the roster with the map
+
+				away.Start()
+				if ack := away.takeMapAlone(last); r.change.NewCA && len(ack.Missing) == 0 {
+					t.Fatal("the voter has the roster: the test shows nothing")
+				}
+				startMasterd()
+				c.Settle()
+
+				master.Start()
+				c.Settle()
+				c.Await(Limit, func() error { return r.whole(c) })
+			})
+		})
+	}
 }
 
 // signed returns the signing keys of the map.
