@@ -152,9 +152,14 @@ func (f *Feed) askPeer(ctx context.Context, node cluster.NodeID) error {
 // Candidates have all earlier maps. The others help if no known candidate has the newest
 // one, or none answers.
 func (f *Feed) chooseSources() []cluster.NodeID {
-	v := f.cfg.Keeper.View()
 	candidates := f.Sources()
 	rand.Shuffle(len(candidates), func(a, b int) { candidates[a], candidates[b] = candidates[b], candidates[a] })
+	return append(candidates[:min(len(candidates), fetchSources)], f.chooseNormalNodes()...)
+}
+
+// chooseNormalNodes returns a few random online nodes that are no candidates.
+func (f *Feed) chooseNormalNodes() []cluster.NodeID {
+	v := f.cfg.Keeper.View()
 	var others []cluster.NodeID
 	if v.Roster != nil {
 		for _, n := range v.Roster.Nodes() {
@@ -164,5 +169,5 @@ func (f *Feed) chooseSources() []cluster.NodeID {
 		}
 	}
 	rand.Shuffle(len(others), func(a, b int) { others[a], others[b] = others[b], others[a] })
-	return append(candidates[:min(len(candidates), fetchSources)], others[:min(len(others), fetchSources)]...)
+	return others[:min(len(others), fetchSources)]
 }

@@ -108,7 +108,19 @@ func (f *Feed) pullRound(ctx context.Context) (answered bool) {
 		answered = answered || err == nil
 		return !f.lacksData()
 	})
+	if !answered {
+		f.pullRosterFromNormalNodes(ctx)
+	}
 	return answered || len(sources) == 0
+}
+
+// pullRosterFromNormalNodes completes the roster of a candidate that no other one answers. The master may
+// have died after delivering it only to normal nodes, and the next election may depend on it: a voter that
+// has missed a renewal must get the roster from a candidate.
+func (f *Feed) pullRosterFromNormalNodes(ctx context.Context) {
+	if f.isCandidate() && !f.cfg.Keeper.View().Complete() {
+		askInTurn(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return f.cfg.Keeper.View().Complete() })
+	}
 }
 
 // askInTurn asks one node after another until enough returns true for an answer, or all

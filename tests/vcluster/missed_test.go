@@ -3,11 +3,13 @@ package vcluster
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/opcode"
@@ -104,6 +106,33 @@ func TestG7VoterHasMapWithoutRoster(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestG7OnlyNormalNodesHaveRoster: one voter has missed a renewal of the authority, and the master dies
+// before its last roster has reached the other one. That voter must fetch the roster from a normal node,
+// or it cannot deliver the new authority to the first one.
+func TestG7OnlyNormalNodesHaveRoster(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
+		master, away, third := c.Master(), c.Node(2), c.Node(3)
+		away.Crash()
+		c.Must(Change{ID: opcode.ClusterRenewCrypto, NewCA: true})
+		disk := paths.Layout{Root: third.Backup("old")}
+		c.Must(Change{ID: opcode.NodeSetParams, Node: string(c.Node(5).Name), Drained: new(true)})
+		last, err := master.View()
+		c.must(err)
+		master.Crash()
+		third.Crash()
+		c.must(os.RemoveAll(third.at.MapDir())) // only its masterd has seen the last change
+		c.must(copyTree(disk.MapDir(), third.at.MapDir()))
+
+		third.Start()
+		if ack := third.takeMapAlone(last); len(ack.Missing) == 0 {
+			t.Fatal("the voter has the roster: the test shows nothing")
+		}
+		away.Start()
+		c.Settle()
+	})
 }
 
 // signed returns the signing keys of the map.
