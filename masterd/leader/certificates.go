@@ -27,9 +27,9 @@ const wrongDate = time.Hour
 
 // certWatch is what the leader remembers of its own jobs that renew certificates.
 type certWatch struct {
-	checked time.Time     // when all dates were last checked
+	checked time.Time     // when all dates were last checked; zero: the next round checks them
 	queued  time.Time     // when a job was last queued
-	wait    time.Duration // how long the next one waits
+	wait    time.Duration // how long the next one waits; zero once a check of all dates finds nothing due
 
 	postdated []cluster.NodeID // had a certificate that begins in the future, at the last check
 }
@@ -60,6 +60,7 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 		return
 	}
 	w.queued, w.wait = now, requeueBackoff.Next(w.wait)
+	w.checked = time.Time{} // check all dates after the job, so that one that has succeeded delays no other
 	if err := l.queueRenewal(ctx, replaceCA); err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("the job that renews certificates is not queued yet", zap.Error(err))
 	}

@@ -126,6 +126,27 @@ func TestRenamedNodeFollows(t *testing.T) {
 	})
 }
 
+// TestRenamesInARow: each rename makes the master queue a job that retires the node's former keys. A job
+// that has succeeded does not delay the next one.
+func TestRenamesInARow(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 4, Options{}, func(_ *testing.T, c *Cluster) {
+		n := c.Node(4)
+		for i := range 8 {
+			name := cluster.Name(fmt.Sprintf("web%d.vc.test", i))
+			c.Must(Change{ID: opcode.NodeRename, Node: string(n.Name), NewName: string(name)})
+			n.Name = name
+			c.Await(15*time.Second, func() error {
+				st, err := c.State()
+				if err != nil {
+					return err
+				}
+				return errors.Join(namedIn(st, n, name), c.renewedAll())
+			})
+		}
+	})
+}
+
 // namedIn checks that the node's certificates have the new name.
 func namedIn(st *state.State, n *Node, name cluster.Name) error {
 	for kind, der := range map[string][]byte{"server": st.Node(n.ID).Certs.Server, "identity": st.Node(n.ID).Certs.Identity} {
