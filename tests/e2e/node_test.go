@@ -151,7 +151,7 @@ func readdAfterDiskLoss(w *world) {
 		w.refused(before.Caller(before.Member), w.Noded(other), "/v1/map?from=0.0", "not_in_roster", "not_in_map")
 	}
 	r := w.admin(0, "gnt-node", "info", n.Name)
-	for _, want := range []string{"UUID: " + before.ID.String(), "incarnation: 2", "- kept", "offline: False"} {
+	for _, want := range []string{"UUID: " + before.ID.String(), fmt.Sprintf("incarnation: %d\n", before.Incarnation+1), "- kept", "offline: False"} {
 		if !strings.Contains(r.Stdout, want) {
 			w.T.Errorf("%q is missing in\n%s", want, r.Stdout)
 		}
