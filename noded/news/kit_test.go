@@ -96,9 +96,10 @@ func (f *fleet) Call(ctx context.Context, to rpc.Target, m rpc.Method, arg strin
 	}
 	if f.silent[to.Node] {
 		<-ctx.Done()
-		return context.Cause(ctx)
 	}
 	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case f.refuse != nil:
 		return f.refuse
 	case f.renewed && !to.Node.IsZero():

@@ -3,6 +3,7 @@ package news
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -114,13 +115,16 @@ func (f *Feed) pullRound(ctx context.Context) (answered bool) {
 	return answered || len(sources) == 0
 }
 
-// pullRosterFromNormalNodes completes the roster of a candidate that no other one answers. The master may
-// have died after delivering it only to normal nodes, and the next election may depend on it: a voter that
-// has missed a renewal must get the roster from a candidate.
+// pullRosterFromNormalNodes completes a candidate's roster when no other candidate answers. The master may
+// have died after delivering the roster only to normal nodes. The next election may depend on it, because a
+// voter that has missed a renewal must get the roster from a candidate.
 func (f *Feed) pullRosterFromNormalNodes(ctx context.Context) {
-	if f.isCandidate() && !f.cfg.Keeper.View().Complete() {
-		askInTurn(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return f.cfg.Keeper.View().Complete() })
+	if !f.isCandidate() || f.cfg.Keeper.View().Complete() {
+		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, fetchRound) // a slow node must not delay the next round
+	defer cancel()
+	askInTurn(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return f.cfg.Keeper.View().Complete() })
 }
 
 // askInTurn asks one node after another until enough returns true for an answer, or all
@@ -192,7 +196,8 @@ func (f *Feed) Take(ctx context.Context, from cluster.NodeID, got *rpc.MapPull) 
 }
 
 // pullDocs fetches roster documents. The index lists the others, so the set of missing
-// documents is computed again after each delivery.
+// documents is computed again after each delivery. If it stays the same, the node has sent wrong
+// documents, and this round ends.
 func (f *Feed) pullDocs(ctx context.Context, from cluster.NodeID, ack candmap.Ack) {
 	for missing := ack.Missing; len(missing) > 0; {
 		var docs [][]byte
@@ -206,7 +211,7 @@ func (f *Feed) pullDocs(ctx context.Context, from cluster.NodeID, ack candmap.Ac
 		}
 		left, err := f.cfg.Keeper.DeliverDocs(ctx, docs)
 		f.logRefusal(from, "roster", err)
-		if err != nil || len(docs) < len(missing) {
+		if err != nil || len(docs) < len(missing) || slices.Equal(left, missing) {
 			return
 		}
 		missing = left
