@@ -59,11 +59,10 @@ func (n *Node) Campaign(ctx context.Context) error {
 func (n *Node) Campaigns() bool { return n.raft.State() == raft.Candidate }
 
 // yieldLeadership starts a leadership transfer to a voter that requested it with AskLeader, and
-// returns the answer. ok is false if raft itself must answer the request. That is so for
-// all other vote requests, and for those of the successor during a transfer.
+// returns the answer. ok is false if raft itself must answer the request; see isHandoverRequest.
 func (n *Node) yieldLeadership(v *raft.RequestVoteRequest) (answer []byte, ok bool, err error) {
 	to, rules := raft.ServerID(v.ID), n.readRules()
-	if !v.LeadershipTransfer || !n.Leads() || *n.transferTarget.Load() == (Office{v.Term - 1, to}) {
+	if !n.isHandoverRequest(v) {
 		return nil, false, nil
 	}
 	if !n.Votes(to) || !n.handing.CompareAndSwap(0, 1) {
@@ -80,6 +79,14 @@ func (n *Node) yieldLeadership(v *raft.RequestVoteRequest) (answer []byte, ok bo
 	})
 	answer, err = json.Marshal(raft.RequestVoteResponse{RPCHeader: n.buildHeader(), Term: n.Term()})
 	return answer, true, err
+}
+
+// isHandoverRequest reports whether a vote request asks this leader to hand over. Two other kinds have
+// the same mark: that of the successor during a transfer, and a late one from an election that is over.
+// The latter must change nothing, because mayElect admits it without applying any rule.
+func (n *Node) isHandoverRequest(v *raft.RequestVoteRequest) bool {
+	isSuccessor := *n.transferTarget.Load() == Office{v.Term - 1, raft.ServerID(v.ID)}
+	return v.LeadershipTransfer && n.Leads() && v.Term > n.Term() && !isSuccessor
 }
 
 // Transfer hands leadership to a server.

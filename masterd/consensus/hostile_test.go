@@ -124,6 +124,27 @@ func TestG3MasterStaysAfterLongOffice(t *testing.T) {
 	})
 }
 
+// TestG3MasterStaysWhateverTheTerm: if only the master hands over, a voter cannot make it do so with a
+// request for a past, the current or a later term.
+func TestG3MasterStaysWhateverTheTerm(t *testing.T) {
+	for _, ahead := range []int{-1, 0, 1, 2} {
+		cluster3(t, func(t *testing.T, boxes []*box) {
+			lead, hostile, term := boxes[0], boxes[2].id, boxes[0].node.Term()
+			lead.lan.rules.Store(&Rules{Majority: true, Master: true})
+			lead.lan.master.Store(lead.id)
+			request := &raft.RequestVoteRequest{RPCHeader: head(hostile), Term: uint64(int(term) + ahead), LeadershipTransfer: true}
+			if err := lead.tells(hostile, MessageRequestVote, request, nil); ahead > 0 && cluster.CodeOf(err) != cluster.CodeConflict {
+				t.Errorf("the request for term %d is not refused in term %d: %v", request.Term, term, err)
+			}
+			time.Sleep(twoElections) // why-sleep: virtual time
+			if !lead.node.Leads() || lead.node.Term() != term {
+				t.Errorf("after a request for term %d, %s leads in term %d; want %s in term %d",
+					request.Term, lead.node.Leader(), lead.node.Term(), lead.id, term)
+			}
+		})
+	}
+}
+
 // TestG3AnswersAreRationed: root on a voter answers every message with a higher term.
 func TestG3AnswersAreRationed(t *testing.T) {
 	for _, rules := range []Rules{{Majority: true}, {Majority: true, Master: true}} {
