@@ -72,6 +72,10 @@ func (n *Node) Stance() Stance {
 	return s
 }
 
+// isHandingOver reports whether the server has told a successor to take over, and has not stored the
+// successor's term yet. It may already have stepped down.
+func (s Stance) isHandingOver() bool { return s.Heir.Leader != "" && s.Heir.Term == s.Term }
+
 // watchLeader checks whether the leader is still there, and starts an election if it is
 // gone. It runs until ctx ends. The only voter waits for nobody.
 func (n *Node) watchLeader(ctx context.Context) {
@@ -141,8 +145,7 @@ func (n *Node) askStance(ctx context.Context, id raft.ServerID) (Stance, error) 
 }
 
 // isLeaderGone asks a leader, and reports whether nothing listens at its address or it no longer
-// leads. It also counts as gone while this node refuses its messages. If it is in a later term than this node, it has made way for another server, whose
-// first message is about to arrive.
+// leads. It also counts as gone while this node refuses its messages.
 func (n *Node) isLeaderGone(ctx context.Context, leader raft.ServerID) bool {
 	if n.liars.isPaused(leader, time.Now()) {
 		return true
@@ -151,13 +154,16 @@ func (n *Node) isLeaderGone(ctx context.Context, leader raft.ServerID) bool {
 	return n.hasResigned(leader, s, err)
 }
 
-// hasResigned judges the answer of a leader that may be gone. If only the master may hand over, and it is there, it is
-// elected again.
+// hasResigned judges the answer of a leader that may be gone. One that is in a later term, or hands over,
+// has made way for another server, whose first message is about to arrive. If only the master may hand
+// over, and it is there, it is elected again.
 func (n *Node) hasResigned(leader raft.ServerID, s Stance, err error) bool {
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}
-	return !s.Leads && s.Term <= n.Term() && !(n.readRules().Master && leader == n.findMaster())
+	hasSuccessor := s.Term > n.Term() || s.isHandingOver()
+	isElectedAgain := n.readRules().Master && leader == n.findMaster()
+	return !s.Leads && !hasSuccessor && !isElectedAgain
 }
 
 // replaceLeader asks for votes, unless another voter has done so. It reports whether this leader

@@ -3,6 +3,8 @@ package consensus
 import (
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // TestKilledLeaderIsReplacedSoon kills the leader several times. Each killed server
@@ -139,6 +141,47 @@ func TestHandoverIsLeftAlone(t *testing.T) {
 			if now := next.node.Term(); !next.node.Leads() || now != term+1 {
 				t.Fatalf("round %d: leads: %v, and the term went from %d to %d", round, next.node.Leads(), term, now)
 			}
+		}
+	})
+}
+
+// TestSlowHandoverIsLeftAlone: the old leader steps down before it has stored the next term. While
+// its disk writes, the third voter must not take it for gone, and compete with the successor.
+func TestSlowHandoverIsLeftAlone(t *testing.T) {
+	for _, successor := range []int{1, 2} { // one of them leaves the third voter first in line
+		cluster3(t, func(t *testing.T, boxes []*box) {
+			old, next, third := boxes[0], boxes[successor], boxes[3-successor]
+			l, term := old.lan, old.node.Term()
+			l.cutOff(third.id, true) // from raft's messages; its questions are answered
+			release := old.disk.hang()
+			defer release()
+			if err := next.node.AskLeader(t.Context(), old.id); err != nil {
+				t.Fatal(err)
+			}
+			until(t, time.Second, "the old leader has stepped down", func() bool { return !old.node.Leads() })
+			l.hangUp(old.id)
+			time.Sleep(asksOften * askPause) // why-sleep: virtual time
+			if now := third.node.Term(); now != term {
+				t.Errorf("the third voter has started an election in term %d", now)
+			}
+			release()
+			until(t, time.Second, "the successor leads", next.node.Leads)
+		})
+	}
+}
+
+// TestLateVoteRequestStartsNoHandover: two voters ask for votes in the same term, and the loser's request
+// reaches the winner after the election. It has the same mark as a request to hand over.
+func TestLateVoteRequestStartsNoHandover(t *testing.T) {
+	cluster3(t, func(t *testing.T, boxes []*box) {
+		lead, loser, term := boxes[0], boxes[2], boxes[0].node.Term()
+		request := &raft.RequestVoteRequest{RPCHeader: head(loser.id), Term: term, LeadershipTransfer: true}
+		if err := lead.tells(loser.id, MessageRequestVote, request, nil); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(twoElections) // why-sleep: virtual time
+		if !lead.node.Leads() || lead.node.Term() != term {
+			t.Errorf("%s leads in term %d, want %s in term %d", lead.node.Leader(), lead.node.Term(), lead.id, term)
 		}
 	})
 }
