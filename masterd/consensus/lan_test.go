@@ -152,6 +152,7 @@ type hangDisk struct {
 	hung chan struct{} // nil: it does not hang
 
 	writes atomic.Int64 // writes to the log, each with any number of entries
+	delay  atomic.Int64 // duration of each write in nanoseconds
 }
 
 func newHangDisk() *hangDisk { return &hangDisk{InmemStore: raft.NewInmemStore()} }
@@ -176,6 +177,7 @@ func (d *hangDisk) wait() {
 	if hung != nil {
 		<-hung
 	}
+	time.Sleep(time.Duration(d.delay.Load())) // why-sleep: virtual time
 }
 
 func (d *hangDisk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }

@@ -178,15 +178,21 @@ func (n *Node) replaceLeader(ctx context.Context, leader raft.ServerID) bool {
 		return true
 	}
 	term := n.Term()
-	if now := n.Leader(); now != leader && (now != "" || n.hasVoted(term)) || !n.Votes(n.cfg.ID) || !n.canWinElection(ctx, term) {
+	if n.knowsSuccessor(leader, term) || !n.Votes(n.cfg.ID) || !n.canWinElection(ctx, term) {
 		return false
 	}
-	return n.campaignAfter(ctx, term)
+	return n.campaignAfter(ctx, leader, term)
 }
 
-// hasVoted reports whether this node gave its vote in a term. If it has no leader then, the
-// elected server may need a moment for its first message. If none comes, raft starts the
-// next election.
+// knowsSuccessor reports whether this node follows another leader, or has voted for one in a term.
+// The elected server may need a moment for its first message. If none comes, raft starts the next
+// election.
+func (n *Node) knowsSuccessor(leader raft.ServerID, term uint64) bool {
+	now := n.Leader()
+	return now != leader && (now != "" || n.hasVoted(term))
+}
+
+// hasVoted reports whether this node gave its vote in a term.
 func (n *Node) hasVoted(term uint64) bool { return n.votes.last.Load().Term == term }
 
 // canWinElection reports whether a majority of the voters answers, has no leader either, and knows
@@ -217,14 +223,15 @@ func (n *Node) canWinElection(ctx context.Context, term uint64) bool {
 const allElections = 1 << 30
 
 // campaignAfter starts an election in the term after the given one, and reports whether it
-// has started. It does nothing if this node has learnt of a later term: the election would
-// then depose a leader that was elected meanwhile.
-func (n *Node) campaignAfter(ctx context.Context, term uint64) bool {
+// has started. It does nothing if this node has learnt of a later term or of the leader's successor:
+// the election would then depose a leader that was elected meanwhile. Raft stores a new term before
+// the vote, so both are certain only while no message about an election is being handled.
+func (n *Node) campaignAfter(ctx context.Context, leader raft.ServerID, term uint64) bool {
 	if !n.elections.TryAcquire(allElections) {
 		return false // a message about another election is being handled
 	}
 	defer n.elections.Release(allElections)
-	if n.Term() != term || n.raft.State() != raft.Follower {
+	if n.Term() != term || n.knowsSuccessor(leader, term) || n.raft.State() != raft.Follower {
 		return false
 	}
 	n.cfg.Logger.Info("raft: the leader is gone, and this node asks for the votes", "term", term+1)

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -140,6 +141,36 @@ func TestHandoverIsLeftAlone(t *testing.T) {
 			time.Sleep(3 * time.Second) // why-sleep: virtual time
 			if now := next.node.Term(); !next.node.Leads() || now != term+1 {
 				t.Fatalf("round %d: leads: %v, and the term went from %d to %d", round, next.node.Leads(), term, now)
+			}
+		}
+	})
+}
+
+// TestHandoverWithSlowDisksIsLeftAlone: terms and votes take time to store, so the third voter checks
+// the old leader while the handover is at any of its steps.
+func TestHandoverWithSlowDisksIsLeftAlone(t *testing.T) {
+	cluster3(t, func(t *testing.T, boxes []*box) {
+		l, random := boxes[0].lan, rand.New(rand.NewPCG(1, 1))
+		drawDelay := func(limit time.Duration) int64 { return random.Int64N(int64(limit)) }
+		for round := range 300 {
+			old, next := boxes[round%3], boxes[(round+1)%3]
+			term := old.node.Term()
+			l.slow.Store(drawDelay(10 * time.Millisecond))
+			for _, b := range boxes {
+				b.disk.delay.Store(drawDelay(10 * time.Millisecond))
+			}
+			l.hangUp(old.id)
+			time.Sleep(time.Duration(drawDelay(askPause))) // why-sleep: virtual time
+			if err := next.node.AskLeader(t.Context(), old.id); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second) // why-sleep: virtual time
+			for _, b := range boxes {
+				if b.node.Leader() != next.id || b.node.Term() != term+1 || b.node.Campaigns() {
+					t.Fatalf("round %d: %s follows %q in term %d, campaigns: %t; want %s in term %d",
+						round, b.id, b.node.Leader(), b.node.Term(), b.node.Campaigns(), next.id, term+1)
+				}
+				b.node.TookOffice(next.id)
 			}
 		}
 	})
