@@ -189,7 +189,12 @@ func (n *Node) replaceLeader(ctx context.Context, leader raft.ServerID) bool {
 // election.
 func (n *Node) knowsSuccessor(leader raft.ServerID, term uint64) bool {
 	now := n.Leader()
-	return now != leader && (now != "" || n.hasVoted(term))
+	if now != "" && now != leader {
+		return true
+	}
+	// Raft names the old leader in the new term if a heartbeat arrived while it stored that term.
+	isStillFollowed := now == leader && *n.followed.Load() == Office{term, leader}
+	return n.hasVoted(term) && !isStillFollowed
 }
 
 // hasVoted reports whether this node gave its vote in a term.

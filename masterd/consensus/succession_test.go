@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -199,6 +200,32 @@ func TestSlowHandoverIsLeftAlone(t *testing.T) {
 			until(t, time.Second, "the successor leads", next.node.Leads)
 		})
 	}
+}
+
+// TestLateHeartbeatStartsNoElection: the old leader's last heartbeat reaches the third voter while that
+// stores the successor's term. The voter must still wait for the successor's first message.
+func TestLateHeartbeatStartsNoElection(t *testing.T) {
+	cluster3(t, func(t *testing.T, boxes []*box) {
+		old, next, third := boxes[0], boxes[2], boxes[1]
+		term := old.node.Term()
+		old.lan.cutOff(third.id, true) // it gets only the following messages
+		if err := old.node.Transfer(t.Context(), next.id); err != nil {
+			t.Fatal(err)
+		}
+		release, voted := third.disk.hang(), make(chan error)
+		defer release()
+		request := &raft.RequestVoteRequest{RPCHeader: head(next.id), Term: term + 1, LastLogIndex: 1 << 40, LastLogTerm: term, LeadershipTransfer: true}
+		go func() { voted <- third.tells(next.id, MessageRequestVote, request, nil) }()
+		until(t, time.Second, "it stores the term", func() bool { return third.node.Leader() == "" })
+		err := third.tells(old.id, MessageAppendEntries, &raft.AppendEntriesRequest{RPCHeader: head(old.id), Term: term}, nil)
+		release()
+		if err = errors.Join(err, <-voted); err != nil {
+			t.Fatal(err)
+		}
+		if !third.node.knowsSuccessor(old.id, term+1) {
+			t.Errorf("it has voted for %s, but would replace %s", next.id, third.node.Leader())
+		}
+	})
 }
 
 // TestLateVoteRequestStartsNoHandover: two voters ask for votes in the same term, and the loser's request
