@@ -2,12 +2,14 @@ package programs
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/internal/example"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/kit"
@@ -142,7 +144,22 @@ func (w *world) awaitMaster(t *testing.T, command string) {
 // awaitServers waits until no reload or restart is due, and every server accepts the client.
 func (w *world) awaitServers(t *testing.T) {
 	t.Helper()
-	w.awaitMaster(t, `s=$(gnt-cluster grants status --json); echo "$s"; [ $(tr -d ' \n' <<<"$s" | grep -o '"reloads":\[\]' | wc -l) = 3 ]`)
+	await(t, "no reload is due", func(ctx context.Context) error {
+		var status wire.GrantsStatus
+		r := run(ctx, w.master, "gnt-cluster grants status --json")
+		if err := json.Unmarshal([]byte(r.Stdout), &status); err != nil || len(status.Nodes) != 3 {
+			return errors.Join(fmt.Errorf("want the status of three nodes:\n%s", r.Stdout), err, convertResult(r))
+		}
+		for _, n := range status.Nodes {
+			if n.Error != "" { // its list of reloads is empty, too
+				t.Logf("the reloads of %s are not known: %s", n.Node, n.Error)
+			}
+			if n.Error != "" || len(n.Reloads) > 0 {
+				return fmt.Errorf("%s: error %q, reloads %+v", n.Node, n.Error, n.Reloads)
+			}
+		}
+		return nil
+	})
 	for _, p := range w.programs {
 		w.awaitAccepted(t, p, current)
 	}
