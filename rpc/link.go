@@ -308,7 +308,7 @@ func (l *link) abort() {
 	_ = l.cc.Close()
 }
 
-// meter is a socket that counts the bytes it receives.
+// meter is the client's socket. It counts the bytes it receives.
 type meter struct {
 	net.Conn
 	reads atomic.Uint64
@@ -323,9 +323,14 @@ func (m *meter) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (m *meter) abort() {
+// Close resets the connection, which discards unsent data. After an orderly close the kernel would
+// retransmit that data for minutes, and the server could get a call long after its caller gave up.
+func (m *meter) Close() error {
 	if l, ok := m.Conn.(interface{ SetLinger(int) error }); ok {
 		_ = l.SetLinger(0) // fails only on a socket that is closed already
 	}
-	_ = m.Conn.Close()
+	return m.Conn.Close()
 }
+
+// abort closes the socket where the error is of no use.
+func (m *meter) abort() { _ = m.Close() }

@@ -67,7 +67,10 @@ func (w *world) setAddress(address string) {
 	w.runShell("node4", 0, fmt.Sprintf("ip addr flush dev eth0 scope global; ip addr add %s/24 dev eth0", address))
 }
 
+// passAddressOn returns node4 to its first address. The master's kernel must have no call left to
+// retransmit there, which node4 would take for a sign that it is reached through NAT.
 func (w *world) passAddressOn() {
+	w.runShell(w.FindMaster(), 0, `closed=$(ss -Htn state fin-wait-1 dst 10.77.0.4:1811) && echo "$closed" && [ -z "$closed" ]`)
 	w.setAddress("10.77.0.4")
 	w.runShell("node5", 0, "ip addr add 10.77.0.44/24 dev eth0")
 	w.runShell(w.FindMaster(), 0, "ip neigh flush dev eth0")
