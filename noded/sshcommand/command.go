@@ -59,6 +59,7 @@ type Command struct {
 	problem   error         // why sshd does not follow the cluster's setting
 	retry     time.Time     // the earliest time of the next attempt; zero: it is the first
 	pause     time.Duration // of the last back-off
+	postponed time.Time     // until when a reload of sshd waits; zero: none does
 	info      authInfo
 }
 
@@ -73,14 +74,14 @@ func (c *Command) State() (asks bool, problem error) {
 	return c.asks, c.problem
 }
 
-// ListPending reports a switch or a trial that has not succeeded yet.
+// ListPending reports a switch or a trial that has not succeeded yet, and a postponed reload.
 func (c *Command) ListPending() []pending.Work {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.problem != nil {
 		return pending.Report(pending.SSHD, "", c.problem.Error())
 	}
-	return pending.ReportIf(c.trial != nil, pending.SSHD)
+	return pending.ReportIf(c.trial != nil || !c.postponed.IsZero(), pending.SSHD)
 }
 
 // Recheck has the next map test again whether sshd asks noded.

@@ -21,7 +21,8 @@ import (
 // An sshd that got its socket from another process, such as systemd (ssh.socket), is ended
 // instead. If it were told to reload it would open the port itself, and fail because the
 // port is in use. The other process goes on listening and starts a new sshd at the next
-// connection. Sessions have processes of their own and go on.
+// connection. Sessions have processes of their own and go on. A login that is just beginning
+// can fail, because systemd removes /run/sshd with the service.
 //
 // Reload waits a moment until sshd listens again, and has said so: until then it refuses
 // connections, and another Reload would not find it.
@@ -106,6 +107,18 @@ func (c *Command) postponeReload() bool {
 	if len(c.ends) < maxEnds || time.Since(c.ends[0]) >= endWindow {
 		return false
 	}
-	time.AfterFunc(endWindow-time.Since(c.ends[0]), func() { wake.Poke(c.news) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.postponed = c.ends[0].Add(endWindow)
+	time.AfterFunc(time.Until(c.postponed), func() { wake.Poke(c.news) })
 	return true
+}
+
+// endPostponement is called after Watch has passed on the work that was due at the given time.
+func (c *Command) endPostponement(due time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !due.Before(c.postponed) {
+		c.postponed = time.Time{}
+	}
 }

@@ -7,12 +7,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"rolekey/internal/slack"
+	"rolekey/internal/wake"
 	"rolekey/noded/sshdtest"
 )
 
@@ -84,6 +87,34 @@ func TestReloadOfAnActivatedSSHD(t *testing.T) {
 	if _, ok := lenderOf(os.Getpid()); ok {
 		t.Error("this process, which opened its socket, is said to have borrowed it")
 	}
+}
+
+// TestPostponedReloadIsPending: it can still break a login, so the node is not idle until Watch
+// has passed the work on.
+func TestPostponedReloadIsPending(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(Config{})
+		go func() {
+			_ = c.Watch(t.Context(), func() {
+				if len(c.ListPending()) == 0 {
+					t.Error("nothing is pending before the work is passed on")
+				}
+			})
+		}()
+		c.ends = slices.Repeat([]time.Time{time.Now()}, maxEnds)
+		if !c.postponeReload() {
+			t.Fatal("the reload is not postponed")
+		}
+		wake.Poke(c.news) // as a trial does when it ends
+		time.Sleep(endWindow - time.Millisecond)
+		if len(c.ListPending()) == 0 {
+			t.Error("nothing is pending while the reload waits")
+		}
+		time.Sleep(time.Second)
+		if work := c.ListPending(); len(work) > 0 {
+			t.Errorf("pending afterwards: %v", work)
+		}
+	})
 }
 
 // TestReloadIsOver: when Reload returns, sshd listens again, and by its new configuration. It

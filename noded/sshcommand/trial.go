@@ -99,7 +99,9 @@ func (c *Command) Watch(ctx context.Context, again func()) error {
 	for {
 		select {
 		case <-c.news:
+			now := time.Now()
 			again()
+			c.endPostponement(now)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -65,12 +65,14 @@ func openConnections(t *testing.T, from *machines.Machine, to, who, options stri
 }
 
 // switchOften: each switch ends the listener, and systemd starts it only five times in ten seconds.
+// So noded postpones some, and the logins wait for that: one that begins as the listener ends can fail.
 func switchOften(t *testing.T, set *machines.Set) {
 	t.Helper()
 	master := set.Machines[0]
 	for range 4 {
 		for _, way := range []string{"command", "file"} {
-			master.Must(t, "ssh node1 gnt-cluster modify --ssh-authorize="+way+" && ssh node2 true && ssh node3 true")
+			master.Must(t, "ssh node1 gnt-cluster modify --ssh-authorize="+way)
+			master.MustWhenIdle(t, "ssh node2 true && ssh node3 true")
 		}
 	}
 	master.Must(t, "ssh node1 gnt-cluster modify --ssh-authorize=command || [ $? = 3 ]") // a slow trial goes on
