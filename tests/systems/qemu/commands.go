@@ -93,18 +93,17 @@ func (m *Machine) Must(t testing.TB, command string, input ...string) string {
 	return r.Stdout
 }
 
-// Await repeats a command until it succeeds, and returns what it printed then.
+// awaitScript repeats the command in $1 for five minutes, and passes on the result of the last attempt.
+const awaitScript = `d=$(mktemp -d); trap 'rm -r "$d"' EXIT
+	while bash -c "$1" >"$d/out" 2>"$d/err"; code=$?; ((code != 0 && SECONDS < 300)); do sleep 2; done
+	cat "$d/out"; cat "$d/err" >&2; exit $code`
+
+// Await repeats a command until it succeeds, and returns what it printed then. The loop runs in the
+// machine, so that it has the same clock as the daemons. On a busy host, a login for each attempt
+// would slow that clock to an eighth of the host's.
 func (m *Machine) Await(t testing.TB, command string) string {
 	t.Helper()
-	var out string
-	waittest.Wait{Limit: limit / 3, Every: 2 * time.Second}.Until(t, command, func() error {
-		r := m.Try(t, command)
-		if out = r.Stdout; r.Code != 0 {
-			return fmt.Errorf("exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
-		}
-		return nil
-	})
-	return out
+	return m.Must(t, "set -- "+safetext.QuoteWordAlways(command)+"\n"+awaitScript)
 }
 
 // Write writes a file, and makes its folder if that is missing.
