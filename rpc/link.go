@@ -332,5 +332,5 @@ func (m *meter) Close() error {
 	return m.Conn.Close()
 }
 
-// abort closes the socket where the error is of no use.
+// abort is Close for callers that ignore its error.
 func (m *meter) abort() { _ = m.Close() }

@@ -60,9 +60,9 @@ func TestAbandonedCallDoesNotArriveLater(t *testing.T) {
 					before := arrived.Load()
 					network.Partition([]netip.Addr{ct.Addr(1)}, []netip.Addr{ct.Addr(4)})
 					wantCode(t, "partitioned", ask(), cluster.CodeUnavailable)
-					time.Sleep(c.outage - c.limit)
+					time.Sleep(c.outage - c.limit) // why-sleep: virtual time, the rest of the outage
 					network.Heal()
-					time.Sleep(time.Minute)
+					time.Sleep(time.Minute) // why-sleep: virtual time, in which a late call would arrive
 					if arrived.Load() != before {
 						t.Fatal("the call arrived after the partition")
 					}

@@ -114,7 +114,8 @@ func (c *Command) postponeReload() bool {
 	return true
 }
 
-// endPostponement is called after Watch has passed on the work that was due at the given time.
+// endPostponement stops reporting a postponed reload as pending, if it was due by the given time.
+// Watch calls it after it has passed the work on.
 func (c *Command) endPostponement(due time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -105,12 +105,12 @@ func TestPostponedReloadIsPending(t *testing.T) {
 		if !c.postponeReload() {
 			t.Fatal("the reload is not postponed")
 		}
-		wake.Poke(c.news) // as a trial does when it ends
-		time.Sleep(endWindow - time.Millisecond)
+		wake.Poke(c.news)                        // as a trial does when it ends
+		time.Sleep(endWindow - time.Millisecond) // why-sleep: virtual time, until just before the reload
 		if len(c.ListPending()) == 0 {
 			t.Error("nothing is pending while the reload waits")
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // why-sleep: virtual time, until after it
 		if work := c.ListPending(); len(work) > 0 {
 			t.Errorf("pending afterwards: %v", work)
 		}
