@@ -77,6 +77,20 @@ func TestUnknownKeyIsLoggedAndNotSuspicious(t *testing.T) {
 	})
 }
 
+// A frozen node accepts connections and does not answer, and one that dies may send half a message.
+func TestBrokenStreamsAreNotSuspicious(t *testing.T) {
+	inBubble(t, 2, func(fl *fleet) {
+		fl.answerStreams(nil)
+		p := fl.start(1)
+		fl.until("the node gossips", time.Minute, func() bool { return alive(p) > 0 })
+		ping := framed(t, encodeMessage(msgPing, number("SeqNo", 1)))
+		fl.sendStream(ping[:len(ping)/2])
+		if s := p.Stats(); s.Streams > 0 {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
 // memberlist keeps a timer for minutes for each suspicion, even if the node refutes it at once.
 func TestSuspicionsAreBounded(t *testing.T) {
 	inBubble(t, 3, func(fl *fleet) {

@@ -35,7 +35,7 @@ func (s *stream) Read(p []byte) (int, error) {
 		msg, err := s.receive()
 		if s.err = err; err == nil {
 			s.msg, s.err = msg, io.EOF
-		} else if !errors.Is(err, io.EOF) && !errors.Is(err, errNoKey) {
+		} else if isSuspicious(err) {
 			s.t.g.count.streams.Add(1)
 		}
 	})
@@ -48,12 +48,18 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// isSuspicious reports whether a stream was refused for its content or by a limit. A connection that breaks
+// or times out is not suspicious: that happens whenever a node freezes or dies.
+func isSuspicious(err error) bool {
+	return errors.Is(err, errForm) || errors.Is(err, errTimers) || errors.Is(err, errMemory)
+}
+
 // hold reserves more of the transport's memory until the stream is closed.
 func (s *stream) hold(n int64) error {
 	ctx, cancel := context.WithTimeout(s.t.ctx, streamTimeout)
 	defer cancel()
 	if err := s.t.memory.Acquire(ctx, n); err != nil {
-		return fmt.Errorf("read from %s: other streams use all memory for messages: %w", s.RemoteAddr(), err)
+		return fmt.Errorf("read from %s: %w: %w", s.RemoteAddr(), errMemory, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -44,6 +44,7 @@ var (
 	errNoKey  = errors.New("no gossip key of this node decrypts the message")
 	errForm   = errors.New("the message has a form that no node sends")
 	errTimers = errors.New("too many suspicions and indirect pings")
+	errMemory = errors.New("other streams use all memory for messages")
 )
 
 // decrypt decrypts a message of memberlist without changing it. The result may be empty.
@@ -197,7 +198,7 @@ func (s *stream) receive() ([]byte, error) {
 	}
 	left := int(binary.BigEndian.Uint32(size[:]))
 	if left == 0 || left > maxStream {
-		return nil, fmt.Errorf("read from %s: a message of %d bytes", s.RemoteAddr(), left)
+		return nil, fmt.Errorf("read %d bytes from %s: %w", left, s.RemoteAddr(), errForm)
 	}
 	msg = append(msg, size[:]...)
 	body := len(msg)
