@@ -37,7 +37,7 @@ func (m *member) askCertificate(ctx context.Context, req rpc.CertificateRequest)
 func (m *member) newRoleKeys() *rolekeys.Keys {
 	return rolekeys.New(rolekeys.Config{
 		Identity: m.id, View: m.view, Fresh: func() bool { return m.keeper.Fresh() },
-		SSH: m.keys, Masterd: m.masterd, Tell: m.tellMasterd, Certificate: m.cfg.Paths.CandidateCert(),
+		SSH: m.keys, Masterd: keyGuard{m.masterd, m}, Tell: m.tellMasterd, Certificate: m.cfg.Paths.CandidateCert(),
 		Now: m.cfg.now, FileTime: m.cfg.FileTime, Log: m.log, Audit: m.auditKeys,
 		Changed: m.news.Ring, // the configuration of ssh names the keys
 	})

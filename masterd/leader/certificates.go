@@ -3,6 +3,7 @@ package leader
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -179,6 +180,10 @@ func (l *Leader) replaceOwnCert(ctx context.Context) error {
 	}
 	if bytes.Equal(der, l.cfg.Own.Used()) {
 		return nil
+	}
+	// After a restart, masterd serves only if the map on disk lists its certificate.
+	if ack := l.Contact(l.cfg.Self).Ack; !ack.Durable || l.cfg.Raft.State().Head().Version.Newer(ack.Version) {
+		return errors.New("noded has not saved the map that lists the new certificate")
 	}
 	return l.cfg.Own.Install(ctx, der)
 }

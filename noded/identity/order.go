@@ -125,6 +125,9 @@ func (c *Certificates) install(ctx context.Context, order rpc.InstalledCert) (cl
 	case !c.lists(c.cfg.View(), id):
 		return cluster.Digest{}, cluster.Errorf(cluster.CodeConflict, "the map that this node holds does not list it yet")
 	}
+	if err := c.authorities.save(); err != nil {
+		return cluster.Digest{}, err
+	}
 	p := c.pair(order.Kind)
 	if p == nil {
 		return c.installCandidate(ctx, order.Certificate)

@@ -139,5 +139,8 @@ func (c *Certificates) renewOne(ctx context.Context, p *Pair, kind string, old p
 	case id.Node != c.cfg.Identity.Node || id.Pin != req.Pin:
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the master issued a certificate for another node or key")
 	}
+	if err := c.authorities.save(); err != nil {
+		return err
+	}
 	return c.use(p, kind, cert, old, id)
 }

@@ -55,8 +55,20 @@ func (a *authorities) digests() []cluster.Digest {
 func (a *authorities) set(next *pki.Roots) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	text := next.Encode()
 	a.held.Store(next)
+	return a.saveLocked()
+}
+
+// save returns when the trusted authorities are on disk. Call it before installing a certificate:
+// after a restart, this node must trust the issuer of its own certificates.
+func (a *authorities) save() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.saveLocked()
+}
+
+func (a *authorities) saveLocked() error {
+	text := a.get().Encode()
 	if bytes.Equal(text, a.saved) {
 		return nil
 	}

@@ -1,0 +1,66 @@
+package noded
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/noded/rolekeys"
+	"rolekey/pki"
+	"rolekey/rpc"
+)
+
+// keyGuard lets masterd replace a candidate's keys only after the map and the authorities that belong to
+// the new keys are on disk. A full disk may have no room for those, but still let the old keys be
+// destroyed. After a restart, the candidate could then neither serve nor sign by what it has saved.
+type keyGuard struct {
+	rolekeys.Masterd
+	m *member
+}
+
+// CreateKeys implements rolekeys.Masterd. The master repeats an order that is refused as busy.
+func (g keyGuard) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
+	unsaved := ""
+	switch v := g.m.view(); {
+	case !g.m.candidate(v):
+	case !g.isEntrySaved(v):
+		unsaved = "map " + v.At().String()
+	case !g.areRootsSaved():
+		unsaved = g.m.cfg.Paths.CACert()
+	}
+	if unsaved != "" {
+		return rpc.CandidateKeys{}, cluster.Errorf(cluster.CodeBusy, "this candidate keeps its keys until it has saved %s", unsaved).
+			WithHint("check whether its disk is full")
+	}
+	return g.Masterd.CreateKeys(ctx, r)
+}
+
+// isEntrySaved reports whether the map on disk agrees with v about this candidate's keys.
+func (g keyGuard) isEntrySaved(v *candmap.View) bool {
+	if g.m.keeper.Ack().Durable {
+		return true
+	}
+	saved := candmap.ReadStoredMaps(g.m.cfg.Paths.MapDir(), 0)
+	return len(saved) > 0 && !listsOtherKeys(saved[0], v.Map.Candidate(g.m.id.Node))
+}
+
+// listsOtherKeys reports whether a map has the candidate, but with other certificates or another signing key.
+func listsOtherKeys(m *candmap.Map, c *candmap.Candidate) bool {
+	return slices.ContainsFunc(m.Candidates, func(listed candmap.Candidate) bool {
+		hasSameKeys := slices.Equal(listed.Client, c.Client) && bytes.Equal(listed.Signing, c.Signing)
+		return listed.UUID == c.UUID && !hasSameKeys
+	})
+}
+
+// areRootsSaved reports whether the authorities on disk are those that this node trusts.
+func (g keyGuard) areRootsSaved() bool {
+	text, err := os.ReadFile(g.m.cfg.Paths.CACert())
+	if err != nil {
+		return false
+	}
+	saved, err := pki.ParseRoots(text)
+	return err == nil && bytes.Equal(saved.Encode(), g.m.certs.Roots().Encode())
+}
