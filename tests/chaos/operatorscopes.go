@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"rolekey/cluster"
+	"rolekey/internal/pending"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
@@ -159,8 +160,12 @@ func (o *operator) listCandidates() (names []string) {
 	return names
 }
 
-// settleScopes gives the scoped people new keys in a cluster without faults, where these must work.
+// settleScopes gives the scoped people new keys in a cluster without faults, where these must work. A node
+// that a fault has kept from completing its isolation is in no scope until the master has asked it again.
 func (o *operator) settleScopes(ctx context.Context) error {
+	if err := o.within(patience, func() error { return o.checkNotPending(ctx, []pending.Kind{pending.Isolation}) }); err != nil {
+		return err
+	}
 	o.History().Settled = o.world.Now()
 	for _, name := range scopedPeople {
 		o.scopes[name] = []string{"tag:" + scopeTags[0], "tag:" + scopeTags[1]}

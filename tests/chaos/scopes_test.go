@@ -86,3 +86,12 @@ func TestG4RecoveryNamesOutdatedScopes(t *testing.T) {
 	r, err := playVirtual(t, p, NewScopeScript(p, 25))
 	judgeScript(t, r, err)
 }
+
+// TestIsolationEndsAfterFault: with this seed, a node with a full disk is isolated just before the end.
+// It admits its people once the master has asked it again.
+func TestIsolationEndsAfterFault(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	p := newScopePlan(714277442)
+	r, err := playVirtual(t, p, NewScopeScript(p, 25))
+	judgeScript(t, r, err)
+}
