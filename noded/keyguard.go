@@ -15,7 +15,7 @@ import (
 
 // keyGuard lets masterd replace a candidate's keys only after the map and the authorities that belong to
 // the new keys are on disk. A full disk may have no room for those, but still let the old keys be
-// destroyed. After a restart, the candidate could then neither serve nor sign by what it has saved.
+// destroyed. After a restart, the saved map would list only keys that the candidate no longer has.
 type keyGuard struct {
 	rolekeys.Masterd
 	m *member

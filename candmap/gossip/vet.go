@@ -198,7 +198,7 @@ func (s *stream) receive() ([]byte, error) {
 	}
 	left := int(binary.BigEndian.Uint32(size[:]))
 	if left == 0 || left > maxStream {
-		return nil, fmt.Errorf("read %d bytes from %s: %w", left, s.RemoteAddr(), errForm)
+		return nil, fmt.Errorf("read from %s: a length of %d bytes: %w", s.RemoteAddr(), left, errForm)
 	}
 	msg = append(msg, size[:]...)
 	body := len(msg)

@@ -29,7 +29,7 @@ func (n *Node) blockWrites(findPath func(paths.Layout) string) (unblock func()) 
 }
 
 // TestG7RenewalUnsaved: during a renewal, the candidates can write their keys, but not one other file.
-// Then all of them lose power, and with it the roster. They must elect a master by what they have saved.
+// Then all of them lose power, and with it the roster. They must still elect a master.
 func TestG7RenewalUnsaved(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for name, row := range map[string]struct {
