@@ -1,10 +1,12 @@
 package identity
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -61,6 +63,20 @@ func (m *master) ask(_ context.Context, r rpc.CertificateRequest) ([]byte, error
 		return nil, nil
 	}
 	return m.issue(pki.Kind(r.Kind), r.CSR), nil
+}
+
+// advanceToRenewal sets the clock to the time at which both certificates of a node are due.
+func (m *master) advanceToRenewal(c *Certificates) {
+	m.t.Helper()
+	for _, p := range []*Pair{c.Server, c.Caller} { // each has a date of its own
+		id, err := p.Identify()
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		if due := id.RenewAt(); due.After(m.now) {
+			m.now = due
+		}
+	}
 }
 
 // newNode creates the certificates of a node that has just joined.
@@ -125,15 +141,7 @@ func TestRenewWhenDue(t *testing.T) {
 	default:
 		t.Error("the keyserver knows the node, and Contacted is open")
 	}
-	for _, p := range []*Pair{c.Server, c.Caller} { // each has a date of its own
-		id, err := p.Identify()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if due := id.RenewAt(); due.After(m.now) {
-			m.now = due
-		}
-	}
+	m.advanceToRenewal(c)
 	m.asked = nil
 	if _, err := c.renewDue(t.Context()); err != nil || len(m.asked) != 2 {
 		t.Errorf("asked for %q, %v", m.asked, err)
@@ -149,5 +157,45 @@ func TestRenewWhenDue(t *testing.T) {
 	m.now = m.now.AddDate(100, 0, 0)
 	if c.Lapsed() == "" {
 		t.Error("a certificate that ended long ago is not reported")
+	}
+}
+
+// TestRenewWaitsForSavedAuthorities: after a restart, a node must trust the issuer of its own
+// certificates. So it installs none of a new authority until ca.pem lists that authority.
+func TestRenewWaitsForSavedAuthorities(t *testing.T) {
+	m := newMaster(t, ct.Epoch0)
+	c := newNode(t, m)
+	first := digests(t, c)
+	m.advanceToRenewal(c)
+	former := m.ca
+	m.ca = newMaster(t, m.now).ca
+	both, err := pki.NewRoots(m.ca.Cert, former.Cert)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// A directory in its place fails each write of the file, also for root.
+	path := c.cfg.Paths.CACert()
+	if err := errors.Join(os.Remove(path), os.Mkdir(path, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if c.authorities.set(both) == nil {
+		t.Fatal("ca.pem was saved over a directory")
+	}
+	if _, err := c.renewDue(t.Context()); err == nil || !slices.Equal(digests(t, c), first) {
+		t.Fatalf("with unsaved authorities: certificates %v, error %v; want %v and an error", digests(t, c), err, first)
+	}
+
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.renewDue(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if renewed := digests(t, c); renewed[0] == first[0] || renewed[1] == first[1] {
+		t.Errorf("certificates %v, want both to differ from %v", renewed, first)
+	}
+	if saved, err := os.ReadFile(path); err != nil || !bytes.Equal(saved, both.Encode()) {
+		t.Errorf("ca.pem does not list both authorities: %v\n%s", err, saved)
 	}
 }
