@@ -54,7 +54,7 @@ func ParsePrivate(text cluster.Secret) (ssh.Signer, error) {
 	if len(text.Reveal()) > maxKeyFile {
 		return nil, errUnusable
 	}
-	signer, err := ssh.ParsePrivateKey(text.Reveal())
+	signer, err := parsedKeys.parseSigner(text.Reveal())
 	if err != nil {
 		return nil, errUnusable // the parser's text could quote the key
 	}
