@@ -88,6 +88,11 @@ func (f *fleet) keepUp(ctx context.Context, nodes int, bin string, measure func(
 	if f.members, err = f.c.Nodes(ctx); err != nil {
 		return err
 	}
+	if nodes > comparedNodes {
+		if err := prioritizeMasterd(f.members[:changedNode+1]); err != nil {
+			return err
+		}
+	}
 	f.samples = map[string][]sample{}
 	err = measure()
 	show("commands that do not exit with 0: "+f.name, "", []float64{f.late}, target{})
