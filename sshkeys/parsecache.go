@@ -10,12 +10,12 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// parseCache finds RSA keys that are in use by the digest of their text.
+// parseCache maps the digest of an RSA key's text to the parsed key, while that key is in use.
 //
 // noded reads its key files several times for each map and each verify, and other work waits for that.
 // Parsing an RSA key validates it, which takes 10 ms with 3072 bits and half a second with 8192.
 //
-// The pointers are weak, so that a destroyed key stays in memory no longer than its signers do.
+// The pointers are weak, so that the cache does not keep a destroyed key in memory.
 type parseCache struct {
 	mu   sync.Mutex
 	keys map[textDigest]weak.Pointer[rsa.PrivateKey]
@@ -25,7 +25,7 @@ type textDigest [sha256.Size]byte
 
 var parsedKeys = parseCache{keys: map[textDigest]weak.Pointer[rsa.PrivateKey]{}}
 
-// parseSigner is ssh.ParsePrivateKey, but does not parse an RSA key again while it has a signer.
+// parseSigner is like ssh.ParsePrivateKey, but reuses an RSA key for which a signer still exists.
 func (c *parseCache) parseSigner(text []byte) (ssh.Signer, error) {
 	digest := sha256.Sum256(text)
 	if key := c.findKey(digest); key != nil {
@@ -48,7 +48,7 @@ func (c *parseCache) findKey(digest textDigest) *rsa.PrivateKey {
 	return c.keys[digest].Value()
 }
 
-// addKey also drops the entries of keys that are no longer in use.
+// addKey also drops the entries of keys that the garbage collector has freed.
 func (c *parseCache) addKey(digest textDigest, key *rsa.PrivateKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
