@@ -16,6 +16,9 @@ import (
 	"rolekey/rpc"
 )
 
+// hintsByNode has the addresses that root gave. It is the content of the file.
+type hintsByNode = map[cluster.NodeID][]netip.Addr
+
 // hintsFile stores the hints. It exists only while there are any.
 const hintsFile = "peers.json"
 
@@ -28,7 +31,7 @@ type Hints struct {
 	path string
 
 	mu   sync.Mutex
-	said map[cluster.NodeID][]netip.Addr // copied on every change
+	said hintsByNode // copied on every change
 }
 
 // OpenHints reads the saved hints from a file in dir. It ignores a damaged file, because
@@ -43,7 +46,7 @@ func OpenHints(dir string, log *zap.Logger) *Hints {
 }
 
 // All returns the hints. Do not modify the result.
-func (h *Hints) All() map[cluster.NodeID][]netip.Addr {
+func (h *Hints) All() hintsByNode {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.said
@@ -53,12 +56,12 @@ func (h *Hints) All() map[cluster.NodeID][]netip.Addr {
 func (h *Hints) Of(id cluster.NodeID) []netip.Addr { return h.All()[id] }
 
 // editHints applies edit to a copy of the hints and saves it.
-func (h *Hints) editHints(edit func(map[cluster.NodeID][]netip.Addr)) error {
+func (h *Hints) editHints(edit func(hintsByNode)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	next := maps.Clone(h.said)
 	if next == nil {
-		next = map[cluster.NodeID][]netip.Addr{}
+		next = hintsByNode{}
 	}
 	edit(next)
 	if maps.EqualFunc(next, h.said, slices.Equal[[]netip.Addr]) {
@@ -76,7 +79,7 @@ func (h *Hints) Prune(r *candmap.Roster) error {
 	if r == nil || len(h.All()) == 0 {
 		return nil
 	}
-	return h.editHints(func(said map[cluster.NodeID][]netip.Addr) {
+	return h.editHints(func(said hintsByNode) {
 		maps.DeleteFunc(said, func(id cluster.NodeID, addrs []netip.Addr) bool {
 			n := r.Node(id)
 			return n == nil || !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(n.Addresses, a) })
@@ -91,7 +94,7 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 	if roster == nil {
 		return rpc.PeersReply{}, cluster.Errorf(cluster.CodeNoMap, "this node holds no roster, and so knows no other node")
 	}
-	said := map[cluster.NodeID][]netip.Addr{}
+	said := hintsByNode{}
 	for _, p := range r.Peers {
 		n := roster.Find(p.Node)
 		if n == nil {
@@ -102,7 +105,7 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 			said[n.UUID] = p.Addresses
 		}
 	}
-	err := f.cfg.Hints.editHints(func(all map[cluster.NodeID][]netip.Addr) {
+	err := f.cfg.Hints.editHints(func(all hintsByNode) {
 		if r.Clear {
 			clear(all)
 		}
@@ -115,7 +118,7 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 	return peersReply(roster, f.cfg.Hints.All()), nil
 }
 
-func peersReply(roster *candmap.Roster, said map[cluster.NodeID][]netip.Addr) rpc.PeersReply {
+func peersReply(roster *candmap.Roster, said hintsByNode) rpc.PeersReply {
 	reply := rpc.PeersReply{Peers: []rpc.PeerHint{}}
 	for _, n := range roster.Nodes() {
 		if addrs := said[n.UUID]; len(addrs) > 0 {

@@ -1,0 +1,18 @@
+package evict
+
+import (
+	"testing"
+
+	"rolekey/internal/testing/rollbacktest"
+)
+
+func TestOlderReleasesReadFiles(t *testing.T) {
+	rollbacktest.CheckFile[content, struct {
+		Format  int
+		Cluster string
+		Evicted []struct {
+			Node, Name, Since string
+			Incarnation       uint64
+		}
+	}](t)
+}

@@ -1,0 +1,11 @@
+package hostkeys
+
+import (
+	"testing"
+
+	"rolekey/internal/testing/rollbacktest"
+)
+
+func TestOlderReleasesReadFiles(t *testing.T) {
+	rollbacktest.CheckFile[note, struct{ Ports []uint16 }](t)
+}

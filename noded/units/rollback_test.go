@@ -1,0 +1,11 @@
+package units
+
+import (
+	"testing"
+
+	"rolekey/internal/testing/rollbacktest"
+)
+
+func TestOlderReleasesReadFiles(t *testing.T) {
+	rollbacktest.CheckFile[[]note, []struct{ Unit, Since string }](t)
+}

@@ -1,0 +1,15 @@
+package services
+
+import (
+	"testing"
+
+	"rolekey/internal/testing/rollbacktest"
+)
+
+func TestOlderReleasesReadFiles(t *testing.T) {
+	rollbacktest.CheckFile[fetchRecord, struct {
+		Format     int
+		Grant, URL string
+		Candidates []string
+	}](t)
+}
