@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 )
@@ -139,16 +140,14 @@ func TestG4SSHDRefuses(t *testing.T) {
 // room again, all is well.
 func TestG4FullDiskIsTold(t *testing.T) {
 	t.Parallel()
-	if os.Getuid() != 0 {
-		t.Skip("SKIP: needs root to mount a small tmpfs")
-	}
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	h := newHost(t)
 	dir := h.inHome(".ssh")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64k,mode=0700"); err != nil {
-		t.Skip("SKIP: cannot mount a tmpfs:", err)
+		t.Fatal("cannot mount a tmpfs:", err)
 	}
 	t.Cleanup(func() {
 		h.stop()

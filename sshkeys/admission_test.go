@@ -1,7 +1,6 @@
 package sshkeys
 
 import (
-	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -19,16 +18,7 @@ import (
 // account for it and no /run/sshd.
 func askable(t *testing.T) (s SSHD, dir string) {
 	t.Helper()
-	s.Path, dir = findSSHD(t), t.TempDir()
-	if os.Getuid() == 0 {
-		passwd, script := filepath.Join(dir, "passwd"), filepath.Join(dir, "sshd")
-		writeFile(t, passwd, "root:x:0:0::/root:/bin/sh\nsshd:x:65533:65534::/run/sshd:/usr/sbin/nologin\n")
-		writeFile(t, script, fmt.Sprintf("#!/bin/sh\nexec unshare --mount sh -c '%s' sh %s %s \"$@\"\n", asRoot, passwd, s.Path))
-		if err := os.Chmod(script, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		s.Path = script
-	}
+	s.Path, dir = wrapped(t, findSSHD(t)), t.TempDir()
 	if _, _, err := (KeyDir{Path: filepath.Join(dir, "host")}).Ensure(nodeA); err != nil {
 		t.Fatal(err)
 	}

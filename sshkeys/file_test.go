@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/testing/suite"
 )
 
 func testFile(t *testing.T) File {
@@ -300,13 +301,11 @@ func checkDisabled(t *testing.T, f File, foreign string) {
 }
 
 func TestG4FullDiskReal(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root to mount a small tmpfs")
-	}
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	f := testFile(t)
 	mkdir(t, filepath.Dir(f.Path), 0o700)
 	if err := syscall.Mount("tmpfs", filepath.Dir(f.Path), "tmpfs", 0, "size=32k,mode=0700"); err != nil {
-		t.Skip("cannot mount a tmpfs:", err)
+		t.Fatal("cannot mount a tmpfs:", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(filepath.Dir(f.Path), 0); err != nil {

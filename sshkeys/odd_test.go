@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // quickFile is testFile in a place where syncing costs nothing, for tests with many
@@ -93,14 +95,12 @@ func TestG4Immutable(t *testing.T) {
 // TestG4ReadOnlyReal: on a read-only file system nothing can be changed, and the
 // error says so.
 func TestG4ReadOnlyReal(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("SKIP: needs root to mount")
-	}
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	f := testFile(t)
 	dir := filepath.Dir(f.Path)
 	mkdir(t, dir, 0o700)
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=32k,mode=0700"); err != nil {
-		t.Skip("SKIP: cannot mount a tmpfs:", err)
+		t.Fatal("cannot mount a tmpfs:", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {

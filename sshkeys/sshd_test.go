@@ -39,6 +39,13 @@ func findSSHD(t *testing.T) string {
 // nothing outside.
 const asRoot = `mount --make-rprivate / && mount --bind "$1" /etc/passwd && mount -t tmpfs tmpfs /run && mkdir -m 0755 /run/sshd && shift && exec "$@"`
 
+// listRootPrefix returns the command that runs its further arguments after asRoot.
+func listRootPrefix(t *testing.T, passwd string) []string {
+	t.Helper()
+	suite.RequirePrivilege(t, suite.RootNamespaces)
+	return []string{"unshare", "--mount", "sh", "-c", asRoot, "sh", passwd}
+}
+
 // node is a node with a real sshd.
 type node struct {
 	t       *testing.T
@@ -145,7 +152,7 @@ func (n *node) keyPath() string {
 func (n *node) command(args ...string) *exec.Cmd {
 	args = append([]string{n.sshd}, args...)
 	if n.account.UID == 0 {
-		args = append([]string{"unshare", "--mount", "sh", "-c", asRoot, "sh", n.passwd()}, args...)
+		args = append(listRootPrefix(n.t, n.passwd()), args...)
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	if n.zone != "" {

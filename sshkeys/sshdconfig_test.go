@@ -75,7 +75,7 @@ func wrapped(t *testing.T, sshd string) string {
 	dir := t.TempDir()
 	passwd, script := filepath.Join(dir, "passwd"), filepath.Join(dir, "sshd")
 	writeFile(t, passwd, "root:x:0:0::/root:/bin/sh\nbin:x:2:2::/bin:/bin/false\nsshd:x:65533:65534::/run/sshd:/usr/sbin/nologin\n")
-	writeFile(t, script, "#!/bin/sh\nexec unshare --mount sh -c '"+asRoot+"' sh "+passwd+" "+sshd+" \"$@\"\n")
+	writeFile(t, script, "#!/bin/sh\nexec '"+strings.Join(append(listRootPrefix(t, passwd), sshd), "' '")+"' \"$@\"\n")
 	if err := errors.Join(os.Chmod(passwd, 0o644), os.Chmod(script, 0o700)); err != nil {
 		t.Fatal(err)
 	}

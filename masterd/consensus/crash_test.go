@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/seal"
 )
 
@@ -161,9 +162,10 @@ func runAndKill(t *testing.T, dir string, reports int) (last uint64) {
 // smallDisk returns a masterd folder on a file system of the given size.
 func smallDisk(t *testing.T, size int) *disk {
 	t.Helper()
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d,mode=0700", size)); err != nil {
-		t.Skipf("cannot mount a small file system: %v", err)
+		t.Fatalf("cannot mount a small file system: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {

@@ -304,7 +304,7 @@ func TestG8DestroyFollowsNoLinks(t *testing.T) {
 
 func TestVaultDestroyTellsProblems(t *testing.T) {
 	if os.Geteuid() == 0 {
-		t.Skip("root may remove anything")
+		t.Skip("needs an ordinary user: root may remove anything")
 	}
 	at := layout(t)
 	complete(t, at)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestSmallDisk: on a full disk, and on one that is read-only, a grant keeps the files that it
@@ -17,12 +19,7 @@ func TestSmallDisk(t *testing.T) {
 		smallDisk(t, dir)
 		return
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("SKIP: needs root")
-	}
-	if out, err := exec.Command("unshare", "--mount", "true").CombinedOutput(); err != nil {
-		t.Skipf("SKIP: no mount namespaces: %s", out)
-	}
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	dir := t.TempDir()
 	cmd := exec.Command("unshare", "--mount", "/bin/sh", "-euc",
 		`mount -t tmpfs -o size=128k tmpfs "$GRANTFILES_DISK"; exec "$0" -test.run='^TestSmallDisk$' -test.v`, os.Args[0])

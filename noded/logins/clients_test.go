@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/processes"
 )
 
@@ -80,6 +81,7 @@ func stopAtTheEnd(t *testing.T, cmd *exec.Cmd) {
 // TestSSHOnAnotherNetwork: an ssh in another network namespace is under way only until it has
 // connected there.
 func TestSSHOnAnotherNetwork(t *testing.T) {
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	program := copyAsSSH(t, "/bin/sleep")
 	connected, waiting := exec.Command(program, "600"), exec.Command(program, "600")
 	stopAtTheEnd(t, connected)
@@ -89,9 +91,7 @@ func TestSSHOnAnotherNetwork(t *testing.T) {
 		runtime.LockOSThread() // the thread ends with the goroutine
 		started <- startOnOwnNetwork(connected, waiting, 2222)
 	}()
-	if err := <-started; errors.Is(err, unix.EPERM) {
-		t.Skip("a network namespace needs root")
-	} else if err != nil {
+	if err := <-started; err != nil {
 		t.Fatal(err)
 	}
 	if isConnecting(t, connected, 2222) {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
@@ -76,6 +77,7 @@ func TestG4SessionsEnd(t *testing.T) {
 // TestG4SessionsInOtherNamespace: the sessions of an sshd in another network
 // namespace of this machine end as well.
 func TestG4SessionsInOtherNamespace(t *testing.T) {
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	revoked, good := netip.MustParseAddr("127.66.0.1"), netip.MustParseAddr("127.66.0.2")
 	var l net.Listener
 	var ended, spared *sshdtest.Pretender

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -30,9 +29,7 @@ type lan struct {
 func newLAN(t *testing.T) *lan {
 	t.Helper()
 	suite.Require(t, suite.Slow)
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to make network namespaces")
-	}
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	l := &lan{t: t, neighbour: newPeer(t, "namespace")}
 	for i := range l.nodes {
 		l.nodes[i] = newPeer(t, "namespace")

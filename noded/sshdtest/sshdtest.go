@@ -1,8 +1,8 @@
 // Package sshdtest runs a real sshd for tests, and logs in to it.
 //
 // The program is the one that ROLEKEY_SSHD names, that of the machine, or the one
-// in the folder .cache of the source. A test is skipped if none of them exists, and
-// fails if sshd does not start.
+// in the folder .cache of the source. A test is skipped if none of them exists, or if root
+// runs it and may not create namespaces. It fails if sshd does not start.
 package sshdtest
 
 import (
@@ -29,6 +29,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/sshkeys"
 )
@@ -176,6 +177,9 @@ func (d *Server) Command(more ...string) *exec.Cmd {
 func findProgram(t *testing.T) string {
 	t.Helper()
 	path := checkout.RequireSSHD(t)
+	if os.Geteuid() == 0 {
+		suite.RequirePrivilege(t, suite.RootNamespaces)
+	}
 	if _, err := sshkeys.ProbeSSHD(t.Context(), path); err != nil {
 		t.Fatal("sshd does not start:", err)
 	}

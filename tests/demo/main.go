@@ -9,7 +9,8 @@
 // The demo runs in a process inside the cluster's namespaces, because the nodes'
 // addresses exist only there. Where the kernel allows no namespaces, or with
 // -no-namespaces, the cluster uses the host's loopback, and claims that need partitions
-// are skipped. With -dir the files of a failed cluster are kept.
+// are skipped. Without an sshd, so are those about SSH. With -dir
+// the files of a failed cluster are kept.
 package main
 
 import (
@@ -22,6 +23,7 @@ import (
 	"syscall"
 	"time"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
@@ -50,9 +52,14 @@ func run(ctx context.Context, cfg lab.Config, verbose bool) int {
 	if verbose {
 		cfg.Progress = os.Stderr
 	}
+	notice := ""
+	if _, err := checkout.FindSSHD(); err != nil {
+		cfg.NoSSH, notice = true, checkout.FormatSSHNotice(err)
+		fmt.Println(notice)
+	}
 	start := time.Now()
 	fmt.Printf("Bringing up %d nodes on this machine: candidate pool %d, map lease %v.\n\n", nodes, pool, lease)
-	code, err := kit.WithCluster(ctx, cfg, "story", start.Format(time.RFC3339Nano))
+	code, err := kit.WithCluster(ctx, cfg, "story", start.Format(time.RFC3339Nano), notice)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
 		if code < 0 { // the demo did not reach its end
@@ -73,6 +80,7 @@ func story(args []string) int {
 		return 1
 	}
 	defer os.RemoveAll(t.work)
+	t.sshNotice = args[2]
 	if start, err := time.Parse(time.RFC3339Nano, args[1]); err == nil {
 		t.up = time.Since(start)
 	}

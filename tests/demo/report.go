@@ -23,10 +23,13 @@ type teller struct {
 	work string // for the attacker's files
 	up   time.Duration
 
+	sshNotice string // why the cluster has no sshd; empty if it has
+
 	master string // the node on which administrators work now
 	loot   map[string]*kit.Loot
 
 	passed, failed, skipped int
+	noPartitions            bool // a claim was skipped for lack of them
 }
 
 func newTeller(ctx context.Context, dir string, out io.Writer) (*teller, error) {
@@ -68,6 +71,16 @@ func (t *teller) claim(text string, check func() (string, error)) bool {
 	return true
 }
 
+// claimWithSSH is claim for a check that needs sshd.
+func (t *teller) claimWithSSH(text string, check func() (string, error)) {
+	if !t.hasSSH() {
+		check = func() (string, error) { return "", skipf("there is no sshd") }
+	}
+	t.claim(text, check)
+}
+
+func (t *teller) hasSSH() bool { return t.sshNotice == "" }
+
 func join(seen, trouble string) string {
 	if seen == "" {
 		return trouble
@@ -90,6 +103,11 @@ func (t *teller) line(verdict, text, seen string) {
 
 // end prints how many claims passed, failed and were skipped, and returns the exit code.
 func (t *teller) end() int {
+	if t.noPartitions {
+		fmt.Fprintln(t.out, "Network partitions were not tried. To try them, install iproute2, and run the demo as root")
+		fmt.Fprintln(t.out, "outside a container, or as a user who may create user namespaces.")
+	}
+	fmt.Fprint(t.out, t.sshNotice)
 	fmt.Fprintf(t.out, "%d passed, %d failed", t.passed, t.failed)
 	if t.skipped > 0 {
 		fmt.Fprintf(t.out, ", %d skipped", t.skipped)

@@ -84,7 +84,7 @@ func (t *teller) promotion(ctx context.Context) {
 		t.claim("the other nodes are known", func() (string, error) { return "", err })
 		return
 	}
-	t.claim("node4 logs in as root to every other node by plain ssh", func() (string, error) {
+	t.claimWithSSH("node4 logs in as root to every other node by plain ssh", func() (string, error) {
 		from, err := t.node(ctx, "node4")
 		if err != nil {
 			return "", err
@@ -131,7 +131,7 @@ func (t *teller) outsiders(ctx context.Context) {
 		})
 		return fmt.Sprintf("403 not_in_map from %d of %d nodes", n, len(all)), err
 	})
-	t.claim("nor does node5's ssh", func() (string, error) { return t.strangeLogin(ctx) })
+	t.claimWithSSH("nor does node5's ssh", func() (string, error) { return t.strangeLogin(ctx) })
 	t.claim("candidate node2 changes no node: only the master may", func() (string, error) {
 		l, err := t.rob(ctx, "node2", "node2")
 		if err != nil {
@@ -209,7 +209,7 @@ func (t *teller) prepareDemotion(ctx context.Context) (*kit.Loot, []lab.Node, er
 	if err != nil {
 		return nil, nil, err
 	}
-	if l.Candidate == nil || len(l.SSHKey) == 0 {
+	if l.Candidate == nil || t.hasSSH() && len(l.SSHKey) == 0 {
 		return nil, nil, errors.New("node4 has no candidate's keys")
 	}
 	others, err := t.c.Others(ctx, "node4")
@@ -228,7 +228,7 @@ func (t *teller) afterDemotion(ctx context.Context, l *kit.Loot, others []lab.No
 		}
 		return fmt.Sprintf("last of %d nodes refused %s after the command started", len(falls), ms(kit.Last(falls).Sub(run.Started))), nil
 	})
-	t.claim("its ssh key opens nothing any more, not even a stolen copy", func() (string, error) {
+	t.claimWithSSH("its ssh key opens nothing any more, not even a stolen copy", func() (string, error) {
 		return t.oldKeyDenied(ctx, l, others)
 	})
 	t.claim("the private keys are gone from its disk", func() (string, error) {

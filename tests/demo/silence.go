@@ -54,6 +54,7 @@ func (t *teller) cutOff(ctx context.Context) (string, error) {
 	}
 	if err := t.c.Partition(ctx, "node5"); err != nil {
 		if errors.Is(err, lab.ErrNoNamespaces) {
+			t.noPartitions = true
 			return "", skipf("no network namespaces here, so no cuts")
 		}
 		return "", err
@@ -150,7 +151,7 @@ func (t *teller) demoteWithout(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for line := range strings.SplitSeq(r.Stderr, "\n") {
-		if strings.Contains(line, "node5") && strings.Contains(line, "RPC") && strings.Contains(line, "SSH") {
+		if strings.Contains(line, "node5") && strings.Contains(line, "RPC") && (!t.hasSSH() || strings.Contains(line, "SSH")) {
 			return fmt.Sprintf("exit 3 in %s: %q", ms(r.Took), strings.TrimSpace(line)), nil
 		}
 	}

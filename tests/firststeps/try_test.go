@@ -97,11 +97,7 @@ func newReader(t *testing.T) *reader {
 		// programs, wherever the source tree is.
 		ids := []syscall.SysProcIDMap{{ContainerID: ordinaryID, HostID: 0, Size: 1}}
 		r.attr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids}
-		probe := exec.Command("true")
-		probe.SysProcAttr = r.attr
-		if err := probe.Run(); err != nil {
-			suite.ReportMissing(t, "no user namespace here: %v", err)
-		}
+		suite.RequirePrivilege(t, suite.UserNamespaces)
 	}
 	if err := os.Symlink(checkout.LabPrograms.MustBuild(t), filepath.Join(r.home, "bin")); err != nil {
 		t.Fatal(err)

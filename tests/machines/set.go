@@ -56,18 +56,11 @@ func (system System) Start(t testing.TB, names ...string) *Set {
 func need(t testing.TB) {
 	t.Helper()
 	suite.Require(t, suite.Slow)
-	if os.Geteuid() != 0 {
-		suite.ReportMissing(t, "only root can start machines")
-	}
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	for program, pkg := range map[string]string{"mmdebstrap": "mmdebstrap", "systemd-nspawn": "systemd-container", "nsenter": "util-linux", "ip": "iproute2"} {
 		if _, err := exec.LookPath(program); err != nil {
 			suite.ReportMissing(t, "%s is missing; it is in Debian's package %s", program, pkg)
 		}
-	}
-	probe := exec.Command("true")
-	probe.SysProcAttr = &syscall.SysProcAttr{Cloneflags: spaces}
-	if err := probe.Run(); err != nil {
-		suite.ReportMissing(t, "the kernel allows no namespaces: %v", err)
 	}
 }
 

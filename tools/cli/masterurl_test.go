@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
 )
@@ -57,6 +58,7 @@ func (w *workstation) serveTLS(c *credential, h http.HandlerFunc) (url string) {
 // TestWorkstationFollowsAnotherCA: the commands in the error repair a profile of either form, and
 // leave the former CA out of it.
 func TestWorkstationFollowsAnotherCA(t *testing.T) {
+	suite.RequirePrograms(t, "openssl")
 	for holder, more := range map[string]string{"alice's.pem": "", "ca.pem": `ca = "ca.pem"`} {
 		w := &workstation{machine: newMachine(t)}
 		former, present, alice := w.makeCertificate(time.Now()), w.makeCertificate(time.Now()), w.makeCertificate(time.Now())

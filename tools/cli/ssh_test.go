@@ -11,12 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/clitest"
 )
 
 func TestSSH(t *testing.T) {
+	suite.RequirePrograms(t, "ssh")
 	m := newMachine(t)
 	way := rpc.SSHWay{
 		Name: "node2.lab.test", Address: netip.MustParseAddr("10.77.0.2"), Port: 2222, User: "root", KnownHosts: "/a b/100%/hosts",

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -18,6 +19,7 @@ import (
 
 // TestSSHConfig: ssh itself reads from the configuration how to reach the nodes.
 func TestSSHConfig(t *testing.T) {
+	suite.RequirePrograms(t, "ssh")
 	m := master(t, 3)
 	ports := cluster.DefaultPorts
 	ports.SSH = 2222

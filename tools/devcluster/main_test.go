@@ -236,9 +236,10 @@ func TestPartitionOrSkipped(t *testing.T) {
 }
 
 func TestMachines(t *testing.T) {
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	b := newBed(t)
 	_, stderr, code := b.run("", "up", "--bare", "--bin", b.bin, "--isolation", "netns", "--nodes", "2")
-	if code == devcluster.ExitSkipped || os.Geteuid() != 0 {
+	if code == devcluster.ExitSkipped {
 		t.Skip(stderr)
 	}
 	if code != 0 {

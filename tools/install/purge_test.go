@@ -130,9 +130,8 @@ func TestLeaveKeepsWhatPurgeKeeps(t *testing.T) {
 // root has no others: then people can log in until their access expires.
 func TestPurgeLocksNobodyOut(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", "/etc/systemd").Run() != nil {
-		t.Skip("SKIP: needs root, and directories of its own")
-	}
+	suite.RequirePrivilege(t, suite.RootNamespaces)
+	suite.RequirePrograms(t, "systemctl") // the test mounts over its directories
 	for name, c := range purgeCases(t) {
 		want := "/var/lib/rolekey/recovery-1.age\n" + c.left
 		if c.left != "" {

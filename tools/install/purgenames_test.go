@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 )
 
 // TestPackageSaysWhoseKeysGo: before a removal, and when a purge deletes their lines.
 func TestPackageSaysWhoseKeysGo(t *testing.T) {
+	suite.RequirePrograms(t, "ssh-keygen")
 	key := func() string { return keyText(sshdtest.NewKey(t).PublicKey()) }
 	line := func(name string) string {
 		return `expiry-time="20970123014400Z" ` + key() + " rolekey:person:" + name + "\n"

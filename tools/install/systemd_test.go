@@ -24,10 +24,8 @@ func TestUnitsUnderSystemd(t *testing.T) {
 		return
 	}
 	suite.Require(t, suite.Slow)
-	_, noSystemd := os.Stat("/lib/systemd/systemd")
-	if os.Geteuid() != 0 || noSystemd != nil {
-		t.Skip("SKIP: needs root and systemd")
-	}
+	suite.RequirePrivilege(t, suite.RootNamespaces)
+	suite.RequirePrograms(t, "/lib/systemd/systemd")
 	programs, dir := t.TempDir(), t.TempDir()
 	in(t, checkout.Programs.MustBuild(t), "cp", "rolekey", programs)
 	if err := os.Link(os.Args[0], filepath.Join(programs, "install.test")); err != nil {

@@ -1,6 +1,7 @@
 package checkout
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,19 +13,27 @@ import (
 	"rolekey/internal/testing/suite"
 )
 
-// sshdVariable names the sshd of tests and of devcluster.
-const sshdVariable = "ROLEKEY_SSHD"
+// sshdVariable names the sshd of tests and of devcluster. The value noSSHD says that there is none.
+const (
+	sshdVariable = "ROLEKEY_SSHD"
+	noSSHD       = "none"
+)
 
 // FindSSHD returns the sshd that $ROLEKEY_SSHD names, or else that of the machine. If there is
-// none, it unpacks the system's packages into .cache. It sets the variable for child processes.
+// none, it downloads the system's packages into .cache. It sets the variable for child processes,
+// so they do not repeat a download that has failed.
 func FindSSHD() (string, error) {
-	if path := os.Getenv(sshdVariable); path != "" {
+	switch path := os.Getenv(sshdVariable); path {
+	case "":
+	case noSSHD:
+		return "", errors.New("there is no sshd")
+	default:
 		return filepath.Abs(path)
 	}
 	path, err := fetchSSHDOnce()
 	if err != nil {
 		DisableTestCache() // or the skip would outlast the installation of sshd
-		return "", err
+		return "", errors.Join(fmt.Errorf("there is no sshd, and %w", err), os.Setenv(sshdVariable, noSSHD))
 	}
 	return path, os.Setenv(sshdVariable, path)
 }
@@ -39,6 +48,38 @@ func RequireSSHD(t testing.TB) string {
 	return path
 }
 
+// installers has the command that installs OpenSSH with each package manager. The first is the default.
+var installers = []string{
+	"apt-get update && apt-get install openssh-server",
+	"dnf install openssh-server openssh-clients",
+	"zypper install openssh",
+	"pacman -S openssh",
+	"apk add openssh",
+}
+
+// FormatSSHNotice returns what the demo and the tests print first and last after an error of FindSSHD.
+func FormatSSHNotice(cause error) string {
+	install := installers[0]
+	for _, command := range installers {
+		if _, err := exec.LookPath(strings.Fields(command)[0]); err == nil {
+			install = command
+			break
+		}
+	}
+	return fmt.Sprintf("SSH was not tried: %v. To install sshd, run as root:\n    %s\n", cause, install)
+}
+
+// UseDownloadedSSHD returns the sshd that FindSSHD has downloaded into the source tree at root, if any.
+// It appends the programs that came with it to $PATH.
+func UseDownloadedSSHD(root string) (string, error) {
+	dir := filepath.Join(root, ".cache", "openssh")
+	path := filepath.Join(dir, "bin", "sshd")
+	if _, err := os.Stat(path); err != nil {
+		return "", err
+	}
+	return path, os.Setenv("PATH", os.Getenv("PATH")+":"+filepath.Join(dir, "tools"))
+}
+
 var fetchSSHDOnce = sync.OnceValues(fetchSSHD)
 
 func fetchSSHD() (string, error) {
@@ -48,21 +89,17 @@ func fetchSSHD() (string, error) {
 	}
 	root, err := FindRoot()
 	if err != nil {
-		return "", fmt.Errorf("sshd is not installed, and %w", err)
+		return "", err
 	}
 	lock, err := acquireLock(root, "openssh")
 	if err != nil {
 		return "", err
 	}
 	defer lock.Close()
-	var messages strings.Builder
-	cmd := exec.Command(filepath.Join(root, "tools/install/fetch-sshd.sh"))
-	cmd.Stderr = &messages
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("sshd is not installed: %w\n%s", err, strings.TrimSpace(messages.String()))
+	const script = "tools/install/fetch-sshd.sh"
+	if out, err := exec.Command(filepath.Join(root, script)).CombinedOutput(); err != nil {
+		text := strings.TrimSpace(err.Error() + "\n" + string(out))
+		return "", fmt.Errorf("%s failed: %s", script, text[strings.LastIndex(text, "\n")+1:])
 	}
-	// The script has unpacked the client, too, if the machine lacks it.
-	clients := filepath.Join(root, ".cache/openssh/usr/bin")
-	return strings.TrimSpace(string(out)), os.Setenv("PATH", os.Getenv("PATH")+":"+clients)
+	return UseDownloadedSSHD(root)
 }

@@ -43,6 +43,8 @@ type Config struct {
 	InitArgs          []string
 	// NoNamespaces uses the host's loopback even where namespaces work.
 	NoNamespaces bool
+	// NoSSH starts no sshd, and creates the cluster with --no-ssh-setup. It needs IsolationLoopback.
+	NoSSH bool
 	// Bare starts the daemons without creating a cluster.
 	Bare bool
 	// Detach lets the cluster outlive the process that called Up.
@@ -94,7 +96,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Bin == "" {
 		var err error
-		if c.Bin, err = preparePrograms(); err != nil {
+		if c.Bin, err = c.preparePrograms(); err != nil {
 			return c, err
 		}
 	}
@@ -112,13 +114,13 @@ func (c Config) withDefaults() (Config, error) {
 
 // preparePrograms builds the default programs and returns their folder. It fetches an sshd if the
 // machine has none.
-func preparePrograms() (string, error) {
+func (c Config) preparePrograms() (string, error) {
 	programs := checkout.Programs
 	if testing.Testing() {
 		programs = checkout.LabPrograms
 	}
 	bin, err := programs.Build()
-	if err == nil {
+	if err == nil && !c.NoSSH {
 		_, err = checkout.FindSSHD()
 	}
 	return bin, err
@@ -161,7 +163,7 @@ func (c *Cluster) bringUp(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	if st.Lax != "" {
+	if st.Lax != "" && !cfg.NoSSH {
 		fmt.Fprintf(c.progress, "warning: sshd runs with StrictModes off, since %s and no mount namespace hides it\n", st.Lax)
 	}
 	fmt.Fprintf(c.progress, "starting %d nodes in %s\n", len(st.Nodes), c.dir)

@@ -80,10 +80,7 @@ func (h *holder) daemonCommand(n *node, name string) command {
 	if name == SSHD {
 		// In the foreground; stderr is the log.
 		argv := []string{h.tools.SSHD, "-D", "-e", "-f", filepath.Join(n.Root, "etc/ssh/sshd_config")}
-		env := h.nodeEnv(n, os.Environ())
-		if h.tools.SSHDLib != "" {
-			env = append(env, "LD_LIBRARY_PATH="+h.tools.SSHDLib)
-		}
+		env := append(h.nodeEnv(n, os.Environ()), h.tools.SSHDEnv...)
 		return command{path: h.tools.SSHD, argv: argv, env: env, dir: n.Root}
 	}
 	path := filepath.Join(h.state.Bin, name)

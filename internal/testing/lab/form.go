@@ -49,6 +49,9 @@ func initCommand(cfg Config, first Node) []string {
 	if !slices.ContainsFunc(cfg.InitArgs, namesRecipient) {
 		argv = append(argv, "--no-recovery-key")
 	}
+	if cfg.NoSSH {
+		argv = append(argv, "--no-ssh-setup")
+	}
 	if cfg.CandidatePoolSize != 0 {
 		argv = append(argv, "--candidate-pool-size", itoa(cfg.CandidatePoolSize))
 	}

@@ -153,6 +153,14 @@ func (h *holder) settle() (err error) {
 		}
 	} else {
 		h.lax = strictModesRefuse(h.spec.Dir, h.user.home, h.user.uid)
+		env, err := h.user.writeAccountsForSSHD(h.spec.Dir)
+		if err != nil {
+			return err
+		}
+		h.tools.SSHDEnv = append(h.tools.SSHDEnv, env...)
+	}
+	if h.tools.SSHD == "" {
+		return nil
 	}
 	return h.user.preparePrivsep()
 }

@@ -121,7 +121,7 @@ func TestClustersSideBySide(t *testing.T) {
 
 func TestCommandsHaveNoCapabilities(t *testing.T) {
 	if os.Getuid() == 0 {
-		t.Skip("root keeps his capabilities")
+		t.Skip("needs an ordinary user: root keeps its capabilities")
 	}
 	c := up(t, Config{Nodes: 1, Bare: true})
 	n, err := c.Node(testContext(t), "node1")

@@ -73,7 +73,7 @@ func clearDir(dir string) error {
 // startHolder starts the holder in its own namespaces, or without them if the kernel does
 // not allow them.
 func (c *Cluster) startHolder(ctx context.Context, cfg Config) error {
-	tools, err := findSSH(cfg.Bin)
+	tools, err := findSSH(cfg)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (c *Cluster) tryHolder(ctx context.Context, s spec, attr *syscall.SysProcAt
 func startError(err error, attr *syscall.SysProcAttr) error {
 	for _, e := range []error{syscall.EPERM, syscall.EACCES, syscall.EINVAL, syscall.ENOSPC, syscall.ENOSYS, syscall.EUSERS} {
 		if attr.Cloneflags != 0 && errors.Is(err, e) {
-			return kindf(kindNoNamespaces, "create namespaces: %v", err)
+			return kindf(kindNoNamespaces, "create namespaces: %v", e)
 		}
 	}
 	return fmt.Errorf("start holder: %w", err)

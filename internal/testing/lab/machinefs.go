@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-
-	"rolekey/internal/safetext"
 )
 
 // overlaid are folders of this machine in which a node sees the machine's files. Its own
@@ -248,11 +246,7 @@ func (s *machineSpec) installPrograms() error {
 	if err := os.MkdirAll("/var/empty", 0o755); err != nil { // upstream's builds have it for /run/sshd
 		return fmt.Errorf("create sshd's privilege separation directory: %w", err)
 	}
-	lib := ""
-	if s.Tools.SSHDLib != "" {
-		lib = "LD_LIBRARY_PATH=" + safetext.QuoteWordAlways(s.Tools.SSHDLib) + " "
-	}
-	script := fmt.Sprintf("#!/bin/sh\n%sexec %s -f /etc/ssh/sshd_config \"$@\"\n", lib, safetext.QuoteWordAlways(s.Tools.SSHD)) // a build may have another default
+	script := "#!/bin/sh\n" + s.Tools.formatSSHD() + " -f /etc/ssh/sshd_config \"$@\"\n" // a build may have another default
 	return replace(systemSSHD, func(path string) error { return os.WriteFile(path, []byte(script), 0o755) })
 }
 

@@ -267,9 +267,6 @@ func TestWithoutNamespaces(t *testing.T) {
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	c, err := Up(testContext(t), Config{Nodes: 2, Dir: dir, Bin: fakeBin(t), Bare: true, NoNamespaces: true})
-	if os.Getuid() == 0 && err != nil && strings.Contains(err.Error(), "install openssh-server") {
-		t.Skip(err) // nothing can provide sshd's account
-	}
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Down(testContext(t))) })
 	ctx := testContext(t)

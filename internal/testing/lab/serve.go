@@ -109,6 +109,9 @@ func locked(n *node, do func(*node) error) error {
 // startNode starts those daemons that are not running.
 func (h *holder) startNode(n *node) error {
 	for _, name := range daemonNames {
+		if name == SSHD && h.tools.SSHD == "" {
+			continue
+		}
 		if d := n.daemons[name]; !d.running() {
 			if err := h.startDaemon(h.ctx, n, d); err != nil {
 				return err

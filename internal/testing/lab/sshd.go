@@ -15,32 +15,58 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/safetext"
 	"rolekey/internal/testing/checkout"
 )
 
 // sshTools are the OpenSSH programs of a cluster.
 type sshTools struct {
-	SSHD    string            `json:"sshd"` // absolute: sshd executes itself again
-	SSHDLib string            `json:"lib"`  // LD_LIBRARY_PATH of an sshd unpacked from its package
+	SSHD    string            `json:"sshd"` // absolute: sshd executes itself again; empty with Config.NoSSH
+	SSHDEnv []string          `json:"env"`  // the variables that sshd needs
 	Client  map[string]string `json:"client"`
 }
 
-// findSSH finds the client programs and sshd: $ROLEKEY_SSHD, the system's, or the one in
-// the repository's cache.
-func findSSH(bin string) (*sshTools, error) {
-	t := &sshTools{Client: map[string]string{}}
-	cache := filepath.Join(filepath.Dir(bin), ".cache/openssh/usr/sbin/sshd")
-	root, _ := checkout.FindRoot() // devcluster also runs outside the source tree
-	for _, p := range []string{os.Getenv("ROLEKEY_SSHD"), "/usr/sbin/sshd", cache, filepath.Join(root, ".cache/openssh/usr/sbin/sshd")} {
-		if st, err := os.Stat(p); p != "" && filepath.IsAbs(p) && err == nil && st.Mode()&0o111 != 0 {
-			t.SSHD = p
-			break
+// formatSSHD returns the start of a shell command that replaces the shell by sshd.
+func (t *sshTools) formatSSHD() string {
+	var b strings.Builder
+	for _, variable := range t.SSHDEnv {
+		b.WriteString("export " + safetext.QuoteWordAlways(variable) + "; ")
+	}
+	return b.String() + "exec " + safetext.QuoteWordAlways(t.SSHD)
+}
+
+// findSSHD returns $ROLEKEY_SSHD, the system's sshd, or the one in the repository's cache.
+func findSSHD(bin string) (string, error) {
+	for _, p := range []string{os.Getenv("ROLEKEY_SSHD"), systemSSHD} {
+		if st, err := os.Stat(p); filepath.IsAbs(p) && err == nil && st.Mode()&0o111 != 0 {
+			return p, nil
 		}
 	}
-	if t.SSHD == "" {
-		return nil, errors.New("find sshd: there is none in $ROLEKEY_SSHD (an absolute path), /usr/sbin or .cache/openssh: install openssh-server, or run make demo in the repository")
+	trees := []string{filepath.Dir(bin)}
+	if root, err := checkout.FindRoot(); err == nil { // devcluster also runs outside the source tree
+		trees = append(trees, root)
 	}
-	t.SSHDLib = libraryPath(t.SSHD)
+	for _, root := range trees {
+		if p, err := checkout.UseDownloadedSSHD(root); err == nil {
+			return p, nil
+		}
+	}
+	return "", errors.New("find sshd: there is none in $ROLEKEY_SSHD (an absolute path), /usr/sbin or .cache/openssh: " +
+		"install openssh-server, or run make demo in the repository")
+}
+
+// findSSH finds sshd and the client programs.
+func findSSH(cfg Config) (t *sshTools, err error) {
+	t = &sshTools{Client: map[string]string{}}
+	if cfg.NoSSH {
+		return t, nil
+	}
+	if t.SSHD, err = findSSHD(cfg.Bin); err != nil {
+		return nil, err
+	}
+	if path := libraryPath(t.SSHD); path != "" {
+		t.SSHDEnv = []string{"LD_LIBRARY_PATH=" + path}
+	}
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		p, err := exec.LookPath(name)
 		if err != nil {

@@ -78,6 +78,9 @@ func makeTree(n Node, st *State, tools *sshTools) error {
 	if err := writeConfigs(n, st); err != nil {
 		return err
 	}
+	if tools.SSHD == "" {
+		return nil
+	}
 	return writeWrappers(n, tools)
 }
 
@@ -131,15 +134,11 @@ func nodePath(n Node, bin, rest string) string {
 func writeWrappers(n Node, t *sshTools) error {
 	config := safetext.QuoteWordAlways(filepath.Join(n.Root, "etc/ssh/ssh_config"))
 	own := safetext.QuoteWordAlways(filepath.Join(n.Root, "bin/ssh"))
-	lib := ""
-	if t.SSHDLib != "" {
-		lib = "LD_LIBRARY_PATH=" + safetext.QuoteWordAlways(t.SSHDLib) + " "
-	}
 	for name, line := range map[string]string{
 		"ssh":  fmt.Sprintf("exec %s -b %s -F %s \"$@\"", safetext.QuoteWordAlways(t.Client["ssh"]), n.Address, config),
 		"scp":  fmt.Sprintf("exec %s -S %s \"$@\"", safetext.QuoteWordAlways(t.Client["scp"]), own),
 		"sftp": fmt.Sprintf("exec %s -S %s \"$@\"", safetext.QuoteWordAlways(t.Client["sftp"]), own),
-		"sshd": fmt.Sprintf("%sexec %s -f %s \"$@\"", lib, safetext.QuoteWordAlways(t.SSHD), safetext.QuoteWordAlways(filepath.Join(n.Root, "etc/ssh/sshd_config"))),
+		"sshd": fmt.Sprintf("%s -f %s \"$@\"", t.formatSSHD(), safetext.QuoteWordAlways(filepath.Join(n.Root, "etc/ssh/sshd_config"))),
 	} {
 		path := filepath.Join(n.Root, "bin", name)
 		if err := os.WriteFile(path, []byte("#!/bin/sh\n"+line+"\n"), 0o755); err != nil {

@@ -115,7 +115,7 @@ func TestStrictModesRefuse(t *testing.T) {
 	if why := strictModesRefuse(dir, dir, os.Getuid()); why != "" {
 		t.Errorf("the same above home: %s", why)
 	}
-	if why := strictModesRefuse(dir, home, 4242); os.Getuid() != 0 && !strings.Contains(why, "belongs to") {
+	if why := strictModesRefuse(dir, home, os.Getuid()+1); os.Getuid() != 0 && !strings.Contains(why, "belongs to") {
 		t.Errorf("another user's directory: %q", why)
 	}
 }

@@ -88,6 +88,21 @@ func (u *labUser) mountPrivateFiles(dir string) error {
 	return u.unlock(dir)
 }
 
+// writeAccountsForSSHD replaces mountPrivateFiles in a cluster without namespaces. It returns the variables
+// by which a downloaded sshd reads the cluster's passwd file; see tools/install/fetch-sshd.sh. An installed
+// sshd ignores them, and has its account on the machine.
+func (u *labUser) writeAccountsForSSHD(dir string) (env []string, err error) {
+	passwd, err := os.ReadFile("/etc/passwd")
+	if err != nil {
+		return nil, fmt.Errorf("read passwd: %w", err)
+	}
+	own := filepath.Join(privateDir(dir), "passwd")
+	if err := os.WriteFile(own, u.editPasswd(passwd, dir), 0o644); err != nil {
+		return nil, fmt.Errorf("write private copy of passwd: %w", err)
+	}
+	return []string{"NSS_WRAPPER_PASSWD=" + own, "NSS_WRAPPER_GROUP=/etc/group"}, nil
+}
+
 // editPasswd returns the passwd file of the cluster.
 func (u *labUser) editPasswd(in []byte, home string) []byte {
 	var out [][]string
@@ -157,20 +172,13 @@ func (u *labUser) unlock(dir string) error {
 	return bindFile(dir, "/etc/shadow", []byte(f[0]+":*:"+f[2]))
 }
 
-// preparePrivsep creates what an sshd needs that runs as root, or returns what is missing.
+// preparePrivsep creates the empty directory that an sshd needs if it runs as root.
 func (u *labUser) preparePrivsep() error {
 	if u.uid != 0 {
 		return nil
 	}
 	if err := os.MkdirAll(privsepDir, 0o755); err != nil {
 		return fmt.Errorf("create sshd's privilege separation directory: %w", err)
-	}
-	b, err := os.ReadFile("/etc/passwd")
-	if err != nil {
-		return fmt.Errorf("read passwd: %w", err)
-	}
-	if !bytes.HasPrefix(b, []byte(privsepUser+":")) && !bytes.Contains(b, []byte("\n"+privsepUser+":")) {
-		return errors.New("an sshd that runs as root needs the account sshd, and without a mount namespace devcluster cannot provide it: install openssh-server")
 	}
 	return nil
 }

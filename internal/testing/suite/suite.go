@@ -7,6 +7,7 @@ package suite
 import (
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"slices"
@@ -112,6 +113,9 @@ func RequirePrograms(t testing.TB, names ...string) {
 	}
 }
 
+// MissingAdvice says how to run the tests that ReportMissing skips.
+const MissingAdvice = "To run what lacks a program or a privilege, use Debian outside a container: sudo make test-tools test-all"
+
 // ReportMissing ends a test that lacks a program or a permission. That is a failure in the suite
 // Systems, and a skip in the others.
 func ReportMissing(t testing.TB, format string, args ...any) {
@@ -119,5 +123,11 @@ func ReportMissing(t testing.TB, format string, args ...any) {
 	if Includes(Systems) {
 		t.Fatalf(format, args...)
 	}
-	t.Skipf("%s; to run it: sudo make test-tools test-all", fmt.Sprintf(format, args...))
+	t.Skipf("%s\n%s", fmt.Sprintf(format, args...), MissingAdvice)
+}
+
+// ChoosePart returns which of several parts of a package has a test. That depends only on the name, so a
+// new test moves no other.
+func ChoosePart(test string, parts int) int {
+	return int(crc32.ChecksumIEEE([]byte(test)) % uint32(parts))
 }

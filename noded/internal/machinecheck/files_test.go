@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 )
 
@@ -44,11 +45,12 @@ func TestImmutableKeyFile(t *testing.T) {
 }
 
 func TestFullDiskIsFound(t *testing.T) {
+	suite.RequirePrivilege(t, suite.RootNamespaces)
 	m := newMachine(t)
 	f := newKeyFile(t, m)
 	dir := filepath.Dir(f.Path)
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=4k,mode=0700"); err != nil {
-		t.Skip("SKIP: cannot mount a tmpfs:", err)
+		t.Fatal("cannot mount a tmpfs:", err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	writeFile(t, f.Path, "keys\n")
