@@ -35,6 +35,7 @@ func TestFailoverUnderLoad(t *testing.T) {
 	for round := range 6 {
 		old := w.FindMaster()
 		to := w.ListOthers(old, "node4", "node5")[round%2]
+		w.noteHandover()
 		var r kit.Run
 		w.WaitUntil("the role moves to "+to.Name, func(context.Context) (err error) { // right after the last change a node may not vote yet
 			r, err = w.Must(w.Ctx, 0, to.Name, "gnt-cluster", "master-failover")
@@ -85,6 +86,7 @@ func TestG3EvictDeposesMaster(t *testing.T) {
 			w.Check(kit.Refused(a, err, codes...))
 		}
 	}
+	w.noteFault()
 	evictors := w.ListOthers(old, "node4", "node5")
 	for _, n := range evictors {
 		r, err := w.Must(w.Ctx, 0, n.Name, "gnt-cluster", "evict", old)

@@ -61,6 +61,7 @@ func TestMain(m *testing.M) {
 type world struct {
 	*kit.World
 
+	elections    *elections
 	earlierAudit map[string][]byte // what earlier tests left in each audit log
 }
 
@@ -83,6 +84,7 @@ func open(t *testing.T, dir string) *world {
 	t.Cleanup(cancel)
 	w := &world{World: kit.OpenWorld(ctx, t, dir, limit)}
 	w.noteEarlierAudit()
+	w.watchElections()
 	return w
 }
 
@@ -98,26 +100,30 @@ func (w *world) startAll() {
 	w.Check(g.Wait())
 }
 
-// admin runs a command on the master, and checks its exit code. During an election it
-// waits.
+// admin runs a command on the master, and checks its exit code. It repeats a command that
+// meets an election only if the test has caused a fault.
 func (w *world) admin(code int, args ...string) kit.Run {
 	w.T.Helper()
+	if slices.Contains(args, "master-failover") {
+		w.noteHandover()
+	}
 	var r kit.Run
-	w.WaitUntil(strings.Join(args, " ")+" is done", func(ctx context.Context) (err error) {
-		if r, err = w.tryAdmin(args...); err != nil {
-			return err
-		}
-		if between(r) && r.Code != code {
+	w.WaitUntil(strings.Join(args, " ")+" is done", func(context.Context) (err error) {
+		r, err = w.tryAdmin(args...)
+		switch {
+		case !w.elections.hasFault.Load():
+			w.Check(err)
+		case err == nil && foundNoMaster(r):
 			return r.Want(code)
 		}
-		return nil
+		return err
 	})
 	w.Check(r.Want(code))
 	return r
 }
 
-// between reports whether a command failed because the cluster had no master.
-func between(r kit.Run) bool {
+// foundNoMaster reports whether a command failed because the cluster had no master.
+func foundNoMaster(r kit.Run) bool {
 	return r.Code == 11 || r.Code == 4 || strings.Contains(r.Stderr, "Cannot communicate") || strings.Contains(r.Stderr, "no master")
 }
 

@@ -31,8 +31,7 @@ func TestG4MachinesCopiesOfANodesKey(t *testing.T) {
 
 			w.script("node2", fmt.Sprintf("umask 077; echo '%s' >/tmp/saved", key))
 			w.script("node2", "ssh -F /dev/null -i /tmp/saved -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null deploy@node3.example true; s=$?; rm /tmp/saved; exit $s")
-			_, err := w.tryAdmin("gnt-node", "modify", "-C", "no", "node2")
-			w.Check(err)
+			w.admin(3, "gnt-node", "modify", "-C", "no", "node2")
 			w.WaitUntilIdle()
 			for command, code := range map[string]int{"gnt-cluster remaining": 3, "gnt-cluster verify": 1} {
 				list := w.listOnNode3(command, code)

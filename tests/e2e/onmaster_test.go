@@ -28,7 +28,7 @@ func TestOnMasterFromCandidate(t *testing.T) {
 	w.undo("gnt-cluster admin remove --yes-do-it bob || true")
 	w.expect(11, "--on-master", own.Name, "", "gnt-cluster", "admin", "add", "bob", "--ssh-key", bob.public)
 	w.expect(11, "only master candidates may log in", "node5", "", "gnt-node", "list", "--on-master")
-	w.runInSession(alice, own, "gnt-cluster admin add bob --on-master --ssh-key - <"+bob.public+" || test $? = 3")
+	w.runInSession(alice, own, "gnt-cluster admin add bob --on-master --ssh-key - <"+bob.public)
 	w.WaitUntilIdle()
 	w.comesIn(bob, "node5", "node4")
 	w.audited(master, lab.Masterd, "who added bob, and from where", func(a auditLine) bool {

@@ -34,7 +34,7 @@ func borrow(t *testing.T, dir string, candidates ...string) *world {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 3*limit)
 		defer cancel()
-		after := &world{World: kit.NewWorld(ctx, t, w.Cluster, limit)}
+		after := &world{World: kit.NewWorld(ctx, t, w.Cluster, limit), elections: w.elections}
 		defer func() {
 			if t.Failed() {
 				t.Log("the test has left the shared cluster damaged")
@@ -63,11 +63,13 @@ var stopped sync.Map
 
 // Kill is that of the cluster, and notes that the test has ended the daemon.
 func (w *world) Kill(ctx context.Context, node, daemon string) error {
+	w.noteFault()
 	return errors.Join(w.noteStopped(ctx, true, node), w.Cluster.Kill(ctx, node, daemon))
 }
 
 // Stop is that of the cluster, and notes that the test has ended the daemons.
 func (w *world) Stop(ctx context.Context, nodes ...string) error {
+	w.noteFault()
 	return errors.Join(w.noteStopped(ctx, true, nodes...), w.Cluster.Stop(ctx, nodes...))
 }
 

@@ -21,17 +21,18 @@ import (
 	"rolekey/tests/kit"
 )
 
-// Real clusters mostly wait. So the tests are dealt out to shares, which run side by side,
-// each in a process and with clusters of its own.
+// The tests are dealt out to shares by their names. Each share has a process and clusters of its
+// own, and -parallel says how many run side by side.
 const shares = 3
 
 // ownCluster matches the tests of the first share. They use other clusters than the large one.
-var ownCluster = regexp.MustCompile(`Machines|^TestFoundAndJoin$`)
+var ownCluster = regexp.MustCompile(`Machines|^TestFoundAndJoin$|^TestStoryWithRaceDetector$`)
 
 // share is a part of the tests.
 type share struct {
 	tests []string // nil: those that -run names
 	both  bool     // they need the small cluster, too
+	own   bool     // they do not use the large cluster
 	out   *os.File
 	done  chan error
 	code  int
@@ -55,19 +56,21 @@ func deal() ([]*share, error) {
 		return nil, fmt.Errorf("list the tests: %w", err)
 	}
 	var names [shares][]string
-	next := 0
-	for name := range strings.FieldsSeq(string(list)) {
+	skip, err := regexp.Compile(cmp.Or(flag.Lookup("test.skip").Value.String(), "^$"))
+	if err != nil {
+		return nil, fmt.Errorf("-skip: %w", err)
+	}
+	for _, name := range slices.DeleteFunc(strings.Fields(string(list)), skip.MatchString) {
 		i := 0
 		if !ownCluster.MatchString(name) {
-			i = 1 + next%(shares-1)
-			next++
+			i = 1 + suite.ChoosePart(name, shares-1)
 		}
 		names[i] = append(names[i], name)
 	}
 	var all []*share
-	for _, part := range names {
+	for i, part := range names {
 		if len(part) > 0 {
-			all = append(all, &share{tests: part, both: slices.Contains(part, "TestFoundAndJoin")})
+			all = append(all, &share{tests: part, own: i == 0, both: slices.Contains(part, "TestFoundAndJoin")})
 		}
 	}
 	return all, nil
@@ -89,6 +92,7 @@ func runShares() (code int, err error) {
 		// There is no network inside the clusters. The tests that need the client report a failure.
 		_ = exec.Command("../../tools/install/fetch-ganeti-client.sh").Run()
 	}
+	slots := make(chan struct{}, flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int))
 	for i, s := range all {
 		s.done, s.out = make(chan error, 1), os.Stdout
 		if i > 0 {
@@ -97,7 +101,11 @@ func runShares() (code int, err error) {
 			}
 			defer s.out.Close()
 		}
-		go func() { s.done <- s.run(filepath.Join(base, fmt.Sprint(i))) }()
+		slots <- struct{}{}
+		go func() {
+			s.done <- s.run(filepath.Join(base, fmt.Sprint(i)))
+			<-slots
+		}()
 	}
 	for i, s := range all {
 		err = errors.Join(err, <-s.done)
@@ -166,9 +174,11 @@ func (s *share) runUntilFailure(base, progress string) (code int, err error) {
 func (s *share) bringUp(ctx context.Context, base string) (large, small *lab.Cluster, err error) {
 	var g errgroup.Group
 	g.Go(func() (err error) {
-		large, err = lab.Up(ctx, lab.Config{
-			Nodes: 5, Dir: filepath.Join(base, "large"), CandidatePoolSize: 3, MapLease: lease, Progress: s.out,
-		})
+		cfg := lab.Config{Nodes: 5, Dir: filepath.Join(base, "large"), CandidatePoolSize: 3, MapLease: lease, Progress: s.out}
+		if s.own { // only its namespaces are needed
+			cfg.Nodes, cfg.Bare = 1, true
+		}
+		large, err = lab.Up(ctx, cfg)
 		return err
 	})
 	if s.both {

@@ -85,8 +85,7 @@ func TestMachinesCommandWithMatchLocalPort(t *testing.T) {
 	n := w.FindNode("node3")
 	w.configure(n, "", "Match LocalPort 22 LocalAddress *\nX11Forwarding no")
 	for _, way := range []string{"command", "file"} {
-		_, err := w.tryAdmin("gnt-cluster", "modify", "--ssh-authorize="+way) // on a busy machine it may not wait for all
-		w.Check(err)
+		w.admin(0, "gnt-cluster", "modify", "--ssh-authorize="+way)
 		w.WaitUntil("the keys are where they belong", func(context.Context) error {
 			text, err := os.ReadFile(n.File("/root/.ssh/authorized_keys"))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -64,6 +64,7 @@ func TestG4MachinesReachOfTheNextMaster(t *testing.T) {
 		for _, to := range []string{"node2", "node1"} {
 			old, next := w.FindNode(w.FindMaster()), w.FindNode(to)
 			stolen := []byte(secret(old))
+			w.noteHandover()
 			w.WaitUntil("the role moves to "+to, func(ctx context.Context) error {
 				_, err := w.Must(ctx, 0, next.Name, "gnt-cluster", "master-failover")
 				return err

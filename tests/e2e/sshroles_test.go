@@ -132,7 +132,7 @@ func TestMachinesTwoAtOnce(t *testing.T) {
 		for node, want := range map[string]string{a.Name: c.a, b.Name: c.b} {
 			g.Go(func() error {
 				r, err := w.tryAdmin("gnt-node", "modify", "-C", want, node)
-				if err == nil && r.Want(0) != nil && !strings.Contains(r.Stderr, "already") {
+				if err == nil {
 					err = r.Want(0)
 				}
 				return err

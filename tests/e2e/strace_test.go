@@ -35,6 +35,7 @@ func TestG7KillAtEveryFsync(t *testing.T) {
 		for n := 1; n <= 4; n++ {
 			name := victim.node()
 			pid := w.FindNode(name).PIDs.Get(victim.daemon)
+			w.noteFault()
 			i := kit.Inject(t, pid, fmt.Sprintf("%s:signal=KILL:when=%d", victim.calls, n))
 			r := w.attended("gnt-node", "modify", "-C", "yes", "node4")
 			i.End()

@@ -21,6 +21,11 @@ path() {
 
 works() { PYTHONPATH=$(path) "$python" -c 'import ganeti.rapi.client, ganeti.rapi.client_utils, pycurl' 2>/dev/null; }
 
+# The parts of tests/e2e start at the same time, and none may unpack what another one is using.
+mkdir -p "$here/.cache"
+exec 9>"$cache.lock"
+flock 9
+
 if [ -x "$python" ] && [ -d "$cache" ] && works; then
 	path
 	exit
