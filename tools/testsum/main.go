@@ -4,13 +4,14 @@
 //	testsum check RESULTS...
 //
 // The first form prints one line for each package, everything that a failed test printed, the
-// slowest tests, and as its last line
+// slowest tests, what was skipped, and as its last line
 //
 //	N passed, N failed, N skipped
 //
 // It exits with 1 if anything failed: a test, a build, a package that ended without a verdict, or
 // the whole run by not containing a single test. Tests with subtests count through their subtests.
 // If ROLEKEY_SKIPS names a file such as .ci/skips, a skip that it does not list counts as a failure.
+// With ROLEKEY_OVERLOAD=1, about ten clusters run at a time, however small the machine is.
 // The outcome and duration of each package and test are written to bin/test/SUITE.tsv.
 //
 // The second form reads such files, and fails if the source has a test that no target runs.
@@ -53,11 +54,11 @@ func runCommand(args []string) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	// Without sshd, the tests that matter most would skip themselves.
+	r := &runner{summary: &summary{out: os.Stdout, skips: skips}, suite: selected, overload: os.Getenv(overloadVar) != ""}
 	if _, err := checkout.FindSSHD(); err != nil {
-		return false, err
+		r.sshNotice = checkout.FormatSSHNotice(err)
+		fmt.Println(r.sshNotice)
 	}
-	r := &runner{summary: &summary{out: os.Stdout, skips: skips}, suite: selected}
 	patterns := args[1:]
 	if i := slices.IndexFunc(patterns, isFlag); i >= 0 {
 		patterns, r.flags = patterns[:i], patterns[i:]

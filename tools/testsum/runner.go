@@ -18,8 +18,9 @@ import (
 // runner runs go test for one suite, and adds the output to its summary.
 type runner struct {
 	*summary
-	suite suite.Suite
-	flags []string // the caller's flags for go test
+	suite    suite.Suite
+	flags    []string // the caller's flags for go test
+	overload bool
 }
 
 // batch is one run of go test.
@@ -42,15 +43,12 @@ var suiteFlags = map[suite.Suite][]string{
 	suite.Systems: {"-timeout=4h", "-count=1"},
 }
 
-// aloneFlags say how many packages with real daemons run at a time.
-var aloneFlags = map[suite.Suite][]string{suite.Slow: {"-p=3"}, suite.Systems: {"-p=1"}}
-
 // lessGC trades memory for processor time. Real daemons would inherit it, so their tests do not get it.
 const lessGC = "GOGC=400"
 
 // runPackages runs the packages that match the patterns, each as its mode says.
 func (r *runner) runPackages(patterns []string) error {
-	packages, splitTests, err := listPackages(patterns)
+	packages, tests, err := listPackages(patterns)
 	if err != nil {
 		return err
 	}
@@ -61,38 +59,43 @@ func (r *runner) runPackages(patterns []string) error {
 	var g errgroup.Group
 	g.Go(func() error { return r.runWithRaceDetector(raced) })
 	g.Go(func() error { return r.runBatch(batch{packages: plain, env: []string{lessGC}}) })
-	for _, part := range r.splitBatch(packages[split], splitTests) {
-		g.Go(func() error { return r.runBatch(part) })
+	for _, name := range packages[split] {
+		for _, part := range r.splitBatch(name, tests[name]) {
+			g.Go(func() error { return r.runBatch(part) })
+		}
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	return r.runBatch(batch{packages: slices.Concat(packages[long], packages[alone]), flags: aloneFlags[r.suite]})
+	return r.runClusters(packages[long], packages[alone], tests)
 }
 
-// splitParts is the number of processes for split packages. The parts differ in length, and with more
-// parts than processors none is idle when the first part ends.
+// splitParts is the number of processes for a split or long package. The parts differ in length, and
+// with more parts than processors none is idle when the first part ends.
 const splitParts = 4
 
 // splitBatch deals the tests out to several batches. The quick suite is not worth linking more than once.
-func (r *runner) splitBatch(packages, tests []string) []batch {
+func (r *runner) splitBatch(name string, tests []string) (batches []batch) {
 	env := []string{"GOMAXPROCS=1", "GOGC=1000", "GOMEMLIMIT=3GiB", "GODEBUG=gcshrinkstackoff=1"}
 	if r.suite == suite.Quick {
-		return []batch{{packages, nil, env}}
+		return []batch{{[]string{name}, nil, env}}
 	}
-	tests = slices.Compact(slices.Sorted(slices.Values(tests)))
-	var batches []batch
-	for part := range splitParts {
-		var others []string
-		for i, name := range tests {
-			if i%splitParts != part {
-				others = append(others, name)
-			}
-		}
+	for _, part := range listPartFlags(tests) {
 		// They take the processor time that tests in real time leave.
-		batches = append(batches, batch{packages, []string{"-exec=nice", "-skip=" + formatPattern(others)}, env})
+		batches = append(batches, batch{[]string{name}, []string{"-exec=nice", part}, env})
 	}
 	return batches
+}
+
+// listPartFlags returns a flag for each part of the tests, which selects that part. It leaves -run to the caller.
+func listPartFlags(tests []string) (flags []string) {
+	for part := range splitParts {
+		others := slices.DeleteFunc(slices.Clone(tests), func(name string) bool { return suite.ChoosePart(name, splitParts) == part })
+		if len(others) < len(tests) {
+			flags = append(flags, "-skip="+formatPattern(others))
+		}
+	}
+	return flags
 }
 
 // formatPattern returns the regular expression that matches exactly these tests.
@@ -148,16 +151,15 @@ func (r *runner) runBatch(b batch) error {
 	return readErr
 }
 
-// listPackages returns the packages that match the patterns, by their mode, and the tests of those
-// with the mode split.
-func listPackages(patterns []string) (packages map[mode][]string, splitTests []string, err error) {
+// listPackages returns the packages that match the patterns, by their mode, and the tests of each.
+func listPackages(patterns []string) (packages map[mode][]string, tests map[string][]string, err error) {
 	cmd := exec.Command("go", append([]string{"list", "-buildvcs=false", "-find", "-f={{.ImportPath}} {{.Dir}}"}, patterns...)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the packages: %w", err)
 	}
-	packages = map[mode][]string{}
+	packages, tests = map[mode][]string{}, map[string][]string{}
 	for line := range strings.Lines(string(out)) {
 		name, dir, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		source, err := readTestSource(dir)
@@ -165,9 +167,7 @@ func listPackages(patterns []string) (packages map[mode][]string, splitTests []s
 			return nil, nil, err
 		}
 		packages[source.mode] = append(packages[source.mode], name)
-		if source.mode == split {
-			splitTests = append(splitTests, source.tests...)
-		}
+		tests[name] = source.tests
 	}
-	return packages, splitTests, nil
+	return packages, tests, nil
 }

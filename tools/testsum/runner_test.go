@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -81,6 +83,33 @@ func TestLongPackagesStartFirst(t *testing.T) {
 	out, _ := runSuite(t, suite.Systems) // one package at a time
 	if !strings.HasPrefix(out, "PASS rolekey/l ") || !strings.Contains(out, "PASS rolekey/a ") {
 		t.Error(out)
+	}
+}
+
+// claimSlot is a parallel test that fails if another one runs at the same time. It is busy for a moment, so
+// that another one would meet it.
+const claimSlot = `func Test%c(t *testing.T) {
+	t.Parallel()
+	if err := os.Mkdir("../slot", 0o700); err != nil { t.Fatal(err) }
+	defer os.Remove("../slot")
+	exec.Command("go", "list", "errors").Run()
+}
+`
+
+func TestOneProcessorRunsOneClusterAtATime(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	files := map[string]string{}
+	for _, m := range []mode{long, alone} {
+		text := "package p\nimport (`os`; `os/exec`; `testing`)\n" + modePrefix + string(m) + " for a reason\n\n"
+		for _, name := range "ABCDEF" {
+			text += fmt.Sprintf(claimSlot, name)
+		}
+		files[string(m)+"/p_test.go"] = text
+	}
+	enterModule(t, files)
+	if out, _ := runSuite(t, suite.Slow); !strings.HasSuffix(out, "\n12 passed, 0 failed, 0 skipped\n") {
+		t.Errorf("want each test once, and alone:\n%s", out)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 func TestUnlistedSkipsFail(t *testing.T) {
@@ -68,6 +70,7 @@ func TestListOfCI(t *testing.T) {
 		{root, "make test-systems runs this", false},
 		{root, "sshd is not installed", false},
 		{user, "sshd is not installed", false},
+		{user, "there is no sshd\n" + suite.MissingAdvice, false},
 	} {
 		skips, err := parseSkips("skips", string(text), c.who)
 		if err != nil {

@@ -31,8 +31,8 @@ const (
 	// alone is for packages with real daemons, whose time limits other tests must not use up. They
 	// run after all others, without the race detector.
 	alone mode = "alone"
-	// long is alone for packages that take several minutes. They start first, so that none of them is
-	// left to run by itself at the end.
+	// long is alone for packages that take several minutes. They start first, and in several parts,
+	// so that none of them is left to run by itself at the end.
 	long mode = "long"
 )
 

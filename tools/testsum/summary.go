@@ -35,6 +35,8 @@ type summary struct {
 	failures                []string // names of failed tests, which end prints
 	slowest                 []timing
 	results                 []result
+	skipsByReason           map[string][]string // the tests of this suite that could not run
+	sshNotice               string              // empty if there is an sshd
 }
 
 // input collects the events of one run. Two runs may test the same package.
@@ -241,6 +243,7 @@ func (s *summary) countSkip(pkgName, name string, t *test) outcome {
 		return skipped
 	}
 	s.skipped++
+	s.noteSkip(pkgName, name, output)
 	if s.skips.exemptsTest(pkgName, name, output) {
 		return exempt
 	}
@@ -250,25 +253,6 @@ func (s *summary) countSkip(pkgName, name string, t *test) outcome {
 func (s *summary) addFailure(name string) {
 	s.failed++
 	s.failures = append(s.failures, name)
-}
-
-// printSkips says how many tests were skipped, and what runs them.
-func (s *summary) printSkips() {
-	counts := map[outcome]int{}
-	for _, r := range s.results {
-		counts[r.outcome]++
-	}
-	if s.skipped > 0 {
-		s.printf("\nskipped:\n")
-	}
-	for _, larger := range []suite.Suite{suite.Slow, suite.Systems} {
-		if n := counts[outcome(larger)]; n > 0 {
-			s.printf("  %d that %s runs\n", n, larger.FormatCommand())
-		}
-	}
-	if n := counts[skipped] + counts[exempt]; n > 0 && s.skipped > 0 {
-		s.printf("  %d that need another account, a program or a target of their own; go test -v says which\n", n)
-	}
 }
 
 func indent(s string) string {
@@ -299,6 +283,6 @@ func (s *summary) end() bool {
 		s.printf("no test ran\n")
 		s.failed++
 	}
-	s.printf("%d passed, %d failed, %d skipped\n", s.passed, s.failed, s.skipped)
+	s.printf("%s%d passed, %d failed, %d skipped\n", s.sshNotice, s.passed, s.failed, s.skipped)
 	return s.failed == 0
 }

@@ -80,7 +80,8 @@ func TestSummaries(t *testing.T) {
 				t.Run("bad", func(t *testing.T) { t.Error("it is wrong") })
 				t.Run("skipped", func(t *testing.T) { t.Skip("no kernel support") })
 			}`)},
-			shows: []string{"it is wrong", "FAIL m/p", "\nfailed:\n  m/p TestB/bad\n"}, hides: []string{"  m/p TestB\n", "no kernel support"},
+			shows: []string{"it is wrong", "FAIL m/p", "\nfailed:\n  m/p TestB/bad\n", "1 no kernel support (m/p TestB/skipped)"},
+			hides: []string{"  m/p TestB\n", "--- SKIP"},
 		},
 		{
 			name: "parent fails itself", last: "1 passed, 1 failed, 0 skipped",
