@@ -66,6 +66,14 @@ var releasedPages = map[string][]string{
 		"runbooks.rst#runbook-new-recovery-key", "scopes.rst", "scopes.rst#promote-a-node-that-has-left-a-scope",
 		"scripting.rst#filters", "team-file.rst#file-format",
 	},
+	"0.5.0": {
+		"administrators.rst#access-during-an-outage", "audit.rst#what-you-can-rely-on", "concepts.rst#leases",
+		"ganeti.rst#an-older-configuration", "nodes.rst#clear-a-cloned-machine", "nodes.rst#how-many-candidates",
+		"reference.rst#ports", "reference.rst#the-cluster-address", "reference/audit-events.rst", "reference/limits.rst",
+		"remaining-access.rst#demote-or-remove-a-node", "scripting.rst#hooks", "ssh.rst#no-ssh-between-nodes",
+		"ssh.rst#shared-key-files", "ssh.rst#ssh-between-nodes", "troubleshooting.rst#damaged-or-conflicting-maps",
+		"troubleshooting.rst#there-is-no-master", "unlock.rst#turn-on-autolock", "upgrade.rst",
+	},
 }
 
 func TestPagesThatReleasesNameExist(t *testing.T) {

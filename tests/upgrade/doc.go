@@ -3,7 +3,7 @@
 //
 // It also runs clusters of real daemons that are upgraded from each release and rolled back to
 // it, and nodes that meet the state of a later release. Each release is built once from the
-// history of this repository, below .cache. Without the history those tests are skipped.
+// history of this repository, below ~/.cache/rolekey. Without the history those tests are skipped.
 //
 // "After a release" in tests/README.rst says how to add one.
 package upgrade

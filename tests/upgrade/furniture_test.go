@@ -60,7 +60,7 @@ func (c *lab) furnish() {
 	c.store("secret", "token", "s3cret")
 	c.store("file", "motd", "welcome\n")
 	c.wants("gnt-cluster", "grants", "apply", c.file("all.toml", []byte(allGrants)))
-	c.commits("gnt-cluster", "modify", "--autolock=yes", "--identity", p.identityFile) // from 0.3.0 on, a rotation waits
+	c.wantPendingIf(c.hasScopes(), "gnt-cluster", "modify", "--autolock=yes", "--identity", p.identityFile) // from 0.3.0 on, a rotation waits
 }
 
 // store sets a secret or a file.
@@ -158,7 +158,7 @@ func (c *lab) restore(backup, digest string) {
 	c.loseNodes(c.names()...)
 	c.await("restore", func() error {
 		_, err := c.on("node1", "gnt-cluster", "restore", backup, "--identity", c.person.identityFile, "--no-recovery-key", "--node-name", "node1.example", "--yes-do-it")
-		return c.failIfRefused(committed(err))
+		return c.failIfRefused(err)
 	})
 	c.shows("gnt-cluster admin list --json", digest)
 	c.shows("gnt-node list", "node2", "node3", "node4")

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -52,7 +53,10 @@ func (c *lab) printed() []string {
 		c.await(command, func() error {
 			text, err := c.onMaster(strings.Fields(command)...)
 			if slices.Contains(level8Printers, command) {
-				err = committed(err) // they report the rotation that furnish has begun
+				if err == nil {
+					return errors.New("it exits with 0, although the rotation that furnish has begun waits")
+				}
+				err = committed(err)
 			}
 			if err != nil {
 				return err

@@ -205,10 +205,20 @@ func (c *lab) wants(args ...string) {
 	c.await(strings.Join(args, " "), func() error { return c.failIfRefused(c.try(args...)) })
 }
 
-// commits is like wants, for a change that some node cannot follow.
-func (c *lab) commits(args ...string) {
+// wantPendingIf is like wants, but the command must exit with 3 if isPending is true.
+func (c *lab) wantPendingIf(isPending bool, args ...string) {
 	c.t.Helper()
-	c.await(strings.Join(args, " "), func() error { return c.failIfRefused(committed(c.try(args...))) })
+	if !isPending {
+		c.wants(args...)
+		return
+	}
+	c.await(strings.Join(args, " "), func() error {
+		err := c.try(args...)
+		if err == nil {
+			c.t.Fatalf("%s exits with 0, want %d", strings.Join(args, " "), cli.ExitPending)
+		}
+		return c.failIfRefused(committed(err))
+	})
 }
 
 // failIfRefused ends the test at a refusal, and returns any other error.

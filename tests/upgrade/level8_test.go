@@ -35,10 +35,13 @@ to = ['all']
 secret = 'token'
 `
 
+// recordKind is the records at a place in the state that have a member.
+type recordKind struct{ path, member string }
+
 // level8Records are the places in the state at which storeLevel8 leaves records, each with a member
 // that level 8 has added. TestLevel8Vector in masterd/state has those that need a person's session,
 // systemd or a recovery.
-var level8Records = []struct{ path, member string }{
+var level8Records = []recordKind{
 	{"jobs", "findings_final"},
 	{"revocations.narrowed", "keys"},
 	{"revocations.machines", "ends"},
@@ -59,7 +62,7 @@ func TestUpgradeWithLevel8(t *testing.T) {
 
 		c.installAll(c.newBin, "node3", "node2", "node1")
 		c.levelIs(cluster.FeatureLevel)
-		c.compareRecords(stored, c.readState("new.backup"))
+		c.compareRecords(level8Records, stored, c.readState("new.backup"))
 		if now := c.read("node2", deniedFile); now != denied {
 			c.t.Errorf("the denials are\n%s\nand were\n%s", now, denied)
 		}
@@ -90,9 +93,9 @@ func (c *lab) storeLevel8() (erin string) {
 	c.wants("gnt-cluster", "admin", "modify", "erin", "--from", "192.0.2.0/24")
 	c.wants("gnt-node", "modify", "-C", "no", "node4") // it knows the secret
 	c.must("stop", "node4")
-	c.commits("gnt-node", "modify", "-O", "yes", "node4")
-	c.commits("gnt-node", "remove", "node4")
-	c.commits("gnt-cluster", "admin", "remove", "frank") // node4 keeps his key
+	c.wants("gnt-node", "modify", "-O", "yes", "node4")
+	c.wants("gnt-node", "remove", "node4")
+	c.wants("gnt-cluster", "admin", "remove", "frank") // node4 keeps his key
 	return erin
 }
 
@@ -133,10 +136,10 @@ func (c *lab) selectRecords(state json.RawMessage, path, member string) (records
 	return records
 }
 
-// compareRecords checks that a state has each kind of level8Records, and that a later state has kept them all.
-func (c *lab) compareRecords(before, after json.RawMessage) {
+// compareRecords checks that a state has each kind of record, and that a later state has kept them all.
+func (c *lab) compareRecords(kinds []recordKind, before, after json.RawMessage) {
 	c.t.Helper()
-	for _, kind := range level8Records {
+	for _, kind := range kinds {
 		stored, kept := c.selectRecords(before, kind.path, kind.member), c.selectRecords(after, kind.path, kind.member)
 		if len(stored) == 0 {
 			c.t.Errorf("the release has stored no %s in %s", kind.member, kind.path)

@@ -19,6 +19,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/noded/identity"
 	"rolekey/seal"
@@ -62,6 +63,7 @@ var laterStates = []laterState{
 
 // TestNewerState: whatever meets state of a later release advises an upgrade, and leaves it alone.
 func TestNewerState(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	c := up(t, Release{}, 3)
 	token := c.admit()
 	for _, s := range laterStates {

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"rolekey/internal/input/recipients/keytest"
+	"rolekey/internal/testing/suite"
 )
 
 // TestStoredKeyThatCrashes: release 0.2.0 stores carol's OpenPGP key, and then its masterds panic
 // after each start. It also stores dave's, which nothing can be encrypted to. The upgrade alone
 // brings the cluster back.
 func TestStoredKeyThatCrashes(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	all := Releases()
 	c := up(t, all[slices.IndexFunc(all, func(r Release) bool { return r.Version == "0.2.0" })], 3)
 	carol := keytest.NewPGP(t, "carol", 4, time.Now().Add(-time.Hour))
@@ -50,7 +52,7 @@ func TestStoredKeyThatCrashes(t *testing.T) {
 	c.wants("gnt-cluster", "admin", "add", "carol", "--recipient", c.file("carol.asc", []byte(carol.Public())))
 	c.wants("gnt-cluster", "admin", "add", "erin", "--recipient", c.person.identity.Recipient().String())
 	c.install("node3", c.oldBin)
-	c.commits("gnt-cluster", "admin", "remove", "erin")
+	c.wantPendingIf(true, "gnt-cluster", "admin", "remove", "erin")
 	c.await("the old release leaves carol out", func() error { return lacks(c.read("node3", masterdLog), "damaged or not complete") })
 	if now := strings.Count(c.readLogs(), "nil pointer dereference"); now != panics {
 		t.Errorf("%d panics after the upgrade", now-panics)

@@ -29,8 +29,8 @@ func Releases() (all []Release) {
 }
 
 // Programs builds the release with this version, unless it has been, and returns the folder of
-// its programs, .cache/previous/COMMIT/bin. top is the folder of this checkout. The test is
-// skipped if the checkout's history lacks the release.
+// its programs. That is in the user's cache, which all checkouts share. top is the folder of this
+// checkout. The test is skipped if the checkout's history lacks the release.
 func Programs(t testing.TB, top, version string) string {
 	t.Helper()
 	for _, r := range Releases() {
@@ -56,7 +56,11 @@ const buildScript = `set -euo pipefail; rm -rf "$2"; mkdir -p "$2"; git -C "$1" 
 
 func (r Release) build(t testing.TB, top string) string {
 	t.Helper()
-	at := filepath.Join(top, ".cache", "previous", r.Commit)
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := filepath.Join(cache, "rolekey", "releases", r.Commit)
 	bin := filepath.Join(at, "bin")
 	defer lock(t, at)()
 	if _, err := os.Stat(filepath.Join(bin, "devcluster")); err == nil {

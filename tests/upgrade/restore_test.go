@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
+	"rolekey/tools/cli"
 )
 
 // TestSurvivorFollowsOldBackup restores the backup of a release after an upgrade, a removal and a new CA.
@@ -40,8 +41,8 @@ func (c *lab) restoreWithSurvivor(held bool) {
 		c.install(node, c.newBin)
 	}
 	c.levelIs(level)
-	c.commits("gnt-cluster", "admin", "remove", "alice")
-	c.commits("gnt-cluster", "renew-crypto", "--new-cluster-certificate", "--new-signing-keys", "--force")
+	c.wants("gnt-cluster", "admin", "remove", "alice")
+	c.wants("gnt-cluster", "renew-crypto", "--new-cluster-certificate", "--new-signing-keys", "--force")
 	c.wantCleanVerify()
 	const certificate = "var/lib/rolekey/node/ca.pem"
 	lostCA := c.read("node4", certificate)
@@ -60,8 +61,8 @@ func (c *lab) restoreWithSurvivor(held bool) {
 	if out, err := c.onMaster("gnt-cluster", "admin", "list", "--json"); err != nil || level > levels["0.1.0"] && strings.Contains(out, digest) {
 		c.t.Errorf("alice is back: %v\n%s", err, out) // the maps of 0.1.0 say nothing about people
 	}
-	c.commits("gnt-node", "remove", "node2")
-	c.commits("gnt-node", "remove", "node3")
+	c.runOnMaster(cli.ExitPending, "gnt-node", "remove", "node2") // node3 does not answer
+	c.wants("gnt-node", "remove", "node3")
 	c.await("the lost CA is retired", func() (err error) {
 		if strings.Contains(c.read("node4", certificate), lostCA) {
 			err = fmt.Errorf("%s of node4 has it", certificate)

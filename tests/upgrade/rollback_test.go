@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +16,30 @@ const holdFile = "etc/rolekey/hold-feature-level"
 // are upgraded, also when that node is dead and offline and the master changes. The earlier release
 // then takes over all that the new one has written. Meanwhile a cluster of 0.2.0 refuses all that
 // needs level 7. At last the level rises, without a node of 0.2.0 that is offline.
-func TestRollback(t *testing.T) { forReleases(t, rollBack) }
+//
+// The rows "in use" have systemd, without which a node stores little about logins and units.
+func TestRollback(t *testing.T) {
+	forReleases(t, rollBack)
+	for _, r := range Releases() {
+		if levels[r.Version] >= 8 { // earlier releases do not record logins
+			t.Run(r.Version+" in use", func(t *testing.T) { rollBackInUse(t, r) })
+		}
+	}
+}
+
+// refusedFile matches a line in which a daemon says that it cannot decode a file.
+var refusedFile = regexp.MustCompile(`.*(/var/lib/rolekey/\S+: (json:|.*upgrade this node)|\.json: |damaged).*`)
+
+// wantNoRefusedFile checks the log of a release's daemons.
+func wantNoRefusedFile(t *testing.T, r Release, log string) {
+	t.Helper()
+	for _, line := range refusedFile.FindAllString(log, -1) {
+		// 0.4.0 and 0.5.0 need this member; see "From 0.3.0" in docs/upgrade.rst.
+		if r.Version != "0.3.0" || !strings.Contains(line, `logins.json: json: unknown field \"logins\"`) {
+			t.Errorf("%s refuses a file: %s", r.Version, line)
+		}
+	}
+}
 
 func rollBack(t *testing.T, from Release) {
 	limitCITo(t, findNewestRelease(cluster.FeatureLevel-1), from) // only a level that could rise can be held
@@ -46,6 +70,9 @@ func rollBack(t *testing.T, from Release) {
 	c.installAll(c.oldBin, "node4", "node3", "node2", "node1")
 	c.levelIs(levels[from.Version])
 	c.shows("gnt-cluster verify")
+	for _, node := range c.names() {
+		wantNoRefusedFile(t, from, c.read(node, nodedLog)+c.read(node, masterdLog))
+	}
 	c.wants("gnt-cluster", "backup", "--verify", backup, "--identity", c.person.identityFile)
 	if c.checkFurniture(c.names()...); c.hasPeople() {
 		c.await("carol's key", func() error { return lacks(c.read("node2", "root/.ssh/authorized_keys"), carol) })
@@ -106,7 +133,7 @@ func (c *lab) holdAgainst(version string) {
 func (c *lab) holdWhileDead(node string) {
 	c.t.Helper()
 	c.must("stop", node)
-	c.commits("gnt-node", "modify", "-O", "yes", node)
+	c.wants("gnt-node", "modify", "-O", "yes", node)
 	c.failOverAndHold(node)
 	c.shows("gnt-cluster verify --json", "gnt-node remove-tags "+node)
 	c.must("start", node)
@@ -139,7 +166,7 @@ func (c *lab) failOverTo(next string) {
 		if c.master() == next {
 			return nil
 		}
-		return c.failIfRefused(committed(c.try("gnt-cluster", "master-failover", "--to", next)))
+		return c.failIfRefused(c.try("gnt-cluster", "master-failover", "--to", next))
 	})
 }
 

@@ -88,7 +88,7 @@ func (c *lab) leaveBehind(node string) (erin string) {
 	c.t.Helper()
 	erin = c.newSSHKey()
 	c.wants("gnt-cluster", "admin", "add", "erin", "--ssh-key", c.file("erin.pub", []byte(erin)))
-	c.commits("gnt-node", "modify", "-O", "yes", "--auto-promote", node)
+	c.wants("gnt-node", "modify", "-O", "yes", "--auto-promote", node)
 	return erin
 }
 
@@ -98,7 +98,7 @@ func (c *lab) scopeWithout(node, erin string) (dana string) {
 	c.t.Helper()
 	dana = c.newSSHKey()
 	out, err := c.onMaster("gnt-cluster", "admin", "add", "dana", "--ssh-key", c.file("dana.pub", []byte(dana)), "--on", "tag:db")
-	c.check(cmp.Or(committed(err), lacks(out, node+".example: this change needs map format 4", "upgrade rolekey there")))
+	c.check(cmp.Or(err, lacks(out, node+".example: this change needs map format 4", "upgrade rolekey there")))
 	out, err = c.onMaster("gnt-cluster", "admin", "remove", "erin")
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != cli.ExitPending {
 		c.t.Errorf("the removal must exit with %d: %v\n%s", cli.ExitPending, err, out)

@@ -14,12 +14,13 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tools/cli"
 )
 
 // levels are the newest feature levels that the releases know.
-var levels = map[string]int{"0.1.0": 3, "0.2.0": 6, "0.3.0": 7, "0.4.0": 8}
+var levels = map[string]int{"0.1.0": 3, "0.2.0": 6, "0.3.0": 7, "0.4.0": 8, "0.5.0": 9}
 
 // TestRollingUpgrade upgrades the nodes of a running cluster one by one while roles change.
 // Features of the new release stay off until all nodes are upgraded. If the level rises, a candidate
@@ -28,6 +29,7 @@ var levels = map[string]int{"0.1.0": 3, "0.2.0": 6, "0.3.0": 7, "0.4.0": 8}
 func TestRollingUpgrade(t *testing.T) { forReleases(t, rollUpgrade) }
 
 func rollUpgrade(t *testing.T, from Release) {
+	suite.KeepInCI(t, writing() || from == Releases()[0] || from == findNewestRelease(cluster.FeatureLevel))
 	c := up(t, from, 4)
 	c.settleRoles()
 	digest := c.hire("alice")
@@ -110,7 +112,7 @@ func (c *lab) downgrade(node string) {
 	})
 	c.await("verify advises an upgrade", func() error { return c.advisesUpgrade(node) })
 	for _, drained := range []string{"yes", "no"} {
-		c.commits("gnt-node", "modify", "-D", drained, "node4")
+		c.wantPendingIf(!c.hasPeople(), "gnt-node", "modify", "-D", drained, "node4") // only 0.1.0 cannot read the map
 	}
 	c.install(node, c.newBin)
 }

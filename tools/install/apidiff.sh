@@ -46,15 +46,18 @@ drop_accepted() {
 	done
 }
 
+while read -r version commit; do
+	git cat-file -e "$commit^{commit}" 2>/dev/null && continue
+	echo "cannot compare the API with $version: commit $commit is not in this checkout's history" >&2
+	echo "Use a full git clone. In a shallow one, run: git fetch --unshallow" >&2
+	exit 1
+done <tests/upgrade/releases
+
 go build ./... # apidiff says nothing of packages that do not compile
 compare -w "$work/api" rolekey
 code=0
 while read -r version commit; do
-	if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
-		echo "the API is not compared with $version: commit $commit is not in this checkout's history"
-		continue
-	fi
-	api=$PWD/.cache/previous/$commit/api-$(cksum <tests/upgrade/moved | cut -d' ' -f1)
+	api=${XDG_CACHE_HOME:-$HOME/.cache}/rolekey/releases/$commit/api-$({ go version; echo "$1"; cat tests/upgrade/moved; } | cksum | cut -d' ' -f1)
 	record_api "$commit" "$api"
 	broken=$(compare -incompatible "$api" "$work/api" | drop_accepted "$version")
 	if [ -n "$broken" ]; then

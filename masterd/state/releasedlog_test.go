@@ -15,15 +15,28 @@ import (
 // The first snapshot is of a recovery that has missed the removal of one of dana's selectors. The log
 // reports that, renews a grant, rotates its authority without node 4, and has a join token of alice's.
 func TestLevel8Vector(t *testing.T) {
+	checkReleasedLog(t, "0.4.0", `"other_selectors":true`, `"renewals":[`, `"left_behind":[`, `"person":"alice"`)
+}
+
+// TestLevel9Vector is the same for release 0.5.0.
+//
+// The first snapshot is of an unconfirmed restore, with two former CAs. The log has ticks, revokes a
+// certificate, ends a job with an unknown end, and accepts an older configuration of Ganeti.
+func TestLevel9Vector(t *testing.T) {
+	checkReleasedLog(t, "0.5.0", `"unconfirmed":{`, `"running":{`, `"keep":`, `"end_unknown":`, `"serial":5`)
+}
+
+// checkReleasedLog replays the vector of a release, whose second snapshot must have the members.
+func checkReleasedLog(t *testing.T, release string, members ...string) {
 	read := func(name string) []byte {
-		b, err := os.ReadFile(filepath.Join("testdata", "0.4.0", name))
+		b, err := os.ReadFile(filepath.Join("testdata", release, name))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return b
 	}
 	before, after := read("before"), read("after")
-	for _, member := range []string{`"other_selectors":true`, `"renewals":[`, `"left_behind":[`, `"person":"alice"`} {
+	for _, member := range members {
 		if !bytes.Contains(after, []byte(member)) {
 			t.Errorf("the vector lacks %s", member)
 		}
