@@ -44,7 +44,7 @@ func TestG4RecoveryOnTheMinoritySide(t *testing.T) {
 	w.Check(w.Stop(w.Ctx, "node3"))
 	w.wantOutput("node1", 3, "gnt-cluster admin remove bob")
 	w.wantOutput("node1", 0, "gnt-cluster rapi-user remove old")
-	w.wantOutput("node1", 0, "{ echo second | gnt-cluster secret set pw || test $? = 3; }")
+	w.wantOutput("node1", 3, "echo second | gnt-cluster secret set pw")
 	others := []string{"node1", "node2", "node4"}
 	w.Check(w.Stop(w.Ctx, others...))
 	w.Check(w.Start(w.Ctx, "node3"))

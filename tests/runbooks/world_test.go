@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -30,11 +29,6 @@ const limit = 90 * time.Second
 
 func TestMain(m *testing.M) {
 	lab.Main(map[string]lab.Helper{"intrude": intrude})
-	flag.Parse()
-	if err := flag.Set("test.parallel", "3"); err != nil { // as many clusters at a time
-		fmt.Fprintln(os.Stderr, "runbooks:", err)
-		os.Exit(1)
-	}
 	os.Exit(m.Run())
 }
 
@@ -56,21 +50,29 @@ var incomplete = map[string]string{
 	"candidate that was broken into": "admin remove mallory",
 }
 
-// movesBeforeOthers matches a change of address after which other nodes have yet to get theirs.
-var movesBeforeOthers = regexp.MustCompile(`modify --address \S+ node[12]\.`)
+// addressChange matches the change of a node's address. The runbook makes them in the order of the names.
+var addressChange = regexp.MustCompile(`modify --address \S+ (node\d\.example)`)
 
-// expectsCode reports whether a command of the runbook may end with the code.
-func (w *world) expectsCode(command string, code int) bool {
+// chooseExitCode returns the code with which a command of the runbook must end on a node.
+func (w *world) chooseExitCode(node, command string) int {
 	if part, ok := incomplete[w.runbook]; ok && strings.Contains(command, part) {
-		return code == 3
+		return 3
 	}
-	return code == 0 || code == 3 && movesBeforeOthers.MatchString(command) // that depends on which node was elected
+	// The master reaches its own noded only at the recorded address.
+	if moved := addressChange.FindStringSubmatch(command); moved != nil && moved[1] < node {
+		return 3
+	}
+	return 0
 }
+
+// guaranteeTest matches the names of the tests that CI runs.
+var guaranteeTest = regexp.MustCompile(`^TestG\d`)
 
 // up brings a healthy cluster up. The tests run side by side.
 func up(t *testing.T, cfg lab.Config) *world {
 	t.Helper()
 	t.Parallel()
+	suite.KeepInCI(t, guaranteeTest.MatchString(t.Name()))
 	suite.Require(t, suite.Slow)
 	checkout.RequireSSHD(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 4*limit)
@@ -238,7 +240,7 @@ func (w *world) run(s kit.Step, where, command, input string, out *string) error
 	if out != nil {
 		*out = r.Stdout
 	}
-	if said := r.Stdout + r.Stderr; !w.expectsCode(command, r.Code) || s.Says != "" && !strings.Contains(said, s.Says) {
+	if said := r.Stdout + r.Stderr; r.Code != w.chooseExitCode(node, command) || s.Says != "" && !strings.Contains(said, s.Says) {
 		return fmt.Errorf("on %s: %s: exit code %d: %s", node, command, r.Code, strings.TrimSpace(said))
 	}
 	if out == nil { // otherwise it is a secret for the next command

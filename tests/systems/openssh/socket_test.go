@@ -75,7 +75,7 @@ func switchOften(t *testing.T, set *machines.Set) {
 			master.MustWhenIdle(t, "ssh node2 true && ssh node3 true")
 		}
 	}
-	master.Must(t, "ssh node1 gnt-cluster modify --ssh-authorize=command || [ $? = 3 ]") // a slow trial goes on
+	master.Must(t, "ssh node1 gnt-cluster modify --ssh-authorize=command")
 	for _, m := range set.Machines {
 		m.Await(t, `! grep 'from=' /root/.ssh/authorized_keys`)
 		master.Must(t, "ssh "+m.Name+" true")
