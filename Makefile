@@ -10,10 +10,13 @@ SHELL := /bin/bash
 GO ?= go
 # Tools compile with the same settings as the programs, so that Go compiles each library once.
 GOSETTINGS := CGO_ENABLED=0 GOFLAGS='-buildvcs=false -trimpath'
+# For commands that only compile or analyze: more memory, and less processor time.
+LESSGC := GOGC=400
 
 # Tools of other projects. The rule at the end of this file builds them when they are needed.
 APIDIFF := .cache/tools/golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f/apidiff
 GOFUMPT := .cache/tools/mvdan.cc/gofumpt@v0.12.0/gofumpt
+GOVULNCHECK := .cache/tools/golang.org/x/vuln/cmd/govulncheck@v1.10.0/govulncheck
 NFPM := .cache/tools/github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3/nfpm
 STATICCHECK := .cache/tools/honnef.co/go/tools/cmd/staticcheck@v0.8.2/staticcheck
 
@@ -63,6 +66,7 @@ test-all: $(TESTSUM) ## Run the slow tests, too, and use the race detector, as C
 
 test-systems: $(TESTSUM) ## As root, also run what takes too long for CI. It takes hours.
 	@tools/install/testtools.sh systems
+	$(if $(filter ./...,$(TESTS)),@$(MAKE) -s cross lintian)
 	@ROLEKEY_SKIPS=.ci/skips $(TESTSUM) systems $(TESTS) $(TESTFLAGS)
 
 test-tools: ## As root on Debian, install the programs that test-all needs.
@@ -76,19 +80,22 @@ $(TESTSUM):
 
 ##@ Check
 
-.PHONY: lint api cross
+.PHONY: lint api vulncheck cross
 lint: $(GOFUMPT) $(STATICCHECK) ## Check vet, staticcheck, formatting and shell scripts.
-	$(GOSETTINGS) $(GO) vet ./...
-	$(GOSETTINGS) $(STATICCHECK) ./...
+	$(GOSETTINGS) $(LESSGC) $(GO) vet ./...
+	$(GOSETTINGS) $(LESSGC) $(STATICCHECK) ./...
 	@bad="$$(git ls-files -co --exclude-standard '*.go' | xargs -d '\n' $(GOFUMPT) -l)"; \
 	if [ -n "$$bad" ]; then echo "run $(GOFUMPT) -w on:"; echo "$$bad"; exit 1; fi
 	@git ls-files '*.sh' .ci/run | xargs -n 1 bash -n
 
 api: $(APIDIFF) ## Check that code written for the Go API of any release still compiles.
-	@tools/install/apidiff.sh $(APIDIFF)
+	@$(LESSGC) tools/install/apidiff.sh $(APIDIFF)
+
+vulncheck: $(GOVULNCHECK) ## Look up known vulnerabilities of Go and the libraries; needs the internet.
+	$(GOSETTINGS) $(GOVULNCHECK) ./tools/rolekey
 
 cross: ## Check that the program builds for 32-bit ARM.
-	$(GOSETTINGS) GOARCH=arm $(GO) build -o /dev/null ./tools/rolekey
+	$(GOSETTINGS) $(LESSGC) GOARCH=arm $(GO) build -o /dev/null ./tools/rolekey
 
 ##@ Measure and stress
 
@@ -132,4 +139,4 @@ include tools/install/install.mk
 
 # The directory of a tool names its package and version.
 .cache/tools/%:
-	$(GOSETTINGS) GOARCH= GOBIN='$(CURDIR)/$(@D)' $(GO) install $(*D)
+	$(GOSETTINGS) $(LESSGC) GOARCH= GOBIN='$(CURDIR)/$(@D)' $(GO) install $(*D)

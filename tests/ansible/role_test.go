@@ -20,12 +20,12 @@ var allNodes = []string{"node1", "node2", "node3", "node4"}
 
 // TestRole follows one cluster through its life. Each step needs those before it.
 func TestRole(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	w := startWorld(t)
 	w.write(t, "team.toml", w.formatPerson("alice")+w.formatPerson("bob"))
 	w.write(t, "grants.toml", grants)
 	w.write(t, "emergency.yml", "rolekey_emergency_key: "+w.makeKey(t, "emergency"))
-	const stepsInCI = 5 // up to the failed steps
-	for i, step := range []struct {
+	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
 	}{
@@ -41,10 +41,7 @@ func TestRole(t *testing.T) {
 		{"question without pipelining", w.declineQuestion},
 		{"replace Ansible's key", w.replaceOwnKey},
 	} {
-		if !t.Run(step.name, func(t *testing.T) {
-			suite.KeepInCI(t, i < stepsInCI)
-			step.run(t)
-		}) {
+		if !t.Run(step.name, step.run) {
 			return
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"rolekey/tests/machines"
 )
 
-//testsum:long these tests start real daemons
+//testsum:alone these tests start real daemons
 
 // limit ends a run that would never end. It is far above what a busy machine needs.
 const limit = 10 * time.Minute

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/tests/machines"
 )
@@ -16,6 +17,7 @@ const releasedSandbox = "ProtectHome=tmpfs\nBindPaths=-/root\nBindReadOnlyPaths=
 // TestCheck: two machines get faults before and after they become a cluster. The parts build on
 // each other.
 func TestCheck(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	deb := machines.Deb(t)
 	set := machines.Debian13.Start(t, "node1", "node2")

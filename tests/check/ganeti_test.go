@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/tests/machines"
 )
@@ -16,6 +17,7 @@ done`
 // TestBesideGaneti: node1 has Ganeti before Rolekey, and node2 gets it afterwards. Neither takes
 // a port of Ganeti's, and the host keys that Ganeti shares stay.
 func TestBesideGaneti(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	deb := machines.Deb(t)
 	set := machines.Debian13.Start(t, "node1", "node2")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 	"rolekey/tests/machines"
 )
@@ -43,6 +44,7 @@ type newcomer struct {
 }
 
 func TestGettingStarted(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	machines.OnSupported(t, testGettingStarted)
 }
 

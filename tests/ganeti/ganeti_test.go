@@ -9,6 +9,7 @@ import (
 
 // TestAdoptDemoteRelease is the part that CI runs.
 func TestAdoptDemoteRelease(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	runSteps(t, machines.Debian12, 0,
 		step{"adopt", (*world).adopt},
 		step{"demote", (*world).replaceCandidate},

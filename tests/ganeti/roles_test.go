@@ -1,44 +1,23 @@
 package ganeti
 
 import (
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
-
-	"rolekey/internal/testing/suite"
-	"rolekey/tests/machines"
 )
 
-// replaceCandidate has Ganeti demote node3 and promote node4, while the timer is stopped. The promise
-// is for nodes that answer. So in CI the hook may name nodes that stall, and the test waits for those
-// alone. Nothing runs sync again.
+// replaceCandidate has Ganeti demote node3 and promote node4, while the timer is stopped.
+// Nothing runs sync again.
 func (w *world) replaceCandidate(t *testing.T) {
 	held := w.takeAccess(t, w.Node(3), w.Node(2))
 	w.stopTimer(t)
 	out := Must(t, w.master, "gnt-node modify -C no --auto-promote node3 2>&1")
 	if hasFailedHook(out) {
-		t.Logf("the hook leaves something open:\n%s", out)
-		if suite.Includes(suite.Systems) {
-			t.Fail()
-		}
+		t.Errorf("the hook leaves something open:\n%s", out)
 	}
-	held.awaitGoneOn(t, w.listLateNodes(out))
 	held.wantGone(t)
 	w.startTimer(t)
-	if hasFailedHook(out) { // the timer repeats a promotion
-		w.master.Await(t, "rolekey node list --on-master --no-headers -o name -F master_candidate | grep node4")
-	}
 	w.wantCandidates(t, "node1 node2 node4")
 	w.confirmGrants(t)
-}
-
-var notInForce = regexp.MustCompile(`is not yet in force on ([^:]+):`)
-
-// listLateNodes returns the nodes that a hook names because they have not confirmed a demotion.
-func (w *world) listLateNodes(out string) []*machines.Machine {
-	names := strings.Join(notInForce.FindAllString(out, -1), " ")
-	return slices.DeleteFunc(slices.Clone(w.nodes), func(m *machines.Machine) bool { return !strings.Contains(names, FullName(m)) })
 }
 
 // demoteFourth promotes node4, and checks that it has lost all access when demote returns.

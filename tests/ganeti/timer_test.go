@@ -3,7 +3,6 @@ package ganeti
 import (
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
 )
 
@@ -34,15 +33,11 @@ func (w *world) wantTimers(t *testing.T) {
 	wantSuccess(t, w.findRolekeyMaster(t), reportClean)
 }
 
-// wantSuccess is for the result of a timer. In CI, where a machine can stall, a later run may bring it.
+// wantSuccess is for the result of a timer.
 func wantSuccess(t *testing.T, m *machines.Machine, command string) {
 	t.Helper()
 	command += " || { journalctl -n 5 -u rolekey-ganeti -u rolekey-verify; exit 1; }"
-	if suite.Includes(suite.Systems) {
-		Must(t, m, command)
-	} else {
-		m.Await(t, command)
-	}
+	Must(t, m, command)
 }
 
 // stopTimer leaves Ganeti's changes to the hook until startTimer.

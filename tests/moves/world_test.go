@@ -56,7 +56,7 @@ type world struct {
 
 // startWorld starts a cluster. The last two machines listen on all addresses, as after an installation.
 func startWorld(t *testing.T, cfg lab.Config) *world {
-	suite.Require(t, suite.Slow)
+	suite.Require(t, suite.Systems)
 	checkout.RequireSSHD(t)
 	t.Parallel()
 	cfg.Isolation, cfg.MapLease = lab.IsolationNetns, 12*time.Second

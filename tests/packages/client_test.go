@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
 )
 
 // TestClientPackage: an ordinary user of a workstation administers a cluster, and nothing else runs
 // there. On a node, the package changes nothing of the package rolekey.
 func TestClientPackage(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	machines.OnSupported(t, func(t *testing.T, system machines.System) {
 		deb, client := machines.Deb(t), machines.ClientDeb(t)

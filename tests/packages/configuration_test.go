@@ -15,6 +15,7 @@ import (
 // file that dpkg tracks. An upgrade from each release that had a package keeps the configuration,
 // edited or not. A question of dpkg would fail the installation, because it has no input.
 func TestPackageKeepsConfiguration(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	const (
 		files = "/etc/rolekey/noded.toml /etc/rolekey/masterd.toml /etc/logrotate.d/rolekey"
@@ -33,7 +34,6 @@ func TestPackageKeepsConfiguration(t *testing.T) {
 
 	for _, release := range upgrade.Releases()[1:] { // the first had no package
 		t.Run(release.Version, func(t *testing.T) {
-			suite.KeepInCI(t, release.Version == "0.3.0") // the last whose files were conffiles
 			m.Install(t, buildReleasedDeb(t, release, deb))
 			m.Must(t, `sed -i '1i log_level = "debug"' /etc/rolekey/noded.toml && sed -i s/weekly/daily/ /etc/logrotate.d/rolekey`)
 			before := m.Must(t, show)

@@ -13,6 +13,7 @@ import (
 // TestWorkSurvivesHarmlessChanges: neither the replacement of one's own key nor a node's maintenance leaves
 // an error, and the entries can be dismissed while the processes go on.
 func TestWorkSurvivesHarmlessChanges(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	deb := machines.Deb(t)
 	set := machines.Debian13.Start(t, "node1", "node2")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
 )
@@ -19,6 +20,7 @@ const installOld = `set -eu; mkdir "$4.src"; git -C "$1" archive "$2" | tar -x -
 // TestPackageAfterMakeInstall: nodes of the previous release, which was installed without a
 // package, get the package one by one. They stay what they were.
 func TestPackageAfterMakeInstall(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	machines.OnSupported(t, testPackageAfterMakeInstall)
 }
@@ -88,6 +90,7 @@ const ganeti = `mkdir -p g/DEBIAN g/usr/sbin g/usr/share/man/man8 g/usr/share/ba
 // TestPackageNextToGaneti: Ganeti's files are never replaced or removed, in whatever order the
 // packages come and go.
 func TestPackageNextToGaneti(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	machines.OnSupported(t, testPackageNextToGaneti)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
 )
@@ -14,6 +15,7 @@ import (
 // TestServicesLoadFiles: noded, within the limits of its unit, has the real systemd restart and
 // reload services, and finds out what they have loaded.
 func TestServicesLoadFiles(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	machines.OnSupported(t, func(t *testing.T, system machines.System) {
 		deb := machines.Deb(t)

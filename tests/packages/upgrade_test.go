@@ -25,8 +25,9 @@ func upgradeNodes(t *testing.T, s *machines.Set) {
 
 	scenario.OpenSession(t, first, "session", node.Name+".example.com")
 	name := other.Name + ".example.com"
-	// Code 3 means that a change is made, but that a node did not answer.
-	repeat(t, first, "ssh "+name+" true; gnt-node add-tags "+name+" busy || [ $? = 3 ]; gnt-node remove-tags "+name+" busy || [ $? = 3 ]")
+	// A change exits with 3 only if it names the node that is restarting.
+	change := " " + name + " busy >/run/said 2>&1 || { [ $? = 3 ] && grep " + node.Name + " /run/said; } || exit; "
+	repeat(t, first, "gnt-node add-tags"+change+"gnt-node remove-tags"+change+"ssh "+name+" true")
 	node.Must(t, "apt-get install -qq ./higher.deb")
 	repeated(t, first)
 	first.Must(t, "systemctl is-active session && systemctl stop session")

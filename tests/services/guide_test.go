@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/internal/example"
 	"rolekey/tests/internal/scenario"
 	debian "rolekey/tests/machines"
@@ -13,6 +14,7 @@ import (
 // TestNginxGuide follows the walk-through of docs/grants.rst as printed, on Debian 13 with the
 // package. Then nginx must present a renewed certificate.
 func TestNginxGuide(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	actions := example.ListActions(t, "../../docs/grants.rst", "Give nginx a certificate")
 	set := debian.Debian13.With("curl", "nginx").Start(t, "node1", "node2", "node3")
 	at := map[string]*debian.Machine{}

@@ -16,7 +16,7 @@ import (
 	"rolekey/tests/kit"
 )
 
-//testsum:long these tests start real daemons
+//testsum:alone these tests start real daemons
 
 // limit is the time limit for all waits. It is long enough for a busy machine.
 const limit = 60 * time.Second
@@ -90,7 +90,7 @@ func up(t *testing.T) *world {
 // start starts the cluster if it does not run.
 func start(t *testing.T, m *machines) *world {
 	t.Helper()
-	suite.Require(t, suite.Slow)
+	suite.Require(t, suite.Systems)
 	checkout.RequireSSHD(t)
 	needPrograms(t)
 	m.once.Do(func() {

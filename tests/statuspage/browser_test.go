@@ -30,7 +30,7 @@ type browser struct {
 // open starts chromium with an empty profile.
 func open(t *testing.T, also ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
-	suite.Require(t, suite.Slow)
+	suite.Require(t, suite.Systems)
 	path, err := exec.LookPath("chromium")
 	if err != nil {
 		suite.ReportMissing(t, "%v", err)

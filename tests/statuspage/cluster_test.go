@@ -24,7 +24,7 @@ type world struct {
 // enter opens a browser that knows the nodes by name, and logs in as a user who may do this.
 func enter(t *testing.T, permission string) *world {
 	t.Helper()
-	suite.Require(t, suite.Slow)
+	suite.Require(t, suite.Systems)
 	suite.RequirePrograms(t, "chromium")
 	checkout.RequireSSHD(t)
 	c, err := kit.Open(t.Context(), clusterDir)

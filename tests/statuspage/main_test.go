@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	}})
 	flag.Parse()
 	_, missing := exec.LookPath("chromium")
-	if missing != nil || !kit.NeedsCluster(suite.Slow) {
+	if missing != nil || !kit.NeedsCluster(suite.Systems) {
 		os.Exit(m.Run())
 	}
 	code, err := runInside()

@@ -1,0 +1,35 @@
+// Package prebuild builds what CI's tests with real daemons need. make test-all runs it with the unit
+// tests, so that no build competes with a cluster. A test builds by itself whatever is missing here.
+package prebuild
+
+import (
+	"slices"
+	"testing"
+
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
+	"rolekey/tests/machines"
+	"rolekey/tests/upgrade"
+)
+
+//testsum:norace these tests only run other programs
+
+func TestProgramsBuild(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	t.Parallel()
+	checkout.Programs.MustBuild(t)
+	checkout.LabPrograms.MustBuild(t)
+	releases := upgrade.Releases()
+	for _, release := range slices.Concat(releases[:1], releases[len(releases)-2:]) { // those that CI starts from
+		upgrade.Programs(t, checkout.MustFindRoot(t), release.Version)
+	}
+	suite.RequirePrograms(t, "gcc")
+	checkout.RacePrograms.MustBuild(t)
+}
+
+func TestPackagesAndSystemsBuild(t *testing.T) {
+	t.Parallel()
+	machines.Deb(t)
+	machines.Debian13.Base(t)
+	machines.Debian13.With("cron", "dbus-user-session", "sudo", "tmux").Base(t)
+}
