@@ -111,6 +111,11 @@ func (n *node) configure() {
 	n.hostKey = key
 	text := fmt.Sprintf("ListenAddress %s\nHostKey %s\nStrictModes yes\nUsePAM no\nPasswordAuthentication no\nKbdInteractiveAuthentication no\nPermitRootLogin prohibit-password\nPidFile none\nLogLevel VERBOSE\n",
 		n.addr, hostKey.PrivateFile())
+	// From OpenSSH 9.8 on, sshd drops all connections from an address after a few refused logins.
+	const noPenalties = "PerSourcePenalties no"
+	if exec.Command(n.sshd, "-G", "-f", os.DevNull, "-o", noPenalties).Run() == nil {
+		text += noPenalties + "\n"
+	}
 	if n.account.UID != 0 {
 		text += fmt.Sprintf("AuthorizedKeysFile \"%s/.ssh/authorized_keys\"\n", strings.ReplaceAll(n.account.Home, "%", "%%"))
 	}

@@ -33,7 +33,7 @@ func (h *holder) block(names []string, port uint16) error {
 				continue
 			}
 			for _, way := range [][2]string{{n.Address, other.Address}, {other.Address, n.Address}} {
-				for _, proto := range []string{"tcp", "udp"} {
+				for _, proto := range []string{"6", "17"} { // TCP and UDP; ip knows their names only from /etc/protocols
 					lines = append(lines, fmt.Sprintf("pref %d from %s to %s ipproto %s dport %d %s", prefCut, way[0], way[1], proto, port, cut.action))
 				}
 			}
