@@ -54,7 +54,7 @@ func runCommand(args []string) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	r := &runner{summary: &summary{out: os.Stdout, skips: skips}, suite: selected, overload: os.Getenv(overloadVar) != ""}
+	r := &runner{summary: &summary{out: os.Stdout, skips: skips}, suite: selected, overload: os.Getenv(overloadVar) == "1"}
 	if _, err := checkout.FindSSHD(); err != nil {
 		r.sshNotice = checkout.FormatSSHNotice(err)
 		fmt.Println(r.sshNotice)
