@@ -111,6 +111,13 @@ func (c calls) order(ctx context.Context, node cluster.NodeID, m rpc.Method, req
 	return err
 }
 
+// deliverHeldMap gives the newest map to a node that has refused an order because it lacks that map. An
+// order can overtake the delivery of a map that the master has published beside the job.
+func (c calls) deliverHeldMap(ctx context.Context, to rpc.Target) error {
+	_, err := c.PutMapAt(ctx, to, rpc.MapDelivery{Maps: append(c.keeper.Chain(), c.keeper.View().Map.Envelope)})
+	return err
+}
+
 // byNewest makes a call that names the newest map of this node, and the raft term. If the other node refuses it
 // because it already holds a newer map, and this node does, too, it repeats the call once.
 func byNewest(newest func() rpc.Stamp, call func(by rpc.Stamp) error) error {

@@ -66,7 +66,7 @@ func (m *candidate) connect() (err error) {
 	d := m.d
 	cfg := rpc.ClientConfig{
 		Certificate: d.certificate, Roots: m.self.Roots.Load, View: m.view, Hints: d.noded.Hints,
-		LocalAddr: d.cfg.bindAddress(), Dial: d.cfg.Dial, Log: m.log, Now: d.cfg.Now,
+		LocalAddr: d.cfg.bindAddress(), Dial: d.cfg.Dial, Log: m.log, Now: d.cfg.Now, OnBehind: calls{m}.deliverHeldMap,
 	}
 	if m.client, err = rpc.NewClient(cfg); err != nil {
 		return err

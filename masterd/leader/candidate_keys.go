@@ -90,6 +90,9 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 		if c.Failures > 0 || c.At.IsZero() || c.Ack.MasterdLocked || l.keyConfirmations.get(n.UUID).isRecent(n, c.Ack.SSHMissing, l.now()) {
 			continue
 		}
+		if l.getPublishedMap().Candidate(n.UUID) == nil {
+			continue // a node whose map does not list it takes a certificate for that of a lost role, and destroys its keys
+		}
 		keys, err := l.askKeys(ctx, st, n)
 		switch {
 		case cluster.CodeOf(err) == cluster.CodeKeysLost:
