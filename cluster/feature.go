@@ -25,4 +25,6 @@ package cluster
 //	8  the record of revocations compares the limits of people key by key
 //	9  the voters' clocks may differ by a quarter of the lease; records of
 //	   certificates are pruned by running time, too
-const FeatureLevel = 9
+//	10 the default SSH keys of root on each machine; the incarnation that had a
+//	   revoked key; the nodes that know a secret
+const FeatureLevel = 10

@@ -122,7 +122,7 @@ func (l *Leader) observeAccess() access.Input {
 	}
 	in.Clocks = l.FindMargins()
 	in.Unrecorded, in.Rotations = l.unrecorded.describeRecovery(in), l.Rotations()
-	in.RootKeys = l.rootKeys.copyKeys()
+	in.RootKeys = l.rootKeys.copyKeys(st)
 	l.access.mu.Lock()
 	defer l.access.mu.Unlock()
 	for _, d := range in.Revocations.Disks {

@@ -27,7 +27,7 @@ const (
 )
 
 // rootKeyWatch has the default keys of root that the nodes have proved to this master. It collects
-// them in advance, because a node may be dead, hostile or removed when it has lost its role.
+// and stores them in advance, because a node may be dead, hostile or removed when it has lost its role.
 type rootKeyWatch struct {
 	changed chan struct{} // tells that a map was committed
 
@@ -55,10 +55,22 @@ func newRootKeyWatch() *rootKeyWatch {
 	return &rootKeyWatch{changed: make(chan struct{}, 1), keys: map[cluster.NodeID]access.RootKeys{}, requests: map[cluster.NodeID]rootKeyRequest{}}
 }
 
-func (w *rootKeyWatch) copyKeys() map[cluster.NodeID]access.RootKeys {
+// copyKeys returns the keys that this master knows, with those that earlier ones have stored.
+func (w *rootKeyWatch) copyKeys(st *state.State) map[cluster.NodeID]access.RootKeys {
+	all := make(map[cluster.NodeID]access.RootKeys, len(st.Nodes))
+	for id, stored := range st.Revocations.RootKeys {
+		all[id] = access.RootKeys(stored)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return maps.Clone(w.keys)
+	maps.Copy(all, w.keys)
+	return all
+}
+
+func (w *rootKeyWatch) hasUnstored(st *state.State) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return access.SelectUnstored(st, w.keys) != nil
 }
 
 // findOccasion returns a node's present occasion; ok is false unless the node answers, and would
@@ -68,7 +80,7 @@ func (l *Leader) findOccasion(n *state.Node) (o rootKeyOccasion, ok bool) {
 	return rootKeyOccasion{c.Ack.Instance.ID, n.Flags.MasterCandidate}, c.Failures == 0 && c.Ack.Fresh && !l.rootKeys.first.Newer(c.Ack.Version)
 }
 
-// followRootKeys asks the nodes whose turn it is. Nothing waits for their answers.
+// followRootKeys asks the nodes whose turn it is, and stores their keys. Nothing waits for that.
 func (l *Leader) followRootKeys(ctx context.Context) error {
 	l.rootKeys.mu.Lock()
 	l.rootKeys.first = l.getPublishedMap().At()
@@ -78,6 +90,10 @@ func (l *Leader) followRootKeys(ctx context.Context) error {
 			l.push.startBackground(func() {
 				task.ForEach(due, accessAtOnce, func(_ int, id cluster.NodeID) { l.rootKeys.endRequest(id, l.askRootKeys(ctx, id)) })
 			})
+		}
+		// A revocation stores the keys together with its survey, and must not wait for another commit.
+		if st := l.cfg.Raft.State(); l.rootKeys.hasUnstored(st) && !isRevoking(st, l.now()) {
+			l.runEach(ctx, l.storeConfirmations)
 		}
 		if err := wake.Pause(ctx, wake.Align(accessRound), l.rootKeys.changed); err != nil {
 			return err
@@ -147,7 +163,7 @@ func (l *Leader) askRootKeysAt(ctx context.Context, id cluster.NodeID, to rpc.Ta
 		return err
 	}
 	st := l.cfg.Raft.State()
-	if wasComplete := l.rootKeys.addReply(st.Cluster.UUID, id, reply); wasComplete && reply.Problem != "" {
+	if wasComplete := l.rootKeys.addReply(st, id, reply); wasComplete && reply.Problem != "" {
 		l.cfg.Log.Warn("node cannot read root's default SSH keys", zap.String("node", string(st.NameOf(id))), zap.String("problem", sanitizeText(reply.Problem)))
 	}
 	return nil
@@ -155,12 +171,16 @@ func (l *Leader) askRootKeysAt(ctx context.Context, id cluster.NodeID, to rpc.Ta
 
 // addReply reports whether the node's earlier reply, if it has sent one, was complete. It verifies
 // signatures without the lock, so that a hostile node cannot hold up the list.
-func (w *rootKeyWatch) addReply(clusterID cluster.UUID, id cluster.NodeID, reply rpc.MachineKeysReply) (wasComplete bool) {
+func (w *rootKeyWatch) addReply(st *state.State, id cluster.NodeID, reply rpc.MachineKeysReply) (wasComplete bool) {
 	for {
 		w.mu.Lock()
 		before, known := w.keys[id]
 		w.mu.Unlock()
-		after := before.AddReply(clusterID, id, reply)
+		after := before
+		if !known {
+			after = access.RootKeys(st.Revocations.RootKeys[id])
+		}
+		after = after.AddReply(st.Cluster.UUID, id, reply)
 		w.mu.Lock()
 		isUnchanged := len(w.keys[id].Files) == len(before.Files) // keys are only added
 		if isUnchanged {
@@ -181,14 +201,19 @@ func (l *Leader) RefreshRootKeys(ctx context.Context) map[string][]cluster.Name 
 			_ = l.askRootKeys(ctx, n.UUID) // its earlier keys count
 		}
 	})
-	return access.Input{State: l.cfg.Raft.State(), RootKeys: l.rootKeys.copyKeys()}.IndexRootKeys()
+	st := l.cfg.Raft.State()
+	return access.Input{State: st, RootKeys: l.rootKeys.copyKeys(st)}.IndexRootKeys()
 }
 
-// listRootKeyWork names the nodes that answer, and that this master has yet to ask for the first time.
+// listRootKeyWork names the nodes that answer, and that this master has yet to ask for the first time,
+// and those whose keys it has yet to store.
 func (l *Leader) listRootKeyWork(st *state.State) (list []pending.Work) {
 	w := l.rootKeys
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	for id := range access.SelectUnstored(st, w.keys) {
+		list = append(list, pending.Report(pending.Access, st.NameOf(id), "")...)
+	}
 	for _, n := range st.SortedNodes() {
 		_, answers := l.findOccasion(n)
 		_, known := w.keys[n.UUID]

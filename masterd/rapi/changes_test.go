@@ -26,7 +26,7 @@ func TestChangesAreJobs(t *testing.T) {
 	}{
 		{
 			"PUT", "/2/nodes/node2/role?force=1&auto-promote=1", `"regular"`, "NODE_SET_PARAMS(node2.lab.test)",
-			`{"OP_ID":"OP_NODE_SET_PARAMS","node_name":"node2.lab.test","master_candidate":false,"drained":false,"offline":false,"auto_promote":true,"force":true}`,
+			`{"OP_ID":"OP_NODE_SET_PARAMS","node_name":"node2.lab.test","master_candidate":false,"drained":false,"offline":false,"auto_promote":true,"force":true,"role_regular":true}`,
 		},
 		{
 			"PUT", "/2/nodes/node2.lab.test/role", `"master-candidate"`, "NODE_SET_PARAMS(node2.lab.test)",

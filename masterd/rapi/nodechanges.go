@@ -46,7 +46,7 @@ func submitNodeJob[R any](
 }
 
 func (a *api) modifyNode(r *http.Request) (any, error) {
-	var req ops.NodeModifyRequest
+	req := ops.NodeModifyRequest{NoPromote: r.URL.Query()["no-promote"]}
 	if err := decodeBody(r, &req.NodeModify); err != nil {
 		return nil, err
 	}
@@ -88,7 +88,8 @@ func (a *api) setRole(r *http.Request) (any, error) {
 	}
 	m := wire.NodeModify{Force: hasFlag(r, flagForce), AutoPromote: hasFlag(r, flagAutoPromote)}
 	on, off := true, false
-	switch role, err := cluster.ParseRole(word); {
+	role, err := cluster.ParseRole(word)
+	switch {
 	case err != nil || role == cluster.RoleMaster:
 		return nil, badRequest(fmt.Sprintf("Can't set '%.64s' role", word))
 	case role == cluster.RoleCandidate:
@@ -100,7 +101,7 @@ func (a *api) setRole(r *http.Request) (any, error) {
 	default:
 		m.MasterCandidate, m.Drained, m.Offline = &off, &off, &off
 	}
-	req := ops.NodeModifyRequest{NodeModify: m}
+	req := ops.NodeModifyRequest{NodeModify: m, RoleRegular: role == cluster.RoleRegular}
 	return a.submitModification(r, req)
 }
 

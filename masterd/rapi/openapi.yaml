@@ -239,6 +239,7 @@ paths:
       summary: "Change flags or addresses of a node; changing addresses needs the admin permission"
       x-permission: write
       parameters:
+        - {name: no-promote, in: query, description: "A node that auto_promote must not choose. Repeatable.", schema: {type: array, items: {type: string}}}
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: no-rotate, in: query, description: "On the master's socket only. 1: the shared SSH key stays.", schema: {type: integer}}
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}

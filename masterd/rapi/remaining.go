@@ -84,7 +84,7 @@ func (a *api) dismissRemaining(r *http.Request) (any, error) {
 		return nil, err
 	}
 	c, chosen, err := directops.PlanDismissal(s, list, body.IDs)
-	if err == nil && len(chosen) > 0 {
+	if err == nil && c.Body() != nil {
 		err = a.commitCommand(r, c)
 	}
 	return wire.RemainingDismissed{Dismissed: chosen}, err

@@ -175,7 +175,9 @@ func (m *modification) ignoreUnset() {
 		{"offline", &m.req.Offline, f.Offline},
 	} {
 		if is(*flag.want, false) && !flag.have {
-			m.addInfo("Ignoring request to unset flag %s, already unset", flag.name)
+			if flag.want != &m.req.MasterCandidate { // that one keeps the node out of the pool
+				m.addInfo("Ignoring request to unset flag %s, already unset", flag.name)
+			}
 			*flag.want = nil
 		}
 	}
@@ -184,13 +186,13 @@ func (m *modification) ignoreUnset() {
 // promoteIfWanted promotes a node that returns or becomes master capable, if the pool has
 // room. A node that was a candidate when it was set offline needs no room.
 // Unlike Ganeti (issue 1682), it does not promote a node that is not master capable, that
-// remains drained or offline, or that the same request puts into another state.
+// remains drained or offline, or that the same request demotes or puts into another state.
 func (m *modification) promoteIfWanted() {
 	r, f := &m.req, m.n.Flags
 	returns := is(r.Drained, false) || is(r.Offline, false)
 	becomesCapable := is(r.MasterCapable, true) && !f.MasterCapable
-	regainsRole := is(r.Offline, false) && m.n.WasCandidate && !m.adminDemotes
-	considered := (returns || becomesCapable) && !f.MasterCandidate && !r.NoPromotion
+	regainsRole := is(r.Offline, false) && m.n.WasCandidate
+	considered := (returns || becomesCapable) && !f.MasterCandidate && !r.NoPromotion && !m.adminDemotes
 	wanted := considered && (regainsRole || roomForOne(m.s))
 	if !wanted {
 		return
@@ -255,11 +257,6 @@ func (m *modification) buildPlan() (Plan, error) {
 		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: m.computeFlags(), Messages: m.messages,
 	}
 	p.OldRole, p.NewRole = p.OldFlags.Role(isMaster), p.NewFlags.Role(isMaster)
-	if p.OldFlags.Offline && !p.NewFlags.Offline {
-		p.Messages = append(p.Messages, makeWarning("online-without-readd", nil,
-			"Transitioning node from offline to online state without using re-add. "+
-				"Please make sure the node is healthy!"))
-	}
 	p.Results = listResults(m.req, p.OldFlags, p.NewFlags)
 	m.planStaysOut(&p)
 	m.planHold(&p)
@@ -270,14 +267,18 @@ func (m *modification) buildPlan() (Plan, error) {
 
 // planStaysOut records the decision of an administrator. A node that an administrator demoted
 // is not promoted automatically, only by an administrator. Setting the node master
-// capable revokes the decision.
+// capable revokes the decision, if the caller may promote and the request does not repeat it.
 func (m *modification) planStaysOut(p *Plan) {
 	if m.s.FeatureLevel < state.LevelAnswers || p.NewFlags.MasterCandidate {
 		return
 	}
+	asksToLift := m.n.StaysOut && is(m.req.MasterCapable, true) && !m.adminDemotes
 	switch {
-	case m.n.StaysOut && is(m.req.MasterCapable, true):
+	case asksToLift && MayPromote(m.s, m.req.RAPI):
 		p.StaysOut = new(false)
+	case asksToLift:
+		p.Messages = append(p.Messages,
+			info("Node %s stays out of the candidate pool: RAPI may not promote nodes in this cluster", m.n.Name))
 	case !m.n.StaysOut && m.adminDemotes:
 		p.StaysOut = new(true)
 		p.Messages = append(p.Messages,

@@ -57,7 +57,7 @@ type outcome struct {
 	messages []string
 }
 
-// oracle follows Ganeti's lib/cmdlib/node.py step by step, with the three corrections that
+// oracle follows Ganeti's lib/cmdlib/node.py step by step, with the corrections that
 // modify.go describes.
 func oracle(s *state.State, n *state.Node, r roles.Modify) outcome {
 	is := func(b *bool, v bool) bool { return b != nil && *b == v }
@@ -111,12 +111,14 @@ func oracle(s *state.State, n *state.Node, r roles.Modify) outcome {
 		have bool
 	}{{"master_candidate", &mc, n.Flags.MasterCandidate}, {"drained", &dr, n.Flags.Drained}, {"offline", &off, n.Flags.Offline}} {
 		if is(*f.op, false) && !f.have {
-			out.messages = append(out.messages, "Ignoring request to unset flag "+f.name+", already unset")
+			if f.op != &mc {
+				out.messages = append(out.messages, "Ignoring request to unset flag "+f.name+", already unset")
+			}
 			*f.op = nil
 		}
 	}
-	again := is(off, false) && n.WasCandidate && !is(r.MasterCandidate, false)
-	staysOut := is(dr, true) || is(off, true) || (n.Flags.Drained && !is(dr, false) && !is(off, true)) || (n.Flags.Offline && !is(off, false))
+	again := is(off, false) && n.WasCandidate
+	staysOut := is(r.MasterCandidate, false) || is(dr, true) || is(off, true) || (n.Flags.Drained && !is(dr, false) && !is(off, true)) || (n.Flags.Offline && !is(off, false))
 	if is(mc, true) {
 		staysOut = false
 	}
@@ -155,9 +157,6 @@ func oracle(s *state.State, n *state.Node, r roles.Modify) outcome {
 		f.VMCapable = *r.VMCapable
 	}
 	out.flags = f
-	if n.Flags.Offline && !f.Offline {
-		out.messages = append(out.messages, "Transitioning node from offline to online state without using re-add. Please make sure the node is healthy!")
-	}
 	return out
 }
 
@@ -235,7 +234,7 @@ func compare(t *testing.T, s *state.State, n *state.Node, r roles.Modify) {
 // checkPlan checks the rules that every plan must follow.
 func checkPlan(t *testing.T, p roles.Plan, r roles.Modify, master bool) {
 	t.Helper()
-	if !p.NewFlags.Valid() || master && !p.NewFlags.MasterCandidate {
+	if !p.NewFlags.Valid() || master && !p.NewFlags.MasterCandidate || r.MasterCandidate != nil && *r.MasterCandidate != p.NewFlags.MasterCandidate {
 		t.Fatalf("%s leads to %+v", describe(r), p.NewFlags)
 	}
 	var kinds []string
@@ -454,5 +453,30 @@ func TestPlannedChangeApplies(t *testing.T) {
 	l.Do(state.KindNodeChange, p.Change(roles.VotersAfterLoss(l.S.Voters(), p.Node, l.S.Master, nil)))
 	if got := l.S.Voters(); !slices.Equal(got, ids(1)) || l.S.Role(p.Node) != p.NewRole {
 		t.Fatalf("voters %v, role %s", got, l.S.Role(p.Node))
+	}
+}
+
+// TestWhatLetsADemotedNodeIn: only a promotion, or master_capable=true without a demotion, and over RAPI
+// only where RAPI may promote.
+func TestWhatLetsADemotedNodeIn(t *testing.T) {
+	for _, f := range slices.Delete(nodeFlags(), 1, 2) { // all but the candidate
+		for _, mayPromote := range []bool{false, true} {
+			l := statetest.New(t)
+			l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
+			l.Add(2)
+			l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), Flags: state.PatchTo(f), StaysOut: new(true)})
+			l.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{RAPIMayPromote: &mayPromote}})
+			everyRequest(func(r roles.Modify) {
+				r.Node, r.RAPI = string(statetest.Name(2)), true
+				p, err := roles.PlanModify(l.S, r)
+				asks := r.MasterCapable != nil && *r.MasterCapable
+				if r.MasterCandidate != nil {
+					asks = *r.MasterCandidate
+				}
+				if isIn := p.Promotes() || p.StaysOut != nil; err == nil && isIn != (asks && mayPromote) {
+					t.Fatalf("%s on %+v, RAPI may promote: %t: let in: %t", describe(r), f, mayPromote, isIn)
+				}
+			})
+		}
 	}
 }

@@ -178,6 +178,7 @@ func (d *draft) followLostRoles(before *State) {
 	if known {
 		d.recordExposure(lost...)
 	}
+	d.followReturnedRoles()
 }
 
 // recordExposure marks all authorities and secrets: somebody who is no candidate knows them.
@@ -188,7 +189,7 @@ func (d *draft) recordExposure(lost ...LostRole) {
 	d.ownGrants()
 	for i, v := range d.Grants.Values {
 		if v.Kind == ValueSecret && d.FeatureLevel >= LevelEvidence {
-			d.Grants.Values[i].Exposed = d.now
+			d.exposeSecret(&d.Grants.Values[i], lost)
 		}
 	}
 	for i := range d.Grants.Authorities {

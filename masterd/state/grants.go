@@ -73,6 +73,8 @@ type GrantValue struct {
 	Content cluster.Secret `json:"-"`      // the salt, and after it the value
 	// Exposed is when a node that knows the secret last lost the role of a candidate.
 	Exposed time.Time `json:"exposed,omitzero"`
+	// KnownTo has these losses from feature level 10 on, the oldest first. One without a node cannot be undone.
+	KnownTo []LostRole `json:"known_to,omitempty"`
 }
 
 // Kinds of GrantValue.

@@ -126,7 +126,7 @@ func (d *draft) admitIsolation(n, old *Node, confirmed bool) {
 // addTombstone records the removal of a node.
 func (d *draft) addTombstone(n *Node) {
 	t := Tombstone{UUID: n.UUID, Incarnation: n.Incarnation, Name: n.Name, Identity: n.Identity, Removed: d.now, WasScoped: n.mayHaveScopedPeople()}
-	d.Removed = trimTombstones(append(slices.Clip(d.Removed), t))
+	d.Removed = d.trimTombstones(append(slices.Clip(d.Removed), t))
 }
 
 // unmarkTombstones removes the mark of a name whose new node has it.
@@ -135,16 +135,22 @@ func (d *draft) unmarkTombstones(name cluster.Name) {
 	for i := range list {
 		list[i].WasScoped = list[i].WasScoped && list[i].Name != name
 	}
-	d.Removed = trimTombstones(list)
+	d.Removed = d.trimTombstones(list)
 }
 
-// trimTombstones drops the oldest tombstones beyond the limits. Marked ones have a limit of their
-// own, so that other removals do not displace them.
-func trimTombstones(list []Tombstone) []Tombstone {
-	room := map[bool]int{false: MaxRemoved, true: MaxNodes}
+// trimTombstones drops the oldest tombstones beyond the limits. Marked ones, and those of machines with
+// keys of root, have limits of their own, so that other removals do not displace them.
+func (s *State) trimTombstones(list []Tombstone) []Tombstone {
+	marked, withKeys, others := MaxNodes, maxMachines, MaxRemoved
 	kept := make([]Tombstone, 0, len(list))
 	for _, t := range slices.Backward(list) {
-		if room[t.WasScoped]--; room[t.WasScoped] >= 0 {
+		room := &others
+		if t.WasScoped {
+			room = &marked
+		} else if len(s.Revocations.RootKeys[t.UUID].Files) > 0 {
+			room = &withKeys
+		}
+		if *room--; *room >= 0 {
 			kept = append(kept, t)
 		}
 	}

@@ -38,6 +38,8 @@ type Revocations struct {
 	Dismissed  []string           `json:"dismissed,omitempty"` // IDs of entries of the remaining access
 	// Forgotten counts the records that were dropped at a limit although they could still matter.
 	Forgotten int `json:"forgotten,omitempty"`
+	// RootKeys has the default SSH keys of members and of removed nodes, from feature level 10 on.
+	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
 }
 
 // RevokedKey is an SSH key or a candidate's client certificate that a map has taken away, or an
@@ -57,6 +59,8 @@ type RevokedKey struct {
 	Renewed bool `json:"renewed,omitempty"`
 	// Options are those that the key had last; from LevelKeyLimits on, the laxest that a node may apply.
 	Options cluster.KeyOptions `json:"options,omitzero"`
+	// Incarnation is that of Node, from feature level 10 on.
+	Incarnation uint64 `json:"incarnation,omitempty"`
 	// Reach has the nodes that lose the key by this record.
 	Reach
 }

@@ -1,10 +1,12 @@
 package state
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 )
 
 // MaxExceptions is the largest number of keys in Clearance.Except.
@@ -67,9 +69,16 @@ type RevocationsConfirm struct {
 	Cleared []ClearedNodes `json:"cleared,omitempty"` // replaces the list, unless it is empty
 	Locked  []Disk         `json:"locked,omitempty"`  // disks with the generation that they have reached
 	Erased  []Disk         `json:"erased,omitempty"`  // disks of former candidates that hold no keys
+	// RootKeys replaces the records of these machines.
+	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
 }
 
-func (c *RevocationsConfirm) level() int { return LevelVerbatim }
+func (c *RevocationsConfirm) level() int {
+	if len(c.RootKeys) > 0 {
+		return remaining.LevelMachines
+	}
+	return LevelVerbatim
+}
 
 func (c *RevocationsConfirm) apply(d *draft) error {
 	if slices.ContainsFunc(c.Cleared, func(g ClearedNodes) bool { return len(g.Except) > MaxExceptions }) {
@@ -87,6 +96,32 @@ func (c *RevocationsConfirm) apply(d *draft) error {
 			r.Disks[i].Generation = max(r.Disks[i].Generation, min(l.Generation, d.Lock.Generation))
 		}
 	}
+	return d.storeRootKeys(c.RootKeys)
+}
+
+// storeRootKeys replaces records, and drops those of machines that are neither members nor have a tombstone.
+func (d *draft) storeRootKeys(proved map[cluster.NodeID]remaining.RootKeys) error {
+	if len(proved) == 0 {
+		return nil
+	}
+	all := map[cluster.NodeID]remaining.RootKeys{}
+	maps.Copy(all, d.Revocations.RootKeys)
+	maps.Copy(all, proved)
+	for id, keys := range all {
+		if len(keys.Files) > remaining.MaxRootKeys {
+			return badFormat("a machine has more than %d keys of root", remaining.MaxRootKeys)
+		}
+		if d.Nodes[id] != nil {
+			continue
+		}
+		if _, isRemoved := d.WasRemoved(id); !isRemoved {
+			delete(all, id)
+		}
+	}
+	if d.Revocations.RootKeys = all; len(all) == 0 {
+		d.Revocations.RootKeys = nil // as after decoding
+	}
+	d.Removed = d.trimTombstones(d.Removed)
 	return nil
 }
 

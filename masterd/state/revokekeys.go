@@ -73,17 +73,23 @@ func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuth
 		r.followLimits(step)
 	}
 	r.followScopes(step)
-	r.followKeys(step)
+	r.followKeys(step, level)
 	r.followSchedules(step)
 }
 
 // followKeys keeps the records of keys that end on all their nodes.
-func (r *Revocations) followKeys(step *mapStep) {
+func (r *Revocations) followKeys(step *mapStep, level int) {
 	next, expiry := step.next, step.expiry
 	var changed []RevokedKey
 	for _, k := range step.had {
 		if step.hasIndex[k.Fingerprint] == nil {
-			changed = append(changed, revokeKey(*k, next, expiry))
+			lost := revokeKey(*k, next, expiry)
+			for _, c := range step.prev.Candidates {
+				if c.UUID == k.Node && level >= remaining.LevelMachines {
+					lost.Incarnation = c.Incarnation
+				}
+			}
+			changed = append(changed, lost)
 		}
 	}
 	given := map[string]bool{}

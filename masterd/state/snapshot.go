@@ -189,7 +189,7 @@ func (s *State) checkChain() (*candmap.Map, error) {
 }
 
 func (s *State) checkTables() error {
-	if len(s.Removed) > len(trimTombstones(s.Removed)) || s.NextJob < 1 {
+	if len(s.Removed) > len(s.trimTombstones(s.Removed)) || s.NextJob < 1 {
 		return errors.New("too many tombstones, or a bad job counter")
 	}
 	for id, j := range s.Jobs {

@@ -75,7 +75,7 @@ func TestPeople(t *testing.T) {
 		"a removed node": {func(f *field) {
 			f.admit("alice", func(a *state.Admin) { a.FromNodes = []cluster.NodeID{statetest.ID(4)} })
 			f.lab.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
-		}, []string{"WARNING:" + alice, "the SSH keys open nothing", "ERROR:ECLUSTERCFG:cluster:", "no administrator can log in to the master", "WARNING:" + alice, "the machine was removed"}},
+		}, []string{"WARNING:" + alice, "the SSH keys open nothing", "ERROR:ECLUSTERCFG:cluster:", "no administrator can log in to the master"}},
 	} {
 		f := newField(t)
 		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})

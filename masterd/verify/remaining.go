@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -33,6 +34,10 @@ func (c *check) reportRemaining() {
 	if len(list) > 0 {
 		c.writeSection("Verifying revocations")
 	}
+	if others := list.OmitReason(remaining.RemovedMachine); len(others) < len(list) {
+		c.reportNotice("Revoked keys may still work on a removed machine; gnt-cluster remaining lists them.")
+		list = others
+	}
 	shared := list.ListFindings()
 	for i, e := range list {
 		code, kind, name := classifyEntry(e)
@@ -45,8 +50,12 @@ func (c *check) reportRemaining() {
 		f.setRemedy(RepairNone, "%s", e.Remedy)
 		f.adoptFinding(shared[i])
 	}
-	for _, f := range c.ask.DescribeSearch(nil).SelectCode(remaining.CodeNotSearched) { // its details may name people
-		c.reportNotice(f.Summarize() + "; noded check on the node says what.")
+	for _, f := range c.ask.DescribeSearch(nil) {
+		if f.Code == remaining.CodeNotSearched { // its details may name people
+			c.reportNotice(f.Summarize() + "; noded check on the node says what.")
+		} else if access.IsRootKeyGap(f) {
+			c.reportNotice(f.Summarize() + ".")
+		}
 	}
 	c.forEachAnswer(c.reportDenials)
 }

@@ -34,7 +34,10 @@ func TestWorkSurvivesHarmlessChanges(t *testing.T) {
 	master.AwaitIdle(t)
 	other.Must(t, `ssh node1.example.com 'nohup sleep 7021 >/dev/null 2>&1 &'`)
 	s.want(0, "gnt-node modify -O yes node2.example.com && gnt-node modify -O no node2.example.com")
-	s.dismissLeftover("node2.example.com")
+	master.MustWhenIdle(t, "gnt-cluster remaining && gnt-cluster status")
+	s.want(0, "gnt-node modify -D yes node2.example.com", "sleep (")
+	s.want(0, "gnt-node modify -D no node2.example.com")
+	master.MustWhenIdle(t, "gnt-cluster remaining && gnt-cluster status")
 
 	s.want(3, "pgrep -fx 'sleep 7020' && pgrep -fx 'sleep 7021' && gnt-cluster admin remove $p", "sleep (")
 	t.Run("connection to another account", func(t *testing.T) { site{master, t, ""}.demoteWithConnection(other) })

@@ -110,3 +110,22 @@ func TestMachineKeyOfRegularNode(t *testing.T) {
 		c.wantMachineKeys("online again", "node3 ssh-key node1 machine-key listed")
 	})
 }
+
+// TestMachineKeyOutlastsMasters: no master has to ask a machine that is dead or removed.
+func TestMachineKeyOutlastsMasters(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
+		entries := []string{"node4 ssh-key node2 machine-key listed", "node5 ssh-key node2 machine-key listed"}
+		c.giveMachineKey(c.Node(5), c.Node(2))
+		c.Pass(63 * time.Second)
+		c.giveMachineKey(c.Node(4), c.Node(2))
+		c.Must(Remove(c.Node(4)))
+		c.Node(4).Crash()
+		c.Node(5).Crash()
+		c.Master().Restart()
+		c.Must(Remove(c.Node(5)))
+		c.wantMachineKeys("after a restart", entries...)
+		c.changeMaster()
+		c.wantMachineKeys("after a failover", entries...)
+	})
+}

@@ -58,7 +58,7 @@ groups:
       summary: "{{ $value }} revoked credential(s) may still work: {{ $labels.reason }}"
       action: "On the master: gnt-cluster remaining names each, with the command that closes it."
   - alert: RolekeyRemainingAccessListed
-    expr: max by (reason) (rolekey_remaining_access{severity!="open",reason!="known-root"}) > 0
+    expr: max by (reason) (rolekey_remaining_access{severity!="open",reason!="known-root",reason!="removed-machine"}) > 0
     for: 15m
     labels: {severity: warning}
     annotations:

@@ -19,6 +19,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/pending"
+	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/internal/daemonsocket"
@@ -198,6 +199,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 type leaveReport struct {
 	Left bool `json:"left"`
 	rpc.LeaveReply
+	Dismiss string `json:"dismiss,omitempty"` // the command that takes this machine off the list of remaining access
 }
 
 // leaveCluster makes noded leave. A guard's refusal is errDeclined.
@@ -206,6 +208,11 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 		if err := checkGanetiLeave(ctx, root); err != nil {
 			return fmt.Errorf("%w: %w", errDeclined, err)
 		}
+	}
+	var status rpc.StatusReply
+	var dismiss string
+	if call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &status) == nil && !status.Node.IsZero() {
+		dismiss = remaining.FormatDismissal(remaining.IdentifyMachine(status.Node))
 	}
 	var left rpc.LeaveReply
 	err := call(ctx, root, http.MethodPost, rpc.LocalLeave, req, &left)
@@ -216,11 +223,14 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 		return err
 	}
 	if asJSON {
-		err = printJSON(std.out, leaveReport{true, left})
+		err = printJSON(std.out, leaveReport{true, left, dismiss})
 	} else {
 		fmt.Fprintln(std.out, "This machine has left its cluster.")
 	}
 	fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.Warning(left)))
+	if dismiss != "" && !asJSON {
+		fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.AdviseDismissal(left, dismiss)))
+	}
 	return errors.Join(err, uninstallGaneti(ctx, root))
 }
 

@@ -159,6 +159,9 @@ func FormatJobLine(f finding.Finding, text string) string {
 	if people := f.ListPeople(); len(people) > 0 {
 		return mark + FormatIncompletePerson(strings.Join(people, ", ")) + ": " + text
 	}
+	if f.Code == CodePromotion {
+		return mark + f.Text
+	}
 	if f.Code == "lost-files" { // commands ask before such a change
 		return mark + "With this change, node " + strings.Join(f.ListNames(finding.KindNode), ", ") + " " + f.Text + ": " + strings.Join(f.ListDetails(), "; ")
 	}
@@ -223,7 +226,7 @@ func IsExitCodeReason(reason string) bool { return strings.HasPrefix(reason, "ex
 // only the job's results say what is open.
 func ParseJobLine(line string) (finding.Finding, bool) {
 	if text, ok := strings.CutPrefix(line, " - NOTICE: "); ok {
-		return finding.Finding{Code: "notice", Severity: finding.OK, Text: text, Advisory: true}, true
+		return parseNotice(text), true
 	}
 	text, ok := strings.CutPrefix(line, " - WARNING: ")
 	f := finding.Finding{Code: "warning", Severity: finding.Warning, Text: text, Advisory: true}

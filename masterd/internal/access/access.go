@@ -28,7 +28,8 @@ type Lister interface {
 }
 
 // Input is all that the list depends on. State and Revocations are replicated, but a new master
-// must collect Nodes and RootKeys again. A node that these lack has told the master nothing.
+// must collect Nodes again, and below remaining.LevelMachines also RootKeys.
+// A node that these lack has told the master nothing.
 type Input struct {
 	State       *state.State
 	Revocations state.Revocations // must be State.ListRevocations(), which the caller may cache

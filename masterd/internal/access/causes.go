@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/rpc"
 )
 
@@ -18,16 +18,13 @@ type causeKind string
 const (
 	causeSession causeKind = "session"
 	causeSource  causeKind = "source"
-	causeMachine causeKind = "machine"
 	causeAccount causeKind = "account" // with one revoked key
 )
 
 // makeCauseID returns the ID of a cause. As with computeID, the hashed text is a stored format.
 func makeCauseID(kind causeKind, parts ...string) string {
-	return string(kind) + "-" + shortenToID(strings.Join(parts, "\x00"))
+	return string(kind) + "-" + remaining.ShortenToID(strings.Join(parts, "\x00"))
 }
-
-func identifyMachine(node cluster.NodeID) string { return makeCauseID(causeMachine, node.String()) }
 
 // identifySources returns the same ID for all nodes with the same settings. Release 0.3.0 sends no digest.
 func identifySources(r *rpc.RootKeysReply) string {

@@ -30,7 +30,8 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 			c.Locked = append(c.Locked, d)
 		}
 	}
-	return c, len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
+	c.RootKeys = SelectUnstored(in.State, in.RootKeys)
+	return c, len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
 // groupClearances groups the members by their clearance, and reports whether any differs from the

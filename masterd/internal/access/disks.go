@@ -39,7 +39,7 @@ func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposu
 	if n != nil {
 		f.name = n.Name
 	} else {
-		f.cause = identifyMachine(d.Node)
+		f.cause = remaining.IdentifyMachine(d.Node)
 	}
 	f.detail, f.remedies = a.explainDisk(d, n)
 	return f

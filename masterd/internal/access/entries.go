@@ -2,13 +2,11 @@ package access
 
 import (
 	"cmp"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
@@ -17,7 +15,6 @@ import (
 
 // Limits of an entry.
 const (
-	idBytes    = 6
 	maxQuoted  = 300 // bytes of a text from a node
 	maxDetails = 3   // places that one entry names
 	maxNames   = 10
@@ -144,12 +141,7 @@ func computeID(all []exposure) string {
 			text += f.cause
 		}
 	}
-	return shortenToID(text)
-}
-
-func shortenToID(text string) string {
-	sum := cluster.DigestOf([]byte(text))
-	return hex.EncodeToString(sum[:idBytes])
+	return remaining.ShortenToID(text)
 }
 
 // findEnd returns when the last of the exposures ends; nil if one does not.

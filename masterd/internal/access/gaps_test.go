@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/internal/unchecked"
 	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
 
@@ -62,7 +63,12 @@ func TestPeopleAndNodesHaveTheSameGaps(t *testing.T) {
 			want = "none found; not checked: " + c.gap
 		}
 		_, ofNode, _ := d.prove(t)
-		ofAll := strings.ReplaceAll(remaining.FormatSummary(nil, DescribeSearch(d.observe(), nil)), ".lab.test", "")
+		in := d.observe()
+		if !slices.ContainsFunc(DescribeSearch(in, nil), IsRootKeyGap) {
+			t.Error("no notice of the demoted node whose own keys are not known")
+		}
+		in.RootKeys = map[cluster.NodeID]RootKeys{statetest.ID(3): {Complete: true}}
+		ofAll := strings.ReplaceAll(remaining.FormatSummary(nil, DescribeSearch(in, nil)), ".lab.test", "")
 		if ofBob := d.summarizeBob(); ofBob != want || ofNode != want || ofAll != want {
 			t.Errorf("bob: %q, node3: %q, all: %q; want %q", ofBob, ofNode, ofAll, want)
 		}

@@ -25,7 +25,7 @@ func (m *member) checkLeftovers() {
 		}
 		// Any candidate may have used a shared key, and a routine renewal takes no access away.
 		mayBelongToCandidate := k.Renewed && (m.mayBeShared(k) || routine()[k])
-		if mayBelongToCandidate {
+		if mayBelongToCandidate || m.isOfCandidate(k) {
 			continue
 		}
 		cause, stop := m.identifySession(l.Session+" "+l.Key), adviseStop(m.node.Name, l)
@@ -82,6 +82,13 @@ func (m *member) addLeftover(
 		f.detail += "; only their environment names the session, so Rolekey does not end them"
 	}
 	m.add(f)
+}
+
+// isOfCandidate reports whether the installation that had a revoked key is a candidate at present, and
+// so could start the same processes again. A record without an incarnation counts as one of the first.
+func (a *assessment) isOfCandidate(k *state.RevokedKey) bool {
+	n := a.State.Node(k.Node)
+	return n != nil && n.Flags.MasterCandidate && n.Incarnation == max(k.Incarnation, 1)
 }
 
 // hasAccess reports whether the holder of a revoked key is a candidate, or a person who may log in to

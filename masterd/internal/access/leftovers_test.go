@@ -75,6 +75,12 @@ func TestLeftoversOfANode(t *testing.T) {
 	w.wantList(t, "after the demotion", "node2 process node4 left-running waiting")
 	w.Promote(2)
 	w.leave(old, "7", "8")
+	w.wantList(t, "as a candidate again", "")
+	if proof := ProveLoss(w.observe(), Loss{Node: statetest.ID(2), Name: statetest.Name(2)}); len(proof.Findings) > 0 {
+		t.Errorf("a candidate has a proof: %v", proof.Findings)
+	}
+	w.S.Node(statetest.ID(2)).Incarnation++
+	w.wantList(t, "as a candidate after a reinstallation", "node2 process node4 left-running waiting")
 	w.wantDismissalAt(t, 0)
 	w.dismissCause()
 	w.wantList(t, "after the dismissal", "")

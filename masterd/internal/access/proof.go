@@ -85,6 +85,7 @@ type prover struct {
 	others            int // all other nodes
 	refuseCertificate int // those of them that refuse the certificate
 	refuseKey         int // those of the latter that also refuse the SSH keys
+	acceptKey         int // those of the latter that are known to accept one; the others were not checked
 	ended             int // the sessions that they have ended
 }
 
@@ -93,11 +94,12 @@ func (p *prover) wasCandidate() bool { return p.former.certificate != nil }
 
 // ProveLoss judges a node's loss of its role. The summary is a bare "none" only if the list has no
 // entry of the node, the node knows no key that is in use, and every check ran on every other node.
+// There is neither receipt nor summary for a node that is a candidate.
 func ProveLoss(in Input, loss Loss) Proof {
 	p := &prover{assessment: newAssessment(in), Loss: loss, Proof: Proof{name: loss.Name}, unchecked: gaps{}}
 	p.findCredentials()
 	node := in.State.Node(loss.Node)
-	hasLostNothing := node != nil && !p.wasCandidate() && !isOutOfService(node)
+	hasLostNothing := node != nil && (node.Flags.MasterCandidate || !p.wasCandidate() && !isOutOfService(node))
 	if hasLostNothing {
 		return p.Proof
 	}

@@ -116,15 +116,20 @@ func TestG4ProofOfDemotion(t *testing.T) {
 		},
 		"a silent sshd": {
 			onNode4(func(r *rpc.AccessReport, _ cluster.SSHKey) { r.Search.Offers[0].Refused = false }),
-			allButOne, unchecked + "an sshd or account that was not searched (node4)", false,
+			allButOne + " (not checked on 1)", unchecked + "an sshd or account that was not searched (node4)", false,
 		},
 		"an unreadable file": {
 			onNode4(func(r *rpc.AccessReport, _ cluster.SSHKey) { r.RootKeys.Problems = []string{"I/O error"} }),
-			allButOne, unchecked + "a node without a complete report (node4)", false,
+			allButOne + " (not checked on 1)", unchecked + "a node without a complete report (node4)", false,
+		},
+		"no report in time": {
+			func(d *demotion) { d.surveyed = d.surveyed.Add(time.Hour) },
+			"3 of 3 nodes refuse its certificate (its SSH key was not checked on 3)",
+			unchecked + "a node without a complete report (node1, node2, node4)", false,
 		},
 		"a report from before the survey": {
 			func(d *demotion) { d.edit(4, func(n *Node) { n.Report.Time = d.surveyed.Add(-time.Second) }) },
-			allButOne, unchecked + "a node without a complete report (node4)", false,
+			allButOne + " (not checked on 1)", unchecked + "a node without a complete report (node4)", false,
 		},
 		"a node that has not confirmed": {
 			func(d *demotion) { d.edit(4, func(n *Node) { *n = Node{} }) },

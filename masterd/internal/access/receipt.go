@@ -91,8 +91,11 @@ func (p *prover) countNode(m *member) {
 		return isKeyForRoot && slices.Contains(p.revoked, f.record)
 	}
 	isChecked := len(r.RootKeys.Problems) == 0 && !r.lacksAnswer(p.hasKey)
-	refusesKey := isChecked && !slices.ContainsFunc(m.exposures, mayLogIn)
-	if refusesKey {
+	isSeen := func(f exposure) bool { return mayLogIn(f) && f.reason != remaining.Unknown }
+	switch {
+	case slices.ContainsFunc(m.exposures, isSeen):
+		p.acceptKey++
+	case isChecked && !slices.ContainsFunc(m.exposures, mayLogIn):
 		p.refuseKey++
 	}
 }
@@ -101,12 +104,16 @@ func (p *prover) countNode(m *member) {
 func (p *prover) formatReceipt() string {
 	text := fmt.Sprintf("%d of %d nodes refuse its certificate", p.refuseCertificate, p.others)
 	hasLostAllKeys := len(p.revoked) > 0 && len(p.revoked) >= len(p.Proof.keys)
-	switch {
-	case !hasLostAllKeys: // it had no key, or one is still in use
+	switch unchecked := p.refuseCertificate - p.refuseKey - p.acceptKey; {
+	case !hasLostAllKeys || p.refuseCertificate == 0: // it had no key, one is still in use, or no node has answered
 	case p.refuseKey == p.refuseCertificate:
 		text += " and SSH key"
-	default:
+	case unchecked == 0:
 		text += fmt.Sprintf(", and %d its SSH key", p.refuseKey)
+	case p.refuseKey == 0:
+		text += fmt.Sprintf(" (its SSH key was not checked on %d)", unchecked)
+	default:
+		text += fmt.Sprintf(", and %d its SSH key (not checked on %d)", p.refuseKey, unchecked)
 	}
 	return text + formatEnded(p.ended)
 }

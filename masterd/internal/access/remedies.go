@@ -163,14 +163,14 @@ func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding
 		return []finding.Remedy{
 			finding.GiveAdvice("the member " +
 				string(n.Name) + " has the machine's name or address, and must not leave"),
-			adviseDismissalOf(identifyMachine(id),
+			adviseDismissalOf(remaining.IdentifyMachine(id),
 				"if it is the same machine, or the former one has left the cluster or is erased"),
 		}
 	}
 	return []finding.Remedy{
 		finding.RunOnNode(name, "noded leave --yes --delete-admin-keys").
-			WithCondition("if root has another way to log in there"),
-		adviseDismissalOf(identifyMachine(id),
+			WithCondition("if that is not done yet, and root has another way to log in there"),
+		adviseDismissalOf(remaining.IdentifyMachine(id),
 			"when that is done and its sessions have ended, or if the machine is erased"),
 	}
 }

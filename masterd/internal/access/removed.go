@@ -84,7 +84,7 @@ func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposur
 	f.name = m.Name
 	f.severity = remaining.Listed
 	f.remedies = a.adviseLeave(m.Node, m.Name)
-	f.cause = identifyMachine(m.Node)
+	f.cause = remaining.IdentifyMachine(m.Node)
 	f.setEnd(f.until, a.Clocks.FindMargin(m.Node))
 	return f
 }

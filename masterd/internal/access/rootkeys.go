@@ -16,18 +16,32 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of a machine's keys.
 const (
-	maxClaims   = 8  // in one reply
-	maxRootKeys = 32 // in one term
+	maxClaims = 8   // keys in one reply
+	maxStored = 256 // machines and keys in one command, so that it stays well below state.MaxCommand
 )
 
-// RootKeys are the SSH keys in root's default files that a machine has proved to have. Rolekey did not
-// issue them, but lines on other nodes may admit them. A later reply removes no key: the machine may
-// have a copy, and may be hostile by the time that it loses its role.
-type RootKeys struct {
-	Files    map[string]string // of the private halves, by fingerprint; never modified
-	Complete bool              // its last reply had all its keys
+// RootKeys are the default SSH keys of root that a machine has proved to have.
+type RootKeys remaining.RootKeys
+
+// SelectUnstored returns some of the machines whose keys the state does not have yet, or nil.
+func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[cluster.NodeID]remaining.RootKeys) {
+	room := maxStored
+	for id, keys := range all {
+		stored := s.Revocations.RootKeys[id]
+		isStored := len(stored.Files) >= len(keys.Files) && stored.Complete == keys.Complete // keys are only added
+		if isStored || room <= 0 || s.FeatureLevel < remaining.LevelMachines {
+			continue
+		}
+		if _, isRemoved := s.WasRemoved(id); !isRemoved && s.Node(id) == nil {
+			continue
+		}
+		if some == nil {
+			some = map[cluster.NodeID]remaining.RootKeys{}
+		}
+		some[id], room = remaining.RootKeys(keys), room-1-len(keys.Files)
+	}
+	return some
 }
 
 // AddReply returns the keys together with those that a node proves in a reply. It ignores a claim
@@ -39,7 +53,7 @@ func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.Machi
 	for _, k := range reply.Keys[:min(len(reply.Keys), maxClaims)] {
 		switch fingerprint := k.Key.Fingerprint(); {
 		case out.hasKey(fingerprint):
-		case len(out.Files) == maxRootKeys:
+		case len(out.Files) == remaining.MaxRootKeys:
 			out.Complete = false
 		case machinekey.Verify(k.Key, machinekey.FormatClaim(id, node), k.Signature):
 			out.Files[fingerprint] = quote(k.File)
@@ -55,6 +69,30 @@ func (r RootKeys) hasKey(fingerprint string) bool {
 
 // knowsRootKeys reports whether the master has a report of the default keys of a present or removed node.
 func (in Input) knowsRootKeys(node cluster.NodeID) bool { return in.RootKeys[node].Complete }
+
+// noteRootKeyGaps notes the members that have lost their role and whose default keys are not known, and
+// the nodes that have not reported whether they accept such keys.
+func (a *assessment) noteRootKeyGaps(all gaps) {
+	if !a.State.Params.SSHSetup {
+		return
+	}
+	wasCandidate := map[cluster.NodeID]bool{}
+	for _, k := range a.listLostCertificates() {
+		wasCandidate[k.Node] = true
+	}
+	needsReports := all[gapNoReport] == nil && len(a.indexLostKeys()) > 0
+	for _, n := range a.State.SortedNodes() {
+		m := a.describeMember(n)
+		hasLostRole := !n.Flags.MasterCandidate && (wasCandidate[n.UUID] || isOutOfService(n))
+		all.noteNode(m, gapRootKeys, hasLostRole && !a.knowsRootKeys(n.UUID))
+		all.noteNode(m, gapNoReport, needsReports && m.heard.Report == nil)
+	}
+}
+
+// IsRootKeyGap reports whether a finding is the one about machines whose default keys are not known.
+func IsRootKeyGap(f finding.Finding) bool {
+	return f.Text == remaining.DescribeUnchecked(string(gapRootKeys), nil).Text
+}
 
 // IndexRootKeys returns the sorted names of the present and removed nodes that have each key, by fingerprint.
 func (in Input) IndexRootKeys() map[string][]cluster.Name {

@@ -201,7 +201,7 @@ func TestMachineKeysAreBounded(t *testing.T) {
 	w.report(1, reportLine(w.prove(3, "old")))
 	w.demote(3)
 	var flood []rpc.MachineKey
-	for i := range 2 * maxRootKeys {
+	for i := range 2 * remaining.MaxRootKeys {
 		k := w.signFor(3, fmt.Sprint(i))
 		k.File = strings.Repeat("x", 10000)
 		flood = append(flood, k)
@@ -212,7 +212,7 @@ func TestMachineKeysAreBounded(t *testing.T) {
 	for _, k := range flood {
 		w.claim(3, k)
 	}
-	if got := w.keys[id]; len(got.Files) != maxRootKeys || got.Complete || len(got.Files[flood[0].Key.Fingerprint()]) > 2*maxQuoted {
+	if got := w.keys[id]; len(got.Files) != remaining.MaxRootKeys || got.Complete || len(got.Files[flood[0].Key.Fingerprint()]) > 2*maxQuoted {
 		t.Errorf("the master keeps %d keys; complete: %t", len(got.Files), got.Complete)
 	}
 	w.want("after the flood", keyOf3On1)

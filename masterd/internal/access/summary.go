@@ -19,10 +19,12 @@ import (
 func DescribeSearch(in Input, people []string) (list finding.List) {
 	a := newAssessment(in)
 	if len(people) == 0 {
-		if !in.HasRevokedSSHKeys() {
-			return nil
+		unchecked := gaps{}
+		if in.HasRevokedSSHKeys() {
+			list, unchecked = a.describeNotes(), a.findGaps(a.keys, false)
 		}
-		return append(a.describeNotes(), a.findGaps(a.keys, false).listFindings()...)
+		a.noteRootKeyGaps(unchecked)
+		return append(list, unchecked.listFindings()...)
 	}
 	keys := a.selectLatestKeys(people)
 	var r receipt

@@ -14,6 +14,7 @@ import (
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
 )
 
 // maxFindingText limits each text of a finding, in bytes, so that no node or script can displace others.
@@ -41,6 +42,24 @@ type reportState struct {
 // job is incomplete and commands exit with 3; see ops.CompletesLater for the exception. A dry run
 // leaves nothing open. The severity defaults to Warning. Reporting a finding again adds nothing.
 func (r *Run) Report(f finding.Finding) { r.ReportWithResult(f, "", "") }
+
+// ReportWithCommit reports a finding that the next commit makes true, and stores, so that no change of
+// master can separate the two. The caller calls withdraw if that commit is refused.
+func (r *Run) ReportWithCommit(f finding.Finding) (withdraw func()) {
+	r.Report(f)
+	line := textform.FormatJobLine(f, describeFinding(f))
+	return func() {
+		r.lines = slices.DeleteFunc(r.lines, func(text string) bool { return text == line })
+		r.Update.Log = slices.DeleteFunc(r.Update.Log, func(l state.LogLine) bool { return l.Text == line })
+		all := r.reports
+		r.reports, r.known = nil, nil
+		for _, p := range all {
+			if identifyFinding(p.Finding) != identifyFinding(f) {
+				r.addReport(p)
+			}
+		}
+	}
+}
 
 // ReportWarning reports a finding that leaves nothing open.
 func (r *Run) ReportWarning(code finding.Code, about []finding.Subject, text string, remedies ...finding.Remedy) {

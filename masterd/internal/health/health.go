@@ -141,10 +141,11 @@ func (f *Facts) rateOffice() finding.Severity {
 	return finding.Unknown
 }
 
-// RateRemaining returns the level of entries in the list of remaining access.
+// RateRemaining returns the level of entries in the list of remaining access. What a removed machine
+// accepts opens nothing in the cluster, and the master cannot see it end, so that is only a notice.
 func RateRemaining(entries ...remaining.Entry) finding.Severity {
 	switch {
-	case len(entries) == 0:
+	case !slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Reason != remaining.RemovedMachine }):
 		return finding.OK
 	case slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Severity == remaining.Open }):
 		return finding.Error

@@ -47,7 +47,7 @@ func TestClusterDryRun(t *testing.T) {
 		w := newWorld(t, 3, 1)
 		before := w.State().Head().Hash
 		j := w.finish(w.submit(op))
-		if j.Status != want || !slices.Equal(w.calls, []string{"change job-update"}) || w.State().Head().Hash != before {
+		if j.Status != want || !w.hasOnlyAsked() || w.State().Head().Hash != before {
 			t.Errorf("%s: job is %s, calls %q", op, j.Status, w.calls)
 		}
 	}

@@ -70,7 +70,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 		if j.Status != state.JobSuccess || !strings.Contains(logOf(j), want) {
 			t.Errorf("%s: job is %s: %s\n%s", op, j.Status, j.Error, logOf(j))
 		}
-		if w.State().Head().Hash != before.Hash || len(w.State().Cluster.Tags) > 0 || !slices.Equal(w.calls, []string{"change job-update"}) {
+		if w.State().Head().Hash != before.Hash || len(w.State().Cluster.Tags) > 0 || !w.hasOnlyAsked() {
 			t.Errorf("%s: something was done: %q", op, w.calls)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -467,4 +468,10 @@ func add(i int) string {
 
 func rekey(i int) string {
 	return fmt.Sprintf(`{"OP_ID":"%s","node_name":"%s"}`, opcode.NodeRekey, statetest.Name(i))
+}
+
+// hasOnlyAsked reports whether a job has done nothing but ask whether nodes answer, and end.
+func (w *world) hasOnlyAsked() bool {
+	others := slices.DeleteFunc(slices.Clone(w.calls), func(call string) bool { return strings.HasPrefix(call, "ask ") })
+	return slices.Equal(others, []string{"change job-update"})
 }

@@ -24,6 +24,11 @@ func (r NodeRequest) nameNode() string { return r.Node }
 type NodeModifyRequest struct {
 	NodeRequest
 	wire.NodeModify
+	// RoleRegular marks a request of the route that sets the role "regular", which may promote a
+	// drained or offline node. No body of a request has this member.
+	RoleRegular bool `json:"role_regular,omitempty"`
+	// NoPromote names nodes that AutoPromote must not choose, because the same command demotes them.
+	NoPromote []string `json:"no_promote,omitempty"`
 }
 
 // NodeSetParams changes the role of a node, or its addresses. Promotions and demotions are such jobs.

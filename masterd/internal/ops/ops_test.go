@@ -30,7 +30,7 @@ func checkEncoding[R any](t *testing.T, j *Job[R], req R, o opcode.Options, summ
 
 func TestRequestsKeepTheirStoredForm(t *testing.T) {
 	node, none := NodeRequest{Node: "n2"}, opcode.Options{}
-	checkEncoding(t, NodeSetParams, NodeModifyRequest{node, wire.NodeModify{Offline: new(true)}}, opcode.Options{RAPI: true}, "NODE_SET_PARAMS(n2)",
+	checkEncoding(t, NodeSetParams, NodeModifyRequest{NodeRequest: node, NodeModify: wire.NodeModify{Offline: new(true)}}, opcode.Options{RAPI: true}, "NODE_SET_PARAMS(n2)",
 		`{"OP_ID":"OP_NODE_SET_PARAMS","auto_promote":false,"force":false,"node_name":"n2","offline":true,"rapi":true}`)
 	checkEncoding(t, NodeRemove, NodeRemoveRequest{NodeRequest: node}, opcode.Options{DryRun: true, NoRotate: true}, "NODE_REMOVE(n2)",
 		`{"OP_ID":"OP_NODE_REMOVE","dry_run":true,"no_rotate":true,"node_name":"n2"}`)
@@ -124,5 +124,5 @@ func TestEveryMemberReachesThePlanner(t *testing.T) {
 	lab.Do(state.KindGenesis, statetest.Genesis())
 	checkConversion(t, func(m wire.ClusterModify) string { return fmt.Sprint(MakePatch(lab.S, m)) })
 	checkConversion(t, AdminRequest.ToAdminRequest, "Certificate", "UnmanagedToo", "KillProcesses")
-	checkConversion(t, func(r NodeModifyRequest) roles.Modify { return r.ToModify(opcode.Options{}) }, "SecondaryIP", "NDParams", "Addresses")
+	checkConversion(t, func(r NodeModifyRequest) roles.Modify { return r.ToModify(opcode.Options{}) }, "SecondaryIP", "NDParams", "Addresses", "RoleRegular", "NoPromote")
 }

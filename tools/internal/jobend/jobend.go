@@ -66,6 +66,7 @@ type Ending struct {
 	DryRun bool
 	Failed bool // an error follows, which replaces the verdict and the exit code
 
+	AsJSON     bool // a script reads the findings in the JSON
 	IsTerminal bool // a person reads the text: see condenseDownNodes
 }
 

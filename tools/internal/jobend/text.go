@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
@@ -61,6 +62,9 @@ func (e Ending) addResult(b *textBuilder, shown, open finding.List) {
 	isReceiptAlone := e.Result == "" && !hasSummary
 	for _, f := range shown.SelectCode(remaining.CodeReceipt, remaining.CodeSummary) {
 		b.addLines(e.Quiet || isReceiptAlone, f.Text)
+	}
+	for _, f := range shown.SelectCode(textform.CodePromotion) {
+		b.addLines(e.AsJSON, f.Text)
 	}
 	b.addLines(e.Quiet, e.Details...)
 	if e.View == ShowAll {
@@ -117,10 +121,11 @@ func isSummaryOfPeople(f finding.Finding) bool {
 	return f.Code == remaining.CodeSummary && len(f.ListNames(finding.KindPerson)) > 0
 }
 
-// isPartOfResult reports whether addResult covers a finding. It prints the receipt and the summary,
-// and the summary names what was not checked.
+// isPartOfResult reports whether addResult covers a finding. It prints the receipt, the summary and the
+// promotions, and the summary names what was not checked.
 func isPartOfResult(f finding.Finding) bool {
-	return f.Code == remaining.CodeReceipt || f.Code == remaining.CodeSummary || f.Code == remaining.CodeNotChecked
+	codes := []finding.Code{remaining.CodeReceipt, remaining.CodeSummary, remaining.CodeNotChecked, textform.CodePromotion}
+	return slices.Contains(codes, f.Code)
 }
 
 // formatHeadline returns the result and, if something is open, the verdict on the same line.

@@ -56,6 +56,15 @@ func Warning(r rpc.LeaveReply) string {
 	return b.String() + describeLastKeys(r)
 }
 
+// AdviseDismissal returns lines that say when to run the command that dismisses the machine.
+func AdviseDismissal(r rpc.LeaveReply, command string) string {
+	when := "If this machine was removed with gnt-node remove"
+	if len(r.Kept)+len(r.Sessions) > 0 {
+		when += ", and what is listed above is gone"
+	}
+	return when + ", tell the master that it has left:\n  " + command + "\n"
+}
+
 func nameAccount(r rpc.LeaveReply) string { return safetext.Line(cmp.Or(r.Account, "root")) }
 
 func joinNames(keys []rpc.KeptKey) string {

@@ -33,6 +33,10 @@ func SurveyNodes(ctx context.Context, r *engine.Run) {
 // role, and returns the entries of remaining access that concern that node or its credentials.
 func recordProof(r *engine.Run, op int) remaining.List {
 	id, name := resolveNode(r.State(), opcode.ParseRequest(r.Job.Ops[op]).Node)
+	if r.State().Role(id).Candidate() { // this job or a later one has promoted it
+		r.Log(" - RESULT: Node " + string(name) + " is a master candidate, so it has access to the cluster")
+		return nil
+	}
 	proof := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Surveyed: r.Surveyed})
 	concernsNode := matchNode(name)
 	isUnrelated := func(e remaining.Entry) bool { return !concernsNode(e) && !proof.IsHeld(e) }

@@ -141,6 +141,9 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 			m.r.LogDryRun("see to it that " + what + " (" + nameSubject(f) + ")")
 			m.addOutcome(textform.VerifyNotice, f, "a repair would see to it that "+what)
 			m.done[key] = nil
+			if f.Repair == verify.RepairPool {
+				nodeops.PreviewPool(ctx, m.r, m.r.State(), cluster.NodeID{})
+			}
 		} else {
 			m.done[key] = do(ctx)
 			hasActed = hasActed || m.done[key] == nil && !needsJob(f.Repair)

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"slices"
 
+	"rolekey/cluster"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
@@ -28,6 +30,10 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 	left := r.NewCheckpoint()
 	if after.CandidatePoolSize != s.Params.CandidatePoolSize {
 		left.AddStep(roles.StepPool)
+		if r.DryRun {
+			next := r.SimulateCommand(state.KindParamsChange, state.ParamsChange{Params: patch})
+			nodeops.PreviewPool(ctx, r, next, cluster.NodeID{})
+		}
 		if m, ok := roles.StayNotice(s, after.CandidatePoolSize); ok {
 			r.ReportMessages(m)
 		}

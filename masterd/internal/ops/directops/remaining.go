@@ -34,7 +34,7 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 }
 
 // PlanDismissal plans to take entries off a list, and returns them. An ID is that of an entry, or of
-// a cause of entries. It leaves out those that are dismissed already.
+// a cause of entries. It leaves out those that are dismissed already; if these are all, the command is zero.
 func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Command, remaining.List, error) {
 	var change state.RemainingDismiss
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
@@ -54,6 +54,9 @@ func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Comma
 			chosen, change.Entries = append(chosen, e), append(change.Entries, e.String())
 		}
 	}
+	if len(change.IDs) == 0 {
+		return ops.Command{}, chosen, nil
+	}
 	return ops.RemainingDismiss.MakeCommand(change), chosen, nil
 }
 
@@ -72,9 +75,11 @@ func describeCauses(e remaining.Entry, isDismissed func(string) bool) string {
 // session or an account has judged that session or account.
 func resolveDismissal(s *state.State, list remaining.List, id string) ([]string, error) {
 	i := slices.IndexFunc(list, func(e remaining.Entry) bool { return e.ID == id || slices.Contains(e.Causes, id) })
+	isMachine := func(t state.Tombstone) bool { return remaining.IdentifyMachine(t.UUID) == id && s.Node(t.UUID) == nil }
 	switch {
 	case i < 0 && slices.Contains(s.Revocations.Dismissed, id):
 		return nil, nil
+	case i < 0 && slices.ContainsFunc(s.Removed, isMachine): // later revocations would give it entries
 	case i < 0:
 		return nil, cluster.Errorf(cluster.CodeNotFound, "the list of remaining access has no entry %.64q", id).WithHint("gnt-cluster remaining shows the IDs")
 	case list[i].ID != id:

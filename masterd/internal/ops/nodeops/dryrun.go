@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/roles"
@@ -49,6 +50,7 @@ func dryRunPlan(ctx context.Context, r *engine.Run, p roles.Plan, results [][2]s
 			}
 		case roles.StepKeysCreate:
 			r.LogDryRun(fmt.Sprintf("have node %s make candidate keys", p.Name))
+			r.Report(describePromotion(r.State(), textform.WouldPromote, p.Name))
 		case roles.StepKeysDestroy:
 			r.LogDryRun(fmt.Sprintf("have node %s destroy its candidate keys", p.Name))
 		case roles.StepIsolation:
@@ -56,10 +58,7 @@ func dryRunPlan(ctx context.Context, r *engine.Run, p roles.Plan, results [][2]s
 		case roles.StepLeave:
 			r.LogDryRun(fmt.Sprintf("tell node %s that it is removed, and change the gossip key", p.Name))
 		case roles.StepPool:
-			if !roles.MayPromote(r.State(), r.RAPI) {
-				continue
-			}
-			r.LogDryRun("promote other nodes if the candidate pool lacks some")
+			PreviewPool(ctx, r, r.State(), p.Node)
 		}
 	}
 	return json.Marshal(results)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
@@ -47,13 +48,44 @@ func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 	req := op.ToModify(r.Options)
 	req.GanetiSync = r.Job.Actor == state.GanetiSyncActor
 	result, err := changeRole(ctx, r, func(s *state.State) (_ roles.Plan, err error) {
+		if n := s.Find(op.Node); n != nil && n.StaysOut && r.Job.Actor == state.SelfActor {
+			return roles.Plan{}, ops.Prereq(roles.WrongState, "An administrator has demoted node %s meanwhile", n.Name)
+		}
 		last, err = planAllowedChange(ctx, r, s, req)
+		if err == nil && op.RoleRegular {
+			last = planEndOfMaintenance(ctx, r, s, req, last)
+		}
 		return last, err
 	})
 	if err == nil && op.MasterCapable != nil && !last.Has(roles.StepIsolation) {
 		reportIsolation(r, last)
 	}
 	return result, err
+}
+
+// planEndOfMaintenance is the one exception to the rule that master_candidate=false leaves a node
+// regular. Ganeti's clients end a maintenance with the role "regular", and expect that the node is
+// promoted if the pool has room. In every other case it returns regular, the plan by that rule.
+func planEndOfMaintenance(
+	ctx context.Context, r *engine.Run, s *state.State, req roles.Modify, regular roles.Plan,
+) roles.Plan {
+	req.MasterCandidate = nil
+	p, err := planAllowedChange(ctx, r, s, req)
+	if err != nil || !p.Promotes() || roles.Pool(s).Now >= s.Params.CandidatePoolSize {
+		return regular
+	}
+	if regular.Has(roles.StepPool) {
+		p.Steps = append(p.Steps, roles.Step{Kind: roles.StepPool, Node: p.Node})
+	}
+	p.Messages = append(p.Messages, roles.Message{Finding: &finding.Finding{
+		Code: "regular-promotes", Advisory: true, Subjects: finding.AboutNode(p.Name, ""),
+		Text: `as in Ganeti, the role "regular" promotes a drained or offline node if the candidate pool has room`,
+		Remedies: []finding.Remedy{
+			finding.GiveAdvice("set master_candidate, drained and offline to false with POST /2/nodes/NODE/modify").
+				WithCondition("to prevent that"),
+		},
+	}})
+	return p
 }
 
 // addNode runs after the first contact of an admitted node. The pre phase of its hooks

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/opcode"
@@ -27,42 +28,6 @@ func runInstallStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint)
 		r.ReportError(ctx, "candidate-not-ready", installKeys(ctx, r, &left.Node, note.Cert))
 	}
 	return err
-}
-
-func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
-	r.ReportError(ctx, codeNotPromoted, FillPool(ctx, r, left.Node.UUID))
-	return nil
-}
-
-// FillPool promotes other nodes to make up for the one that left. It promotes none if
-// the job came over RAPI and RAPI may not promote nodes.
-func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
-	ids, want := roles.PlanPool(r.State(), left)
-	if want > 0 && !roles.MayPromote(r.State(), r.RAPI) {
-		r.ReportMessages(roles.NoPromotionNotice(want))
-		want = 0
-	}
-	var promoted []cluster.Name
-	for _, id := range ids {
-		if len(promoted) == want {
-			break
-		}
-		if err := promoteNode(ctx, r, id); err != nil {
-			r.ReportWarning(codeNotPromoted, finding.AboutNode(r.NameNode(id), err.Error()), "was not promoted")
-			continue
-		}
-		promoted = append(promoted, r.NameNode(id))
-	}
-	if len(promoted) > 0 {
-		r.ReportMessages(roles.PromotedNotice(promoted))
-	}
-	if m, ok := roles.SurplusNotice(r.State()); ok {
-		r.ReportMessages(m)
-	}
-	if m, ok := roles.StayOutNotice(r.State()); ok {
-		r.ReportMessages(m)
-	}
-	return nil
 }
 
 // promoteNode promotes a node in a step. The engine repeats no step, so it repeats an outdated plan itself.
@@ -88,14 +53,34 @@ func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	}
 	body := p.Change(nil)
 	body.Keys, body.Candidate, body.Premise = keys, der, s.MakePremise(id)
-	body.Job = &state.JobUpdate{ID: r.Job.ID} // it tells who asked: a request over RAPI brings no grants
-	spread, err := r.Change(ctx, state.KindNodeChange, body)
+	defer announcePromotion(r, p)()
+	_, err = r.CommitPhase(ctx, state.KindNodeChange, func(u *state.JobUpdate) any {
+		body.Job = u // it also tells who asked: a request over RAPI brings no grants
+		return body
+	})
 	if err != nil {
 		return err
 	}
-	r.ReportSpread(spread)
 	r.ReportError(ctx, "candidate-not-ready", installKeys(ctx, r, n, der)) // it is a candidate in any case
 	return nil
+}
+
+// announcePromotion must precede the commit of every promotion, and the returned function must follow it.
+// That function withdraws the announcement if the node has not become a candidate.
+func announcePromotion(r *engine.Run, p roles.Plan) (afterCommit func()) {
+	withdraw := r.ReportWithCommit(describePromotion(r.State(), textform.Promoted, p.Name))
+	return func() {
+		if !r.State().Role(p.Node).Candidate() {
+			withdraw()
+		}
+	}
+}
+
+func describePromotion(s *state.State, verb string, node cluster.Name) finding.Finding {
+	if !s.Params.SSHSetup {
+		return textform.DescribePromotion(verb, node, cluster.ReachNone)
+	}
+	return textform.DescribePromotion(verb, node, s.HeadMap().SSHReach)
 }
 
 // createKeys has the node make its keys, checks them, and issues the certificate. These

@@ -51,7 +51,9 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 		if !r.DryRun {
 			destroyLeftoverKeys(ctx, r, p.Node)
 		}
-		if !r.DryRun && p.Has(roles.StepPool) {
+		if r.DryRun && p.Has(roles.StepPool) {
+			PreviewPool(ctx, r, r.State(), p.Node)
+		} else if p.Has(roles.StepPool) {
 			if err := FillPool(ctx, r, p.Node); err != nil {
 				return nil, err
 			}
@@ -85,6 +87,9 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 			left.AddNote(promotionNote{Cert: change.cert})
 			if p.Demotes() {
 				rotateops.AddSharedKeyStep(r, &left)
+			}
+			if p.Promotes() {
+				defer announcePromotion(r, p)()
 			}
 			return r.Commit(ctx, &left, change.makeCommand)
 		}

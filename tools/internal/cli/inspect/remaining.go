@@ -130,7 +130,7 @@ func dismissEntries(ctx context.Context, a *core.App, ids []string, dryRun bool)
 		return a.PrintJSON(r)
 	}
 	if len(r.Dismissed) == 0 {
-		a.PrintData("These entries are dismissed already.")
+		a.PrintData("These entries are dismissed already, or the removed machine has none.")
 	}
 	for _, e := range r.Dismissed {
 		a.PrintData("%s %s: %s of %s %s, %s", verb, e.ID, e.Credential, e.Holder.Kind, e.Holder.Name, strings.TrimSpace(string(e.Reason)+" "+string(e.Node)))

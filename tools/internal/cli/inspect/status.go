@@ -96,9 +96,11 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	}
 	access, verified := "not known", "none; gnt-cluster verify checks more"
 	if s.Remaining != nil {
-		if access = fmt.Sprint(*s.Remaining); *s.Remaining == 0 {
-			access = remaining.FormatSummary(nil, s.NotChecked)
+		var found []string
+		if *s.Remaining > 0 {
+			found = []string{fmt.Sprint(*s.Remaining)}
 		}
+		access = remaining.FormatSummary(found, s.NotChecked)
 	}
 	if !s.Verified.IsZero() {
 		verified = output.FormatTime(s.Verified)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -50,6 +52,9 @@ func (r Report) listOverview() []output.Item {
 	}
 	var log []string
 	for _, l := range r.Log {
+		if f, ok := textform.ParseJobLine(l.Text); ok && f.Severity == finding.OK {
+			continue // the findings follow
+		}
 		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimLeft(output.TrimInfoLabel(l.Text), " -"))
 	}
 	addList := func(key string, lines []string) {
@@ -102,6 +107,10 @@ var commandNames = map[string]string{
 }
 
 func nameCommand(op *opcode.Request) string {
+	var demotion string
+	if op.Candidate != nil && !*op.Candidate {
+		demotion = " --master-candidate=no"
+	}
 	switch {
 	case op.ID == opcode.ClusterAdmin && op.Name == "": // the reader may not see the details
 		return "admin"
@@ -116,6 +125,12 @@ func nameCommand(op *opcode.Request) string {
 		return "node modify --drained=yes"
 	case op.Candidate != nil && *op.Candidate:
 		return "node promote"
+	case op.Offline != nil && op.Drained != nil:
+		return "node modify --offline=no --drained=no" + demotion
+	case op.Offline != nil:
+		return "node modify --offline=no" + demotion
+	case op.Drained != nil:
+		return "node modify --drained=no" + demotion
 	case op.Candidate != nil:
 		return "node demote"
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/complete"
@@ -116,10 +121,11 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 		}
 	}
 	if s.DryRun {
-		return previewAdmission(a, req)
+		return previewAdmission(ctx, a, req)
 	}
 	admit := func(e *jobend.Ending) error { return printAdmission(ctx, a, req, e) }
 	if req.Readd {
+		warnOfOwnKey(ctx, a, s, string(req.Name))
 		return jobrun.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{}, admit)
 	}
 	var e jobend.Ending
@@ -136,15 +142,28 @@ type addPreview struct {
 	DryRun bool         `json:"dry_run"`
 }
 
-func previewAdmission(a *core.App, req wire.Admit) error {
-	if a.AsJSON {
-		return a.PrintJSON(addPreview{req.Name, req.Readd, true})
+func previewAdmission(ctx context.Context, a *core.App, req wire.Admit) error {
+	e := jobend.Ending{JSON: addPreview{req.Name, req.Readd, true}}
+	if !a.AsJSON {
+		a.PrintResult("Dry run: would create a join token for %s.", req.Name)
 	}
-	a.PrintResult("Dry run: would create a join token for %s.", req.Name)
-	if req.Readd {
+	if !a.AsJSON && req.Readd {
 		a.PrintResult("If the node is a master candidate, it would first be set offline and lose its keys and its vote.")
 	}
-	return nil
+	var info wire.Info
+	if err := a.Client.Get(ctx, "/2/info", &info); err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(info.Rolekey.Candidates, func(name cluster.Name) bool { return name == req.Name })
+	mayPromote := len(others) < info.PoolSize && (req.MasterCapable == nil || *req.MasterCapable)
+	if m := fetchMap(ctx, a); m != nil && mayPromote {
+		verb := "Joining would promote "
+		if req.Readd {
+			verb = "Unless it was demoted or is not master capable, joining would promote "
+		}
+		e.Findings = finding.List{textform.DescribePromotion(verb, req.Name, findReach(m))}
+	}
+	return a.End(ctx, e)
 }
 
 // printAdmission asks for a join token, and prints it or adds it to the JSON.
@@ -152,6 +171,9 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.
 	var r wire.Admitted
 	if err := a.Client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
 		return err
+	}
+	if m := fetchMap(ctx, a); m != nil && r.Outlook.Candidates > len(m.Candidates) && (a.AsJSON || !joinsStreams(a)) {
+		e.Findings = append(e.Findings, textform.DescribePromotion("Joining will promote ", req.Name, findReach(m)))
 	}
 	if a.AsJSON {
 		e.JSON = AddReport{r.Token, r.Admission, e.Job.Unreachable, e.Job.Remaining}
@@ -168,6 +190,17 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.
 	}
 	warnOfTwo(a, r.Outlook, req.Name)
 	return nil
+}
+
+// joinsStreams reports whether a script reads standard error together with the token, which any other
+// text would spoil.
+func joinsStreams(a *core.App) bool {
+	stat := func(w io.Writer) os.FileInfo {
+		file, _ := safetext.Raw(w).(*os.File)
+		info, _ := file.Stat() // nil if it is no file
+		return info
+	}
+	return !a.IsInteractive() && os.SameFile(stat(a.Out), stat(a.Err))
 }
 
 // checkKnown checks the request against the existing nodes, with Ganeti's error texts. It

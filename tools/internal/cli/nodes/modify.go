@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
@@ -65,10 +67,20 @@ func hasOtherSettings(m wire.NodeModify) bool {
 	return setsState || setsCapability || m.Moves()
 }
 
-// modifyNode runs the job that applies m to a node, and prints its result.
-func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node string, m wire.NodeModify) error {
+// modifyNode runs the job that applies m to a node, and prints its result. The job promotes none of the
+// nodes in noPromote.
+func modifyNode(
+	ctx context.Context, a *core.App, s jobrun.Submission, node string, m wire.NodeModify, noPromote ...string,
+) error {
+	path := core.BuildNodePath(node, "/modify")
+	if len(noPromote) > 0 {
+		path = jobrun.AppendQuery(path, url.Values{"no-promote": noPromote}.Encode())
+	}
+	if takesRole(m) {
+		warnOfOwnKey(ctx, a, s, node)
+	}
 	describe := func(e *jobend.Ending) error { return describeModification(ctx, a, s, e, node, m) }
-	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, describe)
+	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, path, m, describe)
 	refusal, isRefused := errors.AsType[*core.PrereqError](err)
 	lacksHint := isRefused && refusal.Hint == ""
 	if lacksHint && isDemotionOfMaster(ctx, a, node, m) {
@@ -77,14 +89,17 @@ func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node stri
 	return a.SuggestNodes(ctx, err, node)
 }
 
+// takesRole reports whether m would take the role of a candidate.
+func takesRole(m wire.NodeModify) bool {
+	return opcode.Request{
+		ID: opcode.NodeSetParams, Candidate: m.MasterCandidate, Capable: m.MasterCapable, Drained: m.Drained, Offline: m.Offline,
+	}.TakesRole()
+}
+
 // isDemotionOfMaster reports whether m would take the role of candidate from the current master.
 // It returns false if the node cannot be read.
 func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
-	demotes := m.MasterCandidate != nil && !*m.MasterCandidate
-	setsOffline := m.Offline != nil && *m.Offline
-	drains := m.Drained != nil && *m.Drained
-	takesRole := demotes || setsOffline || drains
-	if !takesRole {
+	if !takesRole(m) {
 		return false
 	}
 	var n wire.Node

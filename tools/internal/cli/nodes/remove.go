@@ -26,6 +26,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 			if force {
 				path = jobrun.AppendQuery(path, "force=1")
 			}
+			warnOfOwnKey(cmd.Context(), a, s, args[0])
 			err := jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
 				job := e.Job
 				e.JSON = roleChanged{
@@ -55,7 +56,7 @@ func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node st
 	e.Result = "Node " + node + " is removed."
 	e.Quiet = len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
 	e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
-	renameNodeInSummary(a, e, node)
+	useTypedName(a, e, node)
 	wasCandidate := len(e.Job.Findings.SelectCode(remaining.CodeReceipt)) > 0
 	if wantsSentence(a) && wasCandidate {
 		setResultWithReceipt(e, "Removed "+node)

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/internal/slack"
 	"rolekey/masterd/opcode"
@@ -50,7 +51,7 @@ func describeModification(
 ) error {
 	report, err := decodeNodeChange(e.Job, node)
 	e.JSON = roleChanged{ModifyReport: report, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
-	renameNodeInSummary(a, e, node)
+	useTypedName(a, e, node)
 	if a.AsJSON || err != nil {
 		return err
 	}
@@ -74,7 +75,9 @@ var (
 	promoted   = [2]string{"master_candidate", "True"}
 	demoted    = [2]string{"master_candidate", "False"}
 	drained    = [2]string{"drained", "True"}
+	undrained  = [2]string{"drained", "False"}
 	setOffline = [2]string{"offline", "True"}
+	setOnline  = [2]string{"offline", "False"}
 )
 
 // wantsSentence reports whether the output is text, and both output streams are terminals.
@@ -90,9 +93,17 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 		m = fetchMap(ctx, a)
 		noteSingleVoter(e, m)
 	}
-	// Draining a candidate or setting it offline also demotes it. The sentence names only the cause.
-	others := slices.DeleteFunc(slices.Clone(changes), func(c [2]string) bool { return c == demoted })
+	// Another flag may demote or promote the node. The result names that flag, and a finding the promotion.
+	others := slices.DeleteFunc(slices.Clone(changes), func(c [2]string) bool { return c == demoted || c == promoted })
+	isPromoted := slices.Contains(changes, promoted)
+	if isPromoted && len(e.Job.ListFindings().SelectCode(textform.CodePromotion)) == 0 { // a master up to 0.5.0
+		if m == nil {
+			return false
+		}
+		e.Findings = append(e.Findings, textform.DescribePromotion(textform.Promoted, cluster.Name(node), findReach(m)))
+	}
 	switch {
+	case len(others) == 0 && isPromoted:
 	case len(others) == 0:
 		setResultWithReceipt(e, "Demoted "+node)
 	case len(others) > 1:
@@ -101,8 +112,10 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 		setResultWithReceipt(e, "Drained "+node)
 	case others[0] == setOffline:
 		setResultWithReceipt(e, "Set "+node+" offline")
-	case others[0] == promoted:
-		e.Result = "Promoted " + node + describePowers(m)
+	case others[0] == undrained:
+		setResultWithReceipt(e, "Undrained "+node)
+	case others[0] == setOnline:
+		setResultWithReceipt(e, "Set "+node+" online")
 	default:
 		return false
 	}
@@ -120,29 +133,31 @@ func setResultWithReceipt(e *jobend.Ending, done string) {
 	}
 }
 
-// renameNodeInSummary replaces the node's full name in the summary of remaining access with the name
-// that the user typed. JSON keeps the full name.
-func renameNodeInSummary(a *core.App, e *jobend.Ending, node string) {
+// useTypedName replaces the node's full name with the one that the user typed, in the summary of its
+// remaining access and in its promotion. JSON keeps the full name.
+func useTypedName(a *core.App, e *jobend.Ending, node string) {
 	for i, f := range e.Job.Findings {
-		isSummaryOfNode := f.Code == remaining.CodeSummary && len(f.Subjects) == 1
-		if isSummaryOfNode && !a.AsJSON {
-			e.Job.Findings[i].Text = strings.Replace(f.Text, f.Subjects[0].Name, node, 1)
+		if a.AsJSON || len(f.Subjects) != 1 {
+			continue
+		}
+		name := f.Subjects[0].Name
+		if f.Code == remaining.CodeSummary || f.Code == textform.CodePromotion && namesNode(node, cluster.Name(name)) {
+			e.Job.Findings[i].Text = strings.Replace(f.Text, " "+name+":", " "+node+":", 1)
 		}
 	}
 }
 
-// describePowers returns the end of a sentence that says what a candidate may do, or "" if m is nil.
-func describePowers(m *wire.Map) string {
-	hasSSHKey := func(c wire.MapCandidate) bool { return len(c.SSH) > 0 }
-	switch {
-	case m == nil:
-		return ""
-	case m.SSHReach == cluster.ReachNone || !slices.ContainsFunc(m.Candidates, hasSSHKey):
-		return ": it may call every node and become the master, but gets no SSH access"
-	case m.SSHReach == cluster.ReachMaster:
-		return ": it may call every node and become the master; only the master may log in to other nodes"
+// findReach returns which candidates may log in to other nodes.
+func findReach(m *wire.Map) cluster.SSHReach {
+	if !slices.ContainsFunc(m.Candidates, func(c wire.MapCandidate) bool { return len(c.SSH) > 0 }) {
+		return cluster.ReachNone
 	}
-	return ": it may call every node, log in there as root, and become the master"
+	return m.SSHReach
+}
+
+// namesNode reports whether an argument is a node's name, or the first labels of it.
+func namesNode(ref string, name cluster.Name) bool {
+	return strings.HasPrefix(string(name)+".", strings.ToLower(ref)+".")
 }
 
 // noteSingleVoter adds a line to the result if the master is the only voter. It counts candidates

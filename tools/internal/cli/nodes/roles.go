@@ -36,8 +36,12 @@ func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Comm
 	cmd = a.AddJSONFlag(cmd)
 	cmd.Args = core.AtLeastOne
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var noPromote []string
+		if m.AutoPromote && len(args) > 1 {
+			noPromote = args
+		}
 		return forEachNode(cmd.Context(), a, args, func(node string) error {
-			return modifyNode(cmd.Context(), a, s, node, m)
+			return modifyNode(cmd.Context(), a, s, node, m, noPromote...)
 		})
 	}
 	if !candidate {

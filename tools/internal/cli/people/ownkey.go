@@ -34,9 +34,7 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes
 	_ = a.Client.Get(ctx, "/2/administrators", &people) // the change itself reports a failure
 	for _, p := range people {
 		if slices.ContainsFunc(p.SSH, func(k wire.PersonKey) bool { return slices.Contains(own, k.Fingerprint) && revokes(p.Name, k) }) {
-			a.PrintWarning("This change revokes the SSH key with which you are logged in, so this connection %s end.", s.ChooseWording("will", "would"))
-			a.PrintWarning("The job continues without it. For the result, log in with another key or ask a colleague:")
-			a.PrintWarning("gnt-job list names the job, gnt-job info ID has its result, and gnt-cluster remaining lists what is still open.")
+			s.WarnOfOwnConnection(a)
 			return !s.DryRun
 		}
 	}

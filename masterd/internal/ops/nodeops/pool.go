@@ -1,0 +1,83 @@
+package nodeops
+
+import (
+	"context"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	r.ReportError(ctx, codeNotPromoted, FillPool(ctx, r, left.Node.UUID))
+	return nil
+}
+
+// FillPool promotes other nodes to make up for the one that left.
+func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
+	promote := func(id cluster.NodeID) error { return promoteNode(ctx, r, id) }
+	if promoted := chooseForPool(r, r.State(), promote, left); len(promoted) > 0 {
+		r.ReportMessages(roles.PromotedNotice(promoted))
+	}
+	if m, ok := roles.SurplusNotice(r.State()); ok {
+		r.ReportMessages(m)
+	}
+	if m, ok := roles.StayOutNotice(r.State()); ok {
+		r.ReportMessages(m)
+	}
+	return nil
+}
+
+// PreviewPool names the nodes that FillPool would promote in a state. It also counts the other nodes
+// that the same command demotes, because their dry runs do not change the state.
+func PreviewPool(ctx context.Context, r *engine.Run, s *state.State, left cluster.NodeID) {
+	check := func(id cluster.NodeID) error {
+		if err := r.Master.Answers(ctx, id); err != nil {
+			return err
+		}
+		return checkScopedAccess(ctx, r, id)
+	}
+	for _, name := range chooseForPool(r, s, check, append(listExcluded(r), left)...) {
+		r.Report(describePromotion(s, textform.WouldPromote, name))
+	}
+}
+
+// chooseForPool tries nodes until the pool is full without the leaving ones, and returns those for which
+// try has succeeded. It tries none if the job came over RAPI and RAPI may not promote nodes.
+func chooseForPool(
+	r *engine.Run, s *state.State, try func(cluster.NodeID) error, leaving ...cluster.NodeID,
+) (chosen []cluster.Name) {
+	ids, want := roles.PlanPool(s, leaving...)
+	if want > 0 && !roles.MayPromote(s, r.RAPI) {
+		r.ReportMessages(roles.NoPromotionNotice(want))
+		return nil
+	}
+	excluded := listExcluded(r)
+	for _, id := range ids {
+		if len(chosen) == want || slices.Contains(excluded, id) {
+			continue
+		}
+		if err := try(id); err != nil {
+			r.ReportWarning(codeNotPromoted, finding.AboutNode(r.NameNode(id), err.Error()), "was not promoted")
+			continue
+		}
+		chosen = append(chosen, r.NameNode(id))
+	}
+	return chosen
+}
+
+// listExcluded returns the nodes that the operation must not promote.
+func listExcluded(r *engine.Run) (ids []cluster.NodeID) {
+	op, _ := ops.NodeSetParams.Decode(r.Body()) // other operations exclude none
+	for _, ref := range op.NoPromote {
+		if n := r.State().Find(ref); n != nil && n.UUID != r.State().Master {
+			ids = append(ids, n.UUID)
+		}
+	}
+	return ids
+}
