@@ -41,7 +41,7 @@ func (r *Run) choose(d *rand.Rand) command {
 		return command{key: "verify", verb: http.MethodPost, path: "/2/verify"}
 	}
 	return role(node, []string{
-		judge.Candidate, judge.Candidate, judge.Candidate, judge.Regular, judge.Regular, judge.Offline, judge.Online, judge.Drained, judge.Undrained,
+		judge.Candidate, judge.Candidate, judge.Candidate, judge.Regular, judge.Returned, judge.Offline, judge.Online, judge.Drained, judge.Undrained,
 	}[d.IntN(9)])
 }
 
@@ -53,6 +53,8 @@ func role(n Node, value string) command {
 		m.MasterCandidate = &on
 	case judge.Regular:
 		m.MasterCandidate = &off
+	case judge.Returned:
+		m.MasterCandidate, m.Drained, m.Offline = &off, &off, &off
 	case judge.Offline:
 		m.Offline = &on
 	case judge.Online:

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
@@ -271,7 +273,13 @@ func (c *client) end(ctx context.Context) error {
 	}
 	h := &c.record.history
 	for _, j := range jobs {
-		h.Jobs = append(h.Jobs, judge.Job{ID: j.ID, Status: j.Status, Ended: answerOf(j.Status) != judge.Unknown, Text: strings.Join(j.Summary, ", ")})
+		promoted, err := c.listPromoted(ctx, j.ID)
+		if err != nil {
+			return err
+		}
+		h.Jobs = append(h.Jobs, judge.Job{
+			ID: j.ID, Status: j.Status, Ended: answerOf(j.Status) != judge.Unknown, Text: strings.Join(j.Summary, ", "), Promoted: promoted,
+		})
 	}
 	c.record.resolve(jobs, c.world.Now())
 	// Services get their files some moments after the map. If it takes longer, the judge says so.
@@ -279,6 +287,19 @@ func (c *client) end(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+// listPromoted returns the nodes whose promotion a job announces.
+func (c *client) listPromoted(ctx context.Context, id int64) (nodes []string, err error) {
+	var job wire.Job
+	q := request{verb: http.MethodGet, path: fmt.Sprintf("/2/jobs/%d", id), id: rpc.NewRequestID(), out: &job}
+	if no := c.ask(ctx, &q); no != nil {
+		return nil, no
+	}
+	for _, name := range job.Findings.SelectCode(textform.CodePromotion).ListNames(finding.KindNode) {
+		nodes = append(nodes, short(name))
+	}
+	return nodes, nil
 }
 
 func unfinished(jobs []wire.JobHead) error {

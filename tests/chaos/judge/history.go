@@ -133,10 +133,11 @@ type Restore struct {
 
 // Job is a job at the end of the run.
 type Job struct {
-	ID     int64
-	Status string
-	Ended  bool
-	Text   string
+	ID       int64
+	Status   string
+	Ended    bool
+	Text     string
+	Promoted []string // the nodes whose promotion it announces
 }
 
 // End is what lies on a node at the end of the run, after all faults are over.

@@ -34,6 +34,8 @@ var rules = []struct {
 	{RuleInside, findShutOut},
 	{RuleNoMention, findMentions},
 	{RuleCandidate, findScopedCandidates},
+	{RuleAnnounced, findUnannounced},
+	{RuleStaysOut, findPromotedAfterNo},
 	{"the changes of each register are linearizable", linear},
 	{"at the end the nodes have what was ordered, and no more", Ends},
 	{"no foreign line is lost", lines},

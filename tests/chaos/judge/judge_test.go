@@ -39,7 +39,7 @@ func quiet() *History {
 		},
 		Maps:  []Map{{"n1", 1, 7, "a"}, {"n2", 1, 7, "a"}, {"n2", 2, 7, "b"}},
 		Lines: []Line{{Node: "n1", Text: "ssh-ed25519 AAAA mine", At: 20 * s}},
-		Jobs:  []Job{{ID: 1, Status: "error", Ended: true}},
+		Jobs:  []Job{{ID: 1, Status: "error", Ended: true, Promoted: []string{"n2"}}},
 		Ends: []End{
 			{Node: "n1", Map: "b", Keys: []string{"role/n1", "role/n2", "person/ann"}, Lines: []string{"ssh-ed25519 AAAA mine"}, Values: map[string]string{"person/ann": "key1"}},
 			{Node: "n2", Map: "b", Keys: []string{"role/n1", "role/n2", "person/ann"}},

@@ -67,7 +67,7 @@ func takes(op *Op, c *Credential) bool {
 		return false
 	}
 	if strings.HasPrefix(op.Key, "role/") {
-		return op.Value == Regular || op.Value == Offline || op.Value == Drained || op.Value == Leaving
+		return op.Value == Regular || op.Value == Returned || op.Value == Offline || op.Value == Drained || op.Value == Leaving
 	}
 	return true
 }
@@ -117,7 +117,7 @@ func maybeOffline(h *History, node string, during *Op) bool {
 	}
 	for i := range h.Ops {
 		op := &h.Ops[i]
-		back := op.Value == Online || op.Value == Candidate || op.Value == Drained || op.Value == Joined
+		back := op.Value == Online || op.Value == Returned || op.Value == Candidate || op.Value == Drained || op.Value == Joined
 		if op.Key == key && back && op.Answer == Done && op.Begin >= last && op.End <= during.Begin {
 			return false
 		}

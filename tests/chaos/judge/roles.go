@@ -9,6 +9,7 @@ const (
 	Offline   = "offline"
 	Online    = "online"    // no longer offline
 	Undrained = "undrained" // no longer drained
+	Returned  = "returned"  // neither offline nor drained, and demoted by the same command
 	Leaving   = "leaving"   // loses its role, to be added again
 	Joined    = "joined"    // was added again
 )
@@ -66,6 +67,8 @@ func (s roleState) ordered(value string) roleState {
 			s.role = Regular
 		}
 		return roleState{role: s.role, out: true}
+	case Returned:
+		return roleState{role: Regular, out: true}
 	case Drained:
 		return roleState{role: Drained, out: s.out}
 	case Offline:
