@@ -32,6 +32,7 @@ type History struct {
 	Maps        []Map
 	Lines       []Line
 	Jobs        []Job
+	Promoted    map[string]int // by node: how many jobs announce its promotion
 	Restores    []Restore
 	Ends        []End
 
@@ -133,11 +134,10 @@ type Restore struct {
 
 // Job is a job at the end of the run.
 type Job struct {
-	ID       int64
-	Status   string
-	Ended    bool
-	Text     string
-	Promoted []string // the nodes whose promotion it announces
+	ID     int64
+	Status string
+	Ended  bool
+	Text   string
 }
 
 // End is what lies on a node at the end of the run, after all faults are over.

@@ -22,12 +22,7 @@ func findUnannounced(h *History) (faults []Fault) {
 		if !isRole || len(h.Jobs) == 0 {
 			continue
 		}
-		announced := 0
-		for _, j := range h.Jobs {
-			if slices.Contains(j.Promoted, node) {
-				announced++
-			}
-		}
+		announced := h.Promoted[node]
 		if seen := countPromotions(h, key); seen > announced {
 			text := fmt.Sprintf("%s became a candidate %d times, and %d jobs say so", node, seen, announced)
 			faults = append(faults, Fault{Text: text, Extract: about(h, key)})
