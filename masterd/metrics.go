@@ -210,7 +210,11 @@ func collectRemaining(add monitor.Add, list remaining.List) {
 		severity remaining.Severity
 		reason   remaining.Reason
 	}
-	counts := map[kind]int{{remaining.Open, remaining.Unreachable}: 0, {remaining.Listed, remaining.KnownRoot}: 0} // so that what alerts name is 0, and not absent
+	counts := map[kind]int{ // so that what alerts name is 0, and not absent
+		{remaining.Open, remaining.Unreachable}:      0,
+		{remaining.Listed, remaining.KnownRoot}:      0,
+		{remaining.Listed, remaining.RemovedMachine}: 0,
+	}
 	for _, e := range list {
 		counts[kind{e.Severity, e.Reason}]++
 	}
