@@ -80,7 +80,7 @@ var Topics = []Topic{
 		"candidate-not-ready": "A node became a master candidate, but its keys could not be installed yet.",
 		"cleanup-failed":      "A node was demoted or removed, but a cleanup step failed, such as destroying its candidate keys or telling it of its removal.",
 		"not-promoted":        "A node could not be promoted to master candidate.",
-		"promotion":           `A node was made a master candidate, or would be in a dry run. "gnt-node add" reports it for a node that will be promoted when it joins.`,
+		"promotion":           `A node was made a master candidate, or would be in a dry run. A new node gets this finding if joining will promote it.`,
 		"regular-promotes":    `The remote API's role "regular" promotes a drained or offline node, because the candidate pool has room.`,
 		"voters-behind":       "A node's role has changed, but the master could not yet update the set of voters accordingly.",
 		"sshd-not-asking":     "The sshd of a node does not ask noded for keys, although --ssh-authorize=command is set.",

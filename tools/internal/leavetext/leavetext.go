@@ -58,7 +58,7 @@ func Warning(r rpc.LeaveReply) string {
 
 // AdviseDismissal returns lines that say when to run the command that dismisses the machine.
 func AdviseDismissal(r rpc.LeaveReply, command string) string {
-	when := "If this machine was removed with gnt-node remove"
+	when := "If this machine was removed from the cluster"
 	if len(r.Kept)+len(r.Sessions) > 0 {
 		when += ", and what is listed above is gone"
 	}
