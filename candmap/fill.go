@@ -91,9 +91,6 @@ func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	if held == nil {
 		return k.noMap()
 	}
-	for _, env := range envs {
-		k.checkPredecessor(env)
-	}
 	walk, err := walkBelow(held, envs)
 	if err != nil || len(walk) == 0 {
 		return wrapCode("fill chain", err)
@@ -171,26 +168,4 @@ func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 		return last, nil
 	}
 	return next, err
-}
-
-// checkPredecessor keeps the evidence of a fork if a map does not follow the one that this node keeps for the
-// version before it, although the voters of that one have signed it.
-func (k *Keeper) checkPredecessor(env Envelope) {
-	m, err := DecodeMap(env.Payload)
-	if err != nil {
-		return
-	}
-	link, ok := k.chain.find(cluster.Version{Epoch: m.Epoch, Version: m.Version - 1})
-	if !ok || link.Hash == m.Previous {
-		return
-	}
-	stored, _ := k.chain.read(link) // Genesis refuses what cannot be read
-	before, err := Genesis(stored, link.Hash)
-	if err != nil {
-		return
-	}
-	_, err = Follow(before, env)
-	if fork, ok := errors.AsType[*ForkError](err); ok {
-		k.keepEvidence(fork)
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
@@ -126,7 +125,7 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)))
 	m.office.handedOn = time.Now()
 	s := m.readClocks(ctx, m.self.UUID)
-	giving, cancel := context.WithTimeout(ctx, handOnLimit+2*m.node.Timing().Commit)
+	giving, cancel := context.WithTimeout(ctx, handOnLimit)
 	defer cancel()
 	var err error
 	switch {
@@ -137,10 +136,7 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 	case s.IsRefused(m.self.UUID):
 		to, _ := s.FindSuccessor()
 		if n := m.node.State().Node(to); n != nil {
-			id := consensus.ServerID(to, n.Incarnation)
-			if err = consensus.ErrNotStored; m.node.Storing(giving, []raft.ServerID{id})[id] {
-				err = m.node.Transfer(giving, id)
-			}
+			err = m.node.Transfer(giving, consensus.ServerID(to, n.Incarnation))
 		}
 	case voterclocks.IsRefusal(cause) && m.office.refusals < maxRefusals:
 		m.office.refusals++
@@ -180,12 +176,12 @@ func (m *candidate) Ready() error {
 		}
 		e := cluster.Errorf(cluster.CodeNotMaster, "this node is not the master; the master is %s", name).WithHint("run the command on %s", name)
 		e.Node = name
-		return m.explainVacancy(e)
+		return e
 	}
 	if m.isMasterExpected() {
-		return m.explainVacancy(cluster.Errorf(cluster.CodeUnavailable, "a master is being elected").WithHint("try again in a moment"))
+		return cluster.Errorf(cluster.CodeUnavailable, "a master is being elected").WithHint("try again in a moment")
 	}
-	return m.explainVacancy(cluster.Errorf(cluster.CodeNoQuorum, "there is no master at present: a majority of the voters must be up to elect one").
+	return m.orLocked(cluster.Errorf(cluster.CodeNoQuorum, "there is no master at present: a majority of the voters must be up to elect one").
 		WithHint("try again in a few seconds; gnt-cluster getmaster tells who was master last"))
 }
 

@@ -10,7 +10,6 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/bootstrap"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -50,7 +49,7 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 	if reply, ok := d.recovery.Committed(); ok { // and interrupted before noded held the map
 		return reply, nil
 	}
-	if err := d.needsRecovery(ctx); err != nil {
+	if err := d.needsRecovery(); err != nil {
 		return nil, err
 	}
 	if len(r.Payload) == 0 {
@@ -70,19 +69,11 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 		return nil, err
 	}
 	defer resume()
-	reply, err := d.recovery.Commit(r)
-	if err == nil {
-		d.reverted.Store(false)
-		d.setProblem(nil)
-	}
-	return reply, err
+	return d.recovery.Commit(r)
 }
 
 // needsRecovery refuses if the voters have a leader.
-func (d *Daemon) needsRecovery(ctx context.Context) error {
-	if d.reverted.Load() || errors.Is(d.getProblem(), peers.ErrRestored) {
-		return d.refuseRecoveryBesideMaster(ctx)
-	}
+func (d *Daemon) needsRecovery() error {
 	m := d.current()
 	if m == nil {
 		return nil

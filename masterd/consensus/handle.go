@@ -23,7 +23,7 @@ func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 		defer n.elections.Release(1)
 	}
 	if v, ok := m.cmd.(*raft.RequestVoteRequest); ok {
-		if answer, ok, err := n.yieldLeadership(ctx, v); ok {
+		if answer, ok, err := n.yieldLeadership(v); ok {
 			return answer, err
 		}
 	}
@@ -71,11 +71,4 @@ func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 		}
 	}
 	return nil
-}
-
-// keepsTerm reports whether raft handles a heartbeat of a term without storing that term. Only such a
-// heartbeat may bypass the main loop. Any other could overwrite a later term in which this node has
-// voted meanwhile (hashicorp/raft#695).
-func (n *Node) keepsTerm(term uint64) bool {
-	return term < n.Term() || term == n.Term() && n.raft.State() == raft.Follower
 }

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"fmt"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -36,16 +35,12 @@ const (
 // voteStore is a stable store that remembers for whom this node voted last.
 type voteStore struct {
 	raft.StableStore
-	term   uint64
-	last   atomic.Pointer[Office]
-	stored func() // is called after each write of a number
-
-	raising chan struct{} // held while the current term is written
-	current uint64        // the highest term that was written
+	term uint64
+	last atomic.Pointer[Office]
 }
 
 func newVoteStore(s raft.StableStore) *voteStore {
-	v := &voteStore{StableStore: s, stored: func() {}, raising: make(chan struct{}, 1)}
+	v := &voteStore{StableStore: s}
 	v.last.Store(new(Office))
 	term, err := s.GetUint64([]byte(keyVoteTerm))
 	if err != nil {
@@ -57,18 +52,8 @@ func newVoteStore(s raft.StableStore) *voteStore {
 	return v
 }
 
-// SetUint64 implements raft.StableStore. It refuses to lower the current term, which a heartbeat could
-// still try in the moment in which this node becomes a candidate; see keepsTerm.
+// SetUint64 implements raft.StableStore.
 func (v *voteStore) SetUint64(key []byte, n uint64) error {
-	defer v.stored()
-	if string(key) == keyTerm {
-		v.raising <- struct{}{}
-		defer func() { <-v.raising }()
-		if n < v.current {
-			return fmt.Errorf("term %d is older than the stored term %d", n, v.current)
-		}
-		v.current = n
-	}
 	err := v.StableStore.SetUint64(key, n)
 	if string(key) == keyVoteTerm && err == nil {
 		v.term = n

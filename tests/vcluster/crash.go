@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	"rolekey/internal/paths"
 )
@@ -34,30 +31,20 @@ func (n *Node) Stop() { n.stop() }
 // do during their shutdown reaches the disk or the network.
 func (n *Node) Crash() {
 	n.c.t.Helper()
-	n.c.crashNodes(n)
-}
-
-func (c *Cluster) crashNodes(nodes ...*Node) {
-	c.t.Helper()
-	c.awaitIdle()
-	old := map[*Node]string{}
-	for _, n := range nodes {
-		if n.run == nil {
-			c.t.Fatalf("%s is down already", n.Short())
-		}
-		old[n] = n.at.Root
-		n.newRoot()
-		c.must(n.small.prepared(func() error { return copyTree(old[n], n.at.Root) }))
+	if n.run == nil {
+		n.c.t.Fatalf("%s is down already", n.Short())
 	}
-	for _, n := range nodes {
+	n.c.awaitIdle()
+	n.c.must(n.small.prepared(func() error {
+		old := n.at.Root
+		n.newRoot()
+		n.c.must(copyTree(old, n.at.Root))
 		n.socks.host.Stop() // first, so that no command gets an answer that the disk does not know
 		n.Host.Stop()
 		close(*n.killed.Load())
-	}
-	for _, n := range nodes {
 		n.stop()
-		c.must(n.small.prepared(func() error { return os.RemoveAll(old[n]) }))
-	}
+		return os.RemoveAll(old)
+	}))
 }
 
 // Restart crashes the node and starts it again at once.
@@ -68,17 +55,19 @@ func (n *Node) Restart() {
 }
 
 // PowerOff is a crash that other nodes do not notice: the node is cut off first, and
-// remains so until Heal. It loses its memory and what it has not synced.
+// remains so until Heal. It loses what is in memory.
 func (n *Node) PowerOff() {
 	n.c.t.Helper()
 	n.c.Partition(n)
-	n.c.CutPower(n)
+	n.Crash()
+	n.loseMemory()
 }
 
-// Reboot cuts the power of the machine, and starts it again.
+// Reboot restarts the machine. Everything in memory is lost.
 func (n *Node) Reboot() {
 	n.c.t.Helper()
-	n.c.CutPower(n)
+	n.Crash()
+	n.loseMemory()
 	n.Start()
 }
 
@@ -125,7 +114,6 @@ func (n *Node) PutBack(backup string) {
 		n.c.must(os.RemoveAll(n.at.LogDir()))
 		n.c.must(os.Rename(logs, n.at.LogDir()))
 		n.loseMemory()
-		n.cache.takeDirty()
 		return os.RemoveAll(old)
 	}))
 }
@@ -187,8 +175,8 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(out, io.NewSectionReader(in, 0, findEndOfData(in)))
-	if err = errors.Join(err, out.Truncate(info.Size()), out.Chmod(info.Mode().Perm()), out.Close()); err != nil {
+	_, err = io.Copy(out, in)
+	if err = errors.Join(err, out.Chmod(info.Mode().Perm()), out.Close()); err != nil {
 		return err
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
@@ -197,17 +185,4 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 		}
 	}
 	return os.Chtimes(to, info.ModTime(), info.ModTime())
-}
-
-// findEndOfData returns where the last hole of a file begins. That hole is nearly all of raft's database.
-func findEndOfData(f *os.File) (end int64) {
-	for {
-		data, err := f.Seek(end, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) {
-			return end
-		}
-		if end, _ = f.Seek(data, unix.SEEK_HOLE); err != nil || end <= data {
-			return math.MaxInt64 // the file system does not tell
-		}
-	}
 }
