@@ -62,7 +62,7 @@ func AdviseDismissal(r rpc.LeaveReply, command string) string {
 	if len(r.Kept)+len(r.Sessions) > 0 {
 		when += ", and what is listed above is gone"
 	}
-	return when + ", tell the master that it has left:\n  " + command + "\n"
+	return when + ", run this on the master to record that it has left:\n  " + command + "\n"
 }
 
 func nameAccount(r rpc.LeaveReply) string { return safetext.Line(cmp.Or(r.Account, "root")) }
