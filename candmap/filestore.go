@@ -1,11 +1,13 @@
 package candmap
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +17,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/task"
 )
 
 // FileStore stores the data of a Keeper in a folder:
@@ -27,16 +30,15 @@ import (
 //	evidence/HASH-HASH.json          pairs of contradicting documents
 //
 // The current map, the newest time, the evidence, and maps that changed the authority are
-// synced to disk. The roster and other maps are not: their hashes prove them, and other
-// nodes send them again if a power failure destroyed them. The master makes the roster from
-// its replicated state.
+// synced to disk, and so is the roster of a candidate. Other rosters and maps are not: their hashes
+// prove them, and other nodes send them again if a power failure destroyed them.
 type FileStore struct {
 	mayBeCopy bool // a copy may lack the empty folders
 
 	dir string
 
 	mu   sync.Mutex
-	docs map[cluster.Digest]bool // documents that this process has written or verified
+	docs map[cluster.Digest]bool // documents that this process has written or verified; true: and synced
 }
 
 const (
@@ -191,6 +193,11 @@ func (s *FileStore) loadConfirmed(last time.Time) (time.Time, bool) {
 // SaveRoster implements Store. It writes the documents before the index that names them,
 // and removes old ones last, so one roster is complete at any moment.
 func (s *FileStore) SaveRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error {
+	return s.writeRoster(index, docs, false)
+}
+
+// writeRoster implements rosterSyncer. With sync, that also holds after a power failure.
+func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]byte, sync bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for d, b := range docs {
@@ -198,16 +205,35 @@ func (s *FileStore) SaveRoster(index cluster.Digest, docs map[cluster.Digest][]b
 			return err
 		}
 	}
-	if err := atomicfile.Write(s.in("roster", "index"), []byte(index.String()+"\n"), atomicfile.Derived(0o600)); err != nil {
+	opts := atomicfile.Derived(0o600)
+	if opts.Sync = sync; sync {
+		if err := s.syncDocs(docs); err != nil {
+			return err
+		}
+	}
+	if err := atomicfile.Write(s.in("roster", "index"), []byte(index.String()+"\n"), opts); err != nil {
 		return err
 	}
 	return s.pruneDocs(docs)
 }
 
+// syncDocs syncs the content of documents, including those that this node wrote before it was a candidate.
+func (s *FileStore) syncDocs(docs map[cluster.Digest][]byte) error {
+	const atOnce = 16 // the file system then commits them together
+	unsynced := slices.DeleteFunc(slices.Collect(maps.Keys(docs)), func(d cluster.Digest) bool { return s.docs[d] })
+	errs := task.Map(unsynced, atOnce, func(d cluster.Digest) error { return atomicfile.SyncFile(s.docPath(d)) })
+	for i, d := range unsynced {
+		if s.docs[d] = true; errs[i] != nil {
+			delete(s.docs, d)
+		}
+	}
+	return cmp.Or(errs...)
+}
+
 // saveDoc writes a document unless it is on disk already, as nearly all documents of a
 // large roster are.
 func (s *FileStore) saveDoc(d cluster.Digest, b []byte) error {
-	if s.docs[d] {
+	if _, isWritten := s.docs[d]; isWritten {
 		return nil
 	}
 	if have, err := s.Doc(d); err != nil || have == nil {
@@ -215,7 +241,7 @@ func (s *FileStore) saveDoc(d cluster.Digest, b []byte) error {
 			return err
 		}
 	}
-	s.docs[d] = true
+	s.docs[d] = false
 	return nil
 }
 

@@ -91,6 +91,9 @@ func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	if held == nil {
 		return k.noMap()
 	}
+	if len(envs) > 0 {
+		k.checkSkips(envs[0])
+	}
 	walk, err := walkBelow(held, envs)
 	if err != nil || len(walk) == 0 {
 		return wrapCode("fill chain", err)
@@ -168,4 +171,28 @@ func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 		return last, nil
 	}
 	return next, err
+}
+
+// maxSkips is the number of skips that can be checked afterwards.
+const maxSkips = 8
+
+// noteSkip remembers a map that this node leaves for one that is not its successor. The chain may lack it
+// after a power failure. The caller holds turn.
+func (k *Keeper) noteSkip(old, next *Verified) {
+	if old != nil && next.Epoch == old.Epoch && next.Version > old.Version+1 {
+		k.skippedFrom[k.skips%maxSkips].Store(old)
+		k.skips++
+	}
+}
+
+// checkSkips keeps the evidence of a fork if a map that this node has skipped contradicts the one that it held.
+func (k *Keeper) checkSkips(env Envelope) {
+	for i := range k.skippedFrom {
+		if held := k.skippedFrom[i].Load(); held != nil {
+			_, err := Follow(held, env)
+			if fork, ok := errors.AsType[*ForkError](err); ok {
+				k.keepEvidence(fork)
+			}
+		}
+	}
 }

@@ -56,6 +56,9 @@ type Keeper struct {
 	newest *heard
 
 	contact contact
+
+	skippedFrom [maxSkips]atomic.Pointer[Verified] // see noteSkip
+	skips       int
 }
 
 // heard is a verified beacon.

@@ -27,6 +27,7 @@ type done struct {
 	applied  *View
 	current  *Verified
 	roster   *Roster
+	synced   *Roster // the last one that was also synced
 	missing  []cluster.Digest
 	problems map[fault.Code]string // by kind of work
 }
@@ -41,6 +42,7 @@ func (k *Keeper) enforce(ctx context.Context, old, next *View, taken []*Verified
 		k.chain.add(Link{At: v.At(), Hash: v.Hash, Authority: v.ChangesAuthority(prev)}, v.Envelope)
 		prev = v
 	}
+	k.noteSkip(old.Map, next.Map)
 	k.swap(next)
 	defer k.revoked.Store(next) // also after a panic, so that the files still follow the view
 	k.cfg.Effects.Revoke(context.WithoutCancel(ctx), old, next)
@@ -92,18 +94,35 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	}
 }
 
-// saveRest saves data that no acknowledgement waits for and that is not synced: maps that
+// saveRest saves data for which only the acknowledgement of a candidate waits: maps that
 // changed no authority, and a roster that only adds to the one on disk. If lost, both are
 // fetched again. The caller holds disk.
 func (k *Keeper) saveRest() {
 	if k.chain.owesAuthority() {
 		k.note(fault.ChainUnsaved, k.chain.save())
 	}
-	k.saveRoster(k.revoked.Load().Roster)
+	k.saveRoster(k.revoked.Load())
 }
 
-func (k *Keeper) saveRoster(r *Roster) {
-	if d := &k.done; d.roster != r && k.note(fault.RosterUnsaved, k.cfg.Store.SaveRoster(r.Hash(), r.Docs())) {
+// rosterSyncer is a Store that can sync a roster to its disk.
+type rosterSyncer interface {
+	writeRoster(index cluster.Digest, docs map[cluster.Digest][]byte, sync bool) error
+}
+
+// saveRoster saves the roster of a view. A candidate syncs it: after a power failure the voters need it to
+// find and recognize each other, and before an election nobody could send it.
+func (k *Keeper) saveRoster(v *View) {
+	d, r := &k.done, v.Roster
+	syncer, canSync := k.cfg.Store.(rosterSyncer)
+	switch {
+	case r == nil:
+	case canSync && k.cfg.Provides(v):
+		if d.synced != r && k.note(fault.RosterUnsaved, syncer.writeRoster(r.Hash(), r.Docs(), true)) {
+			k.finished(func() { d.roster, d.synced = r, r })
+		}
+	case d.roster == r:
+		k.note(fault.RosterUnsaved, nil) // a former candidate need not sync it
+	case k.note(fault.RosterUnsaved, k.cfg.Store.SaveRoster(r.Hash(), r.Docs())):
 		k.finished(func() { d.roster = r })
 	}
 }
@@ -122,7 +141,7 @@ func (k *Keeper) settleOnce(ctx context.Context, view *View) {
 		k.finished(func() { d.current = view.Map })
 	}
 	if view.Roster.lacks(d.roster) {
-		k.saveRoster(view.Roster) // so that a restart does not admit the removed nodes again
+		k.saveRoster(view) // so that a restart does not admit the removed nodes again
 	}
 	if k.cfg.OnChange != nil && k.announced != view {
 		k.announced = view

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
@@ -38,6 +39,7 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 			m.addInventory(ctx, &reply)
 		}
 		m.addClockFindings(ctx, &reply)
+		m.addMasterdDamage(ctx, &reply)
 		reply.Report = append(reply.Report, m.compareWithRoster(ctx)...)
 		return reply, nil
 	}
@@ -116,4 +118,16 @@ func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 		}
 	}
 	return reply.Findings
+}
+
+// addMasterdDamage reports that this candidate's raft state keeps its masterd from serving.
+func (m *member) addMasterdDamage(ctx context.Context, reply *rpc.CheckReply) {
+	text := m.describeMasterdDamage(ctx)
+	if text == "" {
+		return
+	}
+	next := finding.RunOnNode("", "gnt-cluster status").WithCondition("to see what to do")
+	reply.OK = false
+	reply.Findings = append(reply.Findings, rpc.CheckFinding{Check: "masterd", Severity: rpc.CheckError, Text: text, Remedy: next.Command})
+	reply.Report = append(reply.Report, finding.Finding{Code: "masterd-down", Severity: finding.Error, Text: text, Remedies: []finding.Remedy{next}})
 }

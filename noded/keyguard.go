@@ -13,7 +13,7 @@ import (
 	"rolekey/rpc"
 )
 
-// keyGuard lets masterd replace a candidate's keys only after the map and the authorities that belong to
+// keyGuard lets masterd replace a candidate's keys only after the map, roster and authorities that belong to
 // the new keys are on disk. A full disk may have no room for those, but still let the old keys be
 // destroyed. After a restart, the saved map would list only keys that the candidate no longer has.
 type keyGuard struct {
@@ -30,6 +30,8 @@ func (g keyGuard) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.C
 		unsaved = "map " + v.At().String()
 	case !g.areRootsSaved():
 		unsaved = g.m.cfg.Paths.CACert()
+	case len(v.Map.Candidate(g.m.id.Node).Client) > 1 && !g.isRosterSaved(v): // during a renewal
+		unsaved = "the roster"
 	}
 	if unsaved != "" {
 		return rpc.CandidateKeys{}, cluster.Errorf(cluster.CodeBusy, "this candidate keeps its keys until it has saved %s", unsaved).
@@ -63,4 +65,10 @@ func (g keyGuard) areRootsSaved() bool {
 	}
 	saved, err := pki.ParseRoots(text)
 	return err == nil && bytes.Equal(saved.Encode(), g.m.certs.Roots().Encode())
+}
+
+// isRosterSaved reports whether the roster on disk is that of v. A candidate names it there after the sync.
+func (g keyGuard) isRosterSaved(v *candmap.View) bool {
+	saved, err := candmap.OpenFileStore(g.m.cfg.Paths.MapDir()).Load()
+	return err == nil && v.Complete() && saved.Roster == v.Roster.Hash()
 }

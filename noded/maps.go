@@ -100,6 +100,7 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 	if q.Grant.Tier < rpc.TierCandidate {
 		return
 	}
+	r.Forks, r.TooFewAnswers = m.keeper.Forks(), m.keeper.Doubt() != candmap.Sure
 	r.Resources, r.MasterdLocked = report.Resources(m.cfg.Paths.StateDir()), m.masterdLocked()
 	r.Software = buildinfo.Version()
 	r.Instance = rpc.Instance{Node: m.id.Node, ID: m.instance.id, AgeMS: time.Since(m.instance.began).Milliseconds()}

@@ -16,6 +16,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/pending"
 	"rolekey/internal/sdnotify"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"
@@ -94,6 +95,8 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 	}
 	if err := d.needsUpgrade(ctx); err != nil && id != nil {
 		s.State, s.NeedsUpgrade, s.Problem = "member", true, err.Error()
+	} else if m != nil {
+		s.Problem = cmp.Or(m.describeMasterdDamage(ctx), s.Problem)
 	}
 	return s, nil
 }
@@ -227,4 +230,17 @@ func statusLine(s rpc.LocalStatusReply) string {
 		line += " (noded status shows the current times)"
 	}
 	return line
+}
+
+// describeMasterdDamage returns why this candidate's raft state keeps its masterd from serving, or "".
+func (m *member) describeMasterdDamage(ctx context.Context) string {
+	if !m.candidate(m.view()) {
+		return ""
+	}
+	ctx, cancel := slack.WithTimeout(ctx, masterdAsk)
+	defer cancel()
+	if keys, err := m.masterd.Keys(ctx); err == nil && keys.Damage != "" {
+		return "masterd neither votes nor signs, because " + keys.Damage
+	}
+	return ""
 }

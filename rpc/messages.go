@@ -96,6 +96,11 @@ type MapAck struct {
 	Enforced bool       `json:"enforced"`
 	Faults   fault.List `json:"faults"`
 
+	// Forks counts the pieces of evidence of a fork. TooFewAnswers says that the node refuses a change of the
+	// voters, because too few nodes have answered it since an absence. Only candidates are told.
+	Forks         int  `json:"forks,omitempty"`
+	TooFewAnswers bool `json:"too_few_answers,omitempty"`
+
 	// SSHCommand is true if sshd asks noded at each login. SSHUntil is then the
 	// time when noded stops letting keys in.
 	SSHCommand bool `json:"ssh_command,omitempty"`
@@ -285,7 +290,8 @@ type NodeState struct {
 	LeaseUntil    time.Time        `json:"lease_until"`
 	Policy        cluster.Policy   `json:"policy,omitempty"`
 	Fresh         bool             `json:"fresh"`
-	Forks         int              `json:"forks"` // pieces of fork evidence
+	Forks         int              `json:"forks"`                     // pieces of fork evidence
+	TooFewAnswers bool             `json:"too_few_answers,omitempty"` // as in MapAck
 	Overruled     *Overruled       `json:"overruled,omitempty"`
 	Server        cluster.Digest   `json:"server"` // pin of the server certificate in use
 	Identity      cluster.Digest   `json:"identity"`

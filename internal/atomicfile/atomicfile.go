@@ -71,6 +71,9 @@ func Write(path string, data []byte, opts Options) error {
 }
 
 func write(path string, data []byte, opts Options) error {
+	if !opts.Sync {
+		observe(path, false)
+	}
 	temp := cmp.Or(opts.Temp, TempName(path))
 	if err := discard(opts.fs(), temp); err != nil {
 		return fmt.Errorf("remove leftover: %w", err)
@@ -88,6 +91,7 @@ func write(path string, data []byte, opts Options) error {
 	if !opts.Sync {
 		return nil
 	}
+	observe(path, true)
 	return SyncDirOn(opts.fs(), filepath.Dir(path))
 }
 
@@ -145,6 +149,19 @@ func discard(on FS, temp string) error {
 // TempName returns the name of the temporary file of path.
 func TempName(path string) string {
 	return filepath.Join(filepath.Dir(path), tempPrefix+filepath.Base(path)+tempSuffix)
+}
+
+// SyncFile syncs the content of a file that was written without Sync. Its name needs SyncDir.
+func SyncFile(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	observe(path, true)
+	return nil
 }
 
 // SyncDir syncs the entries of dir to disk.

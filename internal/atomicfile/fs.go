@@ -54,3 +54,13 @@ func (OS) Rename(from, to string) error { return os.Rename(from, to) }
 
 // Remove implements FS.
 func (OS) Remove(name string) error { return os.Remove(name) }
+
+// Observer lets tests simulate a power failure. If set, it is called before a file is written without
+// Sync, and after a file was synced. It must be set before the first write.
+var Observer func(path string, synced bool)
+
+func observe(path string, synced bool) {
+	if Observer != nil {
+		Observer(path, synced)
+	}
+}

@@ -3,6 +3,7 @@ package news
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -18,7 +19,7 @@ func (f *Feed) Deliver(ctx context.Context, d *rpc.MapDelivery) (candmap.Ack, er
 	if trusted, ok := f.takeAwaited(ctx, d, ack, err); ok {
 		return trusted, nil
 	}
-	if cluster.CodeOf(err) == cluster.CodeTrustExpired && len(d.Maps) > 0 {
+	if err != nil && len(d.Maps) > 0 && needsTrust(cluster.CodeOf(err)) {
 		f.untrusted.Store(new(d.Maps[len(d.Maps)-1].Hash()))
 	}
 	return ack, err
@@ -82,9 +83,13 @@ func (f *Feed) TakeOffered(ctx context.Context, d *rpc.MapDelivery) {
 
 // ServeMap returns the maps after a version, and the newest beacon.
 func (f *Feed) ServeMap(_ context.Context, q *rpc.Request) (any, error) {
-	from, err := cluster.ParseVersion(q.Arg())
+	version, onlyNext := strings.CutSuffix(q.Arg(), successorMark)
+	from, err := cluster.ParseVersion(version)
 	if err != nil {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
+	}
+	if onlyNext {
+		return rpc.MapPull{Maps: f.findSuccessor(from)}, nil
 	}
 	pull := rpc.MapPull{Maps: f.cfg.Keeper.Since(from)}
 	if b, ok := f.cfg.Keeper.Beacon(); ok {

@@ -52,7 +52,8 @@ type Feed struct {
 	gossip *gossip.Gossip
 	ring   keyring
 
-	nodeGone chan struct{} // signals that a removed node knows the gossip key
+	skipped  chan *candmap.Verified // maps that this node has left for one that is not their successor
+	nodeGone chan struct{}          // signals that a removed node knows the gossip key
 
 	away          away
 	announcements announcements
@@ -61,13 +62,13 @@ type Feed struct {
 	removalLogged atomic.Bool             // the removal of this node has been logged
 	awaited       atomic.Pointer[awaited] // nil: no call of Trust is waiting
 
-	// untrusted is the hash of the last delivered map that was refused because the trust period has ended.
+	// untrusted is the hash of the last delivered map that was refused until local root confirms it.
 	untrusted atomic.Pointer[cluster.Digest]
 }
 
 // New reads the gossip keys. Run starts everything else.
 func New(cfg Config) (*Feed, error) {
-	f := &Feed{cfg: cfg, log: cfg.Log, nodeGone: make(chan struct{}, 1)}
+	f := &Feed{cfg: cfg, log: cfg.Log, nodeGone: make(chan struct{}, 1), skipped: make(chan *candmap.Verified, maxSkips)}
 	f.away.turn, f.away.news = make(chan struct{}, 1), make(chan struct{}, 1)
 	f.announcements.news = make(chan struct{}, 1)
 	return f, f.openGossip()
@@ -80,6 +81,7 @@ func (f *Feed) Run(ctx context.Context) error {
 	g.Go("gossip key", f.followKeys)
 	g.Go("pull", f.pullMissing)
 	g.Go("chain", f.keepChain)
+	g.Go("skips", f.checkSkips)
 	g.Go("announcements", f.fetchAnnouncedMaps)
 	g.Go("time", f.correctLearnedTime)
 	return g.Wait()

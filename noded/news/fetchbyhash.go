@@ -248,12 +248,12 @@ func (q *mapSearch) explainFailure(answers []answer) error {
 	case len(strange) > 0:
 		return cluster.Errorf(cluster.CodeIdentityMismatch,
 			"no node could be asked: %s answer with keys that this node's roster does not list, perhaps because their certificates were renewed in the meantime: %s", joinTexts(strange), all).
-			WithHint(comeBack)
+			WithHint(freshHash + comeBack)
 	case len(refusing) > 0:
 		return cluster.Errorf(cluster.CodeNotInRoster, "no node could be asked: %s no longer know this node: %s", joinTexts(refusing), all).WithHint(comeBack)
 	default:
 		return cluster.Errorf(cluster.CodeUnavailable, "none of the %d nodes that this node knows could be reached: %s", len(silent), all).
-			WithHint("check the network and the firewall; if they have other addresses now, " + comeBack)
+			WithHint(freshHash + "check the network and the firewall; if they have other addresses now, " + comeBack)
 	}
 }
 

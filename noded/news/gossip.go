@@ -185,6 +185,7 @@ func (f *Feed) askKeys(ctx context.Context) error {
 // Revoked detects that a node was removed or that the cluster was recovered. In both
 // cases somebody outside of the cluster may know the gossip key.
 func (f *Feed) Revoked(old, next *candmap.View) {
+	f.noteSkip(old.Map, next.Map)
 	recovered := old.Map != nil && next.Map != nil && next.Map.Epoch > old.Map.Epoch
 	if recovered || lostNode(old.Roster, next.Roster) {
 		wake.Poke(f.nodeGone)

@@ -110,21 +110,26 @@ func (f *Feed) pullRound(ctx context.Context) (answered bool) {
 		return !f.lacksData()
 	})
 	if !answered {
-		f.pullRosterFromNormalNodes(ctx)
+		f.pullFromNormalNodes(ctx)
 	}
 	return answered || len(sources) == 0
 }
 
-// pullRosterFromNormalNodes completes a candidate's roster when no other candidate answers. The master may
+// pullFromNormalNodes completes a candidate's roster when no other candidate answers. The master may
 // have died after delivering the roster only to normal nodes. The next election may depend on it, because a
-// voter that has missed a renewal must get the roster from a candidate.
-func (f *Feed) pullRosterFromNormalNodes(ctx context.Context) {
-	if !f.isCandidate() || f.cfg.Keeper.View().Complete() {
+// voter that has missed a renewal must get the roster from a candidate. It also fetches a newer map,
+// which only normal nodes have if the only candidate was reverted to a snapshot.
+func (f *Feed) pullFromNormalNodes(ctx context.Context) {
+	isOnlyCandidate := len(f.Sources()) == 0
+	isEnough := func() bool {
+		return !isOnlyCandidate && f.cfg.Keeper.View().Complete()
+	}
+	if !f.isCandidate() || isEnough() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchRound) // a slow node must not delay the next round
 	defer cancel()
-	askInTurn(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return f.cfg.Keeper.View().Complete() })
+	askInTurn(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return isEnough() })
 }
 
 // askInTurn asks one node after another until enough returns true for an answer, or all

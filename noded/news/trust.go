@@ -50,6 +50,11 @@ func mayExist(err error) bool {
 	return false
 }
 
+// needsTrust reports whether noded trust is the remedy for the refusal of a map.
+func needsTrust(code cluster.Code) bool {
+	return code == cluster.CodeTrustExpired || code == cluster.CodeMapUnconfirmed
+}
+
 // wasDelivered reports whether this node has refused a delivery of the map. If all nodes have, none of
 // them offers it, but the master repeats the delivery.
 func (f *Feed) wasDelivered(hash cluster.Digest) bool {
@@ -143,6 +148,9 @@ func tooOld(at, newest cluster.Version) error {
 	return cluster.Errorf(cluster.CodeMapOlder, "the map with that hash is version %s, which is older than %s that this node held last", at, newest).
 		WithHint("take the hash of the newest map: gnt-cluster map on the master shows it")
 }
+
+// freshHash is the first advice after a wait for the master, which delivers only its newest map.
+const freshHash = "the hash changes with every new map, so first repeat the command with the one that gnt-cluster map shows now; if that fails, too, "
 
 // comeBack is the advice that works in every case.
 const comeBack = "take this node out and back in: gnt-node remove NAME on the master (not if this machine is a copy of a node that runs), noded leave --yes here, and noded join - with a new join token"
