@@ -18,7 +18,7 @@ func (n *Node) AnnounceCommit(ctx context.Context) {
 	if err != nil || commit.PrevLogTerm == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.transport.findTimeout())
 	defer cancel()
 	task.ForEach(servers, task.Unlimited, func(_ int, s raft.Server) {
 		// Only the leader of a term gets confirmations in it.

@@ -4,8 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
 	"strconv"
-	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -30,7 +33,7 @@ func (n *Node) AskLeader(ctx context.Context, leader raft.ServerID) error {
 	}
 	ended := make(chan error, 1)
 	go func() { // ends with the call, which has a time limit
-		ended <- n.transport.callPeer(leader, MessageRequestVote, messageTimeout, wire{Message: &ask}, new(raft.RequestVoteResponse))
+		ended <- n.transport.callPeer(leader, MessageRequestVote, voteTimeout, wire{Message: &ask}, new(raft.RequestVoteResponse))
 	}()
 	select {
 	case err := <-ended:
@@ -60,10 +63,16 @@ func (n *Node) Campaigns() bool { return n.raft.State() == raft.Candidate }
 
 // yieldLeadership starts a leadership transfer to a voter that requested it with AskLeader, and
 // returns the answer. ok is false if raft itself must answer the request; see isHandoverRequest.
-func (n *Node) yieldLeadership(v *raft.RequestVoteRequest) (answer []byte, ok bool, err error) {
+func (n *Node) yieldLeadership(ctx context.Context, v *raft.RequestVoteRequest) (answer []byte, ok bool, err error) {
 	to, rules := raft.ServerID(v.ID), n.readRules()
 	if !n.isHandoverRequest(v) {
 		return nil, false, nil
+	}
+	if rules.Master {
+		return nil, true, cluster.Errorf(cluster.CodeConflict, "this leader hands over on no other server's request (failover-by=master)")
+	}
+	if n.Votes(to) && n.handing.Load() == 0 && (n.Stuck(to) || !n.Storing(ctx, []raft.ServerID{to})[to]) {
+		return nil, true, cluster.Errorf(cluster.CodeConflict, "this leader does not hand over to the server: %v", ErrNotStored)
 	}
 	if !n.Votes(to) || !n.handing.CompareAndSwap(0, 1) {
 		if rules.Majority {
@@ -72,8 +81,7 @@ func (n *Node) yieldLeadership(v *raft.RequestVoteRequest) (answer []byte, ok bo
 		return nil, rules.Majority, err
 	}
 	n.watchdog.Go(func() {
-		defer n.handing.Add(-1)
-		if err := n.watchTransfer(n.raft.LeadershipTransferToServer(to, raft.ServerAddress(to))).Error(); err != nil {
+		if err := n.beginTransfer(to).Error(); err != nil {
 			n.cfg.Logger.Info("raft: leadership was not handed over", "to", to, "error", err)
 		}
 	})
@@ -89,33 +97,48 @@ func (n *Node) isHandoverRequest(v *raft.RequestVoteRequest) bool {
 	return v.LeadershipTransfer && n.Leads() && v.Term > n.Term() && !isSuccessor
 }
 
-// Transfer hands leadership to a server.
+// Transfer hands leadership to a server. The caller must have seen it store an entry; see isTransferHung.
 func (n *Node) Transfer(ctx context.Context, to raft.ServerID) error {
 	n.handing.Add(1)
-	defer n.handing.Add(-1)
-	return noQuorum("transfer leadership", n.awaitFuture(ctx, n.watchTransfer(n.raft.LeadershipTransferToServer(to, raft.ServerAddress(to)))))
+	return noQuorum("transfer leadership", n.awaitFuture(ctx, n.beginTransfer(to)))
 }
 
-// Resign hands leadership to the voter with the longest log.
+// Resign hands leadership to a voter that stores entries. It chooses at random, so that two voters which
+// cannot work do not pass it back and forth. Where the others elect only the master, it chooses that one.
 func (n *Node) Resign(ctx context.Context) error {
-	n.handing.Add(1)
-	defer n.handing.Add(-1)
-	return noQuorum("transfer leadership", n.awaitFuture(ctx, n.watchTransfer(n.raft.LeadershipTransfer())))
+	others := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return id == n.cfg.ID || !n.IsAnswering(id) })
+	if len(others) > 0 {
+		others = slices.Collect(maps.Keys(n.Storing(ctx, others)))
+	}
+	switch {
+	case len(others) == 0:
+		return errors.New("transfer leadership: no other voter stores entries")
+	case n.readRules().Master && slices.Contains(others, n.findMaster()):
+		return n.Transfer(ctx, n.findMaster())
+	}
+	return n.Transfer(ctx, others[rand.N(len(others))])
 }
 
 // transfer is a leadership transfer. If it fails, this leader hands over to nobody.
 type transfer struct {
 	raft.Future
-	target *atomic.Pointer[Office]
+	n *Node
 }
 
-func (n *Node) watchTransfer(f raft.Future) raft.Future { return transfer{f, &n.transferTarget} }
+// beginTransfer starts a transfer. The caller has counted it in handing, and must call Error once.
+func (n *Node) beginTransfer(to raft.ServerID) raft.Future {
+	return transfer{n.raft.LeadershipTransferToServer(to, raft.ServerAddress(to)), n}
+}
 
 // Error implements raft.Future.
 func (t transfer) Error() error {
+	defer t.n.handing.Add(-1)
 	err := t.Future.Error()
 	if err != nil {
-		t.target.Store(new(Office))
+		t.n.transferTarget.Store(new(Office))
+	}
+	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		t.n.transferEnded.Store(new(time.Now()))
 	}
 	return err
 }
@@ -137,6 +160,3 @@ func (n *Node) lastEntry() (index, term uint64) {
 	}
 	return index, term
 }
-
-// Timing returns raft's time limits.
-func (n *Node) Timing() Timing { return n.cfg.Timing }

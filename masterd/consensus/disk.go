@@ -72,13 +72,19 @@ func (n *Node) storeCommitIndex(ctx context.Context) error {
 	go func() { done <- n.cfg.Stable.SetUint64(keyCommitted, n.findCommitIndex()) }()
 	limit := time.NewTimer(n.cfg.Timing.Hung)
 	defer limit.Stop()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-limit.C:
-		return fmt.Errorf("%w for %s", errHangs, n.cfg.Timing.Hung)
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-limit.C:
+		}
+		a := n.readActivity()
+		if a == (diskActivity{}) || a.silence >= n.cfg.Timing.Hung {
+			return fmt.Errorf("%w for %s", errHangs, n.cfg.Timing.Hung)
+		}
+		limit.Reset(n.cfg.Timing.Hung - a.silence) // it has waited for other writes, which have ended
 	}
 }
 

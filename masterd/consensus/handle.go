@@ -23,7 +23,7 @@ func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 		defer n.elections.Release(1)
 	}
 	if v, ok := m.cmd.(*raft.RequestVoteRequest); ok {
-		if answer, ok, err := n.yieldLeadership(v); ok {
+		if answer, ok, err := n.yieldLeadership(ctx, v); ok {
 			return answer, err
 		}
 	}
@@ -64,6 +64,9 @@ func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 	case *raft.RequestVoteRequest:
 		return n.mayElect(ctx, ballot{m.from, c.Term, c.LeadershipTransfer, true})
 	case *raft.RequestPreVoteRequest:
+		if n.isStoringOwnVote() {
+			return cluster.Errorf(cluster.CodeUnavailable, "%s: this voter is about to ask for the votes itself", m.name)
+		}
 		return n.mayElect(ctx, ballot{m.from, c.Term, false, false})
 	case *raft.TimeoutNowRequest:
 		if n.readRules().Majority && n.Leader() != m.from {
@@ -71,4 +74,11 @@ func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 		}
 	}
 	return nil
+}
+
+// keepsTerm reports whether raft handles a heartbeat of a term without storing that term. Only such a
+// heartbeat may bypass the main loop. Any other could overwrite a later term in which this node has
+// voted meanwhile (hashicorp/raft#695).
+func (n *Node) keepsTerm(term uint64) bool {
+	return term < n.Term() || term == n.Term() && n.raft.State() == raft.Follower
 }

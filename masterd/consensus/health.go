@@ -12,15 +12,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// slowWrite is the duration after which a write counts as hanging.
-const slowWrite = 2 * time.Second
+const (
+	// slowWrite is how much longer than the last one a write may take before it counts as hanging.
+	slowWrite = 2 * time.Second
+	// maxWrite is the longest write, of two syncs, for which the time limits allow.
+	maxWrite = 3 * time.Second
+	// slowMemory is how long a disk counts as too slow without another write that shows it.
+	slowMemory = 20 * time.Second
+)
 
 // health records the results of the writes to a file.
 type health struct {
 	mu      sync.Mutex
-	waiting int       // unfinished writes; the file accepts one at a time
-	since   time.Time // when the last write began or ended
-	failed  error     // the result of the last write
+	waiting int              // unfinished writes; the file accepts one at a time
+	since   time.Time        // when the last write began or ended
+	failed  error            // the result of the last write
+	took    [2]time.Duration // of the last write and the one before, without the wait for other writes
 }
 
 func (h *health) beginWrite() {
@@ -35,15 +42,33 @@ func (h *health) endWrite(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.waiting--
+	h.took = [2]time.Duration{time.Since(h.since), h.took[0]}
 	h.since, h.failed = time.Now(), err
+}
+
+// diskActivity is what a store's writes are doing.
+type diskActivity struct {
+	isWriting bool
+	silence   time.Duration // since a write ended, or began on an idle disk
+	write     time.Duration // how long the last one took, at most maxWrite; zero on a healthy disk
+}
+
+func (h *health) readActivity() diskActivity {
+	const resolution = 50 * time.Millisecond
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return diskActivity{h.waiting > 0, time.Since(h.since), min(h.took[0], maxWrite).Truncate(resolution)}
 }
 
 // checkWrites returns why writes do not work, or nil.
 func (h *health) checkWrites() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if took := time.Since(h.since); h.waiting > 0 && took > slowWrite {
-		return fmt.Errorf("a write has been waiting for the disk for %s", took.Round(time.Second))
+	switch silence := time.Since(h.since); {
+	case h.waiting > 0 && silence > slowWrite+min(h.took[0], maxWrite):
+		return fmt.Errorf("a write has been waiting for the disk for %s", silence.Round(time.Second))
+	case min(h.took[0], h.took[1]) > maxWrite && silence < slowMemory:
+		return fmt.Errorf("the disk is too slow: a write takes %s", h.took[0].Round(time.Second/10))
 	}
 	return h.failed
 }

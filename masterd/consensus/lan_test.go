@@ -151,6 +151,7 @@ type hangDisk struct {
 	mu   sync.Mutex
 	hung chan struct{} // nil: it does not hang
 
+	isFull atomic.Bool  // the log takes no entry
 	writes atomic.Int64 // writes to the log, each with any number of entries
 	delay  atomic.Int64 // duration of each write in nanoseconds
 }
@@ -183,6 +184,9 @@ func (d *hangDisk) wait() {
 func (d *hangDisk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
 func (d *hangDisk) StoreLogs(l []*raft.Log) error {
 	d.wait()
+	if d.isFull.Load() {
+		return syscall.ENOSPC
+	}
 	d.writes.Add(1)
 	return d.InmemStore.StoreLogs(l)
 }

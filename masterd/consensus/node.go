@@ -39,7 +39,7 @@ var DefaultTiming = Timing{
 }
 
 // outstanding limits the proposals that wait for their commit. Raft writes those that
-// wait for the disk together.
+// wait for the disk together. It must stay below TrailingLogs; see hashicorp/raft#697.
 const outstanding = 64
 
 // logCache is the number of decrypted entries in memory, for sending them to the
@@ -60,7 +60,7 @@ type Config struct {
 	// entries up to it are committed.
 	Held cluster.Digest
 	// Fatal is called when the node must not continue: after an unknown command, or if the
-	// disk of the leader hangs. It must not block.
+	// leader's disk or a transfer of its leadership hangs. It must not block.
 	Fatal func(error)
 }
 
@@ -77,8 +77,11 @@ type Node struct {
 	elections *semaphore.Weighted // held while a message may begin a new term, see campaignAfter
 	floor     uint64              // how far the log was committed when this node started
 	began     time.Time
+	pacing    sync.Mutex // held while raft is set, or its timeouts are
 
-	kept    atomic.Uint64 // the commit index that this node has stored last as a follower
+	transferEnded atomic.Pointer[time.Time] // of the last transfer, until raft has accepted an entry again
+
+	kept    atomic.Uint64 // the commit index that this node has stored last
 	commits chan struct{} // more than that is committed
 
 	votes          *voteStore
@@ -113,6 +116,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		began: time.Now(), before: loadLeader(cfg.Stable),
 	}
 	n.votes = newVoteStore(n.newRetryingStore(life))
+	n.votes.stored = n.adjustTimeouts
+	n.transport.allowance, n.transport.keepsTerm = n.allowForWrites, n.keepsTerm
 	n.setPauses(cfg.Timing.Election)
 	n.transport.hooks, n.transport.terms.refused, n.transport.checkHigherTerm, n.transport.handing = cfg.Hooks, cfg.Hooks.TermRefused, n.checkHigherTerm, n.handsOver
 	logs, err := raft.NewLogCache(logCache, cfg.Logs)
@@ -126,10 +131,15 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n.floor = n.history.upTo(cfg.Held, n.floor)
 	n.kept.Store(n.floor)
-	if n.raft, err = n.startRaft(ctx, logs); err != nil {
+	started, err := n.startRaft(ctx, logs)
+	if err != nil {
 		stop()
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
+	n.pacing.Lock()
+	n.raft = started
+	n.pacing.Unlock()
+	n.adjustTimeouts()
 	n.watchdog.Go(func() { n.watchDisk(life) })
 	n.watchdog.Go(func() { n.watchLeader(life) })
 	return n, nil
@@ -163,28 +173,6 @@ func raftConfig(cfg Config) *raft.Config {
 	c.NoLegacyTelemetry = true
 	c.Logger = cfg.Logger
 	return c
-}
-
-// calmness is the factor by which a leader sends fewer heartbeats than raft does by
-// default, which is ten in the time that a follower waits. Followers also hear from the
-// leader when it replicates, which happens several times in that time.
-const calmness = 2
-
-// paceHeartbeats makes raft send fewer heartbeats while this node leads. The time that it waits for
-// another leader is unchanged.
-func (n *Node) paceHeartbeats() {
-	times := time.Duration(1)
-	if n.Leads() {
-		times = calmness
-	}
-	c := n.raft.ReloadableConfig()
-	if c.HeartbeatTimeout == times*n.cfg.Timing.Heartbeat {
-		return
-	}
-	c.HeartbeatTimeout, c.ElectionTimeout = times*n.cfg.Timing.Heartbeat, times*n.cfg.Timing.Election
-	if err := n.raft.ReloadConfig(c); err != nil {
-		n.cfg.Logger.Error("cannot change the pace of heartbeats", "error", err)
-	}
 }
 
 // Close stops raft. The log stays on disk.
@@ -284,7 +272,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 	if err != nil {
 		return state.Result{}, err
 	}
-	f := n.raft.Apply(data, n.cfg.Timing.Hung)
+	f := n.raft.Apply(data, n.findEnqueueLimit())
 	if err := n.awaitFuture(ctx, f); err != nil {
 		return state.Result{}, noQuorum("commit "+kind, err)
 	}
@@ -318,12 +306,12 @@ func (n *Node) encodeCommand(kind string, body any, meta state.Meta) ([]byte, er
 // Barrier returns when this node has applied every committed entry. It also tells the
 // followers at once which entries are committed.
 func (n *Node) Barrier(ctx context.Context) error {
-	return noQuorum("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.cfg.Timing.Hung)))
+	return noQuorum("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.findEnqueueLimit())))
 }
 
 // Kick adds an empty entry to the log, with which the followers learn of the newest commit.
 // It does not wait.
-func (n *Node) Kick() { n.raft.Barrier(n.cfg.Timing.Hung) }
+func (n *Node) Kick() { n.raft.Barrier(n.findEnqueueLimit()) }
 
 // VerifyLeader asks a majority whether this node still leads.
 func (n *Node) VerifyLeader(ctx context.Context) error {

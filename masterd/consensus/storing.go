@@ -3,7 +3,10 @@ package consensus
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
+
+	"rolekey/internal/slack"
 
 	"github.com/hashicorp/raft"
 )
@@ -32,9 +35,13 @@ func (n *Node) Stuck(id raft.ServerID) bool {
 	return failing && time.Since(since) > n.cfg.Timing.Hung
 }
 
-// Storing makes all servers store one more entry, and returns which of the named servers
-// did so before ctx ended.
+// Storing makes all servers store one more entry, and returns which of the named servers did so before ctx
+// ended. After storeGrace it waits only for those that are slow, not for those that have failed.
 func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]bool {
+	ctx, cancel := context.WithTimeout(ctx, slack.Add(storeGrace)+n.transport.findTimeout()+n.allowForWrites())
+	defer cancel()
+	grace := time.NewTicker(slack.Add(storeGrace))
+	defer grace.Stop()
 	next := n.LastIndex() + 1
 	n.Kick()
 	stored := map[raft.ServerID]bool{}
@@ -50,10 +57,24 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 		}
 		select {
 		case <-news:
+		case <-grace.C:
+			if !slices.ContainsFunc(ids, func(id raft.ServerID) bool { return !stored[id] && !n.transport.isFailing(id) }) {
+				return stored
+			}
 		case <-ctx.Done():
 			return stored
 		}
 	}
+}
+
+const storeGrace = time.Second
+
+// isFailing reports whether a server has not stored the last entries that it was sent.
+func (t *Transport) isFailing(id raft.ServerID) bool {
+	t.matchMu.Lock()
+	defer t.matchMu.Unlock()
+	_, failing := t.failing[id]
+	return failing
 }
 
 // listLagging returns the voters that have not stored the newest entry.

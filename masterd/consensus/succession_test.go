@@ -187,9 +187,7 @@ func TestSlowHandoverIsLeftAlone(t *testing.T) {
 			l.cutOff(third.id, true) // from raft's messages; its questions are answered
 			release := old.disk.hang()
 			defer release()
-			if err := next.node.AskLeader(t.Context(), old.id); err != nil {
-				t.Fatal(err)
-			}
+			go func() { _ = old.node.Transfer(t.Context(), next.id) }() // the roles show the result
 			until(t, time.Second, "the old leader has stepped down", func() bool { return !old.node.Leads() })
 			l.hangUp(old.id)
 			time.Sleep(asksOften * askPause) // why-sleep: virtual time

@@ -18,7 +18,8 @@ import (
 
 // Limits and times of the transport.
 const (
-	messageTimeout  = 2 * time.Second // one AppendEntries, vote or TimeoutNow
+	messageTimeout  = 2 * time.Second                            // of one message, besides the time for its writes
+	voteTimeout     = messageTimeout + writesPerMessage*maxWrite // the voter's disk may be slower than this one
 	snapshotTimeout = 60 * time.Second
 	maxSnapshot     = state.MaxSnapshot // bytes of a snapshot, which travels in one message
 )
@@ -74,6 +75,8 @@ type Transport struct {
 	// in an answer, and handing is told when this leader hands over. They may be nil.
 	checkHigherTerm func(id raft.ServerID, own, said uint64) error
 	handing         func(to raft.ServerID)
+	allowance       func() time.Duration   // see Node.allowForWrites
+	keepsTerm       func(term uint64) bool // see Node.keepsTerm
 
 	heartbeatMu sync.RWMutex
 	heartbeat   func(raft.RPC)
@@ -140,7 +143,11 @@ func (t *Transport) SetHeartbeatHandler(cb func(raft.RPC)) {
 // AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	before := t.confirmedBy(id)
-	err := t.callPeer(id, MessageAppendEntries, messageTimeout, wire{Message: args}, resp)
+	limit := t.findTimeout()
+	if isHeartbeat(args) {
+		limit = messageTimeout
+	}
+	err := t.callPeer(id, MessageAppendEntries, limit, wire{Message: args}, resp)
 	if err == nil {
 		err = t.checkTerm(id, args.Term, resp.Term)
 	}
@@ -233,7 +240,7 @@ func (t *Transport) dropConfirmations(id raft.ServerID) {
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.callPeer(id, MessageRequestVote, messageTimeout, wire{Message: args}, resp); err != nil {
+	if err := t.callPeer(id, MessageRequestVote, voteTimeout, wire{Message: args}, resp); err != nil {
 		return err
 	}
 	return t.checkVote(id, args.Term, resp.Term)
@@ -241,7 +248,7 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *ra
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.callPeer(id, MessageRequestPreVote, messageTimeout, wire{Message: args}, resp); err != nil {
+	if err := t.callPeer(id, MessageRequestPreVote, t.findTimeout(), wire{Message: args}, resp); err != nil {
 		return err
 	}
 	return t.checkVote(id, args.Term, resp.Term)
@@ -252,7 +259,7 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raf
 	if t.handing != nil {
 		t.handing(id)
 	}
-	return t.callPeer(id, MessageTimeoutNow, messageTimeout, wire{Message: args}, resp)
+	return t.callPeer(id, MessageTimeoutNow, t.findTimeout(), wire{Message: args}, resp)
 }
 
 // InstallSnapshot implements raft.Transport. It sends the snapshot in one message,
@@ -269,6 +276,14 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 		return err
 	}
 	return t.checkTerm(id, args.Term, resp.Term)
+}
+
+// findTimeout returns the time limit of a message for which the peer may wait for its disk.
+func (t *Transport) findTimeout() time.Duration {
+	if t.allowance == nil {
+		return messageTimeout
+	}
+	return messageTimeout + t.allowance()
 }
 
 func (t *Transport) callPeer(to raft.ServerID, message string, limit time.Duration, w wire, resp any) error {
@@ -318,13 +333,13 @@ func (t *Transport) Handle(ctx context.Context, m *Message) ([]byte, error) {
 	}
 }
 
-// deliverRPC passes heartbeats to raft's fast path, which does not wait for the disk, and
+// deliverRPC passes routine heartbeats to raft's fast path, which does not wait for the disk, and
 // all other messages to the inbox.
 func (t *Transport) deliverRPC(ctx context.Context, rpc raft.RPC) error {
 	if t.ctx.Err() != nil {
 		return errClosed
 	}
-	if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && isHeartbeat(a) {
+	if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && isHeartbeat(a) && (t.keepsTerm == nil || t.keepsTerm(a.Term)) {
 		t.heartbeatMu.RLock()
 		fast := t.heartbeat
 		t.heartbeatMu.RUnlock()

@@ -255,7 +255,7 @@ func TestCallsEndByThemselves(t *testing.T) {
 			limit time.Duration
 			call  func() error
 		}{
-			"vote": {messageTimeout, func() error {
+			"vote": {voteTimeout, func() error {
 				return tr.RequestVote("p", "p", &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{})
 			}},
 			"pre-vote": {messageTimeout, func() error {

@@ -20,7 +20,7 @@ const patience = 3
 func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }() // ends when raft answers, at the latest at shutdown
-	limit := time.NewTimer(patience * n.cfg.Timing.Hung)
+	limit := time.NewTimer(patience * n.findEnqueueLimit())
 	defer limit.Stop()
 	select {
 	case err := <-done:
@@ -34,7 +34,7 @@ func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 
 // acquireSlot waits for permission to propose, with the same time limit.
 func (n *Node) acquireSlot(ctx context.Context, share int64) error {
-	limited, cancel := context.WithTimeout(ctx, patience*n.cfg.Timing.Hung)
+	limited, cancel := context.WithTimeout(ctx, patience*n.findEnqueueLimit())
 	defer cancel()
 	err := n.proposing.Acquire(limited, share)
 	if err != nil && ctx.Err() == nil {
@@ -49,7 +49,7 @@ func (n *Node) newLaggingError() error {
 	if say := n.transport.hooks.Late; say != nil {
 		why = say(n.listLagging())
 	}
-	return cluster.Errorf(cluster.CodeNoQuorum, "no majority of the voters has stored the entry within %s: %s", patience*n.cfg.Timing.Hung, why)
+	return cluster.Errorf(cluster.CodeNoQuorum, "no majority of the voters has stored the entry within %s: %s", patience*n.findEnqueueLimit(), why)
 }
 
 // noQuorum adds error codes to raft's errors, so that callers can react to them.

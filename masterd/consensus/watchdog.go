@@ -29,10 +29,10 @@ func (n *Node) watchDisk(ctx context.Context) {
 		case <-tick.C:
 		}
 		leads := n.Leads() // a later change is in roles
-		n.paceHeartbeats()
-		if n.Leads() && errors.Is(n.storeCommitIndex(ctx), errHangs) && n.Leads() { // raft notices other errors by itself
+		n.adjustTimeouts()
+		if err := n.checkLeader(ctx); err != nil && n.Leads() {
 			_ = n.transport.Close() // only cancels
-			n.cfg.Fatal(fmt.Errorf("raft: this node leads but its disk has taken no write for %s; another candidate takes over", n.cfg.Timing.Hung))
+			n.cfg.Fatal(err)
 			return
 		}
 		if done := n.findCommitIndex(); done != n.kept.Load() && !n.Leads() && n.Disk() == "" && n.storeCommitIndex(ctx) == nil {
@@ -45,12 +45,58 @@ func (n *Node) watchDisk(ctx context.Context) {
 	}
 }
 
+// checkLeader returns an error if this node leads, and only a restart can end that or make it work.
+func (n *Node) checkLeader(ctx context.Context) error {
+	switch {
+	case !n.Leads():
+	case n.isDiskHung(ctx):
+		return fmt.Errorf("raft: this node leads but its disk has taken no write for %s; another candidate takes over", n.cfg.Timing.Hung)
+	case n.isTransferHung(ctx):
+		return errors.New("raft: a transfer of leadership does not end, so this node can commit nothing until it restarts")
+	}
+	return nil
+}
+
+// isDiskHung stores the commit index. If that is stored already, it leaves a slow disk to other writes.
+func (n *Node) isDiskHung(ctx context.Context) bool {
+	done := n.findCommitIndex()
+	if a := n.readActivity(); done == n.kept.Load() && a.silence < 2*a.write {
+		return false
+	}
+	err := n.storeCommitIndex(ctx)
+	if err == nil {
+		n.kept.Store(done)
+	}
+	return errors.Is(err, errHangs) // raft notices other errors by itself
+}
+
+// isTransferHung reports whether raft still refuses entries long after a transfer has ended. It then does
+// so for ever, also in later terms (hashicorp/raft#696).
+func (n *Node) isTransferHung(ctx context.Context) bool {
+	ended := n.transferEnded.Load()
+	if ended == nil || time.Since(*ended) < 2*n.transport.findTimeout() || n.handing.Load() > 0 {
+		return false
+	}
+	round := n.cfg.Timing.Hung / 4
+	ctx, cancel := context.WithTimeout(ctx, round)
+	defer cancel()
+	last := n.LastIndex()
+	err := n.awaitFuture(ctx, n.raft.Barrier(round))
+	if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		return n.handing.Load() == 0 && n.transferEnded.Load() == ended
+	}
+	if n.LastIndex() > last && n.Leads() {
+		n.transferEnded.CompareAndSwap(ended, nil)
+	}
+	return false
+}
+
 func isRoleChange(o *raft.Observation) bool {
 	_, is := o.Data.(raft.RaftState)
 	return is
 }
 
-// hasUnkeptCommits reports whether more is committed than this node has stored as a follower.
+// hasUnkeptCommits reports whether more is committed than this node has stored.
 func (n *Node) hasUnkeptCommits() bool { return n.findCommitIndex() != n.kept.Load() }
 
 // noteCommits wakes the watchdog if a message has committed more entries.

@@ -1,0 +1,81 @@
+package consensus
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A slow disk must make a slow cluster, not one without a master. So each time limit that includes writes
+// grows by the time that they take on this node, which stands for the other voters, too. The time after
+// which a silent leader counts as gone includes no write, and does not grow.
+
+// The numbers of writes, one after the other, that the limits allow for.
+const (
+	writesPerMessage  = 4 // the entries, and what the follower writes beside them
+	writesPerElection = 8 // term, term of the vote and vote, on the candidate and then on the voter
+)
+
+// maxElectionGrowth keeps two elections within a minute.
+const maxElectionGrowth = 12 * time.Second
+
+// readActivity returns zero for a store in memory.
+func (n *Node) readActivity() diskActivity {
+	if s, ok := n.cfg.Stable.(*Store); ok {
+		return s.health.readActivity()
+	}
+	return diskActivity{}
+}
+
+// allowForWrites returns the time that the writes of one message take.
+func (n *Node) allowForWrites() time.Duration { return writesPerMessage * n.readActivity().write }
+
+// Timing returns raft's time limits. Election and Commit are longer while this node's disk is slow.
+func (n *Node) Timing() Timing {
+	t := n.cfg.Timing
+	t.Election += min(writesPerElection*n.readActivity().write, maxElectionGrowth)
+	t.Commit += n.allowForWrites()
+	return t
+}
+
+// findEnqueueLimit returns how long a caller waits until raft's main loop, which also writes, takes a request.
+func (n *Node) findEnqueueLimit() time.Duration { return n.cfg.Timing.Hung + n.allowForWrites() }
+
+// calmness is the factor by which a leader sends fewer heartbeats than raft does by
+// default, which is ten in the time that a follower waits. Followers also hear from the
+// leader when it replicates, which happens several times in that time.
+const calmness = 2
+
+// adjustTimeouts gives raft the present Timing, and makes it send fewer heartbeats while this node leads.
+// It may be called while raft starts.
+func (n *Node) adjustTimeouts() {
+	n.pacing.Lock()
+	defer n.pacing.Unlock()
+	if n.raft == nil {
+		return
+	}
+	times, t := time.Duration(1), n.Timing()
+	if n.raft.State() == raft.Leader {
+		times = calmness
+	}
+	c := n.raft.ReloadableConfig()
+	c.HeartbeatTimeout, c.ElectionTimeout = times*t.Heartbeat, max(times*n.cfg.Timing.Election, t.Election)
+	if c == n.raft.ReloadableConfig() {
+		return
+	}
+	if err := n.raft.ReloadConfig(c); err != nil {
+		n.cfg.Logger.Error("cannot change raft's timeouts", "error", err)
+	}
+}
+
+// measureDisk writes once, unless a recent write has shown how fast the disk is. An idle follower
+// writes nothing, and would begin an election with outdated limits.
+func (n *Node) measureDisk(ctx context.Context) {
+	if a := n.readActivity(); !a.isWriting && a.silence > n.cfg.Timing.Hung {
+		n.watchdog.Go(func() {
+			_ = n.storeCommitIndex(ctx) // only its duration matters
+			n.adjustTimeouts()
+		})
+	}
+}
