@@ -39,6 +39,7 @@ type candidate struct {
 	office office
 	drain  rootDrain
 
+	masterSeen   atomic.Pointer[time.Time]      // see watchVacancy; nil: not since the start
 	lockedVoters atomic.Pointer[[]string]       // names; see findLocked
 	lockFollowed atomic.Pointer[rpc.LockOrder]  // the last order that followLock has carried out
 	replicated   atomic.Pointer[consensus.Node] // node, once it is open
@@ -95,6 +96,9 @@ func (m *candidate) view() *candmap.View {
 func (m *candidate) openRaft(ctx context.Context) error {
 	position, signed, err := m.openStores()
 	if err != nil {
+		return err
+	}
+	if err := m.checkReverted(signed); err != nil {
 		return err
 	}
 	term, err := m.peers.CheckCopy(ctx, position, signed)
@@ -163,6 +167,7 @@ func (m *candidate) run(ctx context.Context) error {
 	g.Go("rpc", m.server.Run)
 	g.Go("peers", m.peers.Run)
 	g.Go("leadership", m.watchLeadership)
+	g.Go("vacancy", m.watchVacancy)
 	g.Go("lock", m.followLock)
 	g.Go("rapi", m.serveRAPI)
 	return errors.Join(g.Wait(), m.close())

@@ -27,8 +27,9 @@ import (
 // ends by itself, and the next master completes what the old one had committed. The
 // administrator runs the command again.
 const (
-	failoverLimit = 30 * time.Second
-	campaignTries = 5
+	failoverLimit   = 30 * time.Second
+	failoverCommits = 15 // on slow disks, a failover may take as long as so many commits
+	campaignTries   = 5
 	// electionLook is how often the state of an election is read, because raft does not
 	// tell when one is lost.
 	electionLook = 5 * time.Millisecond
@@ -49,7 +50,8 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 	if err != nil {
 		return rpc.FailoverReply{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, failoverLimit)
+	limit := max(failoverLimit, failoverCommits*m.node.Timing().Commit)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	began := time.Now()
 	f := &failover{m: m}
@@ -66,7 +68,7 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 		Before: audit.Values{"master": string(f.reply.Previous)}, Version: f.reply.Version,
 	}.Of(err))
 	if errors.Is(err, context.DeadlineExceeded) && cluster.CodeOf(err) == cluster.CodeInternal {
-		err = cluster.Errorf(cluster.CodeNoQuorum, "the failover was not complete within %s", failoverLimit).
+		err = cluster.Errorf(cluster.CodeNoQuorum, "the failover was not complete within %s", limit).
 			WithHint("do not stop the old master yet; gnt-cluster getmaster tells who is master; the command may be run again")
 	}
 	return f.reply, err
@@ -140,6 +142,10 @@ func (f *failover) campaign(ctx context.Context) (bool, error) {
 	f.replaces(leader)
 	if f.ask(ctx, leader) {
 		return true, nil
+	}
+	if problem := n.Disk(); problem != "" {
+		return false, cluster.Errorf(cluster.CodeNoQuorum, "This node cannot become master, because %v: %s", consensus.ErrNotStored, problem).
+			WithHint("free or repair that disk; the present master works on")
 	}
 	if err := f.catchUp(ctx, leader); err != nil {
 		return false, err

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
@@ -125,7 +126,7 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)))
 	m.office.handedOn = time.Now()
 	s := m.readClocks(ctx, m.self.UUID)
-	giving, cancel := context.WithTimeout(ctx, handOnLimit)
+	giving, cancel := context.WithTimeout(ctx, handOnLimit+2*m.node.Timing().Commit)
 	defer cancel()
 	var err error
 	switch {
@@ -136,7 +137,10 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 	case s.IsRefused(m.self.UUID):
 		to, _ := s.FindSuccessor()
 		if n := m.node.State().Node(to); n != nil {
-			err = m.node.Transfer(giving, consensus.ServerID(to, n.Incarnation))
+			id := consensus.ServerID(to, n.Incarnation)
+			if err = consensus.ErrNotStored; m.node.Storing(giving, []raft.ServerID{id})[id] {
+				err = m.node.Transfer(giving, id)
+			}
 		}
 	case voterclocks.IsRefusal(cause) && m.office.refusals < maxRefusals:
 		m.office.refusals++
@@ -176,12 +180,12 @@ func (m *candidate) Ready() error {
 		}
 		e := cluster.Errorf(cluster.CodeNotMaster, "this node is not the master; the master is %s", name).WithHint("run the command on %s", name)
 		e.Node = name
-		return e
+		return m.explainVacancy(e)
 	}
 	if m.isMasterExpected() {
-		return cluster.Errorf(cluster.CodeUnavailable, "a master is being elected").WithHint("try again in a moment")
+		return m.explainVacancy(cluster.Errorf(cluster.CodeUnavailable, "a master is being elected").WithHint("try again in a moment"))
 	}
-	return m.orLocked(cluster.Errorf(cluster.CodeNoQuorum, "there is no master at present: a majority of the voters must be up to elect one").
+	return m.explainVacancy(cluster.Errorf(cluster.CodeNoQuorum, "there is no master at present: a majority of the voters must be up to elect one").
 		WithHint("try again in a few seconds; gnt-cluster getmaster tells who was master last"))
 }
 

@@ -96,6 +96,7 @@ func (d *Daemon) destroyKeys(ctx context.Context, _ *struct{}) (any, error) {
 	defer d.unuse()
 	defer d.recovery.Forget()
 	defer d.outdated.Store(nil)
+	defer d.reverted.Store(false)
 	defer d.setProblem(nil) // it was about these keys, such as that they are locked
 	return d.vault.Destroy(), nil
 }

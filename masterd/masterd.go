@@ -50,6 +50,7 @@ type Daemon struct {
 	changed   chan struct{} // wakes follow
 	using     chan struct{} // held by whoever uses the candidate's files, or destroys them
 	suspended atomic.Bool   // a recovery is replacing the state: start no candidate
+	reverted  atomic.Bool   // start no candidate; see checkReverted
 	fatalErr  chan error
 
 	outdated atomic.Pointer[error] // raft has met state of a newer release; see stopRaft
@@ -131,11 +132,10 @@ func (d *Daemon) follow(ctx context.Context) error {
 	for {
 		if err := d.live(ctx); err != nil && ctx.Err() == nil && d.outdated.Load() == nil {
 			if errors.Is(err, peers.ErrRestored) {
-				d.setProblem(err)
 				d.log.Error("not serving as a candidate", zap.Error(err))
-				return err
+			} else {
+				d.log.Warn("candidate is not running; trying again", zap.Error(err))
 			}
-			d.log.Warn("candidate is not running; trying again", zap.Error(err))
 			d.setProblem(err)
 			if d.describeDamage() == "" { // that does not pass by itself
 				_ = task.Pause(ctx, retryStart)
@@ -179,6 +179,13 @@ func (d *Daemon) live(ctx context.Context) error {
 				d.log.Info("no longer a candidate")
 				return err
 			}
+			if m := d.current(); m != nil {
+				if err := m.checkReverted(m.signer.Newest()); err != nil {
+					cancel(err)
+					<-done
+					return err
+				}
+			}
 		}
 	}
 }
@@ -191,6 +198,7 @@ func (d *Daemon) act(ctx context.Context, self *standing.Node) error {
 	}
 	d.setCandidate(m)
 	defer d.setCandidate(nil)
+	d.poke() // a map may have arrived during the start
 	return m.run(ctx)
 }
 
@@ -212,7 +220,7 @@ var errNotCandidate = errors.New("this node is no longer a candidate")
 // that the vault holds.
 func (d *Daemon) mayStart() bool {
 	self := d.noded.Node()
-	if self == nil || d.suspended.Load() || d.outdated.Load() != nil {
+	if self == nil || d.suspended.Load() || d.reverted.Load() || d.outdated.Load() != nil {
 		return false
 	}
 	ctx := seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation}
@@ -233,6 +241,9 @@ func (d *Daemon) mayStart() bool {
 		return false
 	}
 	if !mayServe(m, self.UUID, cert.Certificate[0], d.cfg.Now()) {
+		if !errors.Is(d.getProblem(), errCertExpired) {
+			d.log.Error("not serving as a candidate", zap.Error(errCertExpired))
+		}
 		d.setProblem(errCertExpired)
 		return false
 	}
@@ -259,12 +270,21 @@ func (d *Daemon) setProblem(err error) {
 	d.problem = err
 }
 
+func (d *Daemon) getProblem() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.problem
+}
+
 // describeDamage returns why raft's files keep the candidate from running, or "".
 func (d *Daemon) describeDamage() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if damage, ok := errors.AsType[*consensus.DamageError](d.problem); ok && !isNewer(d.problem) {
 		return damage.Part + " cannot be read"
+	}
+	if errors.Is(d.problem, peers.ErrRestored) {
+		return "this disk is a restored or cloned copy"
 	}
 	return ""
 }
@@ -285,8 +305,10 @@ func (d *Daemon) running() (*candidate, error) {
 	case errors.As(problem, new(*consensus.DamageError)):
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "the raft state of this candidate is damaged: %v", problem).
 			WithHint("for the remedy, run on the master: gnt-cluster verify")
+	case errors.Is(problem, peers.ErrRestored):
+		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem).WithHint(revertedHint)
 	case problem != nil:
-		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem)
+		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem).WithHint("%s", cluster.HintOf(problem))
 	case !d.noded.Told():
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "noded has not told the master daemon of a cluster that this machine is in").
 			WithHint("noded status on this machine tells why")

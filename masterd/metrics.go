@@ -161,6 +161,10 @@ func (d *Daemon) ready() error {
 		return nil
 	case m.node.Leader() == "":
 		return cluster.Errorf(cluster.CodeNoQuorum, "raft has no leader")
+	case !m.hasMaster():
+		return cluster.Errorf(cluster.CodeUnavailable, "raft's leader has not begun its work as master")
+	case m.node.Disk() != "":
+		return cluster.Errorf(cluster.CodeUnavailable, "this candidate cannot store raft's log")
 	}
 	_, err := m.known()
 	return err

@@ -10,6 +10,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/bootstrap"
 	"rolekey/masterd/consensus"
+	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -49,7 +50,7 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 	if reply, ok := d.recovery.Committed(); ok { // and interrupted before noded held the map
 		return reply, nil
 	}
-	if err := d.needsRecovery(); err != nil {
+	if err := d.needsRecovery(ctx); err != nil {
 		return nil, err
 	}
 	if len(r.Payload) == 0 {
@@ -69,11 +70,19 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 		return nil, err
 	}
 	defer resume()
-	return d.recovery.Commit(r)
+	reply, err := d.recovery.Commit(r)
+	if err == nil {
+		d.reverted.Store(false)
+		d.setProblem(nil)
+	}
+	return reply, err
 }
 
 // needsRecovery refuses if the voters have a leader.
-func (d *Daemon) needsRecovery() error {
+func (d *Daemon) needsRecovery(ctx context.Context) error {
+	if d.reverted.Load() || errors.Is(d.getProblem(), peers.ErrRestored) {
+		return d.refuseRecoveryBesideMaster(ctx)
+	}
 	m := d.current()
 	if m == nil {
 		return nil

@@ -119,7 +119,8 @@ func (m *candidate) lag(at cluster.Version) time.Duration {
 func (m *candidate) behind(s *state.State, at cluster.Version) error {
 	switch {
 	case s == nil || !s.Founded():
-		return cluster.Errorf(cluster.CodeUnavailable, "this candidate has not received the cluster's state yet").WithHint("try again in a moment")
+		return m.explainVacancy(cluster.Errorf(cluster.CodeUnavailable, "this candidate has not received the cluster's state yet").
+			WithHint("try again in a moment"))
 	case at.Newer(s.Head().Version):
 		return m.unsure("this node holds map " + at.String() + ", and its state ends at map " + s.Head().Version.String())
 	}
@@ -130,9 +131,10 @@ func (m *candidate) behind(s *state.State, at cluster.Version) error {
 // again in a moment, or that this node has lost the others.
 func (m *candidate) unsure(why string) error {
 	if m.isMasterExpected() {
-		return cluster.Errorf(cluster.CodeUnavailable, "this candidate is catching up with the cluster: %s", why).WithHint("try again in a moment")
+		return m.explainVacancy(cluster.Errorf(cluster.CodeUnavailable, "this candidate is catching up with the cluster: %s", why).
+			WithHint("try again in a moment"))
 	}
-	return m.orLocked(cluster.Errorf(cluster.CodeNoQuorum, "this candidate has heard from no master for %s: %s", m.age().Round(time.Second), why).
+	return m.explainVacancy(cluster.Errorf(cluster.CodeNoQuorum, "this candidate has heard from no master for %s: %s", m.age().Round(time.Second), why).
 		WithHint("ask another candidate; if none has a master, start the other voters, or see gnt-cluster recover --help"))
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -173,14 +172,4 @@ func (m *candidate) locked() []string {
 		return *names
 	}
 	return nil
-}
-
-// orLocked adds to an error about a missing majority which voters are locked.
-func (m *candidate) orLocked(e *cluster.Error) error {
-	names := m.locked()
-	if len(names) == 0 {
-		return e
-	}
-	e.Message += "; locked: " + strings.Join(names, ", ")
-	return e.WithHint("on your workstation: gnt-cluster unlock %s --identity FILE", strings.Join(names, " "))
 }

@@ -15,6 +15,19 @@ import (
 // commitCommand proposes a command, and writes to the audit log who asked for it and what it
 // changed. The command gets the present time unless meta names one.
 func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, error) {
+	if meta.Actor == selfActor && changesAuthority(body) {
+		if err := l.checkOwnNoded(ctx); err != nil {
+			return state.Result{}, err
+		}
+	}
+	if p := state.FindPremise(body); p != nil && len(p.RaftVoters) > 0 {
+		release, err := l.holdVoters(ctx, p)
+		if err != nil {
+			return state.Result{}, err
+		}
+		defer release()
+		body = l.prepareLoss(kind, body)
+	}
 	if meta.Time.IsZero() {
 		meta.Time = candmap.Stamp(l.now())
 	}
@@ -54,9 +67,6 @@ var _, _ pinChange = state.NodeCerts{}, state.NodesCerts{}
 // and computed from the keys that the state lists at that moment: see state.NodeCerts. The
 // next one must see the result, so proposeCommand waits for it even if the caller leaves.
 func (l *Leader) proposeCommand(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, error) {
-	if p := state.FindPremise(body); p != nil && len(p.RaftVoters) > 0 {
-		return l.proposeLoss(ctx, p, kind, body, meta)
-	}
 	c, ok := body.(pinChange)
 	if !ok {
 		return l.cfg.Raft.Propose(ctx, kind, body, meta)
@@ -72,23 +82,6 @@ func (l *Leader) proposeCommand(ctx context.Context, kind string, body any, meta
 		return state.Result{}, err
 	}
 	return l.cfg.Raft.Propose(context.WithoutCancel(ctx), kind, body, meta)
-}
-
-// proposeLoss proposes a command that takes a node's role, if raft has the voters with which the plan
-// has found a majority. It excludes the steps of the voters: one that was planned before the
-// command could give a vote to a node that the others refuse.
-func (l *Leader) proposeLoss(ctx context.Context, p *state.Premise, kind string, body any, meta state.Meta) (state.Result, error) {
-	select {
-	case l.moving <- struct{}{}:
-	case <-ctx.Done():
-		return state.Result{}, context.Cause(ctx)
-	}
-	defer wake.Poke(l.signed) // moveVoters may have found the lock taken
-	defer func() { <-l.moving }()
-	if err := p.CheckRaftVoters(l.viewVoters().RaftVoters); err != nil {
-		return state.Result{}, err
-	}
-	return l.cfg.Raft.Propose(ctx, kind, body, meta)
 }
 
 // selfActor is the actor of commands that the master gives by itself.

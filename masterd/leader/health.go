@@ -45,6 +45,9 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		if seen.answering && now.Sub(seen.raftChanged) > storingWithin && l.cfg.Raft.Stuck(l.findServerID(id)) {
 			out.Masterd = health.MasterdStuck
 		}
+		if out.Code = c.code; id == l.cfg.Self {
+			out.Disk = l.cfg.Raft.Disk()
+		}
 		out.Silence, out.Unlocking = c.silence, st.Lock.On && seen.isUnlocking(now)
 		out.Clock, out.Evicted = l.recallClock(st, n), n.Flags.MasterCandidate && l.isEvicted(id)
 		contacts[id] = out
@@ -80,6 +83,9 @@ func (v verifier) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState
 	if err == nil {
 		v.l.push.contacts.clocks.noteTime(node, s.Time, time.Since(began))
 		v.l.push.contacts.updateReadiness(node, func(r *readiness.Node) { *r = s.Readiness })
+		if s.Forks != v.l.Contact(node).Ack.Forks {
+			v.l.push.redeliverMap(ctx, node, v.l.getPublishedMap().Envelope)
+		}
 	}
 	return s, err
 }
@@ -105,7 +111,7 @@ func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 		Applying: len(ack.Missing) > 0 || ack.Faults.HasCode(fault.Unfinished), Overruled: ack.Overruled != nil,
 		Unwritable: sanitizeText(ack.KeysProblem), Denied: sanitizeText(strings.Join(ack.Denied, ", ")),
 		Refusal: describeFirst(ack.Faults.SelectCode(fault.SSHDRefuses)), Unstored: describeFirst(ack.Faults.SelectUnsaved()),
-		Readiness: ack.Readiness,
+		Readiness: ack.Readiness, HasFork: ack.Forks > 0, TooFewAnswers: ack.TooFewAnswers,
 	}
 	if isForCandidate := ack.Resources != nil; isForCandidate {
 		c.Release = cmp.Or(sanitizeText(ack.Software), "0.4.0 or older")

@@ -152,7 +152,7 @@ func (l *Leader) findRecheckReason(n *state.Node, c *Contact, masterd health.Mas
 		return noRecheck
 	case masterd == health.MasterdSilent:
 		return masterdSilent
-	case c.Ack.SSHMissing || c.Ack.KeysProblem != "" || len(c.Ack.Denied) > 0:
+	case c.Ack.SSHMissing || c.Ack.KeysProblem != "" || len(c.Ack.Denied) > 0 || c.Ack.TooFewAnswers:
 		return reportedFault
 	}
 	return noRecheck

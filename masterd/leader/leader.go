@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
@@ -135,6 +136,11 @@ func (l *Leader) Run(ctx context.Context) error {
 	ctx, end := context.WithCancelCause(ctx)
 	var watcher task.Fanout
 	watcher.Go(func() { end(l.watchClocks(ctx)) })
+	watcher.Go(func() {
+		if l.isStartStalled(ctx) {
+			end(errStalled)
+		}
+	})
 	defer watcher.Wait()
 	defer end(errClosing)
 	defer l.push.drainDeliveries() // watchClocks ends those that wait for signatures in vain
@@ -142,7 +148,32 @@ func (l *Leader) Run(ctx context.Context) error {
 	if cause, ok := errors.AsType[*voterclocks.Error](context.Cause(ctx)); ok {
 		return cause
 	}
+	if errors.Is(context.Cause(ctx), errStalled) {
+		return errors.Join(errStalled, err)
+	}
 	return err
+}
+
+// stallLimit is how long the beginning of a term may make no progress, besides the time for its writes.
+const stallLimit = 12 * time.Second
+
+var errStalled = errors.New("this node cannot begin its term as master")
+
+// isStartStalled waits until the term has begun, and returns true if nothing is committed or published
+// for too long before that. Whatever the cause is, another voter may not share it.
+func (l *Leader) isStartStalled(ctx context.Context) bool {
+	readProgress := func() [2]cluster.Version {
+		return [2]cluster.Version{l.cfg.Raft.State().Head().Version, l.getPublishedMap().At()}
+	}
+	last, since := readProgress(), time.Now()
+	for wake.Pause(ctx, time.Second, l.ready) == nil && !l.Ready() {
+		if now := readProgress(); now != last {
+			last, since = now, time.Now()
+		} else if time.Since(since) > slack.Add(stallLimit)+4*l.cfg.Raft.Timing().Commit {
+			return true
+		}
+	}
+	return false
 }
 
 // runTerm begins the term, and runs the master's loops until ctx ends or one of them fails.
@@ -232,6 +263,10 @@ func (l *Leader) isEvicted(id cluster.NodeID) bool { return l.cfg.Evicted != nil
 
 // publishBriefly publishes a map, and waits at most briefPublishTimeout for the nodes.
 func (l *Leader) publishBriefly(ctx context.Context, v cluster.Version) error {
+	return l.publishWithin(ctx, v, briefPublishTimeout)
+}
+
+func (l *Leader) publishWithin(ctx context.Context, v cluster.Version, limit time.Duration) error {
 	d, err := l.signMaps(ctx, v)
 	if err != nil {
 		return err
@@ -240,7 +275,7 @@ func (l *Leader) publishBriefly(ctx context.Context, v cluster.Version) error {
 	if !l.push.startBackground(func() { defer close(ended); l.push.deliverToAll(ctx, d, nil) }) {
 		return errClosing
 	}
-	return wake.Pause(ctx, briefPublishTimeout, ended)
+	return wake.Pause(ctx, limit, ended)
 }
 
 // Now returns the time of the leader's clock, which a majority has confirmed.

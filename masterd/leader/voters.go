@@ -101,8 +101,7 @@ func (l *Leader) probeVoters(ctx context.Context, also ...cluster.NodeID) roles.
 	return v
 }
 
-// answerLimit is how long a voter may take to say that it is there, and then to
-// store one more entry of the log.
+// answerLimit is how long a voter may take to say that it is there.
 const answerLimit = time.Second
 
 // checkVoters asks the masterds of nodes at once whether they work. Those in raft among
@@ -116,12 +115,10 @@ func (l *Leader) checkVoters(ctx context.Context, ids, inRaft []cluster.NodeID) 
 			up = append(up, l.findServerID(id))
 		}
 	}
-	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
-	defer cancel()
 	stored := l.cfg.Raft.Storing(ctx, up)
 	for id, err := range answers {
 		if server := l.findServerID(id); err == nil && slices.Contains(up, server) && !stored[server] {
-			answers[id] = fmt.Errorf("%w: its disk has taken no entry for %s", consensus.ErrNotStored, answerLimit)
+			answers[id] = fmt.Errorf("%w: its disk has not taken a new entry in time", consensus.ErrNotStored)
 		}
 		if errors.Is(answers[id], consensus.ErrNotStored) {
 			l.cfg.Log.Warn("a voter is not counted on", zap.String("node", string(l.cfg.Raft.State().NameOf(id))), zap.Error(answers[id]))
@@ -176,16 +173,22 @@ func (l *Leader) stepVoters(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	v := l.viewVoters()
-	if roles.NextVoters(v).Kind == roles.VoterNone {
+	if !l.mayTakeStep(ctx, roles.NextVoters(v)) {
 		return false, nil
 	}
 	// Non-voters are asked, too. If one of them became a voter and were dead, the voters
 	// that are left might be no majority, and nothing could undo that.
 	step := roles.NextVoters(l.probeVoters(ctx, v.RaftNonvoters...))
-	if step.Kind == roles.VoterNone || l.hasUnpublished() {
+	if !l.mayTakeStep(ctx, step) || l.hasUnpublished() {
 		return false, nil
 	}
 	return true, l.takeStep(ctx, step)
+}
+
+// mayTakeStep reports whether there is a step, and the map could follow it.
+func (l *Leader) mayTakeStep(ctx context.Context, step roles.VoterStep) bool {
+	needsMap := step.Kind == roles.AddVoter || step.Kind == roles.SetMapVoters
+	return step.Kind != roles.VoterNone && (!needsMap || l.checkOwnNoded(ctx) == nil)
 }
 
 // takeStep makes one step. The caller must hold moving.
@@ -213,10 +216,15 @@ func (l *Leader) setVoters(ctx context.Context, voters []cluster.NodeID) error {
 	if err := l.agreeOnTime(ctx, voters); err != nil {
 		return err
 	}
+	return l.publishVoters(ctx, voters, briefPublishTimeout)
+}
+
+// publishVoters is setVoters without the checks of the clocks. It waits at most limit for the nodes.
+func (l *Leader) publishVoters(ctx context.Context, voters []cluster.NodeID, limit time.Duration) error {
 	result, err := l.commitCommand(ctx, state.KindSetVoters, state.SetVoters{Voters: voters}, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
 	if err != nil {
 		return err
 	}
-	l.cfg.Raft.Kick()
-	return l.publishBriefly(ctx, result.Version)
+	l.push.startBackground(func() { l.cfg.Raft.AnnounceCommit(l.term) })
+	return l.publishWithin(ctx, result.Version, limit)
 }

@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/redact"
 	"rolekey/rpc"
 )
 
@@ -38,16 +39,18 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 			err = checkForm(r)
 		}
 		var out any
+		var details string
 		if err == nil {
 			r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))
 			err = task.Contain(func() (err error) {
 				out, err = h(r)
 				return err
 			})
+			details = redact.RevealDetails(r.Context(), err)
 		}
 		g.auditRequest(r, id, err)
 		if err != nil {
-			g.writeRefusal(w, err)
+			g.writeRefusal(w, err, details)
 			return
 		}
 		if r.Method != http.MethodGet {
@@ -59,7 +62,7 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 			p, err = prepareAnswer(out)
 		}
 		if err != nil {
-			g.writeRefusal(w, err)
+			g.writeRefusal(w, err, details)
 			return
 		}
 		p.writeAnswer(w, r)
@@ -68,8 +71,9 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 
 // writeRefusal answers with an error. If this node is not the master, the answer names the
 // master's address.
-func (g *gate) writeRefusal(w http.ResponseWriter, err error) {
+func (g *gate) writeRefusal(w http.ResponseWriter, err error, details string) {
 	body := errorBody(err)
+	body.Message += escape.Replace(details)
 	if body.Reason == cluster.CodeNotMaster {
 		body.MasterURL = masterURL(g.b, body.Node)
 	}

@@ -75,7 +75,7 @@ func (g *gate) refusePage(w http.ResponseWriter, r *http.Request, err error) {
 		writeJSON(w, body.Code, body)
 		return
 	}
-	g.writeRefusal(w, err)
+	g.writeRefusal(w, err, "")
 }
 
 // The page gets this many connections and lines of the audit log, which is read at most every

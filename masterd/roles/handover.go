@@ -21,6 +21,8 @@ func NextHandover(v View, to cluster.NodeID) (step VoterStep, ready bool) {
 		return VoterStep{Blocked: "it is not a master candidate"}, false
 	case !contains(v.RaftVoters, v.Leader):
 		return VoterStep{Blocked: "it is not known at the moment whether the leader has a vote"}, false
+	case v.Trouble != nil && v.Trouble(to) != "":
+		return VoterStep{Blocked: v.Trouble(to)}, false
 	case !v.reachable(to):
 		return VoterStep{Blocked: "its masterd does not answer the master"}, false
 	case contains(v.RaftVoters, to):

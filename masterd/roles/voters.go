@@ -18,7 +18,7 @@ type View struct {
 	Candidates    []cluster.NodeID // the candidates in that map
 	RaftVoters    []cluster.NodeID // the voters in raft's newest configuration
 	RaftNonvoters []cluster.NodeID
-	// CaughtUp reports whether a raft non-voter has nearly the whole log.
+	// CaughtUp reports whether another server has nearly the whole log.
 	CaughtUp func(cluster.NodeID) bool
 	// Reachable reports whether a node has answered recently. The caller defines
 	// "recently"; a single lost packet should not move a vote.
@@ -123,7 +123,8 @@ func (v View) rank(id cluster.NodeID) (rank int, ok bool) {
 }
 
 // wanted returns the sorted nodes that should vote: the best of those that could vote at
-// once, in the largest odd number.
+// once, in the largest odd number. That number does not rise while one of them lacks the log: such a
+// voter does not know the new ones, and would refuse them its vote.
 func (v View) wanted() []cluster.NodeID {
 	var able []cluster.NodeID
 	for _, id := range v.Candidates {
@@ -137,8 +138,16 @@ func (v View) wanted() []cluster.NodeID {
 		return cmp.Or(cmp.Compare(x, y), state.CompareID(a, b))
 	})
 	able = able[:largestOdd(len(able))]
+	for len(able) > max(len(v.MapVoters), 1) && slices.ContainsFunc(able, v.lacksLog) {
+		able = able[:len(able)-2]
+	}
 	slices.SortFunc(able, state.CompareID)
 	return able
+}
+
+// lacksLog reports whether a voter of the map is behind. The others have just caught up to get their votes.
+func (v View) lacksLog(id cluster.NodeID) bool {
+	return id != v.Leader && contains(v.MapVoters, id) && (!v.reachable(id) || v.CaughtUp != nil && !v.CaughtUp(id))
 }
 
 // largestOdd returns the largest odd number up to n and to the limit of voters.

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -59,10 +58,10 @@ type Config struct {
 type Signer struct {
 	cfg Config
 
-	mu   sync.Mutex
-	last lastSigned
+	writing chan struct{} // held while last is read or stored
+	last    lastSigned
 
-	newest atomic.Pointer[cluster.Version] // of last; readers must not wait while mu is held for the disk
+	newest atomic.Pointer[cluster.Version] // of last; readers must not wait for the disk
 }
 
 // New makes a signer that knows what was signed before, according to the store.
@@ -71,7 +70,7 @@ func New(cfg Config) (*Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Signer{cfg: cfg, last: last}
+	s := &Signer{cfg: cfg, last: last, writing: make(chan struct{}, 1)}
 	s.newest.Store(&last.Version)
 	return s, nil
 }
@@ -219,8 +218,8 @@ func (s *Signer) timely(m *candmap.Map, e state.ChainEntry, leader cluster.NodeI
 // has signed a different one with the same version, or if the newest map that it
 // signed is not in the same log.
 func (s *Signer) remember(e state.ChainEntry) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
 	newest, ok := s.cfg.Raft.State().Entry(s.last.Version)
 	switch c := e.Version.Compare(s.last.Version); {
 	case ok && newest.Hash != s.last.Hash, !ok && c < 0, c == 0 && e.Hash != s.last.Hash: // absent before a newer one: forgotten

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 )
@@ -82,3 +83,11 @@ var worst = append([]string{
 	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeTime, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeNodeGrant, CodeClusterGrant, CodeClusterCert,
 	CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
 }, listGanetiCodes()...)
+
+// rankError returns the place of an error in worst. A fork comes first, because it can cause any other.
+func rankError(f *Finding) int {
+	if health.Condition(f.typed.Code) == health.Fork {
+		return -2
+	}
+	return slices.Index(worst, f.Code)
+}

@@ -81,7 +81,7 @@ func (c *check) reportSilence(n *state.Node, err error) {
 	default:
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
 	}
-	gone := health.AdviseOffline(n, "if the machine is gone")
+	gone := health.AdviseIfGone(n, c.answers[c.s.Master].TooFewAnswers)
 	f.setRemedies(RepairNone, append(callerror.ClassifyError(err).ListRemedies(n), gone)...)
 	c.silent[n.UUID] = f.setCondition(health.Unreachable)
 }

@@ -35,7 +35,7 @@ func (c *check) writeSummary() {
 	c.writeLine(textform.VerifySummaryTitle)
 	c.writeLine("  " + result)
 	if len(errs) > 0 {
-		f := slices.MinFunc(errs, func(a, b *Finding) int { return slices.Index(worst, a.Code) - slices.Index(worst, b.Code) })
+		f := slices.MinFunc(errs, func(a, b *Finding) int { return rankError(a) - rankError(b) })
 		c.writeLine(textform.VerifyWorstPrefix + f.makeRow().Describe())
 		c.writeLine(textform.VerifyAdvicePrefix + f.Remedy)
 	}

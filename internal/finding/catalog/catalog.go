@@ -82,6 +82,7 @@ var Topics = []Topic{
 		"not-promoted":        "A node could not be promoted to master candidate.",
 		"promotion":           `A node was made a master candidate, or would be in a dry run. A new node gets this finding if joining will promote it.`,
 		"regular-promotes":    `The remote API's role "regular" promotes a drained or offline node, because the candidate pool has room.`,
+		"single-voter":        "A voter has lost its role, and the job has ended before the cluster had three voters again.",
 		"voters-behind":       "A node's role has changed, but the master could not yet update the set of voters accordingly.",
 		"sshd-not-asking":     "The sshd of a node does not ask noded for keys, although --ssh-authorize=command is set.",
 		"shared-key-known":    "A former master candidate knows the SSH key that all candidates share, and that key was not replaced.",

@@ -61,6 +61,6 @@ func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, re
 		finding.RunOnNode(n.Name, "systemctl restart rolekey-masterd").
 			WithCondition("while the other candidates run and are unlocked"),
 		finding.GiveAdvice("unlock the node if it asks").WithCondition("then"),
-		adviseOnLoss(n),
+		a.adviseOnLoss(n),
 	}
 }

@@ -42,16 +42,16 @@ func adviseOnNode(name cluster.Name, advice string) finding.Remedy {
 }
 
 // adviseOnLoss returns the remedy for a member whose machine will not answer again.
-func adviseOnLoss(n *state.Node) finding.Remedy {
+func (a *assessment) adviseOnLoss(n *state.Node) finding.Remedy {
 	if n.Flags.Offline {
 		return adviseDismissal("if the machine is off for good")
 	}
-	return health.AdviseOffline(n, "if the machine is gone")
+	return health.AdviseIfGone(n, a.Nodes[a.State.Master].Ack.TooFewAnswers)
 }
 
 // adviseContact returns the remedies for a node that does not answer. They need no running noded.
 func (m *member) adviseContact() []finding.Remedy {
-	return append(m.heard.Silence.ListRemedies(m.node), adviseOnLoss(m.node))
+	return append(m.heard.Silence.ListRemedies(m.node), m.adviseOnLoss(m.node))
 }
 
 // adviseCheck returns the remedies for a fault of the machine, after which a command must run.

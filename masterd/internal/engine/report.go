@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/candmap"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
@@ -167,8 +168,14 @@ func (r *Run) listInterimFindings() (list finding.List) {
 
 // listFinalFindings returns the findings to store with the end of the job.
 func (r *Run) listFinalFindings() (list finding.List) {
-	for _, u := range r.ListUnreachable() {
-		f := describeUnconfirmed(r.State(), u)
+	late, others := r.ListUnreachable(), -1 // the online nodes without the master
+	for _, n := range r.State().Nodes {
+		if !n.Flags.Offline {
+			others++
+		}
+	}
+	for _, u := range late {
+		f := describeUnconfirmed(r.State(), u, others-len(late) < candmap.PollQuorum(others))
 		if slices.Contains(r.advised, u.Node) {
 			f.Remedies = nil
 		}

@@ -91,7 +91,7 @@ func describeBounds(u state.Unreachable) string {
 }
 
 // describeUnconfirmed returns the finding for a node that does not follow the newest map.
-func describeUnconfirmed(s *state.State, u state.Unreachable) finding.Finding {
+func describeUnconfirmed(s *state.State, u state.Unreachable, areMostSilent bool) finding.Finding {
 	detail := cmp.Or(u.Answer, "it does not answer") + "; " + describeBounds(u)
 	if u.GrantsUntil != nil {
 		detail += "; its certificates for services expire at " + FormatExpiry(u.GrantsUntil)
@@ -105,7 +105,7 @@ func describeUnconfirmed(s *state.State, u state.Unreachable) finding.Finding {
 	if u.Answer == "" {
 		n := cmp.Or(s.Find(u.Node), &state.Node{Name: cluster.Name(u.Node)})
 		f.Remedies = []finding.Remedy{
-			health.AdviseOffline(n, "if the machine is gone"),
+			health.AdviseIfGone(n, areMostSilent),
 		}
 	}
 	return limitTexts(f)

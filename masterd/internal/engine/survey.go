@@ -35,6 +35,9 @@ func isRevocationWaiting(s *state.State, running int64) bool {
 	return slices.ContainsFunc(listQueue(s), func(j *state.Job) bool { return j.ID != running && j.HasOp(revokes) })
 }
 
+// IsRevocationWaiting reports whether this job delays another one that takes access away.
+func (r *Run) IsRevocationWaiting() bool { return isRevocationWaiting(r.State(), r.Job.ID) }
+
 // surveyInQueue runs the survey of a job, if it has one. It stops and returns false as soon as a
 // revocation waits.
 func (r *Runner) surveyInQueue(ctx context.Context, run *Run) (complete bool, err error) {

@@ -14,6 +14,8 @@ type Condition string
 
 // The conditions.
 const (
+	Fork           Condition = "fork"
+	NeedsTrust     Condition = "needs-trust"
 	Evicted        Condition = "evicted"
 	Unreachable    Condition = "unreachable"
 	CannotWrite    Condition = "cannot-write"
@@ -48,7 +50,9 @@ type Description struct {
 
 // descriptions lists the conditions, the worst first. Each has the level that verify gives it.
 var descriptions = []Description{
+	{Fork, finding.Error, "has seen two branches of the candidate map, so revoked access may be back"},
 	{Evicted, finding.Error, "is evicted, but keeps the access of a master candidate"},
+	{NeedsTrust, finding.Error, "refuses the newest map after a long absence"},
 	{Unreachable, finding.Error, "does not answer"},
 	{CannotWrite, finding.Error, "cannot write its SSH keys"},
 	{MasterdDown, finding.Error, "has no working masterd"},

@@ -37,30 +37,34 @@ type Facts struct {
 // Contact is what the master knows of a node. The zero value means that it knows nothing.
 // Each text is one bounded line.
 type Contact struct {
-	Failed  bool   // the last call failed
-	Error   string // why
+	Failed  bool         // the last call failed
+	Error   string       // why
+	Code    cluster.Code // of that error
 	Silence Silence
 	Evicted bool // by root on the master
 
 	// These are from the node's last answer.
-	Version    cluster.Version // of its map; zero: it has not answered
-	Enforced   cluster.Version // the newest map that it was seen to enforce
-	Fresh      bool
-	Applying   bool // it lacks a part of the roster, or is still applying the map
-	Locked     bool
-	NoSSHKey   bool
-	Overruled  bool
-	Release    string // of its noded; empty: not known
-	Unwritable string // why it cannot write root's authorized keys
-	Unenforced string // why it does not enforce all of its map
-	Unstored   string // why it cannot store the map
-	Refusal    string // why its sshd refuses keys of the cluster
-	Denied     string // the people whom its local root denies
-	Readiness  readiness.Node
+	Version       cluster.Version // of its map; zero: it has not answered
+	Enforced      cluster.Version // the newest map that it was seen to enforce
+	Fresh         bool
+	Applying      bool // it lacks a part of the roster, or is still applying the map
+	Locked        bool
+	NoSSHKey      bool
+	Overruled     bool
+	HasFork       bool   // it has evidence of one
+	TooFewAnswers bool   // see rpc.MapAck
+	Release       string // of its noded; empty: not known
+	Unwritable    string // why it cannot write root's authorized keys
+	Unenforced    string // why it does not enforce all of its map
+	Unstored      string // why it cannot store the map
+	Refusal       string // why its sshd refuses keys of the cluster
+	Denied        string // the people whom its local root denies
+	Readiness     readiness.Node
 
 	Clock clocks.Reading // compared with Facts.Now; zero: not known
 
 	Masterd Masterd // of a candidate
+	Disk    string  // why the master itself cannot store raft's log
 	// Unlocking says that the candidate was locked, or its masterd silent, less than a minute ago.
 	// It has no SSH key until a job has given it one.
 	Unlocking bool

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 )
@@ -45,7 +46,9 @@ func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 		case s.Condition == Stale && c.Clock.ExplainsStaleMap(f.State.FeatureLevel, f.readLease()):
 			found.Remedies = []finding.Remedy{awaitClocks}
 		case s.Condition == Unreachable:
-			found.Remedies = append(c.Silence.ListRemedies(n), found.Remedies...)
+			found.Remedies = append(c.Silence.ListRemedies(n), AdviseIfGone(n, f.Contacts[f.State.Master].TooFewAnswers))
+		case s.Condition == NeedsTrust:
+			found.Remedies = []finding.Remedy{finding.RunOnNode(n.Name, "noded trust "+f.State.Head().Hash.String())}
 		}
 		node.Findings = append(node.Findings, found)
 	}
@@ -63,6 +66,10 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		return symptoms{{Condition: NotJoined}}
 	case c.Evicted: // the remedies of other conditions would have root log in to it
 		return symptoms{{Condition: Evicted}}
+	case c.Failed && c.Code == cluster.CodeMapFork:
+		list = symptoms{{Fork, "it refuses the master's maps"}}
+	case c.Failed && (c.Code == cluster.CodeMapUnconfirmed || c.Code == cluster.CodeTrustExpired):
+		list = symptoms{{Condition: NeedsTrust}}
 	case c.Failed:
 		list = symptoms{{Unreachable, ExplainSilence(strings.TrimPrefix(c.Error, string(n.Name)+": "))}}
 	case !f.Leads || c.Version.IsZero():
@@ -80,6 +87,7 @@ func (f *Facts) examineMap(c *Contact) (list symptoms) {
 	list.addIf(behind && recent, Updating, "")
 	list.addIf(behind && !recent, Behind, "")
 	list.addIf(!c.Fresh, Stale, "")
+	list.addIf(c.HasFork, Fork, "")
 	list.addIf(c.Overruled, Overruled, "")
 	return list
 }
@@ -102,6 +110,7 @@ func examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 	}
 	list.addIf(c.Masterd == MasterdUnknown, Unknown, "")
 	list.addIf(c.Masterd == MasterdSilent, MasterdDown, "")
+	list.addIf(c.Disk != "", CannotStore, c.Disk)
 	list.addIf(c.Masterd == MasterdStuck, CannotStore, "its masterd does not store raft's log")
 	list.addIf(c.NoSSHKey && c.Unlocking, Unlocking, "")
 	list.addIf(c.NoSSHKey && !c.Unlocking, NoSSHKey, "")

@@ -26,6 +26,16 @@ func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 	return finding.RunInCluster(FormatOfflineCommand(n)).WithCondition(condition)
 }
 
+// AdviseIfGone returns the remedy for a silent node. While too few nodes have answered since an outage, the
+// others would refuse a map without this voter, and all later ones. So its command is not offered then.
+func AdviseIfGone(n *state.Node, tooFewAnswers bool) finding.Remedy {
+	if n.Voter && tooFewAnswers {
+		return finding.GiveAdvice("set the silent regular nodes and candidates without a vote offline first: " +
+			"after an outage, nodes accept other voters only when half of the online nodes answer").WithCondition("if a voter is gone")
+	}
+	return AdviseOffline(n, "if the machine is gone")
+}
+
 // ListRemedies returns what ends the condition on a node. No command has a word from the node.
 func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	name := safetext.QuoteWord(string(n.Name))
@@ -37,6 +47,14 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	}
 	type list = []finding.Remedy
 	switch c {
+	case Fork:
+		return list{
+			inCluster("if the voters were put back to an older state, to find the removals that you must repeat", "gnt-cluster admin list"),
+			inCluster("and the demotions", "gnt-node list"),
+			inCluster("then, for the further steps", "gnt-cluster verify"),
+		}
+	case NeedsTrust:
+		return list{onNode("with the hash that gnt-cluster map shows", "noded trust HASH")}
 	case Evicted:
 		return list{
 			AdviseOffline(n, "to revoke its keys"),

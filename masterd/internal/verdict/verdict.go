@@ -66,8 +66,16 @@ func groupFindings(list finding.List) finding.List {
 
 // sortFindings puts the most urgent first. The result is never nil, so that JSON has a list.
 func sortFindings(list finding.List) finding.List {
-	slices.SortStableFunc(list, func(a, b finding.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
+	slices.SortStableFunc(list, func(a, b finding.Finding) int { return rankFinding(b) - rankFinding(a) })
 	return append(finding.List{}, list...)
+}
+
+// rankFinding puts a fork above all else, because the master's own state may then be wrong.
+func rankFinding(f finding.Finding) int {
+	if health.Condition(f.Code) == health.Fork {
+		return finding.Error.Rank() + 1
+	}
+	return f.Severity.Rank()
 }
 
 func listRemaining(h *health.Assessment) (list finding.List) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
@@ -126,4 +128,28 @@ func awaitVoteLoss(ctx context.Context, r *engine.Run, node cluster.Name) error 
 	p := ops.Prereq(roles.WrongState, "Node %s has lost its role, but cannot be added again yet: %v", node, err)
 	p.Hint = "leave its machine as it is, and run the same command again"
 	return p
+}
+
+// refillLimit is how long a job waits for the votes of the candidates that it has promoted.
+const refillLimit = 5 * time.Second
+
+// awaitThreeVoters waits until a cluster that has lost one of three voters has three again, if it has
+// enough candidates. If that takes too long, or a revocation waits, the job says that it has not.
+func awaitThreeVoters(ctx context.Context, r *engine.Run) {
+	isSingle := func() bool { return len(r.State().Voters()) == 1 && len(r.State().Candidates()) >= 3 }
+	limited, cancel := slack.WithTimeout(ctx, refillLimit)
+	defer cancel()
+	changed := r.Master.Watch()
+	if !isSingle() {
+		return
+	}
+	for isSingle() && !r.IsRevocationWaiting() && engine.AwaitChannel(limited, changed) == nil {
+		changed = r.Master.Watch()
+	}
+	if !isSingle() {
+		_, _ = r.Master.Republish(limited) // only to wait for the map that lists them
+		return
+	}
+	r.ReportWarning("single-voter", nil, "only the master votes until the other candidates have got their votes; stop no candidate before that",
+		finding.RunInCluster("gnt-node list").WithCondition("to see the voters"))
 }

@@ -91,7 +91,7 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 			if p.Promotes() {
 				defer announcePromotion(r, p)()
 			}
-			return r.Commit(ctx, &left, change.makeCommand)
+			return change.commitChange(ctx, r, &left)
 		}
 		if err != nil {
 			return nil, err
@@ -176,4 +176,13 @@ func listPairs(flags []roles.Flag) [][2]string {
 		out = append(out, f.Pair())
 	}
 	return out
+}
+
+// commitChange commits the change, runs the steps that are left, and waits for voters that it has cost.
+func (c roleChange) commitChange(ctx context.Context, r *engine.Run, left *engine.Checkpoint) (json.RawMessage, error) {
+	result, err := r.Commit(ctx, left, c.makeCommand)
+	if err == nil && len(c.voters) == 1 {
+		awaitThreeVoters(ctx, r)
+	}
+	return result, err
 }

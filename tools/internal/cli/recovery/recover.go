@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/restoreplan"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/clusterwide"
@@ -67,7 +69,7 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 	}
 	if plan.Durable {
 		a.PrintResult("An interrupted recovery is completed: map %s is in force.", plan.Version)
-		return awaitMasterRole(ctx, a, plan)
+		return awaitMasterRole(ctx, a, plan, plan)
 	}
 	printf := a.PrintResult
 	if f.dryRun && !a.AsJSON {
@@ -88,7 +90,7 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 	if err := askNoded(ctx, a, rpc.LocalRecover, rpc.RecoverRequest{Payload: plan.Payload, Signatures: sigs}, &done); err != nil {
 		return err
 	}
-	return awaitMasterRole(ctx, a, done)
+	return awaitMasterRole(ctx, a, plan, done)
 }
 
 // finishDryRecovery checks the keys, if any are given, as the real command does.
@@ -104,15 +106,27 @@ func finishDryRecovery(a *core.App, plan rpc.RecoverReply, keys []ed25519.Privat
 	return nil
 }
 
-// awaitMasterRole waits until this node is master.
-func awaitMasterRole(ctx context.Context, a *core.App, r rpc.RecoverReply) error {
+// awaitMasterRole waits until this node is master, and until the nodes that answered follow it.
+func awaitMasterRole(ctx context.Context, a *core.App, plan, r rpc.RecoverReply) error {
 	for _, p := range r.Problems {
 		a.PrintWarning("problem: %s", p)
 	}
 	if err := clusterwide.AwaitReady(ctx, a); err != nil {
 		return err
 	}
-	return printRecovered(a, "The cluster works again", r)
+	plan.Node, plan.Version, plan.Restore = r.Node, r.Version, &restoreplan.Report{}
+	late := awaitFollowers(ctx, a, plan)
+	if len(late) == 0 {
+		return printRecovered(a, "The cluster works again", r)
+	}
+	warnOfNotFollowing(a, "does not follow", &restoreplan.Report{NotFollowing: late})
+	for _, name := range slices.Sorted(maps.Keys(late)) {
+		r.Problems = append(r.Problems, fmt.Sprintf("%s does not follow: %s", name, late[name]))
+	}
+	if err := printRecovered(a, "The cluster is recovered", r); err != nil {
+		return err
+	}
+	return &core.ExitError{Code: core.ExitPending, Text: "Not all nodes that answered follow the recovered cluster; gnt-cluster status says what to do."}
 }
 
 // printRecovered prints the result of a recovery or a restore.

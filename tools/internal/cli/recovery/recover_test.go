@@ -1,14 +1,24 @@
 package recovery
 
 import (
+	"context"
 	"crypto/ed25519"
+	"errors"
+	"fmt"
 	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/paths"
 	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
 )
 
@@ -54,6 +64,45 @@ func TestRecoveryWarnsScriptsToo(t *testing.T) {
 	for _, want := range []string{"locked, not lost: node1.", "newer map than 1.5: node2\n", "--rapi-may-promote=yes"} {
 		if !strings.Contains(stderr.String(), want) {
 			t.Errorf("it does not say %q:\n%s", want, &stderr)
+		}
+	}
+}
+
+// TestRecoverWaitsForFollowers: node2 follows, node3 has answered but needs noded trust, and node4 is down.
+func TestRecoverWaitsForFollowers(t *testing.T) {
+	at := paths.Layout{Root: t.TempDir()}
+	if err := os.MkdirAll(filepath.Dir(at.MasterdSock()), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(filepath.Dir(at.MasterdSock())) // the whole path may be too long for a socket
+	socket, err := net.Listen("unix", filepath.Base(at.MasterdSock()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, endWait := context.WithCancel(t.Context())
+	defer endWait()
+	var readings atomic.Int32
+	master := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/2/map" && readings.Add(1) == 2 {
+			endWait()
+		}
+		fmt.Fprint(w, `{"rolekey": {"ready": true}, "nodes": [{"name": "node2", "epoch": 2}, {"name": "node3", "epoch": 1}]}`)
+	})}
+	go master.Serve(socket)
+	defer master.Close()
+
+	var out strings.Builder
+	a, old := &core.App{Out: &out, Err: &out, Notes: &out, Client: apiclient.New(at)}, cluster.Version{Epoch: 1, Version: 5}
+	plan := rpc.RecoverReply{Nodes: []rpc.RecoverNode{{Name: "node2", Version: old}, {Name: "node3", Version: old}, {Name: "node4"}}}
+	var done rpc.RecoverReply
+	done.Node, done.Version = "node1", cluster.Version{Epoch: 2, Version: 1}
+	exit, _ := errors.AsType[*core.ExitError](awaitMasterRole(ctx, a, plan, done))
+	if exit == nil || exit.Code != core.ExitPending {
+		t.Errorf("it ends with %v", exit)
+	}
+	for text, want := range map[string]bool{"node2": false, "node3": true, "node4": false, "works again": false} {
+		if strings.Contains(out.String(), text) != want {
+			t.Errorf("%q in the output: want %v:\n%s", text, want, &out)
 		}
 	}
 }
