@@ -102,7 +102,7 @@ cross: ## Check that the program builds for 32-bit ARM.
 SIZES ?= 100 200 1000 2000 4000
 RENEWALS ?= 100 1000
 
-.PHONY: bench chaos chaos-release scale soak
+.PHONY: bench chaos chaos-release scale soak sweep
 bench: ## Measure speed and memory, also beside Ganeti and Ansible; PARTS=removal,roles selects parts.
 	@$(GOSETTINGS) $(GO) run ./tests/bench -only '$(PARTS)'
 
@@ -111,6 +111,9 @@ chaos: ## Run random commands and faults for SECONDS, or those of one SEED; ONLY
 
 chaos-release: ## As root, check that make chaos catches the known faults of releases 0.2.0 and 0.3.0.
 	@$(GOSETTINGS) ROLEKEY_CHAOS_RELEASE=0.2.0 $(GO) test -count=1 -timeout 30m -v -run TestReleaseIsCaught ./tests/chaos
+
+sweep: ## Cause faults at every step of every operation in virtual time; PART=1/4 selects a part.
+	$(GOSETTINGS) ROLEKEY_SWEEP='$(or $(PART),1/1)' $(GO) test -count=1 -timeout 6h -run TestG11Sweep -v ./tests/vcluster
 
 scale: ## Measure clusters of SIZES and renewals of RENEWALS nodes in virtual time.
 	$(GOSETTINGS) ROLEKEY_SCALE='$(SIZES)' ROLEKEY_SCALE_RENEWAL='$(RENEWALS)' ROLEKEY_SCALE_FILE=results.json \

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -40,7 +41,7 @@ type machines struct {
 	nodes []Node
 }
 
-var machineFaults = []FaultKind{Kill, Kill, Stop, Stop, Cut, OneWay, Loss, Full, ReadOnly, Hung, Restore}
+var machineFaults = []FaultKind{Kill, Kill, Stop, Stop, Cut, OneWay, Loss, Full, ReadOnly, Hung, Restore, KillNoded}
 
 func newMachines(ctx context.Context, c *lab.Cluster) (*machines, error) {
 	m := &machines{Cluster: c, ctx: ctx, start: time.Now()}
@@ -148,19 +149,23 @@ func (m *machines) cut(f Fault, verb string) error {
 
 // Heal implements World.
 func (m *machines) Heal() {
-	g, _ := errgroup.WithContext(m.ctx)
+	var all sync.WaitGroup
 	for i := range m.nodes {
-		n := m.name(i)
-		g.Go(func() error {
-			return errors.Join(
-				m.Signal(m.ctx, n, lab.All, syscall.SIGCONT),
-				m.sh(n, "rm -f /var/lib/rolekey/fill; nft delete table inet loss; ip route flush dev pit0; ip -6 route flush dev pit0; true"),
-				m.mended(n),
-				m.Start(m.ctx, n),
-			)
+		all.Go(func() {
+			m.healNode(i)
+			_ = m.sh(m.name(i), "ip route flush dev pit0; ip -6 route flush dev pit0")
 		})
 	}
-	_ = g.Wait() // Check tells what is wrong
+	all.Wait()
+}
+
+// healNode implements nodeHealer. Check tells what it could not mend.
+func (m *machines) healNode(node int) {
+	n := m.name(node)
+	_ = m.Signal(m.ctx, n, lab.All, syscall.SIGCONT)
+	_ = m.sh(n, "rm -f /var/lib/rolekey/fill; nft delete table inet loss")
+	_ = m.mended(n)
+	_ = m.Start(m.ctx, n)
 }
 
 // Check implements World: there is one master, and all nodes confirmed its map.

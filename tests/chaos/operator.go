@@ -52,6 +52,11 @@ func Play(ctx context.Context, p *Plan, s Script, site Site) (*Run, error) {
 	if _, old := site.(Release); old {
 		return r, nil
 	}
+	if s.Random {
+		if err := o.demandRemoval(ctx); err != nil {
+			return r, fmt.Errorf("a majority of the voters is healthy, and a removal fails: %w", err)
+		}
+	}
 	if err := o.closeAll(ctx); err != nil || !s.Scopes {
 		return r, err
 	}

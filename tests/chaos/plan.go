@@ -7,7 +7,7 @@ import (
 )
 
 // Plan describes a run. The same plan leads to the same commands and faults, but their order in time
-// also depends on the scheduler, on maps and on cryptographic keys.
+// also depends on the scheduler and on maps.
 type Plan struct {
 	Seed    uint64
 	Nodes   int
@@ -38,6 +38,9 @@ const (
 
 	KillNoded    FaultKind = "kill -9 of noded" // sshd and its connections go on
 	KeysReadOnly FaultKind = "read-only key files"
+
+	blackout  FaultKind = "power failure of all nodes"
+	slowSyncs FaultKind = "slow syncs"
 )
 
 // Fault is one fault.
@@ -61,7 +64,7 @@ func NewPlan(seed uint64, length time.Duration, faults []FaultKind) *Plan {
 	p := &Plan{Seed: seed, Length: length, Faults: faults, Rest: time.Second}
 	r := p.dice(0)
 	p.Nodes, p.Clients = 4+r.IntN(3), 2+r.IntN(3)
-	p.Pool = []int{1, 1, 3}[r.IntN(3)]
+	p.Pool = []int{1, 2, 3, 3, 5}[r.IntN(5)]
 	p.Readds = r.IntN(2) == 0
 	return p
 }

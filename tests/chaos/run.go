@@ -36,6 +36,7 @@ type Run struct {
 	left     bool       // it has left
 
 	restored []restored
+	active   []activeFault
 }
 
 func newRun(ctx context.Context, p *Plan, w World) *Run {
@@ -63,6 +64,11 @@ func Carry(ctx context.Context, p *Plan, w World) (*Run, error) {
 	r.disturb(ctx)
 	clients.Wait()
 	r.thief.wait()
+	err := root.demandProgress(ctx)
+	r.endFaults(func(activeFault) bool { return true })
+	if err != nil {
+		return r, fmt.Errorf("a majority of the voters is healthy, and a removal fails: %w", err)
+	}
 	return r, root.finish(ctx)
 }
 
@@ -153,25 +159,15 @@ func (r *Run) within(limit time.Duration, try func() error) error {
 
 // disturb causes the faults, and copies and tries keys meanwhile.
 func (r *Run) disturb(ctx context.Context) {
-	type ending struct {
-		at  time.Duration
-		end func()
-	}
-	var running []ending
 	dice, next := r.plan.dice(actorFaults), time.Duration(0)
 	for r.world.Now() < r.plan.Length && ctx.Err() == nil {
 		now := r.world.Now()
-		running = slices.DeleteFunc(running, func(e ending) bool {
-			if now >= e.at {
-				e.end()
-			}
-			return now >= e.at
-		})
+		r.endFaults(func(f activeFault) bool { return now >= f.until })
 		if now >= next && len(r.plan.Faults) > 0 {
 			f := r.plan.fault(dice)
 			if end := r.inflict(ctx, f); end != nil {
 				r.record.note(fmt.Sprintf("%9.3f %s", now.Seconds(), f), "faults")
-				running = append(running, ending{now + f.For, end})
+				r.active = append(r.active, activeFault{f, now + f.For, end})
 			} else {
 				r.record.note(fmt.Sprintf("%9.3f %s: this machine cannot cause it", now.Seconds(), f), "faults left out")
 			}
@@ -184,9 +180,7 @@ func (r *Run) disturb(ctx context.Context) {
 		}
 		r.world.Pause(time.Duration(50+dice.IntN(200)) * time.Millisecond)
 	}
-	for _, e := range running {
-		e.end()
-	}
+	r.healMajority()
 }
 
 func (r *Run) inflict(ctx context.Context, f Fault) (end func()) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -29,7 +30,7 @@ type virtual struct {
 }
 
 // Faults in virtual time. To its peers, a stopped node is like one that is cut off.
-var virtualFaults = []FaultKind{Kill, Kill, Reboot, Cut, Cut, OneWay, Loss, Full, ReadOnly, Hung, Restore, Clock}
+var virtualFaults = []FaultKind{Kill, Kill, Reboot, Cut, Cut, OneWay, Loss, Full, ReadOnly, Hung, Restore, Clock, KillNoded, blackout, slowSyncs}
 
 func newVirtual(c *vcluster.Cluster) *virtual {
 	v := &virtual{c: c, start: time.Now(), blocked: map[[2]netip.Addr]int{}}
@@ -59,7 +60,17 @@ func (v *virtual) Inflict(f Fault) func() {
 		return func() {}
 	}
 	switch f.Kind {
-	case Kill, KillNoded:
+	case KillNoded:
+		return n.StopNoded()
+	case blackout:
+		running := v.c.Up()
+		v.c.CutPower(running...)
+		for _, n := range running {
+			n.Start()
+		}
+	case slowSyncs:
+		return n.SlowSyncs(time.Duration(f.Size * float64(time.Second)))
+	case Kill:
 		n.Crash()
 		return func() { up(n) }
 	case Reboot:
@@ -169,6 +180,7 @@ func TestVirtual(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	seeds(t, "TestVirtual", 2, func(t *testing.T, seed uint64) (r *Run, err error) {
 		p := NewPlan(seed, 30*time.Second, virtualFaults)
+		cryptotest.SetGlobalRandom(t, seed)
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(24 * time.Hour) // it begins with the year 2000, and maps have no earlier time
 			c := vcluster.New(t, p.Nodes, vcluster.Options{Pool: p.Pool, SmallDisks: true})

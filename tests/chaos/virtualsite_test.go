@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -25,6 +26,7 @@ type virtualSite struct {
 
 // playVirtual carries out a script in virtual time.
 func playVirtual(t *testing.T, p *Plan, s Script) (r *Run, err error) {
+	cryptotest.SetGlobalRandom(t, p.Seed)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(24 * time.Hour) // it begins with the year 2000, and maps have no earlier time
 		owner := newIdentity(t)

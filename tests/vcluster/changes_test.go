@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"testing"
-	"time"
 
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
@@ -27,7 +26,7 @@ func pool(n int) Change { return Change{ID: opcode.ClusterSetParams, Pool: n} }
 // manySteps are changes of a cluster with five nodes. The first three are candidates.
 var manySteps = []manyStep{
 	{
-		name:   "offline, and another in its place",
+		name:   "offline",
 		inCI:   true,
 		change: func(c *Cluster) Change { return Offline(c.other(), true) },
 		reached: func(_ *Cluster, st *state.State) error {
@@ -35,7 +34,7 @@ var manySteps = []manyStep{
 		},
 	},
 	{
-		name:    "online, and a candidate again",
+		name:    "online",
 		inCI:    true,
 		prepare: func(c *Cluster) { c.Must(Offline(c.other(), true)); c.Settle() },
 		change: func(c *Cluster) Change {
@@ -54,7 +53,7 @@ var manySteps = []manyStep{
 		},
 	},
 	{
-		name: "drained, and another in its place",
+		name: "drain",
 		change: func(c *Cluster) Change {
 			return Change{ID: opcode.NodeSetParams, Node: string(c.other().Name), Drained: new(true), AutoPromote: true}
 		},
@@ -63,14 +62,14 @@ var manySteps = []manyStep{
 		},
 	},
 	{
-		name:   "a larger pool",
+		name:   "pool",
 		change: func(*Cluster) Change { return pool(5) },
 		reached: func(_ *Cluster, st *state.State) error {
 			return counts(st, 5, func(*state.Node) bool { return st.Params.CandidatePoolSize == 5 }, 5)
 		},
 	},
 	{
-		name:   "removed, and another in its place",
+		name:   "remove",
 		inCI:   true,
 		change: func(c *Cluster) Change { return Remove(c.other()) },
 		reached: func(_ *Cluster, st *state.State) error {
@@ -78,7 +77,7 @@ var manySteps = []manyStep{
 		},
 	},
 	{
-		name: "renamed",
+		name: "rename",
 		change: func(c *Cluster) Change {
 			return Change{ID: opcode.NodeRename, Node: c.other().ID.String(), NewName: "web.vc.test"}
 		},
@@ -87,7 +86,7 @@ var manySteps = []manyStep{
 		},
 	},
 	{
-		name: "a second address",
+		name: "address",
 		change: func(c *Cluster) Change {
 			n := c.other()
 			return Change{ID: opcode.NodeSetParams, Node: n.ID.String(), Addresses: []netip.Addr{n.Addr, elsewhere(n)}, Force: true}
@@ -97,7 +96,7 @@ var manySteps = []manyStep{
 		},
 	},
 	{
-		name:   "about to be added again",
+		name:   "readd",
 		change: func(c *Cluster) Change { return Change{ID: opcode.NodeReadd, Node: c.other().ID.String()} },
 		reached: func(_ *Cluster, st *state.State) error {
 			return counts(st, 2, func(n *state.Node) bool { return n.Flags.Offline }, 1)
@@ -119,28 +118,8 @@ func counts(st *state.State, candidates int, kind func(*state.Node) bool, want i
 	return nil
 }
 
-// TestG7EveryChange disturbs the master during each change that has several steps. A
-// committed change is always completed, by whichever node is then master.
-func TestG7EveryChange(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	for _, s := range manySteps {
-		for what, disturb := range disturbances {
-			t.Run(s.name+"/"+what, func(t *testing.T) {
-				suite.KeepInCI(t, s.inCI && what == "crash")
-				for k := 0; k < 1 || every && k < 40; k++ {
-					after := time.Duration(NewRand(t).IntN(40)) * step
-					if every {
-						after = time.Duration(k) * step
-					}
-					Run(t, 5, Options{}, func(_ *testing.T, c *Cluster) { c.disturbMaster(s, after, disturb) })
-				}
-			})
-		}
-	}
-}
-
 // TestChangeOfAnElectedNode repeats each change of a node after that node has become the master,
-// which elections in TestG7EveryChange cause only sometimes.
+// which elections in TestG11Sweep cause only sometimes.
 func TestChangeOfAnElectedNode(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, s := range manySteps {
@@ -161,39 +140,6 @@ func TestChangeOfAnElectedNode(t *testing.T) {
 				c.must(s.reached(c, st))
 			})
 		})
-	}
-}
-
-// disturbMaster makes the change, and disturbs the master after the given time.
-func (c *Cluster) disturbMaster(s manyStep, after time.Duration, disturb func(*Cluster, *Node)) {
-	c.t.Helper()
-	if s.prepare != nil {
-		s.prepare(c)
-	}
-	change, master := s.change(c), c.Master()
-	daemon, first := master.Masterd(), c.nextJob()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_, _ = c.submit(daemon, change) // the master may die before it answers
-	}()
-	c.Pass(after)
-	disturb(c, master)
-	<-ended
-	what := fmt.Sprintf("%s, %v after the request", s.name, after)
-	c.settled(what)
-	st, err := c.State()
-	c.must(err)
-	if st.Jobs[first] == nil { // the job is not in the log, so the client got no promise
-		c.again(what, change)
-	} else if j := c.Job(first); j.Status != state.JobSuccess {
-		c.again(what, change)
-	}
-	c.settled(what + ", in the end")
-	st, err = c.State()
-	c.must(err)
-	if err := s.reached(c, st); err != nil {
-		c.t.Errorf("%s: %v", what, err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -98,6 +99,7 @@ type Cluster struct {
 // then checks that nothing is left half done.
 func Run(t *testing.T, n int, o Options, scenario func(t *testing.T, c *Cluster)) {
 	t.Helper()
+	cryptotest.SetGlobalRandom(t, NewRand(t).Uint64()) // UUIDs decide who asks for votes first
 	synctest.Test(t, func(t *testing.T) {
 		c := New(t, n, o)
 		scenario(t, c)
@@ -187,6 +189,7 @@ func (c *Cluster) close() {
 	c.inner.Close()
 	for _, n := range c.Nodes {
 		n.local.Close()
+		pageCaches.Delete(n.at.Root)
 	}
 	if c.opts.realTime {
 		return

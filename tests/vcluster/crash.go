@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 
 	"rolekey/internal/paths"
 )
@@ -31,20 +34,30 @@ func (n *Node) Stop() { n.stop() }
 // do during their shutdown reaches the disk or the network.
 func (n *Node) Crash() {
 	n.c.t.Helper()
-	if n.run == nil {
-		n.c.t.Fatalf("%s is down already", n.Short())
-	}
-	n.c.awaitIdle()
-	n.c.must(n.small.prepared(func() error {
-		old := n.at.Root
+	n.c.crashNodes(n)
+}
+
+func (c *Cluster) crashNodes(nodes ...*Node) {
+	c.t.Helper()
+	c.awaitIdle()
+	old := map[*Node]string{}
+	for _, n := range nodes {
+		if n.run == nil {
+			c.t.Fatalf("%s is down already", n.Short())
+		}
+		old[n] = n.at.Root
 		n.newRoot()
-		n.c.must(copyTree(old, n.at.Root))
+		c.must(n.small.prepared(func() error { return copyTree(old[n], n.at.Root) }))
+	}
+	for _, n := range nodes {
 		n.socks.host.Stop() // first, so that no command gets an answer that the disk does not know
 		n.Host.Stop()
 		close(*n.killed.Load())
+	}
+	for _, n := range nodes {
 		n.stop()
-		return os.RemoveAll(old)
-	}))
+		c.must(n.small.prepared(func() error { return os.RemoveAll(old[n]) }))
+	}
 }
 
 // Restart crashes the node and starts it again at once.
@@ -55,19 +68,17 @@ func (n *Node) Restart() {
 }
 
 // PowerOff is a crash that other nodes do not notice: the node is cut off first, and
-// remains so until Heal. It loses what is in memory.
+// remains so until Heal. It loses its memory and what it has not synced.
 func (n *Node) PowerOff() {
 	n.c.t.Helper()
 	n.c.Partition(n)
-	n.Crash()
-	n.loseMemory()
+	n.c.CutPower(n)
 }
 
-// Reboot restarts the machine. Everything in memory is lost.
+// Reboot cuts the power of the machine, and starts it again.
 func (n *Node) Reboot() {
 	n.c.t.Helper()
-	n.Crash()
-	n.loseMemory()
+	n.c.CutPower(n)
 	n.Start()
 }
 
@@ -114,6 +125,7 @@ func (n *Node) PutBack(backup string) {
 		n.c.must(os.RemoveAll(n.at.LogDir()))
 		n.c.must(os.Rename(logs, n.at.LogDir()))
 		n.loseMemory()
+		n.cache.takeDirty()
 		return os.RemoveAll(old)
 	}))
 }
@@ -175,8 +187,8 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Chmod(info.Mode().Perm()), out.Close()); err != nil {
+	_, err = io.Copy(out, io.NewSectionReader(in, 0, findEndOfData(in)))
+	if err = errors.Join(err, out.Truncate(info.Size()), out.Chmod(info.Mode().Perm()), out.Close()); err != nil {
 		return err
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
@@ -185,4 +197,17 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 		}
 	}
 	return os.Chtimes(to, info.ModTime(), info.ModTime())
+}
+
+// findEndOfData returns where the last hole of a file begins. That hole is nearly all of raft's database.
+func findEndOfData(f *os.File) (end int64) {
+	for {
+		data, err := f.Seek(end, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			return end
+		}
+		if end, _ = f.Seek(data, unix.SEEK_HOLE); err != nil || end <= data {
+			return math.MaxInt64 // the file system does not tell
+		}
+	}
 }

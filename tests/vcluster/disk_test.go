@@ -25,14 +25,13 @@ func TestG3RestoredDisk(t *testing.T) {
 		n.Crash()
 		n.RestoreMasterd(backup)
 		n.Start()
-		c.Await(Limit, func() error { return n.said("restored or cloned") })
+		c.Await(Limit, n.checkStoppedAsCopy)
 		c.Pass(2 * c.opts.Lease)
 		loot := c.Master().Steal()
 		c.Refused("a signature of the restored copy", loot.Call(n, rpc.Masterd, rpc.MethodSign, "", rpc.SignRequest{}, nil), cluster.CodeUnavailable)
 		c.Must(Candidate(c.Node(4), true))
 		c.Must(Candidate(n, false))
 		c.Await(Limit, n.clean)
-		c.Pass(2 * restartPause) // masterd ended and was started again
 		c.Must(Candidate(n, true))
 		c.Settle()
 	})
@@ -52,7 +51,7 @@ func TestG3RestoredMaster(t *testing.T) {
 		old.RestoreMasterd(backup)
 		c.Heal()
 		old.Start()
-		c.Await(Limit, func() error { return old.said("restored or cloned") })
+		c.Await(Limit, old.checkStoppedAsCopy)
 		if m := c.Master(); m == old {
 			t.Error("the restored copy is master")
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -66,6 +67,22 @@ func (n *Node) Hangs() (free func()) {
 	})
 }
 
+// SlowSyncs makes each sync of the node's raft take a time. A write has two, and one write runs at a
+// time. The returned function ends that.
+func (n *Node) SlowSyncs(each time.Duration) (end func()) {
+	writer := make(chan struct{}, 1)
+	n.disk.Store(new(func() error {
+		writer <- struct{}{}
+		defer func() { <-writer }()
+		select {
+		case <-time.After(2 * each):
+		case <-*n.killed.Load():
+		}
+		return nil
+	}))
+	return func() { n.disk.Store(nil) }
+}
+
 // Reinstall gives a node that is down the disk of a newly installed machine.
 func (n *Node) Reinstall() {
 	n.c.t.Helper()
@@ -73,6 +90,7 @@ func (n *Node) Reinstall() {
 		n.c.t.Fatalf("%s runs", n.Short())
 	}
 	n.newRoot()
+	n.cache.takeDirty()
 	n.prepare()
 }
 

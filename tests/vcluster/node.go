@@ -56,6 +56,7 @@ type Node struct {
 	local  *rpc.LocalClient
 	socket string // of noded
 	files  fileTimes
+	cache  pageCache
 	fault  func(step string) error       // returns an error if masterd's recovery must fail before a step; nil: no faults
 	disk   atomic.Pointer[func() error]  // makes writes of raft fail or block; nil: no faults
 	killed atomic.Pointer[chan struct{}] // closed by a crash of the running daemons
@@ -74,6 +75,7 @@ type life struct {
 	masterd    *masterd.Daemon
 	noded      *noded.Daemon
 	endMasterd func() (start func()) // see StopMasterd
+	endNoded   func() (start func()) // see StopNoded
 	kick       context.CancelFunc    // ends only noded, which is then started again
 	exits      []error               // of daemons that ended by themselves
 }
@@ -82,7 +84,7 @@ func (c *Cluster) newNode(i int) *Node {
 	addr := netip.AddrFrom4([4]byte{10, 77, 0, byte(i)})
 	n := &Node{
 		Name: cluster.Name(fmt.Sprintf("node%d.vc.test", i)), Addr: addr, c: c, Host: c.Net.Host(addr),
-		socks: newSockets(c.inner.Host(addr)), clock: newMachineClocks(),
+		socks: newSockets(c.inner.Host(addr)), clock: newMachineClocks(), cache: pageCache{dirty: map[string]dirtyFile{}},
 	}
 	n.local = rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) { return n.socks.dial(ctx, n.socket) })
 	if c.opts.SmallDisks && os.Geteuid() == 0 {
@@ -120,12 +122,14 @@ func (n *Node) KnownHosts() (string, error) {
 
 // newRoot moves the node to a new folder.
 func (n *Node) newRoot() {
+	pageCaches.Delete(n.at.Root)
 	n.lives++
 	dir := n.c.dir
 	if n.small != nil {
 		dir = n.small.dir
 	}
 	n.at = paths.Layout{Root: filepath.Join(dir, fmt.Sprintf("%s.%d", n.Short(), n.lives))}
+	pageCaches.Store(n.at.Root, &n.cache)
 }
 
 // Paths returns the current paths of the node's files. A crash changes them.
@@ -233,8 +237,14 @@ func (n *Node) Start() {
 	l := &life{cancel: cancel}
 	n.run = l
 	n.killed.Store(new(make(chan struct{})))
-	log := n.c.logs.of(n.Short())
-	l.supervise(ctx, log, "noded", func(ctx context.Context) error {
+	n.startNoded(ctx, l)
+	n.startMasterd(ctx, l)
+}
+
+// startNoded runs noded until ctx ends, or until StopNoded.
+func (n *Node) startNoded(whole context.Context, l *life) {
+	ctx, cancel := context.WithCancel(whole)
+	ended := l.supervise(ctx, n.c.logs.of(n.Short()), "noded", func(ctx context.Context) error {
 		ctx, kick := context.WithCancel(ctx)
 		defer kick()
 		l.mu.Lock()
@@ -250,8 +260,20 @@ func (n *Node) Start() {
 		defer l.ready.Store(false)
 		return d.Run(ctx, func() { l.ready.Store(true) })
 	})
-	n.startMasterd(ctx, l)
+	l.endNoded = func() func() {
+		isRunning := ctx.Err() == nil
+		cancel()
+		<-ended
+		return func() {
+			if isRunning && n.run == l {
+				n.startNoded(whole, l)
+			}
+		}
+	}
 }
+
+// StopNoded ends noded alone. The returned function starts it again, unless the node has crashed since.
+func (n *Node) StopNoded() (start func()) { return n.run.endNoded() }
 
 // startMasterd runs masterd until ctx ends, or until StopMasterd.
 func (n *Node) startMasterd(whole context.Context, l *life) {
@@ -273,9 +295,11 @@ func (n *Node) startMasterd(whole context.Context, l *life) {
 // StopMasterd ends masterd alone. The returned function starts it again.
 func (n *Node) StopMasterd() (start func()) { return n.run.endMasterd() }
 
-// supervise runs a daemon until ctx ends, and restarts it when it fails.
-func (l *life) supervise(ctx context.Context, log *zap.Logger, name string, run func(context.Context) error) {
+// supervise runs a daemon until ctx ends, and restarts it when it fails. It closes the channel at the end.
+func (l *life) supervise(ctx context.Context, log *zap.Logger, name string, run func(context.Context) error) <-chan struct{} {
+	ended := make(chan struct{})
 	l.ended.Go(func() {
+		defer close(ended)
 		for {
 			err := run(ctx)
 			if ctx.Err() != nil {
@@ -292,6 +316,7 @@ func (l *life) supervise(ctx context.Context, log *zap.Logger, name string, run 
 			}
 		}
 	})
+	return ended
 }
 
 // Masterd returns the node's masterd, or nil while the node is down.

@@ -3,7 +3,6 @@ package vcluster
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -127,32 +126,6 @@ func inTheMidst(t *testing.T, c *Cluster, r listed, moments int, happen func(c *
 		c.Settle()
 		if back := r.now(c); j.Status == state.JobCanceled && c.none(before, func() []cluster.Digest { return back }) == nil {
 			t.Errorf("%s: it did not go back", what)
-		}
-	}
-}
-
-// TestG7RenewalAndCrash: after faults on the master or on another node during a renewal, the
-// job ends successfully. Everything old is removed from map, roster and disk, and no prepared
-// key is left.
-func TestG7RenewalAndCrash(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	happens := maps.Clone(disturbances)
-	happens["pause"] = pause
-	happens["failover"] = func(c *Cluster, n *Node) {
-		if n == c.Master() {
-			n = c.other()
-		}
-		_, err := n.failover("")
-		c.must(err)
-	}
-	for name, r := range everyRenewal {
-		for what, disturb := range happens {
-			t.Run(name+"/"+what, func(t *testing.T) {
-				suite.KeepInCI(t, name == "all" && what == "crash" || name == "authority" && (what == "partition" || what == "failover"))
-				Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-					inTheMidst(t, c, r, 2, func(c *Cluster, n *Node, _ int64) { disturb(c, n) }, state.JobSuccess)
-				})
-			})
 		}
 	}
 }

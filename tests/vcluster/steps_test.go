@@ -1,12 +1,9 @@
 package vcluster
 
 import (
-	"fmt"
 	"os"
-	"testing"
 	"time"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
 
@@ -43,99 +40,6 @@ var disturbances = map[string]func(c *Cluster, n *Node){
 		c.Heal()
 		n.Start()
 	},
-}
-
-// TestG7EveryStep disturbs promotions and demotions at every message, on the master, on
-// the changed node and on a voter. The cluster always reaches the committed state by
-// itself, and repeating the command completes the change.
-func TestG7EveryStep(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	for _, who := range []string{"master", "target", "voter"} {
-		for what, disturb := range disturbances {
-			t.Run(who+"/"+what, func(t *testing.T) {
-				suite.KeepInCI(t, what == "crash" || who == "master" && what == "partition")
-				Run(t, 4, Options{}, func(_ *testing.T, c *Cluster) { everyStep(c, who, disturb) })
-			})
-		}
-	}
-}
-
-// TestG7EveryStepOfAVoter demotes and promotes one of three voters. For a while the map
-// then has one voter, while raft still has three.
-func TestG7EveryStepOfAVoter(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	for what, disturb := range disturbances {
-		t.Run(what, func(t *testing.T) {
-			suite.KeepInCI(t, what == "power")
-			Run(t, 3, Options{Pool: 1}, func(_ *testing.T, c *Cluster) {
-				for _, n := range c.Nodes[1:] {
-					c.Must(Candidate(n, true))
-				}
-				c.Settle()
-				c.eachMoment(func() *Node { return c.other() }, "master", disturb)
-			})
-		})
-	}
-}
-
-func everyStep(c *Cluster, who string, disturb func(*Cluster, *Node)) {
-	c.eachMoment(func() *Node { return c.Node(4) }, who, disturb)
-}
-
-// eachMoment causes faults at each moment of promotions and demotions of a node.
-func (c *Cluster) eachMoment(choose func() *Node, who string, disturb func(*Cluster, *Node)) {
-	c.t.Helper()
-	for _, on := range []bool{true, false} {
-		next := 0
-		for over := false; !over; next++ {
-			k := next
-			if !every {
-				k = c.rand.IntN(moments[on])
-				over = true
-			}
-			target := choose()
-			c.Must(Candidate(target, !on))
-			c.Settle()
-			over = c.disturbed(target, on, time.Duration(k)*step, who, disturb) || over
-			if c.Master() != target {
-				c.Must(Candidate(target, true))
-				c.Settle()
-			}
-		}
-	}
-}
-
-// disturbed makes one change, causes a fault after the given time, and reports whether the
-// change had ended by then.
-func (c *Cluster) disturbed(target *Node, on bool, after time.Duration, who string, disturb func(*Cluster, *Node)) (over bool) {
-	c.t.Helper()
-	master := c.Master()
-	type submitted struct {
-		id  int64
-		err error
-	}
-	done := make(chan submitted, 1)
-	daemon, first := master.Masterd(), c.nextJob()
-	go func() {
-		id, err := c.submit(daemon, Candidate(target, on))
-		done <- submitted{id, err}
-	}()
-	c.Pass(after)
-	st, err := daemon.State()
-	c.must(err)
-	over = st.Jobs[first] != nil && st.Jobs[first].Status.Ended()
-	what := fmt.Sprintf("candidate=%t, %v after the request", on, after)
-	disturb(c, c.pick(who, master, target))
-	c.settled(what)
-	if s := <-done; s.err == nil {
-		c.agrees(what, s.id, target, on)
-	}
-	if c.Master() == target { // the election chose it
-		c.moveMaster(what)
-	}
-	c.Must(Candidate(target, on))
-	c.settled(what + ", and again")
-	return over
 }
 
 func (c *Cluster) settled(what string) {

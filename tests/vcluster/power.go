@@ -1,0 +1,89 @@
+package vcluster
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"rolekey/internal/atomicfile"
+)
+
+// writeback is the time after which the kernel has written a file by itself.
+const writeback = 30 * time.Second
+
+// pageCache records the files of a node that are written and not synced. Deletions and raft's
+// database count as synced at once.
+type pageCache struct {
+	mu    sync.Mutex
+	dirty map[string]dirtyFile // by the path below the root
+}
+
+type dirtyFile struct {
+	since  time.Time
+	before []byte // what the disk has; nil: nothing
+}
+
+// pageCaches has the *pageCache of each root folder in use.
+var pageCaches sync.Map
+
+func init() { atomicfile.Observer = noteWrite }
+
+func noteWrite(path string, synced bool) {
+	for root := path; root != filepath.Dir(root); root = filepath.Dir(root) {
+		if found, ok := pageCaches.Load(root); ok {
+			found.(*pageCache).noteWrite(root, strings.TrimPrefix(path, root), synced)
+			return
+		}
+	}
+}
+
+func (p *pageCache) noteWrite(root, name string, synced bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if synced {
+		delete(p.dirty, name)
+	} else if time.Since(p.dirty[name].since) > writeback {
+		before, _ := os.ReadFile(root + name) // it may not exist
+		p.dirty[name] = dirtyFile{time.Now(), before}
+	}
+}
+
+// takeDirty returns the files that are not synced, and forgets them.
+func (p *pageCache) takeDirty() (dirty map[string]dirtyFile) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	dirty, p.dirty = p.dirty, map[string]dirtyFile{}
+	return dirty
+}
+
+// loseUnsynced gives the files that were not synced their earlier content. New ones are empty.
+func (n *Node) loseUnsynced() {
+	n.c.must(n.small.prepared(func() error {
+		for name, f := range n.cache.takeDirty() {
+			if path := n.at.Root + name; time.Since(f.since) <= writeback && atomicfile.Exists(path) {
+				n.c.must(os.WriteFile(path, f.before, 0o600))
+			}
+		}
+		return nil
+	}))
+}
+
+// SyncDisks has the effect of sync(1) on all nodes.
+func (c *Cluster) SyncDisks() {
+	c.awaitIdle()
+	for _, n := range c.Nodes {
+		n.cache.takeDirty()
+	}
+}
+
+// CutPower ends the nodes at the same moment. They lose their memory and what they have not synced.
+func (c *Cluster) CutPower(nodes ...*Node) {
+	c.t.Helper()
+	c.crashNodes(nodes...)
+	for _, n := range nodes {
+		n.loseMemory()
+		n.loseUnsynced()
+	}
+}

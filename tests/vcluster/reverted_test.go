@@ -1,0 +1,97 @@
+package vcluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"filippo.io/age"
+
+	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
+	"rolekey/rpc"
+)
+
+// checkStoppedAsCopy returns an error unless masterd runs, and refuses to work because its disk is outdated.
+func (n *Node) checkStoppedAsCopy() error {
+	if err := n.ready(); err == nil || !strings.Contains(err.Error(), "restored or cloned") {
+		return fmt.Errorf("%s says: %v", n.Short(), err)
+	}
+	return nil
+}
+
+// revertAfterRemoval removes bob, and leaves a node switched off with its disk from before that.
+func revertAfterRemoval(c *Cluster, n *Node) *trial {
+	s := &trial{Cluster: c}
+	s.bob = s.addPerson("bob")
+	c.Settle()
+	snapshot := n.Backup("snapshot")
+	c.must(s.demandRemoval())
+	c.Settle()
+	n.PowerOff()
+	n.PutBack(snapshot)
+	return s
+}
+
+func TestG11RevertedOnlyVoterRecovers(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	recoverable(t, 3, Options{Pool: 1}, func(t *testing.T, c *Cluster, id age.Identity) {
+		n := c.Master()
+		s := revertAfterRemoval(c, n)
+		c.Heal()
+		n.Start()
+		c.Await(Limit, n.checkStoppedAsCopy)
+		var checked rpc.CheckReply
+		c.must(n.local.Do(t.Context(), "POST", rpc.LocalCheck, rpc.CheckRequest{}, &checked))
+		if len(checked.Report.SelectCode("masterd-down")) != 1 {
+			t.Errorf("noded check does not name the disk: %v", checked.Report)
+		}
+		c.goOn(n, id)
+		c.Settle()
+		c.must(s.checkBobIsOut())
+		s.bob = s.addPerson("bob")
+		c.must(s.demandRemoval())
+	})
+}
+
+func TestG11RevertedVoterLeavesTheMasterAlone(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	recoverable(t, 3, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
+		n := c.Master()
+		revertAfterRemoval(c, n)
+		c.Master()
+		c.Heal()
+		n.Start()
+		c.Await(Limit, n.checkStoppedAsCopy)
+		if _, err := n.Recover(id); cluster.CodeOf(err) != cluster.CodeConflict || !strings.Contains(cluster.HintOf(err), "restored VM snapshot") {
+			t.Errorf("recover beside a master: %v", err)
+		}
+	})
+}
+
+// TestForkBehindSkippedMaps: the reverted voter continues on another branch while the other node is off.
+func TestForkBehindSkippedMaps(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	for _, changes := range []int{2, 3, 6} {
+		synctest.Test(t, func(t *testing.T) { // Run would demand one map on all nodes at the end
+			c := New(t, 2, Options{Pool: 1})
+			s := revertAfterRemoval(c, c.Node(1))
+			c.Node(2).PowerOff()
+			c.Heal()
+			c.Node(1).Start()
+			for i := range changes {
+				s.addPerson(fmt.Sprint("person", i))
+			}
+			c.Heal()
+			c.Node(2).Start()
+			c.must(s.poll(20*time.Second, func() error {
+				if found := s.readFindings(); len(found) == 0 || found[0].Code != "fork" {
+					return fmt.Errorf("status after %d changes: %v", changes, found)
+				}
+				return nil
+			}))
+		})
+	}
+}
