@@ -217,7 +217,7 @@ func (w *sweep) runCase(t *testing.T, name string) {
 			mend() // even then the cluster must work when the node is back
 			r.must(r.demandRemoval())
 		}
-		r.must(r.poll(2*time.Minute, r.Check))
+		r.must(r.poll(2*time.Minute, r.checkCluster))
 		r.must(r.poll(2*time.Minute, r.checkVerify))
 	})
 	switch {
@@ -300,6 +300,18 @@ func (r *sweepRun) demandProgress() error {
 	return err
 }
 
+// checkCluster is Check. First it repeats a join that the fault has interrupted.
+func (r *sweepRun) checkCluster() error {
+	st, err := r.State()
+	if err != nil {
+		return err
+	}
+	if r.learnSubject(st); r.call != nil && st.Node(r.subject.ID) != nil && !slices.Contains(r.broken, r.subject) {
+		err = r.check(st)
+	}
+	return cmp.Or(err, r.Check())
+}
+
 // learnSubject notes the UUID of a node that has joined.
 func (r *sweepRun) learnSubject(st *state.State) {
 	if n := st.NodeByName(r.subject.Name); n != nil {
@@ -310,7 +322,7 @@ func (r *sweepRun) learnSubject(st *state.State) {
 // demandCompletion demands G7. It repeats a job that was lost or has failed.
 func (r *sweepRun) demandCompletion(isSingleFault bool) {
 	r.must(r.poll(time.Minute, func() error { _, err := r.State(); return err }))
-	r.must(r.poll(2*time.Minute, r.Check))
+	r.must(r.poll(2*time.Minute, r.checkCluster))
 	st, err := r.State()
 	r.must(err)
 	j := st.Jobs[r.job]
