@@ -28,7 +28,9 @@ type trial struct {
 	alice  *Person // who unlocks candidates; nil: the cluster does not lock
 	broken []*Node // nothing is demanded of these
 
-	lacksCandidate bool // one has left to join again, so the pool is not full
+	// lacksCandidate says that one has left to join again, or that a promotion may have failed during an
+	// outage. The unused keys of that node stay for ten minutes.
+	lacksCandidate bool
 }
 
 // runTrial runs a scenario in a new cluster. Trials with the same seed have the same UUIDs.
@@ -146,7 +148,8 @@ func (s *trial) checkVerify() error {
 		isNamed := func(n *Node) bool {
 			return strings.Contains(line.Text, n.Short()) || st.Node(n.ID) != nil && strings.Contains(line.Text, string(st.NameOf(n.ID)))
 		}
-		isExpected := strings.Contains(line.Text, "ssh communication") || s.lacksCandidate && strings.Contains(line.Text, "Not enough master candidates")
+		isAboutPool := strings.Contains(line.Text, "Not enough master candidates") || strings.Contains(line.Text, "is not a master candidate, but")
+		isExpected := strings.Contains(line.Text, "ssh communication") || s.lacksCandidate && isAboutPool
 		if strings.Contains(line.Text, "- ERROR") && !isExpected && !slices.ContainsFunc(s.broken, isNamed) {
 			return fmt.Errorf("verify: %s", line.Text)
 		}

@@ -214,6 +214,7 @@ func (w *sweep) runCase(t *testing.T, name string) {
 			if !w.recorded[ops[i].name].hasSingleVoter(at) {
 				r.t.Log(r.Log())
 			}
+			r.lacksCandidate = true
 			mend() // even then the cluster must work when the node is back
 			r.must(r.demandRemoval())
 		}
