@@ -36,13 +36,11 @@ func TestG11SlowSyncs(t *testing.T) {
 	_, took, err := w.AwaitMaster(w.Ctx, limit, first)
 	w.Check(err)
 	t.Logf("a master was elected after %v", took)
-	w.admin(0, "gnt-node", "modify", "-C", "no", "--force", first)
+	w.admin(0, "gnt-node", "modify", "-C", "no", "--auto-promote", first)
 	for _, d := range delays {
 		d.End()
 	}
 	w.startAll()
-	w.WaitUntilIdle()
-	w.admin(0, "gnt-node", "modify", "-C", "yes", first)
 	w.WaitUntilIdle()
 	w.VerifyCluster()
 }

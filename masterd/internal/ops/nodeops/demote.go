@@ -140,7 +140,7 @@ func awaitThreeVoters(ctx context.Context, r *engine.Run) {
 	limited, cancel := slack.WithTimeout(ctx, refillLimit)
 	defer cancel()
 	changed := r.Master.Watch()
-	if !isSingle() {
+	if !isSingle() || r.Master.Voting(ctx).CaughtUp == nil { // a master that cannot tell who has the log gives no votes
 		return
 	}
 	for isSingle() && !r.IsRevocationWaiting() && engine.AwaitChannel(limited, changed) == nil {
