@@ -179,7 +179,7 @@ func (f File) read() (state, error) {
 	if !info.Mode().IsRegular() {
 		return state{}, fmt.Errorf("read %s: %w: it is not a regular file", f.Path, ErrUnsafe)
 	}
-	content, err := io.ReadAll(io.LimitReader(h, MaxFile+1))
+	content, err := atomicfile.ReadSized(h, info.Size(), MaxFile+1)
 	if err != nil {
 		return state{}, fmt.Errorf("read key file: %w", err)
 	}

@@ -2,8 +2,11 @@ package sshkeys
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
+	"hash/crc32"
 	"strings"
+	"sync/atomic"
 
 	"rolekey/cluster"
 )
@@ -28,6 +31,7 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 	}
 	// This finds only the block that was just written.
 	lines, mine, _ := b.owner().claimFile(content, b.file)
+	holds := s.findLines(lines, mine)
 	var found []Foreign
 	inOther := false
 	for i, l := range lines {
@@ -38,6 +42,9 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 			inOther = true
 		case l.kind == endOther:
 			inOther = false
+		}
+		if !holds[i] && !bytes.Contains(l.bytes, []byte(commentPrefix)) {
+			continue
 		}
 		if k, ok := s.search(l.bytes, !inOther); ok {
 			found = append(found, Foreign{Line: i + 1, Key: k, Current: s.current[string(k.Blob)]})
@@ -58,14 +65,67 @@ func (s searcher) search(raw []byte, byComment bool) (cluster.SSHKey, bool) {
 		return cluster.SSHKey{}, false
 	}
 	ours := byComment && isComment(words[len(words)-1], authorizedKeys)
-	for _, w := range strings.Fields(ignoredInBase64.Replace(string(text))) {
-		blob, err := base64.StdEncoding.DecodeString(w)
-		if err != nil || blobType(blob) == "" {
-			continue
-		}
-		if k := canonicalizeKey(blob); ours || s.current[string(k.Blob)] || s.former[string(k.Blob)] {
+	for _, k := range decodeWords(text) {
+		if ours || s.current[string(k.Blob)] || s.former[string(k.Blob)] {
 			return k, true
 		}
 	}
 	return cluster.SSHKey{}, false
+}
+
+// decodeWords returns the words of a line that are keys.
+func decodeWords(raw []byte) (keys []cluster.SSHKey) {
+	text, _, _ := bytes.Cut(raw, []byte{0})
+	for w := range strings.FieldsSeq(ignoredInBase64.Replace(string(text))) {
+		if blob, err := base64.StdEncoding.DecodeString(w); err == nil && blobType(blob) != "" {
+			keys = append(keys, canonicalizeKey(blob))
+		}
+	}
+	return keys
+}
+
+// keyIndex says which keys the foreign lines of a file have.
+type keyIndex struct {
+	digest [sha256.Size]byte // of those lines
+	hashes []uint32          // of the keys
+	lines  []int32           // for each key, counted among those lines
+}
+
+// lastIndex is that of the last large file. Its foreign lines rarely change, and every map searches them.
+var lastIndex atomic.Pointer[keyIndex]
+
+// findLines returns the indexes of the foreign lines that may have one of the keys.
+func (s searcher) findLines(lines []line, mine []bool) map[int]bool {
+	const manyKeys = 100
+	foreign, digest := make([]int, 0, len(lines)), sha256.New()
+	for i, l := range lines {
+		if !mine[i] {
+			foreign = append(foreign, i)
+			digest.Write(l.bytes)
+		}
+	}
+	index := lastIndex.Load()
+	if sum := [sha256.Size]byte(digest.Sum(nil)); index == nil || index.digest != sum {
+		index = &keyIndex{digest: sum}
+		for n, i := range foreign {
+			for _, k := range decodeWords(lines[i].bytes) {
+				index.hashes, index.lines = append(index.hashes, crc32.ChecksumIEEE(k.Blob)), append(index.lines, int32(n))
+			}
+		}
+		if len(index.hashes) > manyKeys {
+			lastIndex.Store(index)
+		}
+	}
+	isWanted, found := map[uint32]bool{}, map[int]bool{}
+	for _, keys := range []map[string]bool{s.current, s.former} {
+		for blob := range keys {
+			isWanted[crc32.ChecksumIEEE([]byte(blob))] = true
+		}
+	}
+	for n, hash := range index.hashes {
+		if isWanted[hash] {
+			found[foreign[index.lines[n]]] = true
+		}
+	}
+	return found
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -50,8 +51,12 @@ func (o Owner) ListForeignKeys(content []byte, zone *time.Location) (found []For
 			continue
 		}
 		if e, ok := readEntry(l.bytes); ok {
+			if found == nil {
+				const shortestKey = 80
+				found = make([]ForeignKey, 0, min(len(lines)-i, len(content)/shortestKey))
+			}
 			found = append(found, ForeignKey{
-				Line: i + 1, Key: e.key, Comment: e.comment, Options: e.listOptionNames(), Refuses: refusesLogin(e.options),
+				Line: i + 1, Key: e.key, Comment: strings.Clone(e.comment), Options: e.listOptionNames(), Refuses: refusesLogin(e.options),
 				AboveBlock: i < block, InBlock: 0 <= begin && begin < i && i < end,
 				Expires: e.findExpiry(cmp.Or(zone, time.Local)), Unrestricted: e.isUnrestricted(), From: e.listFromAddresses(),
 			})

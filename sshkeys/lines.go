@@ -55,7 +55,7 @@ type line struct {
 // parseFile splits the content at newlines, as sshd does, and finds out what each
 // line is. A carriage return alone does not end a line.
 func parseFile(content []byte, ours cluster.UUID, kind fileKind) []line {
-	var lines []line
+	lines := make([]line, 0, bytes.Count(content, []byte("\n"))+1)
 	for raw := range bytes.Lines(content) {
 		lines = append(lines, parseLine(raw, ours, kind))
 	}
@@ -64,6 +64,10 @@ func parseFile(content []byte, ours cluster.UUID, kind fileKind) []line {
 
 func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 	l := line{bytes: raw}
+	mayBeOurs := bytes.Contains(raw, []byte(commentPrefix)) || bytes.IndexByte(raw, '#') >= 0 || !bytes.HasSuffix(raw, []byte("\n"))
+	if !mayBeOurs {
+		return l
+	}
 	text := string(bytes.Trim(raw, blanks))
 	if id, ok := parseMarker(text, beginPrefix); ok {
 		l.kind, l.id = beginOther, id

@@ -60,3 +60,9 @@ func (c Config) ClassifyAccount(name string, groups []string) string {
 	}
 	return b.String()
 }
+
+// ReadMaxAuthTries returns the number of failures at which sshd ends a connection, or 0 if it did not say.
+func (c Config) ReadMaxAuthTries() int {
+	tries, _ := strconv.Atoi(c.one("MaxAuthTries"))
+	return tries
+}

@@ -57,15 +57,9 @@ func Splice(old []byte, b Block) ([]byte, Report, error) {
 	}
 	block := b.Bytes()
 	out := make([]byte, 0, len(old)+len(block))
-	if at := findBlockStart(drop); at == 0 {
-		out = append(out, block...)
-		block = nil
-	} else {
-		out = append(out, joinKept(lines[:at], drop[:at])...)
-		out = append(out, block...)
-		lines, drop = lines[at:], drop[at:]
-	}
-	out = append(out, joinKept(lines, drop)...)
+	at := findBlockStart(drop)
+	out = append(appendKept(out, lines[:at], drop[:at]), block...)
+	out = appendKept(out, lines[at:], drop[at:])
 	report.Changed = !bytes.Equal(old, out)
 	report.Foreign = findForeign(out, b, taken)
 	return out, report, nil
@@ -81,8 +75,7 @@ func findBlockStart(drop []bool) int {
 	return 0
 }
 
-func joinKept(lines []line, drop []bool) []byte {
-	var out []byte
+func appendKept(out []byte, lines []line, drop []bool) []byte {
 	for i, l := range lines {
 		if !drop[i] {
 			out = append(out, l.bytes...)

@@ -14,9 +14,11 @@
 package atomicfile
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -223,4 +225,11 @@ func RemoveTemp(dir string) error {
 func isTemp(name string) bool {
 	return len(name) > len(tempPrefix)+len(tempSuffix) &&
 		strings.HasPrefix(name, tempPrefix) && strings.HasSuffix(name, tempSuffix)
+}
+
+// ReadSized reads at most limit bytes. If there are as many as expected, it allocates only once.
+func ReadSized(r io.Reader, expected, limit int64) ([]byte, error) {
+	buf := bytes.NewBuffer(make([]byte, 0, min(expected, limit)+bytes.MinRead))
+	_, err := buf.ReadFrom(io.LimitReader(r, limit))
+	return buf.Bytes(), err
 }
