@@ -3,23 +3,45 @@ package noded
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/noded/internal/keysearch"
+	"rolekey/noded/internal/late"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/report"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
-// The master waits 5 s for an access report. The search for keys is cut short before that, because an sshd
-// or a home directory that hangs would otherwise make the whole node count as unreachable.
+// Every release of the master waits 5 s for an access report. A check that is not complete before that
+// counts as not made, because the whole node would otherwise count as unreachable.
 const (
-	accessReportTime = 4500 * time.Millisecond // from the start of the report to the end of the search
-	minSearchTime    = time.Second             // for the search, even if the other parts were slow
+	accessReportTime = 4500 * time.Millisecond
+	minSearchTime    = time.Second // even if the other checks hang
+	// headStart is how long a check runs alone. Each profits from the one before: sessions are judged by
+	// the present configuration of sshd, and are not mixed with the connections of the search.
+	headStart = 400 * time.Millisecond
 )
+
+// accessChecks are the three checks of a report.
+type accessChecks struct {
+	rootKeys late.Check[enforced, rpc.RootKeysReply]
+	logins   late.Check[enforced, rpc.LoginsReport]
+	search   late.Check[enforced, rpc.KeySearch]
+	found    atomic.Pointer[rpc.KeySearch] // by the last search that has ended
+}
+
+// enforced is the map that a node holds, and whether authorized_keys follows it.
+type enforced struct {
+	version   cluster.Version
+	isWritten bool
+}
 
 // serveAccess reports the ways into root's account that the map does not control.
 func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
@@ -33,35 +55,55 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 // The report has no conclusion; the master, noded deny and noded check draw their own. A check that fails
 // must appear in the report, so that they do not take it for a check that found nothing.
 func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessReport {
-	began := time.Now()
-	ctx = m.sshd.ShareEndpoints(ctx)
+	deadline, v, c := time.Now().Add(slack.Add(accessReportTime)), m.view(), &m.checks
 	// The version comes first, so that the report is at least as new as it says.
-	out := rpc.AccessReport{Version: m.view().At()}
-	out.RootKeys = m.listRootKeys(ctx)
-	out.Logins = m.reportLogins(ctx)
-	out.Denied = m.denied.List()
-	timeLeft := slack.Add(accessReportTime) - time.Since(began)
-	ctx, cancel := context.WithTimeout(ctx, max(timeLeft, slack.Add(minSearchTime)))
-	defer cancel()
-	out.Search = m.searchKeys(ctx, searchAgain, &out.RootKeys)
+	out, basis := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}, enforced{v.At(), m.upkeep.Follows(v)}
+	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
+	rootKeys := c.rootKeys.Begin(ctx, basis, searchAgain, m.listRootKeys)
+	_ = wake.Pause(ctx, headStart, rootKeys.Done()) // the checks do not end with ctx
+	logins := c.logins.Begin(ctx, basis, searchAgain, m.logins.Report)
+	_ = wake.Pause(ctx, headStart, logins.Done())
+	search := c.search.Begin(ctx, basis, searchAgain, func(ctx context.Context) rpc.KeySearch {
+		hasOtherSource := true
+		// That check finds the other sshd, whose key files the search must read.
+		if _ = wake.Pause(ctx, time.Until(deadline)-minSearchTime, rootKeys.Done()); rootKeys.HasEnded() {
+			root, err := rootKeys.Await(deadline)
+			hasOtherSource = root.OtherKeys || err != nil
+		}
+		found := m.searchKeys(ctx, searchAgain, hasOtherSource)
+		c.found.Store(found)
+		return *found
+	})
+	var err error
+	if out.RootKeys, err = rootKeys.Await(deadline); err != nil {
+		out.RootKeys.Problems = []string{"root's key files were not checked: " + err.Error()}
+	}
+	if out.Logins, err = logins.Await(deadline); err != nil {
+		out.Logins = rpc.LoginsReport{Connections: []rpc.SSHConnection{}, Problems: []string{"SSH sessions were not checked: " + err.Error()}}
+	}
+	found, err := search.Await(deadline)
+	if out.Search = &found; err != nil {
+		out.Search = keysearch.DescribeUnfinished(c.found.Load(), err)
+	}
+	m.accounts.AddSources(&out.RootKeys)
 	return out
 }
 
-// searchKeys offers the revoked keys to sshd, and meanwhile looks for them in other accounts. If an account
-// that can become root trusts a certificate authority, searchKeys adds that to the sources of keys in root.
-func (m *member) searchKeys(ctx context.Context, again bool, root *rpc.RootKeysReply) *rpc.KeySearch {
+func (m *member) listLostKeys(v *candmap.View) keysearch.Lost {
+	return keysearch.Lost{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust())}
+}
+
+// searchKeys offers the revoked keys to sshd, and meanwhile looks for them in other accounts.
+func (m *member) searchKeys(ctx context.Context, again, hasOtherSource bool) *rpc.KeySearch {
 	v, out := m.view(), &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
 	canSearch := err == nil && v.Map != nil && !m.cfg.simulated
 	if !canSearch {
 		return out // listRootKeys reports an error of the settings
 	}
-	lost := keysearch.Lost{
-		People:         m.ssh.ListLostKeys(v, m.trust()),
-		Nodes:          m.ssh.ListLostNodeKeys(v, m.trust()),
-		HasOtherSource: root.OtherKeys,
-		ListValid:      func() []cluster.SSHKey { return m.ssh.ListUnrestrictedKeys(set) },
-	}
+	lost := m.listLostKeys(v)
+	lost.HasOtherSource = hasOtherSource
+	lost.ListValid = func() []cluster.SSHKey { return m.ssh.ListUnrestrictedKeys(set) }
 	isRootsFile := func(path string) bool { return slices.Contains(set.Reads(), path) }
 	var offers task.Fanout
 	offers.Go(func() { out.Offers, out.Unchecked = m.offers.Ask(ctx, m.sshd, lost, again) })
@@ -78,7 +120,6 @@ func (m *member) searchKeys(ctx context.Context, again bool, root *rpc.RootKeysR
 		},
 	})
 	offers.Wait()
-	m.accounts.AddSources(root)
 	out.Accounts, out.Unchecked = found.Keys, slices.Concat(out.Unchecked, found.Unchecked)
 	out.Notes = keysearch.FormatNotes(out.Unchecked)
 	return out

@@ -27,7 +27,7 @@ func TestG4DisabledLineEndsConnections(t *testing.T) {
 	h.appendKeys(string(ssh.MarshalAuthorizedKey(d.Keys["alice"].PublicKey())))
 	alice := d.LoginUnpaused(office, "alice")
 	alice.Runs(stays)
-	if r := h.member().reportLogins(t.Context()); len(r.Connections) != 1 || r.Connections[0].Key != key {
+	if r := h.member().logins.Report(t.Context()); len(r.Connections) != 1 || r.Connections[0].Key != key {
 		t.Errorf("reported: %+v", r)
 	}
 	var reply rpc.DisableLinesReply

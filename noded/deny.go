@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/slack"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/deny"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -64,15 +67,40 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 	}
 	m.log.Warn("root has denied a person", zap.String("name", r.Name), zap.Bool("changed", changed))
 	m.logins.RevokePeople([]sshkeys.Person{{Name: r.Name, Keys: keys}}, nil)
-	problems := m.enforceDenials(ctx)
-	if err := m.denied.Save(); err != nil {
-		problems = append(problems, describeError("denial-unsaved", "the denial is not on the disk, so it ends when noded restarts: "+err.Error()))
-	}
+	problems := m.storeDenials(ctx)
 	denial, _ := m.denied.Find(r.Name)
 	remaining, warnings := m.findAccessDespite(ctx, denial)
 	reply := m.describeDenials(changed, append(problems, remaining...))
 	reply.Findings = append(reply.Findings, warnings...)
 	return reply, nil
+}
+
+// diskPatience is how long noded deny waits for the disk.
+const diskPatience = 10 * time.Second
+
+// stalledEffect is what holds while authorized_keys is not replaced.
+const stalledEffect = "Until then sshd accepts the key, and noded ends each session that it recognizes"
+
+// storeDenials enforces and saves the denials, and returns what has failed or has not ended in time.
+func (m *member) storeDenials(ctx context.Context) finding.List {
+	time.AfterFunc(earlySweep, m.logins.Wake)
+	done := make(chan finding.List, 1)
+	go func() {
+		var problems finding.List
+		if err := task.Contain(func() error {
+			problems = m.enforceDenials(context.WithoutCancel(ctx))
+			return m.denied.Save()
+		}); err != nil {
+			problems = append(problems, describeError("denial-unsaved", "the denial is not on the disk, so it ends when noded restarts: "+err.Error()))
+		}
+		done <- problems
+	}()
+	select {
+	case problems := <-done:
+		return problems
+	case <-time.After(slack.Add(diskPatience)):
+		return describeErrors("not-enforced", "noded is still waiting to write the denial and authorized_keys; check this node's disk. "+stalledEffect)
+	}
 }
 
 func (m *member) undoDenial(ctx context.Context, name string) (rpc.DenyReply, error) {
@@ -146,6 +174,10 @@ func (m *member) findKeysToDeny(v *candmap.View, name string) ([]cluster.SSHKey,
 		return nil, nil
 	}
 	err := cluster.Errorf(cluster.CodeNotFound, "map %s lists no SSH key of %.64q", v.At(), name)
+	if sshd.Managed(v) && !m.upkeep.Follows(v) {
+		err.Message += ", but noded has not been able to write authorized_keys for that map"
+		return nil, err.WithHint("if the person was removed, a denial adds nothing: repair this node's disk. %s", stalledEffect)
+	}
 	if len(names) > 0 {
 		err = err.WithHint("it lists keys of %s", strings.Join(names, ", "))
 	}

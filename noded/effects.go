@@ -3,6 +3,7 @@ package noded
 import (
 	"context"
 	"errors"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -35,14 +36,19 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 	m.revoke(old, next, m.log)
 }
 
+// earlySweep is the time after which sessions end although authorized_keys is not replaced yet.
+const earlySweep = 100 * time.Millisecond
+
 // markRevokedLogins makes the next sweeps end the SSH sessions of the nodes and people whom old admits
 // to this node and next does not. A person whom local root has denied counts as not admitted.
 func (m *member) markRevokedLogins(old, next *candmap.Map) {
 	now := m.cfg.now()
-	m.logins.Revoke(sshd.Authorized(old), sshd.Authorized(next))
+	isRevoked := m.logins.Revoke(sshd.Authorized(old), sshd.Authorized(next))
 	before := sshd.ListPeopleOn(old, m.id.Node, now)
 	after := m.denied.Filter(sshd.ListPeopleOn(next, m.id.Node, now))
-	m.logins.RevokePeople(before, after)
+	if m.logins.RevokePeople(before, after) || isRevoked {
+		time.AfterFunc(earlySweep, m.logins.Wake)
+	}
 }
 
 // Apply implements candmap.Effects. It does the work that must precede the acknowledgement of a map.

@@ -40,7 +40,7 @@ func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, er
 	}
 	var sessions []string
 	if m := d.runningMember(); m != nil {
-		sessions = m.describeSessions(m.reportLogins(ctx))
+		sessions = m.describeSessions(m.logins.Report(ctx))
 	}
 	account := d.findSharedAccount()
 	reply, err := d.leave(context.WithoutCancel(ctx), id, r.DeleteAdminKeys)

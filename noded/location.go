@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/slack"
 	"rolekey/noded/entry"
+	"rolekey/noded/internal/keysearch"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -115,7 +116,7 @@ func (m *member) listOtherSSHPorts(ctx context.Context) (ports []uint16) {
 	if err != nil || n == nil || m.cfg.simulated || !sshd.Managed(m.view()) {
 		return nil
 	}
-	endpoints, _ := m.sshd.ListEndpoints(ctx, set) // the access report has the error
+	endpoints, _ := keysearch.ListEndpointsNear(ctx, m.sshd, set, n.Ports.SSH) // the access report has the error
 	for _, e := range endpoints {
 		if e.Address.Port() == n.Ports.SSH {
 			return nil

@@ -19,7 +19,7 @@ const loginsFile = "logins.json"
 
 func (m *member) newSessions() *logins.Sessions {
 	cfg := logins.Config{
-		RefreshSSHD: func(ctx context.Context) { m.ssh.RootKeys(ctx) }, // it finds each sshd, and asks it
+		RefreshSSHD: m.refreshSSHD,
 		SSHD:        m.watched, File: m.file(sweepFile), Step: m.step, Log: m.log, Audit: m.audit,
 		Record: m.file(loginsFile), FindOwner: func(key string) logins.Owner { return findKeyOwner(m.view(), key) },
 		Admits: func(ctx context.Context) logins.Access {
@@ -41,6 +41,13 @@ func (m *member) newSessions() *logins.Sessions {
 		sessions.UseProcesses(m.cfg.Processes)
 	}
 	return sessions
+}
+
+// refreshSSHD finds each sshd, and asks those whose configuration has changed. Reports name the errors.
+func (m *member) refreshSSHD(ctx context.Context) {
+	if set, err := m.sshd.Current(ctx); err == nil {
+		_, _ = m.sshd.ListKeySources(ctx, set)
+	}
 }
 
 // watched returns whose sessions end if a key is revoked.
@@ -109,9 +116,6 @@ func portsOfSSH(r *candmap.Roster) []uint16 {
 	slices.Sort(ports)
 	return slices.Compact(ports)
 }
-
-// reportLogins lists root's SSH connections.
-func (m *member) reportLogins(ctx context.Context) rpc.LoginsReport { return m.logins.Report(ctx) }
 
 // findKeyOwner returns to whom the map gives the key with a fingerprint, on whichever nodes.
 func findKeyOwner(v *candmap.View, fingerprint string) logins.Owner {

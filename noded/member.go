@@ -70,6 +70,7 @@ type member struct {
 	denied    *deny.Denials
 	denying   sync.Mutex // held while a denial changes
 
+	checks   accessChecks
 	offers   keysearch.Offers
 	accounts keysearch.Accounts
 	callers  callers
@@ -97,6 +98,7 @@ func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, 
 	if err := m.followRoots(m.view()); err != nil {
 		m.log.Warn("the authorities of the roster are not kept on disk", zap.Error(err))
 	}
+	m.offers.NoteOlder(m.listLostKeys(m.view()))
 	return m, m.open(ctx)
 }
 

@@ -187,3 +187,22 @@ func TestKeysFollowCorrectedClock(t *testing.T) {
 		}
 	}
 }
+
+// TestG4OlderViewWithdrawsNoRevocation: after a crash, the key is gone from the file, the stored map
+// allows it, and the newer map arrives while the first write uses the stored one.
+func TestG4OlderViewWithdrawsNoRevocation(t *testing.T) {
+	m, now, at := ct.Map(1), candmap.Stamp(time.Now()), paths.Layout{Root: t.TempDir()}
+	ct.SetPeople(m, ct.Person("bob", 1))
+	view := &candmap.View{Map: ct.Verified(m, 1), Roster: ct.Roster(1)}
+	sessions := logins.New(logins.Config{File: filepath.Join(t.TempDir(), "sweep"), Log: zap.NewNop()})
+	u := upkeep.New(upkeep.Config{
+		Files: newSSHFiles(t, at, func() time.Time { return now }), Sessions: sessions, Unwatched: true, Log: zap.NewNop(),
+		View: func() *candmap.View { return view }, Trust: func() sshfiles.Trust { return sshfiles.Trust{Fresh: true, Last: now} },
+	})
+	sessions.RevokePeople(sshd.People(m, now), nil)
+	err := errors.Join(u.Authorize(t.Context()), os.Remove(filepath.Join(at.RootHome(), ".ssh/a")))
+	view = &candmap.View{Map: ct.Verified(ct.Map(1), 1), Roster: view.Roster}
+	if err = errors.Join(err, u.Authorize(t.Context())); err != nil || len(sessions.ListPending()) == 0 {
+		t.Errorf("nobody looks for bob's sessions: %v", err)
+	}
+}

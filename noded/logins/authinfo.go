@@ -59,7 +59,9 @@ func keyText(k cluster.SSHKey) string { return base64.StdEncoding.EncodeToString
 func (s *Sessions) readAuthInfo(logins []*login, list []processes.Process, uid int) {
 	named := map[string]int{}
 	for _, l := range logins {
-		l.auth = s.authInfoOf(l, list, uid)
+		if l.auth.own == nil { // otherwise it is recalled
+			l.auth = s.authInfoOf(l, list, uid)
+		}
 		for _, f := range l.auth.files {
 			named[f]++
 		}

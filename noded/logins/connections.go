@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,24 +45,27 @@ func (l *login) isServedBy(pid int) bool {
 	return slices.ContainsFunc(l.serves, func(p processes.Process) bool { return p.PID == pid })
 }
 
-// logins finds the connections to the account that any sshd of this machine serves,
+// findLogins finds the connections to the account that any sshd of this machine serves,
 // whatever port it listens on or used to.
-func (s *Sessions) logins(d SSHD) (found []*login, err error) {
-	serve, err := s.serving(d)
-	if len(serve) == 0 || err != nil {
-		return nil, err
+func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err error) {
+	if len(serve) == 0 {
+		return nil, nil
 	}
-	open, err := s.open(serve)
+	links := map[int][]string{}
+	for _, p := range serve {
+		links[p.PID] = s.proc.Sockets(p.PID)
+	}
+	open, err := s.listSockets(serve, links)
 	if err != nil {
 		return nil, err
 	}
-	found, serve = s.findLoginsWithoutTCP(serve)
+	found, serve = s.findLoginsWithoutTCP(serve, func(p processes.Process) bool { return len(incoming(links[p.PID], open)) > 0 })
 	at := map[string]*login{}
 	for _, p := range serve {
-		served := incoming(s.proc.Sockets(p.PID), open)
+		served := incoming(links[p.PID], open)
 		ours := choose(served, s.here)
 		if len(served) > 0 && len(ours) == 0 || !s.proc.SharesRoot(p) {
-			s.others[p.PID] = p.Inode // it belongs to another node or a container until it ends
+			s.others[p.ID] = true // it belongs to another node or a container until it ends
 			continue
 		}
 		for _, c := range ours {
@@ -78,10 +82,10 @@ func (s *Sessions) logins(d SSHD) (found []*login, err error) {
 
 // findLoginsWithoutTCP returns those logins, and the processes that serve others. Where nodes share a
 // machine, only an address tells whose a login is.
-func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process) (found []*login, rest []processes.Process) {
+func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process, hasTCP func(processes.Process) bool) (found []*login, rest []processes.Process) {
 	rest = slices.Clone(serve)
 	for _, p := range serve {
-		if len(s.cfg.Local) == 0 && s.proc.ServesWithoutTCP(p) && s.proc.SharesRoot(p) {
+		if len(s.cfg.Local) == 0 && !hasTCP(p) && s.proc.ServesWithoutTCP(p) && s.proc.SharesRoot(p) {
 			l := &login{serves: append([]processes.Process{p}, processes.Descendants(p.PID, serve)...)}
 			found, rest = append(found, l), slices.DeleteFunc(rest, func(p processes.Process) bool { return l.isServedBy(p.PID) })
 		}
@@ -131,9 +135,12 @@ func choose(list []processes.Connection, wanted func(processes.Connection) bool)
 	return chosen
 }
 
-// open lists the TCP sockets in the network namespaces of these processes, by their
-// names in /proc.
-func (s *Sessions) open(serve []processes.Process) (map[string]processes.Connection, error) {
+// listSockets returns the TCP sockets of these processes, and the listeners in their network namespaces,
+// by their names in /proc. links has the names of the sockets of each process.
+func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string) (map[string]processes.Connection, error) {
+	if found := s.lookUpLogged(serve, links); found != nil {
+		return found, nil
+	}
 	list, err := s.proc.Connections(processes.Filter{All: true})
 	if err == nil && len(s.cfg.Local) == 0 { // no other node shares this machine
 		var more []processes.Connection
@@ -143,11 +150,42 @@ func (s *Sessions) open(serve []processes.Process) (map[string]processes.Connect
 	if err != nil {
 		return nil, err
 	}
-	found := make(map[string]processes.Connection, len(list))
+	found, isHeld := map[string]processes.Connection{}, map[string]bool{}
+	for _, link := range slices.Concat(slices.Collect(maps.Values(links))...) {
+		isHeld[link] = true
+	}
 	for _, c := range list {
-		found[c.Link()] = c
+		if c.Listens || isHeld[c.Link()] {
+			found[c.Link()] = c
+		}
 	}
 	return found, nil
+}
+
+// lookUpLogged asks the kernel only for the connections that the journal names for a few processes. It
+// returns nil unless each process holds one of them.
+func (s *Sessions) lookUpLogged(serve []processes.Process, links map[int][]string) map[string]processes.Connection {
+	const few = 8
+	if len(serve) > few {
+		return nil
+	}
+	found := map[string]processes.Connection{}
+	for _, p := range serve {
+		e := s.logged.findEntry(&login{serves: []processes.Process{p}})
+		if e == nil || !e.From.IsValid() || slices.ContainsFunc(serve, func(parent processes.Process) bool { return parent.PID == p.Parent }) {
+			continue
+		}
+		list, _ := s.proc.Connections(processes.Filter{Remote: e.From.Port()}) // the caller then lists all
+		for _, c := range list {
+			if c.Remote == e.From {
+				found[c.Link()] = c
+			}
+		}
+	}
+	if slices.ContainsFunc(serve, func(p processes.Process) bool { return len(incoming(links[p.PID], found)) != 1 }) {
+		return nil
+	}
+	return found
 }
 
 // elsewhere lists the TCP sockets in the other network namespaces of these processes.

@@ -24,6 +24,9 @@
 // a row, some time apart, find nothing. Logins that begin after authorized_keys
 // refuses the keys were made with something else, and stay.
 //
+// Sweeps wait for no write. If authorized_keys cannot be replaced at once, they begin before it is, and
+// end each new login of a revoked key. Only those that begin after the replacement count as clean.
+//
 // # Crashes
 //
 // If the sweeps fail that a new map waits for, a file records what is left to end.

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
@@ -66,8 +67,8 @@ func (s *Sessions) isKeyUncertain(l *login) bool {
 	return l.id.certainty != exact || s.cfg.Journal != nil && l.logged == nil
 }
 
-// suspendLogins stops the processes of the logins that are about to be ended, and then lists all
-// processes. One that sshd has started since the survey would otherwise keep the connection, and no entry
+// suspendLogins stops the processes of the logins that are about to be ended, and then lists the
+// processes again. One that sshd has started since the survey would otherwise keep the connection, and no entry
 // of the journal names it.
 func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []processes.Process {
 	if len(ending) == 0 {
@@ -78,7 +79,7 @@ func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []processe
 			s.proc.SendSignal(p, syscall.SIGSTOP)
 		}
 	}
-	list, err := s.proc.List("")
+	list, err := s.listProcesses(proctable.ForSweep)
 	if err != nil {
 		return v.list // the next sweep reports it
 	}

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
@@ -131,7 +132,7 @@ func (s *Sessions) loadBacklog(ctx context.Context) {
 	defer s.Wake()
 	defer s.backlogRead()
 	asked := systemd.ReadMonotonic()
-	list, err := s.proc.List("")
+	list, err := s.listProcesses(proctable.ForSweep)
 	var pids []int
 	for _, p := range list {
 		if p.ServesConnection() {

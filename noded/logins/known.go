@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
@@ -67,6 +68,7 @@ func (s *Sessions) recordLogins(ctx context.Context) error {
 
 // recordOpenLogins reports whether there is nothing to wait for. Reports name its errors.
 func (s *Sessions) recordOpenLogins(ctx context.Context) bool {
+	ctx = proctable.WithLook(ctx, proctable.ForLogin)
 	// The journal has only the last method. A record that takes it for the only one would hide a key.
 	if s.cfg.RefreshSSHD != nil {
 		s.cfg.RefreshSSHD(ctx)

@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/unchecked"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 	"rolekey/rpc"
@@ -114,18 +115,28 @@ func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Durat
 	limit, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
-		list, err := s.cfg.Logind.ListSessions(uid)
+		list, err := s.listSessions(ctx, uid)
 		if !slices.ContainsFunc(list, selected) || wake.Pause(limit, listPause, nil) != nil {
 			return list, err
 		}
 	}
 }
 
+func (s *Sessions) listSessions(ctx context.Context, uid int) ([]systemd.Session, error) {
+	if host, ok := s.cfg.Logind.(*systemd.Host); ok {
+		return host.ListSessionsWith(proctable.FindLook(ctx), uid)
+	}
+	return s.cfg.Logind.ListSessions(uid)
+}
+
 // forgetEndedSessions drops the logins from the record whose connection and session have ended.
 func (s *Sessions) forgetEndedSessions(v survey, sessions []systemd.Session) {
+	isOpen := map[string]bool{}
+	for _, l := range v.logins {
+		isOpen[l.name()] = true
+	}
 	s.record.dropLogins(func(name string, k knownLogin) bool {
-		return k.mayHaveProcesses() && k.Latest < v.started && !slices.ContainsFunc(sessions, k.hasOpened) &&
-			!slices.ContainsFunc(v.logins, func(l *login) bool { return l.name() == name })
+		return !isOpen[name] && k.mayHaveProcesses() && k.Latest < v.started && !slices.ContainsFunc(sessions, k.hasOpened)
 	})
 }
 
@@ -195,6 +206,7 @@ func describeLeftover(one systemd.Session) rpc.Leftover {
 // Ganeti's and unscoped ones. The caller checks that the keys are revoked. A dry run also lists the
 // processes of open connections, since it may come before the revocation that ends them.
 func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversRequest) rpc.KillLeftoversReply {
+	ctx = proctable.WithLook(ctx, proctable.BeginFull())
 	out := rpc.KillLeftoversReply{Ended: []rpc.Leftover{}}
 	v, err := s.surveyOpen(ctx)
 	if err != nil {

@@ -23,6 +23,9 @@ type record struct {
 	found   bool   // an earlier run has left a file, perhaps before a reboot
 	unsaved bool
 	failing bool
+
+	written    chan struct{} // is closed when writeChanges ends; nil: it does not run
+	writeBegan time.Time
 }
 
 // addDoubts notes that a connection may have these revoked keys.

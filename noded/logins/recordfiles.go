@@ -2,6 +2,7 @@ package logins
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -13,6 +14,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/slack"
+	"rolekey/internal/wake"
 	"rolekey/noded/internal/systemd"
 )
 
@@ -86,23 +89,45 @@ func (r *record) mergeDetails(copies map[string]knownLogin) {
 	}
 }
 
+// saveWait is how long a write may hold up its callers. Sweeps must go on while the disk stalls.
+const saveWait = time.Second
+
 // save writes the files if something has changed. After a failure the next call tries again.
 func (r *record) save() {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.unsaved || r.path == "" {
-		return
+	if r.unsaved && r.path != "" && r.written == nil {
+		r.written, r.writeBegan = make(chan struct{}), time.Now()
+		go r.writeChanges()
 	}
-	// In this order, a crash in between does not lose the details that 0.5.0 wrote.
-	err := errors.Join(r.writeDetails(), r.writeWithoutDetails())
-	if err != nil && !r.failing {
-		r.log.Warn("cannot write the record of SSH connections", zap.Error(err))
+	written, left := r.written, slack.Add(saveWait)-time.Since(r.writeBegan)
+	r.mu.Unlock()
+	if written != nil {
+		_ = wake.Pause(context.Background(), left, written)
 	}
-	r.unsaved, r.failing = err != nil, err != nil
 }
 
-func (r *record) writeDetails() error {
-	file := recordFile{Format: recordFormat, Boot: r.data.Boot, Logins: maps.Clone(r.data.Logins)}
+// writeChanges writes until the files are up to date, or a write fails. Only one call runs at a time.
+func (r *record) writeChanges() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for err := error(nil); r.unsaved && err == nil; {
+		data := r.data
+		data.Doubts, data.Logins, r.unsaved = maps.Clone(data.Doubts), maps.Clone(data.Logins), false
+		r.mu.Unlock()
+		// In this order, a crash in between does not lose the details that 0.5.0 wrote.
+		err = errors.Join(r.writeDetails(data), r.writeWithoutDetails(data))
+		r.mu.Lock()
+		if err != nil && !r.failing {
+			r.log.Warn("cannot write the record of SSH connections", zap.Error(err))
+		}
+		r.unsaved, r.failing = r.unsaved || err != nil, err != nil
+	}
+	close(r.written)
+	r.written = nil
+}
+
+func (r *record) writeDetails(data recordFile) error {
+	file := recordFile{Format: recordFormat, Boot: data.Boot, Logins: maps.Clone(data.Logins)}
 	maps.DeleteFunc(file.Logins, func(_ string, k knownLogin) bool { return !k.hasDetails() })
 	text, err := json.Marshal(file)
 	if err != nil || bytes.Equal(text, r.details) {
@@ -114,10 +139,10 @@ func (r *record) writeDetails() error {
 	return err
 }
 
-func (r *record) writeWithoutDetails() error {
-	file := r.data
-	file.Logins = make(map[string]knownLogin, len(r.data.Logins))
-	for name, k := range r.data.Logins {
+func (r *record) writeWithoutDetails(data recordFile) error {
+	file := data
+	file.Logins = make(map[string]knownLogin, len(data.Logins))
+	for name, k := range data.Logins {
 		k.Logged, k.Certified, k.From = false, "", netip.AddrPort{}
 		file.Logins[name] = k
 	}

@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 	"rolekey/rpc"
 )
@@ -145,7 +146,7 @@ func (s *Sessions) surveyOpen(ctx context.Context) (survey, error) {
 func (s *Sessions) endAndSurvey(ctx context.Context) (survey, error) {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
-	v, err := s.takeSurvey(ctx)
+	v, err := s.takeSurvey(ctx, proctable.FindLook(ctx))
 	if err == nil {
 		s.endRevoked(ctx, s.revoked(), v)
 		v.logins = slices.DeleteFunc(v.logins, s.isDying)

@@ -1,9 +1,11 @@
 package logins
 
 import (
+	"cmp"
 	"os/user"
-	"time"
+	"slices"
 
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 )
 
@@ -34,38 +36,64 @@ func sameAccount(a, b string) bool {
 	return err == nil && one.Uid == other.Uid && one.HomeDir == other.HomeDir
 }
 
-// oldEnough is the age from which a process does not become one of sshd. One that systemd
-// has just forked for a connection still has to execute it.
-const oldEnough = 10 * time.Second
+// listProcesses returns sshd's processes, their descendants, and all new processes.
+func (s *Sessions) listProcesses(look proctable.Look) ([]processes.Process, error) {
+	return proctable.FindTable(s.proc).ListInvolved(look)
+}
 
-// serving lists the processes of sshd that serve the account. Each new map waits for
-// that. To be fast it skips the processes that it knows to do something else; the inode
-// shows that a PID still means the same process.
-func (s *Sessions) serving(d SSHD) (list []processes.Process, err error) {
-	oldest := processes.SinceBoot() - startSlack
-	all, err := s.proc.IDs()
-	if err != nil {
-		return nil, err
-	}
-	others := make(map[int]uint64, len(all))
-	for _, n := range all {
-		if s.others[n.PID] == n.Inode {
-			others[n.PID] = n.Inode
+// selectServing returns the processes of sshd that serve the account, except those that are known to
+// belong to another node, or to one of the survey's logins.
+func (s *Sessions) selectServing(v survey) (list []processes.Process) {
+	oldest, others, known := v.taken, map[processes.ID]bool{}, indexByPID(v.logins)
+	for _, p := range v.list {
+		if s.others[p.ID] {
+			others[p.ID] = true
 			continue
 		}
-		p := s.proc.Describe(n)
 		if p.ServesConnection() { // whichever account its title names
 			oldest = min(oldest, p.Began)
 		}
-		if d.serves(p, s.proc) {
+		if known[p.PID] == nil && v.sshd.serves(p, s.proc) {
 			list = append(list, p)
-		} else if !p.BelongsToSSHD() && p.Began > 0 && processes.SinceBoot()-p.Began > oldEnough {
-			others[n.PID] = n.Inode
 		}
 	}
 	s.others = others
 	s.noteOldest(oldest)
-	return list, nil
+	return list
+}
+
+func indexByPID(logins []*login) map[int]*login {
+	index := map[int]*login{}
+	for _, l := range logins {
+		for _, p := range l.serves {
+			index[p.PID] = l
+		}
+	}
+	return index
+}
+
+// recallLogins returns the logins of the last survey that need no second look: the journal has named their
+// key, nothing that is revoked concerns them, and sshd serves them with the same processes.
+func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
+	revoked, known, serving := s.revoked(), indexByPID(s.surveyed), map[*login][]processes.Process{}
+	for _, p := range list {
+		if l := cmp.Or(known[p.PID], known[p.Parent]); l != nil && p.BelongsToSSHD() {
+			serving[l] = append(serving[l], p)
+		}
+	}
+	for _, l := range s.surveyed {
+		from := l.conn.Remote.Addr()
+		isSettled := l.known.Logged && l.passed() && len(s.record.findDoubts(l.name())) == 0
+		hasKey := func(key string) bool { return slices.Contains(l.listCertainKeys(), key) }
+		if isSettled && slices.Equal(serving[l], l.serves) && !revoked.hasAddress(from) && !slices.ContainsFunc(revoked.listKeys(from), hasKey) {
+			again := &login{conn: l.conn, serves: l.serves}
+			if l.auth.own != nil {
+				again.auth = l.auth
+			}
+			recalled = append(recalled, again)
+		}
+	}
+	return recalled
 }
 
 // UseProcesses has the sessions look for processes in another folder than that of this machine, as a

@@ -16,6 +16,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
@@ -85,9 +86,10 @@ type Sessions struct {
 	watchUntil atomic.Int64  // see watchUnfinished; a time since the start of the machine
 
 	sweeping sync.Mutex
-	others   map[int]uint64  // inodes of the processes that do not serve the account, by PID; under sweeping
-	ended    map[string]bool // the names of the processes of sshd that were killed; under sweeping
-	hangups  hangups         // under sweeping
+	others   map[processes.ID]bool // those of sshd that serve another node or a container; under sweeping
+	surveyed []*login              // by the last survey; under sweeping
+	ended    map[string]bool       // the names of the processes of sshd that were killed; under sweeping
+	hangups  hangups               // under sweeping
 
 	record      record
 	logged      loginTable
@@ -181,21 +183,11 @@ func (s *Sessions) Run(ctx context.Context) error {
 }
 
 func (s *Sessions) repeatSweeps(ctx context.Context) error {
-	s.classifyProcesses(ctx)
+	_, _ = s.listProcesses(proctable.ForSweep) // only so that the first sweep is fast
 	for {
 		if err := wake.Pause(ctx, s.sweepIfDue(ctx), s.wake); err != nil {
 			return err
 		}
-	}
-}
-
-// classifyProcesses finds out which processes do not serve the account, so that the first
-// sweep is fast.
-func (s *Sessions) classifyProcesses(ctx context.Context) {
-	s.sweeping.Lock()
-	defer s.sweeping.Unlock()
-	if d, err := s.cfg.SSHD(ctx); err == nil {
-		_, _ = s.serving(d) // a sweep reports the error
 	}
 }
 
@@ -242,11 +234,13 @@ func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 	if err := s.cfg.Step("sweep"); err != nil {
 		return 0, err
 	}
-	v, err := s.takeSurvey(ctx)
+	v, err := s.takeSurvey(ctx, proctable.ForSweep)
 	if err != nil {
 		return 0, err
 	}
-	if found = s.endRevoked(ctx, revoked, v); !revoked.empty() {
+	found = s.endRevoked(ctx, revoked, v)
+	// A sweep that began while sshd accepted a key proves nothing: a login may have followed it.
+	if revoked.refused != 0 && revoked.refused == s.revoked().refused {
 		s.recordSweep(found)
 	}
 	return found, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
@@ -16,33 +17,42 @@ type survey struct {
 	logins  []*login            // this node's, identified as far as possible
 	dying   int                 // how many more were ended before, and still have processes
 	others  []*login            // of nodes that share this machine, and perhaps its /tmp
-	list    []processes.Process // all processes; empty if there are no logins
+	list    []processes.Process // see listProcesses
 	taken   time.Duration       // shortly before the logins were listed, counted from the start of the machine
 	started time.Duration       // the same moment, by CLOCK_MONOTONIC
 	hangups hangups
 }
 
-// takeSurvey finds and identifies the logins. The caller holds sweeping.
-func (s *Sessions) takeSurvey(ctx context.Context) (v survey, err error) {
+// takeSurvey finds and identifies the logins. Only a full look examines the known ones again. The
+// caller holds sweeping.
+func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v survey, err error) {
 	if v.sshd, err = s.cfg.SSHD(ctx); err != nil {
 		return v, err
 	}
 	listed := time.Now()
 	v.taken, v.started = processes.SinceBoot()-startSlack, systemd.ReadMonotonic()
-	all, err := s.logins(v.sshd)
+	if v.list, err = s.listProcesses(look); err != nil {
+		return v, err
+	}
+	if look == proctable.ForSweep || look == proctable.ForLogin {
+		v.logins = s.recallLogins(v.list)
+	}
+	found, err := s.findLogins(s.selectServing(v))
 	if err != nil {
 		return v, err
 	}
+	all := append(v.logins, found...)
+	s.surveyed = nil
 	s.forgetClosed(all)
 	v.logins = slices.DeleteFunc(slices.Clone(all), s.isDying)
 	if v.dying = len(all) - len(v.logins); len(v.logins) == 0 {
 		return v, nil
 	}
-	if v.list, err = s.proc.List(""); err != nil {
-		return v, err
-	}
 	v.others = s.findOtherLogins(v, all)
 	s.identifyLogins(ctx, v, listed)
+	for _, l := range v.logins {
+		s.surveyed = append(s.surveyed, new(*l)) // a report changes its logins without the lock
+	}
 	return v, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"slices"
 )
 
 // Connection is a TCP socket.
@@ -38,6 +39,7 @@ func (w Filter) states() uint32 {
 }
 
 func (w Filter) selectConnections(sockets []socket) (list []Connection) {
+	list = slices.Grow(list, len(sockets))
 	for _, s := range sockets {
 		if w.states()&(1<<s.state) != 0 && (w.Remote == 0 || w.Remote == s.Remote.Port()) {
 			list = append(list, s.Connection)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -106,6 +107,9 @@ func readDiag(fd int) (list []socket, err error) {
 		messages, err := syscall.ParseNetlinkMessage(buf[:n])
 		if err != nil {
 			return nil, err
+		}
+		if cap(list)-len(list) < len(messages) {
+			list = slices.Grow(list, len(list)+len(messages)) // append grows a long list in small steps
 		}
 		for _, m := range messages {
 			s, done, err := parseDiag(m)

@@ -37,7 +37,9 @@ func listSockets(readTable func() ([]socket, error)) ([]socket, error) {
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, again...)
+		if !slices.Equal(list, again) {
+			list = append(list, again...)
+		}
 	}
 	seen := make(map[Connection]bool, len(list))
 	return slices.DeleteFunc(list, func(s socket) bool {

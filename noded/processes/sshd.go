@@ -24,15 +24,16 @@ import (
 // and the bare account ("root", "root@pts/0"). No other word in brackets means anything here.
 
 var (
-	// sshdTitle matches the title that sshd gives to a process. Since 9.8 sshd consists
-	// of several programs. One that was started by another name shows that name.
-	sshdTitle   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^\s:/]*sshd[^\s:/]*: `) })
 	sshdProgram = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^sshd(-[a-z]+)?$`) })
 	bareAccount = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^\s\[\]@]+(@\S+)?$`) })
 )
 
-// IsSSHD reports whether a title is one that sshd gives to its processes.
-func IsSSHD(title string) bool { return sshdTitle().MatchString(title) }
+// IsSSHD reports whether a title is one that sshd gives to its processes. Since 9.8 sshd consists
+// of several programs. One that was started by another name shows that name.
+func IsSSHD(title string) bool {
+	name, rest, _ := strings.Cut(title, ":")
+	return strings.HasPrefix(rest, " ") && strings.Contains(name, "sshd") && !strings.ContainsAny(name, "/ \t\n\f\r")
+}
 
 // ServedBy returns what a title of sshd says of the connection that the process
 // serves, such as "root [priv]"; ok is false if it serves none.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
@@ -60,7 +61,7 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 		}
 		return nil, nil
 	}
-	running, err := processes.System.ListOwnSSHDs()
+	running, err := listOwnListeners(ctx)
 	var list []Endpoint
 	for _, p := range running {
 		found := describeProcess(p.PID, p.Title)
@@ -82,6 +83,15 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 		}
 	}
 	return list, errors.Join(err, socketErr)
+}
+
+// listOwnListeners returns the processes of this machine's sshd that accept connections.
+func listOwnListeners(ctx context.Context) ([]processes.Process, error) {
+	all, err := proctable.System.ListInvolved(proctable.FindLook(ctx))
+	all = slices.DeleteFunc(all, func(p processes.Process) bool { return p.ServesConnection() || !processes.System.IsOwnSSHD(p) })
+	return slices.DeleteFunc(slices.Clone(all), func(p processes.Process) bool { // a copy for one connection
+		return slices.ContainsFunc(all, func(parent processes.Process) bool { return parent.PID == p.Parent })
+	}), err
 }
 
 func describeProcess(pid int, command string) (list []Endpoint) {

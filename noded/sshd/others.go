@@ -89,6 +89,15 @@ func (s *Server) FindPenalties(ctx context.Context, e Endpoint) (p sshkeys.Penal
 	return set.conf.ReadPenalties(), set.Told()
 }
 
+// FindMaxAuthTries returns that setting of the sshd at an endpoint, or 0 if it is not known.
+func (s *Server) FindMaxAuthTries(ctx context.Context, e Endpoint) int {
+	set, err := s.findServer(e).Settings(ctx)
+	if err != nil {
+		return 0
+	}
+	return set.conf.ReadMaxAuthTries()
+}
+
 // ReadsTargets reports whether the sshd at an endpoint reads a file with the cluster's lines, or may.
 func (s *Server) ReadsTargets(ctx context.Context, set *Settings, e Endpoint) bool {
 	theirs, err := s.findServer(e).Settings(ctx)

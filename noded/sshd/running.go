@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 	"rolekey/sshkeys"
 )
@@ -57,7 +58,7 @@ func (s *Server) isInForce(set *Settings) bool {
 // listLoadTimes returns for each listener a time at which it has read its configuration: that of its
 // pid file, which a reload writes again, or else its start.
 func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
-	all, err := processes.System.List("")
+	all, err := proctable.System.ListInvolved(proctable.BeginFull())
 	named, _ := listener(pidFile)
 	boot, ownMachine := time.Now().Add(-processes.SinceBoot()), s.cfg.Paths.Root == ""
 	for _, p := range all {

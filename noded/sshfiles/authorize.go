@@ -120,7 +120,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	if block.Cluster().IsZero() { // no block could be built
 		return blockErr
 	}
-	block.Former = f.keys.former
+	block.Former = f.listFormer()
 	block, peopleErr := block.WithPeople(people, options)
 	err = f.write(ctx, set, block, until, keys)
 	noteErr := f.recordWithheld(holders, allowed, people, err == nil)
@@ -128,7 +128,9 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 		f.cfg.SSHD.RecordSettings(set)
 	}
 	if err == nil || lease.After(f.keys.lease) {
+		f.quick.Lock()
 		f.keys.lease = lease
+		f.quick.Unlock()
 	}
 	if err == nil {
 		err = f.replaceKept(set, v.Map.Map, people)
@@ -201,14 +203,16 @@ func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Blo
 	f.keys.tried = keys
 	text := string(block.Bytes())
 	f.recordRepairs(reports, text == f.keys.text)
+	if errors.Is(err, sshkeys.ErrUnsafe) {
+		f.cfg.SSHD.Forget() // sshd may accept another file by now
+	}
+	f.quick.Lock()
+	defer f.quick.Unlock()
 	if err == nil {
 		f.keys.wrote, f.keys.text = slices.Sorted(maps.Keys(reports)), text
 		f.keys.until, f.keys.keys = until, keys
 	} else if until.After(f.keys.until) {
 		f.keys.until = until // one of the files may have it, so the cluster has to know
-	}
-	if errors.Is(err, sshkeys.ErrUnsafe) {
-		f.cfg.SSHD.Forget() // sshd may accept another file by now
 	}
 	if set.Options.NoExpiry {
 		f.keys.until = time.Time{}

@@ -121,7 +121,7 @@ func listChosen(lines []rpc.DisabledLine) (numbers []int) {
 }
 
 func (d *disabling) judgeLines(s keySource, text []byte) (lines []rpc.DisabledLine) {
-	for _, l := range d.listUnmanaged(s, text) {
+	for l := range d.listUnmanaged(s, text) {
 		if d.isWanted(l.Key) {
 			l.Skipped = d.explainSkip(l.RootKey)
 			lines = append(lines, rpc.DisabledLine{RootKey: l.RootKey})
@@ -178,7 +178,7 @@ func (d *disabling) listUsable(s keySource, text []byte) (usable, hidden []clust
 			usable = append(usable, p.Key)
 		}
 	}
-	for _, l := range d.listUnmanaged(s, text) {
+	for l := range d.listUnmanaged(s, text) {
 		if l.unrestricted {
 			usable = append(usable, l.Key)
 		} else if l.HidesShell() {

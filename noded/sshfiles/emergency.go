@@ -34,7 +34,7 @@ func (f *Files) readEmergencyKeys(set *sshd.Settings, path string) (fingerprints
 	if err != nil || set.File(path).Fit() != nil || len(sshd.ListUnreadable(set.File(path))) > 0 {
 		return nil, err
 	}
-	for _, k := range sshkeys.UnrestrictedKeys(text) {
+	for _, k := range f.selectUnrestricted(path, text) {
 		if f.isAccepted(k) {
 			fingerprints = append(fingerprints, k.Fingerprint())
 		}
@@ -57,7 +57,7 @@ func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
 				ofPeople = append(ofPeople, p.Key)
 			}
 		}
-		others = append(others, sshkeys.UnrestrictedKeys(text)...)
+		others = append(others, f.selectUnrestricted(file.Path, text)...)
 	}
 	return slices.DeleteFunc(append(ofPeople, others...), func(k cluster.SSHKey) bool { return !f.isAccepted(k) })
 }

@@ -45,6 +45,12 @@ type Files struct {
 	history func() *keyhistory.History // opens it at the first call
 	places  func() *keyPlaces          // likewise
 
+	foreign foreignCache
+
+	// quick is never held during I/O, so that sessions can be ended while the disk stalls. It guards
+	// keys.former. Whoever changes filter, keys.until or keys.lease holds both quick and mu.
+	quick sync.Mutex
+
 	// mu guards the fields below. Authorize holds it while it writes the files.
 	mu             sync.Mutex
 	presenceKeeper presenceKeeper
@@ -126,8 +132,8 @@ func (f *Files) Revoked(old, next *candmap.View) {
 			current[string(k.Blob)] = true
 		}
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.quick.Lock()
+	defer f.quick.Unlock()
 	for _, c := range old.Map.Candidates {
 		for _, k := range c.SSH {
 			if !current[string(k.Blob)] && len(f.keys.former) < maxFormer {
@@ -135,6 +141,12 @@ func (f *Files) Revoked(old, next *candmap.View) {
 			}
 		}
 	}
+}
+
+func (f *Files) listFormer() []cluster.SSHKey {
+	f.quick.Lock()
+	defer f.quick.Unlock()
+	return slices.Clip(f.keys.former)
 }
 
 // maxFormer limits how many revoked keys Revoked remembers.

@@ -14,8 +14,8 @@ import (
 // People returns the administrators whose keys open this node now, each with the time at
 // which that ends if the node hears nothing more.
 func (f *Files) People(v *candmap.View, t Trust) []sshkeys.Person {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.quick.Lock()
+	defer f.quick.Unlock()
 	list, _ := f.listAllowed(v, t)
 	return f.applyFilter(list)
 }
@@ -31,6 +31,8 @@ func (f *Files) applyFilter(list []sshkeys.Person) []sshkeys.Person {
 func (f *Files) FilterPeople(filter func([]sshkeys.Person) []sshkeys.Person) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.quick.Lock()
+	defer f.quick.Unlock()
 	f.filter = filter
 }
 
@@ -59,8 +61,6 @@ func (f *Files) ListWorkingKeys(v *candmap.View, t Trust) (keys []cluster.SSHKey
 // unexpired line in it.
 func (f *Files) ListKeysByFile(ctx context.Context, v *candmap.View, t Trust) (lists [][]cluster.SSHKey, err error) {
 	working := f.ListWorkingKeys(v, t)
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	set, err := f.recallSettings(ctx)
 	if err != nil {
 		return nil, err

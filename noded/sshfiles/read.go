@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -20,13 +20,14 @@ import (
 // lines that others wrote in authorized_keys. Keys that a map of this run has revoked are
 // never foreign, whatever line has them.
 func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.Authorized, foreign []cluster.SSHKey) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil || v.Map == nil {
 		return nil, nil
 	}
-	if f.keys.until.IsZero() || f.cfg.Now().Before(f.keys.until) {
+	f.quick.Lock()
+	until := f.keys.until
+	f.quick.Unlock()
+	if until.IsZero() || f.cfg.Now().Before(until) {
 		ours = sshd.Authorized(v.Map.Map)
 	}
 	var all []cluster.SSHKey
@@ -42,7 +43,7 @@ func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.A
 		for _, k := range f.owner().ListOwnKeys(text) {
 			known[string(k.Key.Blob)] = true
 		}
-		for _, l := range f.listUnmanaged(keySource{owner: f.owner()}, text) {
+		for l := range f.listUnmanaged(keySource{file: set.File(path), owner: f.owner()}, text) {
 			all = append(all, l.Key)
 		}
 	}
@@ -52,7 +53,7 @@ func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.A
 // listForbiddenKeys returns the keys of nodes that no line may have: those that this run has
 // revoked, and all others if no node may log in.
 func (f *Files) listForbiddenKeys(v *candmap.View) []cluster.SSHKey {
-	keys := slices.Clip(f.keys.former)
+	keys := f.listFormer()
 	if sshd.ForbidsReach(v) {
 		for _, c := range v.Map.Candidates {
 			keys = append(keys, c.SSH...)
@@ -149,10 +150,11 @@ func readKeys(path string) (_ []byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if info, err := f.Stat(); err != nil || info.Mode()&(fs.ModeDevice|fs.ModeNamedPipe) != 0 {
+	info, err := f.Stat()
+	if err != nil || info.Mode()&(fs.ModeDevice|fs.ModeNamedPipe) != 0 {
 		return nil, err
 	}
-	text, err := io.ReadAll(io.LimitReader(f, sshkeys.MaxFile+1))
+	text, err := atomicfile.ReadSized(f, info.Size(), sshkeys.MaxFile+1)
 	if len(text) > sshkeys.MaxFile {
 		err = fmt.Errorf("%s has more than %d MiB, and the rest was not read", path, sshkeys.MaxFile>>20)
 	}

@@ -3,10 +3,10 @@ package sshfiles
 import (
 	"context"
 	"fmt"
+	"iter"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
@@ -48,11 +48,14 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	out := rpc.RootKeysReply{Sources: describeUnlisted(set, found), Problems: appendProblem(nil, err)}
 	out.NoLogin = found.NoLogin
 	unlisted := slices.Concat(found.Commands, found.Authorities, found.Unknown)
+	all := 0
 	for _, s := range f.describeSources(set, found) {
 		text, err := readKeys(s.file.Path)
 		out.Problems = appendProblem(out.Problems, err)
-		for _, l := range f.listUnmanaged(s, text) {
-			out.Keys = append(out.Keys, l.RootKey)
+		for l := range f.listUnmanaged(s, text) {
+			if all++; all <= rpc.MaxRootKeys || f.history().HasKey(l.Key) {
+				out.Keys = append(out.Keys, l.RootKey)
+			}
 			if isAuthorityLine := !s.authority && !l.Refuses && slices.Contains(l.Options, "cert-authority"); isAuthorityLine {
 				unlisted = appendMissing(unlisted, "cert-authority "+l.Key.Fingerprint())
 				out.Sources = appendMissing(out.Sources, "sshd also accepts the certificates that a key in "+l.File+" has signed (cert-authority)")
@@ -64,7 +67,7 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	}
 	out.Shared, err = selectShared(f.listFiles(set), f.cfg.Cluster, f.cfg.Node)
 	out.Problems = appendProblem(out.Problems, err)
-	f.truncateKeys(&out)
+	f.truncateKeys(&out, all)
 	return out
 }
 
@@ -123,16 +126,15 @@ func isReadFirst(set *sshd.Settings, path string) bool {
 }
 
 // listUnmanaged returns the lines of others in the text of a file.
-func (f *Files) listUnmanaged(s keySource, text []byte) (list []unmanagedLine) {
-	if len(s.owner.ListForeignKeys(text, time.UTC)) == 0 {
-		return nil // finding sshd's time zone reads a dozen files
-	}
-	for _, k := range s.owner.ListForeignKeys(text, f.cfg.SSHD.Zone()) {
-		if !k.HasExpired(f.cfg.Now()) {
-			list = append(list, unmanagedLine{s.describeKey(k), k.Unrestricted && !s.authority})
+func (f *Files) listUnmanaged(s keySource, text []byte) iter.Seq[unmanagedLine] {
+	return func(yield func(unmanagedLine) bool) {
+		now := f.cfg.Now()
+		for _, k := range f.listForeignKeys(s.file.Path, s.owner, text) {
+			if !k.HasExpired(now) && !yield(unmanagedLine{s.describeKey(k), k.Unrestricted && !s.authority}) {
+				return
+			}
 		}
 	}
-	return list
 }
 
 func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
@@ -168,8 +170,7 @@ func clipOptions(names []string) (list []string) {
 
 // truncateKeys cuts a list that is too long. The keys that maps have listed come first then,
 // because the revoked ones are among them.
-func (f *Files) truncateKeys(out *rpc.RootKeysReply) {
-	all := len(out.Keys)
+func (f *Files) truncateKeys(out *rpc.RootKeysReply, all int) {
 	if all <= rpc.MaxRootKeys {
 		return
 	}

@@ -80,7 +80,7 @@ func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState
 			out.Authorized = append(out.Authorized, k.Key)
 		}
 	}
-	for _, k := range f.owner().ListForeignKeys(text, nil) {
+	for _, k := range f.listForeignKeys(path, f.owner(), text) {
 		if k.InBlock { // noded has not been able to move it out
 			out.Authorized = append(out.Authorized, k.Key)
 		}

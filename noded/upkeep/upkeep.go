@@ -52,9 +52,10 @@ type Upkeep struct {
 	watch *filewatch.Watcher // nil: the files are not watched
 
 	// authorizing is held from reading the view to writing the file, so that an older view never
-	// overwrites a newer one. It guards began and the stores to followed.
+	// overwrites a newer one. It guards began, allowed and the stores to followed.
 	authorizing sync.Mutex
 	began       bool                     // Authorize has been called
+	allowed     logins.Access            // by the view of the last call
 	followed    atomic.Pointer[followed] // nil before the first write, and after one that failed
 
 	checked  time.Time                         // by the wall clock: when Run last called Authorize; only Run uses it
@@ -123,8 +124,12 @@ func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []
 		// An earlier run may have stopped after writing the file and before ending the sessions.
 		u.began, people = true, append(people, u.cfg.Files.ListPossiblePeople(v.Map.Map)...)
 	}
-	revoked := u.cfg.Sessions.Revoke(nodes, sshd.Authorized(v.Map.Map))
-	return u.cfg.Sessions.RevokePeople(people, admitted) || revoked
+	// The last call has withdrawn the marks of all keys that its view allowed. A newer map may have set one
+	// of them a moment before, and the file need not have that key.
+	last := u.allowed
+	u.allowed = logins.Access{Ours: sshd.Authorized(v.Map.Map), People: admitted}
+	revoked := u.cfg.Sessions.Revoke(append(nodes, last.Ours...), u.allowed.Ours)
+	return u.cfg.Sessions.RevokePeople(append(people, last.People...), admitted) || revoked
 }
 
 // hasOnlyAllowedKeys reports whether authorized_keys allows nothing that the view does not. That may be so

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/internal/unchecked"
 	"rolekey/noded/sshprobe"
+	"rolekey/rpc"
 )
 
 // maxNamed is how many of the accounts that were not searched get a check of their own.
@@ -50,4 +51,17 @@ func FormatNotes(gaps []unchecked.Check) (notes []string) {
 		notes = append(notes, fmt.Sprintf("the key files of these accounts were not searched: %s (%s)", strings.Join(accounts, ", "), why))
 	}
 	return notes
+}
+
+// DescribeUnfinished stands in for a search that has not ended. It has no refusal, and keeps what the
+// last search has found, which may be nil.
+func DescribeUnfinished(last *rpc.KeySearch, why error) *rpc.KeySearch {
+	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []unchecked.Check{describeUnasked("", why), describeUnread("", why)}}
+	if out.Notes = FormatNotes(out.Unchecked); last != nil {
+		out.Accounts = last.Accounts
+		for _, o := range last.Offers {
+			out.Offers = append(out.Offers, rpc.KeyOffer{Key: o.Key, AcceptedBy: o.AcceptedBy})
+		}
+	}
+	return out
 }

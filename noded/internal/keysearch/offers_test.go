@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -88,7 +89,7 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 	want := func(when string, again bool, people, nodes int) []rpc.KeyOffer {
 		t.Helper()
 		got := map[byte]int{}
-		offers, _ := o.updateAnswers(lost, again, func(due []cluster.SSHKey) (answers []rpc.KeyOffer, _ []unchecked.Check) {
+		offers, _ := o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) (answers []rpc.KeyOffer, _ []unchecked.Check) {
 			for _, k := range due {
 				got[k.Blob[0]]++
 				answers = append(answers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
@@ -108,12 +109,12 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 	want("in a routine report", false, 0, 0)
 	lose(&lost.People, 'p', 1)
 	want("after a removal", false, 1, 0)
-	want("for its proof", true, repeatedKeys, 0)
+	want("for its proof", true, 1, 0)
 	lose(&lost.Nodes, 'n', 1)
 	want("for the proof of a demotion", true, 0, 1)
 	want("for verify", true, repeatedKeys, 0)
-	o.answers[lost.Nodes[0].Fingerprint()] = rpc.KeyOffer{Key: lost.Nodes[0].Fingerprint()}
-	want("after sshd was silent", true, repeatedKeys, repeatedKeys)
+	o.answers[lost.Nodes[0].Fingerprint()] = answer{}
+	want("after sshd was silent", true, repeatedKeys, 1)
 	lost.HasOtherSource = true
 	want("with another source of keys", true, repeatedKeys, repeatedKeys)
 }
@@ -157,13 +158,14 @@ func TestValidKeyNeedsNoConnectionOfItsOwn(t *testing.T) {
 	defer slack.Set(0)
 	valid := sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())
 	at := sshdtest.Mock(t, sshdtest.NewKey(t), sshdtest.Only(valid), nil)
-	for count, want := range map[int]int32{1: 1, 5: 1, 6: 2, 11: 3} {
+	for c, want := range map[[2]int]int32{{1}: 1, {5}: 1, {6}: 2, {11}: 3, {1, 2}: 1, {3, 2}: 3, {3, 4}: 1, {4, 4}: 2} {
+		count, maxAuthTries := c[0], c[1]
 		var lost []cluster.SSHKey
 		for range count {
 			lost = append(lost, sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey()))
 		}
 		var connections atomic.Int32
-		one := target{user: "root", listValid: func() []cluster.SSHKey { return []cluster.SSHKey{valid} }}
+		one := target{user: "root", maxAuthTries: maxAuthTries, listValid: func() []cluster.SSHKey { return []cluster.SSHKey{valid} }}
 		one.connect = func(ctx context.Context) (net.Conn, error) {
 			connections.Add(1)
 			return new(net.Dialer).DialContext(ctx, "tcp", at.String())
@@ -182,8 +184,8 @@ func TestUnansweredOffersAreRepeated(t *testing.T) {
 	}
 	var o Offers
 	count := func(again bool) (n int) {
-		o.updateAnswers(lost, again, func(due []cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check) {
-			n = len(due)
+		o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check) {
+			n += len(due)
 			return o.offerKeys(t.Context(), targetList{}, due)
 		})
 		return n
@@ -193,4 +195,54 @@ func TestUnansweredOffersAreRepeated(t *testing.T) {
 	if all := len(lost.People); !slices.Equal(append(got, count(false)), []int{all, 0, all, all}) {
 		t.Errorf("offered %v keys, or not all after the pause", got)
 	}
+}
+
+// TestG4ProofWaitsOnlyForItsOwnKeys: after a restart, sshd does not answer about the older keys.
+func TestG4ProofWaitsOnlyForItsOwnKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const older = 20
+		var o Offers
+		var lost Lost
+		answered := make(chan struct{})
+		var offered atomic.Int32
+		countRefused := func(again bool) (refused int) {
+			offers, _ := o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) (answers []rpc.KeyOffer, _ []unchecked.Check) {
+				for _, k := range due {
+					if offered.Add(1); k.Blob[0] < older {
+						<-answered
+					}
+					answers = append(answers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
+				}
+				return answers, nil
+			})
+			return len(slices.DeleteFunc(offers, func(a rpc.KeyOffer) bool { return !a.Refused }))
+		}
+		for i := range older + 2 {
+			if lost.Nodes = slices.Insert(lost.Nodes, 0, cluster.SSHKey{Blob: []byte{byte(i)}}); i < older {
+				o.NoteOlder(lost)
+			} else if got, want := countRefused(true), i+1-older; got != want {
+				t.Errorf("%d keys count as refused, want %d", got, want)
+			}
+		}
+		close(answered)
+		if got := countRefused(false); got != older+2 || offered.Load() != older+2 {
+			t.Errorf("%d keys are refused after %d offers, want %d of each", got, offered.Load(), older+2)
+		}
+	})
+}
+
+func TestHungSSHDGetsOneConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), offerTime)
+		defer cancel()
+		connections := 0
+		hung := target{connect: func(ctx context.Context) (net.Conn, error) {
+			connections++
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}}
+		if _, err := hung.askTwice(ctx, []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}); err == nil || connections != 1 {
+			t.Errorf("%d connections, %v", connections, err)
+		}
+	})
 }

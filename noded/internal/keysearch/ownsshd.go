@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -23,14 +24,24 @@ func OfferAtPort(ctx context.Context, server *sshd.Server, port uint16, keys []c
 	if err != nil {
 		return nil, err
 	}
-	endpoints, err := server.ListEndpoints(ctx, set)
+	endpoints, err := ListEndpointsNear(ctx, server, set, port)
 	e, ok := selectEndpoint(endpoints, port)
 	if !ok {
 		return nil, cmp.Or(err, errNoListener)
 	}
 	penalties, known := server.FindPenalties(ctx, e)
 	connect := func(ctx context.Context) (net.Conn, error) { return connectTCP(ctx, e.Address, penalties, known) }
-	return target{user: set.Account.Name, connect: connect}.offerInGroups(ctx, keys)
+	return target{user: set.Account.Name, connect: connect, maxAuthTries: server.FindMaxAuthTries(ctx, e)}.offerInGroups(ctx, keys)
+}
+
+// ListEndpointsNear lists the endpoints for a caller that needs only one at a port. It examines all
+// processes only if no known sshd listens there.
+func ListEndpointsNear(ctx context.Context, server *sshd.Server, set *sshd.Settings, port uint16) ([]sshd.Endpoint, error) {
+	endpoints, err := server.ListEndpoints(proctable.WithLook(ctx, proctable.ForLogin), set)
+	if slices.ContainsFunc(endpoints, func(e sshd.Endpoint) bool { return e.Address.Port() == port }) {
+		return endpoints, err
+	}
+	return server.ListEndpoints(ctx, set)
 }
 
 // selectEndpoint prefers the port, and then IPv4, which has many loopback addresses.

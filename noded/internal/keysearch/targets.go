@@ -20,9 +20,10 @@ import (
 
 // target is an endpoint of sshd to which keys can be offered.
 type target struct {
-	name, user string
-	connect    func(context.Context) (net.Conn, error)
-	listValid  func() []cluster.SSHKey // nil: no valid key is offered
+	name, user   string
+	connect      func(context.Context) (net.Conn, error)
+	maxAuthTries int                     // 0: not known
+	listValid    func() []cluster.SSHKey // nil: no valid key is offered
 }
 
 // targetList has a target or a gap for each endpoint.
@@ -42,7 +43,7 @@ func listTargets(ctx context.Context, server *sshd.Server, listValid func() []cl
 		list.partial, list.gaps = true, []unchecked.Check{describeUnasked("", err)}
 	}
 	for _, e := range endpoints {
-		t := target{name: e.Name, user: set.Account.Name}
+		t := target{name: e.Name, user: set.Account.Name, maxAuthTries: server.FindMaxAuthTries(ctx, e)}
 		switch {
 		case slices.ContainsFunc(endpoints, e.IsTwinOf):
 			continue

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 )
 
@@ -34,18 +35,19 @@ const (
 	transientDir = "/run/systemd/transient/" // systemd writes a file when it makes a scope
 )
 
-var (
-	// systemdGroup matches a line of /proc/PID/cgroup, in systemd's hierarchy of either version.
-	systemdGroup = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^\d+:(?:name=systemd)?:(/.+)$`) })
-	sessionScope = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^/user\.slice/user-\d+\.slice/session-([a-z0-9]+)\.scope(?:/|$)`)
-	})
-)
+var sessionScope = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^/user\.slice/user-\d+\.slice/session-([a-z0-9]+)\.scope(?:/|$)`)
+})
 
 // ListSessions returns the SSH sessions of a user. It leaves out those that have only Ganeti's
 // processes. With [ErrHidden] it returns a list, too.
-func (h *Host) ListSessions(uid int) (list []Session, err error) {
-	found, err := h.groupByScope()
+func (h *Host) ListSessions(uid int) ([]Session, error) {
+	return h.ListSessionsWith(proctable.BeginFull(), uid)
+}
+
+// ListSessionsWith is ListSessions for a caller that shares its look at the processes.
+func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, err error) {
+	found, err := h.groupByScope(look)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +55,7 @@ func (h *Host) ListSessions(uid int) (list []Session, err error) {
 	for id, members := range found.sessions {
 		since, mayBeSSH := h.findStart(id)
 		hasJustEnded := since == 0 && !slices.ContainsFunc(members, func(p processes.Process) bool { return h.proc.Describe(p.ID).IsRunning() })
-		if mayBeSSH && !hasJustEnded && !isInOtherSlice(found.groups[members[0].PID], uid) {
+		if mayBeSSH && !hasJustEnded && !isInOtherSlice(found.facts[members[0].PID].group, uid) {
 			began[id] = since
 		}
 	}
@@ -79,15 +81,6 @@ func (h *Host) ListSessions(uid int) (list []Session, err error) {
 func FindSessionID(proc processes.Dir, pid int) string {
 	if m := sessionScope().FindStringSubmatch(readGroup(proc, pid)); m != nil {
 		return m[1]
-	}
-	return ""
-}
-
-// readGroup returns the control group of a process, or "".
-func readGroup(proc processes.Dir, pid int) string {
-	groups, _ := os.ReadFile(proc.File(pid, "cgroup")) // the process may have ended
-	if m := systemdGroup().FindSubmatch(groups); m != nil {
-		return string(m[1])
 	}
 	return ""
 }
@@ -125,35 +118,6 @@ func parseValues(text string) map[string]string {
 		values[name] = value
 	}
 	return values
-}
-
-// scopes are the running processes, and those in the scopes of sessions and of tmux.
-type scopes struct {
-	all      []processes.Process
-	byPID    map[int]processes.Process
-	groups   map[int]string                 // control groups, by PID
-	sessions map[string][]processes.Process // by ID
-	panes    map[pane][]processes.Process
-}
-
-func (h *Host) groupByScope() (scopes, error) {
-	all, err := h.proc.List("")
-	found := scopes{
-		all:   slices.DeleteFunc(all, func(p processes.Process) bool { return !p.IsRunning() }),
-		byPID: map[int]processes.Process{}, groups: map[int]string{},
-		sessions: map[string][]processes.Process{}, panes: map[pane][]processes.Process{},
-	}
-	for _, p := range found.all {
-		group := readGroup(h.proc, p.PID)
-		found.byPID[p.PID], found.groups[p.PID] = p, group
-		if m := sessionScope().FindStringSubmatch(group); m != nil {
-			found.sessions[m[1]] = append(found.sessions[m[1]], p)
-		} else if m := paneScope().FindStringSubmatch(group); m != nil {
-			at := pane{uid: m[1], id: m[2]}
-			found.panes[at] = append(found.panes[at], p)
-		}
-	}
-	return found, err
 }
 
 // sessionStarted is the MESSAGE_ID with which logind logs a new session.

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"rolekey/internal/safetext"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 )
 
@@ -17,23 +18,23 @@ const killRounds = 8
 // StopSessions sends SIGTERM to the processes of the sessions except Ganeti's, and does not wait.
 // "loginctl terminate-session" does nothing to a session whose leader has ended.
 func (h *Host) StopSessions(ctx context.Context, ids []string) error {
-	whole, _, err := h.signalOneByOne(ids, syscall.SIGTERM)
+	whole, _, err := h.signalOneByOne(ctx, ids, syscall.SIGTERM)
 	return errors.Join(err, h.controlScopes(ctx, whole, "stop", "--no-block"))
 }
 
 // KillSessions sends SIGKILL to the processes of the sessions except Ganeti's.
 func (h *Host) KillSessions(ctx context.Context, ids []string) error {
-	whole, signaled, err := h.signalOneByOne(ids, syscall.SIGKILL)
+	whole, signaled, err := h.signalOneByOne(ctx, ids, syscall.SIGKILL)
 	for round := 1; round < killRounds && signaled > 0 && err == nil; round++ {
-		_, signaled, err = h.signalOneByOne(ids, syscall.SIGKILL)
+		_, signaled, err = h.signalOneByOne(ctx, ids, syscall.SIGKILL)
 	}
 	return errors.Join(err, h.controlScopes(ctx, whole, "kill", "--signal=SIGKILL"))
 }
 
 // signalOneByOne signals the processes in panes, and those in the scopes that also have some of
 // Ganeti's, and counts them. It returns the sessions whose scopes systemd may end as a whole.
-func (h *Host) signalOneByOne(ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
-	found, err := h.groupByScope()
+func (h *Host) signalOneByOne(ctx context.Context, ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
+	found, err := h.groupByScope(proctable.FindLook(ctx))
 	if err != nil {
 		return nil, 0, err
 	}

@@ -8,10 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 )
 
@@ -23,6 +25,8 @@ type Host struct {
 	// shared says that the node has only a folder of this machine, so that other processes are not its own.
 	shared bool
 
+	table   *proctable.Table                      // nil: that of proc
+	facts   atomic.Pointer[map[int]*processFacts] // of the last list
 	panes   paneOwners
 	sockets socketCache
 }

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/noded/internal/proctable"
 	"rolekey/noded/processes"
 )
 
@@ -38,24 +39,57 @@ var ErrHidden = errors.New("cannot examine all processes")
 
 // listUnscoped groups the processes that SSH logins have left outside the listed sessions by their connection.
 func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []Session, hidden error) {
-	candidates, _ := h.omitGaneti(found.all)
-	for _, p := range candidates {
-		group := found.groups[p.PID]
-		if listed[p.PID] || ownUnit().MatchString(group) || isInOtherSlice(group, uid) {
-			continue
-		}
+	for _, p := range h.listSuspects(found, listed, uid) {
 		user, exists := h.proc.User(p.PID)
-		isOurs, inUnit := user == 0 || user == uid, sshdUnit().MatchString(group)
-		lineage := found.listLineage(p)
-		if !exists || !inUnit && (!isOurs || h.isInContainer(p)) || slices.ContainsFunc(lineage, isServer) {
+		isOurs, inUnit := user == 0 || user == uid, found.facts[p.PID].inUnit
+		if !exists || !inUnit && (!isOurs || h.isInContainer(p)) {
 			continue
 		}
-		connection, err := h.findConnection(lineage)
+		lineage := found.listLineage(p)
+		connection, err := h.findConnection(found, lineage)
 		if hidden = cmp.Or(hidden, err); connection != "" || inUnit {
 			list = addUnscoped(list, describeUnscoped(connection, lineage), isOurs)
 		}
 	}
 	return list, hidden
+}
+
+// listSuspects returns the running processes that are in sshd's unit, or may have an SSH_CONNECTION, except Ganeti's.
+func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspects []processes.Process) {
+	var relatives []processes.Process // the suspects and their ancestors
+	isRelative, isSuspect := map[int]bool{}, map[int]bool{}
+	for _, e := range found.Entries {
+		f := found.facts[e.PID]
+		if e.PID == 1 || !f.inUnit && found.isCleared(e) || listed[e.PID] || ownUnit().MatchString(f.group) || isInOtherSlice(f.group, uid) {
+			continue
+		}
+		lineage := found.listLineage(e.Process)
+		if slices.ContainsFunc(lineage, isServer) {
+			continue
+		}
+		if connection, err := h.findConnection(found, lineage); connection == "" && err == nil && !f.inUnit {
+			continue
+		}
+		isSuspect[e.PID] = true
+		for _, p := range lineage {
+			if !isRelative[p.PID] {
+				isRelative[p.PID], relatives = true, append(relatives, h.describeEntry(found.ByPID[p.PID]))
+			}
+		}
+	}
+	slices.SortFunc(relatives, func(a, b processes.Process) int { return a.PID - b.PID })
+	suspects, _ = h.omitGaneti(relatives)
+	return slices.DeleteFunc(suspects, func(p processes.Process) bool { return !isSuspect[p.PID] || !p.IsRunning() })
+}
+
+// isCleared reports whether a process and its ancestors are known to have no SSH_CONNECTION.
+func (s scopes) isCleared(e *proctable.Entry) bool {
+	for depth := 0; e != nil && e.PID > 1 && depth < len(s.Entries); e, depth = s.ByPID[e.Parent], depth+1 {
+		if !s.facts[e.PID].lacksConnection.Load() {
+			return false
+		}
+	}
+	return true
 }
 
 // isInOtherSlice reports whether a control group is that of another user's login.
@@ -75,16 +109,21 @@ func isServer(p processes.Process) bool { return p.BelongsToSSHD() || p.PID == o
 
 // listLineage returns a process and its ancestors, except init.
 func (s scopes) listLineage(p processes.Process) (lineage []processes.Process) {
-	for ok := true; ok && p.PID > 1 && len(lineage) < len(s.all); p, ok = s.byPID[p.Parent] {
-		lineage = append(lineage, p)
+	lineage = append(lineage, p)
+	for e := s.ByPID[p.Parent]; e != nil && e.PID > 1 && len(lineage) < len(s.Entries); e = s.ByPID[e.Parent] {
+		lineage = append(lineage, e.Process)
 	}
 	return lineage
 }
 
 // findConnection returns the first SSH_CONNECTION that the processes have, or "". su and sudo clear it for their children.
-func (h *Host) findConnection(lineage []processes.Process) (string, error) {
+func (h *Host) findConnection(found scopes, lineage []processes.Process) (string, error) {
 	for _, p := range lineage {
-		text, err := os.ReadFile(h.proc.File(p.PID, "environ"))
+		facts := found.facts[p.PID]
+		if facts.lacksConnection.Load() {
+			continue
+		}
+		text, err := proctable.ReadFile(h.proc, p.PID, "environ")
 		if errors.Is(err, fs.ErrPermission) && h.proc.Title(p.PID) != "" { // otherwise it has ended, or is the kernel's
 			return "", fmt.Errorf("%w: %w", ErrHidden, err)
 		}
@@ -93,6 +132,7 @@ func (h *Host) findConnection(lineage []processes.Process) (string, error) {
 				return string(value), nil
 			}
 		}
+		facts.lacksConnection.Store(err == nil || p.Title == "")
 	}
 	return "", nil
 }
