@@ -52,6 +52,7 @@ type Contact struct {
 	asked    time.Time  // when an attempt last began or ended; the reconciler's pause counts from it
 	Failures int        // failed attempts in a row
 	slow     int        // slow answers since the last quick one
+	healthy  time.Time  // when it last answered a health call; see probeIfLate
 
 	// These fields describe the last failure.
 	refused bool           // it came at once, because nothing listened
@@ -126,6 +127,7 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 		c.freshAt = cmp.Or(ack.Time, now)
 	}
 	last := r.nodes[id]
+	c.healthy = last.healthy
 	overlapsLast := slow > 0 && now.Add(-slow).Before(last.At)
 	if overlapsLast {
 		c.slow = max(last.slow, 1) // calls that waited at the same time count as one
@@ -140,6 +142,7 @@ func (r *contactTable) noteFailure(id cluster.NodeID, err error, now time.Time) 
 	defer r.mu.Unlock()
 	c := r.nodes[id]
 	c.Failures++
+	err = c.markIfSlow(err)
 	c.asked, c.refused, c.silence = now, false, callerror.ClassifyError(err)
 	c.Err, c.code = sanitizeText(err.Error()), cluster.CodeOf(err)
 	r.nodes[id] = c

@@ -78,6 +78,7 @@ func (v verifier) IsEvicted(node cluster.NodeID) bool { return v.l.isEvicted(nod
 // State implements verify.Nodes. It records the node's time and readiness, so that the status agrees
 // with verify before the next beacon.
 func (v verifier) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
+	defer v.l.push.probeIfLate(ctx, node)()
 	began := time.Now()
 	s, err := v.Nodes.State(ctx, node)
 	if err == nil {
@@ -87,7 +88,7 @@ func (v verifier) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState
 			v.l.push.redeliverMap(ctx, node, v.l.getPublishedMap().Envelope)
 		}
 	}
-	return s, err
+	return s, v.l.Contact(node).markIfSlow(err)
 }
 
 // Clock implements verify.ClockReader, and records the time as State does.

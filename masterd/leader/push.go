@@ -243,8 +243,13 @@ func (p *pusher) isDelivering(n cluster.NodeID) bool {
 
 // deliverToNode delivers one map to one node. A node that cannot verify the map has missed a change
 // of the authority, and gets the maps in between, too.
-func (p *pusher) deliverToNode(parent context.Context, node cluster.NodeID, what rpc.MapDelivery) (rpc.MapAck, error) {
-	calls := mapCalls{pusher: p, node: node, answers: p.contacts.getContact(node).isAwaited()}
+func (p *pusher) deliverToNode(ctx context.Context, node cluster.NodeID, what rpc.MapDelivery) (rpc.MapAck, error) {
+	defer p.probeIfLate(ctx, node)()
+	return p.deliverWithin(ctx, node, what, pushTimeout)
+}
+
+func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what rpc.MapDelivery, limit time.Duration) (rpc.MapAck, error) {
+	calls := mapCalls{pusher: p, limit: limit, node: node, answers: p.contacts.getContact(node).isAwaited()}
 	ack, err := calls.putNewestMap(parent, what)
 	if cluster.CodeOf(err) == cluster.CodeTooLarge && len(what.Docs) > 0 {
 		what = rpc.MapDelivery{Maps: what.Maps} // the map alone revokes roles; the roster follows in parts

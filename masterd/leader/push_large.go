@@ -67,6 +67,7 @@ func (c *deltaCache) findDelta(env candmap.Envelope, held cluster.Digest) *rpc.M
 type mapCalls struct {
 	*pusher
 	node    cluster.NodeID
+	limit   time.Duration
 	answers bool          // the node is expected to
 	took    time.Duration // without the waits for a slot
 }
@@ -97,7 +98,7 @@ func (c *mapCalls) putMaps(ctx context.Context, what rpc.MapDelivery) (rpc.MapAc
 		}
 		defer release()
 	}
-	ctx, cancel := slack.WithTimeout(ctx, c.scaleTimeout(pushTimeout)-c.took)
+	ctx, cancel := slack.WithTimeout(ctx, c.scaleTimeout(c.limit)-c.took)
 	defer cancel()
 	began := time.Now()
 	ack, err := c.call.PutMap(ctx, c.node, what)

@@ -92,3 +92,7 @@ func TestWholeLargeMapIsPaced(t *testing.T) {
 		}
 	}
 }
+
+func (*largeMapNodes) Clock(context.Context, cluster.NodeID) (time.Time, error) {
+	return time.Time{}, context.DeadlineExceeded
+}

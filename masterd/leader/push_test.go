@@ -367,3 +367,7 @@ func TestOnlyThoseWhoLackTheMapAreAsked(t *testing.T) {
 		p.drainDeliveries()
 	})
 }
+
+func (*nodeds) Clock(context.Context, cluster.NodeID) (time.Time, error) {
+	return time.Time{}, context.DeadlineExceeded
+}

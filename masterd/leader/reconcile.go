@@ -75,7 +75,7 @@ func (l *Leader) updateLagging(ctx context.Context) {
 		if !c.isBehind(held.At()) || waited < c.choosePause() || n.Flags.Offline && waited < pushTimeout {
 			continue
 		}
-		if c.Failures == 0 && (l.push.isDelivering(n.UUID) || l.admissions.waiting.Load() > 0 && !c.At.IsZero()) {
+		if isUp := c.Failures == 0 || c.isSlow(held.At()); isUp && (l.push.isDelivering(n.UUID) || l.admissions.waiting.Load() > 0 && !c.At.IsZero()) {
 			continue // a second call would only make a busy node slower
 		}
 		l.push.contacts.noteAttempt(n.UUID, l.now())

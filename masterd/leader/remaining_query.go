@@ -27,6 +27,8 @@ import (
 const (
 	accessAtOnce  = 128
 	accessTimeout = 5 * time.Second // for one node
+	// lateReportLimit is how long a request stays open. Until then the master polls for no other report.
+	lateReportLimit = 30 * time.Second
 	// accessPerNode is added to the limit for all nodes together.
 	accessPerNode = 5 * time.Millisecond
 )
@@ -79,7 +81,7 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 	defer cancel()
 	var all task.Fanout
 	if q.Report {
-		all.Go(func() { l.askReport(ctx, n, number, q.Search) })
+		all.Go(func() { l.awaitReport(ctx, n, number, q.Search) })
 	}
 	if q.Lock && !l.push.contacts.getContact(n.UUID).Ack.MasterdLocked {
 		all.Go(func() { l.askLock(ctx, n, st.Lock) })
@@ -109,6 +111,33 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	}
 	_, err := l.push.deliverToNode(ctx, n.UUID, rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}})
 	return err == nil
+}
+
+// awaitReport asks for a report, and waits until ctx ends. A later answer is kept, too. Like every report,
+// it counts only for the map that the node had confirmed before the request; see access.NewReport.
+func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, search bool) {
+	if ctx.Err() != nil {
+		return
+	}
+	ended := make(chan struct{})
+	l.access.updateAnswers(n, func(a *accessAnswers) { a.busy++ })
+	go func() { // it ends with the term, which must not wait for it
+		defer close(ended)
+		defer l.access.updateAnswers(n, func(a *accessAnswers) { a.busy-- })
+		open, cancel := slack.WithTimeout(context.WithoutCancel(ctx), lateReportLimit)
+		defer cancel()
+		defer context.AfterFunc(cmp.Or(l.term, ctx), cancel)()
+		l.runEach(open, func(ctx context.Context) { l.askReport(ctx, n, number, search) })
+	}()
+	select {
+	case <-ended:
+	case <-ctx.Done():
+		l.access.updateAnswers(n, func(a *accessAnswers) {
+			if a.stored < number {
+				a.reportError = "its report has not arrived in time"
+			}
+		})
+	}
 }
 
 // askReport fetches a node's access report for the request with this number. Requests may overlap, and

@@ -72,6 +72,11 @@ func (c *check) reportSilence(n *state.Node, err error) {
 	switch why := describeError(err); {
 	case cluster.CodeOf(err) == cluster.CodeIdentityMismatch:
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("the machine at its address has another identity", why)
+	case errors.Is(err, callerror.ErrSlow):
+		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %s", health.SlowText).setCause(health.SlowText, "")
+		f.setRemedies(RepairNone, health.Slow.ListRemedies(n)...)
+		c.silent[n.UUID] = f.setCondition(health.TooSlow)
+		return
 	case hasTimedOut(err):
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: no answer from %s", netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)).
 			setCause("noded does not answer ("+why+")", "")

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rolekey/internal/atomicfile"
@@ -18,6 +19,8 @@ const writeback = 30 * time.Second
 type pageCache struct {
 	mu    sync.Mutex
 	dirty map[string]dirtyFile // by the path below the root
+
+	mapDelay atomic.Int64 // the duration of each write of the current map
 }
 
 type dirtyFile struct {
@@ -40,6 +43,9 @@ func noteWrite(path string, synced bool) {
 }
 
 func (p *pageCache) noteWrite(root, name string, synced bool) {
+	if strings.HasSuffix(name, "/map/current.json") {
+		time.Sleep(time.Duration(p.mapDelay.Load())) // why-sleep: a slow disk, in virtual time
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if synced {

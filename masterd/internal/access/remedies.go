@@ -51,7 +51,7 @@ func (a *assessment) adviseOnLoss(n *state.Node) finding.Remedy {
 
 // adviseContact returns the remedies for a node that does not answer. They need no running noded.
 func (m *member) adviseContact() []finding.Remedy {
-	return append(m.heard.Silence.ListRemedies(m.node), m.adviseOnLoss(m.node))
+	return m.heard.Silence.ListAllRemedies(m.node, m.adviseOnLoss(m.node))
 }
 
 // adviseCheck returns the remedies for a fault of the machine, after which a command must run.
@@ -108,7 +108,8 @@ func (m *member) adviseKill(c rpc.SSHConnection) finding.Remedy {
 		return adviseOnNode(m.node.Name, "end the sshd process that gnt-cluster sessions shows for the connection")
 	}
 	from := netip.AddrPortFrom(c.From.Addr().Unmap().WithZone(""), c.From.Port())
-	command := fmt.Sprintf("ss -Htnp dst '%s' | grep -q pid=%d, && kill %[2]d", from, c.PID)
+	// All processes that hold the connection may be stopped, if noded has crashed while ending it.
+	command := fmt.Sprintf("for p in $(ss -Htnp dst '%s' | grep pid=%d, | grep -o 'pid=[0-9]*' | cut -d= -f2 | sort -u); do kill -KILL $p; done", from, c.PID)
 	return finding.RunOnNode(m.node.Name, command).WithCondition("to end the connection")
 }
 

@@ -56,7 +56,7 @@ func TestRemedyKillsOnlyTheServerOfTheConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	for pid, want := range map[int]string{os.Getpid(): fmt.Sprintln(os.Getpid()), os.Getpid() + 1: ""} {
+	for pid, want := range map[int]string{os.Getpid(): fmt.Sprintln("-KILL", os.Getpid()), os.Getpid() + 1: ""} {
 		w := newWorld(t, state.LevelKeyLimits)
 		w.take("bob")
 		c := rpc.SSHConnection{PID: pid, From: server.RemoteAddr().(*net.TCPAddr).AddrPort(), Key: makeFingerprint("bob")}

@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -91,6 +92,8 @@ func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, r
 	case m.heard.reportsProblem():
 		detail = "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem)
 		return remaining.NotEnforced, detail, m.adviseCheck("gnt-cluster redist-conf")
+	case m.heard.Silence == health.Slow:
+		return remaining.NotEnforced, "the node has not confirmed the revocation; " + health.SlowText, m.adviseContact()
 	case m.node.Flags.Offline:
 		return remaining.Offline, "the node is set offline and has not confirmed the revocation", m.adviseContact()
 	}

@@ -11,9 +11,14 @@ import (
 	"rolekey/masterd/internal/health"
 )
 
+// ErrSlow is part of the error of a call that has timed out, although the node answers health calls.
+var ErrSlow = errors.New(health.SlowText)
+
 // ClassifyError says how a call has failed.
 func ClassifyError(err error) health.Silence {
 	switch {
+	case errors.Is(err, ErrSlow):
+		return health.Slow
 	case cluster.CodeOf(err) == cluster.CodeIdentityMismatch:
 		return health.OtherMachine
 	case errors.Is(err, syscall.ECONNREFUSED):

@@ -33,8 +33,9 @@ type Run struct {
 	operationState
 	reportState
 
-	table  *Table
-	warned []string // lines that LogOnce has written
+	finished time.Time // when its operations had ended
+	table    *Table
+	warned   []string // lines that LogOnce has written
 }
 
 // operationState is the part of a Run that begins anew with each operation.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"go.uber.org/zap"
 
@@ -19,10 +20,15 @@ type Runner struct {
 	master Master
 	table  *Table
 	log    *zap.Logger
+
+	mu   sync.Mutex
+	left map[int64]*Run // the jobs that have left the queue in this term, until finishSurvey takes them
 }
 
 // New makes a runner.
-func New(m Master, t *Table, log *zap.Logger) *Runner { return &Runner{master: m, table: t, log: log} }
+func New(m Master, t *Table, log *zap.Logger) *Runner {
+	return &Runner{master: m, table: t, log: log, left: map[int64]*Run{}}
+}
 
 // Run runs jobs until ctx ends, which is when leadership ends. An error means that this
 // master could not even record how a job ended.
@@ -119,6 +125,9 @@ func (r *Runner) finishJob(ctx, turn context.Context, run *Run, err error) error
 	}))
 	if isSuspended(turn) {
 		return r.suspendJob(ctx, run)
+	}
+	if err == nil && !r.awaitInQueue(ctx, run) && ctx.Err() == nil {
+		return r.leaveQueue(ctx, run)
 	}
 	complete, surveyErr := r.surveyInQueue(ctx, run)
 	if ctx.Err() != nil {

@@ -42,6 +42,12 @@ type Spread struct {
 	Faults map[cluster.Name]fault.List
 	// HasConfirmed reports, without I/O, whether a node follows the newest map by now. It may be nil.
 	HasConfirmed func(cluster.NodeID) bool
+	// Slow names those of Unreachable that answer health calls. Steps treat them as silent.
+	Slow []string
+	// IsWorthWaiting reports, without I/O, whether a node needs nothing but time to confirm the map.
+	// AwaitNode gives it that time, counted from since. Both may be nil.
+	IsWorthWaiting func(cluster.NodeID) bool
+	AwaitNode      func(ctx context.Context, node cluster.NodeID, since time.Time)
 }
 
 // ConfirmMap delivers the newest map to the nodes that have not confirmed it, and reports those that
@@ -76,6 +82,9 @@ func (r *Run) ReportSpread(s Spread) {
 	}
 	text := textform.FormatSpread(s.Done, s.All) + describeOffline(r.State())
 	for _, u := range s.Unreachable {
+		if slices.Contains(s.Slow, u.Node) {
+			u.Answer = health.SlowText
+		}
 		text += textform.FormatLateNode(u.Node, u.Code, u.Answer, describeBounds(u))
 	}
 	r.Update.Progress = append(r.Update.Progress, safetext.Shorten(text, state.MaxLogText))
@@ -91,7 +100,10 @@ func describeBounds(u state.Unreachable) string {
 }
 
 // describeUnconfirmed returns the finding for a node that does not follow the newest map.
-func describeUnconfirmed(s *state.State, u state.Unreachable, areMostSilent bool) finding.Finding {
+func describeUnconfirmed(s *state.State, u state.Unreachable, isSlow, areMostSilent bool) finding.Finding {
+	if isSlow {
+		u.Answer = health.SlowText
+	}
 	detail := cmp.Or(u.Answer, "it does not answer") + "; " + describeBounds(u)
 	if u.GrantsUntil != nil {
 		detail += "; its certificates for services expire at " + FormatExpiry(u.GrantsUntil)
@@ -102,8 +114,9 @@ func describeUnconfirmed(s *state.State, u state.Unreachable, areMostSilent bool
 		Subjects: finding.AboutNode(u.Node, detail),
 		Text:     "the change is not yet in force",
 	}
-	if u.Answer == "" {
-		n := cmp.Or(s.Find(u.Node), &state.Node{Name: cluster.Name(u.Node)})
+	if n := cmp.Or(s.Find(u.Node), &state.Node{Name: cluster.Name(u.Node)}); isSlow {
+		f.Remedies = health.Slow.ListRemedies(n)
+	} else if u.Answer == "" {
 		f.Remedies = []finding.Remedy{
 			health.AdviseIfGone(n, areMostSilent),
 		}

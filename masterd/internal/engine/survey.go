@@ -72,35 +72,55 @@ func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 	if run.Update.Step = new(stepSurvey); !run.IsCanceling() || !run.HasCommitted() { // a cancellation may have come too late
 		run.Update.Status = state.JobRunning
 	}
+	r.mu.Lock()
+	r.left[run.Job.ID] = run
+	r.mu.Unlock()
 	return r.updateActive(ctx, run.Job, run.BuildUpdate())
 }
 
-// finishSurveys ends the jobs that have left the queue, until ctx ends.
+// finishSurveys ends the jobs that have left the queue, until ctx ends. They wait for slow nodes at the same
+// time, and take turns for their surveys.
 func (r *Runner) finishSurveys(ctx context.Context) error {
+	var all task.Fanout
+	defer all.Wait()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	turn, begun := make(chan struct{}, 1), map[int64]bool{}
 	for {
-		changed := r.master.Watch()
+		changed, active := r.master.Watch(), map[int64]bool{}
 		for j := range r.master.State().ActiveJobs() {
-			if !hasLeftQueue(j) {
-				continue
-			}
-			if err := r.finishSurvey(ctx, j); err != nil {
-				return err
+			if active[j.ID] = hasLeftQueue(j); active[j.ID] && !begun[j.ID] {
+				all.Go(func() {
+					if err := task.Contain(func() error { return r.finishSurvey(ctx, j, turn) }); err != nil {
+						fail(err)
+					}
+				})
 			}
 		}
-		if err := AwaitChannel(ctx, changed); err != nil {
-			return err
+		if begun = active; AwaitChannel(ctx, changed) != nil {
+			return context.Cause(ctx)
 		}
 	}
 }
 
-func (r *Runner) finishSurvey(ctx context.Context, j *state.Job) error {
+func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struct{}) error {
 	ctx = withPerson(rpc.WithRequestID(ctx, j.RequestID), j)
-	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}, Surveyed: r.master.Now()}
+	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}}
 	run.restoreResults()
 	run.Index = len(j.Ops) - 1
 	for i := range run.reports {
 		run.reports[i].op = noOperation // leaveQueue has added them to the results
 	}
+	r.mu.Lock()
+	if earlier := r.left[j.ID]; earlier != nil {
+		run.LastSpread, run.hasSkippedWork, run.finished = earlier.LastSpread, earlier.hasSkippedWork, earlier.finished
+	}
+	delete(r.left, j.ID)
+	r.mu.Unlock()
+	run.awaitSlowNodes(ctx)
+	turn <- struct{}{}
+	defer func() { <-turn }()
+	run.Surveyed = run.Now()
 	err := r.runSurvey(ctx, run)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -85,6 +85,8 @@ type Table struct {
 
 	// Settle waits until the services follow what the job has changed.
 	Settle func(ctx context.Context, r *Run, failed error)
+	// NeedsOnlyMap reports whether the job is complete on a node that has confirmed its map, however late.
+	NeedsOnlyMap func(r *Run, n *state.Node) bool
 	// Survey asks the nodes after a loss of role. It reports nothing, and may be stopped and run again.
 	Survey func(ctx context.Context, r *Run)
 	// RecordAccess reports what remains of the access that the job has taken away.

@@ -18,6 +18,7 @@ const (
 	NeedsTrust     Condition = "needs-trust"
 	Evicted        Condition = "evicted"
 	Unreachable    Condition = "unreachable"
+	TooSlow        Condition = "slow"
 	CannotWrite    Condition = "cannot-write"
 	MasterdDown    Condition = "masterd-down"
 	NotEnforcing   Condition = "not-enforcing"
@@ -54,6 +55,7 @@ var descriptions = []Description{
 	{Evicted, finding.Error, "is evicted, but keeps the access of a master candidate"},
 	{NeedsTrust, finding.Error, "refuses the newest map after a long absence"},
 	{Unreachable, finding.Error, "does not answer"},
+	{TooSlow, finding.Error, "is slow, and has not confirmed the map in time"},
 	{CannotWrite, finding.Error, "cannot write its SSH keys"},
 	{MasterdDown, finding.Error, "has no working masterd"},
 	{NotEnforcing, finding.Error, "does not enforce its map"},

@@ -16,7 +16,11 @@ const (
 	NothingListens
 	PacketsLost // a firewall drops them, or no machine has the address
 	OtherMachine
+	Slow // the node answers health calls, which need no disk
 )
+
+// SlowText describes a node that is Slow.
+const SlowText = "it is slow: noded runs, but does not finish its work in time"
 
 // ListRemedies returns those for a machine that still exists. Status, verify and the list of remaining
 // access give the same.
@@ -31,10 +35,20 @@ func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 		reconnect := fmt.Sprintf("start or reconnect the machine; it then catches up automatically. If it is running, let the other nodes "+
 			"reach %s through firewalls and NAT; a node that the candidates can never reach is not supported", finding.DescribePorts(n.Ports))
 		return []finding.Remedy{finding.GiveAdvice(reconnect), moved, restart.WithCondition("if noded hangs")}
+	case Slow:
+		return []finding.Remedy{finding.RunOnNode(n.Name, "vmstat 1 5").WithCondition("it catches up by itself; to see whether it waits for its disk or its processors")}
 	case OtherMachine:
 		return []finding.Remedy{readd, moved, finding.GiveAdvice("find out which machine answers at its address").WithCondition("if neither")}
 	}
 	return []finding.Remedy{restart}
+}
+
+// ListAllRemedies adds the remedy for a machine that is gone, unless this one is known to run.
+func (s Silence) ListAllRemedies(n *state.Node, ifGone finding.Remedy) []finding.Remedy {
+	if s == Slow {
+		return s.ListRemedies(n)
+	}
+	return append(s.ListRemedies(n), ifGone)
 }
 
 // AdviseMasterdPort returns the remedy for a candidate whose noded answers, and whose masterd does not.

@@ -70,6 +70,8 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		list = symptoms{{Fork, "it refuses the master's maps"}}
 	case c.Failed && (c.Code == cluster.CodeMapUnconfirmed || c.Code == cluster.CodeTrustExpired):
 		list = symptoms{{Condition: NeedsTrust}}
+	case c.Failed && c.Silence == Slow:
+		list = symptoms{{Condition: TooSlow}}
 	case c.Failed:
 		list = symptoms{{Unreachable, ExplainSilence(strings.TrimPrefix(c.Error, string(n.Name)+": "))}}
 	case !f.Leads || c.Version.IsZero():

@@ -53,6 +53,8 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 			inCluster("and the demotions", "gnt-node list"),
 			inCluster("then, for the further steps", "gnt-cluster verify"),
 		}
+	case TooSlow:
+		return Slow.ListRemedies(n)
 	case NeedsTrust:
 		return list{onNode("with the hash that gnt-cluster map shows", "noded trust HASH")}
 	case Evicted:

@@ -25,6 +25,7 @@ var Table = &engine.Table{
 		accessops.WarnOfRecoveryKey(r, command)
 	},
 	Settle:       grantops.SettleGrants,
+	NeedsOnlyMap: accessops.NeedsOnlyMap,
 	Survey:       accessops.SurveyNodes,
 	RecordAccess: accessops.RecordRemaining,
 }

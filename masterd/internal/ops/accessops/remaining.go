@@ -39,11 +39,11 @@ func RecordRemaining(ctx context.Context, r *engine.Run) error {
 	return r.Update.SetRemaining(list, r.State().FeatureLevel)
 }
 
-// isProvedOn reports whether the list of remaining access speaks for all that the job does on a node,
-// and has nothing there. A node that loses a role has more to do than to follow the map.
-func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
+// NeedsOnlyMap reports whether all that the job does on a node follows from the map. A node whose role
+// changes has more to do.
+func NeedsOnlyMap(r *engine.Run, n *state.Node) bool {
 	for _, raw := range r.Job.Ops {
-		if request := opcode.ParseRequest(raw); request.TakesRole() {
+		if request := opcode.ParseRequest(raw); request.TakesRole() || opcode.ID(raw) == opcode.NodeSetParams {
 			if id, _ := resolveNode(r.State(), request.Node); id == n.UUID {
 				return false
 			}
@@ -51,7 +51,14 @@ func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(list, func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity != remaining.Listed })
+	return true
+}
+
+// isProvedOn reports whether the list of remaining access speaks for all that the job does on a node,
+// and has nothing there.
+func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
+	isOpen := func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity != remaining.Listed }
+	return NeedsOnlyMap(r, n) && !slices.ContainsFunc(list, isOpen)
 }
 
 // isInEffect reports whether an operation has succeeded, or has failed after its commit.
