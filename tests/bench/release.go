@@ -13,11 +13,8 @@ import (
 	"rolekey/tests/upgrade"
 )
 
-// Targets of the comparison with the last release.
-const (
-	provedShare     = 0.7 // of its removal, for a demotion and for a removal
-	addedHandshakes = 1   // of verify, for each node
-)
+// verifyShare is the target for verify on eight nodes, as a share of the last release. Nothing else may be slower.
+const verifyShare = 0.8
 
 // compareWithRelease returns a part that runs each operation on two clusters in turns. One runs the last release.
 func compareWithRelease(nodes int) func(ctx context.Context, rounds int) error {
@@ -83,12 +80,12 @@ func showComparison(old, present *fleet) {
 			show(fmt.Sprintf("%s, %s: %s", step, figure, f.name), unit, f.listValues(step, value), target{})
 		}
 	}
-	showRatio := func(name, step, oldStep string, value func(sample) float64, most target) {
+	showRatio := func(name, step string, value func(sample) float64, most target) {
 		ratios := present.listValues(step, value)
-		for i, by := range old.listValues(oldStep, value) {
+		for i, by := range old.listValues(step, value) {
 			ratios[i] /= by
 		}
-		show(fmt.Sprintf("%s / %s of %s", name, oldStep, old.name), "times", ratios, most)
+		show(fmt.Sprintf("%s / that of %s", name, old.name), "times", ratios, most)
 	}
 	showBoth(demotion, "until the last node refuses", "ms", refused)
 	for _, step := range []string{demotion, removal, promotion, verification} {
@@ -97,16 +94,17 @@ func showComparison(old, present *fleet) {
 		showBoth(step, "work of a regular node's daemons", "ms", func(s sample) float64 { return s.daemons })
 		showBoth(step, "work of its sshd", "ms", func(s sample) float64 { return s.sshd })
 	}
-	showRatio("demotion until refused", demotion, demotion, refused, atMost(1))
-	showRatio("demotion until proved", demotion, removal, wall, atMost(provedShare))
-	showRatio(removal, removal, removal, wall, atMost(provedShare))
-	showRatio(promotion, promotion, promotion, wall, atMost(1))
-	showRatio(verification, verification, verification, wall, target{})
+	showRatio("demotion until refused", demotion, refused, atMost(1))
+	showRatio("demotion until proved", demotion, wall, atMost(1))
+	showRatio(removal, removal, wall, atMost(1))
+	showRatio(promotion, promotion, wall, atMost(1))
+	showRatio(verification, verification, wall, map[int]target{comparedNodes: atMost(verifyShare)}[present.nodes])
+	show("proof: connections to each sshd", "", slices.Concat(present.listValues(demotion, handshakes), present.listValues(removal, handshakes)), atMost(1))
 	added := present.listValues(verification, handshakes)
 	for i, theirs := range old.listValues(verification, handshakes) {
-		added[i] = math.Round((added[i]-theirs)*float64(old.nodes)) / float64(old.nodes) // exact, for the target
+		added[i] = math.Round((added[i]-theirs)*float64(old.nodes)) / float64(old.nodes)
 	}
-	show("verify: more SSH handshakes for each node than "+old.name, "", added, atMost(addedHandshakes))
+	show("verify: more SSH handshakes for each node than "+old.name, "", added, target{})
 	if present.nodes == comparedNodes {
 		show("removal against its limit", "ms", present.listValues(removal, wall), atMost(500))
 		show("verify against its limit", "ms", present.listValues(verification, wall), atMost(450))

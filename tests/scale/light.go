@@ -38,6 +38,7 @@ type light struct {
 	mu      sync.Mutex
 	admits  func(*candmap.Map) bool // whether a map admits the node or person of whom refusedAt tells
 	refused time.Time
+	lost    []cluster.SSHKey // of former candidates
 }
 
 // env is what light nodes share.
@@ -88,6 +89,7 @@ func newLight(ctx context.Context, e *env, m *member) (*light, error) {
 	n.server.Handle(rpc.MethodMapGet, n.feed.ServeMap)
 	n.server.Handle(rpc.MethodRosterGet, n.feed.ServeRoster)
 	n.server.Handle(rpc.MethodState, n.serveState)
+	n.server.Handle(rpc.MethodAccess, n.serveAccess)
 	n.server.Handle(rpc.MethodFacts, n.serveFacts)
 	n.server.Handle(rpc.MethodCertPrepare, n.servePrepare)
 	n.server.Handle(rpc.MethodCertInstall, n.serveInstall)
@@ -152,6 +154,11 @@ func (n *light) Revoke(_ context.Context, old, next *candmap.View) {
 		return // the first map
 	}
 	n.mu.Lock()
+	for _, c := range old.Map.Candidates {
+		if next.Map.Candidate(c.UUID) == nil {
+			n.lost = append(n.lost, c.SSH...)
+		}
+	}
 	if n.admits != nil && n.admits(old.Map.Map) && !n.admits(next.Map.Map) {
 		n.refused = time.Now()
 	}
