@@ -85,7 +85,7 @@ func classifyLogin(code fault.Code, text string) fault.Code {
 	switch code {
 	case "":
 		return textform.ParseLoginError(text)
-	case fault.UnknownHostKey, fault.LoginRefused, fault.NoCommand, fault.TooSlow, fault.Blocked:
+	case fault.UnknownHostKey, fault.LoginRefused, fault.NoCommand, fault.TooSlow, fault.Blocked, fault.NoCommonAlgorithm:
 		return code
 	}
 	return fault.Unreachable

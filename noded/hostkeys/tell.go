@@ -13,6 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/noded/sshprobe"
 	"rolekey/pki"
 	"rolekey/sshkeys"
@@ -105,7 +106,8 @@ func (w *Watch) showsAt(ctx context.Context, at netip.AddrPort, keys []cluster.S
 		return w.cfg.Shows(ctx, at, keys)
 	}
 	for _, k := range keys {
-		if err := sshprobe.ShowsKey(ctx, at, k); err != nil {
+		// Without a common algorithm no scan is possible, and sshd's files are all the evidence.
+		if err := sshprobe.ShowsKey(ctx, at, k); err != nil && !fault.HasCode(err, fault.NoCommonAlgorithm) {
 			return fmt.Errorf("sshd at %s does not show its host key %s: %w", at, sshkeys.Fingerprint(k), err)
 		}
 	}

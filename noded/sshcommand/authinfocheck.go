@@ -19,11 +19,12 @@ func (c *Command) CheckAuthInfo(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	hadDropIn := c.hasAuthInfo(set) // before sshd is asked, because Expose may write it meanwhile
 	problem, err := c.findHiding(ctx)
 	if err != nil || problem == nil {
 		return err
 	}
-	if errors.Is(problem, errNoAuthInfo) || c.hasAuthInfo(set) || !c.includes(c.cfg.Paths.SSHDAuthInfo()) {
+	if errors.Is(problem, errNoAuthInfo) || hadDropIn || !c.includes(c.cfg.Paths.SSHDAuthInfo()) {
 		return problem
 	}
 	if last := c.authInfo(); !last.retry.IsZero() {
@@ -55,9 +56,9 @@ func (c *Command) explainHiding(ctx context.Context, conf sshkeys.Config) error 
 		return errNoAuthInfo
 	case conf.At("ExposeAuthInfo") != "":
 		return fmt.Errorf("%w: change that to yes", cause)
-	case c.lacksInclude(ctx) && c.logsKeys(ctx, conf):
+	case (c.lacksInclude(ctx) || !c.includes(path)) && c.logsKeys(ctx, conf):
 		cause.Code = fault.JournalOnly
-		cause.Text = "noded identifies sessions by the journal alone, because this sshd has no Include; for a second source, put this line at the beginning of sshd_config: ExposeAuthInfo yes"
+		cause.Text = "noded identifies sessions by the journal alone, because sshd_config has no Include for its drop-in; for a second source, put this line at the beginning of sshd_config: ExposeAuthInfo yes"
 		return cause
 	case c.lacksInclude(ctx) || c.includes(path):
 		return fmt.Errorf("%w: put this line at the beginning of sshd_config: ExposeAuthInfo yes", cause)

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/internal/lists"
+
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
@@ -40,7 +42,7 @@ func (n Network) Offer(ctx context.Context, t rpc.SSHTarget, user string, signer
 
 func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.ClientConfig {
 	return &ssh.ClientConfig{
-		Config: ssh.Config{KeyExchanges: listKeyExchanges()},
+		Config: listTransportAlgorithms(),
 		User:   user, Auth: []ssh.AuthMethod{auth}, HostKeyAlgorithms: algorithms(t.Keys),
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			for _, k := range t.Keys {
@@ -53,14 +55,20 @@ func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.Client
 	}
 }
 
-// listKeyExchanges returns the library's key exchanges, with ECDH on P-256 first. sshd computes that
-// with OpenSSL, several times faster than X25519 with its own code, and FIPS mode allows it. A probe
-// transfers no secret, so it needs no protection against later decryption.
-func listKeyExchanges() []string {
+// listTransportAlgorithms returns the library's default algorithms, followed by its other secure ones.
+//
+// ECDH on P-256 comes first. sshd computes that with OpenSSL, several times faster than X25519 with its
+// own code, and FIPS mode allows it. A probe transfers no secret, so it needs no protection against
+// later decryption.
+func listTransportAlgorithms() ssh.Config {
 	var defaults ssh.Config
 	defaults.SetDefaults()
-	others := slices.DeleteFunc(slices.Clone(defaults.KeyExchanges), func(name string) bool { return name == ssh.KeyExchangeECDHP256 })
-	return append([]string{ssh.KeyExchangeECDHP256}, others...)
+	supported := ssh.SupportedAlgorithms()
+	return ssh.Config{
+		KeyExchanges: lists.AppendNew([]string{ssh.KeyExchangeECDHP256}, slices.Concat(defaults.KeyExchanges, supported.KeyExchanges)...),
+		Ciphers:      lists.AppendNew(nil, slices.Concat(defaults.Ciphers, supported.Ciphers)...),
+		MACs:         lists.AppendNew(nil, slices.Concat(defaults.MACs, supported.MACs)...),
+	}
 }
 
 // algorithms returns the host key algorithms that match the keys. Without this list, the

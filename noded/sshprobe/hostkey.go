@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/loopback"
 	"rolekey/internal/slack"
 )
@@ -47,6 +48,7 @@ func scanHostKey(ctx context.Context, dialer *net.Dialer, at netip.AddrPort, wan
 	}
 	var seen, shown atomic.Bool
 	conn, _, _, err := ssh.NewClientConn(raw, at.String(), &ssh.ClientConfig{
+		Config:            listTransportAlgorithms(),
 		HostKeyAlgorithms: algorithms([]cluster.SSHKey{want}),
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			seen.Store(true)
@@ -62,6 +64,8 @@ func scanHostKey(ctx context.Context, dialer *net.Dialer, at netip.AddrPort, wan
 		return true, errors.Join(ErrNoKeyNeeded, conn.Close())
 	case shown.Load():
 		return true, nil
+	case classifyError(err) == fault.NoCommonAlgorithm:
+		return true, fmt.Errorf("%w: %w", fault.Fault{Code: fault.NoCommonAlgorithm, Text: "not checked"}, err)
 	}
 	return seen.Load() || errors.As(err, new(*ssh.AlgorithmNegotiationError)), err
 }

@@ -106,8 +106,11 @@ func classifyError(err error) fault.Code {
 	if f, ok := errors.AsType[fault.Fault](err); ok {
 		return f.Code
 	}
-	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok && e.What == textform.LoginHostKey {
-		return fault.UnknownHostKey
+	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok {
+		if e.What == textform.LoginHostKey {
+			return fault.UnknownHostKey
+		}
+		return fault.NoCommonAlgorithm
 	}
 	if errors.Is(err, io.EOF) || isRefusal(err) {
 		return fault.LoginRefused

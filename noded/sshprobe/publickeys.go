@@ -59,7 +59,7 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	conn, _, _, err := ssh.NewClientConn(raw, "", &ssh.ClientConfig{
-		Config: ssh.Config{KeyExchanges: listKeyExchanges()}, User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(signers...)},
+		Config: listTransportAlgorithms(), User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(signers...)},
 		HostKeyCallback: ssh.InsecureIgnoreHostKey(),
 	})
 	switch {

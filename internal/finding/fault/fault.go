@@ -42,6 +42,8 @@ const (
 	NoCommand      Code = "no-command" // root can log in, but commands do not run
 	TooSlow        Code = "too-slow"
 	Blocked        Code = "blocked" // sshd closes the connections of this client for a while
+	// NoCommonAlgorithm says that no key exchange, cipher or MAC was agreed, so the login was not tested.
+	NoCommonAlgorithm Code = "no-common-algorithm"
 )
 
 // The codes about files.

@@ -1,0 +1,14 @@
+// Package lists has the operations on slices that package slices lacks.
+package lists
+
+import "slices"
+
+// AppendNew appends the values that a short list does not have yet.
+func AppendNew[T comparable](list []T, values ...T) []T {
+	for _, v := range values {
+		if !slices.Contains(list, v) {
+			list = append(list, v)
+		}
+	}
+	return list
+}
