@@ -96,7 +96,7 @@ func printProblems(w io.Writer, list finding.List, texts ...string) {
 
 func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
 	for _, d := range list {
-		fmt.Fprintf(w, "%s%s, since %s: %s\n", prefix, d.Name, output.AdaptProse(w, d.Since.UTC().Format(time.RFC3339)), strings.Join(d.Keys, " "))
+		fmt.Fprintf(w, "%s%s, since %s: %s\n", prefix, d.Name, output.AdaptPhrase(w, d.Since.UTC().Format(time.RFC3339)), strings.Join(d.Keys, " "))
 	}
 }
 

@@ -67,8 +67,8 @@ var otherFormats = []struct{ mark, cause string }{
 // IsPrivate reports whether a text holds a private key.
 func IsPrivate(text []byte) bool { return privateKey().Match(text) }
 
-// containsKey reports whether a public key of any kind begins anywhere in a text.
-func containsKey(text string) bool { return otherKey().MatchString(text) || len(findTypes(text)) > 0 }
+// ContainsKey reports whether a public key of any kind begins anywhere in a text.
+func ContainsKey(text string) bool { return otherKey().MatchString(text) || len(findTypes(text)) > 0 }
 
 // findTypes returns the types of the SSH keys whose base64 begins in a text, whole or not.
 func findTypes(text string) (types []string) {

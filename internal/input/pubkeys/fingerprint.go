@@ -25,7 +25,7 @@ var (
 // prefix or colons may stand among other words, as ssh-keygen -l, sshd's log and Rolekey print
 // it. ok is false unless the text names exactly one key.
 func ParseFingerprint(text string) (f Fingerprint, ok bool) {
-	if containsKey(text) {
+	if ContainsKey(text) {
 		return "", false
 	}
 	words := strings.Fields(strings.Map(normalizeRune, text))

@@ -125,7 +125,7 @@ func parseLine(text string) (Key, error) {
 	if err != nil {
 		return Key{}, explainLine(text)
 	}
-	if containsKey(comment) || containsKey(strings.Join(options, ",")) {
+	if ContainsKey(comment) || ContainsKey(strings.Join(options, ",")) {
 		return Key{}, errSeveralInLine
 	}
 	if _, ok := public.(*ssh.Certificate); ok {

@@ -18,14 +18,14 @@ func parseRFC4716(lines []line) (key Key, used int, err error) {
 	switch {
 	case end < 0:
 		return Key{}, 0, fmt.Errorf("%w: the line %s is missing", ErrNoKey, rfc4716End)
-	case lines[end].text != rfc4716End && containsKey(strings.Replace(lines[end].text, rfc4716End, "", 1)):
+	case lines[end].text != rfc4716End && ContainsKey(strings.Replace(lines[end].text, rfc4716End, "", 1)):
 		return Key{}, 0, errSeveralInLine
 	case lines[end].text != rfc4716End:
 		return Key{}, 0, fmt.Errorf("%w: %s must be a line of its own", ErrNoKey, rfc4716End)
 	}
 	headers, body := splitHeaders(lines[1:end])
 	for _, header := range headers {
-		if containsKey(header) {
+		if ContainsKey(header) {
 			return Key{}, 0, errSeveralInLine
 		}
 		if tag, value, _ := strings.Cut(header, ":"); strings.EqualFold(tag, "Comment") {

@@ -40,3 +40,19 @@ func isPrivatePGP(data []byte) bool {
 	_, private := first.(*packet.PrivateKey)
 	return private && err == nil
 }
+
+// HoldsKey reports whether data has a public or a private key, or is encrypted as a recovery key is.
+func HoldsKey(data []byte) bool {
+	if HoldsPrivateKey(data) || IsAge(data) || IsPGPMessage(data) {
+		return true
+	}
+	if text, err := usertext.Decode(data); err == nil && pubkeys.ContainsKey(string(text)) || containsText(data, " PUBLIC KEY") {
+		return true
+	}
+	found, _ := guard(func() (keyList, error) { // OpenPGP in its binary form
+		var found keyList
+		err := found.read(data)
+		return found, err
+	})
+	return len(found) > 0
+}

@@ -135,7 +135,11 @@ func (f *File) checkKey(key toml.Key) error {
 	case len(key) < 3 || slices.Contains(Fields, key[2]):
 		return nil
 	case isTable(3):
-		return fmt.Errorf("unknown table %.80s: a name with a dot needs quotes, as in [admin.%.80q]", key, key[1]+"."+key[2])
+		end := len(key)
+		if !isTable(end) {
+			end--
+		}
+		return fmt.Errorf("unknown table %.80s: a name with a dot needs quotes, as in [admin.%.80q]", key, strings.Join(key[1:end], "."))
 	}
 	return fmt.Errorf("unknown key %.80q: a person has %s", key.String(), strings.Join(Fields, ", "))
 }

@@ -91,6 +91,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 		{"\n[[admin.a]]", "team.toml:2: admin.a is no table"},
 		{"\nadmin = 1", "team.toml:2: admin is no table"},
 		{"\n[admin.john.doe]", `team.toml:2: unknown table admin.john.doe: a name with a dot needs quotes, as in [admin."john.doe"]`},
+		{"[admin.a.b.c]", `as in [admin."a.b.c"]`},
 		{"[admin.a]\nssh_key = []", `team.toml:2: unknown key "admin.a.ssh_key"`},
 		{"[admin.a]\n[admin.a]", "team.toml:2: "},
 		{"[admin.a]\n<<<<<<< HEAD", "team.toml:2: "},

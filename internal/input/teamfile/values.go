@@ -28,10 +28,9 @@ var (
 	errLineBreak = errors.New("the text has a line break, and must be one key; " + strictoml.AdviceOnBackslash)
 	errControl   = errors.New("the comment has a control character, which is not kept; " + strictoml.AdviceOnBackslash)
 	errSeveral   = errors.New("the text has several keys: put each in quotes of its own, with commas between them")
-	errEmergency = errors.New("by its comment this is an emergency key, which belongs in authorized_keys and not in this file: " +
-		"the keys in this file expire on a node that loses contact with the cluster")
-	errList = errors.New(`want a list of quoted strings: ["…"]`)
-	errTime = errors.New("want a date such as 2027-03-01, or a time such as 2027-03-01T18:00:00+01:00")
+	errEmergency = errors.New(pubkeys.EmergencyWarning)
+	errList      = errors.New(`want a list of quoted strings: ["…"]`)
+	errTime      = errors.New("want a date such as 2027-03-01, or a time such as 2027-03-01T18:00:00+01:00")
 )
 
 func (f *File) readPerson(p *Person) (err error) {
@@ -106,17 +105,12 @@ func (f *File) readKeys(name string) (keys []Key, err error) {
 			return nil, f.refuse(at, err)
 		case strings.ContainsFunc(key.Comment, unicode.IsControl) && len(f.Warnings) < maxUnread:
 			f.Warnings = append(f.Warnings, f.refuse(at, errControl).Error())
-		case IsEmergencyComment(key.Comment) && len(f.Warnings) < maxUnread:
+		case pubkeys.IsEmergencyComment(key.Comment) && len(f.Warnings) < maxUnread:
 			f.Warnings = append(f.Warnings, f.refuse(at, errEmergency).Error())
 		}
 		keys = append(keys, key)
 	}
 	return keys, err
-}
-
-// IsEmergencyComment reports whether a comment calls its key an emergency key, as the manual advises.
-func IsEmergencyComment(comment string) bool {
-	return strings.Contains(strings.ToLower(comment), "emergency")
 }
 
 func parseKey(text string) (Key, error) {

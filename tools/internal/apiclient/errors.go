@@ -30,7 +30,7 @@ func (e UsageError) Error() string { return string(e) }
 func usageErrorf(format string, args ...any) error { return UsageError(fmt.Sprintf(format, args...)) }
 
 // workstationHint says what a command needs on a machine that is not a node.
-const workstationHint = "on a workstation, add --via HOST with the name of any node, or --profile NAME, or --rapi URL --cert FILE --key FILE"
+const workstationHint = "on a workstation, add --via HOST with the name of any node"
 
 // ErrNotRoot is returned if the user may not open a daemon's socket.
 const ErrNotRoot = UsageError("This command must be run as root.\nhint: " + workstationHint)
@@ -66,7 +66,7 @@ func NotMasterError(master string) error {
 	}
 	return cluster.Errorf(cluster.CodeNotMaster,
 		"This is not the master node, please connect to node '%s' and rerun the command", master).
-		WithHint("from a workstation, --via HOST sends the command there; --on-master does with --rapi, or on a master candidate if the cluster has --ssh-reach=candidates; on a regular node, noded status shows the local state")
+		WithHint("on a workstation, --via HOST finds the master; on a master candidate or with --rapi, --on-master does")
 }
 
 // formerMasterError is the error if the map still names this node as master, but it is
@@ -79,7 +79,7 @@ func formerMasterError() error {
 // NoClusterError returns the error for a machine that belongs to no cluster.
 func NoClusterError() error {
 	return cluster.Errorf(cluster.CodeNoMap, "Cluster not initialized or this machine is not part of a cluster").
-		WithHint(workstationHint + "; on a server, gnt-cluster init NAME creates a cluster; noded join -, with the token that gnt-node add printed on the master, joins one")
+		WithHint(workstationHint + "; on a server, gnt-cluster init NAME creates a cluster, and noded join - joins one")
 }
 
 // clocksError marks a refusal that lasts until somebody sets the voters' clocks.

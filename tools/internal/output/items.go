@@ -65,7 +65,7 @@ func WriteList(w io.Writer, list [][]Item) {
 	}
 }
 
-// adaptItems spells switches and empty lists for a terminal, and applies AdaptProse to the values that
+// adaptItems spells switches and empty lists for a terminal, and applies AdaptPhrase to the values that
 // are sentences. A single word is data, such as a tag.
 func adaptItems(w io.Writer, items []Item) []Item {
 	if !IsTerminal(w) {

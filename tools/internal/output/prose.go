@@ -26,8 +26,13 @@ var proseToken = sync.OnceValue(func() *regexp.Regexp {
 
 // AdaptProse returns a message as w should display it. A terminal gets all times in the format of
 // FormatTime, short durations, "1 node" for "1 node(s)", and network errors without system calls.
-// Pipes get the message unchanged. It is not for data.
+// Long sentences wrap. Pipes get the message unchanged. It is not for data.
 func AdaptProse(w io.Writer, text string) string {
+	return wrapProse(AdaptPhrase(w, text), findWrapWidth(w))
+}
+
+// AdaptPhrase is AdaptProse for a part of a line, which does not wrap.
+func AdaptPhrase(w io.Writer, text string) string {
 	if !IsTerminal(w) {
 		return text
 	}

@@ -66,7 +66,7 @@ func (s *Screen) PrintLine(text string) {
 	if s.prose {
 		text = simplifyProse(text)
 	}
-	fmt.Fprintln(s.out, EscapeBlock(text))
+	fmt.Fprintln(s.out, wrapProse(EscapeBlock(text), findWrapWidth(s.out)))
 }
 
 // SetStatus updates the status line. It cuts a text that is too long, because a wrapped line

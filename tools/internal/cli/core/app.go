@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -33,6 +34,8 @@ type App struct {
 	link       *onmaster.Link // nil: the client uses no SSH
 	advice     []string       // printed after an error
 	Deniable   []string       // people whose SSH access the command takes away: see printAdvice
+	// EndsOwnConnection is set if the command has announced that its change ends its SSH connection.
+	EndsOwnConnection bool
 }
 
 // AddJSONFlag adds the flag --json to a command.
@@ -73,6 +76,10 @@ func (a *App) FinishRun(ctx context.Context, err error) int {
 	if err != nil {
 		if FindExitCode(err) != ExitPending { // End has said all, and progress would bury it
 			_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // it is escaped already
+		}
+		if a.EndsOwnConnection && a.link != nil && (IsUnanswered(err) || errors.As(err, new(*apiclient.TunnelError))) {
+			a.PrintWarning("The connection has ended, as announced, so the result is not known here.")
+			return FindExitCode(err)
 		}
 		PrintError(a.Err, err)
 		a.printAdvice(err)

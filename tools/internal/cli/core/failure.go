@@ -59,9 +59,9 @@ func PrintError(w io.Writer, err error) {
 	if output.IsTerminal(w) {
 		f.preamble, f.text = "Error: ", shortenCallError(f.text, err)
 	}
-	fmt.Fprintln(w, f.preamble+output.AdaptProse(w, f.text))
+	fmt.Fprintln(w, output.AdaptProse(w, f.preamble+f.text))
 	if hint := strings.TrimSpace(f.hint); hint != "" {
-		fmt.Fprintf(w, "hint: %s\n", output.AdaptProse(w, output.EscapeBlock(hint)))
+		fmt.Fprintln(w, output.AdaptProse(w, "hint: "+output.EscapeBlock(hint)))
 	}
 }
 

@@ -74,6 +74,7 @@ func AppendQuery(path, param string) string {
 // WarnOfOwnConnection says that the job will end the command's own SSH connection. It must precede the
 // request, because the connection may end before the answer arrives.
 func (s Submission) WarnOfOwnConnection(a *core.App) {
+	a.EndsOwnConnection = !s.DryRun
 	a.PrintWarning("This change revokes the SSH key with which you are logged in, so this connection %s end.", s.ChooseWording("will", "would"))
 	a.PrintWarning("The job continues without it. For the result, log in with another key or ask a colleague:")
 	a.PrintWarning("gnt-job list names the job, gnt-job info ID has its result, and gnt-cluster remaining lists what is still open.")

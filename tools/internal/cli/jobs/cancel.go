@@ -66,7 +66,7 @@ func selectJobsToCancel(ctx context.Context, a *core.App, filter *query.Filter, 
 	if len(ids) == 0 || force {
 		return ids, nil
 	}
-	return ids, a.RequireConfirmation(output.AdaptProse(a.Err, fmt.Sprintf("Cancel %d job(s): %s?", len(ids), joinIDs(ids))))
+	return ids, a.RequireConfirmation(output.AdaptPhrase(a.Err, fmt.Sprintf("Cancel %d job(s): %s?", len(ids), joinIDs(ids))))
 }
 
 // CancelJob asks the master to cancel a job.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -76,6 +77,9 @@ func NewAddCommand(a *core.App) *cobra.Command {
 // buildAdmitRequest copies the flags into a request.
 func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time.Duration) error {
 	name, err := flagvalue.ParseName(node)
+	if address, notAddress := netip.ParseAddr(node); err != nil && notAddress == nil {
+		return core.UsageErrorf("A node needs a name, and %s is an address. Give both: gnt-node add NAME --address %s", address, address)
+	}
 	if err != nil {
 		return err
 	}

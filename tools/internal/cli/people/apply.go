@@ -279,7 +279,7 @@ func describeNodeCounts(a *core.App, c wire.TeamChange) string {
 	if c.Action == wire.TeamAdd && output.IsTerminal(a.Out) { // a new person gains all
 		n.Gained = 0
 	}
-	return output.AdaptProse(a.Out, formatNodeCounts(n))
+	return output.AdaptPhrase(a.Out, formatNodeCounts(n))
 }
 
 func formatNodeCounts(n wire.NodeCounts) string {

@@ -11,13 +11,19 @@ import (
 )
 
 func newAdminCheckCommand(a *core.App) *cobra.Command {
-	return &cobra.Command{
+	return a.AddJSONFlag(&cobra.Command{
 		Use:     "check FILE",
 		Short:   "Check the form of a team file, without a cluster",
 		Example: "  gnt-cluster admin check team.toml\n  git show :team.toml | gnt-cluster admin check -",
 		Args:    core.ExactArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return checkTeamFile(a, args[0]) },
-	}
+	})
+}
+
+// checkedTeam is the JSON for a well-formed file.
+type checkedTeam struct {
+	People   int      `json:"people"`
+	Warnings []string `json:"warnings"`
 }
 
 func checkTeamFile(a *core.App, path string) error {
@@ -31,6 +37,9 @@ func checkTeamFile(a *core.App, path string) error {
 	err = roles.CheckTeam(file.People, a.Now())
 	if refusal, ok := errors.AsType[*roles.PrereqError](err); ok {
 		return cluster.Errorf(cluster.CodeBadFormat, "%s", file.AddLines(refusal.Msg)).WithHint("%s", refusal.Hint)
+	}
+	if err == nil && a.AsJSON {
+		return a.PrintJSON(checkedTeam{len(file.People), append([]string{}, file.Warnings...)})
 	}
 	if err == nil {
 		a.PrintNote("The file is well-formed. It was not compared with a cluster.")

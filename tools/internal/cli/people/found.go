@@ -12,7 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/finding"
-	"rolekey/internal/input/teamfile"
+	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
@@ -139,7 +139,7 @@ func isWrittenByRolekey(k wire.FoundKey) bool {
 
 // isEmergencyKey reports whether a comment calls the key an emergency key, as the documentation advises.
 func isEmergencyKey(k wire.FoundKey) bool {
-	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return teamfile.IsEmergencyComment(l.Comment) })
+	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return pubkeys.IsEmergencyComment(l.Comment) })
 }
 
 // refusesAll reports whether all lines with a key only refuse the login.

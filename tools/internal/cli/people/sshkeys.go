@@ -36,6 +36,9 @@ func readSSHKeys(a *core.App, args []string) (keys []personKey, err error) {
 			if err != nil {
 				return nil, core.UsageErrorf("%s, line %d: %v", source, k.Line, err)
 			}
+			if pubkeys.IsEmergencyComment(k.Comment) {
+				a.PrintWarning("Warning: %s, line %d: %s", source, k.Line, pubkeys.EmergencyWarning)
+			}
 			if !slices.ContainsFunc(keys, func(p personKey) bool { return p.Equal(key.SSHKey) && p.options == key.options }) {
 				keys = append(keys, key)
 			}

@@ -40,6 +40,11 @@ func NewBackupCommand(a *core.App) *cobra.Command {
   gnt-cluster backup --sealed-key /mnt/cluster.backup | gpg -d >/mnt/age.key`,
 		Args: core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !verify && !sealedKey {
+				if err := checkReplaceable(args[0], len(f.Identities) > 0); err != nil {
+					return err
+				}
+			}
 			if given := cmd.Flags().Changed; given("recipient") && (verify || sealedKey) || given("identity") && !verify {
 				a.PrintWarning("Ignored: --recipient is for a new backup, and --identity for --verify.")
 			}

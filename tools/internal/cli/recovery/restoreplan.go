@@ -80,6 +80,9 @@ func describePerson(p restoreplan.Person) string {
 	if p.Name == "" {
 		who = "in a safe"
 	}
+	if p.Change == restoreplan.Removed && slices.Equal(p.Lost, []string{"password"}) {
+		return "API user " + p.Name + ": loses its password, which was changed or removed since"
+	}
 	if p.Change == restoreplan.Removed {
 		return who + ": loses " + strings.Join(p.Lost, ", ")
 	}

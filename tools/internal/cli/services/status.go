@@ -85,7 +85,7 @@ func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStat
 		a.PrintNote("No node gets anything.")
 	}
 	for _, row := range listPersonRows(s.People) {
-		row.problem = output.AdaptProse(a.Out, row.problem)
+		row.problem = output.AdaptPhrase(a.Out, row.problem)
 		rows = append(rows, row)
 	}
 	if err := core.PrintTable(a, t, rows); err != nil {

@@ -32,6 +32,7 @@ func (a *app) newAdoptCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnOfEmergencyKeys(a.err, opts.Admin)
 			adopter, err := a.newAdopter(opts)
 			if err != nil {
 				return err

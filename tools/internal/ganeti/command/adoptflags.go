@@ -132,3 +132,16 @@ func addAdminKeys(admin *adopt.Admin, text []byte) error {
 	}
 	return nil
 }
+
+// warnOfEmergencyKeys names the keys of the first administrator that are emergency keys by their comment.
+func warnOfEmergencyKeys(w io.Writer, admin *adopt.Admin) {
+	if admin == nil {
+		return
+	}
+	keys, _ := pubkeys.Parse(admin.Keys) // addAdminKeys has written them
+	for _, k := range keys {
+		if pubkeys.IsEmergencyComment(k.Comment) {
+			fmt.Fprintf(w, "Warning: --ssh-key %s: %s\n", sshkeys.KeyOf(k.Public).Fingerprint(), pubkeys.EmergencyWarning)
+		}
+	}
+}

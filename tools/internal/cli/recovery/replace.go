@@ -1,0 +1,32 @@
+package recovery
+
+import (
+	"bytes"
+	"os"
+
+	"rolekey/internal/input/recipients"
+	"rolekey/tools/internal/cli/core"
+)
+
+// checkReplaceable refuses to write a backup over a file that the user has probably named by mistake.
+func checkReplaceable(path string, hasIdentity bool) error {
+	info, err := os.Stat(path)
+	switch {
+	case path == "-" || err != nil || !info.Mode().IsRegular(): // writeWhole reports what matters of these
+		return nil
+	case hasIdentity:
+		return core.UsageErrorf("%s exists, and was not replaced. To check it, add --verify. To replace it, leave out --identity", path)
+	case info.Size() > recipients.MaxText:
+		return nil
+	}
+	data, err := os.ReadFile(path)
+	defer clear(data)
+	if err != nil {
+		return err
+	}
+	isBackup := bytes.HasPrefix(data, []byte("age-encryption.org/")) // keys that Rolekey encrypts are armored
+	if !isBackup && recipients.HoldsKey(data) {
+		return core.UsageErrorf("%s holds a key, and was not replaced. Name another file for the backup, and give --recipient once for each key", path)
+	}
+	return nil
+}
