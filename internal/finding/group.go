@@ -2,6 +2,7 @@ package finding
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -19,8 +20,8 @@ type cause struct {
 }
 
 // GroupByCause merges the findings that differ only in subjects, people, expiry and remedies. A
-// group has all subjects and people, and expires when its last member does. It has the remedies of
-// its first MaxNamed members that have any of their own, and the dismissals of all. Open findings come
+// group has all subjects and people, and expires when its last member does. It has the remedies
+// that mergeRemedies selects, and the dismissals of all. Open findings come
 // first, and among them the most urgent.
 func (l List) GroupByCause() List {
 	members := map[cause]List{}
@@ -50,43 +51,76 @@ func (f Finding) rankUrgency() int {
 func mergeFindings(members List) Finding {
 	group := members[0]
 	group.Subjects, group.People, group.Remedies, group.Omitted = nil, nil, nil, 0
-	var remedies [][]Remedy
 	for _, f := range members {
 		group.Subjects = append(group.Subjects, f.Subjects...)
 		group.People = append(group.People, f.People...)
 		group.Omitted += f.Omitted
 		group.Until = findLaterExpiry(group.Until, f.Until)
-		known := slices.ContainsFunc(remedies, func(r []Remedy) bool { return slices.EqualFunc(r, f.Remedies, isSameStep) })
-		if len(f.Remedies) > 0 && len(remedies) < MaxNamed && !known {
-			remedies = append(remedies, f.Remedies)
-		}
 	}
 	group.Subjects, group.People = dropDuplicates(group.Subjects), dropDuplicates(group.People)
-	group.Remedies = interleaveRemedies(remedies)
+	group.Remedies = mergeRemedies(members)
 	group.Remedies = joinDismissals(group, members)
 	return group
 }
 
 // isSameStep reports whether two remedies become one in a group.
 func isSameStep(a, b Remedy) bool {
-	return a == b || a.isDismissal() && b.isDismissal() && a.Condition == b.Condition
+	return isSameButForNode(a, b) || a.isDismissal() && b.isDismissal() && a.Condition == b.Condition
 }
 
-// interleaveRemedies returns the first remedy of each list, then the second, and so on. So steps
-// keep their order, and the remedies with one condition stand together.
-func interleaveRemedies(lists [][]Remedy) (all []Remedy) {
-	for i := 0; ; i++ {
-		var step []Remedy
-		for _, list := range lists {
-			if i < len(list) {
-				step = append(step, list[i])
-			}
+// mergeRemedies returns the remedies of the first MaxNamed members that have any of their own, each for
+// all nodes on which it is equal. The first remedies of all members come first, then the second ones,
+// and so on. So steps keep their order, and the remedies with one condition stand together.
+func mergeRemedies(members List) (all []Remedy) {
+	var named [][]Remedy
+	steps := 0
+	for _, f := range members {
+		known := slices.ContainsFunc(named, func(r []Remedy) bool { return slices.EqualFunc(r, f.Remedies, isSameStep) })
+		if len(f.Remedies) > 0 && len(named) < MaxNamed && !known {
+			named, steps = append(named, f.Remedies), max(steps, len(f.Remedies))
 		}
-		if step == nil {
-			return all
+	}
+	for i := range steps {
+		var step []Remedy
+		for _, list := range named {
+			for _, f := range members {
+				if i < min(len(list), len(f.Remedies)) && isSameButForNode(list[i], f.Remedies[i]) {
+					step = append(step, f.Remedies[i])
+				}
+			}
 		}
 		all = append(all, dropDuplicates(step)...)
 	}
+	return markOmitted(all, countUnadvised(members, all))
+}
+
+func isSameButForNode(a, b Remedy) bool {
+	if a.Node != "" && b.Node != "" {
+		a.Node = b.Node
+	}
+	return a == b
+}
+
+// countUnadvised counts the members that have a command which is not among the remedies.
+func countUnadvised(members List, remedies []Remedy) (n int) {
+	kept := make(map[Remedy]bool, len(remedies))
+	for _, r := range remedies {
+		kept[r] = true
+	}
+	for _, f := range members {
+		if slices.ContainsFunc(f.Remedies, func(r Remedy) bool { return r.Command != "" && !r.isDismissal() && !kept[r] }) {
+			n++
+		}
+	}
+	return n
+}
+
+// markOmitted keeps a shortened list of remedies from reading as if it were complete.
+func markOmitted(remedies []Remedy, omitted int) []Remedy {
+	if omitted == 0 {
+		return remedies
+	}
+	return append(remedies, GiveAdvice("run the corresponding commands").WithCondition(fmt.Sprintf("for %d more", omitted)))
 }
 
 // findLaterExpiry returns the later of two times; nil stands for never.

@@ -24,7 +24,9 @@ func (l List) Shorten(limit int) List {
 	var kept, omitted List
 	room := limit - summaryRoom
 	for _, f := range l.GroupByCause() {
-		f = f.limitSubjects()
+		if f = f.limitSubjects(); measureJSON(List{f}) > room/4 { // leave room for other causes
+			f = f.limitRemedies()
+		}
 		if size := measureJSON(List{f}); size <= room {
 			kept, room = append(kept, f), room-size
 		} else {
@@ -50,6 +52,19 @@ func (f Finding) limitSubjects() Finding {
 	if f.countDetails() < details {
 		f.Remedies = withholdDismissals(f.Remedies)
 	}
+	return f
+}
+
+// limitRemedies drops the remedies on all but the first few nodes, because each repeats its command.
+func (f Finding) limitRemedies() Finding {
+	places := map[string]int{"": 0}
+	f.Remedies = slices.DeleteFunc(slices.Clone(f.Remedies), func(r Remedy) bool {
+		if _, ok := places[r.Node]; !ok {
+			places[r.Node] = len(places)
+		}
+		return places[r.Node] > MaxNamed
+	})
+	f.Remedies = markOmitted(f.Remedies, max(len(places)-1-MaxNamed, 0))
 	return f
 }
 

@@ -141,7 +141,7 @@ func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
 	previous := ""
 	for len(remedies) > 0 {
 		var remedy Remedy
-		if remedy, remedies = joinNodes(remedies); remedy.Node != "" && remedy.Node == r.Node {
+		if remedy, remedies = JoinNodes(remedies, keptSubjects); remedy.Node != "" && remedy.Node == r.Node {
 			remedy.Node = "this node"
 		}
 		step := Step{formatHeading(remedy), r.FormatCommand(remedy)}
@@ -155,17 +155,19 @@ func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
 	return steps
 }
 
-// joinNodes returns the first remedy, with the nodes of the equal ones after it, and the rest.
-func joinNodes(remedies []Remedy) (first Remedy, rest []Remedy) {
+// JoinNodes returns the first remedy, with the nodes of the equal ones after it, and the rest. It names
+// at most limit nodes. The result is for display only.
+func JoinNodes(remedies []Remedy, limit int) (first Remedy, rest []Remedy) {
 	first, rest = remedies[0], remedies[1:]
 	nodes := []string{first.Node}
-	for ; len(rest) > 0 && first.Node != "" && rest[0].Node != ""; rest = rest[1:] {
-		if first.Node = rest[0].Node; first != rest[0] {
-			break
-		}
-		nodes = append(nodes, first.Node)
+	for ; len(rest) > 0 && first.Node != "" && isSameButForNode(first, rest[0]); rest = rest[1:] {
+		nodes = append(nodes, rest[0].Node)
 	}
-	first.Node = strings.Join(dropDuplicates(nodes), ", ")
+	nodes = dropDuplicates(nodes)
+	first.Node = safetext.JoinWithCount(nodes, limit, ", ", " and %d more")
+	if len(nodes) > MaxNamed {
+		first.Node = fmt.Sprintf("each of these %d nodes (%s)", len(nodes), first.Node)
+	}
 	return first, rest
 }
 

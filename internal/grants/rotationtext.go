@@ -52,6 +52,8 @@ func (r Rotation) describeCondition() string {
 		return "when all services and clients have loaded their new files"
 	case r.IsStuck():
 		return "as a last resort, which cuts these services off"
+	case r.Phase == PhaseDrop && r.Restart.Command != "":
+		return "wait for these services; if they will not follow, and their configuration is good (they otherwise stay down)"
 	case r.Phase == PhaseDrop:
 		return "wait for these services; if they will not follow"
 	}

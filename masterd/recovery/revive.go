@@ -217,7 +217,16 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 	r.Unlocks = !r.Locks && next.Lock.Generation > own.Lock.Generation && len(next.Recipients()) == 0
 	r.Weakened, r.Settings, r.Suspends = own.ListWeakened(next, newest.Map, roster), next.ListSafeguards(), next.HasRecoveryRecord()
 	r.CAWarnings = own.ListCAWarnings(next, newest, roster)
+	if next.Grants != nil && !next.Grants.Held.IsZero() {
+		r.CAWarnings = append(r.CAWarnings, heldAuthoritiesWarning)
+	}
 	r.Scopes = own.ListScopeWarnings(next, newest.Map)
 	r.Lost = own.Access().Without(next.Access())
 	return r
 }
+
+// heldAuthoritiesWarning is conditional, because only the nodes know whether the roots have changed, or
+// merely the revocation lists.
+const heldAuthoritiesWarning = "The service CAs have changed since this state was stored, and issue nothing until the master " +
+	"has compared them with the nodes. If gnt-cluster status then says that their keys are lost, " +
+	"replace them, which interrupts their services: gnt-cluster renew-crypto --new-service-authorities --now"

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
 )
 
 // followGrants derives what the nodes get, and revokes the certificates for what they lost.
@@ -117,6 +118,9 @@ func (d *draft) revoke(authority string, serials []Revoked) {
 		return cmp.Or(slices.Compare(x.Serial[:], y.Serial[:]), y.Until.Compare(x.Until), cmp.Compare(resolveKeep(y.Keep), resolveKeep(x.Keep)))
 	})
 	a.Revoked = slices.CompactFunc(all, func(x, y Revoked) bool { return x.Serial == y.Serial })
+	if d.FeatureLevel >= remaining.LevelMachines {
+		a.LastRevoked = d.now
+	}
 	d.bumpList(a)
 }
 

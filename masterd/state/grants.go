@@ -40,6 +40,9 @@ type GrantAuthority struct {
 	Number  uint64      `json:"number"`         // of the list of revoked certificates
 	Updated time.Time   `json:"updated"`        // when that list last changed
 	Revoked []Revoked   `json:"revoked,omitempty"`
+	// LastRevoked is when a certificate was last added to Revoked. It is zero if that was below feature
+	// level 10, or is not known after a recovery.
+	LastRevoked time.Time `json:"last_revoked,omitzero"`
 	// Known is set while a node that is no candidate any more knows the keys of all roots. Then
 	// the authority must be renewed.
 	Known bool `json:"known,omitempty"`

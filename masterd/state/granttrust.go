@@ -79,5 +79,5 @@ func (a *GrantAuthority) adoptRevoked(theirs grants.Revocations, until time.Time
 		}
 	}
 	slices.SortFunc(all, bySerial)
-	a.Revoked, a.Number = all, max(a.Number, theirs.Number)
+	a.Revoked, a.Number, a.LastRevoked = all, max(a.Number, theirs.Number), time.Time{}
 }

@@ -179,6 +179,8 @@ func (s *State) listExcludedSince(older *State, newest *candmap.Map) (lines []st
 		}
 	}
 	add(ExcludedUnconfirmed, unconfirmed)
-	add(ExcludedUnconfirmedFlag, notIsolated)
+	if slices.ContainsFunc(s.Admins, func(a Admin) bool { return a.Scope != nil }) {
+		add(ExcludedUnconfirmedFlag, notIsolated)
+	}
 	return lines
 }

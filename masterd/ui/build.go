@@ -65,6 +65,11 @@ func Build(f *Facts) *Status {
 		}
 	}
 	whole, public := verdict.Judge(h)
+	if h.Leads {
+		ready := h.AssessReadiness()
+		whole.Findings = append(whole.Findings, ready.Notices...)
+		public.Findings = append(public.Findings, ready.HidePeople().Notices...)
+	}
 	out.showVerdict(whole)
 	out.public = public
 	return out

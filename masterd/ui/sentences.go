@@ -213,14 +213,12 @@ func (l *auditLine) chooseEndSentence(j *state.Job) string {
 
 func (l *auditLine) chooseSuccessSentence(j *state.Job) string {
 	ops := state.ParseRequests(j.Ops)
-	isShown := func(op opcode.Request) bool { return op.DryRun || showsSuccess[op.ID] }
+	isShown := func(op opcode.Request) bool { return !op.DryRun && showsSuccess[op.ID] }
 	switch {
 	case !slices.ContainsFunc(ops, isShown):
 		return routine
 	case len(ops) > 1: // the title marks each dry run
 		return l.addSubject("ran a job to {do}")
-	case ops[0].DryRun:
-		return l.addSubject("checked what it would take to {do}")
 	case len(j.Unreachable) > 0:
 		return l.addSubject("ran a job to {do}, which did not reach every node")
 	case ops[0].ID == opcode.ClusterRenewCrypto: // the rotation of an authority may outlast the job

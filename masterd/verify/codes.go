@@ -80,7 +80,7 @@ func checkCodes(codes []string) error {
 
 // worst lists the codes by severity.
 var worst = append([]string{
-	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeTime, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeNodeGrant, CodeClusterGrant, CodeClusterCert,
+	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeTime, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeClusterGrant, CodeNodeGrant, CodeClusterCert,
 	CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
 }, listGanetiCodes()...)
 

@@ -73,7 +73,7 @@ func (c *check) reportHolds() {
 		return
 	}
 	var remedies []finding.Remedy
-	for _, name := range holders[:min(len(holders), finding.MaxNamed)] {
+	for _, name := range holders {
 		remedies = append(remedies, runOnNode(name, "rm %s", file).WithCondition("when no rollback is needed any more"))
 	}
 	if len(silent) > 0 {

@@ -87,7 +87,7 @@ func (c *check) reportSilence(n *state.Node, err error) {
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
 	}
 	gone := health.AdviseIfGone(n, c.answers[c.s.Master].TooFewAnswers)
-	f.setRemedies(RepairNone, append(callerror.ClassifyError(err).ListRemedies(n), gone)...)
+	f.setRemedies(RepairNone, callerror.ClassifyError(err).ListAllRemedies(c.s, n, gone)...)
 	c.silent[n.UUID] = f.setCondition(health.Unreachable)
 }
 

@@ -131,12 +131,12 @@ func (c *check) reportUnconfirmed() {
 				setCause("renews nothing for its services until root confirms what it gets after the recovery", joinGrantNames(c.s.GrantsOf(n.UUID))).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		case len(names) > 0:
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "it was changed over the remote API, so it does not get these grants until root confirms them: "+joinNames(names)).
+			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "it was changed over the remote API or by a recovery, so it does not get these grants until root confirms them: "+joinNames(names)).
 				setCondition(health.GrantsWithheld).
-				setCause("gets some grants only when root confirms a change over the remote API", joinNames(names)).
+				setCause("gets some grants only when root confirms a change over the remote API or by a recovery", joinNames(names)).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		case renamed:
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "its name or addresses were changed over the remote API, so its certificates have the former ones until root confirms that").
+			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "its name or addresses were changed over the remote API or by a recovery, so its certificates have the former ones until root confirms that").
 				setCondition(health.GrantsWithheld).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		}

@@ -106,7 +106,7 @@ func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SS
 	case len(ed25519) == 0:
 		command = makeEd25519 + " && " + useEd25519
 	}
-	f.setRemedies(RepairNone, c.runWithSSHDUnit(n, command).WithCondition("to replace the shared keys"))
+	f.setRemedies(RepairNone, c.runWithSSHDUnit(n, command).WithCondition("to replace the shared keys (SSH clients outside the cluster may then warn of a changed key)"))
 }
 
 // findClonedKey returns a key that the roster lists for another node, and that node.

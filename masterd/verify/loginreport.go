@@ -23,6 +23,7 @@ func (c *check) reportLogins(a *attempts) {
 		return
 	}
 	c.reportUntried(a.logins)
+	a.logins = c.reportUnnegotiated(a.logins)
 	if c.reportLoneSource(a.logins) {
 		return
 	}
@@ -55,6 +56,22 @@ func (c *check) reportLogins(a *attempts) {
 				setRemedies(RepairNone, adviseOnSource(all[0])...)
 		}
 	}
+}
+
+// reportUnnegotiated gives a notice for each sshd that has no algorithm in common with noded's client,
+// which says nothing about ssh(1). It returns the other logins.
+func (c *check) reportUnnegotiated(all []*login) (others []*login) {
+	reported := map[*state.Node]bool{}
+	for _, l := range all {
+		switch {
+		case l.problem == "" || l.obstacle != fault.NoCommonAlgorithm:
+			others = append(others, l)
+		case !reported[l.to]:
+			reported[l.to] = true
+			c.reportNodeNotice(l.to, "has an sshd whose logins were not checked", "it offers no key exchange, cipher or MAC that Rolekey's test client has")
+		}
+	}
+	return others
 }
 
 // joinTargets returns the names of the nodes in a list of logins.
@@ -254,7 +271,10 @@ func (c *check) adviseOnLogin(n *state.Node, o fault.Code) []finding.Remedy {
 			giveAdvice("look for an expired password, a wrong shell or a ForceCommand in the output"),
 		}
 	default:
-		return []finding.Remedy{c.runWithSSHDUnit(n, restartSSHD), journal.WithCondition("to see why")}
+		return []finding.Remedy{
+			journal.WithCondition("to see why"),
+			c.runWithSSHDUnit(n, restartSSHD).WithCondition("then, if its configuration is good (sshd otherwise stays down)"),
+		}
 	}
 }
 

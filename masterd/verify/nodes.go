@@ -143,7 +143,7 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 		c.rejectedByPeers[n.UUID] = true
 		c.reportNode(n, CodeClusterConfig, "Its master daemon does not answer noded there").
 			setCondition(health.MasterdDown).
-			setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart rolekey-masterd"), adviseJournal(n.Name, "rolekey-masterd"))
+			setRemedies(RepairNone, health.AdviseMasterd(n.Name)...)
 	case len(a.Client) == 0: // it has no keys at all, which is already reported
 	default:
 		c.rejectedByPeers[n.UUID] = true

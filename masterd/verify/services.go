@@ -28,8 +28,8 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 		}
 	}
 	if r.Trust != want.Trust { // after what may prevent it
-		c.reportNode(n, CodeNodeGrant, "its services do not have the newest certificates of the authorities, and the newest lists of revoked certificates").
-			setRemedies(RepairNode, repairRemedy, adviseJournal(n.Name, "rolekey-noded").WithCondition("if that does not help"))
+		const text = "its services do not have the newest certificates of the authorities, and the newest lists of revoked certificates"
+		c.adviseOnAuthorityFiles(c.reportNode(n, CodeNodeGrant, text), n)
 	}
 	if r.List != want.List && r.Trust == want.Trust && len(c.findings) == told {
 		c.reportNode(n, CodeNodeGrant, "its services follow an older list of grants").setRemedies(RepairNode, repairRemedy)
@@ -110,14 +110,34 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 		text += ": " + g.Problem
 	}
 	f := c.reportNode(n, CodeNodeGrant, "grant %s: %s", i.Name, text).setCause(cause, g.Problem)
-	switch g.Cause {
-	case rpc.GrantCauseGroup:
+	c.adviseOnGrant(f, n, i, g)
+}
+
+func (c *check) adviseOnGrant(f *Finding, n *state.Node, i *grants.Item, g rpc.GrantReport) {
+	switch {
+	case g.Cause == rpc.GrantCauseGroup:
 		f.setRemedies(RepairNone,
 			runOnNode(n.Name, "groupadd --system %s", quoteWord(i.Group)),
 			editGrantsRemedy.WithCondition("or name another group"))
+	case i.Authority() != "":
+		c.adviseOnAuthorityFiles(f, n)
 	default:
-		f.setRemedies(RepairNode, repairRemedy, adviseJournal(n.Name, "rolekey-noded").WithCondition("if that does not help"))
+		adviseRepair(f, n)
 	}
+}
+
+func adviseRepair(f *Finding, n *state.Node) {
+	f.setRemedies(RepairNode, repairRemedy, adviseJournal(n.Name, "rolekey-noded").WithCondition("if that does not help"))
+}
+
+// adviseOnAuthorityFiles sets the remedies for files that come from an authority. No repair brings them
+// while a recovery has suspended the authorities.
+func (c *check) adviseOnAuthorityFiles(f *Finding, n *state.Node) {
+	if c.s.Grants == nil || c.s.Grants.Held.IsZero() {
+		adviseRepair(f, n)
+		return
+	}
+	f.setRemedies(RepairNone, giveAdvice("first correct the error about the authority, which issues nothing since the recovery"))
 }
 
 // renewalGrace is how late a renewal may be. After a failure, nodes wait for up to a quarter of

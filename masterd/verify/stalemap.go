@@ -47,7 +47,8 @@ func extractMessage(err error) string {
 func (c *check) reportStaleMap(n *state.Node) {
 	c.reportNode(n, CodeNodeMap, "its candidate map is stale, because no beacon arrived in time").
 		setCondition(health.Stale).
-		setRemedies(RepairPush, pushRemedy, giveAdvice("check firewalls, and run noded status on the node").WithCondition("if the map stays stale"))
+		setRemedies(RepairPush, append(health.AdviseSurvivor(c.s),
+			pushRemedy, giveAdvice("check firewalls, and run noded status on the node").WithCondition("if the map stays stale"))...)
 }
 
 // reportOtherMap reports a node with another map of the newest version.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
@@ -45,7 +44,7 @@ func (c *check) checkVoters(ctx context.Context) {
 				setRemedy(RepairNone, diskRemedy, c.nameNode(id))
 		case !v.Reachable(id):
 			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its master daemon has not answered recently").setCondition(health.MasterdDown)
-			remedies := []finding.Remedy{runOnNode(c.nameNode(id), "systemctl restart rolekey-masterd")}
+			remedies := health.AdviseMasterd(cluster.Name(c.nameNode(id)))
 			if n := c.s.Node(id); n != nil && c.silent[id] == nil {
 				remedies = append(remedies, health.AdviseMasterdPort(n))
 			}

@@ -20,12 +20,17 @@ import (
 
 // FormatRemedies returns remedies as the one line that the released members named "remedy" hold.
 func FormatRemedies(remedies []finding.Remedy) string {
-	parts := make([]string, len(remedies))
-	for i, r := range remedies {
-		parts[i] = r.Command + r.Advice
-		if use := r.DescribeUse(); use != "" {
-			parts[i] = use + ": " + parts[i]
+	var parts []string
+	for len(remedies) > 0 {
+		r, rest := finding.JoinNodes(remedies, finding.MaxNamed)
+		if len(remedies)-len(rest) <= finding.MaxNamed {
+			r, rest = remedies[0], remedies[1:]
 		}
+		part := r.Command + r.Advice
+		if use := r.DescribeUse(); use != "" {
+			part = use + ": " + part
+		}
+		parts, remedies = append(parts, part), rest
 	}
 	return strings.Join(parts, "; ")
 }

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -15,6 +16,7 @@ import (
 
 // checkUnmanagedLines lists the revoked keys in lines that Rolekey did not write.
 func (m *member) checkUnmanagedLines() {
+	emergency := m.findRevokedEmergencyKeys()
 	for _, line := range m.heard.Report.RootKeys.Keys {
 		k := m.findSSHKey(sshkeys.Fingerprint(line.Key))
 		admitsRevokedKey := k != nil && m.isLineInForce(m.node.UUID, line)
@@ -35,8 +37,29 @@ func (m *member) checkUnmanagedLines() {
 			remedy = cmp.Or(m.adviseOption(k, "--unmanaged-too"), remedy)
 		}
 		f.remedies = []finding.Remedy{remedy}
+		if key := emergency[k.Holder]; key != "" {
+			f.remedies = []finding.Remedy{
+				finding.GiveAdvice("install another emergency key first, because by its comment " + key + " is one"),
+				remedy.WithCondition("then, at the risk of disabling that emergency key"),
+			}
+		}
 		m.add(f)
 	}
+}
+
+// findRevokedEmergencyKeys returns, by holder, a revoked key that a line calls an emergency key.
+// --unmanaged-too disables all keys of a holder, so the advice for each of them must name it.
+func (m *member) findRevokedEmergencyKeys() map[remaining.Holder]string {
+	found := map[remaining.Holder]string{}
+	for _, line := range m.heard.Report.RootKeys.Keys {
+		if !pubkeys.IsEmergencyComment(line.Comment) || !m.isLineInForce(m.node.UUID, line) {
+			continue
+		}
+		if k := m.findSSHKey(sshkeys.Fingerprint(line.Key)); k != nil {
+			found[k.Holder] = k.Fingerprint
+		}
+	}
+	return found
 }
 
 // isLineInForce reports whether a line of a key file does more than refuse, and has not expired.

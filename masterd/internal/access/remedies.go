@@ -51,7 +51,7 @@ func (a *assessment) adviseOnLoss(n *state.Node) finding.Remedy {
 
 // adviseContact returns the remedies for a node that does not answer. They need no running noded.
 func (m *member) adviseContact() []finding.Remedy {
-	return m.heard.Silence.ListAllRemedies(m.node, m.adviseOnLoss(m.node))
+	return m.heard.Silence.ListAllRemedies(m.State, m.node, m.adviseOnLoss(m.node))
 }
 
 // adviseCheck returns the remedies for a fault of the machine, after which a command must run.

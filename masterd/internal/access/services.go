@@ -90,8 +90,9 @@ func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time,
 		revocation: revocation{number: int64(authority.Number)},
 		detail:     i.Restart + " has run since before the last revocation, which restarts nothing",
 		remedies: []finding.Remedy{
+			finding.GiveAdvice("make sure that the unit runs on its other nodes"),
 			finding.RunOnNode(n.Name, "systemctl try-restart "+safetext.QuoteWord(i.Restart)).
-				WithCondition("while the unit runs on its other nodes"),
+				WithCondition("then, " + restarts.RestartCondition),
 			adviseDismissal("if the program reads the list by itself, or reads none, as Kubernetes does"),
 		},
 	}

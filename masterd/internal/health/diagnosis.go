@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 
 	"rolekey/internal/finding"
 	"rolekey/masterd/state"
@@ -27,7 +28,7 @@ const SlowText = "it is slow: noded runs, but does not finish its work in time"
 func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	restart := finding.RunOnNode(n.Name, "systemctl restart rolekey-noded").WithCondition("if the machine runs")
 	moved := finding.RunOnNode(n.Name, "noded status").WithCondition("if its address has changed, to get the command that sets the new one")
-	readd := finding.RunInCluster("gnt-node add --readd " + string(n.Name)).WithCondition("if it was installed again or restored")
+	readd := finding.RunInCluster("gnt-node add --readd " + string(n.Name)).WithCondition("if it was installed again or restored (this revokes its present keys)")
 	switch s {
 	case NothingListens:
 		return []finding.Remedy{restart, readd}
@@ -43,12 +44,26 @@ func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	return []finding.Remedy{restart}
 }
 
-// ListAllRemedies adds the remedy for a machine that is gone, unless this one is known to run.
-func (s Silence) ListAllRemedies(n *state.Node, ifGone finding.Remedy) []finding.Remedy {
-	if s == Slow {
+// ListAllRemedies adds the remedies for a survivor of a restore, and for a machine that is gone.
+func (s Silence) ListAllRemedies(st *state.State, n *state.Node, ifGone finding.Remedy) []finding.Remedy {
+	switch s {
+	case Slow:
 		return s.ListRemedies(n)
+	case NothingListens, PacketsLost:
+		return append(slices.Insert(s.ListRemedies(n), 1, AdviseSurvivor(st)...), ifGone)
 	}
-	return append(s.ListRemedies(n), ifGone)
+	return append(slices.Concat(AdviseSurvivor(st), s.ListRemedies(n)), ifGone)
+}
+
+// AdviseSurvivor returns the remedy for a node that does not follow while a restore is unconfirmed, or
+// nothing. It must precede the advice to add the node again, which erases the node's maps.
+func AdviseSurvivor(s *state.State) []finding.Remedy {
+	if s.Recovered == nil || s.Recovered.Unconfirmed.Epoch == 0 {
+		return nil
+	}
+	return []finding.Remedy{finding.GiveAdvice(`follow "If you find a survivor later" in the runbooks; ` +
+		"do not add the node again or let it leave, because its maps may be the only record of removals").
+		WithCondition("if it has kept its state from before the restore")}
 }
 
 // AdviseMasterdPort returns the remedy for a candidate whose noded answers, and whose masterd does not.

@@ -46,7 +46,7 @@ func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 		case s.Condition == Stale && c.Clock.ExplainsStaleMap(f.State.FeatureLevel, f.readLease()):
 			found.Remedies = []finding.Remedy{awaitClocks}
 		case s.Condition == Unreachable:
-			found.Remedies = append(c.Silence.ListRemedies(n), AdviseIfGone(n, f.Contacts[f.State.Master].TooFewAnswers))
+			found.Remedies = c.Silence.ListAllRemedies(f.State, n, AdviseIfGone(n, f.Contacts[f.State.Master].TooFewAnswers))
 		case s.Condition == NeedsTrust:
 			found.Remedies = []finding.Remedy{finding.RunOnNode(n.Name, "noded trust "+f.State.Head().Hash.String())}
 		}

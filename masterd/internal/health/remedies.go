@@ -1,6 +1,7 @@
 package health
 
 import (
+	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
@@ -67,7 +68,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case CannotWrite, NotEnforcing, SSHDRefuses:
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:
-		return list{onNode("to find the cause", "journalctl --unit=rolekey-masterd --lines=20"), onNode("then", "systemctl restart rolekey-masterd"), AdviseMasterdPort(n)}
+		return append(AdviseMasterd(n.Name), AdviseMasterdPort(n))
 	case Behind:
 		return list{inCluster("", "gnt-cluster redist-conf")}
 	case Stale:
@@ -95,4 +96,12 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 		return list{inCluster("when it is back, and if you trust it", "gnt-node modify --offline=no "+name), inCluster("if it is gone", "gnt-node remove "+name)}
 	}
 	return nil
+}
+
+// AdviseMasterd returns the remedies for a masterd that does not answer.
+func AdviseMasterd(node cluster.Name) []finding.Remedy {
+	return []finding.Remedy{
+		finding.RunOnNode(node, "journalctl --unit=rolekey-masterd --lines=20").WithCondition("to find the cause"),
+		finding.RunOnNode(node, "systemctl restart rolekey-masterd").WithCondition("then"),
+	}
 }

@@ -170,7 +170,7 @@ func (s Service) JudgeEvidence(g *state.Grants) grants.Evidence {
 		return grants.EvidenceFailed
 	case IsStopped(unit):
 		return grants.EvidenceStopped
-	case len(s.listUnconfirmed(g)) > 0 || s.isCheckInDoubt():
+	case len(s.listUnconfirmed(g)) > 0 || s.isCheckInDoubt() || s.mayLackRevocation(g):
 		return grants.EvidenceUnconfirmed
 	case s.Item.Unit() == "":
 		return ""

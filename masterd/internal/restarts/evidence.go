@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
@@ -101,19 +102,19 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 		add(CodeFailed, finding.Error, DescribeDeath(s.Report, unit), finding.RunOnNode(s.Node.Name, FormatStart(s.Report, unit)))
 	}
 	if authority, at := FindLeftBehind(g, s.Node, s.Item); authority != "" && s.isBehindSince(g, at) {
-		add(CodeCutOff, finding.Error, fmt.Sprintf("unit %s is cut off: the rotation of authority %s has gone on without it", unit, authority), s.AdviseRestart()...)
+		add(CodeCutOff, finding.Error, fmt.Sprintf("unit %s is cut off: the rotation of authority %s has gone on without it", unit, authority), s.AdviseLoading()...)
 	}
 	switch files, presented := s.findFiles(), s.JudgePresented(); {
 	case presented == PresentsEarlier:
-		add(CodeEarlier, finding.Error, "the service at "+s.Item.Check+" presents an earlier certificate", s.AdviseRestart()...)
+		add(CodeEarlier, finding.Error, "the service at "+s.Item.Check+" presents an earlier certificate", s.AdviseLoading()...)
 	case presented == PresentsUnknown && files.Presented+files.Unchecked != "":
 		add(CodeUnchecked, finding.OK, "cannot check "+s.Item.Check+": "+cmp.Or(safetext.Shorten(safetext.Line(files.Unchecked), 200), "it presents no certificate of this grant"))
 	}
 	if s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsEarlier {
-		add(CodeEarlierRoots, finding.Error, "the service at "+s.Item.Check+" checks its clients against an earlier ca.pem", s.AdviseRestart()...)
+		add(CodeEarlierRoots, finding.Error, "the service at "+s.Item.Check+" checks its clients against an earlier ca.pem", s.AdviseLoading()...)
 	}
 	if files := s.NameUnopened(g, rpc.UnopenedStale); files != "" {
-		add(CodeStale, finding.Warning, "unit "+unit+" reads its "+files+" when it starts, but has not done so for its reload", s.AdviseRestart()...)
+		add(CodeStale, finding.Warning, "unit "+unit+" reads its "+files+" when it starts, but has not done so for its reload", s.AdviseLoading()...)
 	}
 	switch service, parts := FindService(s.Report, unit), s.listUnconfirmed(g); {
 	case service.Failed || service.Died:
@@ -122,8 +123,9 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 	case !s.HasFiles() || s.IsLoading(): // the callers report that
 	case len(parts) > 0:
 		add(CodeUnconfirmed, finding.OK, "unit "+unit+" is unconfirmed: nothing shows that it uses its newest "+NameParts(parts))
-	case s.FindUnopened(grants.PartCRL).State == rpc.UnopenedUnconfirmed:
-		add(CodeUnconfirmed, finding.OK, "only a restart of unit "+unit+" would confirm its newest "+grants.CRLFile)
+	case s.mayLackRevocation(g):
+		add(CodeUnconfirmed, finding.OK, "unit "+unit+" is unconfirmed: nothing shows that it has loaded the last revocation in "+
+			grants.CRLFile+"; "+s.describeRevocationProof())
 	}
 	return list
 }
@@ -155,16 +157,38 @@ func AdviseEvidence(i *grants.Item, parts []grants.Part) string {
 	return "check confirms ca.pem only if the server asks for client certificates. If it needs the file otherwise, " + restart
 }
 
-// AdviseRestart returns the remedies for a service that uses former files.
-func (s Service) AdviseRestart() []finding.Remedy {
+// AdviseLoading returns the remedies for a service that uses former files.
+func (s Service) AdviseLoading() []finding.Remedy {
 	if s.Item.Unit() == "" || IsStopped(FindService(s.Report, s.Item.Unit())) {
-		return []finding.Remedy{finding.GiveAdvice("restart the service, and name its unit in the grant")}
+		return []finding.Remedy{finding.GiveAdvice("make the service load its files, and name its unit in the grant")}
 	}
-	list := []finding.Remedy{finding.RunOnNode(s.Node.Name, "systemctl try-restart "+safetext.QuoteWord(s.Item.Unit()))}
-	if s.Item.Reload != "" {
-		list = append(list, finding.RunInCluster("gnt-cluster grants edit").WithCondition("to write restart instead of reload"))
+	return AdviseRunningUnit(s.Node.Name, s.Item)
+}
+
+// AdviseRunningUnit returns the remedies for a running unit that has not loaded its files. The restart
+// comes late, because a program that refuses a reload often cannot start either.
+func AdviseRunningUnit(node cluster.Name, i *grants.Item) []finding.Remedy {
+	unit := safetext.QuoteWord(i.Unit())
+	readLog := AdviseLog(node, i.Unit())
+	restart := finding.RunOnNode(node, "systemctl try-restart "+unit).WithCondition(RestartCondition)
+	if i.Reload == "" {
+		return []finding.Remedy{readLog, restart}
 	}
-	return list
+	return []finding.Remedy{
+		readLog,
+		finding.RunOnNode(node, "systemctl reload "+unit).WithCondition("then, when you have corrected them"),
+		restart,
+		finding.RunInCluster("gnt-cluster grants edit").WithCondition("if only a restart helps, to write restart instead of reload"),
+	}
+}
+
+// RestartCondition says what the restart of a running service risks.
+const RestartCondition = "if its configuration is good (a restart interrupts the service, which otherwise stays down)"
+
+// AdviseLog returns the step that precedes the reload or restart of a unit.
+func AdviseLog(node cluster.Name, unit string) finding.Remedy {
+	return finding.RunOnNode(node, "journalctl --lines=20 --unit="+safetext.QuoteWord(unit)).
+		WithCondition("to look for errors, which may also be in the program's own log")
 }
 
 // FindLeftBehind returns the authority whose last rotation has gone on without a service, and when.

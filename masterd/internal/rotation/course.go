@@ -182,7 +182,7 @@ func (c *course) describe(alone bool) grants.Rotation {
 }
 
 // maxRepairs is the number of remedies after which no further service adds its own.
-const maxRepairs = 4
+const maxRepairs = 8
 
 // listRepairs returns the remedies of the first services that hold the phase until root acts. A node
 // that has lost the role holds it only for a time. Blocked restarts follow from other failures, so they

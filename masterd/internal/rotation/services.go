@@ -66,6 +66,8 @@ func listServices(s *state.State, authority string) (list []service) {
 	return list
 }
 
+const refutedText = "it used former files when its port last answered"
+
 // maxMissed is the Answer.Missed from which a node counts as failed.
 const maxMissed = 3
 
@@ -80,6 +82,9 @@ func (c *course) judgeService(s service) service {
 	case answer.Missed >= maxMissed:
 		s.repairs = []finding.Remedy{finding.RunOnNode(s.Node, "journalctl -u rolekey-noded").WithCondition("to see why")}
 		return s.withProgress(failed, "the node answers, but does not report its services")
+	case answer.Missed > 0 && slices.Contains(c.in.Refuted[s.node.UUID], s.Grant):
+		s.repairs = restarts.AdviseRunningUnit(s.Node, s.item)
+		return s.withProgress(failed, refutedText)
 	case answer.Missed > 0:
 		return s.withProgress(pending, "the node is slow to report its services")
 	case answer.Silent:
@@ -171,21 +176,17 @@ func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
 	if s.progress != confirmed && s.progress != unprovable {
 		return s
 	}
-	s.repairs = seen.AdviseRestart()
-	ways := "; restart it"
-	if s.item.Restart == "" {
-		ways += ", or give the grant the key restart"
-	}
+	s.repairs = seen.AdviseLoading()
 	switch state := seen.FindUnopened(part).State; {
 	case shown == restarts.PresentsEarlier:
-		return s.withProgress(failed, earlier+ways)
+		return s.withProgress(failed, earlier)
 	case shown == restarts.PresentsCurrent:
 	case state == rpc.UnopenedLoading, s.item.Check != "" && seen.IsLoading():
 		return s.withProgress(pending, "it has not confirmed its reload yet")
 	case seen.JudgePresented() == restarts.PresentsUnknown && slices.Contains(c.in.Refuted[s.node.UUID], s.Grant):
-		return s.withProgress(failed, "it used former files when its port last answered"+ways)
+		return s.withProgress(failed, refutedText)
 	case state == rpc.UnopenedStale:
-		return s.withProgress(failed, "it reads "+part.NameFile()+" when it starts, but has not done so for its reload"+ways)
+		return s.withProgress(failed, "it reads "+part.NameFile()+" when it starts, but has not done so for its reload")
 	case s.progress == confirmed && !seen.HasStartedWith(part):
 		return s.withProgress(unconfirmed, "nothing shows that it uses its newest "+part.NameFile())
 	}
@@ -200,6 +201,7 @@ func judgeFiles(s service, r *rpc.GrantsReport, unpublished bool) service {
 	case unpublished:
 		return s.withProgress(pending, "the next root is not published yet")
 	case files.Cause != "":
+		s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("for the remedy")}
 		return s.withProgress(failed, "its files cannot be written: "+quoteNode(files.Problem))
 	case r.Problem != "":
 		return s.withProgress(failed, "it does not have its files: "+quoteNode(r.Problem))
@@ -219,7 +221,10 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 		return s
 	}
 	u := r.Units[at]
-	s.repairs = []finding.Remedy{s.restart}
+	s.repairs = restarts.AdviseRunningUnit(s.Node, s.item)
+	if unit := restarts.FindService(r, s.Unit); unit.Died || restarts.IsStopped(unit) {
+		s.repairs = []finding.Remedy{restarts.AdviseLog(s.Node, s.Unit), s.restart.WithCondition("then")}
+	}
 	switch {
 	case u.Manual:
 		return s.withProgress(unprovable, "the node does not run systemd, so reload the service yourself")

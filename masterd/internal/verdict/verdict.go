@@ -115,7 +115,7 @@ func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List)
 	if next != nil && next.At.Before(h.Now) {
 		list = append(list, finding.Finding{
 			Code: codeExpired, Severity: finding.Error, Subjects: finding.AboutNode(next.Node, ""), Text: "its certificates for services have expired",
-			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify --repair")},
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to find the cause")},
 		})
 	}
 	for _, r := range h.Rotations {

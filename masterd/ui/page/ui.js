@@ -113,7 +113,7 @@ function problem(f) {
   const end = f.until ? make("span", "why", "This ends by ", when(f.until), ".") : null;
   const steps = (f.remedies || []).flatMap((r) => [r.heading && make("span", "remedy", r.heading), r.command && make("code", "command", r.command)]);
   const li = make("li", "", make("span", "state", f.text), ...details, end, ...steps);
-  li.dataset.level = f.level;
+  li.dataset.level = f.level === "ok" ? "partial" : f.level; // a notice is no success
   return li;
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // DescribeUnconfirmed names the units of which Rolekey will not know whether they use their new files,
-// and says how to change that. A description of the grants concerns all units.
+// and says how to change that. It leaves out the grants that stay as they are.
 func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, next *state.State, observed []restarts.Observed) (lines []string) {
 	ctx, cancel := slack.WithTimeout(ctx, reloadCheckLimit)
 	defer cancel()
@@ -48,13 +48,17 @@ func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, 
 	return lines
 }
 
+// listItemsWithUnits returns a node's grants with a unit whose description or files change.
 func (c GrantsChange) listItemsWithUnits(s, next *state.State, n *state.Node) []*grants.Item {
-	all := next.GrantsOf(n.UUID).Items
-	concerned := all
-	if c.Kind() != state.KindGrants {
-		concerned = listTouchedItems(s, next, n)
+	had, gets, touched := s.GrantsOf(n.UUID), next.GrantsOf(n.UUID), listTouchedItems(s, next, n)
+	isChanged := func(i *grants.Item) bool {
+		if c.Kind() != state.KindGrants {
+			return slices.Contains(touched, i)
+		}
+		was := had.Item(i.Name)
+		return was == nil || !(restarts.Observed{Item: was}).AppliesTo(i) || !i.HasSameContent(gets, was, had)
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(i *grants.Item) bool { return i.Unit() == "" || !slices.Contains(concerned, i) })
+	return slices.DeleteFunc(slices.Clone(gets.Items), func(i *grants.Item) bool { return i.Unit() == "" || !isChanged(i) })
 }
 
 // fetchUnits returns what a node says about the units of some grants, if it answers.

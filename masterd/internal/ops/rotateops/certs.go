@@ -319,9 +319,13 @@ func (g *certRotation) reportResult(order *renewal, what string) {
 		if err := g.missed[n.UUID]; err != nil {
 			why = err.Error()
 		}
+		until := "it answers"
+		if n.Flags.Offline {
+			until = "it is set online"
+		}
 		g.Report(finding.Finding{
 			Code: "old-certificates", Subjects: finding.AboutNode(n.Name, why), Advisory: n.Flags.Offline,
-			Text: fmt.Sprintf("keeps its old certificates until it answers, within %d days", RenewLimit/(24*time.Hour)),
+			Text: fmt.Sprintf("keeps its old certificates until %s, within %d days", until, RenewLimit/(24*time.Hour)),
 		})
 	}
 	order.logRenewed(g.Run, what, countsNodes, s.SortedNodes(), func(n *state.Node) bool {
