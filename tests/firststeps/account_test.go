@@ -26,12 +26,14 @@ func TestSharedAccount(t *testing.T) {
 		n.at[name].ReplaceRootLogin(t, "deploy")
 		n.at[name].Install(t, machines.Deb(t))
 	}
+	n.at["node2"].Must(t, `printf '[ssh]\nuser = "root"\n' >>/etc/rolekey/noded.toml`) // a setting of its own
 	n.followAccountPage()
 	for _, c := range []struct {
 		name string
 		run  func(*newcomer)
 	}{
 		{"removal", (*newcomer).checkSharedRemoval},
+		{"repeated script", (*newcomer).repeatScript},
 		{"advice", (*newcomer).checkAccountInAdvice},
 		{"unknown master", (*newcomer).exportWithoutMaster},
 		{"sudo with a password", (*newcomer).requireSudoPassword},
@@ -143,4 +145,11 @@ func (n *newcomer) allowReach() {
 	n.wantOutput("admin", "gnt-cluster modify --ssh-reach=candidates --via node1", "exit 0")
 	n.at["node2"].AwaitIdle(n.T)
 	n.wantOutput("admin", "gnt-cluster verify --via node1", "WARNING", "gnt-cluster modify --ssh-reach=none")
+}
+
+func (n *newcomer) repeatScript() {
+	n.at["node3"].Must(n.T, "sha256sum /etc/rolekey/noded.toml /etc/ssh/sshd_config{,.d/*} >sums")
+	n.wantOutput("admin", "ssh node3 sudo sh <prepare.sh && ssh node3 true", "exit 0")
+	n.wantOutput("node3", "sha256sum -c sums && echo 'UseDNS no' >>/etc/ssh/sshd_config && sshd -t", "exit 0")
+	n.at["node2"].AwaitIdle(n.T)
 }

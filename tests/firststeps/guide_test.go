@@ -12,6 +12,7 @@ import (
 
 	"rolekey/internal/safetext"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/example"
 	"rolekey/tests/kit"
 	"rolekey/tests/machines"
 )
@@ -168,7 +169,7 @@ func (n *newcomer) types(where, command string) string {
 			answer = a(n)
 		}
 	}
-	line := fmt.Sprintf("TERM=vt100 script -qefc %s /run/screen", safetext.QuoteWordAlways(command))
+	line := fmt.Sprintf("TERM=vt100 script -qefc %s /run/screen", safetext.QuoteWordAlways(example.RepeatEdit(command)))
 	switch {
 	case strings.Contains(command, "emergency"):
 		line = withAskpass + line

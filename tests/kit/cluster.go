@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/lab"
+	"rolekey/tests/internal/advice"
 )
 
 // Cluster is a running cluster, with shorter ways to ask it.
@@ -99,7 +100,7 @@ func (c *Cluster) Feed(ctx context.Context, node, input string, args ...string) 
 
 // Must runs a command that must end with the given code.
 func (c *Cluster) Must(ctx context.Context, code int, node string, args ...string) (Run, error) {
-	r, err := c.Sh(ctx, node, args...)
+	r, err := World{Cluster: c}.Sh(ctx, node, args...)
 	if err == nil {
 		err = r.Want(code)
 	}
@@ -281,4 +282,13 @@ func RSS(pid int) (int64, error) {
 		}
 	}
 	return 0, fmt.Errorf("read memory of process %d: it has none", pid)
+}
+
+// Sh runs a command on a node. It also fails if the command prints a remedy that does not parse.
+func (w World) Sh(ctx context.Context, node string, args ...string) (Run, error) {
+	r, err := w.Cluster.Sh(ctx, node, args...)
+	if err == nil {
+		err = advice.CheckOutput(r.Stdout + r.Stderr)
+	}
+	return r, err
 }

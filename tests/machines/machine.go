@@ -15,6 +15,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
+	"rolekey/tests/internal/advice"
 )
 
 // Machine is one Debian system.
@@ -50,6 +51,9 @@ func (m *Machine) Run(ctx context.Context, command string, input ...string) (lab
 	err := cmd.Run()
 	if ended := (*exec.ExitError)(nil); errors.As(err, &ended) && ctx.Err() == nil {
 		err = nil
+	}
+	if err == nil {
+		err = advice.CheckOutput(out.String() + problems.String())
 	}
 	return lab.Result{Stdout: out.String(), Stderr: problems.String(), Code: cmd.ProcessState.ExitCode()}, err
 }

@@ -19,6 +19,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
+	"rolekey/tests/internal/example"
 	"rolekey/tests/kit"
 )
 
@@ -170,6 +171,7 @@ func (w *world) runSteps(steps []kit.Step, pauses ...pause) {
 			w.WaitUntilIdle()
 			s.Repeat = false
 		}
+		s.Command = example.RepeatEdit(s.Command)
 		w.await(s.Command, s.Repeat, func() error { return w.do(s) })
 	}
 	if len(pauses) > 0 {

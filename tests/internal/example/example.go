@@ -67,6 +67,7 @@ func ListActions(t testing.TB, path, title string) (actions []Action) {
 		case len(steps) == 0:
 			t.Fatalf("%s: section %q has a prompt that begins no command", path, title)
 		default:
+			steps[0].Command = RepeatEdit(steps[0].Command)
 			actions, steps = append(actions, Action{Step: steps[0]}), steps[1:]
 		}
 	}
@@ -84,4 +85,14 @@ func parseFile(t testing.TB, text string) (actions []Action) {
 		actions = append(actions, Action{kit.Step{Where: where}, File{Path: m[3], Text: text, IsAdded: m[1] != "", Element: m[2]}})
 	}
 	return actions
+}
+
+var editsFile = regexp.MustCompile(`>>|sed -i|sh <`)
+
+// RepeatEdit returns a command that edits a file so that it runs twice, and any other command as it is.
+func RepeatEdit(command string) string {
+	if !editsFile.MatchString(command) {
+		return command
+	}
+	return command + " && { " + command + "; }"
 }
