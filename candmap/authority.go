@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// Authority lists the keys that must sign the next map. A node trusts an authority within
-// an epoch.
+// Authority lists the keys that must sign the next map. A node judges a map by the authority of the
+// one that it holds, so no map can authorize itself. Voters can replace the authority within an
+// epoch. Only the recovery keys can begin a new epoch.
 type Authority struct {
 	Voters   []SigningKey // sorted
 	Recovery Recovery
@@ -54,18 +55,18 @@ type basis struct {
 	epoch uint64
 }
 
-// speaks reports whether the envelope has enough valid signatures to permit some map.
+// hasEnoughSignatures reports whether the envelope has enough valid signatures to permit some map.
 // Only then is it worth parsing.
-func (b *basis) speaks(e *proof) bool {
+func (b *basis) hasEnoughSignatures(e *proof) bool {
 	return b != nil && (b.signedByVoters(e) || b.signedByRecovery(e))
 }
 
-// permits decides whether m, the payload of e, is valid under b.
+// checkSignatures decides whether m, the payload of e, is valid under b.
 //
 // Within an epoch a majority of the voters must sign. A change of the recovery keys also
 // needs the recovery threshold. Only the recovery threshold can raise the epoch, and only
 // by one. The voters of the new map must sign every change of authority, too.
-func (b *basis) permits(m *Map, e *proof) bool {
+func (b *basis) checkSignatures(m *Map, e *proof) bool {
 	next := m.Authority()
 	switch {
 	case m.Epoch == b.epoch:

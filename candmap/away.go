@@ -8,8 +8,9 @@ import (
 	"rolekey/cluster"
 )
 
-// Doubt says what a node may not believe because it was away: somebody may have lost the
-// right to sign meanwhile.
+// Doubt says which documents a node must not accept yet, because it has been without contact.
+// Voters may have lost their role meanwhile, and their signatures would still verify against its
+// old map.
 type Doubt uint8
 
 // The doubts. A node with DoubtAll heard nothing for longer than a lease. Until the nodes
@@ -22,14 +23,14 @@ const (
 	DoubtAll
 )
 
-// contact remembers what the nodes of the roster confirmed. The time without news is known
-// from the lease.
+// contact records the last result of asking other nodes which map they hold. The lease records how
+// long this node has received nothing.
 type contact struct {
 	until atomic.Int64 // by the boot clock: until then news count although the lease has ended
 	few   atomic.Bool  // too few nodes answered
 }
 
-// Doubt returns what this node may not believe at this moment.
+// Doubt returns which documents this node must not accept at this moment.
 func (k *Keeper) Doubt() Doubt {
 	v := k.View()
 	if !k.cfg.Polls || v.Map == nil {
@@ -45,12 +46,12 @@ func (k *Keeper) Doubt() Doubt {
 	return Sure
 }
 
-// Vouch ends every doubt for one lease: local root or an admission answers for the map in
-// force, or for what follows.
-func (k *Keeper) Vouch() { k.believe(Sure) }
+// Vouch ends every doubt for one lease. It is for a map that local root or a join token has
+// authenticated.
+func (k *Keeper) Vouch() { k.acceptNews(Sure) }
 
-// Resolve ends the doubt as the verdict says, which was found for the view seen. It puts
-// the maps of the verdict in force.
+// Resolve puts the maps of a verdict in force, and reduces the doubt accordingly. seen is the view
+// for which Weigh has returned the verdict.
 func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error) {
 	left := v.Doubt()
 	if left == DoubtAll {
@@ -65,14 +66,15 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 	} else if k.View().Map != seen.Map {
 		return k.Ack(), nil
 	}
-	k.believe(left)
+	k.acceptNews(left)
 	return k.Ack(), nil
 }
 
 const howToConfirm = "the node asks again automatically; if that does not help, compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"
 
-// believe lets news count for one lease, and applies the beacon that waited for it.
-func (k *Keeper) believe(left Doubt) {
+// acceptNews makes the node accept maps and beacons for one lease, and applies the beacon that it has
+// held back.
+func (k *Keeper) acceptNews(left Doubt) {
 	k.news.Lock()
 	defer k.news.Unlock()
 	v := k.View()
@@ -82,13 +84,13 @@ func (k *Keeper) believe(left Doubt) {
 	k.contact.few.Store(left == DoubtChanges)
 	k.contact.until.Store(int64(k.cfg.Clocks().Boot + v.Map.Lease()))
 	if k.newest != nil && k.newest.Map == v.Map.Hash {
-		k.hear(k.newest.Time)
+		k.noteVerifiedTime(k.newest.Time)
 	}
 }
 
-// doubted returns the maps before the first one that the node may not accept yet. Recovery
+// cutAtDoubt returns the maps before the first one that the node may not accept yet. Recovery
 // keys sign a higher epoch, so that one is always accepted.
-func doubted(held *Verified, taken []*Verified, doubt Doubt) ([]*Verified, error) {
+func cutAtDoubt(held *Verified, taken []*Verified, doubt Doubt) ([]*Verified, error) {
 	if doubt == Sure {
 		return taken, nil
 	}
@@ -103,8 +105,8 @@ func doubted(held *Verified, taken []*Verified, doubt Doubt) ([]*Verified, error
 	return taken, nil
 }
 
-// Away reports whether no news were heard for longer than d. A clock that is far behind
-// the newest time heard cannot tell, which counts as yes.
+// Away reports whether no map or beacon has arrived for longer than d. It also reports true if the
+// clock is so far behind the newest verified time that this cannot be decided.
 func (l Lease) Away(d time.Duration, c Clocks) bool {
 	silence := l.now(c).Sub(l.last)
 	return silence > d || silence < -d

@@ -14,7 +14,7 @@ func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 	for {
 		view := k.View()
 		if view.Map == nil {
-			return false, k.noMap()
+			return false, k.newNoMapError()
 		}
 		b, err := VerifyBeacon(view.Map, env)
 		if err != nil {
@@ -24,15 +24,15 @@ func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 			}
 			return false, err
 		}
-		if news, ok := k.takeBeacon(view, &heard{b, env}); ok {
+		if news, ok := k.recordBeacon(view, &heard{b, env}); ok {
 			return news, nil
 		}
 	}
 }
 
-// takeBeacon records a beacon that was verified against view. ok is false if another map
+// recordBeacon records a beacon that was verified against view. ok is false if another map
 // came into force in the meantime.
-func (k *Keeper) takeBeacon(view *View, b *heard) (news, ok bool) {
+func (k *Keeper) recordBeacon(view *View, b *heard) (news, ok bool) {
 	k.news.Lock()
 	defer k.news.Unlock()
 	if k.View().Map != view.Map {
@@ -43,7 +43,7 @@ func (k *Keeper) takeBeacon(view *View, b *heard) (news, ok bool) {
 	}
 	k.newest = b
 	if b.At() == view.At() && k.Doubt() != DoubtAll {
-		k.hear(b.Time)
+		k.noteVerifiedTime(b.Time)
 	}
 	return true, true
 }

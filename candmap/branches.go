@@ -2,7 +2,8 @@ package candmap
 
 import "slices"
 
-// PollSize is how many nodes of its roster a node asks that was away.
+// PollSize is the number of other nodes that a node asks for their maps after it has been without
+// contact.
 const PollSize = 10
 
 // PollQuorum returns how many nodes must answer, so that their answers show the cluster:
@@ -16,7 +17,7 @@ type Poll struct {
 	Offered []Envelope   // maps that somebody delivers; they have no vote, but may lead to a branch
 }
 
-// Verdict says which branch of the maps a node follows that was away.
+// Verdict says which branch of the maps a node follows after it has been without contact.
 type Verdict struct {
 	Answers int  // valid ones
 	Enough  bool // so many that they show the cluster
@@ -30,7 +31,7 @@ type Verdict struct {
 // Doubt returns what stays doubtful after the verdict.
 func (v *Verdict) Doubt() Doubt {
 	switch {
-	case v.Newer > 0 && v.Maps == nil || v.contradicted():
+	case v.Newer > 0 && v.Maps == nil || v.isContradicted():
 		return DoubtAll
 	case !v.Enough:
 		return DoubtChanges
@@ -38,9 +39,9 @@ func (v *Verdict) Doubt() Doubt {
 	return Sure
 }
 
-// contradicted reports whether most nodes hold something else than any map that this node
+// isContradicted reports whether most nodes hold something else than any map that this node
 // could follow. Fewer do not count: anybody can invent such a map.
-func (v *Verdict) contradicted() bool { return 2*v.Strange > v.Answers }
+func (v *Verdict) isContradicted() bool { return 2*v.Strange > v.Answers }
 
 // Weigh decides which branch this node follows: that of most nodes which hold a newer map.
 // Nodes that hold nothing newer do not vote. They were away, too, or there is nothing.
@@ -58,9 +59,9 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 	}
 	v.Enough = v.Answers >= PollQuorum(p.Others)
 	holders = slices.DeleteFunc(holders, func(b *branch) bool { return !b.head.At().Newer(held.At()) })
-	ways := p.ways(held)
+	ways := p.listBranches(held)
 	for _, b := range holders {
-		if slices.ContainsFunc(ways, b.joins) {
+		if slices.ContainsFunc(ways, b.isCompatible) {
 			v.Newer++
 		} else {
 			v.Strange++
@@ -70,7 +71,7 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 	for _, way := range ways {
 		votes := 0
 		for _, b := range holders {
-			if b.joins(way) {
+			if b.isCompatible(way) {
 				votes++
 			}
 		}
@@ -78,14 +79,14 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 			best, v.Largest = way, votes
 		}
 	}
-	if 2*v.Largest > v.Newer && !v.contradicted() {
+	if 2*v.Largest > v.Newer && !v.isContradicted() {
 		v.Maps = best.maps
 	}
 	return v
 }
 
-// ways returns the newest maps that this node could follow by their signatures alone.
-func (p *Poll) ways(held *Verified) (ways []*branch) {
+// listBranches returns the newest maps that this node could follow by their signatures alone.
+func (p *Poll) listBranches(held *Verified) (ways []*branch) {
 	for _, maps := range append(slices.Clip(p.Answers), p.Offered) {
 		head, taken, _ := FollowChain(held, maps)
 		known := func(b *branch) bool { return b.head.Hash == head.Hash }
@@ -116,9 +117,9 @@ func branchOf(held *Verified, maps []Envelope) *branch {
 	return &branch{head, maps}
 }
 
-// joins reports whether one of the two continues the other: whoever holds the older map
+// isCompatible reports whether one of the two continues the other: whoever holds the older map
 // accepts the newer one.
-func (b *branch) joins(o *branch) bool {
+func (b *branch) isCompatible(o *branch) bool {
 	older, newer := b, o
 	if b.head.At().Newer(o.head.At()) {
 		older, newer = o, b

@@ -65,15 +65,15 @@ func (c *chain) insert(l Link, env Envelope) error {
 	return nil
 }
 
-// unknown removes the maps that this node held before, except for the last map of the
+// dropKnownMaps removes the maps that this node held before, except for the last map of the
 // list. A sender may push its whole chain, and comparing hashes is cheaper than verifying
 // signatures.
-func (c *chain) unknown(maps []Envelope, held cluster.Version) []Envelope {
+func (c *chain) dropKnownMaps(maps []Envelope, held cluster.Version) []Envelope {
 	if len(maps) < 2 || len(maps) > MaxChain {
 		return maps
 	}
 	past := map[cluster.Digest]struct{}{}
-	for _, l := range c.snapshot() {
+	for _, l := range c.copyLinks() {
 		if held.Newer(l.At) {
 			past[l.Hash] = struct{}{}
 		}
@@ -86,7 +86,7 @@ func (c *chain) unknown(maps []Envelope, held cluster.Version) []Envelope {
 // save stores the links that are not stored yet, and drops those that need not be kept.
 func (c *chain) save() error {
 	var errs []error
-	for _, l := range c.pending() {
+	for _, l := range c.listUnsaved() {
 		c.mu.Lock()
 		env := c.unsaved[l.At]
 		c.mu.Unlock()
@@ -98,7 +98,7 @@ func (c *chain) save() error {
 		delete(c.unsaved, l.At)
 		c.mu.Unlock()
 	}
-	for _, l := range c.surplus() {
+	for _, l := range c.listSurplus() {
 		if err := c.store.DropLink(l); err != nil {
 			errs = append(errs, fmt.Errorf("drop map %s: %w", l.At, err))
 			continue
@@ -110,13 +110,13 @@ func (c *chain) save() error {
 	return errors.Join(errs...)
 }
 
-// owesAuthority reports whether a map that changed the authority is not stored yet. Later
+// hasUnsavedAuthority reports whether a map that changed the authority is not stored yet. Later
 // maps cannot be verified without it.
-func (c *chain) owesAuthority() bool {
-	return slices.ContainsFunc(c.pending(), func(l Link) bool { return l.Authority })
+func (c *chain) hasUnsavedAuthority() bool {
+	return slices.ContainsFunc(c.listUnsaved(), func(l Link) bool { return l.Authority })
 }
 
-func (c *chain) pending() (links []Link) {
+func (c *chain) listUnsaved() (links []Link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range c.links {
@@ -127,9 +127,9 @@ func (c *chain) pending() (links []Link) {
 	return links
 }
 
-// surplus returns the oldest stored links beyond MaxRecent. It leaves out those that
+// listSurplus returns the oldest stored links beyond MaxRecent. It leaves out those that
 // changed the authority.
-func (c *chain) surplus() (links []Link) {
+func (c *chain) listSurplus() (links []Link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range c.links {
@@ -141,8 +141,8 @@ func (c *chain) surplus() (links []Link) {
 	return slices.DeleteFunc(links, func(l Link) bool { _, ok := c.unsaved[l.At]; return ok })
 }
 
-// snapshot returns a copy of the links.
-func (c *chain) snapshot() []Link {
+// copyLinks returns a copy of the links.
+func (c *chain) copyLinks() []Link {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.links)
@@ -171,8 +171,8 @@ func (c *chain) find(at cluster.Version) (Link, bool) {
 	return c.links[i], true
 }
 
-// newest returns the newest version that this node ever held.
-func (c *chain) newest() cluster.Version {
+// findNewestVersion returns the newest version that this node ever held.
+func (c *chain) findNewestVersion() cluster.Version {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.links) == 0 {
@@ -184,7 +184,7 @@ func (c *chain) newest() cluster.Version {
 // basisOf returns the authority that permitted the map of a version, or nil if the chain
 // does not contain it. It serves only to recognise forks.
 func (c *chain) basisOf(at cluster.Version) *basis {
-	links := c.snapshot()
+	links := c.copyLinks()
 	for _, l := range slices.Backward(links) {
 		if !l.Authority || !at.Newer(l.At) {
 			continue

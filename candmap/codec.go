@@ -41,7 +41,7 @@ func (s *stamp) UnmarshalText(b []byte) error {
 
 func checkTime(what string, t time.Time) error {
 	if t.Year() < 2000 || t.Year() > 9999 || t.Nanosecond()%int(time.Millisecond) != 0 {
-		return bad("%s must be a time from the year 2000 on, in whole milliseconds", what)
+		return newFormatError("%s must be a time from the year 2000 on, in whole milliseconds", what)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ type wireBeacon struct {
 // Encode checks the beacon and returns its canonical JSON.
 func (b *Beacon) Encode() ([]byte, error) {
 	if b.Cluster.IsZero() || b.Map.IsZero() || !inRange(b.Epoch) || !inRange(b.Version) {
-		return nil, bad("encode beacon: cluster, map, epoch and version must be set")
+		return nil, newFormatError("encode beacon: cluster, map, epoch and version must be set")
 	}
 	if err := checkTime("time", b.Time); err != nil {
 		return nil, wrapCode("encode beacon", err)
@@ -152,28 +152,28 @@ func decodeCanonical[T any](b []byte, maxBytes, maxItems int, encode func(*T) ([
 	if len(b) > maxBytes {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "%d bytes, the limit is %d", len(b), maxBytes)
 	}
-	if err := scan(b, maxItems); err != nil {
+	if err := checkJSONLimits(b, maxItems); err != nil {
 		return nil, err
 	}
 	v := new(T)
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return nil, bad("%.120s", err.Error()) // it may quote what the sender wrote
+		return nil, newFormatError("%.120s", err.Error()) // it may quote what the sender wrote
 	}
 	again, err := encode(v)
 	if err != nil {
 		return nil, err
 	}
 	if !bytes.Equal(again, b) {
-		return nil, bad("not the canonical encoding")
+		return nil, newFormatError("not the canonical encoding")
 	}
 	return v, nil
 }
 
-// scan limits the nesting and the number of values before the decoder allocates memory
+// checkJSONLimits limits the nesting and the number of values before the decoder allocates memory
 // for them. It need not recognise invalid JSON, which fails in the decoder.
-func scan(b []byte, maxItems int) error {
+func checkJSONLimits(b []byte, maxItems int) error {
 	depth, items, quoted := 0, 1, false
 	for i := 0; i < len(b); i++ {
 		switch c := b[i]; {
@@ -190,7 +190,7 @@ func scan(b []byte, maxItems int) error {
 			items++
 		}
 		if depth > MaxDepth {
-			return bad("nested deeper than %d", MaxDepth)
+			return newFormatError("nested deeper than %d", MaxDepth)
 		}
 		if items > maxItems {
 			return cluster.Errorf(cluster.CodeTooLarge, "more than %d values", maxItems)
@@ -202,7 +202,7 @@ func scan(b []byte, maxItems int) error {
 func marshalWithin(v any, limit int) ([]byte, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		return nil, bad("%v", err)
+		return nil, newFormatError("%v", err)
 	}
 	if len(b) > limit {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "%d bytes, the limit is %d", len(b), limit)
@@ -218,7 +218,7 @@ func notNil[S ~[]E, E any](s S) S {
 	return s
 }
 
-func bad(format string, args ...any) *cluster.Error {
+func newFormatError(format string, args ...any) *cluster.Error {
 	return cluster.Errorf(cluster.CodeBadFormat, format, args...)
 }
 

@@ -11,7 +11,8 @@ type confirmation struct {
 	boot   time.Duration // of the start of this process, if it arrived in an earlier one
 }
 
-// measureAge returns how long ago the confirmation was, by the clock that says longer.
+// measureAge returns how long ago the confirmation was. If the wall clock and the boot clock
+// differ, it returns the longer time.
 func (f confirmation) measureAge(c Clocks) time.Duration {
 	return max(c.Wall.Round(0).Sub(f.wall), c.Boot-f.boot)
 }

@@ -16,7 +16,7 @@ func TestReleasedConfirmedFile(t *testing.T) {
 	if err := s.saveTimes(savedTimes{confirmed: confirmed, last: last}); err != nil {
 		t.Fatal(err)
 	}
-	if text, err := os.ReadFile(s.in("confirmed")); string(text) != released {
+	if text, err := os.ReadFile(s.joinPath("confirmed")); string(text) != released {
 		t.Fatalf("the file has %q (%v), want %q", text, err, released)
 	}
 	if got, ok := s.loadConfirmed(last); !ok || !got.Equal(confirmed) {

@@ -39,31 +39,31 @@ type delivery struct {
 func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 	seen := k.View()
 	if seen.Map == nil {
-		return Ack{}, k.noMap()
+		return Ack{}, k.newNoMapError()
 	}
 	taken, err := k.follow(seen.Map, d)
 	isUnauthentic := len(taken) == 0 && cluster.CodeOf(err) == cluster.CodeBadSignature
 	if isUnauthentic {
 		return k.Ack(), err
 	}
-	if err := k.take(ctx, k.turn); err != nil {
+	if err := k.acquireLock(ctx, k.turn); err != nil {
 		return k.Ack(), fmt.Errorf("deliver map: %w", err)
 	}
 	held, err := k.enforceNewer(ctx, seen, taken, err, d)
-	return k.settled(ctx), k.judge(held, d.maps, err)
+	return k.settleAndAcknowledge(ctx), k.classifyRefusal(held, d.maps, err)
 }
 
-// settled applies and stores the view in force, and returns the acknowledgement. If a newer map came into
+// settleAndAcknowledge applies and stores the view in force, and returns the acknowledgement. If a newer map came into
 // force in the meantime, it does the same for that one. Otherwise the acknowledgement would describe an
 // unfinished newer map, and the sender of the older one would believe that this node does not apply maps.
-func (k *Keeper) settled(ctx context.Context) Ack {
+func (k *Keeper) settleAndAcknowledge(ctx context.Context) Ack {
 	for {
 		k.settle(ctx, false)
 		a := k.Ack()
 		if !a.Faults.HasCode(fault.Unfinished) || ctx.Err() != nil {
 			return a
 		}
-		if k.take(ctx, k.turn) == nil { // waits for the newer map's Effects.Revoke
+		if k.acquireLock(ctx, k.turn) == nil { // waits for the newer map's Effects.Revoke
 			k.giveBack(k.turn)
 		}
 	}
@@ -104,29 +104,29 @@ func (k *Keeper) DeliverDocs(ctx context.Context, docs [][]byte) ([]cluster.Dige
 // new.
 func (k *Keeper) follow(held *Verified, d *delivery) ([]*Verified, error) {
 	lease, now := k.Lease(), k.cfg.Clocks()
-	taken, err := followChain(held, k.chain.unknown(d.maps, held.At()), func(v *Verified) bool {
+	taken, err := followChain(held, k.chain.dropKnownMaps(d.maps, held.At()), func(v *Verified) bool {
 		if v != held {
 			lease = lease.Heard(v.Issued, now)
 		}
 		return lease.TrustExpired(now)
 	})
-	if sure, derr := doubted(held, taken, d.doubt()); derr != nil {
+	if sure, derr := cutAtDoubt(held, taken, d.doubt()); derr != nil {
 		return sure, derr
 	}
 	return taken, err
 }
 
-// judge turns the error of the verification into that of Deliver, which is nil if the map was known
+// classifyRefusal turns the error of the verification into that of Deliver, which is nil if the map was known
 // already. It also detects forks of earlier versions, and keeps the evidence of every fork.
-func (k *Keeper) judge(held *Verified, maps []Envelope, err error) error {
+func (k *Keeper) classifyRefusal(held *Verified, maps []Envelope, err error) error {
 	if errors.Is(err, ErrKnown) {
 		k.news.Lock()
-		k.hear(held.Issued)
+		k.noteVerifiedTime(held.Issued)
 		k.news.Unlock()
 		return nil
 	}
 	if cluster.CodeOf(err) == cluster.CodeMapOlder {
-		if fork := k.pastFork(held, maps); fork != nil {
+		if fork := k.findPastFork(held, maps); fork != nil {
 			err = fork
 		}
 	}
@@ -137,9 +137,9 @@ func (k *Keeper) judge(held *Verified, maps []Envelope, err error) error {
 	return err
 }
 
-// pastFork looks for a fork among old maps: a map that the voters signed for a version
+// findPastFork looks for a fork among old maps: a map that the voters signed for a version
 // for which the chain has another map.
-func (k *Keeper) pastFork(held *Verified, maps []Envelope) error {
+func (k *Keeper) findPastFork(held *Verified, maps []Envelope) error {
 	for _, env := range maps {
 		if _, err := Follow(held, env); cluster.CodeOf(err) != cluster.CodeMapOlder {
 			continue
@@ -160,7 +160,7 @@ func (k *Keeper) pastFork(held *Verified, maps []Envelope) error {
 // keepEvidence stores and reports each fork once, however often it is delivered.
 func (k *Keeper) keepEvidence(f *ForkError) {
 	pair := [2]cluster.Digest{f.Held.Hash(), f.Other.Hash()}
-	if !k.reported.first(pair) {
+	if !k.reported.addIfNew(pair) {
 		return
 	}
 	k.cfg.Log.Error("two signed documents for one map version", zap.Error(f),
@@ -183,8 +183,8 @@ type pairs struct {
 	seen map[[2]cluster.Digest]struct{}
 }
 
-// first records a pair, and reports whether it is new. Once the set is full, no pair counts as new.
-func (p *pairs) first(pair [2]cluster.Digest) bool {
+// addIfNew records a pair, and reports whether it is new. Once the set is full, no pair counts as new.
+func (p *pairs) addIfNew(pair [2]cluster.Digest) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, known := p.seen[pair]; known || len(p.seen) >= MaxForks {

@@ -65,7 +65,7 @@ func ParseEnvelope(b []byte) (Envelope, error) {
 func (e Envelope) checkShape() error {
 	switch {
 	case len(e.PayloadType) > 128 || !strings.HasPrefix(e.PayloadType, typePrefix):
-		return bad("not a Rolekey document")
+		return newFormatError("not a Rolekey document")
 	case len(e.Payload) > MaxMapPayload:
 		return cluster.Errorf(cluster.CodeTooLarge, "payload of %d bytes, the limit is %d", len(e.Payload), MaxMapPayload)
 	case len(e.Signatures) > MaxSignatures:
@@ -73,10 +73,10 @@ func (e Envelope) checkShape() error {
 	}
 	for i, s := range e.Signatures {
 		if len(s.Sig) != ed25519.SignatureSize {
-			return bad("signature %d has %d bytes, want %d", i, len(s.Sig), ed25519.SignatureSize)
+			return newFormatError("signature %d has %d bytes, want %d", i, len(s.Sig), ed25519.SignatureSize)
 		}
 		if i > 0 && slices.ContainsFunc(e.Signatures[:i], func(o Signature) bool { return o.KeyID == s.KeyID }) {
-			return bad("two signatures of key %s", s.KeyID.Short())
+			return newFormatError("two signatures of key %s", s.KeyID.Short())
 		}
 	}
 	return nil
@@ -102,12 +102,12 @@ func (e Envelope) checkMap() error {
 	return e.check(MapType, MaxMapPayload)
 }
 
-// decodeMap reads the map of an envelope whose signatures or hash were checked. The
-// signatures cover the type: it is that of the payload.
+// decodeMap reads the map of an envelope whose signatures or hash were checked. The format of the
+// payload must be the one that the envelope's type names.
 func (e Envelope) decodeMap() (*Map, error) {
 	m, err := DecodeMap(e.Payload)
 	if err == nil && m.Type() != e.PayloadType {
-		return nil, bad("map of type %.64q in an envelope of type %.64q", m.Type(), e.PayloadType)
+		return nil, newFormatError("map of type %.64q in an envelope of type %.64q", m.Type(), e.PayloadType)
 	}
 	return m, err
 }
@@ -118,7 +118,7 @@ func wrongType(got, want string) error {
 	if strings.HasPrefix(got, typePrefix) && !IsMapType(got) && got != BeaconType {
 		return newer.Errorf("the format %.64q", got)
 	}
-	return bad("document of type %.64q, want %s", got, want)
+	return newFormatError("document of type %.64q, want %s", got, want)
 }
 
 // Hash returns the SHA-256 of the payload. It identifies the document: the same payload

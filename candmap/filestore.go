@@ -65,30 +65,30 @@ func OpenFileStore(dir string) *FileStore {
 }
 
 func (s *FileStore) readDir(name string) ([]os.DirEntry, error) {
-	entries, err := os.ReadDir(s.in(name))
+	entries, err := os.ReadDir(s.joinPath(name))
 	if s.mayBeCopy && os.IsNotExist(err) {
 		return nil, nil
 	}
 	return entries, err
 }
 
-func (s *FileStore) in(parts ...string) string {
+func (s *FileStore) joinPath(parts ...string) string {
 	return filepath.Join(append([]string{s.dir}, parts...)...)
 }
 
 // Load implements Store.
 func (s *FileStore) Load() (saved Saved, err error) {
-	if saved.Current, err = readMax(s.in("current.json"), MaxEnvelope); err != nil {
+	if saved.Current, err = readMax(s.joinPath("current.json"), MaxEnvelope); err != nil {
 		return Saved{}, fmt.Errorf("load map: %w", err)
 	}
-	if saved.Links, err = s.links(); err != nil {
+	if saved.Links, err = s.readLinks(); err != nil {
 		return Saved{}, err
 	}
-	// The loss of these two costs only time.
-	if b, err := readMax(s.in("last"), 64); err == nil {
+	// Errors in these two files are ignored, because other nodes supply their content again.
+	if b, err := readMax(s.joinPath("last"), 64); err == nil {
 		saved.Last, _ = time.Parse(timeLayout, strings.TrimSpace(string(b)))
 	}
-	if b, err := readMax(s.in("roster", "index"), 128); err == nil {
+	if b, err := readMax(s.joinPath("roster", "index"), 128); err == nil {
 		saved.Roster, _ = cluster.ParseDigest(strings.TrimSpace(string(b)))
 	}
 	names, err := s.readDir("evidence")
@@ -99,7 +99,7 @@ func (s *FileStore) Load() (saved Saved, err error) {
 	return saved, nil
 }
 
-func (s *FileStore) links() ([]Link, error) {
+func (s *FileStore) readLinks() ([]Link, error) {
 	entries, err := s.readDir("chain")
 	if err != nil {
 		return nil, fmt.Errorf("list chain: %w", err)
@@ -134,7 +134,7 @@ func parseLinkName(name string) (Link, bool) {
 
 // SaveCurrent implements Store.
 func (s *FileStore) SaveCurrent(env Envelope) error {
-	return atomicfile.Write(s.in("current.json"), env.Encode(), atomicfile.Durable(0o600))
+	return atomicfile.Write(s.joinPath("current.json"), env.Encode(), atomicfile.Durable(0o600))
 }
 
 // SaveLink implements Store.
@@ -143,12 +143,12 @@ func (s *FileStore) SaveLink(l Link, env Envelope) error {
 	if l.Authority {
 		opts = atomicfile.Durable(0o600)
 	}
-	return atomicfile.Write(s.in("chain", linkName(l)), env.Encode(), opts)
+	return atomicfile.Write(s.joinPath("chain", linkName(l)), env.Encode(), opts)
 }
 
 // Link implements Store.
 func (s *FileStore) Link(l Link) (Envelope, error) {
-	b, err := readMax(s.in("chain", linkName(l)), MaxEnvelope)
+	b, err := readMax(s.joinPath("chain", linkName(l)), MaxEnvelope)
 	if err != nil {
 		return Envelope{}, fmt.Errorf("read map %s: %w", l.At, err)
 	}
@@ -157,12 +157,12 @@ func (s *FileStore) Link(l Link) (Envelope, error) {
 
 // DropLink implements Store.
 func (s *FileStore) DropLink(l Link) error {
-	return removeFile(s.in("chain", linkName(l)))
+	return removeFile(s.joinPath("chain", linkName(l)))
 }
 
 // SaveLast implements Store.
 func (s *FileStore) SaveLast(t time.Time) error {
-	return atomicfile.Write(s.in("last"), []byte(t.UTC().Format(timeLayout)+"\n"), atomicfile.Durable(0o600))
+	return atomicfile.Write(s.joinPath("last"), []byte(t.UTC().Format(timeLayout)+"\n"), atomicfile.Durable(0o600))
 }
 
 // saveTimes implements timeStore. The file confirmed exists only while the two times differ. It
@@ -172,10 +172,10 @@ func (s *FileStore) saveTimes(t savedTimes) error {
 		if err := s.SaveLast(t.last); err != nil {
 			return err
 		}
-		return os.RemoveAll(s.in("confirmed"))
+		return os.RemoveAll(s.joinPath("confirmed"))
 	}
 	text := t.confirmed.UTC().Format(timeLayout) + " " + t.last.UTC().Format(timeLayout) + "\n"
-	if err := atomicfile.Write(s.in("confirmed"), []byte(text), atomicfile.Durable(0o600)); err != nil {
+	if err := atomicfile.Write(s.joinPath("confirmed"), []byte(text), atomicfile.Durable(0o600)); err != nil {
 		return err
 	}
 	return s.SaveLast(t.last)
@@ -183,7 +183,7 @@ func (s *FileStore) saveTimes(t savedTimes) error {
 
 // loadConfirmed implements timeStore.
 func (s *FileStore) loadConfirmed(last time.Time) (time.Time, bool) {
-	b, _ := readMax(s.in("confirmed"), 128) // after an error nothing parses
+	b, _ := readMax(s.joinPath("confirmed"), 128) // after an error nothing parses
 	first, second, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
 	confirmed, err1 := time.Parse(timeLayout, first)
 	lastThen, err2 := time.Parse(timeLayout, second)
@@ -211,7 +211,7 @@ func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]
 			return err
 		}
 	}
-	if err := atomicfile.Write(s.in("roster", "index"), []byte(index.String()+"\n"), opts); err != nil {
+	if err := atomicfile.Write(s.joinPath("roster", "index"), []byte(index.String()+"\n"), opts); err != nil {
 		return err
 	}
 	return s.pruneDocs(docs)
@@ -246,7 +246,7 @@ func (s *FileStore) saveDoc(d cluster.Digest, b []byte) error {
 }
 
 func (s *FileStore) pruneDocs(keep map[cluster.Digest][]byte) error {
-	entries, err := os.ReadDir(s.in("roster"))
+	entries, err := os.ReadDir(s.joinPath("roster"))
 	if err != nil {
 		return fmt.Errorf("list roster: %w", err)
 	}
@@ -261,7 +261,7 @@ func (s *FileStore) pruneDocs(keep map[cluster.Digest][]byte) error {
 	return errors.Join(errs...)
 }
 
-func (s *FileStore) docPath(d cluster.Digest) string { return s.in("roster", d.String()+".json") }
+func (s *FileStore) docPath(d cluster.Digest) string { return s.joinPath("roster", d.String()+".json") }
 
 // Doc implements Store. It treats a damaged document as missing.
 func (s *FileStore) Doc(d cluster.Digest) ([]byte, error) {
@@ -277,7 +277,7 @@ func (s *FileStore) Doc(d cluster.Digest) ([]byte, error) {
 
 // SaveEvidence implements Store.
 func (s *FileStore) SaveEvidence(held, other Envelope) (kept bool, err error) {
-	entries, err := os.ReadDir(s.in("evidence"))
+	entries, err := os.ReadDir(s.joinPath("evidence"))
 	if err != nil {
 		return false, fmt.Errorf("list evidence: %w", err)
 	}
@@ -293,7 +293,7 @@ func (s *FileStore) SaveEvidence(held, other Envelope) (kept bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("encode evidence: %w", err)
 	}
-	return true, atomicfile.Write(s.in("evidence", name), b, atomicfile.Durable(0o600))
+	return true, atomicfile.Write(s.joinPath("evidence", name), b, atomicfile.Durable(0o600))
 }
 
 func removeFile(path string) error {

@@ -22,7 +22,7 @@ func (k *Keeper) Since(from cluster.Version) []Envelope {
 	if !view.At().Newer(from) {
 		return nil
 	}
-	links := k.authorities(from, view.At())
+	links := k.listAuthorityChanges(from, view.At())
 	page, whole := k.read(links)
 	if !whole {
 		return page
@@ -35,7 +35,7 @@ func (k *Keeper) FindMap(hash cluster.Digest) (Envelope, bool) {
 	if m := k.View().Map; m != nil && m.Hash == hash {
 		return m.Envelope, true
 	}
-	for _, l := range k.chain.snapshot() {
+	for _, l := range k.chain.copyLinks() {
 		if l.Hash == hash {
 			return k.chain.read(l)
 		}
@@ -47,16 +47,16 @@ func (k *Keeper) FindMap(hash cluster.Digest) (Envelope, bool) {
 // first, for Fill. One answer is enough: a node that missed more changes has lost its
 // trust long before.
 func (k *Keeper) Chain() []Envelope {
-	links := k.authorities(cluster.Version{}, k.View().At())
+	links := k.listAuthorityChanges(cluster.Version{}, k.View().At())
 	slices.Reverse(links)
 	newest, _ := k.read(links)
 	slices.Reverse(newest)
 	return newest
 }
 
-// authorities returns the links between two versions that changed the authority.
-func (k *Keeper) authorities(after, before cluster.Version) []Link {
-	return slices.DeleteFunc(k.chain.snapshot(), func(l Link) bool {
+// listAuthorityChanges returns the links between two versions that changed the authority.
+func (k *Keeper) listAuthorityChanges(after, before cluster.Version) []Link {
+	return slices.DeleteFunc(k.chain.copyLinks(), func(l Link) bool {
 		return !l.Authority || !l.At.Newer(after) || !before.Newer(l.At)
 	})
 }
@@ -89,12 +89,12 @@ func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	}
 	held := k.View().Map
 	if held == nil {
-		return k.noMap()
+		return k.newNoMapError()
 	}
 	if len(envs) > 0 {
 		k.checkSkips(envs[0])
 	}
-	walk, err := walkBelow(held, envs)
+	walk, err := verifyOlderMaps(held, envs)
 	if err != nil || len(walk) == 0 {
 		return wrapCode("fill chain", err)
 	}
@@ -123,15 +123,15 @@ func (k *Keeper) fillLink(ctx context.Context, l Link, env Envelope) error {
 	if known, ok := k.chain.find(l.At); ok && (known.Authority || !l.Authority) {
 		return nil
 	}
-	if err := k.take(ctx, k.disk); err != nil {
+	if err := k.acquireLock(ctx, k.disk); err != nil {
 		return err
 	}
 	defer k.giveBack(k.disk)
 	return k.chain.insert(l, env)
 }
 
-// walkBelow verifies maps that are older than held, each by the one before it.
-func walkBelow(held *Verified, envs []Envelope) (walk []*Verified, err error) {
+// verifyOlderMaps verifies maps that are older than held, each by the one before it.
+func verifyOlderMaps(held *Verified, envs []Envelope) (walk []*Verified, err error) {
 	for i, env := range envs {
 		var v *Verified
 		if i == 0 {
@@ -157,7 +157,7 @@ func walkBelow(held *Verified, envs []Envelope) (walk []*Verified, err error) {
 // It must be last itself or follow from it.
 func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 	anchor := held.Envelope
-	for _, l := range k.chain.snapshot() {
+	for _, l := range k.chain.copyLinks() {
 		if last.At().Newer(l.At) || !held.At().Newer(l.At) {
 			continue
 		}

@@ -14,12 +14,12 @@ import (
 // trusted today, so its age does not matter. Check Durable in the acknowledgement before
 // you rely on it.
 func (k *Keeper) Join(ctx context.Context, pinned Envelope, pin cluster.Digest, chain []Envelope, docs [][]byte) (Ack, error) {
-	return k.start(ctx, docs, func() ([]*Verified, error) {
+	return k.installTrustedMaps(ctx, docs, func() ([]*Verified, error) {
 		if held := k.View().Map; held != nil {
 			return nil, cluster.Errorf(cluster.CodeConflict, "join: this node already holds map %s of cluster %s", held.At(), held.Cluster).
 				WithHint("noded status shows its cluster; if this machine is to leave it, run noded leave --yes first")
 		}
-		first, err := k.pinned(pinned, pin)
+		first, err := k.verifyPinned(pinned, pin)
 		if err != nil {
 			return nil, wrapCode("join", err)
 		}
@@ -41,8 +41,8 @@ func (k *Keeper) Create(ctx context.Context, first Envelope, docs [][]byte) (Ack
 // to this cluster, be signed by its own voters, and be newer than every map that this
 // node ever held.
 func (k *Keeper) Trust(ctx context.Context, env Envelope, pin cluster.Digest, docs [][]byte) (Ack, error) {
-	return k.start(ctx, docs, func() ([]*Verified, error) {
-		next, err := k.pinned(env, pin)
+	return k.installTrustedMaps(ctx, docs, func() ([]*Verified, error) {
+		next, err := k.verifyPinned(env, pin)
 		if err != nil {
 			return nil, wrapCode("trust map", err)
 		}
@@ -53,10 +53,10 @@ func (k *Keeper) Trust(ctx context.Context, env Envelope, pin cluster.Digest, do
 			case next.Hash == held.Hash:
 				return nil, nil
 			case !next.At().Newer(held.At()):
-				return nil, older("map", next.At(), held.At())
+				return nil, newOlderError("map", next.At(), held.At())
 			}
-		} else if newest := k.chain.newest(); newest.Newer(next.At()) {
-			return nil, older("map", next.At(), newest)
+		} else if newest := k.chain.findNewestVersion(); newest.Newer(next.At()) {
+			return nil, newOlderError("map", next.At(), newest)
 		}
 		k.cfg.Log.Warn("map trusted by order of local root", zap.Stringer("version", next.At()), zap.Stringer("hash", next.Hash))
 		return []*Verified{next}, nil
@@ -67,10 +67,10 @@ func (k *Keeper) Trust(ctx context.Context, env Envelope, pin cluster.Digest, do
 // the signatures as Deliver does, but does not apply the long-range rule. So it is not for maps that
 // another node has sent.
 func (k *Keeper) DeliverCommitted(ctx context.Context, env Envelope, docs [][]byte) (Ack, error) {
-	return k.start(ctx, docs, func() ([]*Verified, error) {
+	return k.installTrustedMaps(ctx, docs, func() ([]*Verified, error) {
 		held := k.View().Map
 		if held == nil {
-			return nil, k.noMap()
+			return nil, k.newNoMapError()
 		}
 		next, err := Follow(held, env)
 		if errors.Is(err, ErrKnown) {
@@ -80,7 +80,7 @@ func (k *Keeper) DeliverCommitted(ctx context.Context, env Envelope, docs [][]by
 	})
 }
 
-func (k *Keeper) pinned(env Envelope, pin cluster.Digest) (*Verified, error) {
+func (k *Keeper) verifyPinned(env Envelope, pin cluster.Digest) (*Verified, error) {
 	v, err := Genesis(env, pin)
 	if err != nil {
 		return nil, err
@@ -88,13 +88,13 @@ func (k *Keeper) pinned(env Envelope, pin cluster.Digest) (*Verified, error) {
 	return v, k.checkCluster(v)
 }
 
-// start puts the maps that choose returns in force. choose runs while start holds the
+// installTrustedMaps puts the maps that choose returns in force. choose runs while it holds the
 // turn. The first of these maps is trusted by its hash.
-func (k *Keeper) start(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) (Ack, error) {
+func (k *Keeper) installTrustedMaps(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) (Ack, error) {
 	if err := k.NeedsUpgrade(); err != nil && k.View().Map == nil {
 		return k.Ack(), err
 	}
-	if err := k.take(ctx, k.turn); err != nil {
+	if err := k.acquireLock(ctx, k.turn); err != nil {
 		return k.Ack(), err
 	}
 	if err := k.startInTurn(ctx, docs, choose); err != nil {

@@ -15,9 +15,13 @@ import (
 	"rolekey/internal/newer"
 )
 
-// Keeper holds the current map and roster of one node. Reading them is atomic and never
-// waits. Deliveries are handled one at a time, in this order: verify, swap, revoke,
-// apply, persist, acknowledge. So a full or hanging disk cannot delay a revocation.
+// Keeper holds the current map and roster of one node. Every access check reads them, so reading is
+// atomic and never waits.
+//
+// The version in force never decreases, because an older map would give revoked keys their access
+// back. Deliveries are handled one at a time, in this order: verify, swap, revoke, apply, persist,
+// acknowledge. So a full or hanging disk cannot delay a revocation, and the sender can take the
+// acknowledgement as evidence.
 type Keeper struct {
 	cfg   KeeperConfig
 	view  atomic.Pointer[View]
@@ -203,8 +207,8 @@ func (k *Keeper) Left() time.Duration {
 // not allocate.
 func (k *Keeper) Fresh() bool { return k.Left() > 0 }
 
-// take locks turn, which is k.turn or k.disk. A free lock is taken even if ctx has ended.
-func (k *Keeper) take(ctx context.Context, turn chan struct{}) error {
+// acquireLock locks turn, which is k.turn or k.disk. A free lock is taken even if ctx has ended.
+func (k *Keeper) acquireLock(ctx context.Context, turn chan struct{}) error {
 	select {
 	case turn <- struct{}{}:
 		return nil
@@ -220,8 +224,8 @@ func (k *Keeper) take(ctx context.Context, turn chan struct{}) error {
 
 func (k *Keeper) giveBack(turn chan struct{}) { <-turn }
 
-// hear renews the lease from a verified time. The caller holds news.
-func (k *Keeper) hear(t time.Time) { k.renew(k.lease.Load().Heard(t, k.cfg.Clocks())) }
+// noteVerifiedTime renews the lease from a verified time. The caller holds news.
+func (k *Keeper) noteVerifiedTime(t time.Time) { k.setLease(k.lease.Load().Heard(t, k.cfg.Clocks())) }
 
 // LowerOrigin lowers the learned time, so that Lease.Origin is no later than origin. The caller
 // must have that time from live answers of a majority of the voters of held, because a beacon
@@ -230,12 +234,12 @@ func (k *Keeper) LowerOrigin(held *Verified, origin time.Time) {
 	k.news.Lock()
 	defer k.news.Unlock()
 	if k.View().Map == held {
-		k.renew(k.lease.Load().lowerOrigin(origin))
+		k.setLease(k.lease.Load().lowerOrigin(origin))
 	}
 }
 
-// renew puts a lease in force. The caller holds news.
-func (k *Keeper) renew(l Lease) {
+// setLease puts a lease in force. The caller holds news.
+func (k *Keeper) setLease(l Lease) {
 	if m, now := k.View().Map, k.cfg.Clocks(); m != nil && l.Fresh(m.Lease(), now) {
 		l = l.noteConfirmed(now)
 	}
@@ -246,8 +250,8 @@ func (k *Keeper) renew(l Lease) {
 	}
 }
 
-// noMap returns the error of a node that holds no map.
-func (k *Keeper) noMap() error {
+// newNoMapError returns the error of a node that holds no map.
+func (k *Keeper) newNoMapError() error {
 	if err := k.NeedsUpgrade(); err != nil {
 		return err
 	}

@@ -20,8 +20,12 @@ const (
 	MapType4 = "application/vnd.rolekey.map.v4+json"
 )
 
-// Map is one version of the candidate map: the nodes that may act. The fields are in the
-// order of the encoding; see candmap/README.rst.
+// Map is one version of the candidate map. It lists every certificate and key that has power over
+// other nodes, so leaving one out revokes it.
+//
+// Each version is complete in itself, so a node that has missed some needs only the newest and
+// those that changed the voters. Signatures cover the encoding, and the fields are in its order;
+// see candmap/README.rst.
 type Map struct {
 	Cluster         cluster.UUID     `json:"cluster"`
 	Epoch           uint64           `json:"epoch"`
@@ -36,7 +40,7 @@ type Map struct {
 	Candidates      []Candidate      `json:"candidates"`
 	Roster          cluster.Digest   `json:"roster"` // of the roster's index
 	Recovery        Recovery         `json:"recovery"`
-	// Formats 2 and 3 have both, format 1 neither.
+	// The next two members exist from format 2 on.
 	PeopleLeaseSeconds uint32   `json:"people_lease_seconds,omitzero"`
 	People             []Person `json:"people,omitzero"` // by name; nil: format 1
 	// FailoverBy is empty below format 3. Then every voter may take the master role.

@@ -42,7 +42,7 @@ func (k *Keeper) noteNewer(held *Verified, err error) bool {
 // cannot read. Anybody may deliver maps, so those of others mean nothing.
 func (k *Keeper) noteNewerMaps(held *Verified, maps []Envelope) {
 	i := slices.IndexFunc(maps, func(e Envelope) bool { return isLaterMapType(e.PayloadType) })
-	if i >= 0 && maps[i].checkShape() == nil && held.own.speaks(newProof(maps[i])) {
+	if i >= 0 && maps[i].checkShape() == nil && held.own.hasEnoughSignatures(newProof(maps[i])) {
 		k.noteNewer(held, newer.Errorf("the cluster's map, of type %.64q,", maps[i].PayloadType))
 	}
 }

@@ -37,16 +37,16 @@ func (m *Map) Person(name string) *Person {
 func (m *Map) validatePeople() error {
 	if m.People == nil {
 		if m.PeopleLeaseSeconds != 0 {
-			return bad("a lease of people in format 1")
+			return newFormatError("a lease of people in format 1")
 		}
 		return nil
 	}
 	if d := m.PeopleLease(); d < MinPeopleLease || d > MaxPeopleLease {
-		return bad("people lease of %s, want %s to %s", d, MinPeopleLease, MaxPeopleLease)
+		return newFormatError("people lease of %s, want %s to %s", d, MinPeopleLease, MaxPeopleLease)
 	}
 	all := m.ListAllPeople()
 	if len(all) > MaxAllPeople {
-		return bad("%d people, the limit is %d", len(all), MaxAllPeople)
+		return newFormatError("%d people, the limit is %d", len(all), MaxAllPeople)
 	}
 	keys := newSeen()
 	for i := range m.Candidates {
@@ -56,7 +56,7 @@ func (m *Map) validatePeople() error {
 	}
 	for i, p := range all {
 		if i > 0 && i != len(m.People) && all[i-1].Name >= p.Name || !keys.add("person", p.Name) {
-			return bad("people are not sorted by name, each once")
+			return newFormatError("people are not sorted by name, each once")
 		}
 		if err := p.validate(keys); err != nil {
 			return wrapCode("person "+p.Name, err)
@@ -72,7 +72,7 @@ func (p *Person) Check() error { return p.validate(newSeen()) }
 // be told apart, and taking it from one would leave it with the other.
 func (p *Person) validate(keys seen) error {
 	if err := CheckPersonName(p.Name); err != nil {
-		return bad("%v", err)
+		return newFormatError("%v", err)
 	}
 	if !p.Until.IsZero() {
 		if err := checkTime("until", p.Until); err != nil {
@@ -80,21 +80,21 @@ func (p *Person) validate(keys seen) error {
 		}
 	}
 	if len(p.SSH) < 1 || len(p.SSH) > MaxPersonKeys {
-		return bad("%d SSH keys, want 1 to %d", len(p.SSH), MaxPersonKeys)
+		return newFormatError("%d SSH keys, want 1 to %d", len(p.SSH), MaxPersonKeys)
 	}
 	for _, k := range p.SSH {
 		if err := validSSHKey(k, personTypes); err != nil {
 			return err
 		}
 		if !keys.add("ssh", string(k.Blob)) {
-			return bad("an SSH key is listed twice")
+			return newFormatError("an SSH key is listed twice")
 		}
 		if !k.IsSecurityKey() && p.Options.Find(k) != (cluster.KeyOptions{}) {
-			return bad("a key of type %s has the options of a security key", k.Type)
+			return newFormatError("a key of type %s has the options of a security key", k.Type)
 		}
 	}
 	if len(p.Options.Select(p.SSH)) != len(p.Options) {
-		return bad("options that are empty, or of a key that is not listed")
+		return newFormatError("options that are empty, or of a key that is not listed")
 	}
 	return validFrom(p.From)
 }

@@ -29,7 +29,7 @@ func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 		if len(b) == 0 {
 			continue
 		}
-		d, doc, err := r.encoded(i, b)
+		d, doc, err := r.encodeBucket(i, b)
 		if err != nil {
 			return nil, wrapCode("make roster", err)
 		}
@@ -59,8 +59,8 @@ func sortedNodes(nodes []RosterNode) []RosterNode {
 	return sorted
 }
 
-// encoded returns the document of bucket i, that of r if the nodes are the same.
-func (r *Roster) encoded(i int, nodes []RosterNode) (cluster.Digest, []byte, error) {
+// encodeBucket returns the document of bucket i, that of r if the nodes are the same.
+func (r *Roster) encodeBucket(i int, nodes []RosterNode) (cluster.Digest, []byte, error) {
 	if r != nil {
 		if d := r.buckets[i]; slices.EqualFunc(nodes, r.parts[d], sameNode) {
 			return d, r.docs[d], nil
@@ -89,7 +89,7 @@ func AssembleRoster(want cluster.Digest, doc func(cluster.Digest) []byte) (*Rost
 // one, otherwise from its documents.
 func NextRoster(before *Roster, want cluster.Digest, change []byte, doc func(cluster.Digest) []byte) (*Roster, error) {
 	if change != nil {
-		if r, err := before.changed(change, want); err == nil {
+		if r, err := before.applyChange(change, want); err == nil {
 			return r, nil
 		}
 	}
@@ -114,25 +114,25 @@ func assembleRoster(before *Roster, want cluster.Digest, doc func(cluster.Digest
 		if d.IsZero() {
 			continue
 		}
-		part, b, err := before.bucket(d, doc)
+		part, b, err := before.loadBucket(d, doc)
 		if err != nil {
 			return nil, err
 		}
-		if err := inBucket(part, i); err != nil {
+		if err := checkBucket(part, i); err != nil {
 			return nil, wrapCode("assemble roster", err)
 		}
 		nodes = append(nodes, part...)
 		docs[d], parts[d] = b, part
 	}
 	if len(nodes) != ri.Count {
-		return nil, bad("assemble roster: %d nodes, the index says %d", len(nodes), ri.Count)
+		return nil, newFormatError("assemble roster: %d nodes, the index says %d", len(nodes), ri.Count)
 	}
 	r, err := newRoster(sortedNodes(nodes), ri, index, docs, parts)
 	return r, wrapCode("assemble roster", err)
 }
 
-// bucket returns the nodes of a bucket and its document.
-func (r *Roster) bucket(d cluster.Digest, doc func(cluster.Digest) []byte) ([]RosterNode, []byte, error) {
+// loadBucket returns the nodes of a bucket and its document.
+func (r *Roster) loadBucket(d cluster.Digest, doc func(cluster.Digest) []byte) ([]RosterNode, []byte, error) {
 	if r != nil && r.parts[d] != nil {
 		return r.parts[d], r.docs[d], nil
 	}
@@ -147,18 +147,18 @@ func (r *Roster) bucket(d cluster.Digest, doc func(cluster.Digest) []byte) ([]Ro
 	return part, b, err
 }
 
-// inBucket checks that a bucket is not empty, is sorted, and holds only nodes that belong
+// checkBucket checks that a bucket is not empty, is sorted, and holds only nodes that belong
 // there. So a roster has exactly one encoding.
-func inBucket(nodes []RosterNode, bucket int) error {
+func checkBucket(nodes []RosterNode, bucket int) error {
 	if len(nodes) == 0 {
-		return bad("bucket %d is listed but empty", bucket)
+		return newFormatError("bucket %d is listed but empty", bucket)
 	}
 	for i, n := range nodes {
 		if FindBucket(n.UUID) != bucket {
-			return bad("node %s is in the wrong bucket", n.UUID)
+			return newFormatError("node %s is in the wrong bucket", n.UUID)
 		}
 		if i > 0 && bytes.Compare(nodes[i-1].UUID[:], n.UUID[:]) >= 0 {
-			return bad("bucket %d must be sorted by UUID, without duplicates", bucket)
+			return newFormatError("bucket %d must be sorted by UUID, without duplicates", bucket)
 		}
 	}
 	return nil

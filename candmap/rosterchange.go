@@ -58,7 +58,7 @@ func (r *Roster) ChangeTo(next *Roster) []byte {
 		}
 	}
 	for i := range w.Nodes {
-		w.Nodes[i] = w.Nodes[i].listed()
+		w.Nodes[i] = w.Nodes[i].convertForEncoding()
 	}
 	doc, err := marshalWithin(w, MaxBucket)
 	if err != nil || len(doc) >= lacking {
@@ -87,16 +87,16 @@ func (w *wireChange) compare(old, next []RosterNode) {
 	}
 }
 
-// leads reports whether a document says how to make the roster want from r.
-func (r *Roster) leads(doc []byte, want cluster.Digest) bool {
+// isChangeTo reports whether a document says how to make the roster want from r.
+func (r *Roster) isChangeTo(doc []byte, want cluster.Digest) bool {
 	return r != nil && slices.ContainsFunc([]string{RosterChangeType, rosterChangeType2}, func(kind string) bool {
 		head, _ := json.Marshal(wireChange{Type: kind, From: r.hash, To: want}) // constants and digests marshal
 		return bytes.HasPrefix(doc, head[:bytes.Index(head, []byte(`,"settings"`))])
 	})
 }
 
-// changed makes the roster want from r and a document for which leads is true.
-func (r *Roster) changed(doc []byte, want cluster.Digest) (*Roster, error) {
+// applyChange makes the roster want from r and a document for which leads is true.
+func (r *Roster) applyChange(doc []byte, want cluster.Digest) (*Roster, error) {
 	w, err := decodeCanonical(doc, MaxBucket, maxBucketItems, func(w *wireChange) ([]byte, error) { return json.Marshal(w) })
 	if err != nil {
 		return nil, wrapCode("read the change of the roster", err)
@@ -104,7 +104,7 @@ func (r *Roster) changed(doc []byte, want cluster.Digest) (*Roster, error) {
 	for _, p := range w.Pins {
 		n := r.Node(p.UUID)
 		if n == nil {
-			return nil, bad("the change of the roster has pins of an unknown node, %s", p.UUID)
+			return nil, newFormatError("the change of the roster has pins of an unknown node, %s", p.UUID)
 		}
 		w.Nodes = append(w.Nodes, p.applyTo(*n))
 	}
@@ -122,7 +122,7 @@ func (r *Roster) changed(doc []byte, want cluster.Digest) (*Roster, error) {
 	}
 	next, err := r.Next(append(kept, w.Nodes...), settings)
 	if err == nil && next.hash != want {
-		err = bad("the change of the roster makes another one, %s instead of %s", next.hash.Short(), want.Short())
+		err = newFormatError("the change of the roster makes another one, %s instead of %s", next.hash.Short(), want.Short())
 	}
 	return next, err
 }

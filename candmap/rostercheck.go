@@ -18,7 +18,7 @@ func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[clust
 		byServer:   make(map[cluster.Digest]*RosterNode, len(nodes)),
 	}
 	if len(nodes) == 0 {
-		return nil, bad("no nodes")
+		return nil, newFormatError("no nodes")
 	}
 	taken := make(map[netip.Addr]struct{}, len(nodes))
 	if s := ri.Settings; s != nil && s.Address != nil {
@@ -26,7 +26,7 @@ func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[clust
 	}
 	for i := range nodes {
 		if i > 0 && nodes[i-1].UUID == nodes[i].UUID {
-			return nil, bad("node %s is listed twice", nodes[i].UUID)
+			return nil, newFormatError("node %s is listed twice", nodes[i].UUID)
 		}
 		if err := r.add(&nodes[i], taken); err != nil {
 			return nil, wrapCode("node "+nodes[i].UUID.String(), err)
@@ -39,24 +39,24 @@ func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[clust
 // or an address. Two machines made from one image may share host keys.
 func (r *Roster) add(n *RosterNode, taken map[netip.Addr]struct{}) error {
 	if r.byName[n.Name] != nil {
-		return bad("name %s is listed twice", n.Name)
+		return newFormatError("name %s is listed twice", n.Name)
 	}
 	r.byName[n.Name] = n
 	for _, a := range n.Addresses {
 		if _, twice := taken[a]; twice {
-			return bad("address %s is listed twice", a)
+			return newFormatError("address %s is listed twice", a)
 		}
 		taken[a] = struct{}{}
 	}
 	for _, d := range n.Server {
 		if r.byServer[d] != nil || r.byIdentity[d] != nil {
-			return bad("server pin %s is listed twice", d.Short())
+			return newFormatError("server pin %s is listed twice", d.Short())
 		}
 		r.byServer[d] = n
 	}
 	for _, d := range n.Identity {
 		if r.byServer[d] != nil || r.byIdentity[d] != nil {
-			return bad("identity pin %s is listed twice", d.Short())
+			return newFormatError("identity pin %s is listed twice", d.Short())
 		}
 		r.byIdentity[d] = n
 	}
@@ -76,28 +76,28 @@ func checkNodes(nodes []RosterNode) error {
 func (n *RosterNode) check() error {
 	switch {
 	case n.UUID.IsZero() || !inRange(n.Incarnation):
-		return bad("uuid and incarnation must be set")
+		return newFormatError("uuid and incarnation must be set")
 	case !n.Ports.Valid():
-		return bad("a port is zero or used twice")
+		return newFormatError("a port is zero or used twice")
 	case !n.Flags.Valid():
-		return bad("its flags contradict each other")
+		return newFormatError("its flags contradict each other")
 	case len(n.HostKeys) > MaxHostKeys:
-		return bad("%d host keys, the limit is %d", len(n.HostKeys), MaxHostKeys)
+		return newFormatError("%d host keys, the limit is %d", len(n.HostKeys), MaxHostKeys)
 	}
 	for i, k := range n.HostKeys {
 		if err := validSSHKey(k, sshTypes); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(n.HostKeys[:i], func(o cluster.SSHKey) bool { return bytes.Equal(o.Blob, k.Blob) }) {
-			return bad("a host key is listed twice")
+			return newFormatError("a host key is listed twice")
 		}
 	}
 	seen := newSeen()
-	if err := seen.member(n.Name, n.Addresses); err != nil {
+	if err := seen.checkMember(n.Name, n.Addresses); err != nil {
 		return err
 	}
-	if err := seen.pins("server pin", n.Server); err != nil {
+	if err := seen.checkPins("server pin", n.Server); err != nil {
 		return err
 	}
-	return seen.pins("identity pin", n.Identity)
+	return seen.checkPins("identity pin", n.Identity)
 }

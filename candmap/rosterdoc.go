@@ -127,8 +127,8 @@ func (r *Roster) ByIdentity(pin cluster.Digest) *RosterNode { return r.byIdentit
 // allocate.
 func (r *Roster) ByServer(pin cluster.Digest) *RosterNode { return r.byServer[pin] }
 
-// lacks reports whether old pins a key that r does not contain. old may be nil.
-func (r *Roster) lacks(old *Roster) bool {
+// lacksPinOf reports whether old pins a key that r does not contain. old may be nil.
+func (r *Roster) lacksPinOf(old *Roster) bool {
 	if old == nil || old == r {
 		return false
 	}
@@ -185,28 +185,28 @@ func (ri *RosterIndex) encode() ([]byte, error) {
 
 func (s *Settings) validate() error {
 	if err := s.Name.Check(); err != nil {
-		return bad("name of the cluster: %v", err)
+		return newFormatError("name of the cluster: %v", err)
 	}
 	if s.Address != nil {
 		if err := s.Address.Check(); err != nil {
-			return bad("%v", err)
+			return newFormatError("%v", err)
 		}
 	}
 	if s.SSH != nil {
 		if err := s.SSH.Check(); err != nil {
-			return bad("%v", err)
+			return newFormatError("%v", err)
 		}
 	}
 	if len(s.CA) > MaxAuthorities || len(s.Gossip) > MaxGossipKeys {
-		return bad("%d authorities and %d gossip keys, the limits are %d and %d", len(s.CA), len(s.Gossip), MaxAuthorities, MaxGossipKeys)
+		return newFormatError("%d authorities and %d gossip keys, the limits are %d and %d", len(s.CA), len(s.Gossip), MaxAuthorities, MaxGossipKeys)
 	}
 	for _, der := range s.CA {
 		if len(der) == 0 || len(der) > MaxAuthority {
-			return bad("the certificate of an authority has %d bytes, want 1 to %d", len(der), MaxAuthority)
+			return newFormatError("the certificate of an authority has %d bytes, want 1 to %d", len(der), MaxAuthority)
 		}
 	}
 	if len(s.Access)%MarkSize != 0 || s.Lock != nil && !inRange(s.Lock.Generation) {
-		return bad("access: %d bytes, want marks of %d bytes; or a generation of the lock that is no valid number", len(s.Access), MarkSize)
+		return newFormatError("access: %d bytes, want marks of %d bytes; or a generation of the lock that is no valid number", len(s.Access), MarkSize)
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func ParseRosterIndex(b []byte, want cluster.Digest) (*RosterIndex, error) {
 	ri := new(RosterIndex)
 	fill := func(nodes int, buckets []cluster.Digest) ([]byte, error) {
 		if nodes < 1 || len(buckets) != RosterBuckets {
-			return nil, bad("%d nodes in %d buckets, want at least 1 in %d", nodes, len(buckets), RosterBuckets)
+			return nil, newFormatError("%d nodes in %d buckets, want at least 1 in %d", nodes, len(buckets), RosterBuckets)
 		}
 		ri.Count = nodes
 		copy(ri.Buckets[:], buckets)
@@ -230,7 +230,7 @@ func ParseRosterIndex(b []byte, want cluster.Digest) (*RosterIndex, error) {
 	} else {
 		err = parseHashed(b, want, RosterIndexType2, MaxRosterIndex, maxIndexItems, func(w *wireIndex2) ([]byte, error) {
 			if w.Settings == nil {
-				return nil, bad("the settings are missing")
+				return nil, newFormatError("the settings are missing")
 			}
 			ri.Settings = w.Settings
 			return fill(w.Nodes, w.Buckets)
@@ -256,13 +256,13 @@ func (ri *RosterIndex) Missing(have func(cluster.Digest) bool) []cluster.Digest 
 func encodeBucket(nodes []RosterNode) ([]byte, error) {
 	w := wireBucket{RosterBucketType, slices.Clone(notNil(nodes))}
 	for i := range w.Nodes {
-		w.Nodes[i] = w.Nodes[i].listed()
+		w.Nodes[i] = w.Nodes[i].convertForEncoding()
 	}
 	return marshalWithin(w, MaxBucket)
 }
 
-// listed returns the node in the form that is encoded.
-func (n RosterNode) listed() RosterNode {
+// convertForEncoding returns the node in the form that is encoded.
+func (n RosterNode) convertForEncoding() RosterNode {
 	n.Addresses, n.HostKeys = notNil(n.Addresses), notNil(n.HostKeys)
 	n.Server, n.Identity = notNil(n.Server), notNil(n.Identity)
 	return n
@@ -286,7 +286,7 @@ func parseHashed[T any](b []byte, want cluster.Digest, docType string, maxBytes,
 		return cluster.Errorf(cluster.CodeTooLarge, "%d bytes, the limit is %d", len(b), maxBytes)
 	}
 	if cluster.DigestOf(b) != want {
-		return bad("the hash does not match, want %s", want.Short())
+		return newFormatError("the hash does not match, want %s", want.Short())
 	}
 	if err := checkDocType(b, docType); err != nil {
 		return err
@@ -310,5 +310,5 @@ func checkDocType(b []byte, docType string) error {
 	if bytes.HasPrefix(b, []byte(`{"type":"`+stem)) {
 		return newer.Errorf("it")
 	}
-	return bad("not a document of type %s", docType)
+	return newFormatError("not a document of type %s", docType)
 }

@@ -85,23 +85,23 @@ func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 			soon = false
 		}
 		k.settle(ctx, true)
-		if err := k.saveLast(&saved, k.third()); err != nil {
+		if err := k.saveLast(&saved, k.computeThirdOfLease()); err != nil {
 			k.cfg.Log.Warn("cannot record the newest time heard", zap.Error(err))
 		}
-		timer.Reset(min(wake.Align(maxRepair), k.third()))
+		timer.Reset(min(wake.Align(maxRepair), k.computeThirdOfLease()))
 	}
 }
 
-func (k *Keeper) third() time.Duration {
+func (k *Keeper) computeThirdOfLease() time.Duration {
 	if v := k.View(); v.Map != nil {
 		return v.Map.Lease() / 3
 	}
 	return maxRepair
 }
 
-// saveLast records the newest verified time and the time of the last confirmation. Once in a
-// third of a lease is enough, because the clock shows that replays from between are stale. An
-// earlier time than the recorded one is recorded, too: see Lease.followMap.
+// saveLast records the newest verified time and the time of the last confirmation. Once in a third
+// of a lease is enough: a beacon that is replayed after a restart still expires one lease after its
+// own time. An earlier time than the recorded one is recorded, too: see Lease.followMap.
 func (k *Keeper) saveLast(saved *savedTimes, every time.Duration) error {
 	l := k.Lease()
 	next := savedTimes{last: l.last, confirmed: l.ConfirmedAt(k.cfg.Clocks())}

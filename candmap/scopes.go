@@ -110,13 +110,13 @@ func (m *Map) ChooseFormat() {
 func (m *Map) validateFormat4() error {
 	switch {
 	case m.MinRSABits == 0 && m.NeedsFormat4():
-		return bad("scopes, options of keys, ssh_reach none and more than %d people need format 4", MaxPeople)
+		return newFormatError("scopes, options of keys, ssh_reach none and more than %d people need format 4", MaxPeople)
 	case m.MinRSABits == 0:
 		return nil
 	case m.FailoverBy == "":
-		return bad("min_rsa_bits in a map without failover_by")
+		return newFormatError("min_rsa_bits in a map without failover_by")
 	case m.MinRSABits < cluster.LeastRSABits || m.MinRSABits > cluster.MostRSABits:
-		return bad("min_rsa_bits of %d, want %d to %d", m.MinRSABits, cluster.LeastRSABits, cluster.MostRSABits)
+		return newFormatError("min_rsa_bits of %d, want %d to %d", m.MinRSABits, cluster.LeastRSABits, cluster.MostRSABits)
 	}
 	if err := m.validateScopeNodes(); err != nil {
 		return err
@@ -127,16 +127,16 @@ func (m *Map) validateFormat4() error {
 // validateScopeNodes refuses a candidate, because root on a candidate is root everywhere.
 func (m *Map) validateScopeNodes() error {
 	if len(m.ScopeNodes) > MaxScopeNodes {
-		return bad("%d scope nodes, the limit is %d", len(m.ScopeNodes), MaxScopeNodes)
+		return newFormatError("%d scope nodes, the limit is %d", len(m.ScopeNodes), MaxScopeNodes)
 	}
 	for i, id := range m.ScopeNodes {
 		if id.IsZero() || i > 0 && compareNodeIDs(m.ScopeNodes[i-1], id) >= 0 {
-			return bad("scope nodes must be set and sorted, without duplicates")
+			return newFormatError("scope nodes must be set and sorted, without duplicates")
 		}
 	}
 	for _, c := range m.Candidates {
 		if m.IsScopeNode(c.UUID) {
-			return bad("candidate %s is a scope node", c.UUID)
+			return newFormatError("candidate %s is a scope node", c.UUID)
 		}
 	}
 	return nil
@@ -147,20 +147,20 @@ func (m *Map) validateScopes() error {
 	used := 0
 	for _, p := range m.ScopedPeople {
 		if p.Scope < 0 || p.Scope > used {
-			return bad("scopes are not numbered in the order of their first use")
+			return newFormatError("scopes are not numbered in the order of their first use")
 		}
 		used = max(used, p.Scope+1)
 	}
 	if used != len(m.Scopes) {
-		return bad("%d scopes, but people use %d", len(m.Scopes), used)
+		return newFormatError("%d scopes, but people use %d", len(m.Scopes), used)
 	}
 	sets, n := newSeen(), len(m.ScopeNodes)
 	for _, s := range m.Scopes {
 		if len(s) != (n+7)/8 || n%8 != 0 && s[n/8]&(0xff>>(n%8)) != 0 {
-			return bad("a scope is not a bitmap of %d nodes", n)
+			return newFormatError("a scope is not a bitmap of %d nodes", n)
 		}
 		if !sets.add("scope", string(s)) {
-			return bad("a scope is listed twice")
+			return newFormatError("a scope is listed twice")
 		}
 	}
 	return nil

@@ -54,9 +54,9 @@ func (k *Keeper) swap(next *View) {
 	defer k.news.Unlock()
 	if old := k.view.Swap(next); old.Map != nil && next.At().Newer(old.At()) {
 		allowance := clocks.FindAllowance(clocks.Level, next.Map.Lease())
-		k.renew(k.lease.Load().followMap(next.Map.Issued, allowance, k.cfg.Clocks()))
+		k.setLease(k.lease.Load().followMap(next.Map.Issued, allowance, k.cfg.Clocks()))
 	} else {
-		k.hear(next.Map.Issued)
+		k.noteVerifiedTime(next.Map.Issued)
 	}
 	if k.newest == nil || k.newest.At().Newer(next.At()) {
 		return
@@ -65,14 +65,14 @@ func (k *Keeper) swap(next *View) {
 		k.newest = nil // of an older map
 		return
 	}
-	k.hear(k.newest.Time)
+	k.noteVerifiedTime(k.newest.Time)
 }
 
 // settle applies and persists the view in k.revoked, and every view that replaces it
 // meanwhile. If another call is doing that and ctx ends first, that call or Run does the
 // work. Data that may be lost in a crash is left to Run, unless all is set.
 func (k *Keeper) settle(ctx context.Context, all bool) {
-	if err := k.take(ctx, k.disk); err != nil {
+	if err := k.acquireLock(ctx, k.disk); err != nil {
 		return
 	}
 	defer k.giveBack(k.disk)
@@ -98,8 +98,8 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 // changed no authority, and a roster that only adds to the one on disk. If lost, both are
 // fetched again. The caller holds disk.
 func (k *Keeper) saveRest() {
-	if k.chain.owesAuthority() {
-		k.note(fault.ChainUnsaved, k.chain.save())
+	if k.chain.hasUnsavedAuthority() {
+		k.recordOutcome(fault.ChainUnsaved, k.chain.save())
 	}
 	k.saveRoster(k.revoked.Load())
 }
@@ -117,13 +117,13 @@ func (k *Keeper) saveRoster(v *View) {
 	switch {
 	case r == nil:
 	case canSync && k.cfg.Provides(v):
-		if d.synced != r && k.note(fault.RosterUnsaved, syncer.writeRoster(r.Hash(), r.Docs(), true)) {
-			k.finished(func() { d.roster, d.synced = r, r })
+		if d.synced != r && k.recordOutcome(fault.RosterUnsaved, syncer.writeRoster(r.Hash(), r.Docs(), true)) {
+			k.updateDone(func() { d.roster, d.synced = r, r })
 		}
 	case d.roster == r:
-		k.note(fault.RosterUnsaved, nil) // a former candidate need not sync it
-	case k.note(fault.RosterUnsaved, k.cfg.Store.SaveRoster(r.Hash(), r.Docs())):
-		k.finished(func() { d.roster = r })
+		k.recordOutcome(fault.RosterUnsaved, nil) // a former candidate need not sync it
+	case k.recordOutcome(fault.RosterUnsaved, k.cfg.Store.SaveRoster(r.Hash(), r.Docs())):
+		k.updateDone(func() { d.roster = r })
 	}
 }
 
@@ -132,15 +132,15 @@ func (k *Keeper) settleOnce(ctx context.Context, view *View) {
 		return
 	}
 	d := &k.done
-	if d.applied != view && k.note(fault.NotApplied, k.cfg.Effects.Apply(ctx, view)) {
-		k.finished(func() { d.applied = view })
+	if d.applied != view && k.recordOutcome(fault.NotApplied, k.cfg.Effects.Apply(ctx, view)) {
+		k.updateDone(func() { d.applied = view })
 		k.cfg.Log.Info("view in force", zap.Stringer("version", view.At()), zap.Bool("roster_complete", view.Complete()))
 	}
-	k.note(fault.ChainUnsaved, k.chain.save())
-	if d.current != view.Map && k.note(fault.MapUnsaved, k.cfg.Store.SaveCurrent(view.Map.Envelope)) {
-		k.finished(func() { d.current = view.Map })
+	k.recordOutcome(fault.ChainUnsaved, k.chain.save())
+	if d.current != view.Map && k.recordOutcome(fault.MapUnsaved, k.cfg.Store.SaveCurrent(view.Map.Envelope)) {
+		k.updateDone(func() { d.current = view.Map })
 	}
-	if view.Roster.lacks(d.roster) {
+	if view.Roster.lacksPinOf(d.roster) {
 		k.saveRoster(view) // so that a restart does not admit the removed nodes again
 	}
 	if k.cfg.OnChange != nil && k.announced != view {
@@ -149,15 +149,15 @@ func (k *Keeper) settleOnce(ctx context.Context, view *View) {
 	}
 }
 
-// finished changes done. Only settle writes it; ack reads it.
-func (k *Keeper) finished(change func()) {
+// updateDone changes done. Only settle writes it; ack reads it.
+func (k *Keeper) updateDone(change func()) {
 	k.done.mu.Lock()
 	defer k.done.mu.Unlock()
 	change()
 }
 
-// note records the outcome of one kind of work and reports whether it is done.
-func (k *Keeper) note(what fault.Code, err error) bool {
+// recordOutcome records the outcome of one kind of work and reports whether it is done.
+func (k *Keeper) recordOutcome(what fault.Code, err error) bool {
 	k.done.mu.Lock()
 	defer k.done.mu.Unlock()
 	if err == nil {

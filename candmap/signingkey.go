@@ -37,14 +37,14 @@ func PublicHalf(key ed25519.PrivateKey) SigningKey {
 // is not reduced modulo 2^255-19, which would give the same key a second key id.
 func (k SigningKey) validate() error {
 	if len(k) != ed25519.PublicKeySize {
-		return bad("signing key of %d bytes, want %d", len(k), ed25519.PublicKeySize)
+		return newFormatError("signing key of %d bytes, want %d", len(k), ed25519.PublicKeySize)
 	}
 	y := slices.Clone(k)
 	y[31] &= 0x7f
 	unreduced := y[31] == 0x7f && y[0] >= 0xed && bytes.Count(y[1:31], []byte{0xff}) == 30
 	weak := slices.ContainsFunc(lowOrder, func(p []byte) bool { return bytes.Equal(p, y) })
 	if unreduced || weak {
-		return bad("signing key is not a usable Ed25519 key")
+		return newFormatError("signing key is not a usable Ed25519 key")
 	}
 	return nil
 }

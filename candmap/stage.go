@@ -11,7 +11,7 @@ import (
 // are staged until the missing ones arrive.
 func (k *Keeper) completeRoster(next *View, docs [][]byte) {
 	missing := k.assemble(next, docs)
-	k.finished(func() { k.done.missing = missing })
+	k.updateDone(func() { k.done.missing = missing })
 }
 
 func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) {
@@ -21,7 +21,7 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 	want, given := next.Map.Roster, map[cluster.Digest][]byte{}
 	var change []byte
 	for _, d := range docs[:min(len(docs), RosterBuckets+1)] {
-		if next.Roster.leads(d, want) {
+		if next.Roster.isChangeTo(d, want) {
 			change = d
 		}
 		given[cluster.DigestOf(d)] = d
@@ -42,15 +42,15 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 		return nil
 	}
 	later := k.noteNewer(next.Map, err)
-	if missing = k.stage(want, find); len(missing) == 0 && !later {
+	if missing = k.stageDocs(want, find); len(missing) == 0 && !later {
 		k.cfg.Log.Error("roster named by the map is not valid", zap.Error(err))
 	}
 	return missing
 }
 
-// stage keeps the documents that belong to the wanted roster, and returns the hashes of
+// stageDocs keeps the documents that belong to the wanted roster, and returns the hashes of
 // the missing ones.
-func (k *Keeper) stage(want cluster.Digest, find func(cluster.Digest) []byte) (missing []cluster.Digest) {
+func (k *Keeper) stageDocs(want cluster.Digest, find func(cluster.Digest) []byte) (missing []cluster.Digest) {
 	staged := map[cluster.Digest][]byte{}
 	defer func() { k.staged = staged }()
 	index := find(want)

@@ -21,19 +21,19 @@ func (m *Map) validate() error {
 		return err
 	}
 	if len(m.Candidates) < 1 || len(m.Candidates) > MaxCandidates {
-		return bad("%d candidates, want 1 to %d", len(m.Candidates), MaxCandidates)
+		return newFormatError("%d candidates, want 1 to %d", len(m.Candidates), MaxCandidates)
 	}
 	seen := newSeen()
 	for _, k := range m.Recovery.Keys { // a key of both kinds would count twice
 		if !seen.add("key", string(k)) {
-			return bad("a recovery key is listed twice")
+			return newFormatError("a recovery key is listed twice")
 		}
 	}
 	voters, master := 0, m.Master.IsZero()
 	for i := range m.Candidates {
 		c := &m.Candidates[i]
 		if i > 0 && bytes.Compare(m.Candidates[i-1].UUID[:], c.UUID[:]) >= 0 {
-			return bad("candidates must be sorted by UUID, without duplicates")
+			return newFormatError("candidates must be sorted by UUID, without duplicates")
 		}
 		if err := c.validate(seen); err != nil {
 			return wrapCode("candidate "+c.UUID.String(), err)
@@ -53,44 +53,44 @@ func (m *Map) validate() error {
 		return err
 	}
 	if voters < 1 || voters > MaxVoters {
-		return bad("%d voters, want 1 to %d", voters, MaxVoters)
+		return newFormatError("%d voters, want 1 to %d", voters, MaxVoters)
 	}
 	if !master {
-		return bad("the master is not a candidate")
+		return newFormatError("the master is not a candidate")
 	}
 	return nil
 }
 
 func (m *Map) validateHead() error {
 	if m.Cluster.IsZero() || !inRange(m.Epoch) || !inRange(m.Version) || m.Roster.IsZero() {
-		return bad("cluster, epoch, version and roster must be set")
+		return newFormatError("cluster, epoch, version and roster must be set")
 	}
 	if first := m.Epoch == 1 && m.Version == 1; first != m.Previous.IsZero() {
-		return bad("previous must be set in every map but the first")
+		return newFormatError("previous must be set in every map but the first")
 	}
 	if err := checkTime("issued", m.Issued); err != nil {
 		return err
 	}
 	if d := m.Lease(); d < MinLease || d > MaxLease {
-		return bad("lease of %s, want %s to %s", d, MinLease, MaxLease)
+		return newFormatError("lease of %s, want %s to %s", d, MinLease, MaxLease)
 	}
 	if d := m.SSHLease(); d < MinSSHLease || d > MaxSSHLease {
-		return bad("ssh lease of %s, want %s to %s", d, MinSSHLease, MaxSSHLease)
+		return newFormatError("ssh lease of %s, want %s to %s", d, MinSSHLease, MaxSSHLease)
 	}
 	if _, err := cluster.ParsePolicy(string(m.Policy)); err != nil {
-		return bad("%v", err)
+		return newFormatError("%v", err)
 	}
 	if _, err := cluster.ParseSSHReach(string(m.SSHReach)); err != nil {
-		return bad("%v", err)
+		return newFormatError("%v", err)
 	}
 	if m.FailoverBy == "" {
 		return nil
 	}
 	if m.People == nil {
-		return bad("failover_by in a map without people")
+		return newFormatError("failover_by in a map without people")
 	}
 	if _, err := cluster.ParseFailoverBy(string(m.FailoverBy)); err != nil {
-		return bad("%v", err)
+		return newFormatError("%v", err)
 	}
 	return nil
 }
@@ -98,17 +98,17 @@ func (m *Map) validateHead() error {
 func (r Recovery) validate() error {
 	n := len(r.Keys)
 	if n > MaxRecoveryKeys {
-		return bad("%d recovery keys, the limit is %d", n, MaxRecoveryKeys)
+		return newFormatError("%d recovery keys, the limit is %d", n, MaxRecoveryKeys)
 	}
 	if t := int(r.Threshold); (n == 0) != (t == 0) || t > n || t > MaxRecoveryThreshold {
-		return bad("recovery threshold %d with %d keys: want 1 to %d, or 0 if there are no keys", t, n, min(n, MaxRecoveryThreshold))
+		return newFormatError("recovery threshold %d with %d keys: want 1 to %d, or 0 if there are no keys", t, n, min(n, MaxRecoveryThreshold))
 	}
 	for i, k := range r.Keys {
 		if err := k.validate(); err != nil {
 			return wrapCode("recovery", err)
 		}
 		if i > 0 && bytes.Compare(r.Keys[i-1], k) >= 0 {
-			return bad("recovery keys must be sorted, without duplicates")
+			return newFormatError("recovery keys must be sorted, without duplicates")
 		}
 	}
 	return nil
@@ -116,25 +116,25 @@ func (r Recovery) validate() error {
 
 func (c *Candidate) validate(seen seen) error {
 	if c.UUID.IsZero() || !inRange(c.Incarnation) || c.MasterdPort == 0 {
-		return bad("uuid, incarnation and masterd_port must be set")
+		return newFormatError("uuid, incarnation and masterd_port must be set")
 	}
-	if err := seen.member(c.Name, c.Addresses); err != nil {
+	if err := seen.checkMember(c.Name, c.Addresses); err != nil {
 		return err
 	}
-	if err := seen.pins("client digest", c.Client); err != nil {
+	if err := seen.checkPins("client digest", c.Client); err != nil {
 		return err
 	}
 	if err := c.Signing.validate(); err != nil {
 		return err
 	}
 	if !seen.add("key", string(c.Signing)) {
-		return bad("the signing key is listed twice")
+		return newFormatError("the signing key is listed twice")
 	}
 	if len(c.SSH) > 2 {
-		return bad("%d SSH keys, the limit is 2", len(c.SSH))
+		return newFormatError("%d SSH keys, the limit is 2", len(c.SSH))
 	}
 	if len(c.SSH) > 0 && len(c.From) == 0 {
-		return bad("an SSH key without a source network")
+		return newFormatError("an SSH key without a source network")
 	}
 	for _, k := range c.SSH {
 		if err := validSSHKey(k, sshTypes); err != nil {
@@ -142,7 +142,7 @@ func (c *Candidate) validate(seen seen) error {
 		}
 	}
 	if len(c.SSH) == 2 && bytes.Equal(c.SSH[0].Blob, c.SSH[1].Blob) {
-		return bad("an SSH key is listed twice")
+		return newFormatError("an SSH key is listed twice")
 	}
 	return validFrom(c.From)
 }
@@ -162,7 +162,7 @@ func (m *Map) validateShared() error {
 	}
 	for _, n := range count {
 		if n > 1 && n != holders {
-			return bad("an SSH key is listed for several candidates, but not for all")
+			return newFormatError("an SSH key is listed for several candidates, but not for all")
 		}
 	}
 	return nil
@@ -170,14 +170,14 @@ func (m *Map) validateShared() error {
 
 func validFrom(from []netip.Prefix) error {
 	if len(from) > MaxFrom {
-		return bad("%d source networks, the limit is %d", len(from), MaxFrom)
+		return newFormatError("%d source networks, the limit is %d", len(from), MaxFrom)
 	}
 	for i, p := range from {
 		if !p.IsValid() || p != p.Masked() || p.Bits() == 0 || p.Addr().Is4In6() || p.Addr().Zone() != "" {
-			return bad("source network %q: want a network such as 192.0.2.0/24, with all host bits zero", p)
+			return newFormatError("source network %q: want a network such as 192.0.2.0/24, with all host bits zero", p)
 		}
 		if slices.Contains(from[:i], p) {
-			return bad("source network %s is listed twice", p)
+			return newFormatError("source network %s is listed twice", p)
 		}
 	}
 	return nil
@@ -186,11 +186,11 @@ func validFrom(from []netip.Prefix) error {
 // validSSHKey checks the type and the length of a key; package sshkeys parses the rest.
 func validSSHKey(k cluster.SSHKey, types []string) error {
 	if !slices.Contains(types, k.Type) {
-		return bad("SSH key type %.40q is not allowed", k.Type)
+		return newFormatError("SSH key type %.40q is not allowed", k.Type)
 	}
 	head := append(binary.BigEndian.AppendUint32(nil, uint32(len(k.Type))), k.Type...)
 	if len(k.Blob) > MaxSSHBlob || len(k.Blob) <= len(head) || !bytes.HasPrefix(k.Blob, head) {
-		return bad("SSH key blob is not a %s key of at most %d bytes", k.Type, MaxSSHBlob)
+		return newFormatError("SSH key blob is not a %s key of at most %d bytes", k.Type, MaxSSHBlob)
 	}
 	return nil
 }
@@ -207,36 +207,36 @@ func (s seen) add(kind, value string) bool {
 	return !twice
 }
 
-// member checks name and addresses, which the entries of maps and rosters have in common.
-func (s seen) member(name cluster.Name, addrs []netip.Addr) error {
+// checkMember checks name and addresses, which the entries of maps and rosters have in common.
+func (s seen) checkMember(name cluster.Name, addrs []netip.Addr) error {
 	if err := name.Check(); err != nil {
-		return bad("%v", err)
+		return newFormatError("%v", err)
 	}
 	if !s.add("name", string(name)) {
-		return bad("name %s is listed twice", name)
+		return newFormatError("name %s is listed twice", name)
 	}
 	if len(addrs) < 1 || len(addrs) > MaxAddresses {
-		return bad("%d addresses, want 1 to %d", len(addrs), MaxAddresses)
+		return newFormatError("%d addresses, want 1 to %d", len(addrs), MaxAddresses)
 	}
 	for _, a := range addrs {
 		if err := cluster.CheckAddr(a); err != nil {
-			return bad("%v", err)
+			return newFormatError("%v", err)
 		}
 		if !s.add("addr", a.String()) {
-			return bad("address %s is listed twice", a)
+			return newFormatError("address %s is listed twice", a)
 		}
 	}
 	return nil
 }
 
-// pins checks a list of one or two digests that must be unique in the document.
-func (s seen) pins(what string, pins []cluster.Digest) error {
+// checkPins checks a list of one or two digests that must be unique in the document.
+func (s seen) checkPins(what string, pins []cluster.Digest) error {
 	if len(pins) < 1 || len(pins) > 2 {
-		return bad("%d of %s, want 1 or 2", len(pins), what)
+		return newFormatError("%d of %s, want 1 or 2", len(pins), what)
 	}
 	for _, d := range pins {
 		if d.IsZero() || !s.add("pin", string(d[:])) {
-			return bad("%s %s is zero or listed twice", what, d.Short())
+			return newFormatError("%s %s is zero or listed twice", what, d.Short())
 		}
 	}
 	return nil

@@ -112,8 +112,8 @@ func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, err
 		return nil, ErrKnown
 	}
 	signed := newProof(env)
-	if !held.own.speaks(signed) && !held.by.speaks(signed) {
-		return nil, unsigned(held)
+	if !held.own.hasEnoughSignatures(signed) && !held.by.hasEnoughSignatures(signed) {
+		return nil, newUnsignedError(held)
 	}
 	m, err := env.decodeMap()
 	if err != nil {
@@ -124,25 +124,25 @@ func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, err
 	}
 	switch m.At().Compare(held.At()) {
 	case -1:
-		return nil, older("map", m.At(), held.At())
+		return nil, newOlderError("map", m.At(), held.At())
 	case 0:
-		return nil, held.sameVersion(m, signed)
+		return nil, held.explainSameVersion(m, signed)
 	}
 	return held.follow(m, signed, trustExpired)
 }
 
-// sameVersion returns the error for another payload of the version in force.
-func (v *Verified) sameVersion(m *Map, signed *proof) error {
-	if v.own.permits(m, signed) || v.by != nil && v.by.permits(m, signed) {
+// explainSameVersion returns the error for another payload of the version in force.
+func (v *Verified) explainSameVersion(m *Map, signed *proof) error {
+	if v.own.checkSignatures(m, signed) || v.by != nil && v.by.checkSignatures(m, signed) {
 		return newFork(v.Envelope, signed.Envelope, v.At())
 	}
-	return unsigned(v)
+	return newUnsignedError(v)
 }
 
 // follow verifies a newer map.
 func (v *Verified) follow(m *Map, signed *proof, trustExpired bool) (*Verified, error) {
-	if !v.own.permits(m, signed) {
-		return nil, unsigned(v)
+	if !v.own.checkSignatures(m, signed) {
+		return nil, newUnsignedError(v)
 	}
 	if m.Epoch == v.Epoch && m.Version == v.Version+1 && m.Previous != v.Hash {
 		return nil, newFork(v.Envelope, signed.Envelope, v.At())
@@ -212,18 +212,18 @@ func VerifyBeacon(held *Verified, env Envelope) (*Beacon, error) {
 	case b.Cluster != held.Cluster:
 		return nil, cluster.Errorf(cluster.CodeBadSignature, "verify beacon: it belongs to another cluster, %s", b.Cluster)
 	case order < 0:
-		return nil, older("beacon", b.At(), held.At())
+		return nil, newOlderError("beacon", b.At(), held.At())
 	case order == 0 && b.Map != held.Hash:
 		return nil, newFork(held.Envelope, env, held.At())
 	}
 	return b, nil
 }
 
-func unsigned(held *Verified) error {
+func newUnsignedError(held *Verified) error {
 	return cluster.Errorf(cluster.CodeBadSignature, "verify map: it lacks the signatures that map %s requires", held.At()).
 		WithHint("if the voters have changed since then, this node first needs the maps in between")
 }
 
-func older(what string, at, held cluster.Version) error {
+func newOlderError(what string, at, held cluster.Version) error {
 	return cluster.Errorf(cluster.CodeMapOlder, "verify %s: version %s is older than %s", what, at, held)
 }

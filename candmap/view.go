@@ -64,8 +64,9 @@ type KeeperConfig struct {
 	Clocks  func() Clocks // required
 	Effects Effects       // nil: none
 	Log     *zap.Logger   // nil: none
-	// Assemble makes the roster want in another way, so that thousands of keepers in one process
-	// can share it. change leads to it from the roster before, or is nil. Assemble may be nil.
+	// Assemble, if it is not nil, returns the roster with the hash want. Simulations use it so that
+	// thousands of keepers share one roster. change is the difference from the previous roster, or
+	// nil.
 	Assemble func(before *Roster, want cluster.Digest, change []byte, doc func(cluster.Digest) []byte) (*Roster, error)
 	// Provides reports whether other nodes fetch documents from this node. If so, or if it
 	// is nil, everything is saved before the acknowledgement. Otherwise data that can be

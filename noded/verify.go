@@ -67,7 +67,7 @@ func (m *member) stateOfKeys(ctx context.Context, s *rpc.NodeState) {
 	ctx, cancel := slack.WithTimeout(ctx, time.Second)
 	defer cancel()
 	held, err := m.masterd.Keys(ctx)
-	if err != nil { // its files still tell
+	if err != nil { // without an answer from masterd, its files show whether it has keys
 		files, lookErr := m.masterd.Present()
 		held.Present = len(files) > 0 || lookErr != nil
 	}

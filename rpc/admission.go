@@ -27,7 +27,7 @@ func (c *Client) DialAdmission(ctx context.Context, to netip.AddrPort, expect fu
 	defer cancel()
 	a, err := c.dialAdmission(ctx, to, expect)
 	if err != nil {
-		return nil, unavailable(to.String(), fmt.Errorf("connect to %s: %w", to, err))
+		return nil, wrapCallError(to.String(), fmt.Errorf("connect to %s: %w", to, err))
 	}
 	return a, nil
 }
@@ -45,7 +45,7 @@ func (c *Client) dialAdmission(ctx context.Context, to netip.AddrPort, expect fu
 	if err != nil {
 		return nil, err
 	}
-	cc, err := c.http2(ctx, conn, to.Addr().WithZone("").String())
+	cc, err := c.startHTTP2(ctx, conn, to.Addr().WithZone("").String())
 	if err != nil {
 		raw.abort()
 		return nil, err
@@ -72,7 +72,7 @@ func (a *AdmissionConn) send(ctx context.Context, out *outgoing) error {
 	if answered || err == nil {
 		return err
 	}
-	return unavailable(a.addr.String(), err)
+	return wrapCallError(a.addr.String(), err)
 }
 
 // Close closes the connection.

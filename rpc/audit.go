@@ -53,9 +53,9 @@ func (a *auditor) add(reason cluster.Code) {
 	a.count[string(reason)]++
 }
 
-// admit counts a refusal and reports whether to log it. suppressed is the number of
+// countRefusal counts a refusal and reports whether to log it. suppressed is the number of
 // refusals of this peer since the last one that was logged.
-func (a *auditor) admit(reason cluster.Code, key auditKey, now time.Time) (suppressed int64, ok bool) {
+func (a *auditor) countRefusal(reason cluster.Code, key auditKey, now time.Time) (suppressed int64, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.count[string(reason)]++
@@ -133,7 +133,7 @@ func (s *Server) audit(c *conn, r Refusal) {
 		s.cfg.Refused(r)
 	}
 	var ok bool
-	if r.Suppressed, ok = s.auditor.admit(r.Reason, key, s.cfg.Now()); !ok {
+	if r.Suppressed, ok = s.auditor.countRefusal(r.Reason, key, s.cfg.Now()); !ok {
 		return
 	}
 	fields := []zap.Field{

@@ -124,13 +124,13 @@ func (c *Client) Close() error {
 	c.mu.Unlock()
 	c.cancel()
 	c.dials.Wait()
-	for _, p := range c.all() {
+	for _, p := range c.listPeers() {
 		p.drop()
 	}
 	return nil
 }
 
-func (c *Client) all() []*peer {
+func (c *Client) listPeers() []*peer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	list := make([]*peer, 0, len(c.peers))
@@ -144,7 +144,7 @@ func (c *Client) all() []*peer {
 // confirms. Each call checks that, too; Recheck also closes idle connections.
 func (c *Client) Recheck() {
 	view := c.cfg.View()
-	for _, p := range c.all() {
+	for _, p := range c.listPeers() {
 		p.recheck(view)
 	}
 }
@@ -165,7 +165,7 @@ func (c *Client) Forget(node cluster.NodeID) {
 	}
 }
 
-func (c *Client) peer(key peerKey) *peer {
+func (c *Client) findPeer(key peerKey) *peer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[key]
@@ -200,10 +200,10 @@ func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req,
 		return fmt.Errorf("call %s: %w", m.Name, err)
 	}
 	if out.instance = c.cfg.Instance; m.Mutating {
-		out.stamp = c.stamp(ctx)
+		out.stamp = c.chooseStamp(ctx)
 	}
 	err = c.send(ctx, to, out)
-	if c.cfg.OnBehind == nil || !behind(err, out.stamp) || !out.repeatable() {
+	if c.cfg.OnBehind == nil || !isNodeBehind(err, out.stamp) || !out.isRepeatable() {
 		return err
 	}
 	if berr := c.cfg.OnBehind(ctx, to); berr != nil {
@@ -212,9 +212,9 @@ func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req,
 	return c.send(ctx, to, out)
 }
 
-// stamp returns the stamp of an order: the context's, or one from the current view
+// chooseStamp returns the stamp of an order: the context's, or one from the current view
 // and term.
-func (c *Client) stamp(ctx context.Context) Stamp {
+func (c *Client) chooseStamp(ctx context.Context) Stamp {
 	if s, ok := ctx.Value(stampKey{}).(Stamp); ok {
 		return s
 	}
@@ -232,39 +232,39 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 	if to.Node.IsZero() {
 		return c.sendOnce(ctx, to, out)
 	}
-	p := c.peer(peerKey{to.Node, to.Daemon})
+	p := c.findPeer(peerKey{to.Node, to.Daemon})
 	for again := false; ; again = true {
 		l, reused, err := p.acquire(ctx)
 		if err != nil {
-			return unavailable(p.name(), err)
+			return wrapCallError(p.name(), err)
 		}
-		if err := l.mayAsk(p.key.daemon, out.method, c.cfg.Now()); err != nil {
+		if err := l.checkExpiry(p.key.daemon, out.method, c.cfg.Now()); err != nil {
 			p.release(l, reused) // the server may have replaced its certificate
 			if reused && !again {
 				continue
 			}
-			return unavailable(p.name(), err)
+			return wrapCallError(p.name(), err)
 		}
 		failed, err := l.send(ctx, p, out)
 		p.release(l, failed)
 		var coded *cluster.Error
-		if err != nil && !again && ctx.Err() == nil && out.repeatable() && c.outdated(l, err) {
+		if err != nil && !again && ctx.Err() == nil && out.isRepeatable() && c.usedOldCertificate(l, err) {
 			continue
 		}
 		if err == nil || errors.As(err, &coded) {
 			return err
 		}
-		if again || !failed || !reused || ctx.Err() != nil || !out.repeatable() {
-			return unavailable(p.name(), err)
+		if again || !failed || !reused || ctx.Err() != nil || !out.isRepeatable() {
+			return wrapCallError(p.name(), err)
 		}
 	}
 }
 
-// outdated reports whether a call may have failed because this node showed a
+// usedOldCertificate reports whether a call may have failed because this node showed a
 // certificate that it has replaced since. The server then refuses the call as from
 // a stranger, or closes the connection: a renewal retires the old certificate as
 // soon as the new one is in use.
-func (c *Client) outdated(l *link, err error) bool {
+func (c *Client) usedOldCertificate(l *link, err error) bool {
 	var coded *cluster.Error
 	if errors.As(err, &coded) {
 		switch coded.Code {
@@ -303,9 +303,9 @@ func (e *callError) Error() string { return e.coded.Error() }
 // Unwrap returns both errors.
 func (e *callError) Unwrap() []error { return []error{e.coded, e.cause} }
 
-// unavailable adds the name of the node that could not be called. An error that has
+// wrapCallError adds the name of the node that could not be called. An error that has
 // a code already, such as that of an impostor, keeps it.
-func unavailable(node string, err error) error {
+func wrapCallError(node string, err error) error {
 	e := cluster.Errorf(cluster.CodeUnavailable, "%v", err)
 	var coded *cluster.Error
 	if errors.As(err, &coded) {

@@ -171,7 +171,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 	for i, end := range []func(){
 		func() {},
 		func() {
-			for _, conn := range srv.conns.all() {
+			for _, conn := range srv.conns.listConnections() {
 				conn.abort()
 			}
 		},
@@ -240,7 +240,7 @@ func TestServersThatLostTheirPins(t *testing.T) {
 	}
 	w.certs["server/4"] = w.issue(w.ca, pki.KindServer, 4, time.Now()) // the roster now pins another key
 	w.set(ct.Next(w.m), w.roster())
-	p := c.peer(peerKey{ct.NodeID(4), Noded})
+	p := c.findPeer(peerKey{ct.NodeID(4), Noded})
 	old := p.cur
 	c.Recheck()
 	if old.cc.Err() == nil || p.cur != nil {
@@ -325,7 +325,7 @@ func TestSeveralAddresses(t *testing.T) {
 		if err := call(t, c, MethodVersion); err != nil {
 			t.Error(err)
 		}
-		c.peer(peerKey{ct.NodeID(4), Noded}).drop()
+		c.findPeer(peerKey{ct.NodeID(4), Noded}).drop()
 	}
 	if n := dead.Load(); n != 1 {
 		t.Errorf("tried the dead address %d times", n)
@@ -452,19 +452,19 @@ func TestSlowReadersInVirtualTime(t *testing.T) {
 		}
 		time.Sleep(MethodVersion.Timeout + writeSlack - 2*time.Second)
 		synctest.Wait()
-		if len(srv.conns.all()) == 0 {
+		if len(srv.conns.listConnections()) == 0 {
 			t.Error("no time is left to read the answer")
 		}
 		time.Sleep(4 * time.Second)
 		synctest.Wait()
-		for _, c := range srv.conns.all() {
+		for _, c := range srv.conns.listConnections() {
 			if c.calls > 0 {
 				t.Error("an answer is held for a peer that does not take it")
 			}
 		}
 		time.Sleep(DefaultLimits.Idle)
 		synctest.Wait()
-		if n := len(srv.conns.all()); n != 0 {
+		if n := len(srv.conns.listConnections()); n != 0 {
 			t.Errorf("%d connections are left", n)
 		}
 		_, _ = idle.Close(), slow.Close()

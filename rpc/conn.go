@@ -52,7 +52,7 @@ type conn struct {
 
 func newConn(srv *Server, raw net.Conn) *conn {
 	ip := remoteIP(raw)
-	return &conn{Conn: raw, srv: srv, ip: ip, net: network(ip), idleSince: time.Now()}
+	return &conn{Conn: raw, srv: srv, ip: ip, net: maskAddress(ip), idleSince: time.Now()}
 }
 
 // favourCandidate counts a connection from the address of a candidate apart from the
@@ -72,9 +72,9 @@ func (c *conn) favourCandidate(view *candmap.View) {
 	}
 }
 
-// network returns the address that stands for ip when connections are counted: ip
+// maskAddress returns the address that stands for ip when connections are counted: ip
 // itself, or its /64 for IPv6, since each IPv6 host can use a whole /64.
-func network(ip netip.Addr) netip.Addr {
+func maskAddress(ip netip.Addr) netip.Addr {
 	if !ip.Is6() {
 		return ip
 	}
@@ -106,7 +106,7 @@ func (c *conn) Close() error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.closed = true
-		c.forget()
+		c.unregisterIfDone()
 		if left := c.srv.cfg.Left; left != nil && c.proven && c.peer.HasCert {
 			left(c.peer.Identity.Node)
 		}
@@ -114,9 +114,9 @@ func (c *conn) Close() error {
 	return err
 }
 
-// forget removes a connection that can have no effect any more from the registry.
+// unregisterIfDone removes a connection that can have no effect any more from the registry.
 // The caller holds mu.
-func (c *conn) forget() {
+func (c *conn) unregisterIfDone() {
 	if c.closed && c.calls == 0 {
 		c.srv.conns.remove(c)
 	}
@@ -147,23 +147,23 @@ func connContext(ctx context.Context, nc net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// regrade checks the connection against a newer view, and marks it revoked if its
+// recheckTier checks the connection against a newer view, and marks it revoked if its
 // tier changed, up or down.
-func (c *conn) regrade(view *candmap.View) (changed bool) {
+func (c *conn) recheckTier(view *candmap.View) (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.shown || c.revoked {
 		return c.revoked // one revoked before may still have calls to wait for
 	}
-	g := c.srv.grant(view, &c.peer)
+	g := c.srv.classifyPeer(view, &c.peer)
 	c.revoked = g.Tier != c.grant.Tier || g.Node != c.grant.Node
 	c.grant = g
 	return c.revoked
 }
 
-// dismiss marks the connection revoked if the peer is a stranger who showed a
+// revokeIfUntrusted marks the connection revoked if the peer is a stranger who showed a
 // certificate.
-func (c *conn) dismiss() bool {
+func (c *conn) revokeIfUntrusted() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.strange || c.revoked {
@@ -173,8 +173,8 @@ func (c *conn) dismiss() bool {
 	return true
 }
 
-// begin adds a call, if the connection is proven, and neither revoked nor closed.
-func (c *conn) begin(q *Request) bool {
+// beginCall adds a call, if the connection is proven, and neither revoked nor closed.
+func (c *conn) beginCall(q *Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.proven || c.revoked || c.closed {
@@ -184,8 +184,8 @@ func (c *conn) begin(q *Request) bool {
 	return true
 }
 
-// end removes a call.
-func (c *conn) end(q *Request) {
+// endCall removes a call.
+func (c *conn) endCall(q *Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unlink(q)
@@ -193,12 +193,12 @@ func (c *conn) end(q *Request) {
 		c.exempt--
 	}
 	c.signal()
-	c.forget()
+	c.unregisterIfDone()
 }
 
-// spare exempts a call in flight from the wait of Revoke: the one that delivers the
-// map, because it waits for Revoke itself.
-func (c *conn) spare() {
+// exemptCall exempts the call that delivers a map from the wait of Revoke. That call runs Revoke, and
+// would wait for itself.
+func (c *conn) exemptCall() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.exempt++
@@ -214,8 +214,8 @@ func (c *conn) signal() {
 
 var errDrain = errors.New("calls that began under the old map are still running")
 
-// wait returns when no call is in flight except the exempt ones.
-func (c *conn) wait(limit <-chan struct{}) error {
+// awaitCalls returns when no call is in flight except the exempt ones.
+func (c *conn) awaitCalls(limit <-chan struct{}) error {
 	c.mu.Lock()
 	if c.calls == c.exempt {
 		c.mu.Unlock()
@@ -234,8 +234,8 @@ func (c *conn) wait(limit <-chan struct{}) error {
 	}
 }
 
-// sparing reports whether a call in flight is exempt.
-func (c *conn) sparing() bool {
+// hasExemptCall reports whether a call in flight is exempt.
+func (c *conn) hasExemptCall() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.exempt > 0

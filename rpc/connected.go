@@ -11,7 +11,7 @@ import (
 // seconds when its machine is cut off, because HTTP/2's pings stay unanswered. idle is the
 // time since the last call: after long, this client has closed the connection itself.
 func (c *Client) HasLostConnection(node cluster.NodeID, daemon Daemon, idle time.Duration) bool {
-	p := c.peer(peerKey{node, daemon})
+	p := c.findPeer(peerKey{node, daemon})
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return idle < keepAlive && (p.cur == nil || p.cur.cc.Err() != nil)

@@ -35,16 +35,16 @@ func (s *Server) enforceDeadlines(ctx context.Context) {
 // and connections that begin meanwhile have at least the shortest limit.
 func (s *Server) inspectAll(now time.Time) time.Duration {
 	next := min(s.limits.Idle, s.limits.Body, s.shortestCall)
-	for _, c := range s.conns.all() {
-		next = min(next, c.inspect(now))
+	for _, c := range s.conns.listConnections() {
+		next = min(next, c.enforceLimits(now))
 	}
 	return next
 }
 
-// inspect ends the calls of a connection that are over their time. It closes the
+// enforceLimits ends the calls of a connection that are over their time. It closes the
 // connection if it has been idle for too long, or if a call cannot be ended
 // otherwise. It returns the time until the first of the connection's limits ends.
-func (c *conn) inspect(now time.Time) (next time.Duration) {
+func (c *conn) enforceLimits(now time.Time) (next time.Duration) {
 	var late []context.CancelCauseFunc
 	c.mu.Lock()
 	if next = c.srv.limits.Idle; c.calls == 0 {
@@ -55,7 +55,7 @@ func (c *conn) inspect(now time.Time) (next time.Duration) {
 		if q.cancel != nil && now.After(q.deadline) {
 			late = append(late, q.cancel)
 		}
-		hangs = hangs || now.After(q.deadline.Add(writeSlack)) || q.body != nil && q.body.late(now)
+		hangs = hangs || now.After(q.deadline.Add(writeSlack)) || q.body != nil && q.body.isLate(now)
 		next = min(next, q.findFirstLimit().Sub(now))
 	}
 	c.mu.Unlock()
@@ -102,9 +102,9 @@ func (c *conn) unlink(q *Request) {
 	c.idleSince = time.Now()
 }
 
-// supervise makes enforceDeadlines end the call's context at its deadline, and its
+// setDeadlines makes enforceDeadlines end the call's context at its deadline, and its
 // connection if the body is late.
-func (c *conn) supervise(q *Request, cancel context.CancelCauseFunc) {
+func (c *conn) setDeadlines(q *Request, cancel context.CancelCauseFunc) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q.cancel = cancel
@@ -153,4 +153,4 @@ func (b *timedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (b *timedBody) late(now time.Time) bool { return !b.done.Load() && now.After(b.by) }
+func (b *timedBody) isLate(now time.Time) bool { return !b.done.Load() && now.After(b.by) }

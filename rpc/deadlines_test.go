@@ -98,7 +98,7 @@ func TestDeadlineClosesIdleConnectionOnTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		for len(srv.conns.all()) > 0 && time.Since(began) < time.Hour {
+		for len(srv.conns.listConnections()) > 0 && time.Since(began) < time.Hour {
 			time.Sleep(100 * time.Millisecond)
 			synctest.Wait()
 		}

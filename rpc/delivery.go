@@ -121,7 +121,7 @@ func readMap(dec *json.Decoder, to *[]candmap.Envelope, strict bool) error {
 	var e candmap.Envelope
 	read := json.Unmarshal
 	if strict {
-		read = strictly
+		read = decodeStrictly
 	}
 	err := read(raw, &e)
 	*to = append(*to, e)
@@ -146,7 +146,7 @@ func readPieces(body io.Reader, member func(name string, dec *json.Decoder, in *
 }
 
 func readMembers(dec *json.Decoder, member func(name string) error) error {
-	if err := want(dec, json.Delim('{')); err != nil {
+	if err := expectDelimiter(dec, json.Delim('{')); err != nil {
 		return err
 	}
 	for dec.More() {
@@ -159,7 +159,7 @@ func readMembers(dec *json.Decoder, member func(name string) error) error {
 			return err
 		}
 	}
-	return want(dec, json.Delim('}'))
+	return expectDelimiter(dec, json.Delim('}'))
 }
 
 // readList reads a list, or null.
@@ -180,10 +180,10 @@ func readList(dec *json.Decoder, in *pieces, most int, element func() error) err
 			return err
 		}
 	}
-	return want(dec, json.Delim(']'))
+	return expectDelimiter(dec, json.Delim(']'))
 }
 
-func want(dec *json.Decoder, what json.Delim) error {
+func expectDelimiter(dec *json.Decoder, what json.Delim) error {
 	got, err := dec.Token()
 	if err == nil && got != what {
 		err = cluster.Errorf(cluster.CodeBadFormat, "body: want %s", what)

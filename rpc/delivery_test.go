@@ -103,20 +103,20 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := newTurns()
 		peer := func(n byte) slotKey { return slotKey{TierOpen, [16]byte{n}} }
-		end, err := turns.take(t.Context(), peer(1))
+		end, err := turns.awaitTurn(t.Context(), peer(1))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := turns.take(t.Context(), peer(1)); !errors.Is(err, errManyCalls) {
+		if _, err := turns.awaitTurn(t.Context(), peer(1)); !errors.Is(err, errManyCalls) {
 			t.Errorf("a second one of the same peer: %v", err)
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := turns.take(short, peer(2)); !errors.Is(err, errManyCalls) {
+		if _, err := turns.awaitTurn(short, peer(2)); !errors.Is(err, errManyCalls) {
 			t.Errorf("another one, without patience: %v", err)
 		}
 		time.AfterFunc(largeTime, end)
-		next, err := turns.take(t.Context(), peer(2))
+		next, err := turns.awaitTurn(t.Context(), peer(2))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -42,8 +42,8 @@ func newTransport() *http.Transport {
 
 type dialledKey struct{}
 
-// http2 starts HTTP/2 on an established TLS connection.
-func (c *Client) http2(ctx context.Context, conn *tls.Conn, host string) (*http.ClientConn, error) {
+// startHTTP2 starts HTTP/2 on an established TLS connection.
+func (c *Client) startHTTP2(ctx context.Context, conn *tls.Conn, host string) (*http.ClientConn, error) {
 	cc, err := c.transport.NewClientConn(context.WithValue(ctx, dialledKey{}, conn), "https", net.JoinHostPort(host, "443"))
 	if err != nil {
 		return nil, fmt.Errorf("start HTTP/2: %w", err)
@@ -186,28 +186,28 @@ func (p *peer) connect(ctx context.Context, to netip.AddrPort, own *tls.Certific
 	}
 	l := &link{raw: raw, own: leafOf(own)}
 	conn, err := c.handshake(ctx, raw, own, func(cs tls.ConnectionState) (err error) {
-		if l.server, err = c.serverOf(cs, p.key.daemon); err != nil {
+		if l.server, err = c.identifyServer(cs, p.key.daemon); err != nil {
 			return err
 		}
-		return p.vouch(l, c.cfg.View())
+		return p.checkServer(l, c.cfg.View())
 	})
 	if err != nil {
 		return nil, err
 	}
-	if l.cc, err = c.http2(ctx, conn, p.host); err != nil {
+	if l.cc, err = c.startHTTP2(ctx, conn, p.host); err != nil {
 		raw.abort()
 		return nil, err
 	}
 	return l, nil
 }
 
-// serverOf verifies a server's certificate for a daemon.
-func (c *Client) serverOf(cs tls.ConnectionState, daemon Daemon) (Peer, error) {
+// identifyServer verifies a server's certificate for a daemon.
+func (c *Client) identifyServer(cs tls.ConnectionState, daemon Daemon) (Peer, error) {
 	roots := c.cfg.Roots()
 	if roots == nil {
 		return Peer{}, cluster.Errorf(cluster.CodeNoMap, "this node belongs to no cluster yet")
 	}
-	kind, verify := pki.KindServer, pki.VerifyPast // mayAsk checks for each call what an expired server may be asked
+	kind, verify := pki.KindServer, pki.VerifyPast // checkExpiry checks for each call what an expired server may be asked
 	if daemon == Masterd {
 		kind, verify = pki.KindCandidate, pki.VerifyAny
 	}
@@ -222,9 +222,9 @@ func (c *Client) serverOf(cs tls.ConnectionState, daemon Daemon) (Peer, error) {
 	return Peer{HasCert: true, Digest: id.Digest, Pin: id.Pin, Identity: id}, nil
 }
 
-// vouch returns an error unless the view says that this server is the daemon of
+// checkServer returns an error unless the view says that this server is the daemon of
 // that node. noded is known by its pinned key, masterd by its exact certificate.
-func vouch(view *candmap.View, key peerKey, server *Peer) error {
+func checkServer(view *candmap.View, key peerKey, server *Peer) error {
 	if view == nil || view.Map == nil {
 		return cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map, so it cannot verify the server")
 	}

@@ -79,8 +79,8 @@ func (o *outgoing) setArg(arg string) error {
 
 const argChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 
-// repeatable reports whether the call can be sent again.
-func (o *outgoing) repeatable() bool { return o.stream == nil }
+// isRepeatable reports whether the call can be sent again.
+func (o *outgoing) isRepeatable() bool { return o.stream == nil }
 
 func (o *outgoing) request(ctx context.Context, host string) *http.Request {
 	r := &http.Request{

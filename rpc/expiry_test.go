@@ -251,7 +251,7 @@ func TestExpiredAllowIsPure(t *testing.T) {
 		for _, p := range []*Peer{w.peer(pki.KindIdentity, 4), w.peer(pki.KindCandidate, 2), w.peer(pki.KindCandidate, 1)} {
 			for _, v := range []*candmap.View{view, nil} {
 				g := Classify(v, p)
-				g.until(&p.Identity, p.Identity.NotAfter.Add(a.over))
+				g.applyExpiry(&p.Identity, p.Identity.NotAfter.Add(a.over))
 				if a.ended && g.Tier > TierMember || a.lapsed && g.Tier > TierOpen || g.Ended && (g.Tier != TierMember || !a.ended) {
 					t.Errorf("%s: a %s of node %s is %s, ended %v", age, p.Identity.Kind, p.Identity.Node, g.Tier, g.Ended)
 				}
@@ -266,7 +266,7 @@ func TestUselessCertificateCountsAsStranger(t *testing.T) {
 		s := &Server{}
 		s.cfg.Now = func() time.Time { return ct.Epoch0.Add(a.over) }
 		for kind, want := range map[pki.Kind]bool{pki.KindIdentity: !a.lapsed, pki.KindCandidate: !a.ended} {
-			if got := s.counts(&Peer{HasCert: true, Identity: pki.Identity{Kind: kind, NotAfter: ct.Epoch0}}); got != want {
+			if got := s.isCountedByNode(&Peer{HasCert: true, Identity: pki.Identity{Kind: kind, NotAfter: ct.Epoch0}}); got != want {
 				t.Errorf("%s, %s: counted under its node: %t, want %t", kind, age, got, want)
 			}
 		}

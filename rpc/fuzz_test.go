@@ -64,7 +64,7 @@ func FuzzHandshake(f *testing.F) {
 				t.Errorf("the master's call: %v", err)
 			}
 			time.Sleep(2 * DefaultLimits.Idle) // why-sleep: virtual time
-			if n := len(s.conns.all()); n > 0 {
+			if n := len(s.conns.listConnections()); n > 0 {
 				t.Errorf("%d connections are still open", n)
 			}
 			for _, e := range s.logs.FilterMessageSnippet("panic").All() {

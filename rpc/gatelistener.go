@@ -37,9 +37,9 @@ func (l *gateListener) Accept() (net.Conn, error) {
 	}
 }
 
-// pass gives a result to Accept. It returns false if the server stops, which closes all
+// deliverResult gives a result to Accept. It returns false if the server stops, which closes all
 // connections.
-func (l *gateListener) pass(a accepted) bool {
+func (l *gateListener) deliverResult(a accepted) bool {
 	select {
 	case l.next <- a:
 		return true
@@ -56,14 +56,14 @@ func (l *gateListener) acceptAll() {
 	for {
 		raw, err := l.Listener.Accept()
 		if err != nil {
-			if !l.pass(accepted{err: err}) {
+			if !l.deliverResult(accepted{err: err}) {
 				return
 			}
 			continue
 		}
 		c := newConn(l.srv, raw)
 		c.favourCandidate(l.srv.cfg.View())
-		if !l.srv.conns.take(c) {
+		if !l.srv.conns.admitConnection(c) {
 			l.srv.auditor.add(cluster.CodeBusy)
 			c.abort()
 			continue
@@ -79,5 +79,5 @@ func (l *gateListener) startTLS(c *conn) {
 		c.abort()
 		return
 	}
-	l.pass(accepted{conn: tc})
+	l.deliverResult(accepted{conn: tc})
 }

@@ -28,28 +28,28 @@ func (c *conn) verify(cs tls.ConnectionState) error {
 	// The view is read after the registration and under mu. So whoever changes the
 	// map later finds this connection with this grant, and whoever changed it
 	// earlier changed the view that is read here.
-	c.grant = c.srv.grant(c.srv.cfg.View(), &c.peer)
+	c.grant = c.srv.classifyPeer(c.srv.cfg.View(), &c.peer)
 	return nil
 }
 
 // shakeHands runs the handshake, and counts the connection under its peer if it succeeds.
 func (c *conn) shakeHands(tc *tls.Conn) {
 	_ = c.SetDeadline(time.Now().Add(c.srv.limits.Handshake)) // fails only on a closed socket; http replaces it
-	if tc.Handshake() == nil && !c.prove() {
+	if tc.Handshake() == nil && !c.completeHandshake() {
 		c.srv.audit(c, Refusal{Reason: cluster.CodeBusy, PeerDigest: c.peer.Digest, Method: "handshake"})
 		c.abort()
 	}
 }
 
-// prove records that the handshake is complete, and counts the connection under the
+// completeHandshake records that the handshake is complete, and counts the connection under the
 // peer's node. It returns false if that node has too many.
-func (c *conn) prove() bool {
+func (c *conn) completeHandshake() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || c.revoked {
 		return true // it serves no call
 	}
-	c.proven = !c.srv.counts(&c.peer) || c.srv.conns.know(c, countKey{c.peer.Identity.Node, c.grant.Tier})
+	c.proven = !c.srv.isCountedByNode(&c.peer) || c.srv.conns.countUnderPeer(c, countKey{c.peer.Identity.Node, c.grant.Tier})
 	return c.proven
 }
 
@@ -65,7 +65,7 @@ func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err 
 	if roots == nil {
 		return peer, false, cluster.Errorf(cluster.CodeNoMap, "this node belongs to no cluster yet")
 	}
-	// An expired certificate passes here. until handles it with each call, as it
+	// An expired certificate passes here. applyExpiry handles it with each call, as it
 	// does one that expires later.
 	id, err := pki.VerifyPast(roots, cs.PeerCertificates, s.cfg.Now(), pki.KindCandidate, pki.KindIdentity)
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
@@ -82,9 +82,9 @@ func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err 
 	return peer, false, nil
 }
 
-// counts reports whether a connection is counted under its node. A peer
+// isCountedByNode reports whether a connection is counted under its node. A peer
 // whose certificate gives it nothing any more is counted as a stranger.
-func (s *Server) counts(p *Peer) bool {
+func (s *Server) isCountedByNode(p *Peer) bool {
 	now := s.cfg.Now()
 	return p.HasCert && (!p.Identity.Ended(now) || p.Identity.Kind == pki.KindIdentity && !p.Identity.Lapsed(now))
 }

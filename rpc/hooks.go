@@ -47,16 +47,16 @@ var hookObjects = map[string]string{
 // shell, except * in tags. So a careless script cannot be tricked into running a
 // value.
 var (
-	formName = form(`^[a-z0-9.-]{1,253}$`)
-	formCode = form(`^OP_[A-Z_]{1,60}$`)
-	formAddr = form(`^[0-9a-f.:]{0,45}$`)
-	formFlag = form(`^(True|False|None)$`)
-	formTags = form(`^[a-zA-Z0-9.+*/:@_ -]*$`)
+	formName = compileLazily(`^[a-z0-9.-]{1,253}$`)
+	formCode = compileLazily(`^OP_[A-Z_]{1,60}$`)
+	formAddr = compileLazily(`^[0-9a-f.:]{0,45}$`)
+	formFlag = compileLazily(`^(True|False|None)$`)
+	formTags = compileLazily(`^[a-zA-Z0-9.+*/:@_ -]*$`)
 )
 
-// form returns what matches values. It compiles the pattern when it is first needed: that
+// compileLazily returns what matches values. It compiles the pattern when it is first needed: that
 // takes longer than the start of most commands.
-func form(pattern string) func(string) bool {
+func compileLazily(pattern string) func(string) bool {
 	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 	return func(value string) bool { return compiled().MatchString(value) }
 }
@@ -100,7 +100,8 @@ type HooksRequest struct {
 	text func() ([]byte, error)
 }
 
-// Shared returns a request that is encoded only once for all nodes. It may name them all.
+// Shared returns a request that is encoded only once for all nodes. That matters because it may
+// contain the tags of every node.
 func (r HooksRequest) Shared() HooksRequest {
 	r.text = sync.OnceValues(func() ([]byte, error) { return json.Marshal(r) })
 	return r

@@ -28,9 +28,9 @@ type turns struct {
 
 func newTurns() *turns { return &turns{turn: make(chan struct{}, 1), here: map[slotKey]bool{}} }
 
-// take waits for the peer's turn. The returned function ends the turn; it may be
+// awaitTurn waits for the peer's turn. The returned function ends the turn; it may be
 // called more than once.
-func (t *turns) take(ctx context.Context, key slotKey) (end func(), err error) {
+func (t *turns) awaitTurn(ctx context.Context, key slotKey) (end func(), err error) {
 	t.mu.Lock()
 	if t.here[key] {
 		t.mu.Unlock()
@@ -65,7 +65,7 @@ type patientBody struct {
 // Read implements io.Reader.
 func (b *patientBody) Read(p []byte) (int, error) {
 	if b.free == 0 && b.end == nil && b.err == nil {
-		b.err = b.take()
+		b.err = b.awaitTurn()
 	}
 	if b.err != nil {
 		return 0, b.err
@@ -80,27 +80,27 @@ func (b *patientBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (b *patientBody) take() error {
+func (b *patientBody) awaitTurn() error {
 	ctx, cancel := context.WithTimeout(b.q.HTTP.Context(), quickCall)
 	defer cancel()
-	end, err := b.q.srv.turns.take(ctx, b.key)
+	end, err := b.q.srv.turns.awaitTurn(ctx, b.key)
 	if err != nil {
 		return err
 	}
 	b.end = end
-	b.q.conn.hurry(b.q, largeTime)
+	b.q.conn.shortenBodyLimit(b.q, largeTime)
 	return nil
 }
 
-// done ends the turn.
-func (b *patientBody) done() {
+// endTurn ends the turn.
+func (b *patientBody) endTurn() {
 	if b.end != nil {
 		b.end()
 	}
 }
 
-// hurry shortens the time in which a call's body must arrive.
-func (c *conn) hurry(q *Request, within time.Duration) {
+// shortenBodyLimit shortens the time in which a call's body must arrive.
+func (c *conn) shortenBodyLimit(q *Request, within time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if by := time.Now().Add(within); q.body != nil && by.Before(q.body.by) {

@@ -177,7 +177,7 @@ func TestStrangersAreCountedByNetwork(t *testing.T) {
 	var conns []*conn
 	for i := range 5 {
 		c := newConn(srv.Server, from(fmt.Sprintf("2001:db8::%d", i+1)))
-		if !srv.conns.take(c) {
+		if !srv.conns.admitConnection(c) {
 			t.Errorf("no room for %s", c.ip)
 		}
 		conns = append(conns, c)
@@ -188,7 +188,7 @@ func TestStrangersAreCountedByNetwork(t *testing.T) {
 		}
 		c.abort()
 	}
-	if n := len(srv.conns.all()); n != 0 || srv.conns.strangers.Len() != 0 || len(srv.conns.networks) != 0 {
+	if n := len(srv.conns.listConnections()); n != 0 || srv.conns.strangers.Len() != 0 || len(srv.conns.networks) != 0 {
 		t.Errorf("%d connections leak", n)
 	}
 }

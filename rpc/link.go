@@ -77,22 +77,22 @@ func (p *peer) acquire(ctx context.Context) (l *link, reused bool, err error) {
 		if d.err != nil {
 			return nil, false, d.err
 		}
-		if p.take(d.link) {
+		if p.reserveLink(d.link) {
 			return d.link, false, nil
 		}
 	}
 	return nil, false, errors.New("each new connection ended at once")
 }
 
-// take counts a call on a new link, and reports whether it may use it. The map may
+// reserveLink counts a call on a new link, and reports whether it may use it. The map may
 // have changed since the server was checked. So may this side's certificate, if
 // another call began to connect.
-func (p *peer) take(l *link) bool {
+func (p *peer) reserveLink(l *link) bool {
 	own, err := p.client.certificate()
 	view := p.client.cfg.View()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err != nil || p.cur != l || l.cc.Err() != nil || !bytes.Equal(l.own, leafOf(own)) || p.vouch(l, view) != nil {
+	if err != nil || p.cur != l || l.cc.Err() != nil || !bytes.Equal(l.own, leafOf(own)) || p.checkServer(l, view) != nil {
 		return false
 	}
 	l.calls++
@@ -109,8 +109,8 @@ func (p *peer) linkOrDial() (*link, *dialing, error) {
 	defer p.mu.Unlock()
 	p.followAddresses(view)
 	if l := p.cur; l != nil {
-		if err := p.vouch(l, view); err != nil {
-			p.disown(l, err)
+		if err := p.checkServer(l, view); err != nil {
+			p.closeUnlisted(l, err)
 		} else if l.cc.Err() != nil || !bytes.Equal(l.own, leafOf(own)) {
 			p.retire(l)
 		} else {
@@ -184,22 +184,22 @@ func (p *peer) run(ctx context.Context, d *dialing, own *tls.Certificate) {
 	close(d.done)
 }
 
-// vouch checks the server of a link against a view, once for each view.
-func (p *peer) vouch(l *link, view *candmap.View) error {
+// checkServer checks the server of a link against a view, once for each view.
+func (p *peer) checkServer(l *link, view *candmap.View) error {
 	if view != nil && l.judged.Load() == view {
 		return nil
 	}
-	if err := vouch(view, p.key, &l.server); err != nil {
+	if err := checkServer(view, p.key, &l.server); err != nil {
 		return err
 	}
 	l.judged.Store(view)
 	return nil
 }
 
-// mayAsk refuses calls to a server whose certificate has expired. Its noded is
-// still known by the pin. Until it has renewed the certificate, it may only be sent
-// what brings it up to date, and be asked for answers that prove themselves.
-func (l *link) mayAsk(daemon Daemon, m *Method, now time.Time) error {
+// checkExpiry refuses calls to a server whose certificate has expired. Its noded is still known by the
+// pin. Until it has renewed the certificate, it may only be sent what brings it up to date, and be
+// asked for documents that their signature or hash authenticates.
+func (l *link) checkExpiry(daemon Daemon, m *Method, now time.Time) error {
 	id := &l.server.Identity
 	if !id.Ended(now) || daemon == Noded && !id.Lapsed(now) && (m.Tier == TierOpen || m.Ended) {
 		return nil
@@ -245,14 +245,14 @@ func (p *peer) recheck(view *candmap.View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.cur; l != nil {
-		if err := p.vouch(l, view); err != nil {
-			p.disown(l, err)
+		if err := p.checkServer(l, view); err != nil {
+			p.closeUnlisted(l, err)
 		}
 	}
 }
 
-// disown closes a link whose server the map no longer names.
-func (p *peer) disown(l *link, err error) {
+// closeUnlisted closes a link whose server the map no longer names.
+func (p *peer) closeUnlisted(l *link, err error) {
 	p.client.cfg.Log.Info("closing connection", zap.Stringer("daemon", p.key.daemon), zap.Stringer("node", p.key.node), zap.Error(err))
 	p.cur = nil
 	l.abort()

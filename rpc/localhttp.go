@@ -279,7 +279,7 @@ func (c *LocalClient) Do(ctx context.Context, verb, path string, req, resp any) 
 	AddSessionKey(r)
 	answer, err := c.http.Do(r)
 	if err != nil {
-		return unanswered(err)
+		return wrapUnanswered(err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
@@ -303,7 +303,7 @@ func decodeLocalReply(body io.Reader, resp any) error {
 	return nil
 }
 
-func unanswered(err error) error {
+func wrapUnanswered(err error) error {
 	e := cluster.Errorf(cluster.CodeUnavailable, "the daemon does not answer: %v", err).WithHint("is it running?")
 	return &callError{e, err}
 }

@@ -147,8 +147,8 @@ type Revived struct {
 	// Unlocks is set if they locked their data and no longer do, because nobody has a
 	// recipient key.
 	Unlocks bool `json:"unlocks,omitempty"`
-	// Lost lists by name which access of people and users of the state is not certain to
-	// have lasted, so that they lose it.
+	// Lost lists, by name, the access that people and API users lose, because it may have been
+	// revoked after the state was stored.
 	Lost map[string][]string `json:"lost,omitempty"`
 	// Scopes has warnings about scoped people, and about nodes on which they were root.
 	Scopes []string `json:"scopes,omitempty"`

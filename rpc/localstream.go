@@ -59,7 +59,7 @@ func (c *LocalClient) Stream(ctx context.Context, verb, path string, req, about 
 	AddSessionKey(r)
 	answer, err := c.http.Do(r)
 	if err != nil {
-		return unanswered(err)
+		return wrapUnanswered(err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {

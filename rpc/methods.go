@@ -137,10 +137,10 @@ func (m *Method) variable() string {
 	return name
 }
 
-// holds reports whether a call by a peer of this tier may use so much memory, or
+// isExpensive reports whether a call by a peer of this tier may use so much memory, or
 // take so long to send its body, that only few of them may be in flight. If a
 // stranger has no such call, its connection may be closed to make room for another.
-func (m *Method) holds(tier Tier) bool {
+func (m *Method) isExpensive(tier Tier) bool {
 	return m.MaxBody > smallBody || m.MaxReply > smallBody || tier == TierOpen && m.MaxBody > 0
 }
 

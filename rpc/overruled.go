@@ -35,14 +35,14 @@ const toldNodes = 8
 
 // String returns a sentence for people.
 func (o *Overruled) String() string {
-	text := fmt.Sprintf("held map %s before the recovery, which did not know that map: its candidates were %s", o.Version, refs(o.Candidates))
+	text := fmt.Sprintf("held map %s before the recovery, which did not know that map: its candidates were %s", o.Version, formatNodeRefs(o.Candidates))
 	if len(o.Unlisted) > 0 {
-		text += "; it did not list " + refs(o.Unlisted)
+		text += "; it did not list " + formatNodeRefs(o.Unlisted)
 	}
 	return text
 }
 
-func refs(nodes []NodeRef) string {
+func formatNodeRefs(nodes []NodeRef) string {
 	var names []string
 	for _, n := range nodes {
 		names = append(names, string(n.Name))

@@ -9,7 +9,7 @@ import (
 )
 
 // registry has every open connection, from before its handshake until its socket is closed. A
-// connection is a stranger, and is counted under its network, until know counts it under its peer.
+// connection is a stranger, and is counted under its network, until countUnderPeer counts it under its peer.
 type registry struct {
 	limits *Limits
 
@@ -39,10 +39,10 @@ func newRegistry(l *Limits) *registry {
 	return r
 }
 
-// take adds an accepted connection, and reports whether there is room. If there is
+// admitConnection adds an accepted connection, and reports whether there is room. If there is
 // no room for strangers, it closes the oldest stranger without calls: an honest
 // peer proves who it is, or makes a call, faster than many others can connect.
-func (r *registry) take(c *conn) bool {
+func (r *registry) admitConnection(c *conn) bool {
 	for range 3 { // another listener may be quicker, or a call begin
 		victim, ok := r.add(c)
 		if ok || victim == nil {
@@ -89,8 +89,8 @@ func (r *registry) oldestIdle(mayClose func(*conn) bool) *conn {
 	return nil
 }
 
-// know counts the connection under its peer, if that has room.
-func (r *registry) know(c *conn, key countKey) bool {
+// countUnderPeer counts the connection under its peer, if that has room.
+func (r *registry) countUnderPeer(c *conn, key countKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.peers[key] >= r.limits.ConnsPerPeer || c.stranger == nil {
@@ -120,13 +120,13 @@ func (r *registry) remove(c *conn) {
 	}
 }
 
-// end closes every connection, accepts no more, and returns when the last call has
+// closeAll closes every connection, accepts no more, and returns when the last call has
 // ended.
-func (r *registry) end() {
+func (r *registry) closeAll() {
 	r.mu.Lock()
 	r.ended = true
 	r.mu.Unlock()
-	for _, c := range r.all() {
+	for _, c := range r.listConnections() {
 		c.abort()
 	}
 	r.mu.Lock()
@@ -144,8 +144,8 @@ func (r *registry) forgetStranger(c *conn) {
 	}
 }
 
-// all returns the connections that are open now.
-func (r *registry) all() []*conn {
+// listConnections returns the connections that are open now.
+func (r *registry) listConnections() []*conn {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list := make([]*conn, 0, len(r.conns))

@@ -25,9 +25,9 @@ import (
 //     Every connection is either in that list or registered later. One that is
 //     registered later also reads the view later, and is checked against the new one.
 //  2. If the handshake of a listed connection has not reached verify, it is checked
-//     after regrade has released conn.mu. That is after S, so it is checked against
-//     the new view. regrade checks every other listed connection again under the same
-//     lock. If its tier changed, regrade marks it, and conn.begin refuses later calls.
+//     after recheckTier has released conn.mu. That is after S, so it is checked against
+//     the new view. recheckTier checks every other listed connection again under the same
+//     lock. If its tier changed, recheckTier marks it, and conn.beginCall refuses later calls.
 //  3. Calls that began before the mark are counted in conn.calls, and Revoke waits
 //     until they have ended. A change runs within its call. So every change that
 //     Effect allowed by the old view has ended at R, and Effect decides about later
@@ -51,14 +51,14 @@ import (
 // returns an error if some of these still run.
 func (s *Server) Revoke(_, next *candmap.View) error {
 	var hit []*conn
-	for _, c := range s.conns.all() {
-		if c.regrade(next) {
+	for _, c := range s.conns.listConnections() {
+		if c.recheckTier(next) {
 			hit = append(hit, c)
 		}
 	}
 	// Close all sockets before waiting, so that the first one does not delay the
 	// last.
-	task.ForEach(hit, task.Unlimited, func(_ int, c *conn) { c.cut() })
+	task.ForEach(hit, task.Unlimited, func(_ int, c *conn) { c.closeRevoked() })
 	return s.drain(hit)
 }
 
@@ -66,17 +66,17 @@ func (s *Server) Revoke(_, next *candmap.View) error {
 // connections of peers whose certificate is from an authority that was not trusted.
 // When they connect again, the server may trust it.
 func (s *Server) Reintroduce() {
-	for _, c := range s.conns.all() {
-		if c.dismiss() {
-			c.cut()
+	for _, c := range s.conns.listConnections() {
+		if c.revokeIfUntrusted() {
+			c.closeRevoked()
 		}
 	}
 }
 
-// cut closes a revoked connection, unless it still has to carry the answer to
+// closeRevoked closes a revoked connection, unless it still has to carry the answer to
 // the delivery that revoked it.
-func (c *conn) cut() {
-	if !c.sparing() {
+func (c *conn) closeRevoked() {
+	if !c.hasExemptCall() {
 		c.abort()
 		return
 	}
@@ -89,7 +89,7 @@ func (s *Server) drain(conns []*conn) error {
 	defer cancel()
 	var failed int
 	for _, c := range conns {
-		if c.wait(ctx.Done()) != nil {
+		if c.awaitCalls(ctx.Done()) != nil {
 			failed++
 			s.log.Error("calls of a revoked peer still run", zap.Stringer("peer_node", c.peer.Identity.Node), zap.Stringer("remote", c.RemoteAddr()))
 		}
@@ -117,12 +117,12 @@ func Effect(ctx context.Context, fn func() error) error {
 		return errors.New("make effect: not in a mutating call")
 	}
 	s := q.srv
-	if err := s.raise(q); err != nil {
+	if err := s.storeNewerStamp(q); err != nil {
 		return err
 	}
 	s.terms.RLock()
 	defer s.terms.RUnlock()
-	if err := s.judge(q); err != nil {
+	if err := s.reauthorizeCall(q); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
@@ -131,14 +131,14 @@ func Effect(ctx context.Context, fn func() error) error {
 	return fn()
 }
 
-// raise stores a newer stamp, after the last change by an older one has ended.
-func (s *Server) raise(q *Request) error {
+// storeNewerStamp stores a newer stamp, after the last change by an older one has ended.
+func (s *Server) storeNewerStamp(q *Request) error {
 	if !q.Stamp.Newer(s.cfg.Terms.Highest()) {
 		return nil
 	}
 	s.terms.Lock()
 	defer s.terms.Unlock()
-	if err := s.judge(q); err != nil {
+	if err := s.reauthorizeCall(q); err != nil {
 		return err // a peer that is no longer the master raises nothing
 	}
 	if !q.Stamp.Newer(s.cfg.Terms.Highest()) {
@@ -150,11 +150,11 @@ func (s *Server) raise(q *Request) error {
 	return nil
 }
 
-// judge checks against the current view whether the call may go on.
-func (s *Server) judge(q *Request) error {
+// reauthorizeCall checks against the current view whether the call may go on.
+func (s *Server) reauthorizeCall(q *Request) error {
 	view := s.cfg.View()
 	grant := s.classify(view, q.conn)
-	if e := grant.Allow(q.method, view, s.fresh(q.method)); e != nil {
+	if e := grant.Allow(q.method, view, s.isFreshFor(q.method)); e != nil {
 		return e
 	}
 	if q.conn.isRevoked() {

@@ -261,8 +261,8 @@ func TestDeliveryThatRevokesItself(t *testing.T) {
 			if resp.StatusCode != 200 {
 				t.Errorf("status %d", resp.StatusCode)
 			}
-			for _, c := range srv.conns.all() {
-				if !c.isRevoked() || c.begin(&Request{}) {
+			for _, c := range srv.conns.listConnections() {
+				if !c.isRevoked() || c.beginCall(&Request{}) {
 					t.Error("the connection goes on")
 				}
 			}
@@ -297,8 +297,8 @@ func TestCallOnARevokedConnection(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, next := w.change(2, 1)
-			for _, c := range srv.conns.all() {
-				if !c.regrade(next) {
+			for _, c := range srv.conns.listConnections() {
+				if !c.recheckTier(next) {
 					t.Fatal("the connection is not revoked")
 				}
 			}

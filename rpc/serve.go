@@ -75,14 +75,14 @@ func (q *Request) Peer() Peer { return q.conn.peer }
 func (q *Request) Decode(v any) error {
 	err := decodeBody(q.HTTP, v)
 	if q.patient != nil {
-		q.patient.done()
+		q.patient.endTurn()
 	}
 	if err != nil {
 		return err
 	}
 	if q.method.Delivers && !q.exempt {
 		q.exempt = true
-		q.conn.spare()
+		q.conn.exemptCall()
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func decodeBody(r *http.Request, v any) error {
 	if err != nil {
 		return bodyError(err)
 	}
-	return strictly(text, v)
+	return decodeStrictly(text, v)
 }
 
 // bodyError returns the error for a body that could not be read.
@@ -129,8 +129,8 @@ func (q *Request) IsAbandoned(err error) bool {
 	return q.HTTP.Context().Err() != nil && errors.Is(err, context.Canceled)
 }
 
-// strictly decodes one JSON document without unknown fields.
-func strictly(text []byte, v any) error {
+// decodeStrictly decodes one JSON document without unknown fields.
+func decodeStrictly(text []byte, v any) error {
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(v); err != nil {
@@ -173,33 +173,33 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 		ID: RequestID(r.Header), HTTP: r, method: m, srv: s, conn: c,
 		deadline: time.Now().Add(slack.Add(m.Timeout)),
 	}
-	if !c.begin(q) {
+	if !c.beginCall(q) {
 		// The connection accepts no calls. It stays open only to acknowledge a map that it has delivered.
-		if !c.sparing() {
+		if !c.hasExemptCall() {
 			c.abort()
 		}
 		panic(http.ErrAbortHandler) // makes net/http end the call without a response
 	}
-	defer c.end(q)
+	defer c.endCall(q)
 	view := s.cfg.View()
 	q.Grant = s.classify(view, c)
-	if e := q.Grant.Allow(m, view, s.fresh(m)); e != nil {
+	if e := q.Grant.Allow(m, view, s.isFreshFor(m)); e != nil {
 		s.refuse(w, q, e)
 		return
 	}
 	if s.cfg.Called != nil {
 		s.cfg.Called(q)
 	}
-	if m.holds(q.Grant.Tier) {
-		key, ok := s.slots.take(c, &q.Grant)
+	if m.isExpensive(q.Grant.Tier) {
+		key, ok := s.slots.acquireSlot(c, &q.Grant)
 		if !ok {
 			s.refuse(w, q, errManyCalls)
 			return
 		}
-		defer s.slots.give(key) // after the answer is written, which also takes memory
+		defer s.slots.releaseSlot(key) // after the answer is written, which also takes memory
 		q.slot = key
 	}
-	out, err := s.admit(q, h, w)
+	out, err := s.runHandler(q, h, w)
 	if err != nil {
 		s.refuse(w, q, err)
 		return
@@ -213,13 +213,13 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 // classify returns what the current view grants the caller. It checks the
 // certificate again, which may have expired since the handshake.
 func (s *Server) classify(view *candmap.View, c *conn) Grant {
-	g := s.grant(view, &c.peer)
-	g.until(&c.peer.Identity, s.cfg.Now())
+	g := s.classifyPeer(view, &c.peer)
+	g.applyExpiry(&c.peer.Identity, s.cfg.Now())
 	return g
 }
 
-// grant is Classify, but refuses candidates that local root has evicted.
-func (s *Server) grant(view *candmap.View, peer *Peer) Grant {
+// classifyPeer is Classify, but refuses candidates that local root has evicted.
+func (s *Server) classifyPeer(view *candmap.View, peer *Peer) Grant {
 	g := Classify(view, peer)
 	if g.Tier >= TierCandidate && s.cfg.Evicted != nil && s.cfg.Evicted(g.Node) {
 		g.Tier, g.Lack = TierOpen, cluster.CodeEvicted
@@ -231,14 +231,14 @@ var errManyCalls = cluster.Errorf(cluster.CodeBusy,
 	"too many large calls are running, from this peer or from all peers of its kind").
 	WithHint("try again when other calls have finished")
 
-// admit sets the limits of the call and runs its handler.
-func (s *Server) admit(q *Request, h Handler, w http.ResponseWriter) (out any, err error) {
+// runHandler sets the limits of the call and runs its handler.
+func (s *Server) runHandler(q *Request, h Handler, w http.ResponseWriter) (out any, err error) {
 	m := q.method
 	if m.Mutating {
 		if q.Stamp, err = ParseStamp(q.HTTP.Header.Get(StampHeader)); err != nil {
 			return nil, err
 		}
-		if err := s.judge(q); err != nil {
+		if err := s.reauthorizeCall(q); err != nil {
 			return nil, err
 		}
 	}
@@ -253,11 +253,11 @@ func (s *Server) admit(q *Request, h Handler, w http.ResponseWriter) (out any, e
 		ctx = audit.WithCaller(ctx, q.Caller())
 	}
 	if q.patient != nil {
-		defer q.patient.done()
+		defer q.patient.endTurn()
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	q.conn.supervise(q, cancel)
+	q.conn.setDeadlines(q, cancel)
 	defer func() {
 		if v := recover(); v != nil {
 			s.log.Error("rpc handler panicked",
@@ -291,7 +291,7 @@ func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 	}
 	body := &timedBody{ReadCloser: http.MaxBytesReader(w, r.Body, limit), by: by}
 	r.Body = body
-	if m.holds(q.Grant.Tier) && q.Grant.Tier < TierCandidate {
+	if m.isExpensive(q.Grant.Tier) && q.Grant.Tier < TierCandidate {
 		q.patient = &patientBody{ReadCloser: body, q: q, key: q.slot, free: freeBody}
 		r.Body = q.patient
 	}
@@ -350,11 +350,11 @@ func (s *Server) refuse(w http.ResponseWriter, q *Request, err error) {
 }
 
 func (s *Server) notFound(w http.ResponseWriter, r *http.Request) {
-	s.stray(w, r, http.StatusNotFound)
+	s.refuseUnknownPath(w, r, http.StatusNotFound)
 }
 
-// wrongVerb lists the verbs that the path supports, as RFC 9110 §15.5.6 requires.
-func (s *Server) wrongVerb(w http.ResponseWriter, r *http.Request) {
+// refuseVerb lists the verbs that the path supports, as RFC 9110 §15.5.6 requires.
+func (s *Server) refuseVerb(w http.ResponseWriter, r *http.Request) {
 	for _, verb := range [...]string{http.MethodGet, http.MethodPost, http.MethodPut} {
 		other := *r
 		other.Method = verb
@@ -363,11 +363,11 @@ func (s *Server) wrongVerb(w http.ResponseWriter, r *http.Request) {
 			w.Header().Add("Allow", verb)
 		}
 	}
-	s.stray(w, r, http.StatusMethodNotAllowed)
+	s.refuseUnknownPath(w, r, http.StatusMethodNotAllowed)
 }
 
-// stray refuses and audits a request that matches no method.
-func (s *Server) stray(w http.ResponseWriter, r *http.Request, status int) {
+// refuseUnknownPath refuses and audits a request that matches no method.
+func (s *Server) refuseUnknownPath(w http.ResponseWriter, r *http.Request, status int) {
 	c := r.Context().Value(connKey{}).(*conn)
 	e := *cluster.Errorf(cluster.CodeNotFound, "this server has no such call")
 	e.Node, e.RequestID = string(s.cfg.Node()), RequestID(r.Header)

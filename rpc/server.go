@@ -60,6 +60,10 @@ func Listen(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 }
 
 // Server serves the methods of one daemon, as far as the map allows.
+//
+// A connection can outlive the role of its peer. So the server checks the peer against the current
+// map in the handshake (handshake.go), for each call (serve.go), and before each change (Effect). A
+// newer map closes the connections that it affects, and revoke.go shows why no call escapes that.
 type Server struct {
 	cfg     ServerConfig
 	limits  Limits
@@ -95,7 +99,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	s.conns, s.slots, s.auditor = newRegistry(&s.limits), newSlots(&s.limits), newAuditor()
 	s.turns, s.shortened = newTurns(), make(chan struct{}, 1)
 	s.router.NotFoundHandler = http.HandlerFunc(s.notFound)
-	s.router.MethodNotAllowedHandler = http.HandlerFunc(s.wrongVerb)
+	s.router.MethodNotAllowedHandler = http.HandlerFunc(s.refuseVerb)
 	return s, nil
 }
 
@@ -117,7 +121,7 @@ func (s *Server) Close() error {
 			errs = append(errs, err)
 		}
 	}
-	s.conns.end()
+	s.conns.closeAll()
 	return errors.Join(errs...)
 }
 
@@ -143,7 +147,7 @@ func (s *Server) Run(ctx context.Context) error {
 	case err = <-errs:
 	}
 	stop()
-	// Close the sockets first: http would say goodbye to each peer and wait for it.
+	// Close the sockets first, because http would send GOAWAY to each peer and wait for it.
 	err = errors.Join(ignoreClosed(err), s.Close(), ignoreClosed(server.Close()))
 	tasks.Wait()
 	return err
@@ -197,7 +201,7 @@ func (s *Server) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return s.cfg.Certificate()
 }
 
-// fresh checks whether the map is fresh, but only if the method needs it.
-func (s *Server) fresh(m *Method) bool {
+// isFreshFor checks whether the map is fresh, but only if the method needs it.
+func (s *Server) isFreshFor(m *Method) bool {
 	return m.Stale || m.Tier < TierCandidate || s.cfg.Fresh()
 }

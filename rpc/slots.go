@@ -24,7 +24,7 @@ func newSlots(l *Limits) *slots { return &slots{limits: l, each: map[slotKey]int
 // than a member.
 const candidateShare = 8
 
-func (s *slots) take(c *conn, g *Grant) (slotKey, bool) {
+func (s *slots) acquireSlot(c *conn, g *Grant) (slotKey, bool) {
 	key, most := slotKey{min(g.Tier, TierCandidate), g.Node}, s.limits.LargeCallsEach
 	switch key.tier {
 	case TierOpen:
@@ -35,17 +35,17 @@ func (s *slots) take(c *conn, g *Grant) (slotKey, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.each[key]
-	if n >= most || key.bounded() && s.total[key.tier] >= s.limits.LargeCalls {
+	if n >= most || key.hasTierLimit() && s.total[key.tier] >= s.limits.LargeCalls {
 		return slotKey{}, false
 	}
 	s.each[key] = n + 1
-	if key.bounded() {
+	if key.hasTierLimit() {
 		s.total[key.tier]++
 	}
 	return key, true
 }
 
-func (s *slots) give(key slotKey) {
+func (s *slots) releaseSlot(key slotKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := s.each[key]; n > 1 {
@@ -53,11 +53,11 @@ func (s *slots) give(key slotKey) {
 	} else {
 		delete(s.each, key)
 	}
-	if key.bounded() {
+	if key.hasTierLimit() {
 		s.total[key.tier]--
 	}
 }
 
-// bounded reports whether there is also a limit for all callers of the tier
+// hasTierLimit reports whether there is also a limit for all callers of the tier
 // together. There are few candidates, so they need none.
-func (k slotKey) bounded() bool { return k.tier < TierCandidate }
+func (k slotKey) hasTierLimit() bool { return k.tier < TierCandidate }

@@ -91,13 +91,13 @@ func TestCallsThatHoldMemoryAreBounded(t *testing.T) {
 
 // fill uses all calls that a caller may have in flight, until release is called.
 func fill(w *world, srv *node, kind pki.Kind, n int) (release func()) {
-	g, c := Grant{}, &conn{net: network(netip.MustParseAddr("127.0.0.1"))}
+	g, c := Grant{}, &conn{net: maskAddress(netip.MustParseAddr("127.0.0.1"))}
 	if kind != "" {
 		g = Classify(w.view.Load(), w.peer(kind, n))
 	}
 	var keys []slotKey
 	for {
-		key, ok := srv.slots.take(c, &g)
+		key, ok := srv.slots.acquireSlot(c, &g)
 		if !ok {
 			break
 		}
@@ -105,7 +105,7 @@ func fill(w *world, srv *node, kind pki.Kind, n int) (release func()) {
 	}
 	return func() {
 		for _, key := range keys {
-			srv.slots.give(key)
+			srv.slots.releaseSlot(key)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func TestTiersDoNotShareSlots(t *testing.T) {
 		if kind != "" {
 			g = Classify(w.view.Load(), w.peer(kind, n))
 		}
-		_, ok := s.take(c, &g)
+		_, ok := s.acquireSlot(c, &g)
 		return ok
 	}
 	var strangers int

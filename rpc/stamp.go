@@ -73,9 +73,9 @@ func (e *StampError) Error() string { return e.Refusal.Error() }
 // Unwrap returns the refusal without the version.
 func (e *StampError) Unwrap() error { return e.Refusal }
 
-// behind reports whether err says that the node holds an older map than the stamp
+// isNodeBehind reports whether err says that the node holds an older map than the stamp
 // names. Delivering the map solves that.
-func behind(err error, stamp Stamp) bool {
+func isNodeBehind(err error, stamp Stamp) bool {
 	var se *StampError
 	return errors.As(err, &se) && se.Refusal.Code == cluster.CodeConflict && stamp.Version.Newer(se.Held)
 }

@@ -32,10 +32,10 @@ type Grant struct {
 	gone *cluster.Error // why nothing is left of the grant; nil: it has not ended
 }
 
-// until reduces the grant of a peer whose certificate has expired. A member is
+// applyExpiry reduces the grant of a peer whose certificate has expired. A member is
 // still known by its pin in the roster, so it may make the calls that get it a new
 // certificate. A candidate loses all rights that it has as a candidate.
-func (g *Grant) until(id *pki.Identity, now time.Time) {
+func (g *Grant) applyExpiry(id *pki.Identity, now time.Time) {
 	switch {
 	case g.Tier == TierOpen || !id.Ended(now):
 	case g.Tier > TierMember:
@@ -62,14 +62,14 @@ func Classify(view *candmap.View, peer *Peer) Grant {
 		return g
 	}
 	if peer.Identity.Kind == pki.KindIdentity {
-		g.member(view, peer)
+		g.classifyMember(view, peer)
 	} else {
-		g.candidate(view, peer)
+		g.classifyCandidate(view, peer)
 	}
 	return g
 }
 
-func (g *Grant) candidate(view *candmap.View, peer *Peer) {
+func (g *Grant) classifyCandidate(view *candmap.View, peer *Peer) {
 	entry := view.Map.ByClient(peer.Digest)
 	switch {
 	case entry == nil:
@@ -83,7 +83,7 @@ func (g *Grant) candidate(view *candmap.View, peer *Peer) {
 	}
 }
 
-func (g *Grant) member(view *candmap.View, peer *Peer) {
+func (g *Grant) classifyMember(view *candmap.View, peer *Peer) {
 	if view.Roster == nil {
 		g.Lack = cluster.CodeUnavailable
 		return
@@ -150,7 +150,7 @@ const Readd = "the node was offline for too long and must be admitted again: run
 // readdUnlessCopy is Readd for a machine that may have been started from an old image of a node.
 const readdUnlessCopy = "unless the machine is an old copy of a node that runs, " + Readd
 
-// lacks are the refusals by code. They are copied before they are changed.
+// lacks has the refusal for each error code. A caller must copy one before changing it.
 var lacks = map[cluster.Code]*cluster.Error{
 	cluster.CodeNoCertificate:    cluster.Errorf(cluster.CodeNoCertificate, "this call needs a client certificate of the cluster"),
 	cluster.CodeNoMap:            cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map").WithHint("the node is new, or its map was lost; the master will deliver one"),

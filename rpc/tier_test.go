@@ -141,7 +141,7 @@ func TestAcceptingDoesNotAllocate(t *testing.T) {
 		m := &Method{Tier: TierMember}
 		if n := testing.AllocsPerRun(100, func() {
 			g := Classify(view, p)
-			g.until(&p.Identity, p.Identity.NotBefore)
+			g.applyExpiry(&p.Identity, p.Identity.NotBefore)
 			if e := g.Allow(m, view, true); e != nil {
 				t.Fatal(e)
 			}

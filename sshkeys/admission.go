@@ -59,21 +59,21 @@ func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 		return slices.ContainsFunc(patterns, func(p string) bool { return from.isUser(p, a.Name) })
 	}
 	refuse := func(name string) {
-		list = append(list, c.blameSetting(fmt.Sprintf("sshd does not let %s log in", a.Name), name, strings.Join(c.all(name), " ")))
+		list = append(list, c.blameSetting(fmt.Sprintf("sshd does not let %s log in", a.Name), name, strings.Join(c.listWords(name), " ")))
 	}
-	if listed(c.all("DenyUsers")) {
+	if listed(c.listWords("DenyUsers")) {
 		refuse("DenyUsers")
 	}
-	if allow := c.all("AllowUsers"); len(allow) > 0 && !listed(allow) {
+	if allow := c.listWords("AllowUsers"); len(allow) > 0 && !listed(allow) {
 		refuse("AllowUsers")
 	}
-	if v.Groups != nil && anyGlob(c.all("DenyGroups"), v.Groups) {
+	if v.Groups != nil && anyGlob(c.listWords("DenyGroups"), v.Groups) {
 		refuse("DenyGroups")
 	}
-	if allow := c.all("AllowGroups"); v.Groups != nil && len(allow) > 0 && !anyGlob(allow, v.Groups) {
+	if allow := c.listWords("AllowGroups"); v.Groups != nil && len(allow) > 0 && !anyGlob(allow, v.Groups) {
 		refuse("AllowGroups")
 	}
-	if v.Locked && c.one("UsePAM") == "no" {
+	if v.Locked && c.readValue("UsePAM") == "no" {
 		f := c.blameSetting("sshd does not let "+a.Name+" log in, because the password is locked", "UsePAM", "no")
 		f.Text += "; usermod -p '*' " + a.Name + " unlocks the account and sets no password"
 		list = append(list, f)
@@ -84,13 +84,13 @@ func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 // methodRefusals returns the reasons that hold for every key.
 func (c Config) methodRefusals() (list fault.List) {
 	alone := func(methods string) bool { return methods == "any" || methods == "publickey" }
-	if methods := strings.Fields(c.one("AuthenticationMethods")); len(methods) > 0 && !slices.ContainsFunc(methods, alone) {
+	if methods := strings.Fields(c.readValue("AuthenticationMethods")); len(methods) > 0 && !slices.ContainsFunc(methods, alone) {
 		list = append(list, c.blameSetting("sshd asks for more than a key", "AuthenticationMethods", strings.Join(methods, " ")))
 	}
-	if c.one("RefuseConnection") == "yes" {
+	if c.readValue("RefuseConnection") == "yes" {
 		list = append(list, c.blameSetting("sshd refuses the connection", "RefuseConnection", "yes"))
 	}
-	if c.one("MaxSessions") == "0" {
+	if c.readValue("MaxSessions") == "0" {
 		f := c.blameSetting("sshd allows no sessions", "MaxSessions", "0")
 		f.Code = fault.NoCommand
 		list = append(list, f)
@@ -104,7 +104,7 @@ func (c Config) keyRefusals(keys []cluster.SSHKey) (list fault.List) {
 		list = append(list, c.listKindFaults(k)...)
 	}
 	for _, path := range c.listRevocationFiles() {
-		list = append(list, c.revocations(path, keys)...)
+		list = append(list, c.listRevocationFaults(path, keys)...)
 	}
 	slices.SortFunc(list, func(a, b fault.Fault) int { return strings.Compare(a.Text, b.Text) })
 	return slices.Compact(list)
@@ -113,7 +113,7 @@ func (c Config) keyRefusals(keys []cluster.SSHKey) (list fault.List) {
 // listRevocationFiles returns the files of RevokedKeys. From OpenSSH 10.3 on there may be several, and
 // sshd prints them like one name with blanks.
 func (c Config) listRevocationFiles() []string {
-	value := c.one("RevokedKeys")
+	value := c.readValue("RevokedKeys")
 	switch {
 	case value == "none":
 		return nil
@@ -128,16 +128,16 @@ func (c Config) KindRefusals(k cluster.SSHKey) []string { return c.listKindFault
 
 func (c Config) listKindFaults(k cluster.SSHKey) (list fault.List) {
 	if !c.allowsType("PubkeyAcceptedAlgorithms", k.Type) {
-		list = append(list, c.blameSetting(fmt.Sprintf("sshd accepts no keys of type %s", k.Type), "PubkeyAcceptedAlgorithms", shorten(c.one("PubkeyAcceptedAlgorithms"))))
+		list = append(list, c.blameSetting(fmt.Sprintf("sshd accepts no keys of type %s", k.Type), "PubkeyAcceptedAlgorithms", shorten(c.readValue("PubkeyAcceptedAlgorithms"))))
 	}
-	least, _ := strconv.Atoi(c.one("RequiredRSASize"))
+	least, _ := strconv.Atoi(c.readValue("RequiredRSASize"))
 	if bits := rsaBits(k); bits > 0 && bits < least {
 		list = append(list, c.blameSetting(fmt.Sprintf("sshd accepts no RSA keys of %d bits", bits), "RequiredRSASize", strconv.Itoa(least)))
 	}
 	return list
 }
 
-func (c Config) revocations(path string, keys []cluster.SSHKey) (list fault.List) {
+func (c Config) listRevocationFaults(path string, keys []cluster.SSHKey) (list fault.List) {
 	revoked, err := readRevoked(path)
 	if err != nil {
 		return fault.List{c.blameSetting(fmt.Sprintf("sshd accepts no keys, because it cannot read the list of revoked keys (%v)", err), "RevokedKeys", path)}
@@ -155,8 +155,8 @@ func (c Config) revocations(path string, keys []cluster.SSHKey) (list fault.List
 // if there is none.
 func (c Config) Forced() string {
 	for _, name := range []string{"ForceCommand", "ChrootDirectory"} {
-		if value := c.one(name); value != "" && value != "none" {
-			return name + " " + shorten(value) + c.place(name)
+		if value := c.readValue(name); value != "" && value != "none" {
+			return name + " " + shorten(value) + c.locateSetting(name)
 		}
 	}
 	return ""
@@ -171,37 +171,37 @@ func (c Config) Unread(a Account) error {
 	if c.At("AuthorizedKeysFile") == "" {
 		return ErrNoAuthorizedKeysFile
 	}
-	return fmt.Errorf("%w: %s", ErrNoAuthorizedKeysFile, c.says("AuthorizedKeysFile", "none"))
+	return fmt.Errorf("%w: %s", ErrNoAuthorizedKeysFile, c.quoteSetting("AuthorizedKeysFile", "none"))
 }
 
 // Answered reports whether sshd answered at all.
 func (c Config) Answered() bool { return len(c.values) > 0 }
 
 // UseDNS reports whether sshd looks up the names of those who log in.
-func (c Config) UseDNS() bool { return c.one("UseDNS") == "yes" }
+func (c Config) UseDNS() bool { return c.readValue("UseDNS") == "yes" }
 
 // blameSetting returns the fault of a setting by which sshd refuses a login.
 func (c Config) blameSetting(effect, name, value string) fault.Fault {
-	return fault.Fault{Code: fault.LoginRefused, Text: effect + ": " + c.says(name, value), Setting: name, Place: c.At(name)}
+	return fault.Fault{Code: fault.LoginRefused, Text: effect + ": " + c.quoteSetting(name, value), Setting: name, Place: c.At(name)}
 }
 
-// says quotes a setting and names its line.
-func (c Config) says(name, value string) string {
-	return "its configuration says " + name + " " + value + c.place(name)
+// quoteSetting quotes a setting and names its line.
+func (c Config) quoteSetting(name, value string) string {
+	return "its configuration says " + name + " " + value + c.locateSetting(name)
 }
 
-func (c Config) place(name string) string {
+func (c Config) locateSetting(name string) string {
 	if at := c.At(name); at != "" {
 		return " (" + at + ")"
 	}
 	return ""
 }
 
-// all returns the words of a setting, as sshd -T prints them.
-func (c Config) all(name string) []string { return c.values[keyword(name)] }
+// listWords returns the words of a setting, as sshd -T prints them.
+func (c Config) listWords(name string) []string { return c.values[normalizeKeyword(name)] }
 
-func (c Config) one(name string) string {
-	if v := c.all(name); len(v) > 0 {
+func (c Config) readValue(name string) string {
+	if v := c.listWords(name); len(v) > 0 {
 		return v[0]
 	}
 	return ""

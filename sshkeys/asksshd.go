@@ -27,7 +27,7 @@ type Login struct {
 	Host     string     // the name of From, if sshd looks it up; "": the address
 }
 
-func (l Login) spec() string {
+func (l Login) formatSpec() string {
 	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	if !l.From.IsValid() || !l.To.IsValid() {
 		l.From, l.To = loopback, loopback
@@ -56,13 +56,13 @@ type SSHD struct {
 // makes it.
 func (s SSHD) Ask(ctx context.Context, l Login) (Config, error) {
 	// With -ddd sshd also logs the line of each setting.
-	args := append(s.Args[:len(s.Args):len(s.Args)], "-ddd", "-T", "-C", l.spec())
+	args := append(s.Args[:len(s.Args):len(s.Args)], "-ddd", "-T", "-C", l.formatSpec())
 	if s.Version.AtLeast(9, 3) {
 		args = append(args, "-G")
 	}
 	out, log, err := s.run(ctx, args)
 	if err != nil {
-		return Config{}, fmt.Errorf("probe %s -T: %w: %.300s", s.Path, err, complaint(log))
+		return Config{}, fmt.Errorf("probe %s -T: %w: %.300s", s.Path, err, extractErrorText(log))
 	}
 	c := ParseConfig(string(out))
 	c.readLog(string(log), s.Args)
@@ -73,7 +73,7 @@ func (s SSHD) Ask(ctx context.Context, l Login) (Config, error) {
 // told to read a bad configuration stops.
 func (s SSHD) Check(ctx context.Context) error {
 	if _, log, err := s.run(ctx, append(s.Args[:len(s.Args):len(s.Args)], "-t")); err != nil {
-		return fmt.Errorf("%s -t: %w: %.300s", s.Path, err, complaint(log))
+		return fmt.Errorf("%s -t: %w: %.300s", s.Path, err, extractErrorText(log))
 	}
 	return nil
 }
@@ -99,8 +99,8 @@ func makeRunDir(path string) error {
 	return os.Chmod(path, 0o755) // whatever the umask says
 }
 
-// complaint returns what sshd prints to its standard error, without the log lines.
-func complaint(log []byte) string {
+// extractErrorText returns what sshd prints to its standard error, without the log lines.
+func extractErrorText(log []byte) string {
 	var list []string
 	for line := range strings.Lines(string(log)) {
 		if line = strings.TrimSpace(line); line != "" && !debugLine().MatchString(line) {

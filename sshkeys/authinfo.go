@@ -14,13 +14,13 @@ func AuthInfoDropIn(account string) ([]byte, error) {
 
 // KnowsAuthInfo reports whether sshd said that it has the setting ExposeAuthInfo, which came
 // with OpenSSH 7.6.
-func (c Config) KnowsAuthInfo() bool { return c.one("ExposeAuthInfo") != "" }
+func (c Config) KnowsAuthInfo() bool { return c.readValue("ExposeAuthInfo") != "" }
 
 // HidesKeys returns why sshd does not tell a session by which key it was made, or "". The
 // reason names the line of the setting, if there is one.
 func (c Config) HidesKeys() string {
-	if c.one("ExposeAuthInfo") == "yes" {
+	if c.readValue("ExposeAuthInfo") == "yes" {
 		return ""
 	}
-	return c.says("ExposeAuthInfo", "no")
+	return c.quoteSetting("ExposeAuthInfo", "no")
 }

@@ -28,8 +28,11 @@ type Host struct {
 	Keys      []cluster.SSHKey // its host keys
 }
 
-// Block is the text that one file should have for one cluster. AuthorizedBlock and
-// KnownHostsBlock make it.
+// Block is the text that one file should have for one cluster. AuthorizedBlock and KnownHostsBlock
+// make it.
+//
+// A block is always complete, and replaces all of the cluster's lines. So a revoked key disappears
+// whichever maps the node has missed, and nobody has to remember what to delete.
 type Block struct {
 	// Former are keys of former candidates. Splice reports foreign lines that
 	// hold one of them, as it does for the keys of the block itself.

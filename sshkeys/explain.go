@@ -22,13 +22,13 @@ func (f File) noteLinks(r *Report, old state) {
 
 // explain adds to an error of a write what the administrator can do about it.
 func (f File) explain(err error) error {
-	if why := f.why(err); why != "" {
+	if why := f.findWriteObstacle(err); why != "" {
 		return fmt.Errorf("%w: %s", err, why)
 	}
 	return err
 }
 
-func (f File) why(err error) string {
+func (f File) findWriteObstacle(err error) string {
 	dir := filepath.Dir(f.Path)
 	switch {
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):

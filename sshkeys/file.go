@@ -26,6 +26,9 @@ type Account struct {
 }
 
 // File is an authorized_keys or known_hosts file of an account.
+//
+// sshd may read it at any moment, and other programs may write it. So no change may expose a
+// partial file, which would lock root out, or lose a line that Rolekey did not write (G8).
 type File struct {
 	Path    string
 	Account Account
@@ -37,7 +40,7 @@ type File struct {
 	fs atomicfile.FS // nil: this machine's own; tests of failing disks have another
 }
 
-func (f File) on() atomicfile.FS {
+func (f File) chooseFS() atomicfile.FS {
 	if f.fs == nil {
 		return atomicfile.OS{}
 	}
@@ -129,8 +132,8 @@ func (f File) tempName() string {
 // would do that as well, so an error does not matter.
 func (f File) discardTemp() {
 	temp := f.tempName()
-	if _, err := f.on().Lstat(temp); err == nil {
-		_ = f.on().Remove(temp)
+	if _, err := f.chooseFS().Lstat(temp); err == nil {
+		_ = f.chooseFS().Remove(temp)
 	}
 }
 
@@ -141,14 +144,14 @@ func (f File) syncUnchanged(old state, kind fileKind) error {
 	if kind != authorizedKeys || old.info == nil {
 		return nil
 	}
-	h, err := f.on().OpenFile(f.Path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	h, err := f.chooseFS().OpenFile(f.Path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err == nil {
 		err = errors.Join(h.Sync(), h.Close())
 	}
 	if err != nil {
 		return fmt.Errorf("sync key file: %w", err)
 	}
-	return atomicfile.SyncDirOn(f.on(), filepath.Dir(f.Path))
+	return atomicfile.SyncDirOn(f.chooseFS(), filepath.Dir(f.Path))
 }
 
 // state is the content of the file, and what is known about it.
@@ -162,7 +165,7 @@ func (f File) read() (state, error) {
 	if err := f.checkFolders(); err != nil {
 		return state{}, err
 	}
-	h, err := f.on().OpenFile(f.Path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	h, err := f.chooseFS().OpenFile(f.Path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return state{}, nil
@@ -190,9 +193,9 @@ func (f File) read() (state, error) {
 	return state{content, info}, nil
 }
 
-// folders returns the folders from just below home down to the file. If the file is
+// listFolders returns the folders from just below home down to the file. If the file is
 // not below home, it returns only the folder of the file, and below is false.
-func (f File) folders() (dirs []string, below bool) {
+func (f File) listFolders() (dirs []string, below bool) {
 	dir := filepath.Dir(f.Path)
 	rel, err := filepath.Rel(f.Account.Home, dir)
 	isOutsideHome := f.Account.Home == "" || err != nil || rel == ".." || strings.HasPrefix(rel, "../")
@@ -211,9 +214,9 @@ func (f File) folders() (dirs []string, below bool) {
 }
 
 func (f File) checkFolders() error {
-	dirs, _ := f.folders()
+	dirs, _ := f.listFolders()
 	for _, dir := range dirs {
-		info, err := f.on().Lstat(dir)
+		info, err := f.chooseFS().Lstat(dir)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
@@ -229,7 +232,7 @@ func (f File) checkFolders() error {
 
 // write replaces the file, unless it changed since it was read.
 func (f File) write(old state, data []byte, kind fileKind) error {
-	o := f.options(old)
+	o := f.chooseWriteOptions(old)
 	if old.info == nil {
 		makeFolders := f.makeFolders
 		if kind == authorizedKeys && f.isKeptByRoot() {
@@ -250,12 +253,12 @@ func (f File) write(old state, data []byte, kind fileKind) error {
 	return atomicfile.Write(f.Path, data, o)
 }
 
-// options returns the owner and mode for the new file: those of the old one, or
+// chooseWriteOptions returns the owner and mode for the new file: those of the old one, or
 // those of the account if there is none. Only root can give files away; for others
 // the kernel decides.
-func (f File) options(old state) atomicfile.Options {
+func (f File) chooseWriteOptions(old state) atomicfile.Options {
 	o := atomicfile.Durable(0o600)
-	o.FS, o.Temp = f.on(), f.tempName()
+	o.FS, o.Temp = f.chooseFS(), f.tempName()
 	if old.info != nil {
 		o.Mode = old.info.Mode().Perm()
 	}
@@ -271,17 +274,17 @@ func (f File) options(old state) atomicfile.Options {
 // isKeptByRoot reports whether root writes the file for another account, outside its home. Root's
 // own file is not made readable: sshd would accept its keys for every account for which it is listed.
 func (f File) isKeptByRoot() bool {
-	_, below := f.folders()
+	_, below := f.listFolders()
 	return !below && os.Geteuid() == 0 && f.Account.UID != 0
 }
 
 // makePublicFolder makes the folder of a file outside the home, so that every account can enter it.
 func (f File) makePublicFolder() error {
 	dir := filepath.Dir(f.Path)
-	err := f.on().Mkdir(dir, 0o755)
+	err := f.chooseFS().Mkdir(dir, 0o755)
 	if err == nil {
 		selinux.LabelNew(dir)
-		err = errors.Join(os.Chmod(dir, 0o755), atomicfile.SyncDirOn(f.on(), filepath.Dir(dir))) // whatever the umask says
+		err = errors.Join(os.Chmod(dir, 0o755), atomicfile.SyncDirOn(f.chooseFS(), filepath.Dir(dir))) // whatever the umask says
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("make directory for %s: %w", f.Path, err)
@@ -290,18 +293,18 @@ func (f File) makePublicFolder() error {
 }
 
 func (f File) makeFolders() error {
-	dirs, _ := f.folders()
+	dirs, _ := f.listFolders()
 	for _, dir := range dirs {
-		err := f.on().Mkdir(dir, 0o700)
+		err := f.chooseFS().Mkdir(dir, 0o700)
 		if errors.Is(err, fs.ErrExist) {
 			continue
 		}
 		if err == nil && os.Geteuid() == 0 {
-			err = f.on().Lchown(dir, f.Account.UID, f.Account.GID)
+			err = f.chooseFS().Lchown(dir, f.Account.UID, f.Account.GID)
 		}
 		if err == nil {
 			selinux.LabelNew(dir)
-			err = atomicfile.SyncDirOn(f.on(), filepath.Dir(dir))
+			err = atomicfile.SyncDirOn(f.chooseFS(), filepath.Dir(dir))
 		}
 		if err != nil {
 			return fmt.Errorf("make directory for %s: %w", f.Path, err)

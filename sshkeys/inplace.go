@@ -58,7 +58,7 @@ func planPatches(old []byte, b Block) (patches []patch, off int) {
 	p.collect(old, b)
 	for _, l := range b.lines {
 		if !p.there[l.text] {
-			p.place(l)
+			p.findSlot(l)
 		}
 	}
 	for _, s := range p.slots {
@@ -111,9 +111,9 @@ func (p *planner) collect(old []byte, b Block) {
 	}
 }
 
-// place finds room for a line: first that of the same key, then that of a revoked
+// findSlot finds room for a line: first that of the same key, then that of a revoked
 // key, then that of a comment.
-func (p *planner) place(l blockLine) {
+func (p *planner) findSlot(l blockLine) {
 	fits := []func(s slot) bool{
 		func(s slot) bool { return s.key == l.key },
 		func(s slot) bool { return s.key != "" && !p.current[s.key] },
@@ -135,7 +135,7 @@ func (p *planner) place(l blockLine) {
 // patch makes the changes to the file, which must still have the content old. If
 // one fails, it still tries the others.
 func (f File) patch(old []byte, patches []patch, r *Report) (err error) {
-	h, err := f.on().OpenFile(f.Path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	h, err := f.chooseFS().OpenFile(f.Path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (f File) patch(old []byte, patches []patch, r *Report) (err error) {
 func (p patch) write(h io.WriterAt, r *Report) error {
 	var err error
 	if p.text != "" {
-		from, to := difference(p.was, p.text)
+		from, to := findChangedRange(p.was, p.text)
 		if _, err = h.WriteAt([]byte(p.text[from:to]), p.at+int64(from)); err == nil {
 			r.InPlace++
 		}
@@ -179,9 +179,9 @@ func (p patch) write(h io.WriterAt, r *Report) error {
 	return err
 }
 
-// difference returns the shortest range that contains all differences between two
+// findChangedRange returns the shortest range that contains all differences between two
 // texts of the same length.
-func difference(a, b string) (from, to int) {
+func findChangedRange(a, b string) (from, to int) {
 	to = len(b)
 	for from < to && a[from] == b[from] {
 		from++

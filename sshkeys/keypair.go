@@ -202,9 +202,9 @@ func (d KeyDir) generate(node cluster.NodeID) (ssh.Signer, error) {
 	return ParsePrivate(text)
 }
 
-// makeWay removes a folder at the path of a file or of its temporary file, because
+// removeBlockingFolder removes a folder at the path of a file or of its temporary file, because
 // a file cannot replace it.
-func (d KeyDir) makeWay(name string) error {
+func (d KeyDir) removeBlockingFolder(name string) error {
 	for _, path := range []string{filepath.Join(d.Path, name), atomicfile.TempName(filepath.Join(d.Path, name))} {
 		info, err := os.Lstat(path)
 		if err != nil || !info.IsDir() {
@@ -231,7 +231,7 @@ func (d KeyDir) writePublic(name string, k cluster.SSHKey, node cluster.NodeID, 
 			return nil
 		}
 	}
-	if err := d.makeWay(name); err != nil {
+	if err := d.removeBlockingFolder(name); err != nil {
 		return err
 	}
 	return atomicfile.Write(path, want, atomicfile.Durable(mode))

@@ -71,7 +71,7 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 		}
 		if filepath.Base(h.Path) == privateName {
 			name = nextName
-			if d.holds(nextName, h.Key) {
+			if d.holdsKey(nextName, h.Key) {
 				name = otherName
 			}
 		}
@@ -82,7 +82,7 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 // write stores a key. At no moment is there a public half beside a private one of
 // another key: ssh would offer the public half and then fail to prove it.
 func (d KeyDir) write(name string, private cluster.Secret, key cluster.SSHKey, node cluster.NodeID) error {
-	if err := errors.Join(d.erase(name+".pub"), d.makeWay(name)); err != nil {
+	if err := errors.Join(d.erase(name+".pub"), d.removeBlockingFolder(name)); err != nil {
 		return err
 	}
 	if err := d.step("ssh key is written"); err != nil {
@@ -109,17 +109,16 @@ func (d KeyDir) step(name string) error {
 	return d.Step(name)
 }
 
-// holds reports whether a file holds a private key.
-func (d KeyDir) holds(name string, k cluster.SSHKey) bool {
+// holdsKey reports whether a file holds a private key.
+func (d KeyDir) holdsKey(name string, k cluster.SSHKey) bool {
 	signer, err := d.signerOf(name)
 	return err == nil && k.Equal(KeyOf(signer.PublicKey()))
 }
 
-// secondNames returns the further files that hold a key, besides its first one,
-// with their public halves.
-func (d KeyDir) secondNames(h Held) (names []string) {
+// listOtherNames returns the paths of a key's additional names, and of their public halves.
+func (d KeyDir) listOtherNames(h Held) (names []string) {
 	for _, name := range []string{nextName, otherName} {
-		if name != filepath.Base(h.Path) && d.holds(name, h.Key) {
+		if name != filepath.Base(h.Path) && d.holdsKey(name, h.Key) {
 			names = append(names, name, name+".pub")
 		}
 	}
@@ -141,7 +140,7 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 		if wanted(h) {
 			continue
 		}
-		names := d.secondNames(h) // first: what is left after a crash must not look like the next key
+		names := d.listOtherNames(h) // first: what is left after a crash must not look like the next key
 		if filepath.Base(h.Path) != privateName || len(list) < 2 || !wanted(list[1]) {
 			names = append(names, filepath.Base(h.Path), filepath.Base(h.Path)+".pub")
 		} // else the rename below replaces it
@@ -175,7 +174,7 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 		return err
 	}
 	link := atomicfile.TempName(d.PrivateFile())
-	if err := errors.Join(d.erase(publicName, filepath.Base(link)), d.makeWay(privateName)); err != nil {
+	if err := errors.Join(d.erase(publicName, filepath.Base(link)), d.removeBlockingFolder(privateName)); err != nil {
 		return err
 	}
 	if err := os.Link(h.Path, link); err != nil {

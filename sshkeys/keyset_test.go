@@ -105,13 +105,13 @@ func TestKeysTakeTurns(t *testing.T) {
 		if err != nil || len(list) != 2 || filepath.Base(list[1].Path) != want || !list[1].Key.Equal(key) {
 			t.Fatalf("round %d: %d keys, %v", i, len(list), err)
 		}
-		if i > 0 && !d.holds(map[string]string{nextName: otherName, otherName: nextName}[want], before[0].Key) {
+		if i > 0 && !d.holdsKey(map[string]string{nextName: otherName, otherName: nextName}[want], before[0].Key) {
 			t.Errorf("round %d: the key before is not where a login under way looks for it", i)
 		}
 		if _, remains := d.Keep([]cluster.SSHKey{key}, node); len(remains) > 0 {
 			t.Fatal(remains)
 		}
-		if found, _ := d.Present(); len(found) != 4 || !d.holds(privateName, key) || !d.holds(want, key) {
+		if found, _ := d.Present(); len(found) != 4 || !d.holdsKey(privateName, key) || !d.holdsKey(want, key) {
 			t.Errorf("round %d: left: %q", i, found)
 		}
 	}

@@ -83,7 +83,7 @@ func (c Config) findNamesWithBlanks(a Account) (paths []string) {
 
 // FindAuthorityFile returns the file that TrustedUserCAKeys names, or "".
 func (c Config) FindAuthorityFile() string {
-	if path := c.one("TrustedUserCAKeys"); !slices.Contains([]string{"", "none"}, strings.ToLower(path)) {
+	if path := c.readValue("TrustedUserCAKeys"); !slices.Contains([]string{"", "none"}, strings.ToLower(path)) {
 		return filepath.Join("/", path) // sshd runs in the root folder
 	}
 	return ""

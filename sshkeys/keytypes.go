@@ -14,7 +14,7 @@ import (
 // allowsType reports whether a setting that lists algorithms has one for this type of key.
 // If sshd did not tell the setting, it has all.
 func (c Config) allowsType(setting, keyType string) bool {
-	list := c.one(setting)
+	list := c.readValue(setting)
 	return list == "" || anyGlob(strings.Split(list, ","), algorithmsOf(cluster.SSHKey{Type: keyType}))
 }
 
@@ -26,7 +26,7 @@ func (c Config) OffersHostKey(k cluster.SSHKey) bool {
 // AcceptedKeySpec returns a kind of key that a cluster can use and that sshd accepts. ECDSA
 // comes first, because in FIPS mode sshd may list Ed25519 and still refuse it.
 func (c Config) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
-	least, _ := strconv.Atoi(c.one("RequiredRSASize"))
+	least, _ := strconv.Atoi(c.readValue("RequiredRSASize"))
 	for _, kind := range []struct {
 		keyType string
 		spec    cluster.SSHKeySpec
@@ -54,11 +54,12 @@ func (c Config) JudgePerson(a Account, v Visitor) []string {
 	return list.ListTexts()
 }
 
-// everywhere stands for all addresses: networks for documentation, which no sshd names.
+// everywhere represents logins from arbitrary addresses. It has networks that are reserved for
+// documentation, which no sshd_config is expected to name.
 var everywhere = []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24"), netip.MustParsePrefix("2001:db8::/32")}
 
-// SampleOrigins returns addresses within the networks that stand for all that sshd's
-// configuration distinguishes there. Without networks they stand for all addresses.
+// SampleOrigins returns one address within the networks for each case that sshd's configuration
+// distinguishes. No networks means all addresses.
 func (c Config) SampleOrigins(networks []netip.Prefix) (list []netip.Addr) {
 	named, _ := c.namedNetworks()
 	for _, p := range slices.Concat(networks, everywhere, named) {
@@ -83,7 +84,7 @@ func (c Config) namedNetworks() (list []netip.Prefix, complete bool) {
 			patterns = append(patterns, strings.Split(m.patterns, ",")...)
 		}
 	}
-	for _, user := range slices.Concat(c.all("AllowUsers"), c.all("DenyUsers")) {
+	for _, user := range slices.Concat(c.listWords("AllowUsers"), c.listWords("DenyUsers")) {
 		if _, hosts, ok := strings.Cut(user, "@"); ok {
 			patterns = append(patterns, strings.Split(hosts, ",")...)
 		}

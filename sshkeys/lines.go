@@ -148,16 +148,16 @@ func parseOwn(text string, kind fileKind) (key string, ok bool) {
 	if kind == knownHosts {
 		return parseOwnHost(text)
 	}
-	if isOff(text) {
+	if isDisabled(text) {
 		return "", true
 	}
 	return parseOwnAuthorized(text)
 }
 
-// isOff reports whether a line was disabled in place; the line ends in our comment.
+// isDisabled reports whether a line was disabled in place; the line ends in our comment.
 // After a power failure only part of the mark may be written. If it is too short to be
 // certain, the line must be one of ours with the characters that it covers.
-func isOff(text string) bool {
+func isDisabled(text string) bool {
 	n := 0
 	for n < min(len(text), len(offPrefix)) && text[n] == offPrefix[n] {
 		n++
@@ -171,7 +171,7 @@ func isOff(text string) bool {
 	})
 }
 
-// starts are the first characters of the lines that Rolekey writes, all equally many.
+// starts are the prefixes of the lines that Rolekey writes. All have the same length.
 var starts = []string{`from="`, "expiry", "ssh-ed", "ssh-rs", "ecdsa-", "sk-ssh", "sk-ecd", "verify", "no-tou"}
 
 func parseOwnAuthorized(text string) (key string, ok bool) {

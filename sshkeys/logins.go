@@ -10,12 +10,12 @@ import (
 // DemandsSeveralMethods reports whether a login may need more than one method, such as a key and a
 // password. sshd then logs only the last.
 func (c Config) DemandsSeveralMethods() bool {
-	return strings.Contains(c.one("AuthenticationMethods"), ",")
+	return strings.Contains(c.readValue("AuthenticationMethods"), ",")
 }
 
 // IsQuiet reports whether sshd's LogLevel is too low for it to log who logs in.
 func (c Config) IsQuiet() bool {
-	switch strings.ToLower(c.one("LogLevel")) {
+	switch strings.ToLower(c.readValue("LogLevel")) {
 	case "quiet", "silent", "fatal", "error":
 		return true
 	}
@@ -33,14 +33,14 @@ type Penalties struct {
 // ReadPenalties returns what PerSourcePenalties and PerSourceNetBlockSize say.
 func (c Config) ReadPenalties() Penalties {
 	values := map[string]time.Duration{}
-	for word := range strings.FieldsSeq(c.one("PerSourcePenalties")) {
+	for word := range strings.FieldsSeq(c.readValue("PerSourcePenalties")) {
 		name, seconds, _ := strings.Cut(word, ":")
 		values[name], _ = time.ParseDuration(seconds + "s") // some values are words
 	}
 	if values["authfail"] == 0 {
 		return Penalties{}
 	}
-	text, _, _ := strings.Cut(c.one("PerSourceNetBlockSize"), ":")
+	text, _, _ := strings.Cut(c.readValue("PerSourceNetBlockSize"), ":")
 	bits, _ := strconv.Atoi(text) // then all clients may count as one
 	return Penalties{values["authfail"], values["min"], bits}
 }
@@ -63,6 +63,6 @@ func (c Config) ClassifyAccount(name string, groups []string) string {
 
 // ReadMaxAuthTries returns the number of failures at which sshd ends a connection, or 0 if it did not say.
 func (c Config) ReadMaxAuthTries() int {
-	tries, _ := strconv.Atoi(c.one("MaxAuthTries"))
+	tries, _ := strconv.Atoi(c.readValue("MaxAuthTries"))
 	return tries
 }

@@ -146,7 +146,7 @@ func TestRealConfig(t *testing.T) {
 	} {
 		writeFile(t, n.config(), base+text)
 		l := Login{User: "root", From: from("192.0.2.9/32")[0].Addr(), To: from("192.0.2.5/32")[0].Addr(), Port: 2222}
-		cmd := n.command("-f", n.config(), "-T", "-C", l.spec())
+		cmd := n.command("-f", n.config(), "-T", "-C", l.formatSpec())
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%q: %v: %s", text, err, out)

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// glob matches like the patterns of sshd: * matches any text, ? one character.
-func glob(pattern, text string) bool {
+// matchGlob matches like the patterns of sshd: * matches any text, ? one character.
+func matchGlob(pattern, text string) bool {
 	for ; pattern != ""; pattern, text = pattern[1:], text[1:] {
 		if pattern[0] == '*' {
 			rest := strings.TrimLeft(pattern, "*")
 			for i := range len(text) + 1 {
-				if glob(rest, text[i:]) {
+				if matchGlob(rest, text[i:]) {
 					return true
 				}
 			}
@@ -32,24 +32,24 @@ type caller struct {
 	host string // its name, or the address again
 }
 
-// fits reports whether one element of a list matches, without its exclamation mark.
-func (c caller) fits(pattern string) bool {
+// matchesElement reports whether one element of a list matches, without its exclamation mark.
+func (c caller) matchesElement(pattern string) bool {
 	if p, err := netip.ParsePrefix(pattern); err == nil {
 		return p.Masked().Contains(c.addr)
 	}
 	if a, err := netip.ParseAddr(pattern); err == nil {
 		return a == c.addr
 	}
-	return glob(pattern, c.addr.String()) || glob(strings.ToLower(pattern), strings.ToLower(c.host))
+	return matchGlob(pattern, c.addr.String()) || matchGlob(strings.ToLower(pattern), strings.ToLower(c.host))
 }
 
-// in reports whether a list matches. An element with an exclamation mark excludes
+// matchesList reports whether a list matches. An element with an exclamation mark excludes
 // what it matches.
-func (c caller) in(patterns string) bool {
+func (c caller) matchesList(patterns string) bool {
 	found := false
 	for p := range strings.SplitSeq(patterns, ",") {
 		p, not := strings.CutPrefix(p, "!")
-		if c.fits(p) {
+		if c.matchesElement(p) {
 			if not {
 				return false
 			}
@@ -63,7 +63,7 @@ func (c caller) in(patterns string) bool {
 // user@host.
 func (c caller) isUser(pattern, user string) bool {
 	name, hosts, limited := strings.Cut(pattern, "@")
-	return glob(name, user) && (!limited || c.in(hosts))
+	return matchGlob(name, user) && (!limited || c.matchesList(hosts))
 }
 
 // Alike returns the same text for two logins of one user if no Match line of the
@@ -78,9 +78,9 @@ func (c Config) Alike(l Login) string {
 			p = strings.TrimPrefix(p, "!")
 			switch m.on {
 			case "address", "host":
-				fmt.Fprint(&b, caller{l.From, l.Host}.fits(p), " ")
+				fmt.Fprint(&b, caller{l.From, l.Host}.matchesElement(p), " ")
 			case "localaddress":
-				fmt.Fprint(&b, caller{l.To, l.To.String()}.fits(p), " ")
+				fmt.Fprint(&b, caller{l.To, l.To.String()}.matchesElement(p), " ")
 			case "localport":
 				fmt.Fprint(&b, p == fmt.Sprint(l.Port), " ")
 			}
@@ -92,6 +92,6 @@ func (c Config) Alike(l Login) string {
 // anyGlob reports whether one of the patterns matches one of the texts.
 func anyGlob(patterns, texts []string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
-		return slices.ContainsFunc(texts, func(t string) bool { return glob(p, t) })
+		return slices.ContainsFunc(texts, func(t string) bool { return matchGlob(p, t) })
 	})
 }

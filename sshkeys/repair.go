@@ -17,14 +17,14 @@ import (
 // folders below home, and only reports home and folders elsewhere. It also reports
 // what it could not repair, and goes on. It changes nothing in another account's folder.
 func (f File) repair(r *Report, old *state) {
-	dirs, below := f.folders()
-	isForeign := slices.ContainsFunc(f.others(), f.belongsToOther)
+	dirs, below := f.listFolders()
+	isForeign := slices.ContainsFunc(f.listUnrepairableFolders(), f.belongsToOther)
 	if below && !isForeign {
 		for _, dir := range dirs {
 			f.repairOne(r, dir, 0o700, unix.O_DIRECTORY)
 		}
 	}
-	for _, dir := range f.others() {
+	for _, dir := range f.listUnrepairableFolders() {
 		f.inspect(r, dir)
 	}
 	if old.info == nil || isForeign {
@@ -32,7 +32,7 @@ func (f File) repair(r *Report, old *state) {
 	}
 	f.repairOne(r, f.Path, 0o600, unix.O_NONBLOCK)
 	// The next write uses this owner and mode.
-	if info, err := f.on().Lstat(f.Path); err == nil {
+	if info, err := f.chooseFS().Lstat(f.Path); err == nil {
 		old.info = info
 	}
 }
@@ -47,10 +47,10 @@ func (f File) belongsToOther(path string) bool {
 	return uid != 0 && uid != f.Account.UID
 }
 
-// others returns the folders that StrictModes checks and that repair must not
+// listUnrepairableFolders returns the folders that StrictModes checks and that repair must not
 // change: home, or all folders up to the root for a file elsewhere.
-func (f File) others() []string {
-	if _, below := f.folders(); below {
+func (f File) listUnrepairableFolders() []string {
+	if _, below := f.listFolders(); below {
 		return []string{f.Account.Home}
 	}
 	var list []string
@@ -68,13 +68,13 @@ func (f File) Fit() error {
 	if _, err := f.read(); err != nil {
 		return err
 	}
-	if _, below := f.folders(); !below {
+	if _, below := f.listFolders(); !below {
 		if _, err := os.Stat(filepath.Dir(f.Path)); err != nil {
 			return fmt.Errorf("check directory: %w", err)
 		}
 	}
 	var r Report
-	for _, dir := range f.others() {
+	for _, dir := range f.listUnrepairableFolders() {
 		f.inspect(&r, dir)
 	}
 	if len(r.Unsafe) > 0 {
@@ -95,8 +95,8 @@ func (f File) Holds(b Block) bool {
 	return err != nil || r.Changed
 }
 
-// complaint returns why StrictModes refuses info, or "".
-func (f File) complaint(info fs.FileInfo) string {
+// checkStrictModes returns why StrictModes refuses info, or "".
+func (f File) checkStrictModes(info fs.FileInfo) string {
 	uid, _ := owner(info)
 	switch {
 	case f.Lax:
@@ -113,13 +113,13 @@ func (f File) inspect(r *Report, path string) {
 	if err != nil {
 		return // missing: the write that follows says so better
 	}
-	if c := f.complaint(info); c != "" {
+	if c := f.checkStrictModes(info); c != "" {
 		r.Unsafe = append(r.Unsafe, path+": "+c)
 	}
 }
 
 func (f File) repairOne(r *Report, path string, mode os.FileMode, flag int) {
-	h, err := f.on().OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|flag, 0)
+	h, err := f.chooseFS().OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|flag, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -132,7 +132,7 @@ func (f File) repairOne(r *Report, path string, mode os.FileMode, flag int) {
 		r.Unsafe = append(r.Unsafe, fmt.Sprintf("%s: %v", path, err))
 		return
 	}
-	c := f.complaint(info)
+	c := f.checkStrictModes(info)
 	if c == "" {
 		return
 	}

@@ -55,7 +55,7 @@ type ClientConfig struct {
 // Invalid hosts are left out, and the error names them; the returned text is valid even
 // so. If the syntax of ssh cannot express a path, there is no text.
 func (c ClientConfig) Render(hosts []Host) ([]byte, error) {
-	common, err := c.common()
+	common, err := c.renderCommon()
 	if err != nil {
 		return nil, fmt.Errorf("make ssh configuration: %w", err)
 	}
@@ -74,7 +74,7 @@ func (c ClientConfig) Render(hosts []Host) ([]byte, error) {
 		if label, ok := short[h.Name]; ok {
 			names = append(names, label)
 		}
-		c.stanza(&out, h, names, common)
+		c.writeStanza(&out, h, names, common)
 	}
 	return out.Bytes(), errors.Join(errs...)
 }
@@ -96,7 +96,7 @@ func ShortNames(hosts []Host) map[cluster.Name]string {
 	return short
 }
 
-func (c ClientConfig) stanza(out *bytes.Buffer, h Host, names []string, common string) {
+func (c ClientConfig) writeStanza(out *bytes.Buffer, h Host, names []string, common string) {
 	local := orRoot(c.LocalUser)
 	fmt.Fprintf(out, "\nMatch localuser %s host %s\n\tHostName %s\n", local, strings.Join(names, ","), h.Addresses[0])
 	bound := map[netip.Addr][]string{} // the names and addresses by where ssh comes from
@@ -135,8 +135,8 @@ func (c ClientConfig) bind(to netip.Addr) netip.Addr {
 	return c.Bind(to)
 }
 
-// common returns the part that is the same for every host.
-func (c ClientConfig) common() (string, error) {
+// renderCommon returns the part that is the same for every host.
+func (c ClientConfig) renderCommon() (string, error) {
 	for _, name := range []string{orRoot(c.LocalUser), orRoot(c.User)} {
 		if !userName().MatchString(name) {
 			return "", fmt.Errorf("user name %.40q: want letters, digits, dots, hyphens and underscores", name)

@@ -71,7 +71,7 @@ func ParseConfig(sshdT string) Config {
 	c := Config{Source: parseKeySource(sshdT), values: map[string][]string{}}
 	for text := range strings.Lines(sshdT) {
 		key, value, _ := strings.Cut(strings.TrimSpace(text), " ")
-		key = keyword(key)
+		key = normalizeKeyword(key)
 		c.values[key] = append(c.values[key], value)
 		switch key {
 		case "authorizedkeysfile":

@@ -62,7 +62,7 @@ func (c *Config) readArgs(args []string, matched map[string][]string) {
 		} else if args[i] != "-p" {
 			continue
 		}
-		if key = keyword(key); matched[key] == nil {
+		if key = normalizeKeyword(key); matched[key] == nil {
 			c.from.lines[key] = append([]string{onCommandLine}, c.from.lines[key]...)
 		}
 	}

@@ -50,7 +50,7 @@ func (c *Config) readLog(log string, args []string) {
 		} else if m := logMatch().FindStringSubmatch(line); m != nil {
 			s.addCriteria(m[1])
 		} else if m := logSetting().FindStringSubmatch(line); m != nil {
-			key, at := keyword(m[2]), m[1]
+			key, at := normalizeKeyword(m[2]), m[1]
 			if number, ok := strings.CutPrefix(at, reprocessed); ok && len(s.files) > 0 {
 				at = s.files[0] + number
 			}
@@ -91,8 +91,8 @@ func (s *sources) addCriteria(line string) {
 	}
 }
 
-// keyword returns the current name of a setting, in lower case.
-func keyword(name string) string {
+// normalizeKeyword returns the current name of a setting, in lower case.
+func normalizeKeyword(name string) string {
 	name = strings.ToLower(name)
 	if today, ok := renamed[name]; ok {
 		return today
@@ -114,7 +114,7 @@ var cumulative = []string{"allowusers", "denyusers", "allowgroups", "denygroups"
 // example "/etc/ssh/sshd_config:12". It returns "" if that is unknown, or if
 // nothing is configured.
 func (c Config) At(name string) string {
-	key := keyword(name)
+	key := normalizeKeyword(name)
 	at := c.from.lines[key]
 	if len(at) > 1 && !slices.Contains(cumulative, key) {
 		at = at[:1]

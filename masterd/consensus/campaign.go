@@ -91,7 +91,7 @@ func (n *Node) yieldLeadership(ctx context.Context, v *raft.RequestVoteRequest) 
 
 // isHandoverRequest reports whether a vote request asks this leader to hand over. Two other kinds have
 // the same mark: that of the successor during a transfer, and a late one from an election that is over.
-// The latter must change nothing, because mayElect admits it without applying any rule.
+// The latter must change nothing, because checkVoteRequest admits it without applying any rule.
 func (n *Node) isHandoverRequest(v *raft.RequestVoteRequest) bool {
 	isSuccessor := *n.transferTarget.Load() == Office{v.Term - 1, raft.ServerID(v.ID)}
 	return v.LeadershipTransfer && n.Leads() && v.Term > n.Term() && !isSuccessor
@@ -100,7 +100,7 @@ func (n *Node) isHandoverRequest(v *raft.RequestVoteRequest) bool {
 // Transfer hands leadership to a server. The caller must have seen it store an entry; see isTransferHung.
 func (n *Node) Transfer(ctx context.Context, to raft.ServerID) error {
 	n.handing.Add(1)
-	return noQuorum("transfer leadership", n.awaitFuture(ctx, n.beginTransfer(to)))
+	return addErrorCode("transfer leadership", n.awaitFuture(ctx, n.beginTransfer(to)))
 }
 
 // Resign hands leadership to a voter that stores entries. It chooses at random, so that two voters which

@@ -12,10 +12,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// What is committed never changes. Raft relies on it that no server without all committed
-// entries is elected, and so it lets every leader replace entries. But a voter can lie about
-// its log, and win. So each message of a leader is compared with what this node knows to be
-// committed. If they differ, this node refuses all messages of that server for a while.
+// A committed entry must never change. Raft assumes that every elected server has all committed
+// entries, so it lets any leader replace entries. But a hostile voter can lie about its log, and
+// win. So each message of a leader is compared with what this node knows to be committed. If they
+// differ, this node refuses all messages of that server for a while.
 
 // keyCommitted is the key for the index up to which the log is committed. Raft itself
 // forgets it when it ends. It is written about once a second, so kill -9 or a power failure can
@@ -32,9 +32,9 @@ var errContradicts = errors.New("it contradicts what this voter has committed")
 // findCommitIndex returns the index up to which the log is known to be committed.
 func (n *Node) findCommitIndex() uint64 { return max(n.raft.CommitIndex(), n.floor) }
 
-// upTo returns the index of the entry after floor that yields the map with this hash, or floor if
+// findIndexOfMap returns the index of the entry after floor that yields the map with this hash, or floor if
 // there is none.
-func (h *history) upTo(held cluster.Digest, floor uint64) uint64 {
+func (h *history) findIndexOfMap(held cluster.Digest, floor uint64) uint64 {
 	for i := h.start.Index; i > floor; i-- {
 		var l raft.Log
 		if h.logs.GetLog(i, &l) != nil {
@@ -59,7 +59,7 @@ func (n *Node) findNewestSnapshot() (*raft.SnapshotMeta, error) {
 	return metas[0], nil
 }
 
-// checkTrusted refuses everything from who would have changed what is committed lately.
+// checkTrusted refuses a server that has recently tried to change a committed entry.
 func (n *Node) checkTrusted(from raft.ServerID) error {
 	if n.liars.isPaused(from, time.Now()) {
 		return cluster.Errorf(cluster.CodeConflict, "refused for a while: this server's log contradicted what this voter has committed")

@@ -55,9 +55,9 @@ func (n *Node) Disk() string {
 	return ""
 }
 
-// mayRaise refuses a message with a higher term while the disk accepts no writes.
+// checkTermStorable refuses a message with a higher term while the disk accepts no writes.
 // Otherwise raft would wait for the disk, and block all later messages.
-func (n *Node) mayRaise(ctx context.Context, term uint64) error {
+func (n *Node) checkTermStorable(ctx context.Context, term uint64) error {
 	if term <= n.Term() || n.Disk() == "" {
 		return nil
 	}

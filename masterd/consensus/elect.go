@@ -29,11 +29,12 @@ func (n *Node) setPauses(election time.Duration) {
 // voter can prevent the master's election while another voter is down.
 const masterWait = 300
 
-// TookOffice tells that a server has become master.
+// TookOffice records that a server has become master, which ends the limits on its elections.
 func (n *Node) TookOffice(id raft.ServerID) { n.claims.resetPause(id) }
 
-// handsOver notes to whom this leader hands over. The other voters ask for that.
-func (n *Node) handsOver(to raft.ServerID) { n.transferTarget.Store(&Office{n.Term(), to}) }
+// setTransferTarget records the target of this leader's transfer. The other voters ask for it before they
+// vote.
+func (n *Node) setTransferTarget(to raft.ServerID) { n.transferTarget.Store(&Office{n.Term(), to}) }
 
 // ballot describes a request for a vote.
 type ballot struct {
@@ -46,8 +47,8 @@ type ballot struct {
 // isTransferTarget reports whether a leader in this stance hands over to the server that asks.
 func (b ballot) isTransferTarget(target Office) bool { return target == Office{b.term - 1, b.from} }
 
-// mayElect refuses a vote request that this node does not pass to raft.
-func (n *Node) mayElect(ctx context.Context, b ballot) error {
+// checkVoteRequest refuses a vote request that this node does not pass to raft.
+func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 	rules, leader := n.readRules(), n.Leader()
 	switch {
 	case !rules.Majority, b.term < n.Term(), b.from == leader, b.isTransferTarget(*n.transferTarget.Load()):

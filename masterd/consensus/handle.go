@@ -43,7 +43,7 @@ func (n *Node) admitMessage(ctx context.Context, m *Message) error {
 	if err != nil {
 		return err
 	}
-	if err := n.mayRaise(ctx, termOf(m)); err != nil {
+	if err := n.checkTermStorable(ctx, termOf(m)); err != nil {
 		return cluster.Errorf(cluster.CodeUnavailable, "%s: %v", m.name, err)
 	}
 	return nil
@@ -62,12 +62,12 @@ func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 		}
 		return n.distrustIfContradicting(m.from, n.checkSnapshot(c, m.snapshot))
 	case *raft.RequestVoteRequest:
-		return n.mayElect(ctx, ballot{m.from, c.Term, c.LeadershipTransfer, true})
+		return n.checkVoteRequest(ctx, ballot{m.from, c.Term, c.LeadershipTransfer, true})
 	case *raft.RequestPreVoteRequest:
 		if n.isStoringOwnVote() {
 			return cluster.Errorf(cluster.CodeUnavailable, "%s: this voter is about to ask for the votes itself", m.name)
 		}
-		return n.mayElect(ctx, ballot{m.from, c.Term, false, false})
+		return n.checkVoteRequest(ctx, ballot{m.from, c.Term, false, false})
 	case *raft.TimeoutNowRequest:
 		if n.readRules().Majority && n.Leader() != m.from {
 			return cluster.Errorf(cluster.CodeConflict, "%s: only the leader that this voter follows hands over", m.name)

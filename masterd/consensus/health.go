@@ -93,7 +93,7 @@ const minRoom = 1 << 20
 // Problem returns why the file cannot be written, or soon will not be, or "".
 func (s *Store) Problem() string {
 	err := s.health.checkWrites()
-	if room, ok := roomAt(s.path); err == nil && ok && room < minRoom {
+	if room, ok := measureFreeSpace(s.path); err == nil && ok && room < minRoom {
 		err = fmt.Errorf("%w: %d KiB are free", syscall.ENOSPC, room>>10)
 	} else if err == nil {
 		return ""
@@ -105,9 +105,9 @@ func (s *Store) Problem() string {
 	return fmt.Sprintf("%s: %v", s.path, err)
 }
 
-// roomAt returns how many bytes this process can still write to the file system of a
+// measureFreeSpace returns how many bytes this process can still write to the file system of a
 // file.
-func roomAt(path string) (bytes uint64, ok bool) {
+func measureFreeSpace(path string) (bytes uint64, ok bool) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil || st.Blocks == 0 {
 		return 0, false

@@ -13,8 +13,8 @@ type Office struct {
 	Leader raft.ServerID
 }
 
-// Rules say whom this node follows and elects. A cluster has them as soon as all nodes know
-// them.
+// Rules restrict which servers this node follows and elects. They apply from the feature level at
+// which all nodes implement them.
 type Rules struct {
 	Majority bool // it follows only a leader that a majority of the voters supports
 	Master   bool // while the master is there, it elects another server only if the master hands over

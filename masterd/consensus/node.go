@@ -65,6 +65,13 @@ type Config struct {
 }
 
 // Node is the raft server of this candidate. All methods may be called concurrently.
+//
+// Raft assumes that all servers are honest, but root on one voter may be hostile. So Node checks
+// each message before raft sees it (handle.go): a leader needs the support of a majority
+// (support.go), committed entries cannot be replaced (committed.go), and no voter can use up the
+// terms (terms.go) or force elections without pause (elect.go).
+//
+// A leader that cannot commit must not stay, because nothing could be revoked (watchdog.go).
 type Node struct {
 	cfg       Config
 	raft      *raft.Raft
@@ -119,7 +126,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.votes.stored = n.adjustTimeouts
 	n.transport.allowance, n.transport.keepsTerm = n.allowForWrites, n.keepsTerm
 	n.setPauses(cfg.Timing.Election)
-	n.transport.hooks, n.transport.terms.refused, n.transport.checkHigherTerm, n.transport.handing = cfg.Hooks, cfg.Hooks.TermRefused, n.checkHigherTerm, n.handsOver
+	n.transport.hooks, n.transport.terms.refused, n.transport.checkHigherTerm, n.transport.handing = cfg.Hooks, cfg.Hooks.TermRefused, n.checkHigherTerm, n.setTransferTarget
 	logs, err := raft.NewLogCache(logCache, cfg.Logs)
 	if err != nil {
 		stop()
@@ -129,7 +136,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if done, err := cfg.Stable.GetUint64(keyCommitted); err == nil { // the error is "not found"
 		n.floor = min(done, n.history.start.Index)
 	}
-	n.floor = n.history.upTo(cfg.Held, n.floor)
+	n.floor = n.history.findIndexOfMap(cfg.Held, n.floor)
 	n.kept.Store(n.floor)
 	started, err := n.startRaft(ctx, logs)
 	if err != nil {
@@ -145,7 +152,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// startRaft starts raft. If ctx ends before, raft goes on without its disk, so it must send nothing.
+// startRaft starts raft. If ctx ends first, raft continues without having stored its term, so it
+// must not send any message.
 func (n *Node) startRaft(ctx context.Context, logs raft.LogStore) (*raft.Raft, error) {
 	started := context.AfterFunc(ctx, func() {
 		_ = n.transport.Close() // only cancels
@@ -265,7 +273,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 		share = 1
 	}
 	if err := n.acquireSlot(ctx, share); err != nil {
-		return state.Result{}, noQuorum("commit "+kind, err)
+		return state.Result{}, addErrorCode("commit "+kind, err)
 	}
 	defer n.proposing.Release(share)
 	data, err := n.encodeCommand(kind, body, meta)
@@ -274,7 +282,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 	}
 	f := n.raft.Apply(data, n.findEnqueueLimit())
 	if err := n.awaitFuture(ctx, f); err != nil {
-		return state.Result{}, noQuorum("commit "+kind, err)
+		return state.Result{}, addErrorCode("commit "+kind, err)
 	}
 	result, ok := f.Response().(state.Result)
 	if !ok {
@@ -290,7 +298,7 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 // command, and while this node closes.
 func (n *Node) encodeCommand(kind string, body any, meta state.Meta) ([]byte, error) {
 	if n.closing.Load() {
-		return nil, noQuorum("commit "+kind, raft.ErrRaftShutdown)
+		return nil, addErrorCode("commit "+kind, raft.ErrRaftShutdown)
 	}
 	cmd, err := state.Propose(n.State(), kind, body, meta)
 	if err != nil {
@@ -306,7 +314,7 @@ func (n *Node) encodeCommand(kind string, body any, meta state.Meta) ([]byte, er
 // Barrier returns when this node has applied every committed entry. It also tells the
 // followers at once which entries are committed.
 func (n *Node) Barrier(ctx context.Context) error {
-	return noQuorum("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.findEnqueueLimit())))
+	return addErrorCode("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.findEnqueueLimit())))
 }
 
 // Kick adds an empty entry to the log, with which the followers learn of the newest commit.
@@ -315,5 +323,5 @@ func (n *Node) Kick() { n.raft.Barrier(n.findEnqueueLimit()) }
 
 // VerifyLeader asks a majority whether this node still leads.
 func (n *Node) VerifyLeader(ctx context.Context) error {
-	return noQuorum("verify leadership", n.awaitFuture(ctx, n.raft.VerifyLeader()))
+	return addErrorCode("verify leadership", n.awaitFuture(ctx, n.raft.VerifyLeader()))
 }

@@ -89,7 +89,7 @@ func listStaleRecords(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]b
 // resealRecords seals records with the active key.
 func (s *Store) resealRecords(b *bolt.Bucket, name []byte, keys [][]byte) error {
 	for _, key := range keys {
-		purpose, index, err := sealedFor(name, key)
+		purpose, index, err := findSealContext(name, key)
 		if err != nil {
 			return err
 		}
@@ -104,8 +104,8 @@ func (s *Store) resealRecords(b *bolt.Bucket, name []byte, keys [][]byte) error 
 	return nil
 }
 
-// sealedFor returns the purpose and the index of a record in raft.db.
-func sealedFor(bucket, key []byte) (purpose string, index uint64, err error) {
+// findSealContext returns the purpose and the index of a record in raft.db.
+func findSealContext(bucket, key []byte) (purpose string, index uint64, err error) {
 	if bytes.Equal(bucket, bucketStable) {
 		return purposeStable + string(key), 0, nil
 	}
@@ -126,7 +126,7 @@ func (s *Snapshots) resealNewest(key seal.KeyID) error {
 		return err
 	}
 	for i, n := range names {
-		keep, err := s.sealedWith(n.formatID(), key)
+		keep, err := s.isSealedWith(n.formatID(), key)
 		if keep {
 			continue
 		}
@@ -150,8 +150,8 @@ func (s *Snapshots) isRemoved(n snapshotName) bool {
 	return err == nil && len(names) > 0 && !slices.Contains(names, n)
 }
 
-// sealedWith reports whether a snapshot and its metadata are sealed with the key.
-func (s *Snapshots) sealedWith(id string, key seal.KeyID) (bool, error) {
+// isSealedWith reports whether a snapshot and its metadata are sealed with the key.
+func (s *Snapshots) isSealedWith(id string, key seal.KeyID) (bool, error) {
 	f, err := os.Open(s.buildPath(id))
 	if err != nil {
 		return false, err

@@ -35,20 +35,20 @@ func (n *Node) CaughtUp(id raft.ServerID) bool {
 // AddNonvoter adds a server that receives the log but has no vote.
 func (n *Node) AddNonvoter(ctx context.Context, id raft.ServerID) error {
 	n.transport.dropConfirmations(id)
-	return noQuorum("add raft non-voter", n.awaitFuture(ctx, n.raft.AddNonvoter(id, raft.ServerAddress(id), 0, n.findEnqueueLimit())))
+	return addErrorCode("add raft non-voter", n.awaitFuture(ctx, n.raft.AddNonvoter(id, raft.ServerAddress(id), 0, n.findEnqueueLimit())))
 }
 
 // AddVoter gives a server a vote at once. The server must have caught up.
 func (n *Node) AddVoter(ctx context.Context, id raft.ServerID) error {
-	return noQuorum("add raft voter", n.awaitFuture(ctx, n.raft.AddVoter(id, raft.ServerAddress(id), 0, n.findEnqueueLimit())))
+	return addErrorCode("add raft voter", n.awaitFuture(ctx, n.raft.AddVoter(id, raft.ServerAddress(id), 0, n.findEnqueueLimit())))
 }
 
 // DemoteVoter removes the vote of a server.
 func (n *Node) DemoteVoter(ctx context.Context, id raft.ServerID) error {
-	return noQuorum("demote raft voter", n.awaitFuture(ctx, n.raft.DemoteVoter(id, 0, n.findEnqueueLimit())))
+	return addErrorCode("demote raft voter", n.awaitFuture(ctx, n.raft.DemoteVoter(id, 0, n.findEnqueueLimit())))
 }
 
 // RemoveServer removes a server from raft's configuration.
 func (n *Node) RemoveServer(ctx context.Context, id raft.ServerID) error {
-	return noQuorum("remove raft server", n.awaitFuture(ctx, n.raft.RemoveServer(id, 0, n.findEnqueueLimit())))
+	return addErrorCode("remove raft server", n.awaitFuture(ctx, n.raft.RemoveServer(id, 0, n.findEnqueueLimit())))
 }

@@ -309,7 +309,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 func (s *Store) DeleteRange(first, last uint64) error {
 	err := s.runUpdate(func(tx *bolt.Tx) error {
 		b := tx.Bucket(bucketLog)
-		keys, err := keysIn(b, first, last)
+		keys, err := listIndexes(b, first, last)
 		if err != nil {
 			return err
 		}
@@ -326,8 +326,8 @@ func (s *Store) DeleteRange(first, last uint64) error {
 	return nil
 }
 
-// keysIn returns the indexes first, because a deletion moves the cursor.
-func keysIn(b *bolt.Bucket, first, last uint64) (indexes []uint64, err error) {
+// listIndexes returns the indexes first, because a deletion moves the cursor.
+func listIndexes(b *bolt.Bucket, first, last uint64) (indexes []uint64, err error) {
 	c := b.Cursor()
 	for key, _ := c.Seek(indexKey(first)); key != nil; key, _ = c.Next() {
 		index, err := parseIndex(key)

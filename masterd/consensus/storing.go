@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrNotStored is why a voter that answers is not counted on.
+// ErrNotStored says that a voter answers, but does not store entries, so that it cannot be part of
+// a majority.
 var ErrNotStored = errors.New("it cannot store raft's log")
 
 // noteStored records whether a server has stored the last entries that it was sent.

@@ -55,7 +55,7 @@ func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
 		return nil // raft answers to an old term with its own
 	}
 	if n.readRules().Majority && (o.Term != n.Term() || n.Leader() != o.Leader) && o != n.before {
-		if err := n.majorityFor(ctx, o); err != nil {
+		if err := n.checkMajority(ctx, o); err != nil {
 			return err
 		}
 	}
@@ -66,8 +66,8 @@ func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
 	return nil
 }
 
-// majorityFor returns an error if no majority supports a leader.
-func (n *Node) majorityFor(ctx context.Context, o Office) error {
+// checkMajority returns an error if no majority supports a leader.
+func (n *Node) checkMajority(ctx context.Context, o Office) error {
 	groups, by := n.listVoterGroups(), map[raft.ServerID]bool{o.Leader: true}
 	by[n.cfg.ID] = *n.votes.last.Load() == o
 	if !hasMajority(groups, by) && !n.askSupport(ctx, o, groups, by) {
@@ -79,8 +79,8 @@ func (n *Node) majorityFor(ctx context.Context, o Office) error {
 // keyFollowed is the key of the newest leader that this node followed without having voted for it.
 const keyFollowed = "Followed"
 
-// storeLeader stores whom this node follows. After a restart the voters that could tell may be away, and
-// the leader would lose its leadership for that.
+// storeLeader stores which leader this node follows. After a restart, the voters that could confirm
+// that leader may be down. This node would then refuse it, and it would lose its majority.
 func (n *Node) storeLeader(o Office) {
 	text, err := json.Marshal(o)
 	if err == nil {

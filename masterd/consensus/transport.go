@@ -49,7 +49,8 @@ type Hooks struct {
 	Contradicted func(id raft.ServerID, why error)
 	// Map returns version and hash of the newest map that the voters have signed.
 	Map func() (cluster.Version, cluster.Digest)
-	// Rules returns whom this node follows and elects; nil: whom raft believes.
+	// Rules returns which servers this node follows and elects. If it is nil, only raft's own rules
+	// apply.
 	Rules func() Rules
 	// Voters and Master are those of the map.
 	Voters func() []raft.ServerID

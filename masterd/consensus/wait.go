@@ -52,8 +52,8 @@ func (n *Node) newLaggingError() error {
 	return cluster.Errorf(cluster.CodeNoQuorum, "no majority of the voters has stored the entry within %s: %s", patience*n.findEnqueueLimit(), why)
 }
 
-// noQuorum adds error codes to raft's errors, so that callers can react to them.
-func noQuorum(what string, err error) error {
+// addErrorCode adds error codes to raft's errors, so that callers can react to them.
+func addErrorCode(what string, err error) error {
 	switch {
 	case err == nil:
 		return nil

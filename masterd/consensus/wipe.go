@@ -24,7 +24,7 @@ func (s *Store) wipeFreePages(ctx context.Context) error {
 		err := s.runUpdate(func(tx *bolt.Tx) error {
 			if done == 0 {
 				var err error
-				if free, err = freePages(tx); err != nil {
+				if free, err = countFreePages(tx); err != nil {
 					return err
 				}
 			}
@@ -37,8 +37,8 @@ func (s *Store) wipeFreePages(ctx context.Context) error {
 	return s.runUpdate(func(tx *bolt.Tx) error { return tx.DeleteBucket(bucketWipe) })
 }
 
-// freePages counts the free pages. Only a write transaction may do that.
-func freePages(tx *bolt.Tx) (n int, err error) {
+// countFreePages counts the free pages. Only a write transaction may do that.
+func countFreePages(tx *bolt.Tx) (n int, err error) {
 	for id := 0; ; id++ {
 		page, err := tx.Page(id)
 		if page == nil || err != nil {

@@ -55,6 +55,11 @@ type Config struct {
 }
 
 // Signer signs for one voter. Its methods may be called concurrently.
+//
+// Nodes accept whatever a majority of the voters has signed, so a signer does not trust the
+// master's request. It takes the map from its own log, and checks the time against its own clock.
+// Any two majorities share a voter, so there is only one map of each version as long as no signer
+// signs two.
 type Signer struct {
 	cfg Config
 
@@ -82,7 +87,7 @@ func (s *Signer) Newest() cluster.Version { return *s.newest.Load() }
 // replaced it returns two signatures of a map. The first one is made with the key
 // that the map lists.
 func (s *Signer) Sign(ctx context.Context, peer cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
-	if err := s.fromLeader(peer, req.Term); err != nil {
+	if err := s.checkLeader(peer, req.Term); err != nil {
 		return nil, err
 	}
 	keys := s.cfg.Keys()
@@ -99,13 +104,13 @@ func (s *Signer) Sign(ctx context.Context, peer cluster.NodeID, req rpc.SignRequ
 	}
 }
 
-// evicted reports whether local root has evicted a node.
-func (s *Signer) evicted(id cluster.NodeID) bool { return s.cfg.Evicted != nil && s.cfg.Evicted(id) }
+// isEvicted reports whether local root has evicted a node.
+func (s *Signer) isEvicted(id cluster.NodeID) bool { return s.cfg.Evicted != nil && s.cfg.Evicted(id) }
 
-// fromLeader refuses everybody but the leader of the current term, and it too if
-// it is evicted.
-func (s *Signer) fromLeader(peer cluster.NodeID, term uint64) error {
-	if s.evicted(peer) {
+// checkLeader refuses every caller except the leader of the current term. It also refuses a leader
+// that local root has evicted.
+func (s *Signer) checkLeader(peer cluster.NodeID, term uint64) error {
+	if s.isEvicted(peer) {
 		return cluster.Errorf(cluster.CodeEvicted, "root on this voter has evicted the leader; nothing is signed for it")
 	}
 	leader, _, err := consensus.ParseServerID(s.cfg.Raft.Leader())
@@ -118,13 +123,13 @@ func (s *Signer) fromLeader(peer cluster.NodeID, term uint64) error {
 func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	if newest := s.Newest(); newest.Newer(req.Version) {
 		// After a restart the log first has to reach what was signed before.
-		if _, err := s.entry(ctx, newest); err != nil {
+		if _, err := s.awaitEntry(ctx, newest); err != nil {
 			return nil, err
 		}
 	}
-	entry, err := s.entry(ctx, req.Version)
+	entry, err := s.awaitEntry(ctx, req.Version)
 	if err == nil {
-		err = s.fromLeader(leader, req.Term) // the leader may have changed during the wait
+		err = s.checkLeader(leader, req.Term) // the leader may have changed during the wait
 	}
 	if err != nil {
 		return nil, err
@@ -133,24 +138,24 @@ func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader 
 		return nil, cluster.Errorf(cluster.CodeMapFork, "this voter's log yields another map %s: %s, not %s", req.Version, entry.Hash.Short(), req.Hash.Short())
 	}
 	if st := s.cfg.Raft.State(); st.FeatureLevel >= state.LevelLeaders && st.Replaced(entry) {
-		// When its time comes, it would make nodes trust what is out of date.
+		// A beacon with a future time could be replayed then, and would make an outdated map fresh.
 		return nil, cluster.Errorf(cluster.CodeMapOlder, "a wrong clock dated map %s, and a later one has replaced it", entry.Version)
 	}
 	m, err := candmap.DecodeMap(entry.Payload)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.timely(m, entry, leader); err != nil {
+	if err := s.checkTimeAndMaster(m, entry, leader); err != nil {
 		return nil, err
 	}
-	if err := s.remember(entry); err != nil {
+	if err := s.recordSigning(entry); err != nil {
 		return nil, err
 	}
-	return signWith(s.ordered(keys, m), candmap.TypeOfMap(entry.Payload), entry.Payload)
+	return signWith(s.orderKeys(keys, m), candmap.TypeOfMap(entry.Payload), entry.Payload)
 }
 
-// ordered returns the keys with the one first that the map lists for this node.
-func (s *Signer) ordered(keys []ed25519.PrivateKey, m *candmap.Map) []ed25519.PrivateKey {
+// orderKeys returns the keys with the one first that the map lists for this node.
+func (s *Signer) orderKeys(keys []ed25519.PrivateKey, m *candmap.Map) []ed25519.PrivateKey {
 	for _, c := range m.Candidates {
 		for i, k := range keys {
 			if c.UUID == s.cfg.Self && bytes.Equal(candmap.PublicHalf(k), c.Signing) {
@@ -172,8 +177,8 @@ func signWith(keys []ed25519.PrivateKey, payloadType string, payload []byte) (si
 	return sigs, nil
 }
 
-// entry waits until this node's own log yields the version.
-func (s *Signer) entry(ctx context.Context, v cluster.Version) (state.ChainEntry, error) {
+// awaitEntry waits until this node's own log yields the version.
+func (s *Signer) awaitEntry(ctx context.Context, v cluster.Version) (state.ChainEntry, error) {
 	ctx, cancel := context.WithTimeout(ctx, signWait)
 	defer cancel()
 	for {
@@ -193,11 +198,11 @@ func (s *Signer) entry(ctx context.Context, v cluster.Version) (state.ChainEntry
 	}
 }
 
-// timely checks the time and the master of a map. For a map that an earlier leader
+// checkTimeAndMaster checks the time and the master of a map. For a map that an earlier leader
 // committed but could not publish, it checks only that the time is not in the future.
 // Such a map must be signed, because no later one can be published before it. It does no
 // harm, even if its master is gone or evicted, because it is too old to be trusted.
-func (s *Signer) timely(m *candmap.Map, e state.ChainEntry, leader cluster.NodeID) error {
+func (s *Signer) checkTimeAndMaster(m *candmap.Map, e state.ChainEntry, leader cluster.NodeID) error {
 	now := s.cfg.Now()
 	if m.Issued.After(now.Add(clocks.FindAllowance(s.cfg.Raft.State().FeatureLevel, m.Lease()))) {
 		return cluster.Errorf(cluster.CodeBadFormat, "map %s is issued %s in this voter's future: compare the clocks", m.At(), m.Issued.Sub(now).Round(time.Millisecond))
@@ -214,10 +219,10 @@ func (s *Signer) timely(m *candmap.Map, e state.ChainEntry, leader cluster.NodeI
 	return nil
 }
 
-// remember writes down what is about to be signed. It refuses a map if this voter
+// recordSigning writes down what is about to be signed. It refuses a map if this voter
 // has signed a different one with the same version, or if the newest map that it
 // signed is not in the same log.
-func (s *Signer) remember(e state.ChainEntry) error {
+func (s *Signer) recordSigning(e state.ChainEntry) error {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
 	newest, ok := s.cfg.Raft.State().Entry(s.last.Version)
@@ -257,8 +262,8 @@ func (s *Signer) signBeacon(keys []ed25519.PrivateKey, req rpc.SignRequest) ([]c
 	if age < -clocks.FindAllowance(st.FeatureLevel, m.Lease()) || age > clocks.FindMaxAge(st.FeatureLevel, m.Lease()) {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "the beacon's time is %s from this voter's clock: compare the clocks", age.Round(time.Millisecond))
 	}
-	if s.evicted(m.Master) {
+	if s.isEvicted(m.Master) {
 		return nil, ErrClockOnly
 	}
-	return signWith(s.ordered(keys, m)[:1], candmap.BeaconType, req.Payload)
+	return signWith(s.orderKeys(keys, m)[:1], candmap.BeaconType, req.Payload)
 }

@@ -22,7 +22,7 @@ type PersonCertificate struct {
 	Terms   cluster.Digest `json:"terms"` // see PersonGrant
 	Issued  time.Time      `json:"issued"`
 	Until   time.Time      `json:"until"`
-	Keep    time.Duration  `json:"keep,omitempty"` // the same in running time
+	Keep    time.Duration  `json:"keep,omitempty"` // Until, measured in the time for which the cluster has run
 	Revoked time.Time      `json:"revoked,omitzero"`
 }
 

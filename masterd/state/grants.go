@@ -63,7 +63,7 @@ type GrantRoot struct {
 type Revoked struct {
 	Serial grants.Serial `json:"serial"`
 	Until  time.Time     `json:"until"`
-	Keep   time.Duration `json:"keep,omitempty"` // the same in running time
+	Keep   time.Duration `json:"keep,omitempty"` // Until, measured in the time for which the cluster has run
 }
 
 // GrantValue is a secret or a file that grants name.
@@ -91,7 +91,7 @@ type MovedGrant struct {
 	Grant     string        `json:"grant"`
 	Authority string        `json:"authority"`
 	Until     time.Time     `json:"until"`
-	Keep      time.Duration `json:"keep,omitempty"` // the same in running time
+	Keep      time.Duration `json:"keep,omitempty"` // Until, measured in the time for which the cluster has run
 }
 
 // Issued counts the issues of certificates to a node. One issue covers all certificates that
@@ -111,7 +111,7 @@ type IssuedSpan struct {
 	To    uint64        `json:"to"`
 	First time.Time     `json:"first"`          // when the first of its issues ends
 	Until time.Time     `json:"until"`          // when the last one ends
-	Keep  time.Duration `json:"keep,omitempty"` // the same in running time
+	Keep  time.Duration `json:"keep,omitempty"` // Until, measured in the time for which the cluster has run
 }
 
 // Value returns a secret or file, or nil.

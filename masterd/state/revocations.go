@@ -83,7 +83,7 @@ type LostGrant struct {
 	Grants  []string         `json:"grants,omitempty"` // sorted names; empty: not known
 	Version cluster.Version  `json:"version"`
 	Expires time.Time        `json:"expires"`
-	Keep    time.Duration    `json:"keep,omitempty"`  // the same in running time
+	Keep    time.Duration    `json:"keep,omitempty"`  // Until, measured in the time for which the cluster has run
 	Roots   []IssuingRoot    `json:"roots,omitempty"` // that services may trust; empty: not known
 }
 

@@ -9,8 +9,12 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// A key that a map takes from some nodes only gets a record in Revocations.Partial. The records
-// of one key have no node in common, so each node is judged by the map that took the key from it.
+// When a person's scope shrinks, a key is revoked on some nodes and stays valid on others.
+// Revocations.Partial has a record for each such change: the key, the map that made the change, and
+// the nodes that lost the key. A node has completed the revocation when it has confirmed that map.
+// The records of one key have no node in common, so exactly one map counts for each node.
+//
+// The nodes of a record are stored as a bitmap. A node's place is the index of its bit.
 
 // Limits of Revocations.Partial.
 const (
@@ -18,7 +22,8 @@ const (
 	maxPartialOfKey = 8 // more are merged
 )
 
-// memberPlaces has the places of the nodes, and the set of all members and removed machines.
+// memberPlaces has each node's index in the bitmaps, and the bitmap of all members and removed
+// machines.
 type memberPlaces struct {
 	NodePlaces
 	members Reach
@@ -32,7 +37,8 @@ func (p memberPlaces) findLost(had, has Reach) Reach {
 	return had.subtract(has)
 }
 
-// placeNodes gives a place to the members of two states and to the removed machines, if a record may need it.
+// placeNodes assigns an index in the bitmaps to the members of two states and to the removed
+// machines, if a record may need it.
 func (r *Revocations) placeNodes(before, after *State, newMaps []*candmap.Map) memberPlaces {
 	hasScopes := func(m *candmap.Map) bool { return len(m.ScopedPeople) > 0 }
 	if !hasScopes(before.headMap) && !slices.ContainsFunc(newMaps, hasScopes) && len(r.Nodes) == 0 {
@@ -58,7 +64,8 @@ func (r *Revocations) listMachines() (list []cluster.NodeID) {
 	return list
 }
 
-// keepNodes takes all other nodes out of the records, so that their places can be used again.
+// keepNodes clears the bits of all nodes but the given ones in every record, so that their indexes
+// can be reused.
 func (r *Revocations) keepNodes(used Reach) {
 	r.Keys = limitReach(r.Keys, used, func(k *RevokedKey) *Reach { return &k.Reach })
 	r.Narrowed = limitReach(r.Narrowed, used, func(p *NarrowedPerson) *Reach { return &p.Reach })
@@ -119,7 +126,8 @@ func (step *mapStep) listNarrowedKeys() (list []RevokedKey) {
 	return list
 }
 
-// followSchedules gives the records of scheduled ends the present nodes of their keys.
+// followSchedules updates the records of keys with an expiry date, so that they have the nodes of
+// the present scope.
 func (r *Revocations) followSchedules(step *mapStep) {
 	isOutdated := func(k RevokedKey) bool {
 		now := step.hasIndex[k.Fingerprint]
@@ -155,9 +163,9 @@ func (r *Revocations) limitPartial() {
 	}
 }
 
-// mergePartial empties one record of a key, and returns the others. Nodes that have completed a
-// revocation can count as having lost the key earlier. All others can only count as having lost it
-// later, so that they must confirm more.
+// mergePartial moves the nodes of one record of a key into another, and returns the remaining
+// records. That must never make a revocation seem complete. So only nodes that have completed it
+// may move to an earlier map. All others move to a later one, which they must then confirm.
 func mergePartial(records []*RevokedKey, waiting unclearedNodes) []*RevokedKey {
 	slices.SortStableFunc(records, func(a, b *RevokedKey) int { return a.Version.Compare(b.Version) })
 	from, into := 0, 1

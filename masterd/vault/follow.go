@@ -32,7 +32,7 @@ func (v *Vault) Follow(newest func() (rpc.LockOrder, error), reseal func() error
 		return errGone
 	}
 	if len(ring.Keys()) >= maxUnfinished {
-		err = v.finish(ring, reseal)
+		err = v.resealAndDropOldKeys(ring, reseal)
 	}
 	if err == nil {
 		err = v.with(ring, func() error { return v.lock.Follow(ring, o) })
@@ -40,11 +40,11 @@ func (v *Vault) Follow(newest func() (rpc.LockOrder, error), reseal func() error
 	if err != nil || len(ring.Keys()) == 1 {
 		return err
 	}
-	return v.finish(ring, reseal)
+	return v.resealAndDropOldKeys(ring, reseal)
 }
 
-// finish seals everything with the active data key, and drops the others.
-func (v *Vault) finish(ring *seal.Keyring, reseal func() error) error {
+// resealAndDropOldKeys seals everything with the active data key, and drops the others.
+func (v *Vault) resealAndDropOldKeys(ring *seal.Keyring, reseal func() error) error {
 	if err := v.with(ring, func() error { return v.reseal(ring) }); err != nil {
 		return err
 	}

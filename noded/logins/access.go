@@ -17,22 +17,22 @@ type Access struct {
 
 // Lets reports whether sshd accepts the key from that address.
 func (a Access) Lets(k cluster.SSHKey, from netip.Addr) bool {
-	return slices.ContainsFunc(a.Foreign, k.Equal) || a.lets(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
+	return slices.ContainsFunc(a.Foreign, k.Equal) || a.admitsKey(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
 }
 
-// lets reports whether the map lets a key in from all these addresses; none: from anywhere.
-func (a Access) lets(k cluster.SSHKey, from []netip.Prefix) bool {
+// admitsKey reports whether the map lets a key in from all these addresses; none: from anywhere.
+func (a Access) admitsKey(k cluster.SSHKey, from []netip.Prefix) bool {
 	return slices.ContainsFunc(a.Ours, func(o sshkeys.Authorized) bool {
-		return slices.ContainsFunc(o.Keys, k.Equal) && len(o.From)*len(from) > 0 && !narrower(o.From, from)
+		return slices.ContainsFunc(o.Keys, k.Equal) && len(o.From)*len(from) > 0 && !isNarrower(o.From, from)
 	}) || slices.ContainsFunc(a.People, func(p sshkeys.Person) bool {
-		return slices.ContainsFunc(p.Keys, k.Equal) && !narrower(p.From, from)
+		return slices.ContainsFunc(p.Keys, k.Equal) && !isNarrower(p.From, from)
 	})
 }
 
 // Includes reports whether the map of a lets in all whom that of b lets in.
 func (a Access) Includes(b Access) bool {
 	all := func(keys []cluster.SSHKey, from []netip.Prefix) bool {
-		return !slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return !a.lets(k, from) })
+		return !slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return !a.admitsKey(k, from) })
 	}
 	return !slices.ContainsFunc(b.Ours, func(o sshkeys.Authorized) bool { return !all(o.Keys, o.From) }) &&
 		!slices.ContainsFunc(b.People, func(p sshkeys.Person) bool { return !all(p.Keys, p.From) })

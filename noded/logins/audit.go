@@ -63,7 +63,7 @@ func (q loginQuotas) findQuota(name string, owner Owner, now time.Time) *loginQu
 	return q[name]
 }
 
-// dropIdle forgets the quotas that are as good as new.
+// dropIdle drops the quotas that do not differ from a new one.
 func (q loginQuotas) dropIdle(now time.Time) {
 	for name, quota := range q {
 		if quota.omitted == 0 && quota.limiter.TokensAt(now) >= float64(quota.limiter.Burst()) {

@@ -99,8 +99,8 @@ func (a *authFile) parseKey(text string) bool {
 	return true
 }
 
-// seenBy returns where this program finds a file that a process has at the path name.
-func (s *Sessions) seenBy(pid int, name string) string {
+// translatePath translates a path in the mount namespace of a process into one that noded can open.
+func (s *Sessions) translatePath(pid int, name string) string {
 	return filepath.Join(string(s.proc), strconv.Itoa(pid), "root", name)
 }
 

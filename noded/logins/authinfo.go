@@ -46,7 +46,8 @@ type authInfo struct {
 	own     *authFile        // the only one of them, if sshd wrote it for this login
 	trusted bool             // all programs name own, and its content is plain
 
-	// Without own, the time decides.
+	// If the session names no file of its own, the files are matched to logins by their times; see
+	// idle.go.
 	possible []*authFile // the oldest first
 	assigned *authFile   // one of them, which no other login has been assigned
 	complete bool        // its file is among them
@@ -91,28 +92,28 @@ func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out 
 	}
 	out.files = out.files[:min(len(out.files), maxAuthFiles)]
 	for _, name := range out.files {
-		f, err := readAuthFile(s.seenBy(l.serves[0].PID, name), uid)
+		f, err := readAuthFile(s.translatePath(l.serves[0].PID, name), uid)
 		if err != nil {
 			continue
 		}
 		out.keys = append(out.keys, f.keys...)
-		if len(out.files) == 1 && f.intact && madeAtLogin(f.changed, l.began(), oldest) {
+		if len(out.files) == 1 && f.intact && wasMadeAtLogin(f.changed, l.findStartTime(), oldest) {
 			out.own, out.trusted = f, unanimous && f.plain
 		}
 	}
 	return out
 }
 
-// madeAtLogin reports whether a file was last changed during the login, and before
+// wasMadeAtLogin reports whether a file was last changed during the login, and before
 // the oldest process of the session started.
-func madeAtLogin(changed time.Time, began, oldest time.Duration) bool {
-	login, session := clockTime(began), clockTime(oldest)
+func wasMadeAtLogin(changed time.Time, began, oldest time.Duration) bool {
+	login, session := convertToWallTime(began), convertToWallTime(oldest)
 	return changed.After(login.Add(-clockSlack)) && changed.Before(login.Add(loginWindow)) && changed.Before(session.Add(clockSlack))
 }
 
-// clockTime converts a time since the start of the machine. After the clock was set,
-// no older file seems to be made at its login.
-func clockTime(sinceBoot time.Duration) time.Time {
+// convertToWallTime converts a time since boot into wall clock time. After the clock was set, the times of
+// older files do not match their logins, so those files are not trusted.
+func convertToWallTime(sinceBoot time.Duration) time.Time {
 	return findBootTime(time.Now, processes.SinceBoot).Add(sinceBoot)
 }
 

@@ -10,12 +10,13 @@ import (
 // lookPause is the time between two looks at logins under way.
 const lookPause = 20 * time.Millisecond
 
-// Look lists the logins under way. Their names stay the same as long as they last.
+// Look returns an identifier for each login in progress. It stays the same until that login is
+// decided.
 type Look func() (map[string]bool, error)
 
-// Await waits until all logins have ended that are under way at first, and reports
-// whether they did within the time. It serves one caller at a time; when it is the
-// caller's turn, it calls begin, which returns how to look.
+// Await waits for the logins that are in progress when it starts, and reports whether all were
+// decided in time. It serves one caller at a time. When a caller's turn comes, begin is called to
+// supply the function that lists the logins.
 func (s *Sessions) Await(ctx context.Context, wait time.Duration, begin func() (Look, error)) (bool, error) {
 	select {
 	case s.turn <- struct{}{}:

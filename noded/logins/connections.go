@@ -29,17 +29,19 @@ type login struct {
 	guessed   bool // only the times of files give id, and the journal's entry is still to come
 }
 
-// began returns when the first process that serves a login started, counted from
+// findStartTime returns when the first process that serves a login started, counted from
 // the start of the machine. sshd checks the key later.
-func (l *login) began() time.Duration { return l.first().Began }
+func (l *login) findStartTime() time.Duration { return l.findOldestProcess().Began }
 
-// first returns the oldest process that serves a login. It lasts as long as the connection.
-func (l *login) first() processes.Process {
+// findOldestProcess returns the oldest process that serves a login. It lasts as long as the connection.
+func (l *login) findOldestProcess() processes.Process {
 	return slices.MinFunc(l.serves, func(a, b processes.Process) int { return cmp.Or(cmp.Compare(a.Began, b.Began), a.PID-b.PID) })
 }
 
 // name returns a text that no other connection has during this boot.
-func (l *login) name() string { return l.first().Name() + " from " + l.conn.Remote.String() }
+func (l *login) name() string {
+	return l.findOldestProcess().Name() + " from " + l.conn.Remote.String()
+}
 
 func (l *login) isServedBy(pid int) bool {
 	return slices.ContainsFunc(l.serves, func(p processes.Process) bool { return p.PID == pid })
@@ -59,11 +61,11 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 	if err != nil {
 		return nil, err
 	}
-	found, serve = s.findLoginsWithoutTCP(serve, func(p processes.Process) bool { return len(incoming(links[p.PID], open)) > 0 })
+	found, serve = s.findLoginsWithoutTCP(serve, func(p processes.Process) bool { return len(selectIncoming(links[p.PID], open)) > 0 })
 	at := map[string]*login{}
 	for _, p := range serve {
-		served := incoming(links[p.PID], open)
-		ours := choose(served, s.here)
+		served := selectIncoming(links[p.PID], open)
+		ours := selectConnections(served, s.isForThisNode)
 		if len(served) > 0 && len(ours) == 0 || !s.proc.SharesRoot(p) {
 			s.others[p.ID] = true // it belongs to another node or a container until it ends
 			continue
@@ -93,18 +95,18 @@ func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process, hasTCP func(p
 	return found, rest
 }
 
-// here reports whether a connection came to this node.
-func (s *Sessions) here(c processes.Connection) bool {
+// isForThisNode reports whether a connection came to this node.
+func (s *Sessions) isForThisNode(c processes.Connection) bool {
 	return len(s.cfg.Local) == 0 || slices.Contains(s.cfg.Local, c.Local.Addr())
 }
 
-// incoming returns the connection by which the login came to a process of sshd. The
+// selectIncoming returns the connection by which the login came to a process of sshd. The
 // process may hold further connections, which it forwards.
 //
 // The login came to a port where another process listens. If there is no such port,
 // as after a change of sshd's port, incoming returns all connections except those to
 // ports where the process itself listens.
-func incoming(links []string, open map[string]processes.Connection) []processes.Connection {
+func selectIncoming(links []string, open map[string]processes.Connection) []processes.Connection {
 	var all []processes.Connection
 	for _, link := range links {
 		if c, ok := open[link]; ok && !c.Listens {
@@ -120,13 +122,13 @@ func incoming(links []string, open map[string]processes.Connection) []processes.
 			ports[slices.Contains(links, link)][l.Local.Port()] = true
 		}
 	}
-	if others := choose(all, func(c processes.Connection) bool { return ports[false][c.Local.Port()] }); len(others) > 0 {
+	if others := selectConnections(all, func(c processes.Connection) bool { return ports[false][c.Local.Port()] }); len(others) > 0 {
 		return others
 	}
-	return choose(all, func(c processes.Connection) bool { return !ports[true][c.Local.Port()] })
+	return selectConnections(all, func(c processes.Connection) bool { return !ports[true][c.Local.Port()] })
 }
 
-func choose(list []processes.Connection, wanted func(processes.Connection) bool) (chosen []processes.Connection) {
+func selectConnections(list []processes.Connection, wanted func(processes.Connection) bool) (chosen []processes.Connection) {
 	for _, c := range list {
 		if wanted(c) {
 			chosen = append(chosen, c)
@@ -144,7 +146,7 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 	list, err := s.proc.Connections(processes.Filter{All: true})
 	if err == nil && len(s.cfg.Local) == 0 { // no other node shares this machine
 		var more []processes.Connection
-		more, err = s.elsewhere(serve)
+		more, err = s.listSocketsOfOtherNamespaces(serve)
 		list = append(list, more...)
 	}
 	if err != nil {
@@ -182,15 +184,15 @@ func (s *Sessions) lookUpLogged(serve []processes.Process, links map[int][]strin
 			}
 		}
 	}
-	if slices.ContainsFunc(serve, func(p processes.Process) bool { return len(incoming(links[p.PID], found)) != 1 }) {
+	if slices.ContainsFunc(serve, func(p processes.Process) bool { return len(selectIncoming(links[p.PID], found)) != 1 }) {
 		return nil
 	}
 	return found
 }
 
-// elsewhere lists the TCP sockets in the other network namespaces of these processes.
+// listSocketsOfOtherNamespaces lists the TCP sockets in the other network namespaces of these processes.
 // An sshd for a management network may have one.
-func (s *Sessions) elsewhere(serve []processes.Process) (list []processes.Connection, err error) {
+func (s *Sessions) listSocketsOfOtherNamespaces(serve []processes.Process) (list []processes.Connection, err error) {
 	here, err := os.Readlink(filepath.Join(string(s.proc), "thread-self", "ns", "net"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // this kernel has no network namespaces

@@ -39,7 +39,7 @@ func TestIncoming(t *testing.T) {
 		for _, o := range append(c.holds, c.others...) {
 			open[o.Link()] = o
 		}
-		if got := incoming(links, open); !reflect.DeepEqual(got, c.want) {
+		if got := selectIncoming(links, open); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}

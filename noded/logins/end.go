@@ -37,7 +37,7 @@ type verdict struct {
 func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
 	defer s.record.save()
 	defer s.watchUnfinished(v)
-	if len(v.logins) == 0 || revoked.empty() && !s.record.hasDoubts() {
+	if len(v.logins) == 0 || revoked.isEmpty() && !s.record.hasDoubts() {
 		return v.dying
 	}
 	now := s.cfg.Admits(ctx)
@@ -102,7 +102,7 @@ func (s *Sessions) listRevokedKeys(r revocation, l *login, now Access) revokedKe
 	}
 	for key, person := range s.record.findDoubts(l.name()) {
 		k, ok := now.findKey(key)
-		isAllowedAgain := ok && now.lets(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
+		isAllowedAgain := ok && now.admitsKey(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
 		if !isAllowedAgain {
 			out.all[key], out.accepted[key] = person, person
 		}
@@ -119,7 +119,9 @@ func (s *Sessions) nameKeys(keys []string) owners {
 }
 
 // mayHaveAdmitted reports whether a login began while sshd accepted something that is revoked.
-func (r revocation) mayHaveAdmitted(l *login) bool { return r.refused == 0 || l.began() <= r.refused }
+func (r revocation) mayHaveAdmitted(l *login) bool {
+	return r.refused == 0 || l.findStartTime() <= r.refused
+}
 
 // grace says how long to wait for sshd to tell how a login was made.
 type grace struct {
@@ -141,16 +143,16 @@ func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool 
 	p := withNodes
 	isUnaffected := why == "" && (!r.people || l.isIdentified())
 	switch {
-	case r.empty(), why == byKey, isUnaffected:
+	case r.isEmpty(), why == byKey, isUnaffected:
 		return false
 	case why != byAddress && r.people:
 		p = withPeople
 	}
 	hasSSHDTold := len(l.auth.files) > 0 || l.logged != nil && l.logged.Key != ""
-	if hasSSHDTold || now-l.began() > p.age {
+	if hasSSHDTold || now-l.findStartTime() > p.age {
 		return false
 	}
-	return r.refused == 0 || l.began() <= r.refused && now-r.refused < p.after
+	return r.refused == 0 || l.findStartTime() <= r.refused && now-r.refused < p.after
 }
 
 // judgeLogin returns what a login is ended for.
@@ -226,12 +228,12 @@ func removeFiles(v survey, ending map[*login]verdict) {
 // started, as if a terminal was closed. Ganeti's daemons and instances get no signal.
 func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
 	s.cfg.Log.Warn("ending an SSH session that lost its authorization",
-		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title),
+		zap.Int("pid", l.findOldestProcess().PID), zap.String("title", l.findOldestProcess().Title),
 		zap.String("from", formatRemote(l.conn.Remote)),
 		zap.String("told_by", string(why.cause)), zap.String("key", why.key))
 	s.auditEnd(l, why)
 	s.countEnded(why.key, l.conn)
-	s.hangups.add(systemd.FindSessionID(s.proc, l.first().PID), l.conn.Remote)
+	s.hangups.add(systemd.FindSessionID(s.proc, l.findOldestProcess().PID), l.conn.Remote)
 	for _, p := range l.serves {
 		s.ended[p.Name()] = true
 		for _, child := range s.proc.OmitGaneti(s.root, processes.Descendants(p.PID, list)) {

@@ -17,7 +17,12 @@ const (
 	exact                         // it has all listed keys, and no other
 )
 
-// identity is the conclusion from all that sshd tells about a login.
+// identity says with which keys or method a login authenticated, and how certain that is.
+//
+// There are two sources: sshd's entry in the journal, and the file that sshd writes because of
+// ExposeAuthInfo. Root in the session can edit the file, so the journal takes precedence. The
+// certainty matters in both directions: a wrong key would end a colleague's connection, or leave a
+// revoked one open.
 type identity struct {
 	certainty certainty
 	keys      []string // SHA256 fingerprints of the keys that it has or may have
@@ -49,7 +54,7 @@ func (l *login) deriveIdentity() identity {
 	return identity{exact, keys, l.logged.Method}
 }
 
-// deriveIdentity returns what the files alone tell.
+// deriveIdentity returns the identity according to the ExposeAuthInfo files alone.
 func (a *authInfo) deriveIdentity() (id identity) {
 	if a.own != nil {
 		return identity{exact, listFingerprints(a.own.keys), a.own.method}
@@ -71,7 +76,8 @@ func (a *authFile) saysSame(b *authFile) bool {
 	return a.method == b.method && slices.EqualFunc(a.keys, b.keys, cluster.SSHKey.Equal)
 }
 
-// agreesWithJournal reports whether a file can be that of the login, if the journal has it.
+// agreesWithJournal reports whether the content of a file is consistent with the login's entry in
+// the journal. Without an entry, every file is.
 func (l *login) agreesWithJournal(f *authFile) bool {
 	if l.logged == nil {
 		return true

@@ -32,21 +32,21 @@ func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time)
 	for _, l := range logins {
 		if l.auth.own != nil {
 			taken[l.auth.own.id] = true
-		} else if l.passed() {
+		} else if l.isAuthenticated() {
 			idle = append(idle, l)
 		}
 	}
-	slices.SortFunc(idle, func(a, b *login) int { return cmp.Compare(b.earliestFile(), a.earliestFile()) })
+	slices.SortFunc(idle, func(a, b *login) int { return cmp.Compare(b.findEarliestFileTime(), a.findEarliestFileTime()) })
 	folders, candidates := authFolders{uid, map[fileID][]*authFile{}}, make([][]*authFile, len(idle))
 	for i, l := range idle {
-		candidates[i] = l.selectCandidates(folders.listFiles(s.seenBy(l.serves[0].PID, "/tmp")), taken, listed)
+		candidates[i] = l.selectCandidates(folders.listFiles(s.translatePath(l.serves[0].PID, "/tmp")), taken, listed)
 	}
 	assignFiles(idle, candidates)
 }
 
 // selectCandidates returns the files that sshd may have written at this login, the oldest first.
 func (l *login) selectCandidates(files []*authFile, taken map[fileID]bool, listed time.Time) []*authFile {
-	began := clockTime(l.earliestFile())
+	began := convertToWallTime(l.findEarliestFileTime())
 	files = slices.DeleteFunc(slices.Clone(files), func(f *authFile) bool {
 		return taken[f.id] || f.created.After(listed) || !l.agreesWithJournal(f) ||
 			f.created.Before(began.Add(-startSlack)) || f.created.After(began.Add(loginWindow))
@@ -67,7 +67,7 @@ func assignFiles(idle []*login, candidates [][]*authFile) {
 		if f, ok := m.file[i]; ok {
 			l.auth.assigned = files[f]
 		}
-		l.auth.complete = certain && l.auth.possible[0].created.Before(clockTime(l.earliestFile()+usualLogin))
+		l.auth.complete = certain && l.auth.possible[0].created.Before(convertToWallTime(l.findEarliestFileTime()+usualLogin))
 	}
 }
 
@@ -85,9 +85,9 @@ func numberFiles(candidates [][]*authFile) (files []*authFile, numbered [][]int)
 	return files, numbered
 }
 
-// earliestFile returns the earliest time at which sshd can have written the file of a login that
-// has passed, counted from the start of the machine. The server of the channels writes it.
-func (l *login) earliestFile() time.Duration {
+// findEarliestFileTime returns the earliest time since boot at which sshd can have written the file of an
+// authenticated login. The process that serves the login's channels writes it.
+func (l *login) findEarliestFileTime() time.Duration {
 	first := time.Duration(0)
 	for _, p := range l.serves {
 		if p.ServesChannels() && (first == 0 || p.Began < first) {
@@ -97,7 +97,7 @@ func (l *login) earliestFile() time.Duration {
 	return first
 }
 
-// passed reports whether the login has certainly passed sshd's checks.
-func (l *login) passed() bool {
+// isAuthenticated reports whether the login has certainly passed sshd's checks.
+func (l *login) isAuthenticated() bool {
 	return slices.ContainsFunc(l.serves, processes.Process.ServesChannels)
 }

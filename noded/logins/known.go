@@ -79,7 +79,7 @@ func (s *Sessions) recordOpenLogins(ctx context.Context) bool {
 	}
 	s.listLeftovers(ctx, v, false)
 	return !slices.ContainsFunc(v.logins, func(l *login) bool {
-		return l.logged != nil && (!l.passed() || l.id.certainty != exact) && systemd.ReadMonotonic()-l.logged.Monotonic < usualLogin
+		return l.logged != nil && (!l.isAuthenticated() || l.id.certainty != exact) && systemd.ReadMonotonic()-l.logged.Monotonic < usualLogin
 	})
 }
 
@@ -92,9 +92,9 @@ func (s *Sessions) recordLogin(l *login) {
 			k.Certified = l.logged.Key
 		}
 	}
-	if k.Session == "" && s.cfg.Logind != nil && l.passed() {
-		k.Session, k.Latest = systemd.FindSessionID(s.proc, l.first().PID), systemd.ReadMonotonic()
-		k.Earliest = k.Latest - (processes.SinceBoot() - l.began()) - startSlack
+	if k.Session == "" && s.cfg.Logind != nil && l.isAuthenticated() {
+		k.Session, k.Latest = systemd.FindSessionID(s.proc, l.findOldestProcess().PID), systemd.ReadMonotonic()
+		k.Earliest = k.Latest - (processes.SinceBoot() - l.findStartTime()) - startSlack
 		k.From = l.conn.Remote
 	}
 	l.known = k

@@ -100,7 +100,7 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 // isOpen reports whether a session may still have its connection.
 func (v survey) isOpen(one systemd.Session) bool {
 	return slices.ContainsFunc(one.Processes, v.mayServeOpenLogin) || one.From.IsValid() && slices.ContainsFunc(v.logins, func(l *login) bool {
-		return l.conn.Remote == one.From && l.began() <= one.Began+systemd.MeasureSuspension()
+		return l.conn.Remote == one.From && l.findStartTime() <= one.Began+systemd.MeasureSuspension()
 	})
 }
 
@@ -191,7 +191,7 @@ func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session
 func describeLeftover(one systemd.Session) rpc.Leftover {
 	since := time.Now().Add(one.Began - systemd.ReadMonotonic())
 	if one.Began == 0 && len(one.Processes) > 0 {
-		since = clockTime(one.Processes[0].Began)
+		since = convertToWallTime(one.Processes[0].Began)
 	}
 	left := rpc.Leftover{Session: one.ID, Since: since.UTC().Truncate(time.Second), HasGaneti: one.HasGaneti, HasPanes: one.HasPanes, Unscoped: one.Unscoped}
 	for _, p := range one.Processes {

@@ -2,8 +2,13 @@ package logins
 
 import "slices"
 
-// matching gives as many logins as possible a file of their own. Logins and files are numbered.
-// Mostly there are several such assignments, and nothing tells which is the true one.
+// matching assigns ExposeAuthInfo files to logins that have no process which names their file.
+// Logins and files are numbered.
+//
+// Their times give each login a set of possible files, and no two logins share a file. For example,
+// if login A can only have file 1, and login B file 1 or 2, then B has file 2. In general this is a
+// maximum matching in a bipartite graph. There may be several, and nothing shows which is the true
+// one. So a file is ruled out for a login only if no maximum matching pairs them.
 type matching struct {
 	candidates [][]int       // by login: the files that sshd may have written for it
 	wanted     map[int][]int // by file: the logins whose candidate it is
@@ -23,7 +28,8 @@ func matchFiles(candidates [][]int) *matching {
 	return m
 }
 
-// assignFile finds a file for a login, if necessary by moving other logins to other files.
+// assignFile finds a file for a login, if necessary by moving other logins to other files. This is
+// the search for an augmenting path.
 func (m *matching) assignFile(l int, tried map[int]bool) bool {
 	at := slices.IndexFunc(m.candidates[l], m.isFree)
 	if at < 0 {

@@ -15,7 +15,7 @@ import (
 // add makes the next sweeps end these logins, too. It reports whether any of them
 // is new.
 func (s *Sessions) add(r revocation) bool {
-	if r.empty() {
+	if r.isEmpty() {
 		return false
 	}
 	s.mu.Lock()
@@ -49,8 +49,8 @@ func union[T comparable](have, more []T) []T {
 	return have
 }
 
-// revoked returns a copy of what the sweeps look for.
-func (s *Sessions) revoked() revocation {
+// copyPending returns a copy of what the sweeps look for.
+func (s *Sessions) copyPending() revocation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.pending.clone()
@@ -60,7 +60,7 @@ func (s *Sessions) revoked() revocation {
 func (s *Sessions) isDone() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.pending.empty()
+	return s.pending.isEmpty()
 }
 
 // ListPending reports the search for revoked logins until it has ended.
@@ -68,12 +68,12 @@ func (s *Sessions) ListPending() []pending.Work {
 	return pending.ReportIf(!s.isDone(), pending.Sessions)
 }
 
-// untilNext returns how long to wait for the next sweep. After one that found
+// computeNextPause returns how long to wait for the next sweep. After one that found
 // nothing, a sweep proves something only if some time has passed.
-func (s *Sessions) untilNext() time.Duration {
+func (s *Sessions) computeNextPause() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.clean == 0 || s.pending.empty() {
+	if s.clean == 0 || s.pending.isEmpty() {
 		return 0
 	}
 	return s.choosePause() - time.Since(s.last)
@@ -138,12 +138,12 @@ func (s *Sessions) load() {
 func (s *Sessions) save() error {
 	s.filing.Lock()
 	defer s.filing.Unlock()
-	left := s.revoked()
+	left := s.copyPending()
 	if left.equal(s.filed) && !s.unread {
 		return nil
 	}
 	var err error
-	if left.empty() {
+	if left.isEmpty() {
 		err = atomicfile.Remove(s.cfg.File)
 	} else {
 		err = atomicfile.WriteJSON(s.cfg.File, left)

@@ -9,8 +9,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// People share addresses: an office, a bastion. So their sessions are known by key alone.
-// The session of a person whose key sshd does not tell goes on, and is reported.
+// People share addresses, such as that of an office or a bastion. So their sessions are recognized
+// by the key alone. If sshd does not reveal the key of a session, the session stays open and is
+// reported.
 
 // RevokePeople makes the next sweeps end the sessions that were made with keys of old that
 // next does not have, or from where next does not let them in. It reports whether any of
@@ -18,9 +19,9 @@ import (
 func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 	for _, p := range next {
 		s.reinstateKeys(p.Keys)
-		s.widen(p)
+		s.reinstateAddresses(p)
 	}
-	lost := lostByPeople(old, next)
+	lost := listLossesOfPeople(old, next)
 	s.rememberOwners(old, lost.Keys)
 	return s.add(lost)
 }
@@ -44,15 +45,15 @@ func (s *Sessions) rememberOwners(people []sshkeys.Person, revoked []string) {
 	}
 }
 
-// widen spares the sessions from addresses where a person's keys are good again.
-func (s *Sessions) widen(p sshkeys.Person) {
+// reinstateAddresses spares the sessions from addresses where a person's keys are good again.
+func (s *Sessions) reinstateAddresses(p sshkeys.Person) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, k := range p.Keys {
 		text := keyText(k)
 		limit, ok := s.pending.Limits[text]
 		switch {
-		case !ok || !narrower(limit, p.From):
+		case !ok || !isNarrower(limit, p.From):
 		case len(p.From) == 0:
 			delete(s.pending.Limits, text)
 		default:
@@ -61,9 +62,9 @@ func (s *Sessions) widen(p sshkeys.Person) {
 	}
 }
 
-// lostByPeople lists the keys of old that next does not have, and those that may come from
+// listLossesOfPeople lists the keys of old that next does not have, and those that may come from
 // fewer addresses.
-func lostByPeople(old, next []sshkeys.Person) (r revocation) {
+func listLossesOfPeople(old, next []sshkeys.Person) (r revocation) {
 	good := map[string][]netip.Prefix{}
 	for _, p := range next {
 		for _, k := range p.Keys {
@@ -76,12 +77,12 @@ func lostByPeople(old, next []sshkeys.Person) (r revocation) {
 			from, ok := good[text]
 			if !ok {
 				r.Keys = union(r.Keys, []string{text})
-			} else if narrower(from, p.From) {
+			} else if isNarrower(from, p.From) {
 				r.limit(text, from)
 			}
 		}
 	}
-	r.people = !r.empty()
+	r.people = !r.isEmpty()
 	return r
 }
 
@@ -92,17 +93,17 @@ func (r *revocation) limit(key string, from []netip.Prefix) {
 	r.Limits[key] = from
 }
 
-// narrower reports whether some address is in the list old and not in next. An empty list
+// isNarrower reports whether some address is in the list old and not in next. An empty list
 // has all addresses.
-func narrower(next, old []netip.Prefix) bool {
+func isNarrower(next, old []netip.Prefix) bool {
 	if len(next) == 0 || len(old) == 0 {
 		return len(next) > 0
 	}
-	return slices.ContainsFunc(old, func(p netip.Prefix) bool { return !within(p, next) })
+	return slices.ContainsFunc(old, func(p netip.Prefix) bool { return !isWithin(p, next) })
 }
 
-// within reports whether one prefix of a list holds all of p.
-func within(p netip.Prefix, list []netip.Prefix) bool {
+// isWithin reports whether one prefix of a list holds all of p.
+func isWithin(p netip.Prefix, list []netip.Prefix) bool {
 	return slices.ContainsFunc(list, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) })
 }
 
@@ -110,7 +111,7 @@ func within(p netip.Prefix, list []netip.Prefix) bool {
 func (r revocation) listKeys(from netip.Addr) (list []string) {
 	texts := slices.Clone(r.Keys)
 	for text, limit := range r.Limits {
-		if !within(netip.PrefixFrom(from, from.BitLen()), limit) {
+		if !isWithin(netip.PrefixFrom(from, from.BitLen()), limit) {
 			texts = append(texts, text)
 		}
 	}

@@ -59,7 +59,7 @@ func TestG4LostByPeople(t *testing.T) {
 		for n, from := range c.limits {
 			want.limit(keyText(ct.SSHKey("person", n)), from)
 		}
-		if got := lostByPeople(c.old, c.next); !got.equal(want) || len(got.From) > 0 {
+		if got := listLossesOfPeople(c.old, c.next); !got.equal(want) || len(got.From) > 0 {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}

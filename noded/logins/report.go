@@ -148,7 +148,7 @@ func (s *Sessions) endAndSurvey(ctx context.Context) (survey, error) {
 	defer s.sweeping.Unlock()
 	v, err := s.takeSurvey(ctx, proctable.FindLook(ctx))
 	if err == nil {
-		s.endRevoked(ctx, s.revoked(), v)
+		s.endRevoked(ctx, s.copyPending(), v)
 		v.logins = slices.DeleteFunc(v.logins, s.isDying)
 		v.dying, v.hangups = len(s.ended), s.hangups
 	}
@@ -156,7 +156,7 @@ func (s *Sessions) endAndSurvey(ctx context.Context) (survey, error) {
 }
 
 func (l *login) describeConnection() rpc.SSHConnection {
-	c := rpc.SSHConnection{PID: l.first().PID, From: l.conn.Remote, Since: clockTime(l.began()).UTC().Truncate(time.Millisecond)}
+	c := rpc.SSHConnection{PID: l.findOldestProcess().PID, From: l.conn.Remote, Since: convertToWallTime(l.findStartTime()).UTC().Truncate(time.Millisecond)}
 	switch keys := l.id.keys; {
 	case l.id.certainty == unidentified, len(keys) > maxPossible:
 	case l.id.certainty == exact && len(keys) == 1:

@@ -27,7 +27,7 @@ type revocation struct {
 
 func (r revocation) size() int { return len(r.From) + len(r.Keys) + len(r.Limits) }
 
-func (r revocation) empty() bool { return r.size() == 0 }
+func (r revocation) isEmpty() bool { return r.size() == 0 }
 
 func (r revocation) equal(o revocation) bool {
 	return slices.Equal(r.From, o.From) && slices.Equal(r.Keys, o.Keys) &&
@@ -121,4 +121,4 @@ func findLostAccess(old, next []sshkeys.Authorized) (r revocation) {
 }
 
 // covers reports whether a node may log in from all addresses of a prefix.
-func covers(a sshkeys.Authorized, p netip.Prefix) bool { return within(p, a.From) }
+func covers(a sshkeys.Authorized, p netip.Prefix) bool { return isWithin(p, a.From) }

@@ -9,10 +9,10 @@ import (
 	"rolekey/noded/processes"
 )
 
-// serves reports whether a process of sshd serves the account, also before it is let in.
+// servesAccount reports whether a process of sshd serves the account, also before it is let in.
 // The account may have several names. If the title names none, the user of the process decides.
 // The processes of other users do not count, whatever their titles claim.
-func (d SSHD) serves(p processes.Process, proc processes.Dir) bool {
+func (d SSHD) servesAccount(p processes.Process, proc processes.Dir) bool {
 	if name := p.TitledAccount(); name != "" {
 		return d.isNamed(name) && (proc.IsTrusted(p.PID) || d.owns(p, proc))
 	}
@@ -53,7 +53,7 @@ func (s *Sessions) selectServing(v survey) (list []processes.Process) {
 		if p.ServesConnection() { // whichever account its title names
 			oldest = min(oldest, p.Began)
 		}
-		if known[p.PID] == nil && v.sshd.serves(p, s.proc) {
+		if known[p.PID] == nil && v.sshd.servesAccount(p, s.proc) {
 			list = append(list, p)
 		}
 	}
@@ -75,7 +75,7 @@ func indexByPID(logins []*login) map[int]*login {
 // recallLogins returns the logins of the last survey that need no second look: the journal has named their
 // key, nothing that is revoked concerns them, and sshd serves them with the same processes.
 func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
-	revoked, known, serving := s.revoked(), indexByPID(s.surveyed), map[*login][]processes.Process{}
+	revoked, known, serving := s.copyPending(), indexByPID(s.surveyed), map[*login][]processes.Process{}
 	for _, p := range list {
 		if l := cmp.Or(known[p.PID], known[p.Parent]); l != nil && p.BelongsToSSHD() {
 			serving[l] = append(serving[l], p)
@@ -83,7 +83,7 @@ func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
 	}
 	for _, l := range s.surveyed {
 		from := l.conn.Remote.Addr()
-		isSettled := l.known.Logged && l.passed() && len(s.record.findDoubts(l.name())) == 0
+		isSettled := l.known.Logged && l.isAuthenticated() && len(s.record.findDoubts(l.name())) == 0
 		hasKey := func(key string) bool { return slices.Contains(l.listCertainKeys(), key) }
 		if isSettled && slices.Equal(serving[l], l.serves) && !revoked.hasAddress(from) && !slices.ContainsFunc(revoked.listKeys(from), hasKey) {
 			again := &login{conn: l.conn, serves: l.serves}

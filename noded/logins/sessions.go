@@ -193,7 +193,7 @@ func (s *Sessions) repeatSweeps(ctx context.Context) error {
 
 // sweepIfDue sweeps if it is time to, and returns how long to wait for the next round.
 func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
-	if wait := s.untilNext(); wait > 0 {
+	if wait := s.computeNextPause(); wait > 0 {
 		return wait
 	}
 	found, err := s.sweep(ctx)
@@ -227,8 +227,8 @@ func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
 func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
-	revoked := s.revoked()
-	if revoked.empty() && !s.record.hasDoubts() {
+	revoked := s.copyPending()
+	if revoked.isEmpty() && !s.record.hasDoubts() {
 		return 0, nil
 	}
 	if err := s.cfg.Step("sweep"); err != nil {
@@ -240,7 +240,7 @@ func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 	}
 	found = s.endRevoked(ctx, revoked, v)
 	// A sweep that began while sshd accepted a key proves nothing: a login may have followed it.
-	if revoked.refused != 0 && revoked.refused == s.revoked().refused {
+	if revoked.refused != 0 && revoked.refused == s.copyPending().refused {
 		s.recordSweep(found)
 	}
 	return found, nil

@@ -147,7 +147,7 @@ func TestServes(t *testing.T) {
 		"sshd: bob@pts/0": false, "sshd: rooted@pts/0": false, "sshd-session: bob [priv]": false, "sshd: /usr/sbin/sshd -D [listener] 0 of 10-100 startups": false,
 		"sshd: [accepted]": false, "sshd-session: unknown [priv]": false, "login: root": false, "/usr/sbin/sshd -D -o x: root": false, "bash": false, "": false,
 	} {
-		if got := (SSHD{Account: "root"}).serves(processes.Process{ID: processes.ID{PID: os.Getpid()}, Title: title}, processes.System); got != want {
+		if got := (SSHD{Account: "root"}).servesAccount(processes.Process{ID: processes.ID{PID: os.Getpid()}, Title: title}, processes.System); got != want {
 			t.Errorf("%q: %v", title, got)
 		}
 	}

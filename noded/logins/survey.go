@@ -77,7 +77,7 @@ func (s *Sessions) findOtherLogins(v survey, ours []*login) (others []*login) {
 		return nil
 	}
 	for _, p := range v.list {
-		if !p.ServesChannels() || !v.sshd.serves(p, s.proc) || isSubsystem(p, v.list) {
+		if !p.ServesChannels() || !v.sshd.servesAccount(p, s.proc) || isSubsystem(p, v.list) {
 			continue
 		}
 		if !slices.ContainsFunc(ours, func(l *login) bool { return l.isServedBy(p.PID) }) {
@@ -87,7 +87,8 @@ func (s *Sessions) findOtherLogins(v survey, ours []*login) (others []*login) {
 	return others
 }
 
-// isSubsystem reports whether a server of channels has started the process, as for internal-sftp.
+// isSubsystem reports whether a process is a child of the sshd process that serves a login's
+// channels, as internal-sftp is.
 func isSubsystem(p processes.Process, list []processes.Process) bool {
 	return slices.ContainsFunc(list, func(o processes.Process) bool { return o.PID == p.Parent && o.ServesChannels() })
 }
@@ -104,7 +105,7 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 	for _, l := range v.logins {
 		l.several, l.journaled = v.sshd.SeveralMethods, s.cfg.Journal != nil && !v.sshd.Quiet
 		_, recorded := s.record.findLogin(l.name())
-		expectsEntry := l.journaled && l.logged == nil && l.earliestFile()+usualLogin > readUntil
+		expectsEntry := l.journaled && l.logged == nil && l.findEarliestFileTime()+usualLogin > readUntil
 		l.guessed = expectsEntry && !recorded && l.auth.own == nil
 		if l.id = s.recallIdentity(l); l.isIdentified() {
 			s.recordLogin(l)

@@ -36,7 +36,7 @@ func (s *Sessions) Connecting(uid int, ports []uint16) (map[string]bool, error) 
 	if err != nil {
 		return nil, err
 	}
-	list = slices.DeleteFunc(list, func(p processes.Process) bool { return !s.justStarted(p, uid) || s.proc.HasOtherRoot(p.PID) })
+	list = slices.DeleteFunc(list, func(p processes.Process) bool { return !s.isRecentProcess(p, uid) || s.proc.HasOtherRoot(p.PID) })
 	if list, err = s.proc.ListUnconnected(list, ports); err != nil {
 		return nil, err
 	}
@@ -47,10 +47,10 @@ func (s *Sessions) Connecting(uid int, ports []uint16) (map[string]bool, error) 
 	return found, nil
 }
 
-// justStarted reports whether the account started a process within the last minutes,
+// isRecentProcess reports whether the account started a process within the last minutes,
 // and the process still runs.
-func (s *Sessions) justStarted(p processes.Process, uid int) bool {
-	if p.Title == "" || time.Since(clockTime(p.Began)) > loginWindow {
+func (s *Sessions) isRecentProcess(p processes.Process, uid int) bool {
+	if p.Title == "" || time.Since(convertToWallTime(p.Began)) > loginWindow {
 		return false
 	}
 	info, err := os.Stat(s.proc.File(p.PID, ""))

@@ -23,7 +23,7 @@ const (
 )
 
 // isUnfinished reports whether sshd has not decided the login.
-func (l *login) isUnfinished() bool { return !l.passed() && l.logged == nil }
+func (l *login) isUnfinished() bool { return !l.isAuthenticated() && l.logged == nil }
 
 // watchUnfinished makes the sweeps go on if an unfinished login may have a revoked key.
 func (s *Sessions) watchUnfinished(v survey) {
@@ -65,12 +65,12 @@ func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (surve
 
 // mayBeDecidedSoon reports whether a login is new, is not identified yet, and may have a revoked key.
 func (s *Sessions) mayBeDecidedSoon(l *login) bool {
-	isNew := processes.SinceBoot()-l.began() < slack.Add(withPeople.age)
+	isNew := processes.SinceBoot()-l.findStartTime() < slack.Add(withPeople.age)
 	awaitsMethod := l.several && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
 	return isNew && (awaitsMethod || s.awaitsEntry(l))
 }
 
 // awaitsEntry reports whether a login has outlived a revocation, and only the journal can clear it.
 func (s *Sessions) awaitsEntry(l *login) bool {
-	return l.guessed && l.passed() && len(s.record.findDoubts(l.name())) > 0
+	return l.guessed && l.isAuthenticated() && len(s.record.findDoubts(l.name())) > 0
 }

@@ -60,7 +60,7 @@ type Keys struct {
 	progress pending.Progress[sweepInput] // of Run
 }
 
-// New returns the keys of a node. Run must run.
+// New returns the keys of a node. The caller must start Run.
 func New(cfg Config) *Keys {
 	return &Keys{cfg: cfg, turn: make(chan struct{}, 1), look: make(chan struct{}, 1)}
 }

@@ -84,8 +84,8 @@ func (m *maker) result(spec cluster.SSHKeySpec) (d *Draft, ok bool, err error) {
 	return m.ready, true, m.err
 }
 
-// taken notes that a key is in use, so that nobody else gets it.
-func (m *maker) taken(d *Draft) {
+// markTaken notes that a key is in use, so that nobody else gets it.
+func (m *maker) markTaken(d *Draft) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if d != nil && m.ready == d {

@@ -36,7 +36,7 @@ func TestG4SlowKeyHoldsUpNothing(t *testing.T) {
 	if again, err := m.make(t.Context(), rsaSpec, cluster.NodeID{1}); err != nil || again != first {
 		t.Errorf("the same order again makes another key: %v", err)
 	}
-	m.taken(first)
+	m.markTaken(first)
 	if again, err := m.make(t.Context(), rsaSpec, cluster.NodeID{1}); err != nil || again.key.Equal(first.key) {
 		t.Errorf("a key that is in use is given again: %v", err)
 	}

@@ -10,8 +10,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// fits reports whether a key satisfies an order.
-func (k Key) fits(o *rpc.SSHKeyOrder) bool {
+// satisfiesOrder reports whether a key satisfies an order.
+func (k Key) satisfiesOrder(o *rpc.SSHKeyOrder) bool {
 	if k.Storage() != o.Storage {
 		return false
 	}
@@ -24,7 +24,7 @@ func (k Key) fits(o *rpc.SSHKeyOrder) bool {
 // Prepare generates the key that an order will need, which can take a minute. It
 // changes nothing in the set. It returns nil if the order needs no new key.
 func (s *Set) Prepare(ctx context.Context, o *rpc.SSHKeyOrder, node cluster.NodeID) (*Draft, error) {
-	if o == nil || o.Shared != nil || slices.ContainsFunc(s.refresh(), func(k Key) bool { return k.fits(o) }) {
+	if o == nil || o.Shared != nil || slices.ContainsFunc(s.refresh(), func(k Key) bool { return k.satisfiesOrder(o) }) {
 		return nil, nil
 	}
 	return s.made.make(ctx, o.SSHKeySpec, node)
@@ -40,12 +40,12 @@ func (s *Set) Prepare(ctx context.Context, o *rpc.SSHKeyOrder, node cluster.Node
 func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.SSHKey, d *Draft) (key *cluster.SSHKey, recipient []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list, err := s.look()
+	list, err := s.readKeys()
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, k := range slices.Backward(list) {
-		if k.fits(&o) {
+		if k.satisfiesOrder(&o) {
 			return &k.Public, nil, nil
 		}
 	}
@@ -53,7 +53,7 @@ func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.S
 		recipient, err = s.newRecipient()
 		return nil, recipient, err
 	}
-	text, key, err := s.ordered(o, c, list, d)
+	text, key, err := s.obtainOrderedKey(o, c, list, d)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -61,9 +61,9 @@ func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.S
 		return nil, nil, err
 	}
 	err = s.store(text, o.Storage, c.Node)
-	list, lookErr := s.look()
+	list, lookErr := s.readKeys()
 	if lookErr != nil || holdsKey(list, *key) { // also if only a part of its files was written
-		s.made.taken(d)
+		s.made.markTaken(d)
 	}
 	return key, nil, errors.Join(err, lookErr)
 }
@@ -72,8 +72,8 @@ func holdsKey(list []Key, public cluster.SSHKey) bool {
 	return slices.ContainsFunc(list, func(k Key) bool { return k.Public.Equal(public) })
 }
 
-// ordered returns the private and the public half of the key that is to be stored.
-func (s *Set) ordered(o rpc.SSHKeyOrder, c sshkeys.SealContext, list []Key, d *Draft) (cluster.Secret, *cluster.SSHKey, error) {
+// obtainOrderedKey returns the private and the public half of the key that is to be stored.
+func (s *Set) obtainOrderedKey(o rpc.SSHKeyOrder, c sshkeys.SealContext, list []Key, d *Draft) (cluster.Secret, *cluster.SSHKey, error) {
 	if o.Shared != nil {
 		text, err := s.unseal(o, c)
 		return text, o.Shared, err
@@ -151,6 +151,6 @@ func (s *Set) Ensure(node cluster.NodeID) (cluster.SSHKey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key, _, err := s.dir.Ensure(node)
-	_, lookErr := s.look()
+	_, lookErr := s.readKeys()
 	return key, errors.Join(err, lookErr)
 }

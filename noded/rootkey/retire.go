@@ -19,7 +19,7 @@ func (s *Set) Retire(listed []cluster.SSHKey, node cluster.NodeID, before time.T
 	for _, l := range listed {
 		s.listed[string(l.Blob)] = true
 	}
-	list, err := s.look()
+	list, err := s.readKeys()
 	if err != nil {
 		return nil, []error{err}
 	}
@@ -37,7 +37,7 @@ func (s *Set) Retire(listed []cluster.SSHKey, node cluster.NodeID, before time.T
 
 // drop destroys the keys for which gone returns true.
 func (s *Set) drop(gone func(Key) bool, node cluster.NodeID) (removed []string, problems []error) {
-	list, err := s.look()
+	list, err := s.readKeys()
 	if err != nil {
 		return nil, []error{err}
 	}
@@ -63,7 +63,7 @@ func (s *Set) drop(gone func(Key) bool, node cluster.NodeID) (removed []string, 
 		out, left := s.dir.Keep(keep, node)
 		removed, problems = append(removed, out...), append(problems, left...)
 	}
-	_, _ = s.look()
+	_, _ = s.readKeys()
 	return removed, problems
 }
 

@@ -77,7 +77,7 @@ func (s *Set) Recover(node cluster.NodeID) error {
 	defer s.mu.Unlock()
 	err := s.dir.Tidy(node)
 	_, publishErr := s.dir.Publish(s.publicInMemory(), node)
-	_, lookErr := s.look()
+	_, lookErr := s.readKeys()
 	return errors.Join(err, publishErr, lookErr)
 }
 
@@ -88,7 +88,7 @@ func (s *Set) CompleteFiles(node cluster.NodeID) (moved bool, err error) {
 	defer s.mu.Unlock()
 	before := s.known
 	err = s.dir.Tidy(node)
-	after, lookErr := s.look()
+	after, lookErr := s.readKeys()
 	return !slices.EqualFunc(before, after, func(a, b Key) bool { return a.Path == b.Path }), errors.Join(err, lookErr)
 }
 
@@ -99,10 +99,10 @@ func (s *Set) publicInMemory() (list []cluster.SSHKey) {
 	return list
 }
 
-// look reads the folder and returns all keys: first those in files, then those in
+// readKeys reads the folder and returns all keys: first those in files, then those in
 // memory, the older one first in each group. It is unknown whether a key in a file
 // is older than one in memory.
-func (s *Set) look() ([]Key, error) {
+func (s *Set) readKeys() ([]Key, error) {
 	files, err := s.dir.Held()
 	var list []Key
 	for _, f := range files {
@@ -121,7 +121,7 @@ func (s *Set) look() ([]Key, error) {
 func (s *Set) refresh() []Key {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list, _ := s.look()
+	list, _ := s.readKeys()
 	return slices.Clone(list)
 }
 
@@ -147,7 +147,7 @@ func (s *Set) Newest(listed []cluster.SSHKey) (key *cluster.SSHKey, present bool
 	defer s.mu.Unlock()
 	found, err := s.dir.Present()
 	present = len(found) > 0 || err != nil || len(s.memory) > 0
-	list, _ := s.look()
+	list, _ := s.readKeys()
 	for _, k := range list {
 		if key == nil || slices.ContainsFunc(listed, k.Public.Equal) || !slices.ContainsFunc(listed, key.Equal) {
 			key = &k.Public
@@ -175,7 +175,7 @@ func (s *Set) Signers(listed []cluster.SSHKey) []ssh.Signer {
 func (s *Set) Identities(node cluster.NodeID, listed []cluster.SSHKey) (files []string, agent string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list, err := s.look()
+	list, err := s.readKeys()
 	public := s.publicInMemory()
 	named, publishErr := s.dir.Publish(public, node)
 	if publishErr != nil {

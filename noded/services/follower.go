@@ -147,7 +147,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	for {
 		look := f.look.Wait()
 		want, began := f.cfg.Want(), f.cfg.Now().Round(0)
-		err := f.turn(ctx, want)
+		err := f.updateFiles(ctx, want)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)

@@ -17,8 +17,8 @@ import (
 	"rolekey/rpc"
 )
 
-// turn makes the files follow the map once.
-func (f *Follower) turn(ctx context.Context, want Want) error {
+// updateFiles makes the files follow the map once.
+func (f *Follower) updateFiles(ctx context.Context, want Want) error {
 	if !want.Known {
 		return nil
 	}

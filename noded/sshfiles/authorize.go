@@ -70,7 +70,7 @@ func (f *Files) Authorize(ctx context.Context, v *candmap.View, t Trust) error {
 			break
 		}
 	}
-	f.repairs.tell()
+	f.repairs.writeAuditLines()
 	return f.keys.problem
 }
 
@@ -190,7 +190,7 @@ func (f *Files) recordSSHDState(set *sshd.Settings) {
 func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
 	now, options := f.cfg.Now(), set.Options
 	options.MinRSABits = v.Map.MinRSABits
-	until := expiry(v.Map.Map, f.keys.until, now, f.dateByOwnClock(t), changed)
+	until := computeExpiry(v.Map.Map, f.keys.until, now, f.dateByOwnClock(t), changed)
 	if !options.ExpiryZ {
 		options.Location = f.cfg.SSHD.Zone()
 	}
@@ -199,7 +199,7 @@ func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, chang
 
 // write puts the block into the files, and remembers what they hold then.
 func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Block, until time.Time, keys string) error {
-	reports, err := f.put(ctx, set, block)
+	reports, err := f.writeBlock(ctx, set, block)
 	f.keys.tried = keys
 	text := string(block.Bytes())
 	f.recordRepairs(reports, text == f.keys.text)

@@ -12,11 +12,11 @@ type Trust struct {
 	Last  time.Time // the newest time at which the cluster confirmed the map
 }
 
-// expiry returns the time at which sshd shall stop accepting the keys of nodes. A new time
+// computeExpiry returns the time at which sshd shall stop accepting the keys of nodes. A new time
 // is due when half of the lease is over.
-func expiry(m *candmap.Map, until, now time.Time, t Trust, changed bool) time.Time {
+func computeExpiry(m *candmap.Map, until, now time.Time, t Trust, changed bool) time.Time {
 	lease := m.SSHLease()
-	return renew(lease, lease/2, until, now, t, changed)
+	return renewLease(lease, lease/2, until, now, t, changed)
 }
 
 // dateByOwnClock returns t with the time of the last confirmation by this node's clock. Leases
@@ -28,12 +28,12 @@ func (f *Files) dateByOwnClock(t Trust) Trust {
 	return t
 }
 
-// renew returns the time at which a lease ends. until is the present one. While the map is
+// renewLease returns the time at which a lease ends. until is the present one. While the map is
 // fresh, a new time is due when the lines change anyway, when less than least is left, and
 // when the lease was shortened. Without a fresh map the lease never gets longer. It follows
 // from t.Last if until is from before that time: unknown after a restart, or written by a slow
 // clock that has been corrected since.
-func renew(lease, least time.Duration, until, now time.Time, t Trust, changed bool) time.Time {
+func renewLease(lease, least time.Duration, until, now time.Time, t Trust, changed bool) time.Time {
 	if t.Fresh {
 		if left := until.Sub(now); !changed && left >= least && left <= lease {
 			return until

@@ -31,7 +31,7 @@ func TestG4Expiry(t *testing.T) {
 		"stale for longer than it":   {time.Time{}, Trust{false, now.Add(-2 * lease)}, true, now.Add(-lease)},
 		"stale, lease was shortened": {now.Add(2 * lease), Trust{false, now.Add(-time.Hour)}, false, now.Add(lease - time.Hour)},
 	} {
-		if got := expiry(m, c.until, now, c.trust, c.changed); !got.Equal(c.want) {
+		if got := computeExpiry(m, c.until, now, c.trust, c.changed); !got.Equal(c.want) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}

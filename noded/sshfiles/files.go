@@ -39,7 +39,8 @@ type Config struct {
 	ConfirmedAt func() time.Time
 }
 
-// Files are the SSH files of this machine. Nothing else in noded writes them.
+// Files are the SSH files of this machine. Nothing else in noded writes them, so every key that
+// Rolekey authorizes passes through Authorize, and comes from a verified map (G10).
 type Files struct {
 	cfg     Config
 	history func() *keyhistory.History // opens it at the first call

@@ -35,7 +35,7 @@ func (f *Files) recordMap(v *candmap.View) {
 // recordBlock adds the keys that an earlier run has written to the history, once.
 func (f *Files) recordBlock(set *sshd.Settings, at cluster.Version) {
 	if !f.keys.recorded {
-		keys, _ := f.present(set) // what cannot be read is reported when it is written
+		keys, _ := f.readPresentKeys(set) // what cannot be read is reported when it is written
 		f.history().RecordBlock(keys, at)
 		f.keys.recorded = true
 	}

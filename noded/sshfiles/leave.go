@@ -49,7 +49,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 		reply.File = holders[0]
 	}
 	err = writePatiently(ctx, func() error {
-		_, err := f.put(ctx, set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
+		_, err := f.writeBlock(ctx, set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
 		return err
 	})
 	f.presenceKeeper.deletePresence(holders, nil)

@@ -89,20 +89,20 @@ func (f *Files) listAllowed(v *candmap.View, t Trust) ([]sshkeys.Person, time.Ti
 	}
 	now := f.cfg.Now()
 	lease := peopleLease(v.Map.Map, f.keys.lease, now, f.dateByOwnClock(t))
-	return admitted(listed, lease, now, t.Last), lease
+	return listAdmitted(listed, lease, now, t.Last), lease
 }
 
 // peopleLease returns until when people's keys are accepted. They have to repair a cluster
 // without a master, so a stale map does not shorten this time.
 func peopleLease(m *candmap.Map, until, now time.Time, t Trust) time.Time {
 	lease := m.PeopleLease()
-	return renew(lease, lease/10*9, until, now, t, false)
+	return renewLease(lease, lease/10*9, until, now, t, false)
 }
 
-// admitted lists the people whose access has not ended. last is the newest time that the
+// listAdmitted lists the people whose access has not ended. last is the newest time that the
 // cluster confirmed: if somebody's access had ended by then, a clock that is set back does not
 // give it again.
-func admitted(people []candmap.Person, lease, now, last time.Time) []sshkeys.Person {
+func listAdmitted(people []candmap.Person, lease, now, last time.Time) []sshkeys.Person {
 	ended := now
 	if last.After(now) {
 		ended = last

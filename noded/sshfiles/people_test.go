@@ -61,7 +61,7 @@ func TestG4AdmittedPeople(t *testing.T) {
 		if c.until != 0 {
 			p.Until = now.Add(c.until)
 		}
-		got := admitted(withAdmins(p).Map.People, now.Add(c.lease), now, now)
+		got := listAdmitted(withAdmins(p).Map.People, now.Add(c.lease), now, now)
 		if len(got) != map[bool]int{true: 1}[c.want > 0] || len(got) > 0 && !got[0].Until.Equal(now.Add(c.want)) {
 			t.Errorf("%+v: %+v", c, got)
 		}

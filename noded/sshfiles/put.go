@@ -24,10 +24,10 @@ type putting struct {
 	marked  []string                  // those of them that have keys
 }
 
-// put writes the block to the targets, and to each earlier file until the running sshd is known not
+// writeBlock writes the block to the targets, and to each earlier file until the running sshd is known not
 // to need that. It returns a report for each of these files. If sshd reads no file at all no key is
 // accepted, and that is no error: nobody gets in who should not.
-func (f *Files) put(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (map[string]sshkeys.Report, error) {
+func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (map[string]sshkeys.Report, error) {
 	b.Listed = f.history().HasKey
 	p := putting{Files: f, set: set, block: b, reports: map[string]sshkeys.Report{}}
 	before, earlier := f.places().list(), f.listEarlier(set)

@@ -72,7 +72,7 @@ func (f *Files) Written(ctx context.Context) (nodes []sshkeys.Authorized, people
 	if err != nil {
 		return nil, nil, err
 	}
-	return f.written(set)
+	return f.readWrittenKeys(set)
 }
 
 // recallSettings returns sshd's settings, or else those for the files that an earlier run has written.
@@ -87,7 +87,7 @@ func (f *Files) recallSettings(ctx context.Context) (*sshd.Settings, error) {
 	return set, nil
 }
 
-func (f *Files) written(set *sshd.Settings) (nodes []sshkeys.Authorized, people []sshkeys.Person, err error) {
+func (f *Files) readWrittenKeys(set *sshd.Settings) (nodes []sshkeys.Authorized, people []sshkeys.Person, err error) {
 	for _, path := range f.listFiles(set) {
 		text, readErr := readKeys(path)
 		err = errors.Join(err, readErr)

@@ -43,11 +43,11 @@ func (r *repairs) count(path string, n int) {
 	if len(c.times) < 1000 {
 		c.times = append(c.times, r.now())
 	}
-	r.tell()
+	r.writeAuditLines()
 }
 
-// tell writes the lines that are due into the audit log.
-func (r *repairs) tell() {
+// writeAuditLines writes the lines that are due into the audit log.
+func (r *repairs) writeAuditLines() {
 	if len(r.byPath) == 0 {
 		return
 	}
@@ -61,8 +61,8 @@ func (r *repairs) tell() {
 	}
 }
 
-// rivals says which files another program keeps rewriting.
-func (r *repairs) rivals() []string {
+// listContestedFiles says which files another program keeps rewriting.
+func (r *repairs) listContestedFiles() []string {
 	var list []string
 	for path, c := range r.byPath {
 		if len(c.times) >= rivalMany {

@@ -60,11 +60,11 @@ func (s Sources) To(target netip.Addr) netip.Addr {
 	if a := s.route(target); slices.Contains(list, a) {
 		return a
 	}
-	return slices.MaxFunc(list, func(a, b netip.Addr) int { return likeness(a, target) - likeness(b, target) })
+	return slices.MaxFunc(list, func(a, b netip.Addr) int { return countCommonBits(a, target) - countCommonBits(b, target) })
 }
 
-// likeness counts the leading bits that two addresses of one family share.
-func likeness(a, b netip.Addr) int {
+// countCommonBits counts the leading bits that two addresses of one family share.
+func countCommonBits(a, b netip.Addr) int {
 	n := 0
 	for n < a.BitLen() {
 		p, err := a.Prefix(n + 1)

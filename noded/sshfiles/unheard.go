@@ -20,7 +20,7 @@ func (f *Files) omitUnconfirmedKeys(set *sshd.Settings, t Trust, nodes []sshkeys
 	if f.keys.heard {
 		return nodes, people
 	}
-	there, err := f.present(set)
+	there, err := f.readPresentKeys(set)
 	if err != nil {
 		return nodes, people // what cannot be read may have them, and nobody must be locked out
 	}
@@ -54,9 +54,9 @@ func (f *Files) narrowPeople(set *sshd.Settings, people []sshkeys.Person) (list 
 	return list
 }
 
-// present returns the keys of the cluster's block in all files that have one.
-func (f *Files) present(set *sshd.Settings) (keys []cluster.SSHKey, err error) {
-	nodes, people, err := f.written(set)
+// readPresentKeys returns the keys of the cluster's block in all files that have one.
+func (f *Files) readPresentKeys(set *sshd.Settings) (keys []cluster.SSHKey, err error) {
+	nodes, people, err := f.readWrittenKeys(set)
 	for _, n := range nodes {
 		keys = append(keys, n.Keys...)
 	}
