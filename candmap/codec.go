@@ -227,7 +227,7 @@ func wrapCode(what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	e, ok := err.(*cluster.Error) //nolint:errorlint // a wrapped one keeps its wrapping, such as ForkError
+	e, ok := err.(*cluster.Error) // a wrapped one keeps its wrapping, such as ForkError
 	if !ok {
 		return fmt.Errorf("%s: %w", what, err)
 	}

@@ -1,6 +1,10 @@
 package candmap
 
-import "time"
+import (
+	"time"
+
+	"rolekey/internal/times"
+)
 
 // confirmation is the last arrival of a map or beacon that left the node fresh. The expiry of
 // SSH keys and the trust period count from it. It is dated by the node's own clocks, so that a
@@ -38,7 +42,7 @@ func (l Lease) ConfirmedAt(c Clocks) time.Time {
 		return l.last
 	}
 	byPresentClock := c.Wall.Round(0).Add(f.boot - c.Boot)
-	return pickLater(f.wall, pickEarlier(f.signed, byPresentClock))
+	return times.PickLater(f.wall, times.PickEarlier(f.signed, byPresentClock))
 }
 
 // savedTimes are the times of a lease that outlast a restart.
@@ -63,7 +67,7 @@ func (k *Keeper) saveTimes(t savedTimes) error {
 
 // restoreLease sets the lease of a keeper that starts, from the saved time and that of its map.
 func (k *Keeper) restoreLease(last, issued time.Time) {
-	l := Restored(pickLater(last, issued))
+	l := Restored(times.PickLater(last, issued))
 	l.confirmed = confirmation{wall: l.last, boot: k.cfg.Clocks().Boot}
 	if s, ok := k.cfg.Store.(timeStore); ok {
 		if confirmed, differs := s.loadConfirmed(last); differs {

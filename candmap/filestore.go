@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -305,18 +304,4 @@ func removeFile(path string) error {
 
 // readMax reads a file of at most limit bytes; nil if it does not exist. It returns
 // limit+1 bytes of a longer file, which then fails as damaged.
-func readMax(path string, limit int64) (b []byte, err error) {
-	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	b, err = io.ReadAll(io.LimitReader(f, limit+1))
-	if b == nil {
-		b = []byte{}
-	}
-	return b, err
-}
+func readMax(path string, limit int64) ([]byte, error) { return atomicfile.ReadUpTo(path, limit+1) }

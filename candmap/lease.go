@@ -1,6 +1,10 @@
 package candmap
 
-import "time"
+import (
+	"time"
+
+	"rolekey/internal/times"
+)
 
 // Clocks is one reading of both clocks of a machine. The boot clock also counts while the
 // machine sleeps, and nobody can set it. The wall clock may jump.
@@ -74,7 +78,7 @@ func (l Lease) followMap(issued time.Time, allowance time.Duration, c Clocks) Le
 // lowerOrigin returns the lease after the voters have proved that this machine booted no later
 // than origin. It never makes the newest verified time seem to have arrived before it was signed.
 func (l Lease) lowerOrigin(origin time.Time) Lease {
-	l.origin = pickEarlier(l.origin, pickLater(origin.Round(0), l.last.Add(-l.arrived)))
+	l.origin = times.PickEarlier(l.origin, times.PickLater(origin.Round(0), l.last.Add(-l.arrived)))
 	return l
 }
 
@@ -142,18 +146,4 @@ func (l Lease) Skew(c Clocks) time.Duration {
 func (l Lease) TrustExpired(c Clocks) bool {
 	isOld := l.last.IsZero() || l.now(c).Sub(l.last) > TrustPeriod
 	return isOld && l.confirmed.measureAge(c) > TrustPeriod
-}
-
-func pickLater(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-func pickEarlier(a, b time.Time) time.Time {
-	if a.After(b) {
-		return b
-	}
-	return a
 }

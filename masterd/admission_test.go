@@ -23,7 +23,7 @@ func TestAnchorIsKeptForEver(t *testing.T) {
 		t.Errorf("of a new cluster it is %s", got.Short())
 	}
 	for i := range 2 * state.ChainRecent {
-		lab.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{LeaseSeconds: new(uint32(60 + i))}}) // #nosec G115 -- small
+		lab.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{LeaseSeconds: new(uint32(60 + i))}})
 	}
 	held = &candmap.Verified{Map: lab.S.HeadMap(), Hash: lab.S.Head().Hash}
 	if got := anchor(lab.S, held); got != first.Hash {

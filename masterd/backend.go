@@ -8,6 +8,7 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/rapibackend"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
@@ -22,6 +23,9 @@ var (
 	_ rapi.SearchDescriber = (*Daemon)(nil)
 	_ rapi.MapConfirmer    = (*Daemon)(nil)
 	_ rapi.LoginsReporter  = (*Daemon)(nil)
+
+	_ rapibackend.OfficeChecker    = (*Daemon)(nil)
+	_ rapibackend.MachineKeyFinder = (*Daemon)(nil)
 )
 
 // State implements rapi.Backend.

@@ -18,51 +18,37 @@ var _ required.ByLeader = calls{}
 
 // PutMap implements Nodes.
 func (c calls) PutMap(ctx context.Context, node cluster.NodeID, d rpc.MapDelivery) (rpc.MapAck, error) {
-	var ack rpc.MapAck
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodMapPut, "", d, &ack)
-	return ack, err
+	return fetchReply[rpc.MapAck](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodMapPut, "", d)
 }
 
 // PutMapAt implements Nodes.
 func (c calls) PutMapAt(ctx context.Context, to rpc.Target, d rpc.MapDelivery) (rpc.MapAck, error) {
-	var ack rpc.MapAck
-	err := c.client.Call(ctx, to, rpc.MethodMapPut, "", d, &ack)
-	return ack, err
+	return fetchReply[rpc.MapAck](ctx, c, to, rpc.MethodMapPut, "", d)
 }
 
 // PutBeacon implements Nodes.
 func (c calls) PutBeacon(ctx context.Context, node cluster.NodeID, env candmap.Envelope) (rpc.MapAck, error) {
-	var ack rpc.MapAck
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodBeaconPut, "", env, &ack)
-	return ack, err
+	return fetchReply[rpc.MapAck](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodBeaconPut, "", env)
 }
 
 // KeyCreate implements Nodes.
 func (c calls) KeyCreate(ctx context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error) {
-	var keys rpc.CandidateKeys
-	err := c.order(ctx, node, rpc.MethodKeyCreate, r, &keys)
-	return keys, err
+	return sendOrder[rpc.CandidateKeys](ctx, c, node, rpc.MethodKeyCreate, r)
 }
 
 // CertPrepare asks a node for requests for its next certificates.
 func (c calls) CertPrepare(ctx context.Context, node cluster.NodeID, r rpc.CertPrepareRequest) (rpc.CertPrepareReply, error) {
-	var reply rpc.CertPrepareReply
-	err := c.order(ctx, node, rpc.MethodCertPrepare, r, &reply)
-	return reply, err
+	return sendOrder[rpc.CertPrepareReply](ctx, c, node, rpc.MethodCertPrepare, r)
 }
 
 // CertInstall has a node use new certificates.
 func (c calls) CertInstall(ctx context.Context, node cluster.NodeID, r rpc.CertInstallRequest) (rpc.CertInstallReply, error) {
-	var reply rpc.CertInstallReply
-	err := c.order(ctx, node, rpc.MethodCertInstall, r, &reply)
-	return reply, err
+	return sendOrder[rpc.CertInstallReply](ctx, c, node, rpc.MethodCertInstall, r)
 }
 
 // Hooks implements hooks.Asker.
 func (c calls) Hooks(ctx context.Context, node cluster.NodeID, r rpc.HooksRequest) (rpc.HooksReply, error) {
-	var reply rpc.HooksReply
-	err := c.order(ctx, node, rpc.MethodHooks, r, &reply)
-	return reply, err
+	return sendOrder[rpc.HooksReply](ctx, c, node, rpc.MethodHooks, r)
 }
 
 // Pulse implements hooks.Asker.
@@ -73,9 +59,7 @@ func (c calls) Pulse(ctx context.Context, node cluster.NodeID) error {
 
 // VersionAt implements Nodes. Anybody may ask a daemon for its version.
 func (c calls) VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error) {
-	var v rpc.VersionReply
-	err := c.client.Call(ctx, to, rpc.MethodVersion, "", nil, &v)
-	return v, err
+	return fetchReply[rpc.VersionReply](ctx, c, to, rpc.MethodVersion, "", nil)
 }
 
 // Lock implements Nodes. It waits until the candidate's keyring follows the state.
@@ -85,9 +69,7 @@ func (c calls) Lock(ctx context.Context, candidate cluster.NodeID, r rpc.LockReq
 		defer cancel()
 		return c.awaitLock(ctx, r)
 	}
-	var reply rpc.LockReply
-	err := c.client.Call(ctx, rpc.Target{Node: candidate, Daemon: rpc.Masterd}, rpc.MethodLock, "", r, &reply)
-	return reply, err
+	return fetchReply[rpc.LockReply](ctx, c, rpc.Target{Node: candidate, Daemon: rpc.Masterd}, rpc.MethodLock, "", r)
 }
 
 // Alive implements Nodes.
@@ -145,61 +127,45 @@ func (c calls) KeyDestroyAt(ctx context.Context, to rpc.Target) (rpc.KeyDestroyR
 
 // Repair has a node correct its own files.
 func (c calls) Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error) {
-	var reply rpc.RepairReply
-	err := c.order(ctx, node, rpc.MethodRepair, struct{}{}, &reply)
-	return reply, err
+	return sendOrder[rpc.RepairReply](ctx, c, node, rpc.MethodRepair, struct{}{})
 }
 
 // State asks a node for the state that verify checks.
 func (c calls) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
 	c.node.Calm(ctx)
-	var s rpc.NodeState
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodState, "", nil, &s)
-	return s, err
+	return fetchReply[rpc.NodeState](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodState, "", nil)
 }
 
 // Facts asks a node for what is on its disk.
 func (c calls) Facts(ctx context.Context, node cluster.NodeID, r rpc.FactsRequest) (rpc.NodeFacts, error) {
 	c.node.Calm(ctx)
-	var f rpc.NodeFacts
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodFacts, "", r, &f)
-	return f, err
+	return fetchReply[rpc.NodeFacts](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodFacts, "", r)
 }
 
 // SSHProbe asks a candidate to authenticate by SSH to targets.
 func (c calls) SSHProbe(ctx context.Context, node cluster.NodeID, r rpc.SSHProbeRequest) (rpc.SSHProbeReply, error) {
 	c.node.Calm(ctx)
-	var reply rpc.SSHProbeReply
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHProbe, "", r, &reply)
-	return reply, err
+	return fetchReply[rpc.SSHProbeReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHProbe, "", r)
 }
 
 // SSHSettle has a node wait until it has decided about pending SSH logins.
 func (c calls) SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error) {
-	var reply rpc.SSHSettleReply
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHSettle, "", r, &reply)
-	return reply, err
+	return fetchReply[rpc.SSHSettleReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodSSHSettle, "", r)
 }
 
 // GrantsSettle asks a node whether its services have what the map says.
 func (c calls) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
-	var reply rpc.GrantsReport
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodGrantsSettle, "", r, &reply)
-	return reply, err
+	return fetchReply[rpc.GrantsReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodGrantsSettle, "", r)
 }
 
 // FetchAccess asks a node for the ways into root's account that the map does not control.
 func (c calls) FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error) {
-	var reply rpc.AccessReport
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", nil, &reply)
-	return reply, err
+	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", nil)
 }
 
 // RootKeys asks a node for the keys that open root's account without the map.
 func (c calls) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
-	var reply rpc.RootKeysReply
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodRootKeys, "", nil, &reply)
-	return reply, err
+	return fetchReply[rpc.RootKeysReply](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodRootKeys, "", nil)
 }
 
 func (c calls) stamp() rpc.Stamp {
@@ -216,49 +182,49 @@ func (c calls) Sign(ctx context.Context, voter cluster.NodeID, req rpc.SignReque
 
 // DisableLines has a node comment out the lines with revoked keys that Rolekey did not write.
 func (c calls) DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
-	var reply rpc.DisableLinesReply
-	err := c.order(ctx, node, rpc.MethodDisableLines, r, &reply)
-	return reply, err
+	return sendOrder[rpc.DisableLinesReply](ctx, c, node, rpc.MethodDisableLines, r)
 }
 
 // KillLeftovers has a node end what the sessions of revoked keys left running.
 func (c calls) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
-	var reply rpc.KillLeftoversReply
-	err := c.order(ctx, node, rpc.MethodKillLeftovers, r, &reply)
-	return reply, err
+	return sendOrder[rpc.KillLeftoversReply](ctx, c, node, rpc.MethodKillLeftovers, r)
 }
 
 // SearchAccess is FetchAccess with a new search for keys. Release 0.3.0 ignores the argument.
 func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error) {
-	var reply rpc.AccessReport
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, rpc.SearchAgain, nil, &reply)
-	return reply, err
+	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, rpc.SearchAgain, nil)
 }
 
 // FetchMachineKeys asks a node to prove which default SSH keys root has.
 func (c calls) FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error) {
-	var reply rpc.MachineKeysReply
-	err := c.client.Call(ctx, to, rpc.MethodMachineKeys, "", nil, &reply)
-	return reply, err
+	return fetchReply[rpc.MachineKeysReply](ctx, c, to, rpc.MethodMachineKeys, "", nil)
 }
 
 var _ verify.OverruledAsker = calls{}
 
 // FetchOverruledClaim implements verify.OverruledAsker.
 func (c calls) FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error) {
-	var claim rpc.OverruledClaim
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodOverruled, "", nil, &claim)
-	return claim, err
+	return fetchReply[rpc.OverruledClaim](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodOverruled, "", nil)
 }
 
 // FetchOverruledProof implements verify.OverruledAsker.
 func (c calls) FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error) {
-	var proof rpc.OverruledProof
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodOverruledProof, "", nil, &proof)
-	return proof, err
+	return fetchReply[rpc.OverruledProof](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodOverruledProof, "", nil)
 }
 
 // HasLostConnection tells the leader that the connection to a node's noded has ended.
 func (c calls) HasLostConnection(node cluster.NodeID, idle time.Duration) bool {
 	return c.client.HasLostConnection(node, rpc.Noded, idle)
+}
+
+// fetchReply makes a call, as rpc.Client.Call does, and returns its answer.
+func fetchReply[Reply any](ctx context.Context, c calls, to rpc.Target, m rpc.Method, arg string, request any) (reply Reply, err error) {
+	err = c.client.Call(ctx, to, m, arg, request, &reply)
+	return reply, err
+}
+
+// sendOrder makes a call that changes a node, and returns its answer.
+func sendOrder[Reply any](ctx context.Context, c calls, node cluster.NodeID, m rpc.Method, request any) (reply Reply, err error) {
+	err = c.order(ctx, node, m, request, &reply)
+	return reply, err
 }

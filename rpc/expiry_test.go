@@ -234,7 +234,7 @@ func TestServerHasRenewed(t *testing.T) {
 	wantCode(t, "a delivery", call(t, c, MethodMapPut), "")
 	wantCode(t, "its state", call(t, c, MethodState), cluster.CodeIdentityMismatch)
 	id := must(pki.Identify(cert.Load().Leaf))
-	next := w.issueFor(w.ca, pki.KindServer, 4, cert.Load().PrivateKey.(crypto.Signer), end) //nolint:forcetypeassert // of pki's keys
+	next := w.issueFor(w.ca, pki.KindServer, 4, cert.Load().PrivateKey.(crypto.Signer), end)
 	if must(pki.Identify(next.Leaf)).Pin != id.Pin {
 		t.Fatal("another key")
 	}

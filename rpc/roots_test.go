@@ -131,7 +131,7 @@ func TestRootsSwapped(t *testing.T) {
 // reissue returns a certificate by another authority for the same key.
 func (w *world) reissue(ca *pki.CA, cert *tls.Certificate, n int) *tls.Certificate {
 	id := must(pki.Identify(cert.Leaf))
-	return w.issueFor(ca, id.Kind, n, cert.PrivateKey.(crypto.Signer), time.Now()) //nolint:forcetypeassert // of pki's keys
+	return w.issueFor(ca, id.Kind, n, cert.PrivateKey.(crypto.Signer), time.Now())
 }
 
 func must[T any](v T, err error) T {

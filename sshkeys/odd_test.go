@@ -67,7 +67,7 @@ func TestG4Immutable(t *testing.T) {
 				path = filepath.Dir(f.Path)
 			}
 			set := func(sign string) error {
-				return exec.Command(chattr, sign+flag, path).Run() //nolint:gosec // a test's own file
+				return exec.Command(chattr, sign+flag, path).Run()
 			}
 			if err := set("+"); err != nil {
 				t.Skip("SKIP: no attributes on this file system:", err)

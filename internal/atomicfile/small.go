@@ -17,7 +17,10 @@ const maxSmall = 1 << 20
 
 // ReadSmall reads at most 1 MiB of a file that a daemon wrote for itself. It returns nil
 // if the file does not exist, and an empty slice if it is empty.
-func ReadSmall(path string) (_ []byte, err error) {
+func ReadSmall(path string) ([]byte, error) { return ReadUpTo(path, maxSmall) }
+
+// ReadUpTo reads at most limit bytes of a file. It returns nil if the file does not exist.
+func ReadUpTo(path string, limit int64) (_ []byte, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -26,7 +29,7 @@ func ReadSmall(path string) (_ []byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	b, err := io.ReadAll(io.LimitReader(f, maxSmall))
+	b, err := io.ReadAll(io.LimitReader(f, limit))
 	if b == nil {
 		b = []byte{}
 	}

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
+
+	"rolekey/internal/times"
 )
 
 // MaxNamed is the number of subjects of one kind that a text names. It counts the others.
@@ -55,7 +56,7 @@ func mergeFindings(members List) Finding {
 		group.Subjects = append(group.Subjects, f.Subjects...)
 		group.People = append(group.People, f.People...)
 		group.Omitted += f.Omitted
-		group.Until = findLaterExpiry(group.Until, f.Until)
+		group.Until = times.PickLaterOptionalExpiry(group.Until, f.Until)
 	}
 	group.Subjects, group.People = dropDuplicates(group.Subjects), dropDuplicates(group.People)
 	group.Remedies = mergeRemedies(members)
@@ -121,12 +122,4 @@ func markOmitted(remedies []Remedy, omitted int) []Remedy {
 		return remedies
 	}
 	return append(remedies, GiveAdvice("run the corresponding commands").WithCondition(fmt.Sprintf("for %d more", omitted)))
-}
-
-// findLaterExpiry returns the later of two times; nil stands for never.
-func findLaterExpiry(a, b *time.Time) *time.Time {
-	if a == nil || b != nil && a.After(*b) {
-		return a
-	}
-	return b
 }

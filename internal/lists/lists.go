@@ -12,3 +12,15 @@ func AppendNew[T comparable](list []T, values ...T) []T {
 	}
 	return list
 }
+
+// ConvertAll converts each value, and stops at the first error.
+func ConvertAll[From, To any](values []From, convert func(From) (To, error)) (list []To, err error) {
+	for _, v := range values {
+		converted, err := convert(v)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, converted)
+	}
+	return list, nil
+}

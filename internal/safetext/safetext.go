@@ -101,7 +101,7 @@ type arg struct{ v any }
 
 // Format implements fmt.Formatter.
 func (a arg) Format(s fmt.State, verb rune) {
-	io.WriteString(s, Line(fmt.Sprintf(fmt.FormatString(s, verb), a.v))) //nolint:errcheck // fmt keeps the error
+	io.WriteString(s, Line(fmt.Sprintf(fmt.FormatString(s, verb), a.v))) // fmt keeps the error
 }
 
 // Writer escapes text in the same way as Text. Each call of Write must contain whole

@@ -91,7 +91,7 @@ func Write(w io.Writer, b *Backup) error {
 }
 
 func writeField(w io.Writer, f []byte) error {
-	if err := binary.Write(w, binary.BigEndian, uint32(len(f))); err != nil { // #nosec G115 -- bounded by the caller
+	if err := binary.Write(w, binary.BigEndian, uint32(len(f))); err != nil {
 		return err
 	}
 	_, err := w.Write(f)

@@ -142,7 +142,7 @@ func TestLogStoreConformance(t *testing.T) {
 				}
 				checkEdges(t, s, tt.first, tt.last)
 				for _, i := range tt.missing {
-					if err := s.GetLog(i, new(raft.Log)); err != raft.ErrLogNotFound { //nolint:errorlint // raft compares so
+					if err := s.GetLog(i, new(raft.Log)); err != raft.ErrLogNotFound { // raft compares so
 						t.Errorf("%s: entry %d: got %v", name, i, err)
 					}
 				}
@@ -173,7 +173,7 @@ func TestLogStoreGap(t *testing.T) {
 	storeAll(t, s, entries(1, 3))
 	storeAll(t, s, entries(1<<40, 1<<40+1))
 	checkEdges(t, s, 1, 1<<40+1)
-	if err := s.GetLog(4, new(raft.Log)); err != raft.ErrLogNotFound { //nolint:errorlint // raft compares so
+	if err := s.GetLog(4, new(raft.Log)); err != raft.ErrLogNotFound { // raft compares so
 		t.Errorf("in the gap: got %v", err)
 	}
 	if err := s.DeleteRange(2, 1<<40); err != nil {

@@ -320,7 +320,7 @@ func TestWireKeepsNumbersExact(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := cmd.(*raft.AppendEntriesRequest) //nolint:forcetypeassert // decode says so
+	a := cmd.(*raft.AppendEntriesRequest)
 	if a.Term != big || a.PrevLogEntry != big || a.Entries[0].Index != big+1 {
 		t.Errorf("numbers became %d, %d, %d", a.Term, a.PrevLogEntry, a.Entries[0].Index)
 	}

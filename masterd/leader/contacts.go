@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
+	"rolekey/internal/times"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -114,12 +115,12 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 	ack.Problems = textform.FormatAckProblems(ack.Faults) // these are bounded
 	ack.Callers = slices.Clone(ack.Callers[:min(len(ack.Callers), rpc.MaxCallers)])
 	claimed := ack.LeaseUntil
-	ack.LeaseUntil = pickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
-	ack.SSHUntil = pickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease))
+	ack.LeaseUntil = times.PickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
+	ack.SSHUntil = times.PickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease))
 	if !ack.SSHUntil.IsZero() {
-		ack.SSHUntil = pickLater(ack.SSHUntil, now)
+		ack.SSHUntil = times.PickLater(ack.SSHUntil, now)
 	}
-	ack.PeopleUntil = pickEarlier(ack.PeopleUntil, now.Add(candmap.MaxLease+candmap.MaxPeopleLease))
+	ack.PeopleUntil = times.PickEarlier(ack.PeopleUntil, now.Add(candmap.MaxLease+candmap.MaxPeopleLease))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := Contact{Ack: ack, At: now, asked: now, leaseUntil: claimed, freshAt: r.nodes[id].freshAt}

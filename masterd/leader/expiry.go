@@ -6,6 +6,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
+	"rolekey/internal/times"
 	"rolekey/masterd/state"
 )
 
@@ -43,7 +44,7 @@ func (r *contactTable) findLeaseExpiry(
 	// While its lease runs, a node extends the expiry. After a restart it does so even when stale,
 	// because it counts from the last time at which the cluster confirmed its map.
 	if !sshUntil.IsZero() {
-		sshUntil = pickLater(sshUntil, rpcUntil.Add(sshLease))
+		sshUntil = times.PickLater(sshUntil, rpcUntil.Add(sshLease))
 	}
 	return rpcUntil, sshUntil
 }
@@ -82,7 +83,7 @@ func readLeaseRecords(st *state.State, o Outcome) *state.Revocations {
 func extendSSHExpiry(u *state.Unreachable, longer []state.Expiry) {
 	for _, e := range longer {
 		if u.SSHUntil != nil {
-			u.SSHUntil = stampTime(pickLater(*u.SSHUntil, e.Nodes))
+			u.SSHUntil = stampTime(times.PickLater(*u.SSHUntil, e.Nodes))
 		}
 	}
 }
@@ -97,7 +98,7 @@ func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 		if n != nil && !l.Contact(id).lagsOnlyInMasterd(l.getPublishedMap().At()) {
 			end := l.push.contacts.findPeopleExpiry(id, st.Params, l.now())
 			for _, longer := range records.ListLongerLeases(l.push.contacts.getContact(id).Ack.Version) {
-				end = pickLater(end, longer.People)
+				end = times.PickLater(end, longer.People)
 			}
 			out[string(n.Name)] = candmap.Stamp(end)
 		}
@@ -110,7 +111,7 @@ func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 // last time at which the cluster confirmed its map.
 func (r *contactTable) findPeopleExpiry(id cluster.NodeID, p state.Params, now time.Time) time.Time {
 	rpcUntil, _ := r.findLeaseExpiry(id, time.Duration(p.LeaseSeconds)*time.Second, 0, now)
-	return pickLater(r.getContact(id).Ack.PeopleUntil, rpcUntil.Add(p.PeopleLease()))
+	return times.PickLater(r.getContact(id).Ack.PeopleUntil, rpcUntil.Add(p.PeopleLease()))
 }
 
 // FindMargins returns what must be added to the expiry times that this master reports, because the
@@ -156,18 +157,4 @@ func applyMargin(u *state.Unreachable, m clocks.Margin) {
 func stampTime(t time.Time) *time.Time {
 	t = candmap.Stamp(t)
 	return &t
-}
-
-func pickEarlier(a, b time.Time) time.Time {
-	if a.After(b) {
-		return b
-	}
-	return a
-}
-
-func pickLater(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

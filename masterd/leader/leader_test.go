@@ -32,7 +32,7 @@ func signingKey(t *testing.T, n *state.Node) ed25519.PrivateKey {
 	for gen := range 1000 {
 		seed := cluster.DigestOf(fmt.Appendf(nil, "seed of %d", int(n.UUID[7])<<16+gen))
 		k := ed25519.NewKeyFromSeed(seed[:])
-		if slices.Equal([]byte(n.Keys.Signing), k.Public().(ed25519.PublicKey)) { //nolint:forcetypeassert // documented
+		if slices.Equal([]byte(n.Keys.Signing), k.Public().(ed25519.PublicKey)) {
 			return k
 		}
 	}

@@ -40,7 +40,7 @@ func (l *Leader) replaceIfAhead(ctx context.Context, limit time.Duration) {
 func (l *Leader) isMisdated(limit time.Duration, times ...time.Time) bool {
 	newest := l.cfg.Raft.State().HeadMap().Issued
 	if !l.hasUnpublished() {
-		newest = pickLater(newest, l.cfg.Keeper.Lease().Last())
+		newest = times.PickLater(newest, l.cfg.Keeper.Lease().Last())
 	}
 	return slices.ContainsFunc(times, func(now time.Time) bool { return newest.Sub(now) > limit })
 }

@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/times"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
@@ -189,7 +190,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 		return err
 	}
 	held := l.getPublishedMap()
-	l.push.contacts.notePublished(pickLater(held.Issued, l.cfg.Keeper.Lease().Last()).Add(held.Lease()))
+	l.push.contacts.notePublished(times.PickLater(held.Issued, l.cfg.Keeper.Lease().Last()).Add(held.Lease()))
 	env := candmap.MapEnvelope(e.Payload, e.Recovery...)
 	req := rpc.SignRequest{PayloadType: env.PayloadType, Version: e.Version, Hash: e.Hash, Term: l.cfg.Raft.Term()}
 	signing := []*candmap.Map{held.Map, m}

@@ -1,13 +1,13 @@
 package rapi
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/rapibackend"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -42,15 +42,10 @@ func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 	return a.checkMaster(r, op.Level)
 }
 
-// officeChecker is a Backend that can find out why there is no master.
-type officeChecker interface {
-	CheckOffice(ctx context.Context) error
-}
-
 // checkOffice returns why this node does not work as master, or nil. For a GET, the error omits what
 // has become of the change, because there is none.
 func (a *api) checkOffice(r *http.Request) error {
-	b, ok := a.b.(officeChecker)
+	b, ok := a.b.(rapibackend.OfficeChecker)
 	switch {
 	case !ok:
 		return a.b.Ready()

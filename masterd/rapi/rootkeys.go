@@ -2,7 +2,6 @@ package rapi
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,17 +9,12 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/rapibackend"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
-
-// machineKeyFinder is a Backend that knows which nodes have which default keys of root.
-type machineKeyFinder interface {
-	// FindMachineKeys returns the names of present and removed nodes by fingerprint.
-	FindMachineKeys(ctx context.Context) (map[string][]cluster.Name, error)
-}
 
 // listRootKeys answers which keys open root's account on nodes although Rolekey did not write
 // them. Only the master may ask the nodes.
@@ -41,7 +35,7 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 		Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{},
 		Administrators: s.AdminNames(), Removed: ops.ListRemovedPeople(s, &records),
 	}}
-	if machines, ok := a.b.(machineKeyFinder); ok {
+	if machines, ok := a.b.(rapibackend.MachineKeyFinder); ok {
 		if f.machines, err = machines.FindMachineKeys(r.Context()); err != nil {
 			return nil, err
 		}

@@ -61,7 +61,7 @@ func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, 
 	}
 	after, err := a.b.State()
 	if had := before.LookUpPermission(subject); err != nil || had == "" || after.LookUpPermission(subject).Allows(had) {
-		return nil, nil //nolint:nilerr // the change is made, and the master checks the submitter of each job
+		return nil, nil // the change is made, and the master checks the submitter of each job
 	}
 	if ids := a.cancelJobs(r, after.ListWaitingJobs(subject)); len(ids) > 0 {
 		return wire.CanceledJobs{IDs: ids}, nil

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/lists"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
@@ -29,14 +30,14 @@ func (r AdminRequest) from(s *state.State, a *state.Admin) error {
 			if err != nil {
 				return err
 			}
-			a.FromNodes = appendNew(a.FromNodes, n.UUID)
+			a.FromNodes = lists.AppendNew(a.FromNodes, n.UUID)
 			continue
 		}
 		p, err := parseFrom(text)
 		if err != nil {
 			return err
 		}
-		a.From = appendNew(a.From, p)
+		a.From = lists.AppendNew(a.From, p)
 	}
 	if len(a.From) > candmap.MaxFrom {
 		return refuse(WrongInput, "%s would have %d source networks, the limit is %d", r.Name, len(a.From), candmap.MaxFrom)
@@ -63,13 +64,6 @@ func (r AdminRequest) keepFrom(s *state.State, a *state.Admin) error {
 		a.FromNodes = nil
 	}
 	return nil
-}
-
-func appendNew[T comparable](list []T, v T) []T {
-	if slices.Contains(list, v) {
-		return list
-	}
-	return append(list, v)
 }
 
 // parseFrom reads a network or an address.

@@ -342,7 +342,7 @@ func TestG3PropertyOneFormPerVersion(t *testing.T) {
 		}
 		for i, l := range labs {
 			for j := range rapid.IntRange(0, 3).Draw(t, "length") {
-				lease(l, uint32(100*i+10*j+7)) // #nosec G115 -- small
+				lease(l, uint32(100*i+10*j+7))
 			}
 		}
 		k := newVoterKit(t, labs[0])
@@ -360,7 +360,7 @@ func (k *voterKit) randomStep(t *rapid.T, labs []*statetest.Lab, forms map[clust
 	case 0:
 		k.restart()
 	case 1:
-		k.raft.set(lab.S, uint64(rapid.IntRange(1, 3).Draw(t, "term")), 1) // #nosec G115 -- small
+		k.raft.set(lab.S, uint64(rapid.IntRange(1, 3).Draw(t, "term")), 1)
 	case 2:
 		k.disk.after = errors.New("lost power")
 		_, _ = k.askMap(drawVersion(t, k.raft.State()))

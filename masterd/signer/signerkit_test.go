@@ -95,7 +95,7 @@ type voterKit struct {
 	disk *crashDisk
 	key  ed25519.PrivateKey
 	now  time.Time
-	ctx  context.Context //nolint:containedctx // of the requests
+	ctx  context.Context
 	*Signer
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/lists"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -77,13 +78,9 @@ func (n *Node) updateRoots(v *rpc.LocalViewReply) (changed bool, err error) {
 
 // rootsOf reads the certificates of the cluster's authorities.
 func rootsOf(ders [][]byte) (*pki.Roots, error) {
-	var certs []*x509.Certificate
-	for _, der := range ders {
-		cert, err := pki.ParseCertDER(der)
-		if err != nil {
-			return nil, err
-		}
-		certs = append(certs, cert)
+	certs, err := lists.ConvertAll(ders, pki.ParseCertDER)
+	if err != nil {
+		return nil, err
 	}
 	return pki.NewRoots(certs...)
 }

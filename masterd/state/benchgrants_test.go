@@ -149,5 +149,5 @@ func inUse() int64 {
 	runtime.GC() // also what pools held
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc) // #nosec G115 -- no heap is that large
+	return int64(m.HeapAlloc)
 }

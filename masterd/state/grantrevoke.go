@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 )
 
 // followGrants derives what the nodes get, and revokes the certificates for what they lost.
@@ -156,7 +157,7 @@ func (d *draft) bumpList(a *GrantAuthority) {
 	a.Number++
 	date := d.now
 	if date.After(d.LimitDate(date)) {
-		date = chooseEarlier(date, a.Updated.Add(time.Second))
+		date = times.PickEarlierExpiry(date, a.Updated.Add(time.Second))
 	}
 	a.Updated = date.Truncate(time.Second)
 }

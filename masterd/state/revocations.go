@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 )
 
 // Limits of Revocations. A revocation is never refused: at a limit, the oldest record goes.
@@ -102,7 +103,7 @@ type RemovedMachine struct {
 
 // FindExpiry returns when the machine stops accepting a key. Zero means never.
 func (m *RemovedMachine) FindExpiry(k *RevokedKey) time.Time {
-	return chooseEarlier(m.Expiry.SelectTime(k), m.Ends[k.Fingerprint])
+	return times.PickEarlierExpiry(m.Expiry.SelectTime(k), m.Ends[k.Fingerprint])
 }
 
 // Disk is the disk of a candidate in a cluster that locks, or of a former candidate that has not

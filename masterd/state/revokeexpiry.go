@@ -7,6 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 )
 
 // Expiry says when a node that hears nothing more stops accepting the credentials of its map.
@@ -43,23 +44,7 @@ func (e Expiry) SelectTime(k *RevokedKey) time.Time {
 }
 
 func (e Expiry) extend(o Expiry) Expiry {
-	return Expiry{chooseLater(e.People, o.People), chooseLater(e.Nodes, o.Nodes), chooseLater(e.Calls, o.Calls)}
-}
-
-// chooseLater returns the later of two ends, of which zero means never.
-func chooseLater(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && a.After(b) {
-		return a
-	}
-	return b
-}
-
-// chooseEarlier returns the earlier of two ends, of which zero means never.
-func chooseEarlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
+	return Expiry{times.PickLaterExpiry(e.People, o.People), times.PickLaterExpiry(e.Nodes, o.Nodes), times.PickLaterExpiry(e.Calls, o.Calls)}
 }
 
 // FindExpiry returns when a node stops accepting a key, if all that is known of the node is that
@@ -68,7 +53,7 @@ func (r *Revocations) FindExpiry(k *RevokedKey, held cluster.Version) time.Time 
 	end := k.Expires
 	for _, l := range r.Leases {
 		if l.Version.Newer(held) && k.Version.Newer(l.Version) {
-			end = chooseLater(end, l.Expiry.SelectTime(k))
+			end = times.PickLaterExpiry(end, l.Expiry.SelectTime(k))
 		}
 	}
 	return end

@@ -9,6 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 )
 
 // recordRevocations records what the draft has taken away since an earlier state. The draft's
@@ -75,7 +76,7 @@ func (r *Revocations) noteEnds(m *RemovedMachine) {
 		}
 		end := k.Ends
 		if k.Version.Newer(cleared.Version) { // its last map may be one without this end
-			end = chooseLater(end, r.FindExpiry(k, cleared.Version))
+			end = times.PickLaterExpiry(end, r.FindExpiry(k, cleared.Version))
 		}
 		switch {
 		case cleared.Covers(k):

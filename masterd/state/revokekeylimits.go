@@ -7,6 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 )
 
 // followKeyLimits records the keys that a map allows less than a node may still do, whoever had
@@ -70,7 +71,7 @@ func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPer
 func (step *mapStep) describeListedAccess(p *candmap.Person, k cluster.SSHKey) NarrowedPerson {
 	return NarrowedPerson{
 		Version: step.next.At(), Was: notEmpty(slices.Clone(p.From)), Options: map[string]cluster.KeyOptions{k.Fingerprint(): p.Options.Find(k)},
-		Expires: chooseEarlier(step.expiry.People, p.Until), Reach: step.hadReach[p.Name],
+		Expires: times.PickEarlierExpiry(step.expiry.People, p.Until), Reach: step.hadReach[p.Name],
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 )
 
 // listedKey is a credential that a map lists. Its Ends is the end of the person's access.
@@ -108,7 +109,7 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 // revokeKey makes the record of a key that a map does not list any more.
 func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version, k.Time = next.At(), next.Issued
-	k.Expires, k.Ends = chooseEarlier(e.SelectTime(&k), k.Ends), time.Time{}
+	k.Expires, k.Ends = times.PickEarlierExpiry(e.SelectTime(&k), k.Ends), time.Time{}
 	k.Renewed = k.Holder == remaining.SharedSSHKey || slices.ContainsFunc(next.Candidates, func(c candmap.Candidate) bool { return c.UUID == k.Node })
 	if k.Credential == remaining.SSHKey && next.SSHReach == cluster.ReachNone {
 		k.Renewed = false
@@ -120,7 +121,7 @@ func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 func scheduleEnd(k listedKey, old *listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version, k.Time, k.Expires = next.At(), next.Issued, next.Issued
 	if old != nil {
-		k.Expires = chooseEarlier(e.SelectTime(&k), old.Ends)
+		k.Expires = times.PickEarlierExpiry(e.SelectTime(&k), old.Ends)
 	}
 	return k
 }
@@ -140,7 +141,7 @@ func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
 	kept := selectRecords(r.Keys, func(old RevokedKey) bool {
 		k := index[old.Fingerprint]
 		if k != nil {
-			k.Expires = chooseLater(k.Expires, old.Expires)
+			k.Expires = times.PickLaterExpiry(k.Expires, old.Expires)
 		}
 		return k == nil && !given[old.Fingerprint]
 	})

@@ -8,6 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 )
 
 // NarrowedPerson is a listed person whose SSH keys earlier maps accepted from more places, with
@@ -93,7 +94,7 @@ func (step *mapStep) findFormerName(p *candmap.Person, had map[string]*candmap.P
 func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapStep) NarrowedPerson {
 	was := NarrowedPerson{Version: step.next.At(), Was: p.From, Expires: step.expiry.People, Options: map[string]cluster.KeyOptions{}, Reach: nowhere}
 	if old != nil {
-		was.Was, was.Expires, was.Reach = notEmpty(slices.Clone(old.From)), chooseEarlier(was.Expires, old.Until), step.hadReach[old.Name]
+		was.Was, was.Expires, was.Reach = notEmpty(slices.Clone(old.From)), times.PickEarlierExpiry(was.Expires, old.Until), step.hadReach[old.Name]
 		for _, k := range old.SSH {
 			was.Options[k.Fingerprint()] = old.Options.Find(k)
 		}
@@ -109,7 +110,7 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 
 // isLimitedBy reports whether an entry allows less than the earlier maps did.
 func (p *NarrowedPerson) isLimitedBy(now *candmap.Person) bool {
-	endsEarlier := p.Readmitted && !chooseEarlier(now.Until, p.Expires).Equal(p.Expires)
+	endsEarlier := p.Readmitted && !times.PickEarlierExpiry(now.Until, p.Expires).Equal(p.Expires)
 	return p.LosesPlaces(now.From) || len(selectLaxer(p.Options, now)) > 0 || endsEarlier
 }
 
@@ -145,7 +146,7 @@ func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 	for key, a := range earlier.Options {
 		p.Options[key] = chooseLaxest(a, p.Options[key])
 	}
-	p.Was, p.Expires, p.Reach = all, chooseLater(p.Expires, earlier.Expires), p.unite(earlier.Reach)
+	p.Was, p.Expires, p.Reach = all, times.PickLaterExpiry(p.Expires, earlier.Expires), p.unite(earlier.Reach)
 	return p
 }
 

@@ -7,6 +7,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 )
 
 // When a person's scope shrinks, a key is revoked on some nodes and stays valid on others.
@@ -173,8 +174,8 @@ func mergePartial(records []*RevokedKey, waiting unclearedNodes) []*RevokedKey {
 		from, into = i+1, i
 	}
 	records[into].Reach = records[into].unite(records[from].Reach)
-	records[into].Expires = chooseLater(records[into].Expires, records[from].Expires)
-	records[into].Time = chooseEarlier(records[into].Time, records[from].Time)
+	records[into].Expires = times.PickLaterExpiry(records[into].Expires, records[from].Expires)
+	records[into].Time = times.PickEarlierExpiry(records[into].Time, records[from].Time)
 	records[from].Reach = nowhere
 	return slices.Delete(records, from, from+1)
 }

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
+	"rolekey/internal/times"
 )
 
 // RunningTime measures time without a wall clock, so that a wrong date makes the state forget
@@ -27,7 +28,7 @@ func (d *draft) advanceRunningTime(total time.Duration) {
 		return
 	}
 	if !r.Date.IsZero() {
-		r.Date = chooseLater(r.Date, chooseEarlier(d.now, r.Date.Add(2*(total-r.Total))))
+		r.Date = times.PickLaterExpiry(r.Date, times.PickEarlierExpiry(d.now, r.Date.Add(2*(total-r.Total))))
 	}
 	r.Total = total
 }
@@ -46,7 +47,7 @@ func (s *State) LimitDate(now time.Time) time.Time {
 	if s.Running.Date.IsZero() {
 		return now
 	}
-	return chooseEarlier(now, s.Running.Date.Add(maxDateLead))
+	return times.PickEarlierExpiry(now, s.Running.Date.Add(maxDateLead))
 }
 
 // maxDateLead is more than a stored date can be ahead of a later command while the clocks are right.
@@ -127,7 +128,7 @@ func (d *draft) limitRevoked() {
 		}
 	}
 	slices.SortFunc(ends, time.Time.Compare)
-	last := chooseEarlier(ends[excess-1], d.now)
+	last := times.PickEarlierExpiry(ends[excess-1], d.now)
 	for i := range d.Grants.Authorities {
 		a := &d.Grants.Authorities[i]
 		if kept := dropRecords(a.Revoked, func(r Revoked) bool { return !r.Until.After(last) }); len(kept) < len(a.Revoked) {

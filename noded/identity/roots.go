@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/lists"
 	"rolekey/pki"
 )
 
@@ -111,13 +112,9 @@ func (a *authorities) decodeRoots(ders [][]byte) (*pki.Roots, error) {
 // RootsOf decodes certificates of authorities in DER. The first authority issues new
 // certificates.
 func RootsOf(ders [][]byte) (*pki.Roots, error) {
-	var certs []*x509.Certificate
-	for _, der := range ders {
-		cert, err := pki.ParseCertDER(der)
-		if err != nil {
-			return nil, err
-		}
-		certs = append(certs, cert)
+	certs, err := lists.ConvertAll(ders, pki.ParseCertDER)
+	if err != nil {
+		return nil, err
 	}
 	return pki.NewRoots(certs...)
 }

@@ -83,38 +83,22 @@ func (l *Masterd) Keys(ctx context.Context) (rpc.LocalKeysReply, error) {
 
 // Bootstrap has masterd make the state of a new cluster.
 func (l *Masterd) Bootstrap(ctx context.Context, r rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, workTime)
-	defer cancel()
-	var reply rpc.BootstrapReply
-	err := l.client.Do(ctx, http.MethodPost, rpc.LocalBootstrap, r, &reply)
-	return reply, l.explain(err)
+	return postRequest[rpc.BootstrapReply](ctx, l, workTime, rpc.LocalBootstrap, r)
 }
 
 // CreateKeys has masterd make the keys of a candidate, or install its certificate.
 func (l *Masterd) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
-	ctx, cancel := context.WithTimeout(ctx, workTime)
-	defer cancel()
-	var keys rpc.CandidateKeys
-	err := l.client.Do(ctx, http.MethodPost, rpc.LocalKeysCreate, r, &keys)
-	return keys, l.explain(err)
+	return postRequest[rpc.CandidateKeys](ctx, l, workTime, rpc.LocalKeysCreate, r)
 }
 
 // Revive has masterd make the state that goes on with this node alone.
 func (l *Masterd) Revive(ctx context.Context, r rpc.ReviveRequest) (rpc.ReviveReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, revivalTime)
-	defer cancel()
-	var reply rpc.ReviveReply
-	err := l.client.Do(ctx, http.MethodPost, rpc.LocalRevive, r, &reply)
-	return reply, l.explain(err)
+	return postRequest[rpc.ReviveReply](ctx, l, revivalTime, rpc.LocalRevive, r)
 }
 
 // Refound has masterd make the state of a backup go on with this node.
 func (l *Masterd) Refound(ctx context.Context, r rpc.RefoundRequest) (rpc.RefoundReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, revivalTime)
-	defer cancel()
-	var reply rpc.RefoundReply
-	err := l.client.Do(ctx, http.MethodPost, rpc.LocalRefound, r, &reply)
-	return reply, l.explain(err)
+	return postRequest[rpc.RefoundReply](ctx, l, revivalTime, rpc.LocalRefound, r)
 }
 
 // TakeNews returns, once, news that this node lost when it was restarted, or nil.
@@ -125,3 +109,11 @@ func (l *Masterd) TakeRecovery() *rpc.MapDelivery { return l.offered.Swap(nil) }
 
 // Close ends the connections.
 func (l *Masterd) Close() { l.client.Close() }
+
+// postRequest sends a request to masterd, and returns its answer.
+func postRequest[Reply, Request any](ctx context.Context, l *Masterd, limit time.Duration, path string, r Request) (reply Reply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err = l.client.Do(ctx, http.MethodPost, path, r, &reply)
+	return reply, l.explain(err)
+}

@@ -95,7 +95,7 @@ func (a *away) noteError(err error) {
 		a.problem.Store(nil)
 		return
 	}
-	e, ok := err.(*cluster.Error) //nolint:errorlint // others say nothing that helps
+	e, ok := err.(*cluster.Error) // others say nothing that helps
 	if !ok {
 		e = cluster.Errorf(cluster.CodeOf(err), "%v", err)
 	}

@@ -24,7 +24,7 @@ func TestChainIsKept(t *testing.T) {
 				master, node := f.add(1), f.add(4)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				go node.keepChain(ctx) //nolint:errcheck // it ends with ctx
+				go node.keepChain(ctx) // it ends with ctx
 				synctest.Wait()
 				calls, m := 0, f.first
 				f.calls = func(cluster.NodeID) { calls++ }

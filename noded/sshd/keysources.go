@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/internal/lists"
 	"rolekey/sshkeys"
 )
 
@@ -55,10 +56,10 @@ func (s *Server) addOwnSources(ctx context.Context, set *Settings, out *KeySourc
 func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
 	for _, server := range append(s.others.list(), s) {
 		found, askErr := server.askForKeyFiles(ctx, a, groups)
-		files, err = appendNew(files, found...), cmp.Or(err, askErr)
+		files, err = appendNonEmpty(files, found...), cmp.Or(err, askErr)
 	}
 	if err != nil {
-		files = appendNew(files, listDefaultFiles(a)...)
+		files = appendNonEmpty(files, listDefaultFiles(a)...)
 	}
 	return files, err
 }
@@ -77,9 +78,9 @@ func (s *Server) askForKeyFiles(ctx context.Context, a sshkeys.Account, groups [
 	for _, l := range set.conf.SampleLogins(a.Name, append(ends, set.conf.Listen...)) {
 		c, err := s.askAboutAccount(ctx, l, groups)
 		if err != nil {
-			return appendNew(files, set.conf.FindKeyFiles(a, set.version)...), err
+			return appendNonEmpty(files, set.conf.FindKeyFiles(a, set.version)...), err
 		}
-		files = appendNew(files, c.FindKeyFiles(a, set.version)...)
+		files = appendNonEmpty(files, c.FindKeyFiles(a, set.version)...)
 	}
 	return files, nil
 }
@@ -100,19 +101,14 @@ func (s *Server) askAboutAnybody(ctx context.Context, set *Settings) ([]sshkeys.
 }
 
 func (s *Server) addSources(out *KeySources, c sshkeys.Config, a sshkeys.Account, v sshkeys.Version) {
-	out.Files = appendNew(out.Files, c.FindKeyFiles(a, v)...)
-	out.Authorities = appendNew(out.Authorities, c.FindAuthorityFile())
+	out.Files = appendNonEmpty(out.Files, c.FindKeyFiles(a, v)...)
+	out.Authorities = appendNonEmpty(out.Authorities, c.FindAuthorityFile())
 	if !strings.Contains(c.At("AuthorizedKeysCommand"), filepath.Base(s.cfg.Paths.SSHDDropIn())) {
-		out.Commands = appendNew(out.Commands, c.Source.Command)
+		out.Commands = appendNonEmpty(out.Commands, c.Source.Command)
 	}
 }
 
-// appendNew appends the texts that are neither empty nor in the list.
-func appendNew(list []string, texts ...string) []string {
-	for _, t := range texts {
-		if t != "" && !slices.Contains(list, t) {
-			list = append(list, t)
-		}
-	}
-	return list
+// appendNonEmpty appends the texts that are neither empty nor in the list.
+func appendNonEmpty(list []string, texts ...string) []string {
+	return lists.AppendNew(list, slices.DeleteFunc(slices.Clone(texts), func(t string) bool { return t == "" })...)
 }

@@ -49,7 +49,7 @@ func (l *Logins) ListPossibleFiles() []string {
 		list = append(list, f.Path)
 	}
 	for _, path := range l.unusable {
-		list = appendNew(list, append(sshkeys.ExpandPattern(path), path)...)
+		list = appendNonEmpty(list, append(sshkeys.ExpandPattern(path), path)...)
 	}
 	return list
 }
@@ -77,13 +77,13 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, na
 	var plain []string
 	for _, path := range all {
 		if sshkeys.IsPattern(path) {
-			l.unusable = appendNew(l.unusable, path)
+			l.unusable = appendNonEmpty(l.unusable, path)
 		} else {
 			plain = append(plain, path)
 		}
 	}
 	if len(plain) == 0 {
-		l.unplaced = appendNew(l.unplaced, c.ExplainPatterns())
+		l.unplaced = appendNonEmpty(l.unplaced, c.ExplainPatterns())
 	} else if !slices.ContainsFunc(l.lists, func(have []string) bool { return slices.Equal(have, plain) }) {
 		l.lists = append(l.lists, plain)
 	}
@@ -105,7 +105,7 @@ func (l *Logins) expandNamed(c sshkeys.Config, a sshkeys.Account, named string) 
 		path = ""
 	}
 	if path != filepath.Clean(named) {
-		l.unusable = appendNew(l.unusable, named)
+		l.unusable = appendNonEmpty(l.unusable, named)
 	}
 	return path
 }
@@ -130,7 +130,7 @@ func (l *Logins) place(a sshkeys.Account, r record) {
 		}
 		for _, path := range list[:slices.Index(list, best)] {
 			if awaitsFolder := !isPresent(path) && !isFit(path); !awaitsFolder {
-				l.skipped = appendNew(l.skipped, path)
+				l.skipped = appendNonEmpty(l.skipped, path)
 			}
 		}
 		if !HasPath(l.Targets, best) {

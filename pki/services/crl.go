@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
+	"rolekey/internal/times"
 )
 
 // CRL signs a list of revoked certificates and returns it in DER. It is valid until the given
@@ -21,7 +22,7 @@ func (r *Root) CRL(rev grants.Revocations, until time.Time) ([]byte, error) {
 	list := &x509.RevocationList{
 		Number:     new(big.Int).SetUint64(rev.Number),
 		ThisUpdate: since,
-		NextUpdate: earlier(until.UTC().Truncate(time.Second), r.Cert.NotAfter),
+		NextUpdate: times.PickEarlier(until.UTC().Truncate(time.Second), r.Cert.NotAfter),
 	}
 	for _, s := range rev.Serials {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: s.Int(), RevocationTime: since})

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/times"
 	"rolekey/pki"
 )
 
@@ -114,8 +115,8 @@ func (r *Root) template(q *Request, now time.Time) (*x509.Certificate, error) {
 		SubjectKeyId:          id,
 		DNSNames:              q.DNS,
 		IPAddresses:           ipsOf(q.Addresses),
-		NotBefore:             later(now.Add(-backdate), r.Cert.NotBefore),
-		NotAfter:              earlier(now.Add(q.Lifetime), r.Cert.NotAfter),
+		NotBefore:             times.PickLater(now.Add(-backdate), r.Cert.NotBefore),
+		NotAfter:              times.PickEarlier(now.Add(q.Lifetime), r.Cert.NotAfter),
 		ExtraExtensions:       []pkix.Extension{signingUsage},
 		ExtKeyUsage:           uses,
 		BasicConstraintsValid: true,
@@ -128,18 +129,4 @@ func ipsOf(addrs []netip.Addr) []net.IP {
 		ips[i] = a.Unmap().AsSlice()
 	}
 	return ips
-}
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

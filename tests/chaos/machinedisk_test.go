@@ -44,7 +44,7 @@ func (m *machines) Snapshot(node int) (restore func()) {
 func (m *machines) hang(node int, d time.Duration) error {
 	mounts := fmt.Sprintf("--mount=/proc/%d/ns/mnt", m.nodes[node].(machineNode).Init)
 	script := fmt.Sprintf("fsfreeze -f %[1]s && { echo; sleep %.1[2]f; fsfreeze -u %[1]s; }", stateDir, d.Seconds())
-	c := exec.Command("nsenter", mounts, "sh", "-c", script) //nolint:noctx // it ends by itself
+	c := exec.Command("nsenter", mounts, "sh", "-c", script)
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	out, err := c.StdoutPipe()
 	if err == nil {

@@ -136,7 +136,7 @@ var layers = map[string][]layer{
 			name: "basics",
 			packages: []string{
 				"internal/input/usertext", "internal/paths", "internal/safetext", "internal/slack", "internal/task",
-				"internal/wake", "internal/lists",
+				"internal/wake", "internal/lists", "internal/times",
 			},
 			why: "any library may use them without an import cycle",
 		},

@@ -51,7 +51,7 @@ func (o *outside) close() { close(o.do) }
 
 // profile records where processor time goes until the returned function is called.
 func (o *outside) profile(path string) (end func() error, err error) {
-	f, err := os.Create(path) // #nosec G304 -- a folder of the test
+	f, err := os.Create(path)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ var masterdTag = regexp.MustCompile(`(?m)^\s*([0-9.]+)ms \([^)]*\): (node\d+)$`)
 // processorTime returns the time in a profile that the masterd of a node took, without that
 // of garbage collection.
 func processorTime(path, node string) (time.Duration, error) {
-	cmd := exec.Command("go", "tool", "pprof", "-tags", "-unit=ms", path) // #nosec G204 -- a file of the test
+	cmd := exec.Command("go", "tool", "pprof", "-tags", "-unit=ms", path)
 	cmd.Dir = filepath.Dir(path)
 	out, err := cmd.Output()
 	if err != nil {

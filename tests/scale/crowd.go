@@ -71,7 +71,7 @@ func (c *crowd) join(st *state.State) (*state.State, error) {
 func admit(ca *pki.CA, i int) (*member, *state.Node, error) {
 	m := &member{
 		id: statetest.ID(1 << 20 * i), name: cluster.Name(fmt.Sprintf("light%d.vc.test", i)),
-		addr: netip.AddrFrom4([4]byte{10, 78, byte(i >> 8), byte(i)}), // #nosec G115 -- at most 4096
+		addr: netip.AddrFrom4([4]byte{10, 78, byte(i >> 8), byte(i)}),
 	}
 	n := &state.Node{
 		UUID: m.id, Incarnation: 1, Name: m.name, Addresses: []netip.Addr{m.addr}, Ports: cluster.DefaultPorts,

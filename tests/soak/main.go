@@ -41,7 +41,7 @@ func main() {
 	}
 	if code != 0 {
 		stop()
-		os.Exit(code) //nolint:gocritic // stop has been called
+		os.Exit(code)
 	}
 }
 

@@ -135,7 +135,7 @@ func metrics(ctx context.Context, at netip.AddrPort) (map[string]float64, error)
 func folderSize(path string) (bytes float64) {
 	_ = filepath.WalkDir(path, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
-			return nil //nolint:nilerr // it has disappeared
+			return nil // it has disappeared
 		}
 		if info, err := d.Info(); err == nil {
 			bytes += float64(info.Size())

@@ -244,7 +244,7 @@ func TestG4RemainingBelowLevel(t *testing.T) {
 // a machine that holds the level. New clusters begin at the newest level.
 func (c *Cluster) restoreBelowLevel(id age.Identity) *Node {
 	c.t.Helper()
-	text, err := c.Master().ClearBackup(id.(*age.X25519Identity)) //nolint:forcetypeassert // recoverable makes one
+	text, err := c.Master().ClearBackup(id.(*age.X25519Identity))
 	c.must(err)
 	b, err := backup.Read(bytes.NewReader(text))
 	c.must(err)

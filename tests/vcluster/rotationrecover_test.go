@@ -84,12 +84,12 @@ func TestRotationBelowLevelTakesSteps(t *testing.T) {
 // are lost.
 func (m *mesh) restoreAfter(id age.Identity, changes func()) {
 	m.t.Helper()
-	backup, err := m.Master().ClearBackup(id.(*age.X25519Identity)) //nolint:forcetypeassert // recoverable makes one
+	backup, err := m.Master().ClearBackup(id.(*age.X25519Identity))
 	m.must(err)
 	changes()
 	lost := m.Nodes[:3]
 	m.giveUp(lost...)
-	m.restoreOnFresh(id, backup, true)
+	m.wantText(strings.Join(m.restoreOnFresh(id, backup, true).Revived.CAWarnings, "\n"), "--new-service-authorities --now")
 	m.install(m.Nodes[len(m.Nodes)-1], unitctltest.Unit{})
 	for _, n := range lost {
 		m.Must(Change{ID: opcode.NodeSetParams, Node: string(n.Name), Offline: new(true), Force: true})

@@ -78,7 +78,7 @@ func TestStatusMarks(t *testing.T) {
 	}
 	var list []map[string]any
 	m.wantJSON(&list, Node, "list", "--json", "-o", "fresh,pinst_cnt,map_version,addresses,ctime", "node2")
-	if n := list[0]; n["fresh"] != nil || n["pinst_cnt"] != nil || n["map_version"] != 0.0 || len(n["addresses"].([]any)) != 1 || !strings.HasSuffix(n["ctime"].(string), "Z") { //nolint:forcetypeassert // a panic fails the test
+	if n := list[0]; n["fresh"] != nil || n["pinst_cnt"] != nil || n["map_version"] != 0.0 || len(n["addresses"].([]any)) != 1 || !strings.HasSuffix(n["ctime"].(string), "Z") {
 		t.Errorf("%v", n)
 	}
 }

@@ -68,7 +68,7 @@ func main() {
 }
 
 func run(from, to string) error {
-	text, err := os.ReadFile(from) // #nosec G304 -- the user names it
+	text, err := os.ReadFile(from)
 	if err != nil {
 		return err
 	}
@@ -77,12 +77,12 @@ func run(from, to string) error {
 		return fmt.Errorf("%s: %w", from, err)
 	}
 	for name, c := range r.charts() {
-		if err := os.WriteFile(filepath.Join(to, name), c.svg(), 0o644); err != nil { // #nosec G306 -- a picture for everybody
+		if err := os.WriteFile(filepath.Join(to, name), c.svg(), 0o644); err != nil {
 			return err
 		}
 	}
 	page := filepath.Join(to, "README.rst")
-	if text, err = os.ReadFile(page); err != nil { // #nosec G304 -- the user names it
+	if text, err = os.ReadFile(page); err != nil {
 		return err
 	}
 	for name, t := range r.tables() {
@@ -90,7 +90,7 @@ func run(from, to string) error {
 			return fmt.Errorf("%s: %w", page, err)
 		}
 	}
-	return os.WriteFile(page, text, 0o644) // #nosec G306 -- a page for everybody
+	return os.WriteFile(page, text, 0o644)
 }
 
 // charts returns the pictures by their file names.

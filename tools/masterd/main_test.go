@@ -99,7 +99,7 @@ func TestLife(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer cmd.Process.Kill() //nolint:errcheck // fails if it has ended, as in a successful test
+	defer cmd.Process.Kill() // fails if it has ended, as in a successful test
 	var log bytes.Buffer
 	scan := bufio.NewScanner(io.TeeReader(lines, &log))
 	told := make([]byte, 64)

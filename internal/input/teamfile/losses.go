@@ -2,10 +2,10 @@ package teamfile
 
 import (
 	"slices"
-	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
+	"rolekey/internal/times"
 )
 
 // Member is a person as the cluster has it.
@@ -62,7 +62,7 @@ func (f *File) findTable(m Member, members []Member) *Person {
 func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 	after := m.Person
 	l := Loss{Before: m.Person, After: &after, IsListed: true}
-	after.Keys, after.Until = intersectKeys(m.Keys, want.Keys), chooseEarlierEnd(m.Until, want.Until)
+	after.Keys, after.Until = intersectKeys(m.Keys, want.Keys), times.PickEarlierExpiry(m.Until, want.Until)
 	if !isSameRecipient(m.Recipient, want.Recipient) {
 		after.Recipient = ""
 	}
@@ -105,14 +105,6 @@ func isSameRecipient(a, b string) bool {
 	keyA, errA := recipients.Parse(a)
 	keyB, errB := recipients.Parse(b)
 	return errA == nil && errB == nil && keyA.Fingerprint == keyB.Fingerprint
-}
-
-// chooseEarlierEnd takes the zero time for never.
-func chooseEarlierEnd(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // ApplyLosses returns the tables of the members after the losses.

@@ -52,7 +52,7 @@ func (n *Network) SetLoss(share float64, seed uint64) {
 	n.change(func(l *links) {
 		l.loss = nil
 		if share > 0 {
-			l.loss = &loss{share: share, rand: rand.New(rand.NewPCG(seed, 0))} // #nosec G404 -- a test repeats it
+			l.loss = &loss{share: share, rand: rand.New(rand.NewPCG(seed, 0))}
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 )
@@ -62,14 +63,14 @@ func mergeExposures(all []exposure) remaining.Entry {
 	}
 	var details []string
 	for _, f := range lead {
-		details, e.EndUnknown = appendNew(details, f.detail), cmp.Or(e.EndUnknown, f.doubt)
+		details, e.EndUnknown = lists.AppendNew(details, f.detail), cmp.Or(e.EndUnknown, f.doubt)
 	}
 	for _, f := range all {
 		e.Keys = append(e.Keys, f.keys...)
 		e.Nodes = append(e.Nodes, f.nodes...)
 		e.People = append(e.People, f.people...)
 		if f.cause != "" {
-			e.Causes = appendNew(e.Causes, f.cause)
+			e.Causes = lists.AppendNew(e.Causes, f.cause)
 		}
 	}
 	if len(e.Causes) > 1 {
@@ -100,7 +101,7 @@ func selectIDsToDismiss(e remaining.Entry, all []exposure, details []string) (id
 	}
 	for _, f := range all {
 		if slices.Contains(details[:maxDetails], f.detail) {
-			ids = appendNew(ids, f.cause)
+			ids = lists.AppendNew(ids, f.cause)
 		}
 	}
 	return ids
@@ -150,13 +151,6 @@ func findEnd(all []exposure) *time.Time {
 		return nil
 	}
 	return new(slices.MaxFunc(all, func(a, b exposure) int { return a.until.Compare(b.until) }).until.UTC())
-}
-
-func appendNew(list []string, s string) []string {
-	if slices.Contains(list, s) {
-		return list
-	}
-	return append(list, s)
 }
 
 // quote bounds a text from a node.

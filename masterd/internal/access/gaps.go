@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
 	"rolekey/internal/unchecked"
 	"rolekey/masterd/state"
@@ -105,7 +106,7 @@ func (all gaps) listFindings() (list finding.List) {
 		for _, n := range nodes {
 			namesAccount := g == gapHome && n.Detail != ""
 			if namesAccount && len(f.People) < maxNames {
-				f.People = appendNew(f.People, n.Detail)
+				f.People = lists.AppendNew(f.People, n.Detail)
 			}
 		}
 		list = append(list, f)

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -142,7 +143,7 @@ func (p *prover) findCredentials() {
 	for _, k := range p.assessment.keys {
 		isLostWithRole := k.Node == p.Loss.Node && k.Credential == remaining.SSHKey && k.Version == lost[i].Version
 		if isLostWithRole {
-			p.Proof.keys, hasOwnKey = appendNew(p.Proof.keys, k.Fingerprint), true
+			p.Proof.keys, hasOwnKey = lists.AppendNew(p.Proof.keys, k.Fingerprint), true
 		}
 	}
 	p.hadSharing = !hasOwnKey

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/lists"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -129,7 +130,7 @@ func (a *assessment) describeComments(people []string) finding.List {
 			if isUnknownKey {
 				place := fmt.Sprintf("%s (%.64s) is in line %d of %s", key, line.Comment, line.Line, line.File)
 				f.Subjects = append(f.Subjects, finding.AboutNode(n.Name, quote(place))...)
-				f.People = appendNew(f.People, person)
+				f.People = lists.AppendNew(f.People, person)
 			}
 		}
 	}
@@ -183,9 +184,9 @@ func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []st
 		case len(e.Nodes) > 0:
 			nodes = append(nodes, e.Nodes...)
 		case e.Credential == remaining.Certificate:
-			places = appendNew(places, "with revoked certificates")
+			places = lists.AppendNew(places, "with revoked certificates")
 		default:
-			places = appendNew(places, "in the whole cluster")
+			places = lists.AppendNew(places, "in the whole cluster")
 		}
 	}
 	slices.Sort(nodes)

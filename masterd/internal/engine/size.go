@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	"rolekey/internal/clocks"
 	"rolekey/internal/safetext"
+	"rolekey/internal/times"
 	"rolekey/masterd/state"
 )
 
@@ -89,7 +89,7 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 	}
 	rest := list[at]
 	for _, u := range list[at:] {
-		rest.RPCUntil, rest.SSHUntil = pickLater(rest.RPCUntil, u.RPCUntil), pickLater(rest.SSHUntil, u.SSHUntil)
+		rest.RPCUntil, rest.SSHUntil = times.PickLaterOptionalExpiry(rest.RPCUntil, u.RPCUntil), times.PickLaterOptionalExpiry(rest.SSHUntil, u.SSHUntil)
 		if u.GrantsUntil != nil && (rest.GrantsUntil == nil || u.GrantsUntil.After(*rest.GrantsUntil)) {
 			rest.GrantsUntil = u.GrantsUntil
 		}
@@ -97,15 +97,6 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 	rest.Code, rest.Answer, rest.EndUnknown = "", "", ""
 	rest.Node = fmt.Sprintf("%d more nodes", len(list)-at)
 	return append(slices.Clone(list[:at]), rest)
-}
-
-// pickLater returns the later of two times; nil means no limit, which is later than any
-// time.
-func pickLater(a, b *time.Time) *time.Time {
-	if a == nil || b != nil && a.After(*b) {
-		return a
-	}
-	return b
 }
 
 // MeasureJSON returns the size of a value in JSON, without the quotes of a string.

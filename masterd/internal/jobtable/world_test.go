@@ -358,7 +358,7 @@ func (m *machine) keys(s *state.State, n *state.Node, cert []byte) (keys rpc.Can
 	}
 	keys = rpc.CandidateKeys{
 		Features: cluster.FeatureLevel,
-		CSR:      m.csr, Signing: candmap.SigningKey(m.signing.Public().(ed25519.PublicKey)), //nolint:forcetypeassert // documented
+		CSR:      m.csr, Signing: candmap.SigningKey(m.signing.Public().(ed25519.PublicKey)),
 		SSH: []cluster.SSHKey{statetest.SSHKey(int(n.UUID[7]), "made")}, Installed: m.installed,
 	}
 	keys.Possession, err = pki.ProvePossession(m.signing, s.Cluster.UUID, n.UUID, n.Incarnation)

@@ -6,6 +6,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/lists"
 	"rolekey/masterd/state"
 )
 
@@ -192,15 +193,11 @@ func (c *course) listRepairs() (list []finding.Remedy) {
 		for _, s := range c.open {
 			holdsPhase := s.progress == failed && !c.hasLostRole(s.node)
 			if holdsPhase && s.blocked == blocked && len(list) < maxRepairs {
-				list = appendNew(list, s.repairs)
+				list = lists.AppendNew(list, s.repairs...)
 			}
 		}
 	}
 	return list
-}
-
-func appendNew(list, more []finding.Remedy) []finding.Remedy {
-	return append(list, slices.DeleteFunc(slices.Clone(more), func(r finding.Remedy) bool { return slices.Contains(list, r) })...)
 }
 
 func (c *course) chooseCommand(alone bool) (command string, restart finding.Remedy) {

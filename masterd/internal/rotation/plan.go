@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rolekey/internal/grants"
+	"rolekey/internal/lists"
 	"rolekey/masterd/state"
 )
 
@@ -105,7 +106,7 @@ func shareWaits(rotations []grants.Rotation, courses []*course) {
 		}
 		for _, b := range blockers {
 			r, other := &rotations[i], b.describe(true)
-			r.Awaited, r.Repairs = append(r.Awaited, other.Awaited...), appendNew(r.Repairs, other.Repairs)
+			r.Awaited, r.Repairs = append(r.Awaited, other.Awaited...), lists.AppendNew(r.Repairs, other.Repairs...)
 			if other.NeedsStep {
 				r.NeedsStep, r.Command = true, other.Command
 			}

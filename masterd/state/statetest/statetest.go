@@ -128,7 +128,7 @@ func (l *Lab) Add(i int) cluster.NodeID {
 
 // Record returns an open admission record for node i.
 func (l *Lab) Record(i int) pki.Record {
-	pub := ed25519.NewKeyFromSeed(seed(0x10000 + i)).Public().(ed25519.PublicKey) //nolint:forcetypeassert // documented
+	pub := ed25519.NewKeyFromSeed(seed(0x10000 + i)).Public().(ed25519.PublicKey)
 	return pki.Record{
 		ID: ID(0x1000000 + i + int(l.Index)<<32), Name: Name(i), PublicKey: pub, Created: l.Now, Expires: l.Now.Add(time.Hour),
 		State: pki.RecordOpen, Node: ID(i), Actor: "root",
@@ -171,7 +171,7 @@ func Cert(i, gen int) []byte { return []byte(fmt.Sprintf("candidate certificate 
 // ID returns the UUID of node i. UUIDs are in the order of i.
 func ID(i int) cluster.UUID {
 	var u cluster.UUID
-	binary.BigEndian.PutUint64(u[:8], uint64(i)) // #nosec G115 -- a test's small number
+	binary.BigEndian.PutUint64(u[:8], uint64(i))
 	u[15] = 1
 	return u
 }
@@ -201,5 +201,5 @@ func seed(i int) []byte {
 }
 
 func signing(i int) candmap.SigningKey {
-	return candmap.SigningKey(ed25519.NewKeyFromSeed(seed(i)).Public().(ed25519.PublicKey)) //nolint:forcetypeassert // documented
+	return candmap.SigningKey(ed25519.NewKeyFromSeed(seed(i)).Public().(ed25519.PublicKey))
 }
