@@ -56,7 +56,8 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 	left := v.Doubt()
 	if left == DoubtAll {
 		return k.Ack(), cluster.Errorf(cluster.CodeMapUnconfirmed,
-			"this node was away, and the others do not agree which map is valid: of %d that hold a newer one, at most %d hold the same", v.Newer+v.Strange, v.Largest).
+			"this node was away, and the others do not agree which map is valid: "+
+				"of %d that hold a newer one, at most %d hold the same", v.Newer+v.Strange, v.Largest).
 			WithHint(howToConfirm)
 	}
 	if len(v.Maps) > 0 {
@@ -70,7 +71,8 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 	return k.Ack(), nil
 }
 
-const howToConfirm = "the node asks again automatically; if that does not help, compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"
+const howToConfirm = "the node asks again automatically; if that does not help, " +
+	"compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"
 
 // acceptNews makes the node accept maps and beacons for one lease, and applies the beacon that it has
 // held back.

@@ -151,7 +151,8 @@ func (v *Verified) follow(m *Map, signed *proof, trustExpired bool) (*Verified, 
 	next := newVerified(m, signed.Envelope, &by)
 	if trustExpired && next.ChangesAuthority(v) {
 		return nil, cluster.Errorf(cluster.CodeTrustExpired,
-			"verify map %s: it changes who may sign maps, and this node has received no map and no beacon for more than %d days", m.At(), TrustPeriod/(24*time.Hour)).
+			"verify map %s: it changes who may sign maps, and this node has received no map and no beacon for more than %d days",
+			m.At(), TrustPeriod/(24*time.Hour)).
 			WithHint("compare the hash %s with gnt-cluster map on the master, then run: noded trust %s", next.Hash, next.Hash)
 	}
 	return next, nil

@@ -37,7 +37,8 @@ func (d *Daemon) refuseExpired(der []byte) error {
 	if installed || !pki.Expired(der, now) {
 		return nil
 	}
-	return cluster.Errorf(cluster.CodeNoCertificate, "the new candidate certificate has expired by this node's clock, which says %s", now.UTC().Format(time.RFC3339)).
+	return cluster.Errorf(cluster.CodeNoCertificate,
+		"the new candidate certificate has expired by this node's clock, which says %s", now.UTC().Format(time.RFC3339)).
 		WithHint("compare the clocks: gnt-cluster verify")
 }
 

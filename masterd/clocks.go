@@ -60,7 +60,9 @@ func (m *candidate) checkClocks(ctx context.Context) error {
 // checkSuccessorClock refuses a failover to a node for which the voters would not sign.
 func (m *candidate) checkSuccessorClock(ctx context.Context, to *state.Node) error {
 	if s := m.readClocks(ctx, to.UUID); s.IsRefused(to.UUID) {
-		return cluster.Errorf(cluster.CodeConflict, "Node %s cannot become master, because no majority of the voters agrees with its clock: %s; nothing was changed", to.Name, s.Describe()).
+		return cluster.Errorf(cluster.CodeConflict,
+			"Node %s cannot become master, because no majority of the voters agrees with its clock: %s; nothing was changed",
+			to.Name, s.Describe()).
 			WithHint(voterclocks.SetHint)
 	}
 	return nil

@@ -88,7 +88,8 @@ func (f *failover) did(format string, args ...any) {
 func (f *failover) begin(st *state.State, to *state.Node) error {
 	f.reply.Master, f.reply.Previous = to.Name, st.NameOf(st.Master)
 	if to.UUID == st.Master && f.m.node.Leads() {
-		return cluster.Errorf(cluster.CodeConflict, "This commands must be run on the node where you want the new master to be. %s is already the master", to.Name)
+		return cluster.Errorf(cluster.CodeConflict,
+			"This commands must be run on the node where you want the new master to be. %s is already the master", to.Name)
 	}
 	return nil
 }

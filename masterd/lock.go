@@ -96,7 +96,8 @@ func (m *candidate) awaitLock(ctx context.Context, r rpc.LockRequest) (rpc.LockR
 			return reply, err
 		}
 		if awaitChange(ctx, changed) != nil {
-			return rpc.LockReply{}, cluster.Errorf(cluster.CodeUnavailable, "this candidate has not heard yet how to lock its keyring").WithHint("try again in a moment")
+			return rpc.LockReply{}, cluster.Errorf(cluster.CodeUnavailable,
+				"this candidate has not heard yet how to lock its keyring").WithHint("try again in a moment")
 		}
 	}
 }

@@ -22,39 +22,53 @@ var (
 	metricCandidate = monitor.Gauge("rolekey_candidate", "1 if masterd is working as a master candidate.")
 	metricLocked    = monitor.Gauge("rolekey_locked", "1 if this candidate waits for somebody to decrypt its keys with gnt-cluster unlock.")
 	metricEnrolled  = monitor.Gauge("rolekey_tpm_enrolled", "1 if this candidate is set up to unlock itself with its TPM.")
-	metricStale     = monitor.Gauge("rolekey_tpm_stale", "1 if this candidate is set up to unlock itself with its TPM, but the last trial decryption with the TPM failed.")
+	metricStale     = monitor.Gauge("rolekey_tpm_stale",
+		"1 if this candidate is set up to unlock itself with its TPM, but the last trial decryption with the TPM failed.")
 )
 
 // Metrics of masterd on master candidates.
 var (
 	metricMaster    = monitor.Gauge("rolekey_master", "1 if this node is the active master.")
-	metricRaftState = monitor.Gauge("rolekey_raft_state", "This node's state in the Raft consensus protocol: follower, candidate, leader or shutdown. The series for the current state has the value 1.", "state")
+	metricRaftState = monitor.Gauge("rolekey_raft_state", "This node's state in the Raft consensus protocol: "+
+		"follower, candidate, leader or shutdown. The series for the current state has the value 1.", "state")
 	metricTerm      = monitor.Gauge("rolekey_raft_term", "Current Raft term, a number that increases with each election.")
 	metricLast      = monitor.Gauge("rolekey_raft_last_index", "Index of the newest entry in the Raft log.")
 	metricCommit    = monitor.Gauge("rolekey_raft_commit_index", "Index of the newest Raft log entry that is known to be committed.")
 	metricApplied   = monitor.Gauge("rolekey_raft_applied_index", "Index of the newest Raft log entry that this node has applied.")
 	metricVoters    = monitor.Gauge("rolekey_raft_voters", "Number of voters in the Raft configuration.")
 	metricLeader    = monitor.Gauge("rolekey_raft_leader_known", "1 if this node knows of a Raft leader.")
-	metricConfirmed = monitor.Gauge("rolekey_state_confirmed", "1 if this candidate's copy of the cluster state is known to be current. Otherwise masterd omits rolekey_feature_level, rolekey_nodes and rolekey_jobs.")
-	metricLevel     = monitor.Gauge("rolekey_feature_level", "Feature level (set of data formats) that the cluster uses.")
-	metricNodes     = monitor.Gauge("rolekey_nodes", "Number of nodes in each role.", "role")
-	metricJobs      = monitor.Gauge("rolekey_jobs", "Number of stored jobs in each status.", "status")
+	metricConfirmed = monitor.Gauge("rolekey_state_confirmed",
+		"1 if this candidate's copy of the cluster state is known to be current. "+
+			"Otherwise masterd omits rolekey_feature_level, rolekey_nodes and rolekey_jobs.")
+	metricLevel = monitor.Gauge("rolekey_feature_level", "Feature level (set of data formats) that the cluster uses.")
+	metricNodes = monitor.Gauge("rolekey_nodes", "Number of nodes in each role.", "role")
+	metricJobs  = monitor.Gauge("rolekey_jobs", "Number of stored jobs in each status.", "status")
 )
 
 // Metrics of masterd on the master.
 var (
-	metricUnacked    = monitor.Gauge("rolekey_nodes_unacknowledged", "Number of nodes that have not confirmed the newest candidate map, not counting offline nodes.")
-	metricHealth     = monitor.Gauge("rolekey_health", "The level that gnt-cluster status reports, including the findings of the last verify: the series whose label is the current level has the value 1.", "level")
+	metricUnacked = monitor.Gauge("rolekey_nodes_unacknowledged",
+		"Number of nodes that have not confirmed the newest candidate map, not counting offline nodes.")
+	metricHealth = monitor.Gauge("rolekey_health", "The level that gnt-cluster status reports, "+
+		"including the findings of the last verify: the series whose label is the current level has the value 1.", "level")
 	metricConditions = monitor.Gauge("rolekey_nodes_in_condition", "Number of nodes in each health condition, such as unreachable.", "condition")
-	metricUnhealthy  = monitor.Gauge("rolekey_node_unhealthy", "1 for each problem (condition) that a node has; a healthy node has no series.", "node", "condition", "level")
-	metricVoterDown  = monitor.Gauge("rolekey_voter_down", "1 if the masterd of a voter does not answer. A voter that is known to be waiting for gnt-cluster unlock does not count as down.", "node")
-	metricRemaining  = monitor.Gauge("rolekey_remaining_access", "Number of revoked credentials that may still work. No label identifies a person.", "severity", "reason")
-	metricReturned   = monitor.Gauge("rolekey_returned_access", "Number of cases in which a recovery of the cluster brought back revoked access, and root has not yet decided whether to keep it.")
-	metricRotation   = monitor.Gauge("rolekey_rotation_wait_seconds", "How long the key replacement (rotation) of a CA for services has been in progress; 0 if there is none.", "authority")
+	metricUnhealthy  = monitor.Gauge("rolekey_node_unhealthy",
+		"1 for each problem (condition) that a node has; a healthy node has no series.", "node", "condition", "level")
+	metricVoterDown = monitor.Gauge("rolekey_voter_down",
+		"1 if the masterd of a voter does not answer. "+
+			"A voter that is known to be waiting for gnt-cluster unlock does not count as down.", "node")
+	metricRemaining = monitor.Gauge("rolekey_remaining_access",
+		"Number of revoked credentials that may still work. No label identifies a person.", "severity", "reason")
+	metricReturned = monitor.Gauge("rolekey_returned_access",
+		"Number of cases in which a recovery of the cluster brought back revoked access, "+
+			"and root has not yet decided whether to keep it.")
+	metricRotation = monitor.Gauge("rolekey_rotation_wait_seconds",
+		"How long the key replacement (rotation) of a CA for services has been in progress; 0 if there is none.", "authority")
 )
 
 var metricDescs = []monitor.Desc{
-	metricCandidate, metricLocked, metricEnrolled, metricStale, metricMaster, metricRaftState, metricTerm, metricLast, metricCommit, metricApplied, metricVoters, metricLeader, metricConfirmed,
+	metricCandidate, metricLocked, metricEnrolled, metricStale, metricMaster, metricRaftState,
+	metricTerm, metricLast, metricCommit, metricApplied, metricVoters, metricLeader, metricConfirmed,
 	metricLevel, metricNodes, metricUnacked, metricJobs, metricHealth, metricConditions, metricUnhealthy, metricVoterDown, metricRemaining, metricReturned,
 	metricRotation,
 }

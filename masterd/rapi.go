@@ -25,7 +25,8 @@ func (m *candidate) serveRAPI(ctx context.Context) error {
 // once its map is stale, as the gate of RPC does (candmap/README.rst).
 func (m *candidate) forLogins() (*state.State, error) {
 	if v := m.keeper.View(); !m.keeper.Fresh() && v.Map != nil && v.Map.Policy == cluster.PolicyStrict {
-		return nil, cluster.Errorf(cluster.CodeMapStale, "this candidate has heard nothing from the cluster in time, and does not know who may use the remote API").
+		return nil, cluster.Errorf(cluster.CodeMapStale,
+			"this candidate has heard nothing from the cluster in time, and does not know who may use the remote API").
 			WithHint("use the master or another candidate; on this node, root can use the local socket")
 	}
 	return m.d.State()

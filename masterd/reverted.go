@@ -71,7 +71,9 @@ func (d *Daemon) refuseRecoveryBesideMaster(ctx context.Context) error {
 		return seen.Leads != nil && *seen.Leads
 	})
 	if i := slices.Index(leads, true); i >= 0 {
-		return cluster.Errorf(cluster.CodeConflict, "%s works as master, or did within the last lease: only this node's disk is outdated, and the cluster needs no recovery",
+		return cluster.Errorf(cluster.CodeConflict,
+			"%s works as master, or did within the last lease: "+
+				"only this node's disk is outdated, and the cluster needs no recovery",
 			held.Candidates[i].Name).WithHint(`follow "Runbook: restored VM snapshot" in the manual`)
 	}
 	return nil

@@ -114,7 +114,9 @@ func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 	}
 	for _, u := range reply.Unchecked {
 		if u.Reason != machinecheck.UnknownKeyFiles { // the node's state reports that
-			reply.Findings = append(reply.Findings, rpc.CheckFinding{Check: u.Check, Severity: rpc.CheckWarning, Text: "the check " + string(u.Check) + " is incomplete: " + u.Reason})
+			reply.Findings = append(reply.Findings, rpc.CheckFinding{
+				Check: u.Check, Severity: rpc.CheckWarning, Text: "the check " + string(u.Check) + " is incomplete: " + u.Reason,
+			})
 		}
 	}
 	return reply.Findings

@@ -25,20 +25,23 @@ func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) (problems,
 		f.Severity = finding.Warning
 		warnings = append(warnings, f)
 	}
-	return slices.Concat(findDeniedKeys(r, d), findDeniedSessions(r.Logins, d), describeErrors("not-listed", slices.Concat(r.RootKeys.Problems, r.Logins.Problems)...)), warnings
+	return slices.Concat(findDeniedKeys(r, d), findDeniedSessions(r.Logins, d),
+		describeErrors("not-listed", slices.Concat(r.RootKeys.Problems, r.Logins.Problems)...)), warnings
 }
 
 func findDeniedKeys(r rpc.AccessReport, d rpc.Denial) (problems finding.List) {
 	again := finding.RunOnNode("", "noded deny "+safetext.QuoteWord(d.Name)).WithCondition("then")
 	for _, k := range r.RootKeys.Keys {
 		if slices.Contains(d.Keys, k.Key.Fingerprint()) && !k.Refuses {
-			problems = append(problems, describeError("unmanaged-line", fmt.Sprintf("a key of %s is in line %d of %q, which Rolekey did not write", d.Name, k.Line, k.File),
+			problems = append(problems, describeError("unmanaged-line",
+				fmt.Sprintf("a key of %s is in line %d of %q, which Rolekey did not write", d.Name, k.Line, k.File),
 				finding.GiveAdvice("delete that line"), again))
 		}
 	}
 	for _, o := range r.ListUnexplainedOffers() {
 		if slices.Contains(d.Keys, o.Key) {
-			problems = append(problems, describeError("sshd-accepts", fmt.Sprintf("sshd at %s still accepts a key of %s", o.AcceptedBy, d.Name), adviseOnAccepted, again))
+			problems = append(problems, describeError("sshd-accepts",
+				fmt.Sprintf("sshd at %s still accepts a key of %s", o.AcceptedBy, d.Name), adviseOnAccepted, again))
 		}
 	}
 	for _, source := range r.RootKeys.Sources {
@@ -48,7 +51,8 @@ func findDeniedKeys(r rpc.AccessReport, d rpc.Denial) (problems finding.List) {
 	}
 	for _, k := range r.Search.Accounts {
 		if slices.Contains(d.Keys, k.Key) && k.Privilege != "" {
-			problems = append(problems, describeError("other-account", k.Describe(), finding.GiveAdvice("take the key out of that account, and end its sessions"), again))
+			problems = append(problems, describeError("other-account", k.Describe(),
+				finding.GiveAdvice("take the key out of that account, and end its sessions"), again))
 		}
 	}
 	return problems
@@ -59,7 +63,8 @@ var adviseOnAccepted = finding.GiveAdvice("reload that sshd if its configuration
 func findDeniedSessions(r rpc.LoginsReport, d rpc.Denial) (problems finding.List) {
 	for _, c := range slices.Concat(r.Connections, r.Unfinished) {
 		if mayBeDenied(c, d) {
-			problems = append(problems, describeError("open-connection", fmt.Sprintf("the connection from %s may be %s's, or somebody else's", c.DescribeOrigin(), d.Name),
+			problems = append(problems, describeError("open-connection",
+				fmt.Sprintf("the connection from %s may be %s's, or somebody else's", c.DescribeOrigin(), d.Name),
 				finding.RunOnNode("", fmt.Sprint("kill ", c.PID)).WithCondition("if you know that it is that person's")))
 		}
 	}
@@ -71,8 +76,11 @@ func findDeniedSessions(r rpc.LoginsReport, d rpc.Denial) (problems finding.List
 	}
 	for _, l := range r.Unknown {
 		if !l.Since.After(d.Since) {
-			problems = append(problems, describeError("unknown-session", fmt.Sprintf("session %s has left %d processes running, and may be %s's, or somebody else's", l.Session, len(l.Processes), d.Name),
-				finding.RunOnNode("", adviseStop(l)).WithCondition("if you know that it is that person's")))
+			problems = append(problems,
+				describeError("unknown-session",
+					fmt.Sprintf("session %s has left %d processes running, and may be %s's, or somebody else's",
+						l.Session, len(l.Processes), d.Name),
+					finding.RunOnNode("", adviseStop(l)).WithCondition("if you know that it is that person's")))
 		}
 	}
 	return problems
@@ -106,7 +114,8 @@ func (m *member) describeSessions(r rpc.LoginsReport) (lines []string) {
 		return cmp.Or(o.Person, string(o.Node), key, method, "unknown key")
 	}
 	for _, c := range slices.Concat(r.Connections, r.Unfinished) {
-		lines = append(lines, fmt.Sprintf("connection from %s since %s, process %d: %s", c.DescribeOrigin(), c.Since.Format(time.RFC3339), c.PID, describeOwner(c.Key, c.Method)))
+		lines = append(lines, fmt.Sprintf("connection from %s since %s, process %d: %s",
+			c.DescribeOrigin(), c.Since.Format(time.RFC3339), c.PID, describeOwner(c.Key, c.Method)))
 	}
 	for _, l := range slices.Concat(r.Leftovers, r.Unknown) {
 		lines = append(lines, fmt.Sprintf("processes of session %s since %s: %s", l.Session, l.Since.Format(time.RFC3339), describeOwner(l.Key, "")))

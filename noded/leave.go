@@ -140,7 +140,8 @@ func (d *Daemon) mayLeave(ctx context.Context, id *identity.Identity) error {
 		if !atomicfile.Exists(d.cfg.Paths.CandidateCert()) {
 			return nil
 		}
-		return notLeaving("this node has the keys of a master candidate of cluster %s, and does not run: the last copy of that cluster's state may lie here", id.Cluster).
+		return notLeaving("this node has the keys of a master candidate of cluster %s, "+
+			"and does not run: the last copy of that cluster's state may lie here", id.Cluster).
 			WithHint("noded status says why it does not run; to destroy all of it: noded leave --yes-do-it")
 	}
 	if !m.candidate(m.keeper.View()) {
@@ -189,7 +190,8 @@ func (m *member) explainNeed(answered int) error {
 			WithHint("%s; to destroy this copy: noded leave --yes-do-it", m.howToGoOn())
 	default:
 		return notLeaving("%s: the cluster would lose a copy of its state, and its vote if it has one", is).
-			WithHint("if this machine is a copy of %s, and the original runs: noded leave --yes-do-it, which changes no other machine. If it is the original, first run gnt-node remove on the master", m.name())
+			WithHint("if this machine is a copy of %s, and the original runs: noded leave --yes-do-it, "+
+				"which changes no other machine. If it is the original, first run gnt-node remove on the master", m.name())
 	}
 }
 

@@ -70,8 +70,12 @@ func (m *member) compareWithRoster(ctx context.Context) finding.List {
 	list := m.guessMove(ctx)
 	if ports := m.listOtherSSHPorts(ctx); len(ports) > 0 {
 		list = append(list, finding.Finding{
-			Code: "ssh-port", Severity: finding.Warning, Advisory: true, Text: fmt.Sprintf("sshd listens at port %d, and the cluster lists another one", ports[0]),
-			Remedies: []finding.Remedy{finding.RunInCluster(fmt.Sprintf("gnt-node modify --node-parameters ssh_port=%d %s", ports[0], m.name())).WithCondition("unless a router forwards that port, on the master")},
+			Code: "ssh-port", Severity: finding.Warning, Advisory: true,
+			Text: fmt.Sprintf("sshd listens at port %d, and the cluster lists another one", ports[0]),
+			Remedies: []finding.Remedy{
+				finding.RunInCluster(fmt.Sprintf("gnt-node modify --node-parameters ssh_port=%d %s", ports[0], m.name())).
+					WithCondition("unless a router forwards that port, on the master"),
+			},
 		})
 	}
 	return list
@@ -94,10 +98,12 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 	f := finding.Finding{Severity: finding.Warning, Advisory: true}
 	switch {
 	case err != nil:
-		f.Code, f.Text = "moved", fmt.Sprintf("this machine has probably moved: it lacks the node's address %s, and the master has not reached it lately", n.Addresses[0])
+		f.Code, f.Text = "moved", fmt.Sprintf("this machine has probably moved: "+
+			"it lacks the node's address %s, and the master has not reached it lately", n.Addresses[0])
 		f.Remedies = []finding.Remedy{leave, finding.GiveAdvice(fmt.Sprintf("forward TCP port %d", n.Ports.Noded)).WithCondition("if it is behind NAT")}
 		if now := m.guessAddress(); now.IsValid() {
-			move := finding.RunInCluster(fmt.Sprintf("gnt-node modify --address %s %s", now, n.Name)).WithCondition("if it has moved and is the original, on the master")
+			move := finding.RunInCluster(fmt.Sprintf("gnt-node modify --address %s %s", now, n.Name)).
+				WithCondition("if it has moved and is the original, on the master")
 			f.Remedies = slices.Insert(f.Remedies, 0, move)
 		}
 	case other == m.instance.id:
@@ -188,6 +194,8 @@ func (m *member) unheard() string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("this node listens at %v alone, and the cluster looks for it at %v: correct addresses in noded.toml and restart noded; or, if this machine has moved and is no copy of the node, run gnt-node modify --address on the master",
+	return fmt.Sprintf("this node listens at %v alone, and the cluster looks for it at %v: "+
+		"correct addresses in noded.toml and restart noded; or, "+
+		"if this machine has moved and is no copy of the node, run gnt-node modify --address on the master",
 		m.cfg.Addresses, n.Addresses)
 }

@@ -23,16 +23,24 @@ var (
 	metricSkew      = monitor.Gauge("rolekey_clock_skew_seconds", "How far this node's clock is ahead of the voters' clocks; negative if it is behind.")
 	metricSSH       = monitor.Gauge("rolekey_ssh_expiry_timestamp_seconds", "When the cluster's keys in authorized_keys expire; 0 if there are none.")
 	metricGrantEnd  = monitor.Gauge("rolekey_grant_expiry_timestamp_seconds", "When the certificate of a grant expires; 0 without a certificate.", "grant")
-	metricGrantDue  = monitor.Gauge("rolekey_grant_renewal_timestamp_seconds", "When noded will renew the certificate of a grant; 0 without a certificate.", "grant")
+	metricGrantDue  = monitor.Gauge("rolekey_grant_renewal_timestamp_seconds",
+		"When noded will renew the certificate of a grant; 0 without a certificate.", "grant")
 	metricGrantFail = monitor.Counter("rolekey_grant_failures_total", "Failed attempts to update the files of grants; noded's log gives the reasons.")
-	metricReloads   = monitor.Gauge("rolekey_units_not_reloaded", "Number of systemd units that have not loaded the new files of their grants, or that failed on a reload or restart.")
-	metricReceived  = monitor.Counter("rolekey_gossip_received_total", "Announcements about the candidate map (gossip) received from other nodes.")
-	metricNews      = monitor.Counter("rolekey_gossip_news_total", "Gossip announcements that were new to this node and that it passed on.")
-	metricDropped   = monitor.Counter("rolekey_gossip_dropped_total", `Gossip messages dropped, by reason. These values of the label can indicate an attack: "malformed", "unproven", "forked", too_large, "stranger", "stream", "packet" and "rumour". The count for "rumour" also grows while this node's map is out of date. The other values are no_map, "old", "unread" and "refused".`, "reason")
+	metricReloads   = monitor.Gauge("rolekey_units_not_reloaded",
+		"Number of systemd units that have not loaded the new files of their grants, or that failed on a reload or restart.")
+	metricReceived = monitor.Counter("rolekey_gossip_received_total", "Announcements about the candidate map (gossip) received from other nodes.")
+	metricNews     = monitor.Counter("rolekey_gossip_news_total", "Gossip announcements that were new to this node and that it passed on.")
+	metricDropped  = monitor.Counter("rolekey_gossip_dropped_total",
+		`Gossip messages dropped, by reason. These values of the label can indicate an attack: `+
+			`"malformed", "unproven", "forked", too_large, "stranger", "stream", "packet" and "rumour". `+
+			`The count for "rumour" also grows while this node's map is out of date. `+
+			`The other values are no_map, "old", "unread" and "refused".`,
+		"reason")
 )
 
 var metricDescs = []monitor.Desc{
-	metricMember, metricCandidate, metricMaster, metricAddress, metricAddressNo, metricKeyFiles, metricLease, metricSkew, metricSSH, metricGrantEnd, metricGrantDue, metricGrantFail, metricReloads, metricReceived, metricNews, metricDropped,
+	metricMember, metricCandidate, metricMaster, metricAddress, metricAddressNo, metricKeyFiles, metricLease, metricSkew,
+	metricSSH, metricGrantEnd, metricGrantDue, metricGrantFail, metricReloads, metricReceived, metricNews, metricDropped,
 }
 
 // newMonitor makes the endpoint for those who watch this daemon.

@@ -69,7 +69,9 @@ func (m *member) mayRecover(before, held *candmap.View, nodes []rpc.RecoverNode)
 			WithHint("run the command again; if the roster stays missing, recover the cluster on another candidate")
 	case held.Map.Recovery.Threshold == 0:
 		return cluster.Errorf(cluster.CodeConflict, "this cluster has no recovery key: the loss of a majority of its voters is final").
-			WithHint("bring the other candidates back; if they are lost for good, make a backup here: gnt-cluster backup FILE --recipient KEY; and restore it on a machine that is in no cluster: gnt-cluster restore FILE --identity FILE --no-recovery-key")
+			WithHint("bring the other candidates back; if they are lost for good, make a backup here: " +
+				"gnt-cluster backup FILE --recipient KEY; and restore it on a machine that is in no cluster: " +
+				"gnt-cluster restore FILE --identity FILE --no-recovery-key")
 	case !m.candidate(held):
 		return cluster.Errorf(cluster.CodeNotInMap, "this node is no master candidate by map %s, the newest that was found", held.At()).
 			WithHint("recover the cluster on one of its candidates")

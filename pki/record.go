@@ -201,7 +201,8 @@ func (r Record) Allows(a netip.Addr) bool {
 
 func (r Record) used(format string, args ...any) error {
 	return cluster.Errorf(cluster.CodeTokenUsed, format, args...).
-		WithHint("If you did not do that, somebody else has the token: remove the node with gnt-node remove %s. Otherwise make a new token: gnt-node add %s", r.Name, r.Name)
+		WithHint("If you did not do that, somebody else has the token: remove the node with gnt-node remove %s. "+
+			"Otherwise make a new token: gnt-node add %s", r.Name, r.Name)
 }
 
 func (r Record) revoked() error {

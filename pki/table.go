@@ -66,7 +66,8 @@ func (t Table) Lookup(id cluster.UUID) (Record, error) {
 	r, ok := t[id]
 	if !ok {
 		return Record{}, cluster.Errorf(cluster.CodeTokenUnknown, "the cluster does not know this join token").
-			WithHint("It was revoked, expired long ago, or belongs to another cluster. Make a new one on the master: gnt-node add NAME, or gnt-node add --readd NAME for a machine that was set up again")
+			WithHint("It was revoked, expired long ago, or belongs to another cluster. Make a new one on the master: " +
+				"gnt-node add NAME, or gnt-node add --readd NAME for a machine that was set up again")
 	}
 	return r, nil
 }

@@ -93,7 +93,8 @@ func WebPair(chain []byte, key cluster.Secret, now time.Time) (tls.Certificate, 
 	case len(pair.Certificate) > maxChain:
 		return tls.Certificate{}, fmt.Errorf("%d certificates, the limit is %d", len(pair.Certificate), maxChain)
 	case now.Before(leaf.NotBefore) || now.After(leaf.NotAfter):
-		return tls.Certificate{}, fmt.Errorf("the certificate is valid only from %s to %s", leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
+		return tls.Certificate{}, fmt.Errorf("the certificate is valid only from %s to %s",
+			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
 	case len(leaf.ExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny):
 		return tls.Certificate{}, errors.New("the certificate's extended key usage does not include server authentication")
 	}

@@ -51,10 +51,12 @@ type Target struct {
 
 // ClientConfig is what a Client needs. The functions must not block.
 type ClientConfig struct {
-	Certificate func() (*tls.Certificate, error)                                                // nil, or a nil result: call without one
-	Roots       func() *pki.Roots                                                               // needed to call nodes
-	View        func() *candmap.View                                                            // in force now; needed to call nodes
-	Hints       func(cluster.NodeID) []netip.Addr                                               // where local root says that a node is, tried first; they say nothing about who is there; nil: none
+	Certificate func() (*tls.Certificate, error) // nil, or a nil result: call without one
+	Roots       func() *pki.Roots                // needed to call nodes
+	View        func() *candmap.View             // in force now; needed to call nodes
+	// Hints returns the addresses that local root has given for a node. They are tried first, and
+	// authenticate nothing. It may be nil.
+	Hints       func(cluster.NodeID) []netip.Addr
 	Term        func() uint64                                                                   // stamps mutating calls; nil: only WithStamp does
 	OnBehind    func(ctx context.Context, to Target) error                                      // delivers the map to a node that is behind; nil: no second try
 	LocalAddr   netip.Addr                                                                      // to call from, where the family fits; zero: any
@@ -62,8 +64,9 @@ type ClientConfig struct {
 	DialTimeout time.Duration                                                                   // of all addresses of a node together; zero: 5 s
 	Log         *zap.Logger                                                                     // nil: none
 	Now         func() time.Time                                                                // nil: time.Now
-	NoSecrets   bool                                                                            // no call and no reply has a secret, so the cheapest key exchange will do
-	Instance    cluster.UUID                                                                    // of the noded that calls; zero: none
+	// NoSecrets says that no call and no reply has a secret, so the cheapest key exchange will do.
+	NoSecrets bool
+	Instance  cluster.UUID // of the noded that calls; zero: none
 }
 
 const defaultDialTimeout = 5 * time.Second

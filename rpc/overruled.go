@@ -67,5 +67,8 @@ type OverruledProof struct {
 // The methods of noded that tell the master what a recovery overruled.
 var (
 	MethodOverruled      = Method{Name: "overruled", Verb: http.MethodGet, Path: "/v1/overruled", Tier: TierMaster, Timeout: quickCall}
-	MethodOverruledProof = Method{Name: "overruled-proof", Verb: http.MethodGet, Path: "/v1/overruled/proof", Tier: TierMaster, MaxReply: deliveryBody, Timeout: slowCall}
+	MethodOverruledProof = Method{
+		Name: "overruled-proof", Verb: http.MethodGet, Path: "/v1/overruled/proof",
+		Tier: TierMaster, MaxReply: deliveryBody, Timeout: slowCall,
+	}
 )

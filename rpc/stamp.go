@@ -84,14 +84,22 @@ func isNodeBehind(err error, stamp Stamp) bool {
 func (s Stamp) check(held cluster.Version, highest Stamp) error {
 	switch {
 	case held.Newer(s.Version):
-		return &StampError{cluster.Errorf(cluster.CodeMapOlder, "the request was made under map %s, but this node holds the newer map %s", s.Version, held), held}
+		return &StampError{
+			cluster.Errorf(cluster.CodeMapOlder,
+				"the request was made under map %s, but this node holds the newer map %s", s.Version, held), held,
+		}
 	case highest.Version.Newer(s.Version): // the node lost the map by which it obeyed
-		return &StampError{cluster.Errorf(cluster.CodeMapOlder, "the request was made under map %s, but this node has obeyed one made under map %s", s.Version, highest.Version), highest.Version}
+		return &StampError{
+			cluster.Errorf(cluster.CodeMapOlder,
+				"the request was made under map %s, but this node has obeyed one made under map %s", s.Version, highest.Version),
+			highest.Version,
+		}
 	case s.Version.Newer(held):
 		return &StampError{cluster.Errorf(cluster.CodeConflict, "the request was made under map %s, but this node still holds map %s", s.Version, held).
 			WithHint("deliver the map, then repeat the call"), held}
 	case highest.Newer(s):
-		return cluster.Errorf(cluster.CodeTermOlder, "the request is from term %d, but this node has obeyed one from term %d under the same map", s.Term, highest.Term).
+		return cluster.Errorf(cluster.CodeTermOlder,
+			"the request is from term %d, but this node has obeyed one from term %d under the same map", s.Term, highest.Term).
 			WithHint("a master was elected since then")
 	}
 	return nil

@@ -140,24 +140,29 @@ func (g *Grant) refuse(m *Method) *cluster.Error {
 var (
 	errExpired = cluster.Errorf(cluster.CodeNoCertificate, "the caller's certificate has expired").
 			WithHint("the node renews it automatically; if not, check its clock and its log")
-	errLapsed = cluster.Errorf(cluster.CodeNoCertificate, "the caller's certificate expired more than %d days ago, so it cannot be renewed", pki.Grace/(24*time.Hour)).
-			WithHint(readdUnlessCopy)
+	errLapsed = cluster.Errorf(cluster.CodeNoCertificate,
+		"the caller's certificate expired more than %d days ago, so it cannot be renewed", pki.Grace/(24*time.Hour)).
+		WithHint(readdUnlessCopy)
 )
 
 // Readd is the hint for a node that was away for too long.
-const Readd = "the node was offline for too long and must be admitted again: run gnt-node add --readd NAME on the master, then noded leave --yes and noded join - on the node"
+const Readd = "the node was offline for too long and must be admitted again: " +
+	"run gnt-node add --readd NAME on the master, then noded leave --yes and noded join - on the node"
 
 // readdUnlessCopy is Readd for a machine that may have been started from an old image of a node.
 const readdUnlessCopy = "unless the machine is an old copy of a node that runs, " + Readd
 
 // lacks has the refusal for each error code. A caller must copy one before changing it.
 var lacks = map[cluster.Code]*cluster.Error{
-	cluster.CodeNoCertificate:    cluster.Errorf(cluster.CodeNoCertificate, "this call needs a client certificate of the cluster"),
-	cluster.CodeNoMap:            cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map").WithHint("the node is new, or its map was lost; the master will deliver one"),
-	cluster.CodeNotInRoster:      cluster.Errorf(cluster.CodeNotInRoster, "the certificate's key is not in the roster"),
-	cluster.CodeUnavailable:      cluster.Errorf(cluster.CodeUnavailable, "this node has lost its roster, so it does not know the members").WithHint("the master will deliver it"),
+	cluster.CodeNoCertificate: cluster.Errorf(cluster.CodeNoCertificate, "this call needs a client certificate of the cluster"),
+	cluster.CodeNoMap: cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map").
+		WithHint("the node is new, or its map was lost; the master will deliver one"),
+	cluster.CodeNotInRoster: cluster.Errorf(cluster.CodeNotInRoster, "the certificate's key is not in the roster"),
+	cluster.CodeUnavailable: cluster.Errorf(cluster.CodeUnavailable,
+		"this node has lost its roster, so it does not know the members").WithHint("the master will deliver it"),
 	cluster.CodeNotInMap:         cluster.Errorf(cluster.CodeNotInMap, "the certificate is not in the candidate map"),
 	cluster.CodeIdentityMismatch: cluster.Errorf(cluster.CodeIdentityMismatch, "the certificate is listed for another node or another use"),
-	cluster.CodeEvicted:          cluster.Errorf(cluster.CodeEvicted, "root on this node has evicted the caller").WithHint("on this node, gnt-cluster evict --list shows it, and gnt-cluster evict --undo NODE undoes it"),
-	cluster.CodeNotMaster:        cluster.Errorf(cluster.CodeNotMaster, "only the master may do this"),
+	cluster.CodeEvicted: cluster.Errorf(cluster.CodeEvicted, "root on this node has evicted the caller").
+		WithHint("on this node, gnt-cluster evict --list shows it, and gnt-cluster evict --undo NODE undoes it"),
+	cluster.CodeNotMaster: cluster.Errorf(cluster.CodeNotMaster, "only the master may do this"),
 }

@@ -213,7 +213,9 @@ func refuseOrphans(sealed []string) error {
 			return err
 		}
 		if there {
-			return fmt.Errorf("%w, but %s was encrypted with it: restore the keyring, or, unless this machine is a copy of a node that runs, admit this node again (gnt-node add --readd NAME)", ErrKeyringMissing, path)
+			return fmt.Errorf("%w, but %s was encrypted with it: restore the keyring, or, "+
+				"unless this machine is a copy of a node that runs, admit this node again (gnt-node add --readd NAME)",
+				ErrKeyringMissing, path)
 		}
 	}
 	return nil

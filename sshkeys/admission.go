@@ -128,7 +128,8 @@ func (c Config) KindRefusals(k cluster.SSHKey) []string { return c.listKindFault
 
 func (c Config) listKindFaults(k cluster.SSHKey) (list fault.List) {
 	if !c.allowsType("PubkeyAcceptedAlgorithms", k.Type) {
-		list = append(list, c.blameSetting(fmt.Sprintf("sshd accepts no keys of type %s", k.Type), "PubkeyAcceptedAlgorithms", shorten(c.readValue("PubkeyAcceptedAlgorithms"))))
+		list = append(list, c.blameSetting(fmt.Sprintf("sshd accepts no keys of type %s", k.Type),
+			"PubkeyAcceptedAlgorithms", shorten(c.readValue("PubkeyAcceptedAlgorithms"))))
 	}
 	least, _ := strconv.Atoi(c.readValue("RequiredRSASize"))
 	if bits := rsaBits(k); bits > 0 && bits < least {

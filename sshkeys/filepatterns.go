@@ -41,5 +41,6 @@ func (c Config) ReadsFile(a Account, v Version, path string) bool {
 
 // ExplainPatterns returns the complaint about an AuthorizedKeysFile that has only patterns.
 func (c Config) ExplainPatterns() string {
-	return fmt.Sprintf("sshd names no plain file for the cluster's keys, only patterns: %s", c.quoteSetting("AuthorizedKeysFile", shorten(c.readValue("AuthorizedKeysFile"))))
+	return fmt.Sprintf("sshd names no plain file for the cluster's keys, only patterns: %s",
+		c.quoteSetting("AuthorizedKeysFile", shorten(c.readValue("AuthorizedKeysFile"))))
 }

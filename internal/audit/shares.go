@@ -21,7 +21,10 @@ const (
 )
 
 // byPeers lists the acts that peers can cause at any time, whatever the outcome.
-var byPeers = map[Act]bool{RPCRefused: true, AdmissionRefused: true, SignRefused: true, TermRefused: true, LogRefused: true, HostKeysRefused: true, GrantsRefused: true, ExpiredRenewed: true}
+var byPeers = map[Act]bool{
+	RPCRefused: true, AdmissionRefused: true, SignRefused: true, TermRefused: true,
+	LogRefused: true, HostKeysRefused: true, GrantsRefused: true, ExpiredRenewed: true,
+}
 
 // limited reports whether strangers can cause the event at will. That also applies to
 // every refused or failed request from the network, but never to a successful one.

@@ -22,9 +22,11 @@ var (
 	mapAge      = Gauge("rolekey_map_age_seconds", "Time since the voters last confirmed the candidate map; normally at most a third of the map lease.")
 	mapForks    = Gauge("rolekey_map_forks", "Number of stored pairs of conflicting candidate maps, which are evidence of an attack.")
 	refusals    = Counter("rolekey_rpc_refusals_total", "Calls refused since the daemon started, by error code.", "reason")
-	certificate = Gauge("rolekey_certificate_expiry_timestamp_seconds", `When a certificate in use expires. The label says which one: "server" or "identity" on noded, "candidate" or "ca" on masterd.`, "kind")
-	goroutines  = Gauge("rolekey_goroutines", "Number of goroutines in the daemon, which should stay about constant.")
-	auditLost   = Counter("rolekey_audit_lines_lost_total", "Lines of the audit log that could not be written.")
+	certificate = Gauge("rolekey_certificate_expiry_timestamp_seconds",
+		`When a certificate in use expires. The label says which one: "server" or "identity" on noded, "candidate" or "ca" on masterd.`,
+		"kind")
+	goroutines = Gauge("rolekey_goroutines", "Number of goroutines in the daemon, which should stay about constant.")
+	auditLost  = Counter("rolekey_audit_lines_lost_total", "Lines of the audit log that could not be written.")
 )
 
 var (

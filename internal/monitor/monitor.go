@@ -83,7 +83,9 @@ func handler(list ...prometheus.Collector) (http.Handler, error) {
 			return nil, fmt.Errorf("register metrics: %w", err)
 		}
 	}
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{DisableCompression: true, MaxRequestsInFlight: maxScrapes, ErrorHandling: promhttp.HTTPErrorOnError}), nil
+	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
+		DisableCompression: true, MaxRequestsInFlight: maxScrapes, ErrorHandling: promhttp.HTTPErrorOnError,
+	}), nil
 }
 
 // DefaultAddr returns the default monitoring address of a daemon. This is the first of

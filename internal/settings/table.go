@@ -67,7 +67,8 @@ var (
 		Kind: Switch, Default: FromBool(true),
 		Level: 3, LogLevel: 1,
 		Warnings: map[string]string{
-			No: "The nodes will remove the cluster's keys and entries from root's SSH files. Make sure that your own entries there are enough to reach the nodes by SSH",
+			No: "The nodes will remove the cluster's keys and entries from root's SSH files. " +
+				"Make sure that your own entries there are enough to reach the nodes by SSH",
 		},
 	})
 	// When you change the type, the candidates get new keys while logins keep working. The same happens when
@@ -119,7 +120,8 @@ var (
 		Level: 1, WordLevels: map[string]int{"none": 7}, Lax: "candidates", Strict: "none",
 		Warnings: map[string]string{"candidates": "Every candidate's SSH key will open every node: root on a candidate is root on all"},
 		Notes: map[string]string{
-			"none": "No node's SSH key will open another node, and sessions with these keys end. gnt-cluster ssh will be refused; command and copyfile will need keys that Rolekey does not manage",
+			"none": "No node's SSH key will open another node, and sessions with these keys end. " +
+				"gnt-cluster ssh will be refused; command and copyfile will need keys that Rolekey does not manage",
 		},
 	})
 	// With "command", authorized_keys contains no keys of candidates, so only administrators can log in to a
@@ -131,7 +133,8 @@ var (
 		Kind: Word, Default: FromWord(cluster.DefaultSSHSettings.Authorize), Words: listWords(cluster.AuthorizeFile, cluster.AuthorizeCommand),
 		Level: 3, Lax: "file",
 		Warnings: map[string]string{
-			"command": "A node that is cut off from the cluster for longer than the map lease will refuse the cluster's SSH keys: only the administrator's own keys will open it",
+			"command": "A node that is cut off from the cluster for longer than the map lease will " +
+				"refuse the cluster's SSH keys: only the administrator's own keys will open it",
 		},
 	})
 	// sshd enforces this expiry even if noded is not running. See docs/concepts.rst#leases.
@@ -159,7 +162,8 @@ var (
 		Level: 1, Lax: Yes,
 		Warnings: map[string]string{Yes: "A RAPI user with write access can make any master capable node a candidate, which has root's keys"},
 		Notes: map[string]string{
-			No: "Nodes that join with older join tokens from RAPI can still become candidates: gnt-node tokens list shows these tokens, gnt-node tokens revoke ID revokes one",
+			No: "Nodes that join with older join tokens from RAPI can still become candidates: " +
+				"gnt-node tokens list shows these tokens, gnt-node tokens revoke ID revokes one",
 		},
 	})
 	// Only a node with this flag can become a master candidate.

@@ -126,7 +126,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.votes.stored = n.adjustTimeouts
 	n.transport.allowance, n.transport.keepsTerm = n.allowForWrites, n.keepsTerm
 	n.setPauses(cfg.Timing.Election)
-	n.transport.hooks, n.transport.terms.refused, n.transport.checkHigherTerm, n.transport.handing = cfg.Hooks, cfg.Hooks.TermRefused, n.checkHigherTerm, n.setTransferTarget
+	n.transport.hooks, n.transport.terms.refused = cfg.Hooks, cfg.Hooks.TermRefused
+	n.transport.checkHigherTerm, n.transport.handing = n.checkHigherTerm, n.setTransferTarget
 	logs, err := raft.NewLogCache(logCache, cfg.Logs)
 	if err != nil {
 		stop()

@@ -106,7 +106,11 @@ var (
 // NewTransport returns a transport for the server named local.
 func NewTransport(local raft.ServerID, sender Sender) *Transport {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Transport{local: local, sender: sender, inbox: make(chan raft.RPC), match: map[raft.ServerID]confirmation{}, news: make(chan struct{}), failing: map[raft.ServerID]time.Time{}, answered: map[raft.ServerID]time.Time{}, ctx: ctx, close: cancel}
+	return &Transport{
+		local: local, sender: sender, inbox: make(chan raft.RPC), match: map[raft.ServerID]confirmation{},
+		news: make(chan struct{}), failing: map[raft.ServerID]time.Time{},
+		answered: map[raft.ServerID]time.Time{}, ctx: ctx, close: cancel,
+	}
 }
 
 // Close ends all running calls and refuses new ones. It does not use the disk, so it also
@@ -265,7 +269,9 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raf
 
 // InstallSnapshot implements raft.Transport. It sends the snapshot in one message,
 // because the replicated state is small.
-func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *Transport) InstallSnapshot(
+	id raft.ServerID, _ raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	if args.Size > maxSnapshot {
 		return fmt.Errorf("send snapshot: %d bytes, the limit is %d", args.Size, maxSnapshot)
 	}

@@ -48,6 +48,8 @@ func (o *order) mayIssue(n *state.Node, until, now time.Time) error {
 	if valid < limit || wait <= 0 {
 		return nil
 	}
-	return cluster.Errorf(cluster.CodeBusy, "node %s has %d issues of certificates for its services that are valid; the next one is possible in %s", n.Name, valid, wait.Round(time.Second)).
+	return cluster.Errorf(cluster.CodeBusy,
+		"node %s has %d issues of certificates for its services that are valid; the next one is possible in %s",
+		n.Name, valid, wait.Round(time.Second)).
 		WithHint("find out why the node does not keep its certificates: journalctl -u rolekey-noded on %s", n.Name)
 }

@@ -44,7 +44,8 @@ func (s *Server) HostKeys(ctx context.Context, call Call, req pki.SignedHosts) (
 		return rpc.HostKeysReply{Verdict: string(verdict)}, err
 	}
 	if st.FeatureLevel < state.LevelSSH {
-		return rpc.HostKeysReply{}, cluster.Errorf(cluster.CodeConflict, "host keys cannot be changed while the cluster is at feature level %d", st.FeatureLevel).
+		return rpc.HostKeysReply{}, cluster.Errorf(cluster.CodeConflict,
+			"host keys cannot be changed while the cluster is at feature level %d", st.FeatureLevel).
 			WithHint("upgrade rolekey on all nodes; gnt-cluster info shows the level")
 	}
 	if !s.claims.take(n.UUID, s.now()) {
@@ -65,7 +66,9 @@ func (s *Server) openClaim(st *state.State, n *state.Node, req pki.SignedHosts) 
 		return state.HostKeysClaim{}, cluster.Errorf(cluster.CodeIdentityMismatch, "the statement is about node %s of cluster %s", h.Node, h.Cluster)
 	}
 	if skew := h.Issued.Sub(s.now()); skew.Abs() > maxClaimSkew {
-		return state.HostKeysClaim{}, cluster.Errorf(cluster.CodeConflict, "the statement of node %s is dated %s, which is %s from the master's clock", n.Name, h.Issued.Format(time.RFC3339), skew.Abs().Round(time.Second)).
+		return state.HostKeysClaim{}, cluster.Errorf(cluster.CodeConflict,
+			"the statement of node %s is dated %s, which is %s from the master's clock",
+			n.Name, h.Issued.Format(time.RFC3339), skew.Abs().Round(time.Second)).
 			WithHint("set the clocks right: gnt-cluster verify compares them")
 	}
 	for _, k := range h.Keys {

@@ -160,7 +160,8 @@ func (l *Leader) queueRekey(ctx context.Context, n *state.Node) {
 	if l.cfg.Raft.State().Lock.On {
 		// Whoever has a stolen disk and the network could also have the keys replaced.
 		l.keyConfirmations.set(n.UUID, keyConfirmation{cluster.DigestOf(n.Certs.Candidate), l.now(), n.Keys.SSH, nil}) // it is asked again later
-		l.cfg.Log.Error("a candidate says that it has lost its keys; because the cluster locks its data, only an administrator may give it others: see gnt-cluster verify", zap.String("node", name))
+		l.cfg.Log.Error("a candidate says that it has lost its keys; because the cluster locks its data, "+
+			"only an administrator may give it others: see gnt-cluster verify", zap.String("node", name))
 		return
 	}
 	if l.cfg.Raft.State().HasJob(opcode.Summary(opcode.NodeRekey, name)) {

@@ -69,7 +69,9 @@ func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Ti
 		return nil
 	}
 	all := clocks.Compare(append(others, clocks.Reading{Node: st.NameOf(l.cfg.Self)}), wrongDate)
-	return cluster.Errorf(cluster.CodeConflict, "This change is not made, because the master's date would make nodes of older releases refuse all SSH keys: %s", all.DescribeTimes(l.now())).
+	return cluster.Errorf(cluster.CodeConflict,
+		"This change is not made, because the master's date would make nodes of older releases refuse all SSH keys: %s",
+		all.DescribeTimes(l.now())).
 		WithHint(voterclocks.RevokeHint)
 }
 

@@ -87,7 +87,8 @@ func (l *Leader) checkNextClocks(ctx context.Context, kind string, body any) err
 		return nil
 	}
 	if s := l.readClocks(ctx, next); s.IsBlocked(l.cfg.Self) {
-		return cluster.Errorf(cluster.CodeConflict, "This change is not made, because no majority of the voters would agree on the time after it: %s", s.Describe()).
+		return cluster.Errorf(cluster.CodeConflict,
+			"This change is not made, because no majority of the voters would agree on the time after it: %s", s.Describe()).
 			WithHint(voterclocks.RevokeHint)
 	}
 	return nil

@@ -19,7 +19,8 @@ func (w worker) Hooks(ctx context.Context, c hooks.Call) hooks.Report {
 	report := hooks.Run(ctx, w.Nodes, w.State(), c, func(id cluster.NodeID) bool {
 		return w.l.push.contacts.getContact(id).Failures > 0
 	})
-	w.l.cfg.Log.Debug("hooks", zap.String("hook", c.Hook), zap.String("phase", c.Phase), zap.Int("results", len(report)), zap.Duration("took", time.Since(began)))
+	w.l.cfg.Log.Debug("hooks", zap.String("hook", c.Hook), zap.String("phase", c.Phase),
+		zap.Int("results", len(report)), zap.Duration("took", time.Since(began)))
 	return report
 }
 

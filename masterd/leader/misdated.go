@@ -98,7 +98,8 @@ func (l *Leader) replaceMap(ctx context.Context, necessary func() bool) bool {
 	}
 	if err == nil {
 		l.cfg.Log.Warn("a wrong clock dated the newest map, or a beacon, into the future; a new map replaces it")
-		_, err = l.commitCommand(ctx, state.KindSetMaster, state.SetMaster{Node: l.cfg.Self, Anew: anew}, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
+		_, err = l.commitCommand(ctx, state.KindSetMaster, state.SetMaster{Node: l.cfg.Self, Anew: anew},
+			state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
 	}
 	if err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("a map with a time in the future is not replaced yet", zap.Error(err))

@@ -32,7 +32,8 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 	}
 	for _, n := range nodes {
 		c := l.push.contacts.getContact(n.UUID)
-		if knew.blocksPromotion(n.UUID) || c.Ack.Version != l.getPublishedMap().At() || !c.enforcesMap() || c.Failures > 0 || l.now().Sub(l.promotionQueued[n.UUID]) < promotionPause {
+		if knew.blocksPromotion(n.UUID) || c.Ack.Version != l.getPublishedMap().At() || !c.enforcesMap() ||
+			c.Failures > 0 || l.now().Sub(l.promotionQueued[n.UUID]) < promotionPause {
 			continue
 		}
 		l.promotionQueued[n.UUID] = l.now()

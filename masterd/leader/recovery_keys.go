@@ -22,7 +22,8 @@ func (l *Leader) ReplaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 		return reply, err
 	}
 	meta.Time = r.Issued // the signed map contains this time
-	result, o, err := l.Change(ctx, state.KindRecoveryChange, state.RecoveryChange{Recovery: r.Recovery, Signatures: r.Signatures, Recipients: r.Recipients}, meta)
+	result, o, err := l.Change(ctx, state.KindRecoveryChange,
+		state.RecoveryChange{Recovery: r.Recovery, Signatures: r.Signatures, Recipients: r.Recipients}, meta)
 	if err != nil {
 		return reply, err
 	}

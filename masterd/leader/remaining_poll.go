@@ -97,7 +97,8 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 		q.Report = q.Report || interval > 0 && waited >= interval
 		switch {
 		case a.busy > 0 || !heard.Answers || heard.Ack.Version != in.State.Head().Version:
-		case unsettled && (waited >= max(a.pause, spreadPolls(len(open))) || a.head != heard.Ack.Version && (q.Fresh || q.Lock || q.Keys || q.Services)), interval > 0 && waited >= interval:
+		case unsettled && (waited >= max(a.pause, spreadPolls(len(open))) ||
+			a.head != heard.Ack.Version && (q.Fresh || q.Lock || q.Keys || q.Services)), interval > 0 && waited >= interval:
 			due[id] = q
 		}
 	}

@@ -164,7 +164,8 @@ func (l *Leader) askRootKeysAt(ctx context.Context, id cluster.NodeID, to rpc.Ta
 	}
 	st := l.cfg.Raft.State()
 	if wasComplete := l.rootKeys.addReply(st, id, reply); wasComplete && reply.Problem != "" {
-		l.cfg.Log.Warn("node cannot read root's default SSH keys", zap.String("node", string(st.NameOf(id))), zap.String("problem", sanitizeText(reply.Problem)))
+		l.cfg.Log.Warn("node cannot read root's default SSH keys",
+			zap.String("node", string(st.NameOf(id))), zap.String("problem", sanitizeText(reply.Problem)))
 	}
 	return nil
 }

@@ -65,7 +65,10 @@ func isVoterSignature(env candmap.Envelope, sig candmap.Signature, authorities [
 
 // collectSignatures asks the voters in parallel and returns as soon as a majority of every authority
 // has signed the envelope's payload. It ignores signatures that do not verify.
-func collectSignatures(ctx context.Context, sign signFunc, voters []cluster.NodeID, authorities []candmap.Authority, env candmap.Envelope, req rpc.SignRequest) (candmap.Envelope, error) {
+func collectSignatures(
+	ctx context.Context, sign signFunc, voters []cluster.NodeID,
+	authorities []candmap.Authority, env candmap.Envelope, req rpc.SignRequest,
+) (candmap.Envelope, error) {
 	var failed []error
 	for a := range task.Stream(ctx, voters, func(ctx context.Context, v cluster.NodeID) ([]candmap.Signature, error) { return sign(ctx, v, req) }) {
 		n := min(len(a.Value), maxSigs)

@@ -84,7 +84,8 @@ func (l *Leader) keepSigned(ctx context.Context, env candmap.Envelope) error {
 	if cluster.CodeOf(err) != cluster.CodeTrustExpired {
 		return err
 	}
-	l.cfg.Log.Warn("a change of who may sign maps was interrupted by a long outage; on each node whose noded status asks for it, run noded trust HASH with the hash that gnt-cluster map shows")
+	l.cfg.Log.Warn("a change of who may sign maps was interrupted by a long outage; " +
+		"on each node whose noded status asks for it, run noded trust HASH with the hash that gnt-cluster map shows")
 	_, err = l.cfg.Keeper.DeliverCommitted(ctx, env, docs)
 	return err
 }

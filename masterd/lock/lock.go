@@ -113,7 +113,8 @@ func (l *Lock) warnOfCredential() {
 		return
 	}
 	l.old = true
-	l.cfg.Log.Warn("the lock key from the service manager does not fit: encrypt the current one again, see docs/unlock.rst", zap.String("file", l.cfg.Credential))
+	l.cfg.Log.Warn("the lock key from the service manager does not fit: encrypt the current one again, see docs/unlock.rst",
+		zap.String("file", l.cfg.Credential))
 }
 
 // Unlock takes the key that a person brings. If it fits, Open succeeds from then on.

@@ -16,7 +16,10 @@ import (
 )
 
 // ErrRestored stops a candidate whose disk is older than what others saw from it.
-var ErrRestored = errors.New("this disk is a restored or cloned copy: other nodes have seen newer raft entries or signatures of this node; if the original still runs, clear this copy with noded leave --yes-do-it; if not, remove the node and add it again, or without a master run gnt-cluster recover")
+var ErrRestored = errors.New("this disk is a restored or cloned copy: " +
+	"other nodes have seen newer raft entries or signatures of this node; if the original still runs, " +
+	"clear this copy with noded leave --yes-do-it; if not, " +
+	"remove the node and add it again, or without a master run gnt-cluster recover")
 
 // CheckCopy compares this disk with what others have seen from this node: the
 // candidates that answer, and the maps that its own noded holds. If the disk is

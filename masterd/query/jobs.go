@@ -11,7 +11,10 @@ import (
 // Jobs defines the fields of jobs.
 var Jobs = newTable([]Field[job]{
 	{Name: "id", Title: "ID", Kind: KindNumber, Doc: "Number, never used again", Cell: always(func(j job) any { return j.ID })},
-	{Name: "status", Title: "Status", Doc: "queued, waiting, running, canceling, canceled, success or error", Cell: always(func(j job) any { return j.Status })},
+	{
+		Name: "status", Title: "Status", Doc: "queued, waiting, running, canceling, canceled, success or error",
+		Cell: always(func(j job) any { return j.Status }),
+	},
 	{Name: "summary", Title: "Summary", Kind: KindList, Doc: "What each opcode is about", Cell: always(func(j job) any { return j.Summary })},
 	{Name: "ops", Title: "OpCodes", Kind: KindOther, Doc: "The opcodes", Cell: jobOps},
 	{Name: "opstatus", Title: "OpStatus", Kind: KindList, Doc: "Status of each opcode", Cell: always(func(j job) any { return j.OpStatus })},
@@ -20,7 +23,10 @@ var Jobs = newTable([]Field[job]{
 	jobTime("end_ts", "End", "When it finished", func(j job) *wire.Time { return j.EndTS }),
 	{Name: "actor", Title: "Actor", Doc: "Who submitted it", Cell: always(func(j job) any { return j.Actor })},
 	{Name: "person", Title: "Person", Doc: "Whose SSH session or certificate submitted it", Cell: func(j job) Cell { return optionalText(j.Person) }},
-	{Name: "request_id", Title: "RequestID", Doc: "Id of the request that submitted it, as in logs and audit", Cell: always(func(j job) any { return j.RequestID })},
+	{
+		Name: "request_id", Title: "RequestID", Doc: "Id of the request that submitted it, as in logs and audit",
+		Cell: always(func(j job) any { return j.RequestID }),
+	},
 	{Name: "error", Title: "Error", Doc: "Why it failed", Cell: func(j job) Cell { return optionalText(j.Error) }},
 })
 

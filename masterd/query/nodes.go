@@ -16,23 +16,50 @@ type node = wire.Node
 var nodeFields = []Field[node]{
 	{Name: "uuid", Title: "UUID", Doc: "UUID, stable for ever", Cell: always(func(n node) any { return n.UUID })},
 	{Name: "name", Title: "Node", Doc: "Full name", Cell: nodeName},
-	{Name: "role", Title: "Role", Doc: "Role in a word; in a filter also Ganeti's letter M, C, R, D or O", Cell: nodeRole, Wire: func(n node) any { return n.Role }},
+	{
+		Name: "role", Title: "Role", Doc: "Role in a word; in a filter also Ganeti's letter M, C, R, D or O",
+		Cell: nodeRole, Wire: func(n node) any { return n.Role },
+	},
 	{Name: "role_code", Title: "RoleCode", Doc: "Role as Ganeti's letter: M, C, R, D or O", Cell: always(func(n node) any { return n.Role })},
 	{Name: "address", Title: "Address", Doc: "First address", Cell: always(func(n node) any { return n.PIP })},
-	{Name: "master_candidate", Title: "MasterC", Kind: KindBool, Doc: "Whether it is a candidate (the master is one)", Cell: always(func(n node) any { return n.MasterCandidate })},
+	{
+		Name: "master_candidate", Title: "MasterC", Kind: KindBool,
+		Doc: "Whether it is a candidate (the master is one)", Cell: always(func(n node) any { return n.MasterCandidate }),
+	},
 	{Name: "drained", Title: "Drained", Kind: KindBool, Doc: "Whether it is drained", Cell: always(func(n node) any { return n.Drained })},
 	{Name: "offline", Title: "Offline", Kind: KindBool, Doc: "Whether it is set offline", Cell: always(func(n node) any { return n.Offline })},
-	{Name: "master_capable", Title: "MasterCapable", Kind: KindBool, Doc: "Whether it may become a candidate", Cell: always(func(n node) any { return n.MasterCapable })},
+	{
+		Name: "master_capable", Title: "MasterCapable", Kind: KindBool,
+		Doc: "Whether it may become a candidate", Cell: always(func(n node) any { return n.MasterCapable }),
+	},
 	{Name: "vm_capable", Title: "VMCapable", Kind: KindBool, Doc: "Whether it may host instances", Cell: always(func(n node) any { return n.VMCapable })},
 	{Name: "voter", Title: "Voter", Kind: KindBool, Doc: "Whether it votes and signs maps", Cell: always(func(n node) any { return n.Voter })},
-	{Name: "map_version", Title: "MapVersion", Kind: KindNumber, Doc: "Version of the map that it last confirmed to the master", Cell: confirmed(func(n node) any { return n.MapVersion })},
-	{Name: "map_epoch", Title: "MapEpoch", Kind: KindNumber, Doc: "Epoch of the map that it last confirmed to the master", Cell: confirmed(func(n node) any { return n.MapEpoch })},
+	{
+		Name: "map_version", Title: "MapVersion", Kind: KindNumber,
+		Doc: "Version of the map that it last confirmed to the master", Cell: confirmed(func(n node) any { return n.MapVersion }),
+	},
+	{
+		Name: "map_epoch", Title: "MapEpoch", Kind: KindNumber,
+		Doc: "Epoch of the map that it last confirmed to the master", Cell: confirmed(func(n node) any { return n.MapEpoch }),
+	},
 	{Name: "addresses", Title: "Addresses", Kind: KindList, Doc: "All addresses", Cell: nodeAddresses},
-	{Name: "fresh", Title: "Fresh", Kind: KindBool, Doc: "Whether its map is fresh, as far as the master knows", Cell: heard(func(n node) any { return n.Fresh })},
-	{Name: "reachable", Title: "Reachable", Kind: KindBool, Doc: "Whether it answered the master's last call", Cell: heard(func(n node) any { return n.Reachable })},
-	{Name: "locked", Title: "Locked", Kind: KindBool, Doc: "Whether it is a master candidate that waits to be unlocked", Cell: heard(func(n node) any { return n.Locked })},
+	{
+		Name: "fresh", Title: "Fresh", Kind: KindBool, Doc: "Whether its map is fresh, as far as the master knows",
+		Cell: heard(func(n node) any { return n.Fresh }),
+	},
+	{
+		Name: "reachable", Title: "Reachable", Kind: KindBool,
+		Doc: "Whether it answered the master's last call", Cell: heard(func(n node) any { return n.Reachable }),
+	},
+	{
+		Name: "locked", Title: "Locked", Kind: KindBool,
+		Doc: "Whether it is a master candidate that waits to be unlocked", Cell: heard(func(n node) any { return n.Locked }),
+	},
 	{Name: "health", Title: "Health", Doc: "Its worst condition in a word, such as unreachable or locked; ok if it has none", Cell: nodeHealth},
-	{Name: "isolation", Title: "Isolation", Doc: "none, confirmed, complete or ending; only complete allows scopes", Cell: always(func(n node) any { return cmp.Or(n.Isolation, "none") })},
+	{
+		Name: "isolation", Title: "Isolation", Doc: "none, confirmed, complete or ending; only complete allows scopes",
+		Cell: always(func(n node) any { return cmp.Or(n.Isolation, "none") }),
+	},
 	{Name: "joined", Title: "Joined", Kind: KindBool, Doc: "Whether it has used its identity certificate", Cell: always(func(n node) any { return n.Joined })},
 	{Name: "incarnation", Title: "Incarnation", Kind: KindNumber, Doc: "How often it was admitted", Cell: always(func(n node) any { return n.Incarnation })},
 	{Name: "pip", Title: "PrimaryIP", Doc: "First address, by Ganeti's name", Cell: always(func(n node) any { return n.PIP })},
@@ -40,8 +67,14 @@ var nodeFields = []Field[node]{
 	{Name: "master", Title: "IsMaster", Kind: KindBool, Doc: "Whether it is the master", Cell: always(func(n node) any { return n.Role == "M" })},
 	{Name: "tags", Title: "Tags", Kind: KindList, Doc: "Tags", Cell: always(func(n node) any { return n.Tags })},
 	{Name: "serial_no", Title: "SerialNo", Kind: KindNumber, Doc: "How often its record was changed", Cell: always(func(n node) any { return n.SerialNo })},
-	{Name: "ctime", Title: "CTime", Kind: KindTime, Doc: "When it was added", Cell: always(func(n node) any { return seconds(n.CTime) }), Wire: func(n node) any { return n.CTime }},
-	{Name: "mtime", Title: "MTime", Kind: KindTime, Doc: "When its record was last changed", Cell: always(func(n node) any { return seconds(n.MTime) }), Wire: func(n node) any { return n.MTime }},
+	{
+		Name: "ctime", Title: "CTime", Kind: KindTime, Doc: "When it was added",
+		Cell: always(func(n node) any { return seconds(n.CTime) }), Wire: func(n node) any { return n.CTime },
+	},
+	{
+		Name: "mtime", Title: "MTime", Kind: KindTime, Doc: "When its record was last changed",
+		Cell: always(func(n node) any { return seconds(n.MTime) }), Wire: func(n node) any { return n.MTime },
+	},
 	{Name: "ndparams", Title: "NodeParameters", Kind: KindOther, Doc: "Node parameters", Cell: always(func(n node) any { return n.NDParams })},
 	{Name: "ndp/ssh_port", Title: "SSHPort", Kind: KindNumber, Doc: "Port of its sshd", Cell: always(func(n node) any { return n.Ports.SSH })},
 }

@@ -109,7 +109,9 @@ func (a *api) checkAccessLevel(req *wire.AdministratorAccess) error {
 	if req.On == nil && len(req.Options) == 0 {
 		return nil
 	}
-	return cluster.Errorf(cluster.CodeConflict, "scopes and the options of security keys need feature level %d, and the cluster is at level %d", state.LevelScopes, s.FeatureLevel).
+	return cluster.Errorf(cluster.CodeConflict,
+		"scopes and the options of security keys need feature level %d, and the cluster is at level %d",
+		state.LevelScopes, s.FeatureLevel).
 		WithHint("%s", s.LevelHint())
 }
 

@@ -54,7 +54,10 @@ func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (
 	if err != nil {
 		return nil, a.explainLostLeadership(err)
 	}
-	return wire.Admitted{Token: res.Token.Encode(), Admission: admissionObject(res.Record), Outlook: predictVoters(s, req), WasScoped: s.IsMarked(req.Name)}, nil
+	return wire.Admitted{
+		Token: res.Token.Encode(), Admission: admissionObject(res.Record),
+		Outlook: predictVoters(s, req), WasScoped: s.IsMarked(req.Name),
+	}, nil
 }
 
 func (a *api) commitAdmissionRevocation(r *http.Request, _ *state.State, id cluster.UUID) (any, error) {

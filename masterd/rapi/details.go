@@ -22,7 +22,8 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 	c, head := a.mapNodeStatus()[n.UUID], s.Head().Version
 	d := wire.NodeDetails{
 		Certificates: describeCertificates(n), Client: []cluster.Digest{}, HostKeys: listFingerprints(n.HostKeys), SSHKeys: []string{},
-		HeadEpoch: head.Epoch, HeadVersion: head.Version, RPCUntil: omitZeroTime(c.LeaseUntil), SSHUntil: omitZeroTime(c.SSHUntil), EndUnknown: c.EndUnknown, Pending: []string{},
+		HeadEpoch: head.Epoch, HeadVersion: head.Version, RPCUntil: omitZeroTime(c.LeaseUntil),
+		SSHUntil: omitZeroTime(c.SSHUntil), EndUnknown: c.EndUnknown, Pending: []string{},
 	}
 	if n.Keys != nil {
 		d.Client, d.Signing, d.SSHKeys = n.Keys.Client, n.Keys.Signing, listFingerprints(n.Keys.SSH)
@@ -94,7 +95,9 @@ func endedOf(node cluster.Name, certs []wire.NodeCertificate, now time.Time) (ou
 		case now.After(limit) && c.Kind != state.CertCandidate:
 			out = append(out, fmt.Sprintf("its %s certificate expired too long ago to be renewed; add the node again: gnt-node add --readd %s", c.Kind, node))
 		default:
-			out = append(out, fmt.Sprintf("its %s certificate has expired; it is renewed when the node is started again, before %s", c.Kind, limit.UTC().Format(time.RFC3339)))
+			out = append(out,
+				fmt.Sprintf("its %s certificate has expired; it is renewed when the node is started again, before %s",
+					c.Kind, limit.UTC().Format(time.RFC3339)))
 		}
 	}
 	return out
@@ -122,7 +125,8 @@ func pendingOf(s *state.State, n *state.Node, c NodeStatus, certs []wire.NodeCer
 	case p.Rejected:
 		out = append(out, "its sshd has host keys or a port that were rejected; ssh from other nodes refuses it")
 	default:
-		out = append(out, "its sshd has other host keys or another port, which wait for gnt-node accept-host-keys "+string(n.Name)+"; ssh from other nodes refuses it until then")
+		out = append(out, "its sshd has other host keys or another port, which wait for gnt-node accept-host-keys "+
+			string(n.Name)+"; ssh from other nodes refuses it until then")
 	}
 	for _, j := range s.SortedJobs() {
 		if !j.Status.Ended() && slices.ContainsFunc(j.Summary, func(t string) bool { return strings.Contains(t, "("+string(n.Name)+")") }) {

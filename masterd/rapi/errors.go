@@ -74,7 +74,8 @@ func errorBody(err error) wire.Error {
 		body.Unsure = errors.As(err, new(unsureError))
 		body.ClocksDiffer = errors.As(err, new(*voterclocks.Error))
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		body.Code, body.Message, body.Reason = http.StatusServiceUnavailable, "The master daemon is stopping, or did not answer in time", cluster.CodeUnavailable
+		body.Code, body.Reason = http.StatusServiceUnavailable, cluster.CodeUnavailable
+		body.Message = "The master daemon is stopping, or did not answer in time"
 		body.Unsure = true
 	}
 	body.Message, body.Explain = escape.Replace(body.Message), explanations[body.Code]

@@ -30,7 +30,8 @@ var (
 
 	flagLock = queryFlag{"lock"} // Ganeti's, for reads that wait for locks; Rolekey's take none
 
-	queryFlags = slices.Concat(flagBulk, flagLock, flagForce, flagAutoPromote, flagDryRun, flagNoRotate, flagIgnoreHooks, flagUnmanagedToo, flagKillProcesses, flagEvenIfDrained)
+	queryFlags = slices.Concat(flagBulk, flagLock, flagForce, flagAutoPromote, flagDryRun,
+		flagNoRotate, flagIgnoreHooks, flagUnmanagedToo, flagKillProcesses, flagEvenIfDrained)
 )
 
 // integer matches what Python's int() reads, as Ganeti does.

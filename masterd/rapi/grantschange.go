@@ -140,7 +140,9 @@ func (a *api) fetchGrantsReport(ctx context.Context, node cluster.NodeID) (rpc.G
 func (a *api) followGrants(r *http.Request, plan *wire.GrantsPlan, revoked bool) {
 	job, err := submitJob(a, r, ops.ClusterGrants, opcode.Grants{Revoked: revoked})
 	if err != nil {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("the change is made, but no job waits until the nodes have it: %v. To see whether they do: gnt-cluster grants status", err))
+		plan.Warnings = append(plan.Warnings,
+			fmt.Sprintf("the change is made, but no job waits until the nodes have it: "+
+				"%v. To see whether they do: gnt-cluster grants status", err))
 		return
 	}
 	plan.Job = job

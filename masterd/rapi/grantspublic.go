@@ -76,7 +76,8 @@ func (a *api) ofAuthority(name string, do publicFile) (prepared, error) {
 	case g == nil:
 		return prepared{}, errNotFound
 	case !s.Grants.Held.IsZero():
-		return prepared{}, cluster.Errorf(cluster.CodeUnavailable, "since a recovery it is not sure which certificates were revoked; the authority is being replaced")
+		return prepared{}, cluster.Errorf(cluster.CodeUnavailable,
+			"since a recovery it is not sure which certificates were revoked; the authority is being replaced")
 	}
 	return do(s, g)
 }

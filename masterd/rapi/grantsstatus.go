@@ -61,7 +61,10 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 }
 
 func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *state.Node, now time.Time) wire.NodeGrants {
-	out := wire.NodeGrants{Node: string(n.Name), Ends: omitZeroTime(lastEnd(n)), Held: !n.HeldGrants.IsZero(), Grants: []wire.GrantState{}, Reloads: []wire.GrantReload{}}
+	out := wire.NodeGrants{
+		Node: string(n.Name), Ends: omitZeroTime(lastEnd(n)), Held: !n.HeldGrants.IsZero(),
+		Grants: []wire.GrantState{}, Reloads: []wire.GrantReload{},
+	}
 	out.Suspended = s.IsSuspended(state.ReturnedGrants, out.Node)
 	report, err := from.GrantsReport(ctx, n.UUID)
 	if err != nil {

@@ -81,7 +81,8 @@ func explainRootPerson(e *wire.RootEntry, match state.ScopeMatch, expired bool) 
 	case e.Root:
 		e.Reason, e.Detail = wire.RootScoped, "the scope has "+match.Selector
 	case match.Excluded != "":
-		e.Reason, e.Detail = wire.RootReason(match.Excluded), fmt.Sprintf("the scope has %s, but the node is excluded (%s)", match.Selector, match.Excluded.Describe())
+		e.Reason, e.Detail = wire.RootReason(match.Excluded), fmt.Sprintf("the scope has %s, but the node is excluded (%s)",
+			match.Selector, match.Excluded.Describe())
 		e.Remedy = match.Excluded.FormatRemedy(match.Node.Name)
 	case expired:
 		e.Reason, e.Detail, e.Remedy = wire.RootExpired, "the access has expired", "gnt-cluster admin modify "+e.Name+" --until TIME"

@@ -84,7 +84,10 @@ func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err erro
 			i = len(f.out.Keys)
 			f.out.Keys = append(f.out.Keys, f.describeKey(k.Key))
 		}
-		line := wire.FoundLine{Node: node, File: k.File, Line: k.Line, Comment: k.Comment, Options: append([]string{}, k.Options...), Refuses: k.Refuses, First: k.First}
+		line := wire.FoundLine{
+			Node: node, File: k.File, Line: k.Line, Comment: k.Comment,
+			Options: append([]string{}, k.Options...), Refuses: k.Refuses, First: k.First,
+		}
 		f.out.Keys[i].Lines = append(f.out.Keys[i].Lines, line)
 	}
 }

@@ -159,7 +159,8 @@ func (a *archive) listRefusals(req *rpc.RestoreRequest) []restoreplan.Refusal {
 }
 
 func refuseNewer(n answer, m *candmap.Verified) restoreplan.Refusal {
-	text := fmt.Sprintf("%s holds map %s, and the newest at hand is %s: people and nodes that were removed since would come back", n.node.Name, n.Version, m.At())
+	text := fmt.Sprintf("%s holds map %s, and the newest at hand is %s: "+
+		"people and nodes that were removed since would come back", n.node.Name, n.Version, m.At())
 	if problem := n.describeProblem(m); problem != "" {
 		text += " (" + problem + ")"
 	}
@@ -168,7 +169,10 @@ func refuseNewer(n answer, m *candmap.Verified) restoreplan.Refusal {
 }
 
 func refuseTakeover(evidence string) restoreplan.Refusal {
-	return restoreplan.Refusal{Reason: restoreplan.RunningMaster, Error: cluster.Errorf(cluster.CodeConflict, "%s: a restore would take over its cluster", evidence).
-		WithHint("to rehearse, give --dry-run. If most voters are lost, follow docs/runbooks.rst#runbook-lost-majority; if the master is hostile, " +
-			"docs/runbooks.rst#runbook-hostile-master. To take the cluster over and discard its state, give --ignore-running-master")}
+	return restoreplan.Refusal{
+		Reason: restoreplan.RunningMaster,
+		Error: cluster.Errorf(cluster.CodeConflict, "%s: a restore would take over its cluster", evidence).
+			WithHint("to rehearse, give --dry-run. If most voters are lost, follow docs/runbooks.rst#runbook-lost-majority; if the master is hostile, " +
+				"docs/runbooks.rst#runbook-hostile-master. To take the cluster over and discard its state, give --ignore-running-master"),
+	}
 }

@@ -160,7 +160,9 @@ func (t *teamPlanner) noteRenames() {
 		from := &t.plan.People[j]
 		to.Rename, from.Renamed = new(t.describeChange(from.Name, to.Next).AdminPlan), true
 		if c := t.s.RAPI.AdminNamed(from.Name); c != nil {
-			t.addMessage(warnOfFile("The certificate of %s has that name in it, so the remote API refuses it after the rename. For another one: gnt-cluster admin modify %s --csr FILE --permission %s",
+			t.addMessage(warnOfFile("The certificate of %s has that name in it, "+
+				"so the remote API refuses it after the rename. For another one: "+
+				"gnt-cluster admin modify %s --csr FILE --permission %s",
 				from.Name, to.Name, c.Permission))
 		}
 	}
@@ -186,7 +188,8 @@ func sharesKey(a, b *state.Admin) bool {
 func (t *teamPlanner) warnOfSuspended() {
 	for _, p := range t.People {
 		if len(t.s.ListSuspended(state.HolderPerson, p.Name)) > 0 {
-			t.addMessage(warnOfFile("Access of %s is suspended since a recovery, and being in the file does not confirm it. To decide: gnt-cluster suspended", p.Name))
+			t.addMessage(warnOfFile("Access of %s is suspended since a recovery, "+
+				"and being in the file does not confirm it. To decide: gnt-cluster suspended", p.Name))
 		}
 	}
 }

@@ -86,8 +86,10 @@ func (t *teamPlanner) checkResult() error {
 	t.plan.lost = losses.Compare(t.s, after, t.now)
 	if last := t.plan.lost.ListLastKeys(); len(last) > 0 && !t.Force {
 		hasLogin := slices.ContainsFunc(after.Admins, func(a state.Admin) bool { return losses.CanLogIn(after, &a, t.now) })
-		return t.placeLoss(!hasLogin, refuse(WrongState, "The file takes away the last %s of the administrators without a scope", strings.Join(last, " and the last ")).
-			withHint("Give one to a person whose access has not expired. Or repeat the command with --yes-do-it"))
+		return t.placeLoss(!hasLogin,
+			refuse(WrongState, "The file takes away the last %s of the administrators without a scope",
+				strings.Join(last, " and the last ")).
+				withHint("Give one to a person whose access has not expired. Or repeat the command with --yes-do-it"))
 	}
 	return nil
 }

@@ -41,7 +41,8 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 	case next.Expired(t.now):
 		t.addMessage(info("The access of %s expired at %s, so the keys open nothing", p.Name, next.Until.Format(time.RFC3339)))
 	case len(next.SSH) == 0 && next.Recipient == "" && !hasCert:
-		return placeError(teamfile.Place{Name: p.Name}, refuse(WrongState, "%s would have no access left", p.Name).withHint("To remove the person, delete the table"))
+		return placeError(teamfile.Place{Name: p.Name},
+			refuse(WrongState, "%s would have no access left", p.Name).withHint("To remove the person, delete the table"))
 	}
 	m := t.describeChange(p.Name, next)
 	t.plan.People = append(t.plan.People, m)

@@ -53,7 +53,8 @@ func (r AdminRequest) changeOptions(s *state.State, a *state.Admin) error {
 		case !given[i].IsSecurityKey():
 			return refuse(WrongInput, "%s is only for security keys, and the SSH key %s of %s is none", o, fingerprint, r.Name)
 		case s.FeatureLevel < state.LevelScopes:
-			return refuse(WrongState, "%s needs feature level %d, but the cluster has level %d", o, state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
+			return refuse(WrongState, "%s needs feature level %d, but the cluster has level %d",
+				o, state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
 		}
 	}
 	for _, k := range given {
@@ -72,10 +73,12 @@ func (p *AdminPlan) compareOptions(next *state.Admin) {
 		}
 		p.Results = append(p.Results, [2]string{"ssh_key_options", k.Fingerprint() + " " + cmp.Or(is.String(), "none")})
 		if was.VerifyRequired && !is.VerifyRequired {
-			p.Messages = append(p.Messages, warnOfPerson("key-option-lost", next.Name, "the SSH key "+k.Fingerprint()+" loses verify-required, so it logs in without its PIN"))
+			p.Messages = append(p.Messages, warnOfPerson("key-option-lost", next.Name,
+				"the SSH key "+k.Fingerprint()+" loses verify-required, so it logs in without its PIN"))
 		}
 		if was.NoTouchRequired && !is.NoTouchRequired {
-			p.Messages = append(p.Messages, warnOfPerson("key-option-lost", next.Name, "the SSH key "+k.Fingerprint()+" loses no-touch-required, so it logs in only with a touch"))
+			p.Messages = append(p.Messages, warnOfPerson("key-option-lost", next.Name,
+				"the SSH key "+k.Fingerprint()+" loses no-touch-required, so it logs in only with a touch"))
 		}
 	}
 }
@@ -111,7 +114,9 @@ func checkPersonKeys(a *state.Admin, leastRSABits int) error {
 	}
 	for _, k := range a.SSH {
 		if bits := sshkeys.CountRSABits(k); bits >= cluster.LeastRSABits && bits < leastRSABits {
-			return refuse(WrongInput, "An SSH key of %s cannot be used: it is an RSA key of %d bits, and the cluster has --min-rsa-bits=%d", a.Name, bits, leastRSABits).
+			return refuse(WrongInput,
+				"An SSH key of %s cannot be used: it is an RSA key of %d bits, and the cluster has --min-rsa-bits=%d",
+				a.Name, bits, leastRSABits).
 				withFileMessage("This RSA key has %d bits, and the cluster requires %d", bits, leastRSABits).
 				withHint("ssh-keygen -t ed25519 makes a good key. To accept this one: gnt-cluster modify --min-rsa-bits=%d", bits)
 		}
@@ -119,7 +124,8 @@ func checkPersonKeys(a *state.Admin, leastRSABits int) error {
 			return refuse(WrongInput, "An SSH key of %s cannot be used: %v", a.Name, err)
 		}
 		if len(k.Blob) > candmap.MaxSSHBlob {
-			return refuse(WrongInput, "An SSH key of %s has %d bytes; the limit is %d, which is enough for RSA with 16000 bits", a.Name, len(k.Blob), candmap.MaxSSHBlob)
+			return refuse(WrongInput, "An SSH key of %s has %d bytes; the limit is %d, which is enough for RSA with 16000 bits",
+				a.Name, len(k.Blob), candmap.MaxSSHBlob)
 		}
 	}
 	return nil

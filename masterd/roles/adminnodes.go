@@ -43,7 +43,8 @@ func CompareNodeAccess(s *state.State, old, next *state.Admin, now time.Time) No
 	}
 	matches := s.MatchScope(next.Scope)
 	c.Nodes, c.Excluded, c.Grants = nameNodesWithout(s, is, nil), listExcluded(matches), s.ListGrantsOn(is)
-	c.Messages = slices.Concat(warnOfIdleSelectors(s, next, matches), warnOfExcluded(s, next.Name, c.Excluded), c.describeScope(s, next), warnOfOtherPowers(s, next.Name),
+	c.Messages = slices.Concat(warnOfIdleSelectors(s, next, matches),
+		warnOfExcluded(s, next.Name, c.Excluded), c.describeScope(s, next), warnOfOtherPowers(s, next.Name),
 		c.warnOfFormerAccess(s, old, was))
 	return c
 }
@@ -93,7 +94,8 @@ func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Mes
 		if n.Name == s.Node(s.Master).Name {
 			first = ", make another node the master, and then run"
 		}
-		out = append(out, warnOfPerson("scope-excludes-node", name, fmt.Sprintf("gets no access to node %s, although %s selects it (%s)", n.Name, n.Selector, n.Reason.Describe()),
+		out = append(out, warnOfPerson("scope-excludes-node", name,
+			fmt.Sprintf("gets no access to node %s, although %s selects it (%s)", n.Name, n.Selector, n.Reason.Describe()),
 			finding.RunInCluster(n.Reason.FormatRemedy(n.Name)).WithCondition("to change that"+first)))
 	}
 	if len(list) > maxNamed {
@@ -108,9 +110,14 @@ func (c *NodeAccess) describeScope(s *state.State, a *state.Admin) []Message {
 	if c.After == 0 {
 		return []Message{info("With the scope %s, %s is root on no node", FormatScope(s, a.Scope), a.Name)}
 	}
-	out := []Message{info("With the scope %s, %s is root on %d of %d nodes: %s", FormatScope(s, a.Scope), a.Name, c.After, len(s.Nodes), safetext.JoinNames(c.Nodes, maxNamed))}
+	out := []Message{
+		info("With the scope %s, %s is root on %d of %d nodes: %s", FormatScope(s, a.Scope),
+			a.Name, c.After, len(s.Nodes), safetext.JoinNames(c.Nodes, maxNamed)),
+	}
 	for names := range slices.Chunk(c.Grants, maxNamed) {
-		m := warnOfPerson("scope-reads-grants", a.Name, "as root on the nodes of the scope, can read the keys, secrets and files of these grants: "+safetext.JoinNames(names, maxNamed))
+		m := warnOfPerson("scope-reads-grants", a.Name,
+			"as root on the nodes of the scope, can read the keys, secrets and files of these grants: "+
+				safetext.JoinNames(names, maxNamed))
 		if len(c.Gained) == 0 { // scripts get warnings only
 			m = Message{Text: m.Text}
 		}
@@ -125,15 +132,21 @@ func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []
 		return nil
 	}
 	if old.Scope == nil {
-		return []Message{warnOfPerson("secrets-known", old.Name, "was root on the master candidates, and a scope does not take back the keys and secrets that root could copy",
-			finding.GiveAdvice(`follow the runbook "somebody left with a key"`).WithCondition("if you do not trust the person with them"))}
+		return []Message{
+			warnOfPerson("secrets-known", old.Name,
+				"was root on the master candidates, and a scope does not take back the keys and secrets that root could copy",
+				finding.GiveAdvice(`follow the runbook "somebody left with a key"`).WithCondition("if you do not trust the person with them")),
+		}
 	}
 	lost := slices.DeleteFunc(s.ListGrantsOn(was), func(name string) bool { return slices.Contains(c.Grants, name) })
 	if len(lost) == 0 {
 		return nil
 	}
-	return []Message{warnOfPerson("secrets-known", old.Name, "on the lost nodes, could read the keys and secrets of these grants: "+safetext.JoinNames(lost, maxNamed),
-		finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("to replace a secret"))}
+	return []Message{
+		warnOfPerson("secrets-known", old.Name,
+			"on the lost nodes, could read the keys and secrets of these grants: "+safetext.JoinNames(lost, maxNamed),
+			finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("to replace a secret")),
+	}
 }
 
 // warnOfOtherPowers names what has the name of a scoped person, and is not limited by the scope.
@@ -145,7 +158,8 @@ func warnOfOtherPowers(s *state.State, name string) (out []Message) {
 		}
 	}
 	if len(named) > 0 {
-		out = append(out, warnOfPerson("beyond-scope", name, "the scope does not limit the grants that name admin:"+name+": "+safetext.JoinNames(named, maxNamed),
+		out = append(out, warnOfPerson("beyond-scope", name,
+			"the scope does not limit the grants that name admin:"+name+": "+safetext.JoinNames(named, maxNamed),
 			finding.RunInCluster("gnt-cluster grants edit").WithCondition("to change them")))
 	}
 	if u := s.RAPI.User(name); u != nil && u.Permission != cluster.PermissionRead {

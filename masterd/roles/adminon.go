@@ -23,7 +23,8 @@ func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
 		return err
 	case scope == nil || scope.Equal(a.Scope):
 	case s.FeatureLevel < state.LevelScopes:
-		return refuse(WrongState, "A scope needs feature level %d, and the cluster is at level %d", state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
+		return refuse(WrongState, "A scope needs feature level %d, and the cluster is at level %d",
+			state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
 	case len(a.SSH) == 0:
 		return refuseLimitWithoutKey(r.Name, "on")
 	}
@@ -97,7 +98,10 @@ func (r AdminRequest) checkScopedPowers(s *state.State, a *state.Admin) error {
 		if a.Recipient != "" {
 			return refusal.withFileHint(`Delete either "on" or "recipient" from the person's table`)
 		}
-		return refusal.withFileHint(`Delete "on" from the table. Or first replace the certificate, which is not part of the file: gnt-cluster admin modify %s --csr FILE --permission read`, r.Name)
+		return refusal.withFileHint(
+			`Delete "on" from the table. Or first replace the certificate, which is not part of the file: `+
+				`gnt-cluster admin modify %s --csr FILE --permission read`,
+			r.Name)
 	}
 	return nil
 }

@@ -100,8 +100,10 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	}
 	p.Next, p.Lost = &next, WithoutSSHKeys(p.Old.SSH, next.SSH)
 	if next.Expired(now) {
-		p.Messages = append(p.Messages, warnOfPerson("access-expired", r.Name, "access expired at "+next.Until.Format(time.RFC3339)+", so the keys open nothing",
-			adviseModify("to give access again", r.Name, "--until never")))
+		p.Messages = append(p.Messages,
+			warnOfPerson("access-expired", r.Name,
+				"access expired at "+next.Until.Format(time.RFC3339)+", so the keys open nothing",
+				adviseModify("to give access again", r.Name, "--until never")))
 	}
 	p.Nodes = CompareNodeAccess(s, old, &next, now)
 	p.Messages = append(p.Messages, p.Nodes.Messages...)
@@ -132,7 +134,8 @@ func (p *AdminPlan) warnOfEnd(s *state.State, now time.Time) {
 			last = a.Until
 		}
 	}
-	p.Messages = append(p.Messages, makeWarning("last-login-expires", nil, "From "+last.Format(time.RFC3339)+" on, no administrator can log in by SSH with a key of the cluster's list"))
+	p.Messages = append(p.Messages, makeWarning("last-login-expires", nil,
+		"From "+last.Format(time.RFC3339)+" on, no administrator can log in by SSH with a key of the cluster's list"))
 }
 
 // planFarewell plans the removal of a person.
@@ -255,7 +258,8 @@ func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time
 	}
 	if slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return a.Scope != nil }) || next != nil && next.Scope != nil {
 		return refuse(WrongState, "%s has the last %s of the administrators without a scope", r.Name, kinds).
-			withHint("First give one to another person, without --on: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY. Or repeat the command with --yes-do-it")
+			withHint("First give one to another person, without --on: " +
+				"gnt-cluster admin add NAME --ssh-key FILE --recipient KEY. Or repeat the command with --yes-do-it")
 	}
 	return refuse(WrongState, "%s has the last %s of the cluster's administrators", r.Name, kinds).
 		withHint("First give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY. Or repeat the command with --yes-do-it")

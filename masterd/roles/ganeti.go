@@ -37,7 +37,8 @@ func (m *modification) planHold(p *Plan) {
 			p.Held = new(false)
 		}
 		if m.n.Ganeti.Role != cluster.GanetiCandidate && m.s.Ganeti.Serial > 0 {
-			p.Messages = append(p.Messages, makeWarning("ganeti-role-differs", finding.AboutNode(m.n.Name, ""), "is no master candidate in Ganeti, so the next sync demotes it",
+			p.Messages = append(p.Messages, makeWarning("ganeti-role-differs",
+				finding.AboutNode(m.n.Name, ""), "is no master candidate in Ganeti, so the next sync demotes it",
 				finding.GiveAdvice("promote it with Ganeti's /usr/sbin/gnt-node modify")))
 		}
 	case held && !p.NewFlags.MasterCandidate && (is(asked.Drained, false) || is(asked.Offline, false)):
@@ -55,15 +56,19 @@ func listGanetiRemovalWarnings(s *state.State, n *state.Node) []Message {
 	if s.GanetiMode() != cluster.GanetiFull || !n.IsInGanetiCluster() {
 		return nil
 	}
-	return []Message{makeWarning("ganeti-keeps-node", finding.AboutNode(n.Name, ""), "Ganeti still has the node, and Ganeti's ssh cannot log in to it without this cluster's keys",
-		finding.GiveAdvice("remove it with Ganeti's /usr/sbin/gnt-node remove, or let it join again"))}
+	return []Message{
+		makeWarning("ganeti-keeps-node", finding.AboutNode(n.Name, ""),
+			"Ganeti still has the node, and Ganeti's ssh cannot log in to it without this cluster's keys",
+			finding.GiveAdvice("remove it with Ganeti's /usr/sbin/gnt-node remove, or let it join again")),
+	}
 }
 
 // ListGanetiWarnings warns of settings that are allowed beside Ganeti, but make it less available.
 func ListGanetiWarnings(s *state.State, next state.Params) (out []Message) {
 	old := s.Params
 	if s.GanetiMode() == cluster.GanetiPeopleOnly && next.MasterAddress != nil && next.MasterAddress != old.MasterAddress {
-		out = append(out, makeWarning("ganeti-address", nil, "The cluster address must differ from Ganeti's, because the two masters can be on different nodes"))
+		out = append(out, makeWarning("ganeti-address", nil,
+			"The cluster address must differ from Ganeti's, because the two masters can be on different nodes"))
 	}
 	if s.GanetiMode() != cluster.GanetiFull {
 		return out
@@ -79,7 +84,8 @@ func ListGanetiWarnings(s *state.State, next state.Params) (out []Message) {
 }
 
 // GanetiAgentWarning says what SSH keys in memory mean for Ganeti.
-const GanetiAgentWarning = "After a restart of noded on a candidate, Ganeti's ssh does not work there until this cluster has a master, which gives the node a new key"
+const GanetiAgentWarning = "After a restart of noded on a candidate, " +
+	"Ganeti's ssh does not work there until this cluster has a master, which gives the node a new key"
 
 // findSSHGrace returns how long the candidates' keys open a node that hears nothing of the cluster.
 func findSSHGrace(p state.Params) time.Duration {

@@ -117,7 +117,9 @@ func mayLeaveSSH(s *state.State) error {
 		return nil
 	}
 	return refuse(WrongState, "These administrators log in with SSH keys, which the nodes would remove: %s", strings.Join(names, ", ")).
-		withHint("To keep their access, first add what gnt-cluster admin export --authorized-keys prints to root's authorized_keys on the nodes. Then remove their keys: gnt-cluster admin modify %s --remove-ssh-key all --yes-do-it", names[0])
+		withHint("To keep their access, first add what gnt-cluster admin export --authorized-keys prints to root's "+
+			"authorized_keys on the nodes. Then remove their keys: "+
+			"gnt-cluster admin modify %s --remove-ssh-key all --yes-do-it", names[0])
 }
 
 // ParamsNotices returns messages for the job's log about the effects of a change on
@@ -149,8 +151,9 @@ func sshNotices(old, next state.Params) []Message {
 	var out []Message
 	shared := next.SSHSetup && next.SSHKeyMode == cluster.KeyShared
 	if shared && (old.SSHKeyMode != next.SSHKeyMode || !old.SSHSetup) {
-		out = append(out, makeWarning("risky-setting", nil, "All master candidates will have the same SSH key. A former candidate's copy works until the key is replaced, "+
-			"which happens at every loss of the role, unless --no-rotate forbids it"))
+		out = append(out, makeWarning("risky-setting", nil,
+			"All master candidates will have the same SSH key. A former candidate's copy works until the key is replaced, "+
+				"which happens at every loss of the role, unless --no-rotate forbids it"))
 	}
 	if shared && next.SSHReach == cluster.ReachMaster && (old.SSHReach != next.SSHReach || old.SSHKeyMode != next.SSHKeyMode) {
 		out = append(out, makeWarning("risky-setting", nil, "With a shared key, nodes can distinguish the master from other candidates only by its addresses"))

@@ -14,7 +14,7 @@ type StepKind string
 const (
 	StepProbe       StepKind = "probe"        // the node must answer, or the job fails with NoVersion before any change
 	StepKeysCreate  StepKind = "keys-create"  // the node makes candidate keys and gets a certificate
-	StepCommit      StepKind = "commit"       // one raft entry: Change (a node-change) or the removal. Its map is signed and pushed; the report names the nodes without it
+	StepCommit      StepKind = "commit"       // commit Change or the removal, publish its map, and report the nodes that lack it
 	StepPublish     StepKind = "publish"      // in the jobs of release 0.1.0; a commit publishes its map
 	StepKeysInstall StepKind = "keys-install" // the node gets its certificate and starts as a candidate
 	StepKeysDestroy StepKind = "keys-destroy" // the node destroys its candidate keys, if it can be reached

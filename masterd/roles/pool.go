@@ -52,7 +52,8 @@ func StayOutNotice(s *state.State) (m Message, ok bool) {
 		}
 	}
 	now := Pool(s).Now
-	return info("The candidate pool has only %d of %d nodes, because an administrator has demoted %s. To promote one again: gnt-node modify --master-candidate=yes NODE",
+	return info("The candidate pool has only %d of %d nodes, because an administrator has demoted %s. "+
+		"To promote one again: gnt-node modify --master-candidate=yes NODE",
 		now, s.Params.CandidatePoolSize, strings.Join(out, ", ")), len(out) > 0 && now < s.Params.CandidatePoolSize
 }
 

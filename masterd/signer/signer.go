@@ -205,7 +205,8 @@ func (s *Signer) awaitEntry(ctx context.Context, v cluster.Version) (state.Chain
 func (s *Signer) checkTimeAndMaster(m *candmap.Map, e state.ChainEntry, leader cluster.NodeID) error {
 	now := s.cfg.Now()
 	if m.Issued.After(now.Add(clocks.FindAllowance(s.cfg.Raft.State().FeatureLevel, m.Lease()))) {
-		return cluster.Errorf(cluster.CodeBadFormat, "map %s is issued %s in this voter's future: compare the clocks", m.At(), m.Issued.Sub(now).Round(time.Millisecond))
+		return cluster.Errorf(cluster.CodeBadFormat, "map %s is issued %s in this voter's future: compare the clocks",
+			m.At(), m.Issued.Sub(now).Round(time.Millisecond))
 	}
 	if e.Term != s.cfg.Raft.Term() {
 		return nil

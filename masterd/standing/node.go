@@ -65,7 +65,8 @@ func (n *Node) updateRoots(v *rpc.LocalViewReply) (changed bool, err error) {
 	if len(ders) == 0 {
 		ders = [][]byte{v.CA}
 	}
-	if held := n.Roots.Load(); held != nil && slices.EqualFunc(held.Certificates(), ders, func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) }) {
+	if held := n.Roots.Load(); held != nil && slices.EqualFunc(held.Certificates(), ders,
+		func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) }) {
 		return false, nil
 	}
 	roots, err := rootsOf(ders)

@@ -120,7 +120,8 @@ func (d *draft) checkUnique(n *Node) error {
 		}
 		if d.certifies(other, n) {
 			return conflict("services of node %s still get certificates with the name or an address that node %s would have", other.Name, n.Name).
-				WithHint("%s was changed over the remote API. If that is right, run on the master, as root: gnt-cluster grants confirm %s", other.Name, other.Name)
+				WithHint("%s was changed over the remote API. If that is right, run on the master, "+
+					"as root: gnt-cluster grants confirm %s", other.Name, other.Name)
 		}
 	}
 	return nil

@@ -63,7 +63,8 @@ func EncodeCommand(c Command) ([]byte, error) {
 		return nil, fmt.Errorf("encode command %.40q: %w", c.Kind, err)
 	}
 	if len(b)+1 > MaxCommand {
-		return nil, cluster.Errorf(cluster.CodeTooLarge, "this change (%s) would take %d bytes in the cluster's log, the limit is %d; the characters <, > and & take 6 bytes each", c.Kind, len(b)+1, MaxCommand)
+		return nil, cluster.Errorf(cluster.CodeTooLarge, "this change (%s) would take %d bytes in the cluster's log, "+
+			"the limit is %d; the characters <, > and & take 6 bytes each", c.Kind, len(b)+1, MaxCommand)
 	}
 	return append([]byte{commandFormat}, b...), nil
 }

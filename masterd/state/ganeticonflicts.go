@@ -30,7 +30,8 @@ func (s *State) listConflictsButReach() []GanetiConflict {
 func (s *State) listRoleConflicts() (list []GanetiConflict) {
 	if size := s.Params.CandidatePoolSize; size != 1 {
 		list = append(list, GanetiConflict{
-			fmt.Sprintf("--candidate-pool-size=%d", size), "Ganeti chooses the candidates, and the pool would add others", "rolekey cluster modify --candidate-pool-size=1",
+			fmt.Sprintf("--candidate-pool-size=%d", size),
+			"Ganeti chooses the candidates, and the pool would add others", "rolekey cluster modify --candidate-pool-size=1",
 		})
 	}
 	if s.Params.MovesMaster() == cluster.FailoverByMaster {
@@ -40,7 +41,8 @@ func (s *State) listRoleConflicts() (list []GanetiConflict) {
 	}
 	if len(s.Recovery.Keys) == 0 {
 		list = append(list, GanetiConflict{
-			"a cluster without a recovery key", "the loss of its majority would end SSH access for good", "rolekey cluster recovery-key new --recovery-recipient KEY",
+			"a cluster without a recovery key", "the loss of its majority would end SSH access for good",
+			"rolekey cluster recovery-key new --recovery-recipient KEY",
 		})
 	}
 	return list

@@ -28,7 +28,9 @@ func (s *State) checkGrants() error {
 	if err := g.Config.Check(); err != nil {
 		return err
 	}
-	if len(g.Text) > grants.MaxText || !slices.EqualFunc(g.Authorities, g.Config.Authorities, func(a GrantAuthority, name string) bool { return a.Name == name }) {
+	if len(g.Text) > grants.MaxText ||
+		!slices.EqualFunc(g.Authorities, g.Config.Authorities,
+			func(a GrantAuthority, name string) bool { return a.Name == name }) {
 		return errors.New("the authorities are not those of the description of the grants, or that is too long")
 	}
 	for i := range g.Authorities {

@@ -65,7 +65,8 @@ func (g *Grants) CheckRevocable() error {
 	if g.Held.IsZero() {
 		return nil
 	}
-	return cluster.Errorf(cluster.CodeUnavailable, "since a recovery it is not sure which certificates were revoked; people get none until the authorities are replaced").
+	return cluster.Errorf(cluster.CodeUnavailable,
+		"since a recovery it is not sure which certificates were revoked; people get none until the authorities are replaced").
 		WithHint("on the master: gnt-cluster grants status")
 }
 
@@ -103,10 +104,15 @@ func (d *draft) checkPersonLimits(next *PersonCertificate) error {
 	switch {
 	case len(ends) >= MaxPersonCertificates:
 		first := slices.MinFunc(ends, time.Time.Compare).Format(time.RFC3339)
-		return cluster.Errorf(cluster.CodeBusy, "%s has %d valid certificates of grant %s, which is the limit; the first expires at %s", next.Person, len(ends), next.Grant, first).
-			WithHint("keep a certificate until it is due, as --kubectl does. To revoke all of them, on the master: gnt-cluster admin modify %s --csr FILE", next.Person)
+		return cluster.Errorf(cluster.CodeBusy,
+			"%s has %d valid certificates of grant %s, which is the limit; the first expires at %s",
+			next.Person, len(ends), next.Grant, first).
+			WithHint("keep a certificate until it is due, as --kubectl does. To revoke all of them, "+
+				"on the master: gnt-cluster admin modify %s --csr FILE", next.Person)
 	case recent >= MaxPersonIssues:
-		return cluster.Errorf(cluster.CodeBusy, "%s got %d certificates within a minute, which is the limit", next.Person, recent).WithHint("try again in a minute")
+		return cluster.Errorf(cluster.CodeBusy,
+			"%s got %d certificates within a minute, which is the limit", next.Person, recent).
+			WithHint("try again in a minute")
 	}
 	return nil
 }

@@ -79,7 +79,8 @@ func (s *State) JudgeHostKeys(c *HostKeysClaim) (HostKeysVerdict, error) {
 	case n == nil:
 		return "", cluster.Errorf(cluster.CodeNotInRoster, "node %s is not in the cluster", c.Node)
 	case n.Incarnation != c.Incarnation:
-		return "", cluster.Errorf(cluster.CodeIdentityMismatch, "the statement is of incarnation %d of node %s, which is in incarnation %d", c.Incarnation, n.Name, n.Incarnation)
+		return "", cluster.Errorf(cluster.CodeIdentityMismatch,
+			"the statement is of incarnation %d of node %s, which is in incarnation %d", c.Incarnation, n.Name, n.Incarnation)
 	case !validTime(c.Issued) || c.Port == 0 || len(c.Keys) == 0 || len(c.Keys) > pki.MaxHostKeys:
 		return "", badFormat("host keys of node %s: want a time, a port and 1 to %d keys", n.Name, pki.MaxHostKeys)
 	case !c.Issued.After(n.HostKeysIssued) && !s.isMisdated(n.HostKeysIssued, c.Issued): // the master has checked c.Issued

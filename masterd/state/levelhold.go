@@ -28,7 +28,8 @@ func (s *State) LevelHolders() []cluster.Name {
 // LevelHint says how to get a higher feature level.
 func (s *State) LevelHint() string {
 	if holders := s.LevelHolders(); len(holders) > 0 {
-		return fmt.Sprintf("upgrade rolekey on all nodes, and remove /etc/rolekey/hold-feature-level on those that gnt-cluster info names, such as %s", holders[0])
+		return fmt.Sprintf("upgrade rolekey on all nodes, "+
+			"and remove /etc/rolekey/hold-feature-level on those that gnt-cluster info names, such as %s", holders[0])
 	}
 	return "upgrade rolekey on all nodes; gnt-cluster info shows the level"
 }

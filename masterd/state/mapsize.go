@@ -51,7 +51,8 @@ func checkRoomToAdd(before, after *State) error {
 }
 
 func refuseFullMap() *cluster.Error {
-	return conflict("the candidate map would exceed %d KiB, with room for %d master candidates and for taking access away", candmap.MaxMapPayload>>10, candmap.MaxCandidates)
+	return conflict("the candidate map would exceed %d KiB, with room for %d master candidates and for taking access away",
+		candmap.MaxMapPayload>>10, candmap.MaxCandidates)
 }
 
 // outgrowsMap reports whether a change needs more room, and more than the limit.

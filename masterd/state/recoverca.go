@@ -65,8 +65,11 @@ func (s *State) ListCAWarnings(next *State, newest *candmap.Verified, roster *ca
 		return nil
 	}
 	if bytes.Equal(s.CA.Cert, next.CA.Cert) {
-		return []string{fmt.Sprintf("The cluster returns to a CA that it had replaced, and whose key may have leaked. At feature level %d a recovery cannot make a new one. "+
-			"Give it to no client. Remove the lost nodes, and then: gnt-cluster renew-crypto --new-cluster-certificate", next.FeatureLevel)}
+		return []string{
+			fmt.Sprintf("The cluster returns to a CA that it had replaced, "+
+				"and whose key may have leaked. At feature level %d a recovery cannot make a new one. "+
+				"Give it to no client. Remove the lost nodes, and then: gnt-cluster renew-crypto --new-cluster-certificate", next.FeatureLevel),
+		}
 	}
 	text := "The cluster gets a new CA, because the key of its last one is lost."
 	if advice := next.AdviseCAUpdate(next.NameOf(next.Master), next.headMap.Issued); len(advice) > 0 {

@@ -156,7 +156,8 @@ func (s *State) describePinned(a, old *Admin, newest *candmap.Map) string {
 	if len(selectors) > MaxScopeTags {
 		selectors = []string{"SELECTOR"}
 	}
-	return fmt.Sprintf("The scope of %s names the %d node(s) that map %s gave, because %s. Correct the tags (gnt-node list -o name,tags), and then: gnt-cluster admin modify %[1]s --on %[5]s",
+	return fmt.Sprintf("The scope of %s names the %d node(s) that map %s gave, because %s. "+
+		"Correct the tags (gnt-node list -o name,tags), and then: gnt-cluster admin modify %[1]s --on %[5]s",
 		a.Name, len(a.Scope.Nodes), newest.At(), why, strings.Join(selectors, " --on "))
 }
 

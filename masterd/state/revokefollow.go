@@ -58,7 +58,8 @@ func (r *Revocations) followMachines(before, after *State) {
 		m := RemovedMachine{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Version: after.headMap.At()}
 		m.Expiry = computeExpiry(before.headMap, after.headMap.Issued, before.Params.SSH().Authorize)
 		r.addMachine(m, after.headMap, listScopedOn(before.headMap, n.UUID), after.headMap.Issued, after.FeatureLevel)
-		if last := len(r.Machines) - 1; after.FeatureLevel >= LevelInventory && last >= 0 && r.Machines[last].Version == m.Version && r.Machines[last].Node == m.Node {
+		if last := len(r.Machines) - 1; after.FeatureLevel >= LevelInventory && last >= 0 &&
+			r.Machines[last].Version == m.Version && r.Machines[last].Node == m.Node {
 			r.noteEnds(&r.Machines[last])
 		}
 	}
@@ -281,7 +282,9 @@ func (d *draft) noteLostGrant(node cluster.Name, grant string, serials []Revoked
 	for _, r := range serials {
 		last.Keep = joinKeeps(last.Keep, r.Keep)
 	}
-	d.lostGrants[node] = LostGrant{Holder: describeNode(node), Grants: []string{grant}, Expires: last.Until, Keep: last.Keep, Roots: roots}.merge(d.lostGrants[node])
+	d.lostGrants[node] = LostGrant{
+		Holder: describeNode(node), Grants: []string{grant}, Expires: last.Until, Keep: last.Keep, Roots: roots,
+	}.merge(d.lostGrants[node])
 }
 
 // merge adds the certificates of an earlier record.

@@ -114,7 +114,8 @@ func DecodeSnapshot(b []byte) (*State, error) {
 	}
 	s := w.State
 	if s == nil {
-		if len(w.CAKey)+len(w.GossipKey)+len(w.SharedKeys)+len(w.RAPI.Hashes)+len(w.RAPI.Key)+len(w.Renewal.NextCAKey)+len(w.Renewal.GossipToo)+len(w.Grants.Keys)+len(w.Grants.Values) > 0 {
+		if len(w.CAKey)+len(w.GossipKey)+len(w.SharedKeys)+len(w.RAPI.Hashes)+len(w.RAPI.Key)+
+			len(w.Renewal.NextCAKey)+len(w.Renewal.GossipToo)+len(w.Grants.Keys)+len(w.Grants.Values) > 0 {
 			return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: keys without a cluster")
 		}
 		s = New()

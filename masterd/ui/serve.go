@@ -16,7 +16,8 @@ var files embed.FS
 const Prefix = "/ui/"
 
 // policy lets the page load its own script, style and data, and nothing else.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // Protect sets the headers that all answers below Prefix have.
 func Protect(h http.Header) {

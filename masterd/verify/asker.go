@@ -91,7 +91,8 @@ func findMethods[T any](s *substitute, fallback T, subject string) T {
 // reportMissing warns that the Asker of this run lacks methods.
 func (c *check) reportMissing(subjects []string) {
 	if len(subjects) > 0 {
-		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", "this report is incomplete, because this program cannot ask the nodes about: "+strings.Join(subjects, ", ")).
+		c.addFinding("WARNING", CodeClusterConfig, "cluster", "",
+			"this report is incomplete, because this program cannot ask the nodes about: "+strings.Join(subjects, ", ")).
 			setRemedy(RepairNone, "gnt-cluster verify, with Rolekey's own masterd")
 	}
 }

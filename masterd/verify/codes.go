@@ -72,7 +72,10 @@ func Codes() []string {
 func checkCodes(codes []string) error {
 	for _, code := range codes {
 		if !slices.Contains(wire.VerifyCodes, code) {
-			return &roles.PrereqError{Class: roles.WrongInput, Msg: "invalid choice: '" + joinLines(code) + "' (choose from " + strings.Join(wire.VerifyCodes, ", ") + ")"}
+			return &roles.PrereqError{
+				Class: roles.WrongInput,
+				Msg:   "invalid choice: '" + joinLines(code) + "' (choose from " + strings.Join(wire.VerifyCodes, ", ") + ")",
+			}
 		}
 	}
 	return nil
@@ -80,7 +83,8 @@ func checkCodes(codes []string) error {
 
 // worst lists the codes by severity.
 var worst = append([]string{
-	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeTime, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeClusterGrant, CodeNodeGrant, CodeClusterCert,
+	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeTime, CodeNodeSSH,
+	CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeClusterGrant, CodeNodeGrant, CodeClusterCert,
 	CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
 }, listGanetiCodes()...)
 

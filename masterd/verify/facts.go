@@ -92,7 +92,8 @@ const (
 func (c *check) awaitFacts(ctx context.Context) map[cluster.NodeID]rpc.NodeFacts {
 	for try := 1; ; try++ {
 		found, failed := c.askFacts(ctx)
-		if try == factsTries || haveSameFiles(found) && c.isGossipComplete(found) && !slices.ContainsFunc(slices.Collect(maps.Values(found)), hasDerivedProblem) {
+		if try == factsTries || haveSameFiles(found) && c.isGossipComplete(found) &&
+			!slices.ContainsFunc(slices.Collect(maps.Values(found)), hasDerivedProblem) {
 			c.reportFactsErrors(failed)
 			return found
 		}
@@ -186,7 +187,8 @@ func (c *check) reportKeyCopies(n *state.Node, f rpc.NodeFacts) {
 				owner = string(e.Name)
 			}
 		}
-		f := c.reportNode(n, CodeNodeKey, "A copy of the private SSH key of %s (%s) is in %s: remove it, and replace the key with 'gnt-cluster renew-crypto --new-ssh-keys'", owner, sshkeys.Fingerprint(k.Key), k.Path).
+		f := c.reportNode(n, CodeNodeKey, "A copy of the private SSH key of %s (%s) is in %s: remove it, "+
+			"and replace the key with 'gnt-cluster renew-crypto --new-ssh-keys'", owner, sshkeys.Fingerprint(k.Key), k.Path).
 			setCause("has a copy of a candidate's private SSH key", k.Path+" is the key of "+owner)
 		if slices.Contains(c.answers[n.UUID].KeyFiles, k.Path) { // noded destroys this one
 			f.setRemedies(RepairKeys, repairRemedy)

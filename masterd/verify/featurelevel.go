@@ -34,7 +34,8 @@ func (c *check) reportOutdated(n *state.Node) bool {
 	remedies := []finding.Remedy{giveAdvice("upgrade %s: %s", n.Name, newer.Hint)}
 	switch knows, masterd := max(v.Features, v.Knows), c.answers[n.UUID].MasterdNeedsUpgrade; {
 	case answered && knows < c.s.FeatureLevel:
-		f = c.reportNode(n, CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s", v.Software, knows, c.s.FeatureLevel, newer.Advice)
+		f = c.reportNode(n, CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s",
+			v.Software, knows, c.s.FeatureLevel, newer.Advice)
 	case v.NeedsUpgrade:
 		f = c.reportNode(n, CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, newer.Advice)
 	case masterd != "":

@@ -51,7 +51,10 @@ func compareGanetiRole(s *state.State, n *state.Node) (f state.GanetiFinding, re
 		f.Text = "is a master candidate here, but not in Ganeti"
 	case role == "":
 		f.Warning, f.Text = true, "is a member of this cluster, but no node of Ganeti"
-		remedies = []finding.Remedy{giveAdvice("if it belongs in Ganeti, add it with Ganeti's /usr/sbin/gnt-node add"), remove.WithCondition("if it is not in use")}
+		remedies = []finding.Remedy{
+			giveAdvice("if it belongs in Ganeti, add it with Ganeti's /usr/sbin/gnt-node add"),
+			remove.WithCondition("if it is not in use"),
+		}
 	case isCandidate || role == cluster.GanetiRegular:
 		return f, nil
 	case n.IsHeldFromSync():

@@ -44,9 +44,12 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 			missing = []string{"it from any other node"}
 		}
 		if len(missing) > 0 {
-			c.addFinding("WARNING", CodeNodeNet, "node", string(n.Name), fmt.Sprintf("gossip does not reach %s: is port %d open between them, tcp and udp?", joinNames(missing), n.Ports.Gossip)).
+			c.addFinding("WARNING", CodeNodeNet, "node", string(n.Name),
+				fmt.Sprintf("gossip does not reach %s: is port %d open between them, tcp and udp?",
+					joinNames(missing), n.Ports.Gossip)).
 				setCause("gossip does not reach all nodes", "it does not reach "+joinNames(missing)).
-				setRemedy(RepairNone, "open port %d, tcp and udp, between %s and %s", n.Ports.Gossip, n.Name, map[bool]string{true: "the others", false: joinNames(missing)}[alone(n)])
+				setRemedy(RepairNone, "open port %d, tcp and udp, between %s and %s", n.Ports.Gossip,
+					n.Name, map[bool]string{true: "the others", false: joinNames(missing)}[alone(n)])
 		}
 	}
 }

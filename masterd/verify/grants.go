@@ -126,17 +126,22 @@ func (c *check) reportUnconfirmed() {
 		names, renamed := c.s.Withheld(n.UUID)
 		switch {
 		case !n.HeldGrants.IsZero():
-			c.reportNode(n, CodeNodeGrant, "keeps what its services had before the recovery, and renews nothing, until root confirms what it gets: %s", joinGrantNames(c.s.GrantsOf(n.UUID))).
+			c.reportNode(n, CodeNodeGrant, "keeps what its services had before the recovery, "+
+				"and renews nothing, until root confirms what it gets: %s", joinGrantNames(c.s.GrantsOf(n.UUID))).
 				setCondition(health.GrantsHeld).
 				setCause("renews nothing for its services until root confirms what it gets after the recovery", joinGrantNames(c.s.GrantsOf(n.UUID))).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		case len(names) > 0:
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "it was changed over the remote API or by a recovery, so it does not get these grants until root confirms them: "+joinNames(names)).
+			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
+				"it was changed over the remote API or by a recovery, "+
+					"so it does not get these grants until root confirms them: "+joinNames(names)).
 				setCondition(health.GrantsWithheld).
 				setCause("gets some grants only when root confirms a change over the remote API or by a recovery", joinNames(names)).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		case renamed:
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "its name or addresses were changed over the remote API or by a recovery, so its certificates have the former ones until root confirms that").
+			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
+				"its name or addresses were changed over the remote API or by a recovery, "+
+					"so its certificates have the former ones until root confirms that").
 				setCondition(health.GrantsWithheld).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		}
@@ -147,7 +152,9 @@ func (c *check) reportUnconfirmed() {
 func (c *check) reportWithheldScopes() {
 	for _, n := range c.s.SortedNodes() {
 		if selectors := c.s.ListWithheldSelectors(n); len(selectors) > 0 {
-			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "it was changed over the remote API, so scopes with these selectors give no access there until root confirms it: "+joinNames(selectors)).
+			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
+				"it was changed over the remote API, "+
+					"so scopes with these selectors give no access there until root confirms it: "+joinNames(selectors)).
 				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		}
 	}

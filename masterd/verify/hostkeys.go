@@ -38,13 +38,17 @@ func (c *check) checkHostKeys() {
 			return // already reported
 		}
 		if k, owner := c.findClonedKey(n, a.HostKeys); owner != nil {
-			f := c.reportNode(n, CodeNodeSSH, "its sshd has the host key %s of node %s: each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name).
+			f := c.reportNode(n, CodeNodeSSH, "its sshd has the host key %s of node %s: "+
+				"each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name).
 				setCause("shares a host key with another node, so ssh refuses it", sshkeys.Fingerprint(k)+" of "+string(owner.Name))
 			c.setSharedKeysRemedy(f, n, a.HostKeys)
 			c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 			return
 		}
-		f := c.reportNode(n, CodeNodeSSH, "its sshd has the host keys %s, but the roster has %s: noded there reports them to the master within a minute after sshd uses them; if not, its log says why. If the machine was installed again, add it again: gnt-node add --readd %s",
+		f := c.reportNode(n, CodeNodeSSH,
+			"its sshd has the host keys %s, but the roster has %s: "+
+				"noded there reports them to the master within a minute after sshd uses them; if not, "+
+				"its log says why. If the machine was installed again, add it again: gnt-node add --readd %s",
 			joinFingerprints(a.HostKeys), joinFingerprints(n.HostKeys), n.Name).
 			setCause("sshd has other host keys than the roster; noded reports them within a minute", joinFingerprints(a.HostKeys))
 		f.setRemedies(RepairNone,
@@ -81,7 +85,8 @@ const (
 	replaceEd25519 = "rm -f /etc/ssh/ssh_host_ed25519_key /etc/ssh/ssh_host_ed25519_key.pub && " + makeEd25519
 	makeEd25519    = "ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && " + restartSSHD
 	useEd25519     = `f=/etc/rolekey/noded.toml && { grep -qs '^\[ssh]' "$f" || printf '\n[ssh]\n' >>"$f"; } && ` +
-		`sed -i --follow-symlinks -e '/^host_keys *=/d' -e '/^\[ssh]/a host_keys = ["/etc/ssh/ssh_host_ed25519_key.pub"]' "$f" && systemctl restart rolekey-noded`
+		`sed -i --follow-symlinks -e '/^host_keys *=/d' -e '/^\[ssh]/a host_keys = ["/etc/ssh/ssh_host_ed25519_key.pub"]' "$f" && ` +
+		`systemctl restart rolekey-noded`
 )
 
 // runWithSSHDUnit returns a remedy in which restartSSHD names only the node's own unit, if the node
@@ -106,7 +111,8 @@ func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SS
 	case len(ed25519) == 0:
 		command = makeEd25519 + " && " + useEd25519
 	}
-	f.setRemedies(RepairNone, c.runWithSSHDUnit(n, command).WithCondition("to replace the shared keys (SSH clients outside the cluster may then warn of a changed key)"))
+	f.setRemedies(RepairNone, c.runWithSSHDUnit(n, command).
+		WithCondition("to replace the shared keys (SSH clients outside the cluster may then warn of a changed key)"))
 }
 
 // findClonedKey returns a key that the roster lists for another node, and that node.
@@ -127,7 +133,9 @@ func (c *check) reportClones() {
 	for _, n := range c.s.SortedNodes() {
 		for _, k := range n.HostKeys {
 			if other, ok := holder[string(k.Blob)]; ok {
-				f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+", too: each could impersonate the other; verify -v prints the remedy").
+				f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+					"has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+
+						", too: each could impersonate the other; verify -v prints the remedy").
 					setCause("shares a host key with another node: each could impersonate the other", sshkeys.Fingerprint(k)+" of "+string(other))
 				c.setSharedKeysRemedy(f, n, n.HostKeys)
 				continue

@@ -56,7 +56,8 @@ func (c *check) checkLocks(ctx context.Context) {
 		case slices.Contains(c.s.Lock.Exposed, n.UUID):
 			c.reportNode(n, CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
 				setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
-		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] || cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // reported elsewhere
+		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] ||
+			cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // reported elsewhere
 		case errors.Is(err, context.DeadlineExceeded):
 			c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "it has not told in time whether it uses the newest data keys").
 				setRemedies(RepairNone, giveAdvice("it may have just started: verify again"), adviseJournal(n.Name, "rolekey-masterd"))
@@ -110,7 +111,8 @@ func (c *check) checkRecipients() (usable []string) {
 					giveAdvice("the master removes the key within a minute, unless it is the last one"),
 					runInCluster("gnt-cluster admin modify ANOTHER --recipient KEY").WithCondition("to give another person one"))
 		case !key.Expires.IsZero() && key.Expires.Sub(c.readExpiryClock()) < recipientWarning:
-			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name, "the recipient key expires at "+key.Expires.UTC().Format(time.RFC3339)).setRemedies(RepairNone, another)
+			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name,
+				"the recipient key expires at "+key.Expires.UTC().Format(time.RFC3339)).setRemedies(RepairNone, another)
 		}
 		usable = append(usable, r.Name)
 	}

@@ -22,7 +22,8 @@ func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
 				runOnNode(n.Name, "gnt-cluster unlock --enroll-tpm"),
 				runOnNode(n.Name, "rm %s", tpm.CredentialPath(paths.Layout{})).WithCondition("or, to do without the TPM"))
 	case rpc.TPMNoHelper:
-		c.reportNode(n, CodeNodeKey, "%s: %s", stale, s.Problem).setCause(stale, s.Problem).setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart %s", tpm.SocketUnit))
+		c.reportNode(n, CodeNodeKey, "%s: %s", stale, s.Problem).setCause(stale, s.Problem).
+			setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart %s", tpm.SocketUnit))
 	default:
 		f := c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": ")).
 			setCause("it is unknown whether a TPM unlocks it", s.Problem)

@@ -175,7 +175,9 @@ func (c *check) reportKnownCause(failed []*login) bool {
 func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 	for _, l := range all {
 		if l.to == to && l.address > 0 && l.err == nil && l.problem != "" && !c.noLogin[to.UUID] {
-			c.addFinding("WARNING", CodeNodeSSH, "node", string(to.Name), fmt.Sprintf("at its further address %s: ssh communication with node '%s': %s (%s tried)", to.Addresses[l.address], to.Name, l.problem, l.from.Name)).
+			c.addFinding("WARNING", CodeNodeSSH, "node", string(to.Name),
+				fmt.Sprintf("at its further address %s: ssh communication with node '%s': %s (%s tried)",
+					to.Addresses[l.address], to.Name, l.problem, l.from.Name)).
 				setCause("logins fail at a further address", to.Addresses[l.address].String()+": "+cutToReason(l.problem)).
 				setRemedies(RepairNone, c.adviseOnLogin(to, l.obstacle)...)
 			return

@@ -25,14 +25,16 @@ func (c *check) checkMaps() {
 		case a.Version != c.held.At():
 			c.reportNode(n, CodeNodeMap, "enforces candidate map %s instead of %s", a.Version, c.held.At()).
 				setCondition(health.Behind).
-				setCause("does not enforce the newest candidate map", fmt.Sprintf("%s instead of %s", a.Version, c.held.At())).setRemedies(RepairPush, pushRemedy)
+				setCause("does not enforce the newest candidate map", fmt.Sprintf("%s instead of %s", a.Version, c.held.At())).
+				setRemedies(RepairPush, pushRemedy)
 		case a.Hash != c.held.Hash:
 			c.reportOtherMap(n, "enforces another candidate map %s: hash %s instead of %s", a.Version, a.Hash.Short(), c.held.Hash.Short())
 		case a.Roster != c.held.Roster:
 			c.reportNode(n, CodeNodeMap, "uses an older roster than map %s names", a.Version).setCondition(health.Behind).setRemedies(RepairPush, pushRemedy)
 		}
 		if a.LeaseSeconds != c.held.LeaseSeconds || a.Policy != c.held.Policy {
-			c.reportNode(n, CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s", a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedies(RepairPush, pushRemedy)
+			c.reportNode(n, CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s",
+				a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedies(RepairPush, pushRemedy)
 		}
 		fork := a.Version == c.held.At() && a.Hash != c.held.Hash // it refuses our beacons
 		if !a.Fresh && !fork && !c.isClockAhead(n) {              // checkClocks reports that
@@ -147,7 +149,9 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 	case len(a.Client) == 0: // it has no keys at all, which is already reported
 	default:
 		c.rejectedByPeers[n.UUID] = true
-		c.setRekeyRemedy(c.reportNode(n, CodeClientCert, "Client certificate digest of master candidate '%s' does not match its entry in the candidate map. Expected: %s", n.Name, entry.Client[0]).
+		c.setRekeyRemedy(c.reportNode(n, CodeClientCert,
+			"Client certificate digest of master candidate '%s' does not match its entry in the candidate map. Expected: %s",
+			n.Name, entry.Client[0]).
 			setCause("its candidate certificate is not the one in the candidate map", ""), n)
 	}
 }
@@ -161,7 +165,10 @@ func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate
 		f = c.reportNode(n, CodeClientCert, "Master candidate '%s' is using a certificate of another node which is master candidate %s.", n.Name, owner.Name)
 		c.setRekeyRemedy(f, n)
 	} else {
-		f = c.reportNode(n, CodeClientCert, "Node '%s' is not a master candidate and is incorrectly using a certificate of another node which is master candidate %s.", n.Name, owner.Name)
+		f = c.reportNode(n, CodeClientCert,
+			"Node '%s' is not a master candidate and is incorrectly using "+
+				"a certificate of another node which is master candidate %s.",
+			n.Name, owner.Name)
 		f.setRemedies(RepairKeys, repairRemedy)
 	}
 	f.setCause("uses the certificate of master candidate "+string(owner.Name), "")
@@ -227,7 +234,9 @@ func (c *check) reportOutdatedSSHKeys() {
 	behind, _ := roles.SSHBehind(c.s)
 	for _, id := range behind {
 		if n := c.s.Node(id); n != nil {
-			c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "its SSH key is not of the kind in the cluster's settings; the master replaces it as soon as it can").setRemedies(RepairSSHKeys, sshKeysRemedy)
+			c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+				"its SSH key is not of the kind in the cluster's settings; the master replaces it as soon as it can").
+				setRemedies(RepairSSHKeys, sshKeysRemedy)
 		}
 	}
 }
@@ -250,7 +259,9 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 		want = append(want, e.SSH...)
 		for _, k := range e.SSH {
 			if !slices.ContainsFunc(a.Authorized, k.Equal) && !unread {
-				f := c.reportNode(n, CodeNodeSSH, "A SSH key of master candidate '%s' (UUID: '%s') is not in the 'authorized_keys' file of node '%s'.", e.Name, e.UUID, n.Name).
+				f := c.reportNode(n, CodeNodeSSH,
+					"A SSH key of master candidate '%s' (UUID: '%s') is not in the 'authorized_keys' file of node '%s'.",
+					e.Name, e.UUID, n.Name).
 					setCause(missingKeyCause, "the key of "+string(e.Name))
 				f.setRemedies(RepairNode, repairRemedy)
 				c.noteCause(f, fault.LoginRefused, n.UUID, e.UUID)

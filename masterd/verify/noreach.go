@@ -28,7 +28,8 @@ func (c *check) reportForbiddenLogins(all []*login) {
 		}
 	}
 	if undecided > 0 {
-		c.reportNotice(formatCount(undecided, "login") + " between nodes could not be tried, for example because of a firewall or an unknown host key. ssh_reach=none needs neither.")
+		c.reportNotice(formatCount(undecided, "login") + " between nodes could not be tried, " +
+			"for example because of a firewall or an unknown host key. ssh_reach=none needs neither.")
 	}
 }
 

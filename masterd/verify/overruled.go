@@ -50,7 +50,9 @@ func FetchProof(ctx context.Context, ask OverruledAsker, node cluster.NodeID) (r
 
 // ExamineClaim returns the access that has come back according to a node's overruled map. If the
 // node does not prove that map, it returns only the claim. The error says that it did not answer.
-func ExamineClaim(ctx context.Context, ask OverruledAsker, s *state.State, n *state.Node, claim rpc.OverruledClaim) (found []state.Returned, proven bool, err error) {
+func ExamineClaim(
+	ctx context.Context, ask OverruledAsker, s *state.State, n *state.Node, claim rpc.OverruledClaim,
+) (found []state.Returned, proven bool, err error) {
 	proof, err := FetchProof(ctx, ask, n.UUID)
 	if err != nil {
 		return nil, false, err

@@ -89,9 +89,13 @@ func (c *check) checkKeyOptions(n *state.Node, p candmap.Person, lines []rpc.Sec
 		}
 		fingerprint, want := k.Fingerprint(), p.Options.Find(k)
 		if i := slices.IndexFunc(lines, func(l rpc.SecurityKeyLine) bool { return l.Fingerprint == fingerprint && l.KeyOptions != want }); i >= 0 {
-			c.reportNode(n, CodeNodeSSH, "The SSH key %s of administrator '%s' has the options '%s' instead of '%s' in the 'authorized_keys' file of node '%s'.",
+			c.reportNode(n, CodeNodeSSH,
+				"The SSH key %s of administrator '%s' has the options '%s' "+
+					"instead of '%s' in the 'authorized_keys' file of node '%s'.",
 				fingerprint, p.Name, lines[i].KeyOptions, want, n.Name).
-				setCause("a security key has wrong options in authorized_keys", fmt.Sprintf("'%s' instead of '%s'", lines[i].KeyOptions, want)).addPeople(p.Name).setRemedies(RepairNode, repairRemedy)
+				setCause("a security key has wrong options in authorized_keys",
+					fmt.Sprintf("'%s' instead of '%s'", lines[i].KeyOptions, want)).addPeople(p.Name).
+				setRemedies(RepairNode, repairRemedy)
 		}
 	}
 }

@@ -77,13 +77,18 @@ func (c *check) reportRejections(a *attempts) {
 			" were rejected; the nodes' audit logs show the calls with request id " + c.id + ".")
 	}
 	if n := c.count.earlier; n > 0 {
-		c.writeRemark("Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
+		c.writeRemark("Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, " +
+			"less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
 	}
-	if strict := slices.DeleteFunc(c.listAnswering(), func(n *state.Node) bool { return !c.hasStrictPenalties(n) }); len(strict) > 0 && c.s.Params.SSHSetup && c.opts.FailingLogins {
-		c.reportNotice("No login that must fail was tried on " + formatCount(len(strict), "node") + ", because sshd would block the address that it came from (PerSourcePenalties).")
+	if strict := slices.DeleteFunc(c.listAnswering(),
+		func(n *state.Node) bool { return !c.hasStrictPenalties(n) }); len(strict) > 0 &&
+		c.s.Params.SSHSetup && c.opts.FailingLogins {
+		c.reportNotice("No login that must fail was tried on " + formatCount(len(strict), "node") +
+			", because sshd would block the address that it came from (PerSourcePenalties).")
 	}
 	if n := c.count.cutOff; n > 0 {
-		c.reportNotice(strconv.Itoa(n) + " attempts between nodes that are not candidates did not arrive, because of a firewall (which is allowed) or a network problem.")
+		c.reportNotice(strconv.Itoa(n) + " attempts between nodes that are not candidates did not arrive, " +
+			"because of a firewall (which is allowed) or a network problem.")
 	}
 }
 
@@ -243,7 +248,8 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 	default:
 		if !c.noLogin[p.to.UUID] { // it refuses candidates, too, which is already reported
 			c.addFinding("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).
-				setCause(untestedCause, "a login to "+string(p.to.Name)+": "+cutToReason(r.Error)).setRemedies(RepairNone, c.adviseOnLogin(p.to, r.ClassifyError())...)
+				setCause(untestedCause, "a login to "+string(p.to.Name)+": "+cutToReason(r.Error)).
+				setRemedies(RepairNone, c.adviseOnLogin(p.to, r.ClassifyError())...)
 		}
 	}
 }
@@ -298,7 +304,8 @@ func (c *check) probeFromMaster(ctx context.Context) (all masterProbes) {
 		calls := 0
 		if outsider != nil {
 			calls++
-			list = append(list, checkRejection("a certificate that the CA has just signed but the map does not list", outsider.Read(ctx, n.UUID), cluster.CodeNotInMap)...)
+			list = append(list, checkRejection("a certificate that the CA has just signed but the map does not list",
+				outsider.Read(ctx, n.UUID), cluster.CodeNotInMap)...)
 		}
 		if ferr == nil {
 			calls++

@@ -58,8 +58,11 @@ func (c *check) reportUnheard(isUnheard func(*state.Node) bool) {
 		}
 	}
 	if len(names) > 0 {
-		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", fmt.Sprintf("revocations may have been lost in the recovery: these nodes have not been heard since, and may hold a newer map: %s", joinNames(names))).
-			setRemedy(RepairNone, "bring them back; if they are lost, review gnt-cluster admin list, rapi-user list and grants show, and then remove them or add them again")
+		c.addFinding("WARNING", CodeClusterConfig, "cluster", "",
+			fmt.Sprintf("revocations may have been lost in the recovery: "+
+				"these nodes have not been heard since, and may hold a newer map: %s", joinNames(names))).
+			setRemedy(RepairNone, "bring them back; if they are lost, review gnt-cluster admin list, "+
+				"rapi-user list and grants show, and then remove them or add them again")
 	}
 }
 

@@ -77,9 +77,11 @@ func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[st
 		if len(prints) == len(p.SSH) {
 			f = c.reportNode(n, CodeNodeSSH, "Administrator '%s' cannot log in: %s", p.Name, why).setCause("sshd refuses all keys of these people", why)
 			f.setRemedies(RepairNone, change,
-				runInCluster("gnt-cluster admin modify %s --add-ssh-key FILE", quoteWord(p.Name)).WithCondition("or, if it is about the key, add one that sshd accepts"))
+				runInCluster("gnt-cluster admin modify %s --add-ssh-key FILE", quoteWord(p.Name)).
+					WithCondition("or, if it is about the key, add one that sshd accepts"))
 		} else {
-			f = c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), fmt.Sprintf("Administrator '%s' cannot log in with %s: %s", p.Name, joinNames(prints), why)).
+			f = c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+				fmt.Sprintf("Administrator '%s' cannot log in with %s: %s", p.Name, joinNames(prints), why)).
 				setCause("sshd refuses some keys of these people", why)
 			f.setRemedies(RepairNone, change,
 				runInCluster("gnt-cluster admin modify %s --remove-ssh-key %s", quoteWord(p.Name), prints[0]).WithCondition("or remove the key"))

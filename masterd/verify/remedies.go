@@ -74,7 +74,10 @@ func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 	case CodeNodeVersion:
 		return []finding.Remedy{giveAdvice("install the master's release on %s", node)}
 	}
-	return []finding.Remedy{giveAdvice("the master corrects this automatically within seconds; if the error stays for a minute, masterd's log on the master says why")}
+	return []finding.Remedy{
+		giveAdvice("the master corrects this automatically within seconds; " +
+			"if the error stays for a minute, masterd's log on the master says why"),
+	}
 }
 
 // setRemedies replaces the repair and the default remedies of a finding.

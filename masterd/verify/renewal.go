@@ -91,7 +91,9 @@ func (c *check) reportMissedRenewal(n *state.Node) {
 	if n.RenewBefore.IsZero() {
 		return
 	}
-	c.addFinding("WARNING", CodeClusterCert, "node", string(n.Name), "the renewal of "+n.RenewBefore.UTC().Format(time.RFC3339)+" has not reached it: its old certificates are still accepted").
+	c.addFinding("WARNING", CodeClusterCert, "node", string(n.Name),
+		"the renewal of "+n.RenewBefore.UTC().Format(time.RFC3339)+
+			" has not reached it: its old certificates are still accepted").
 		setRemedies(RepairNone, giveAdvice("start it, and the master renews them within seconds"), adviseRemoval(n))
 }
 

@@ -9,7 +9,8 @@ import (
 // checkRotations reports the rotations that are not finished.
 func (c *check) checkRotations() {
 	if !c.s.Grants.Held.IsZero() && len(c.s.Grants.Authorities) == 0 {
-		c.reportGrants("ERROR", "the cluster was recovered from a state without authorities for services, so the nodes keep those that they trust, and get no new certificates").
+		c.reportGrants("ERROR", "the cluster was recovered from a state without authorities for services, "+
+			"so the nodes keep those that they trust, and get no new certificates").
 			setRemedies(RepairNone, runInCluster("gnt-cluster grants apply FILE").WithCondition("describe the grants again"))
 	}
 	var running []grants.Rotation

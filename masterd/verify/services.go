@@ -78,7 +78,8 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 	}
 	if err := c.s.CheckIssuable(c.s.GrantsOf(n.UUID), i); err != nil {
 		c.reportNode(n, CodeNodeGrant, "grant %s: it can get no certificate: %v", i.Name, err).
-			setCause("grant "+i.Name+": it can get no certificate", err.Error()).setRemedies(RepairNone, editGrantsRemedy, giveAdvice("rename the node").WithCondition("or"))
+			setCause("grant "+i.Name+": it can get no certificate", err.Error()).
+			setRemedies(RepairNone, editGrantsRemedy, giveAdvice("rename the node").WithCondition("or"))
 		return
 	}
 	at := slices.IndexFunc(r.Grants, func(g rpc.GrantReport) bool { return g.Name == i.Name })
@@ -159,10 +160,13 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 			groupUnder("certificates for services have expired").setRemedies(RepairNode, remedies...)
 	case !renews || g.Renews.IsZero() || late < min(renewalGrace, window/4):
 	case late < window/2:
-		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "grant "+g.Name+": its certificate should have been renewed "+formatTime(g.Renews)+", and expires "+formatTime(g.Ends)).
+		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name),
+			"grant "+g.Name+": its certificate should have been renewed "+
+				formatTime(g.Renews)+", and expires "+formatTime(g.Ends)).
 			groupUnder(overdue).setRemedies(RepairNode, remedies...)
 	default:
-		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate should have been renewed %s, and expires %s", g.Name, formatTime(g.Renews), formatTime(g.Ends)).
+		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate should have been renewed %s, and expires %s",
+			g.Name, formatTime(g.Renews), formatTime(g.Ends)).
 			groupUnder(overdue).setRemedies(RepairNode, remedies...)
 	}
 }

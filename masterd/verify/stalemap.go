@@ -63,7 +63,9 @@ func (c *check) reportOtherMap(n *state.Node, format string, args ...any) {
 
 // reportForkEvidence reports a node that has seen two signed maps of one version.
 func (c *check) reportForkEvidence(n *state.Node, of string) {
-	c.reportNode(n, CodeNodeMap, "has evidence of %s that contradict another map of the same version: signing keys were misused, or a voter's disk was copied", of).
+	c.reportNode(n, CodeNodeMap,
+		"has evidence of %s that contradict another map of the same version: "+
+			"signing keys were misused, or a voter's disk was copied", of).
 		setCondition(health.Fork).
 		setRemedies(RepairNone,
 			giveAdvice("repeat the removals and demotions since then").WithCondition("if the voters were put back to an older state"),

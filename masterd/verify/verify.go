@@ -210,7 +210,9 @@ func (c *check) checkConfig(ctx context.Context) {
 	}
 	for _, n := range c.s.SortedNodes() {
 		if !n.Flags.Valid() {
-			c.reportError(CodeClusterConfig, "node", string(n.Name), "Node %s state is invalid: master_candidate=%t, drain=%t, offline=%t", n.Name, n.Flags.MasterCandidate, n.Flags.Drained, n.Flags.Offline).
+			c.reportError(CodeClusterConfig, "node", string(n.Name),
+				"Node %s state is invalid: master_candidate=%t, drain=%t, offline=%t",
+				n.Name, n.Flags.MasterCandidate, n.Flags.Drained, n.Flags.Offline).
 				setRemedies(RepairNone,
 					runInCluster("gnt-node modify --drained=no --offline=no %s", n.Name).WithCondition("if the node is to be in service"))
 		}

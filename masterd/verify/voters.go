@@ -22,7 +22,8 @@ func (c *check) checkVoters(ctx context.Context) {
 	}
 	for _, id := range v.RaftVoters {
 		if !slices.Contains(v.MapVoters, id) {
-			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "it is a voter in raft, but not in the candidate map yet: a change of the voters is running or was interrupted")
+			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id),
+				"it is a voter in raft, but not in the candidate map yet: a change of the voters is running or was interrupted")
 		}
 	}
 	inRaft := append(slices.Clone(v.RaftVoters), v.RaftNonvoters...)
@@ -43,7 +44,8 @@ func (c *check) checkVoters(ctx context.Context) {
 				setCause("cannot vote", v.Trouble(id)).
 				setRemedy(RepairNone, diskRemedy, c.nameNode(id))
 		case !v.Reachable(id):
-			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its master daemon has not answered recently").setCondition(health.MasterdDown)
+			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id),
+				"its master daemon has not answered recently").setCondition(health.MasterdDown)
 			remedies := health.AdviseMasterd(cluster.Name(c.nameNode(id)))
 			if n := c.s.Node(id); n != nil && c.silent[id] == nil {
 				remedies = append(remedies, health.AdviseMasterdPort(n))

@@ -64,7 +64,9 @@ func onlyAddress(found []netip.Addr) ([]netip.Addr, error) {
 	if len(list) <= 1 {
 		return list, nil // none: CheckAddresses says what to do
 	}
-	return nil, cluster.Errorf(cluster.CodeBadFormat, "this machine has several addresses (%s), and nothing says by which the other nodes reach it", texts(append(four, six...))).
+	return nil, cluster.Errorf(cluster.CodeBadFormat,
+		"this machine has several addresses (%s), and nothing says by which the other nodes reach it",
+		texts(append(four, six...))).
 		WithHint("give it with --address, or write addresses = [\"%s\"] into noded.toml", list[0])
 }
 

@@ -203,7 +203,8 @@ func (i *Installer) bootstrapRequest(ctx context.Context, f founding) (rpc.Boots
 		return boot, err
 	}
 	boot.Server, boot.Identity = server.DER, caller.DER
-	boot.HostKeys, boot.Ports, err = i.hostKeys(ctx, f.Init.SSHSetup, f.Init.SSHReach == cluster.ReachNone, "install and configure sshd, write [ssh] into noded.toml, or give --no-ssh-setup")
+	boot.HostKeys, boot.Ports, err = i.hostKeys(ctx, f.Init.SSHSetup, f.Init.SSHReach == cluster.ReachNone,
+		"install and configure sshd, write [ssh] into noded.toml, or give --no-ssh-setup")
 	if err != nil || !f.Init.SSHSetup {
 		return boot, err
 	}

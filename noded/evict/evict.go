@@ -58,7 +58,8 @@ func (e *Evictions) Evict(ctx context.Context, ref string) (reply rpc.EvictReply
 	c := findCandidate(v, ref)
 	switch {
 	case c == nil:
-		return reply, cluster.Errorf(cluster.CodeNotFound, "'%.64s' is not a master candidate; only these can be evicted: %s", ref, strings.Join(namesOf(v.Map, func(candmap.Candidate) bool { return true }), ", "))
+		return reply, cluster.Errorf(cluster.CodeNotFound, "'%.64s' is not a master candidate; only these can be evicted: %s",
+			ref, strings.Join(namesOf(v.Map, func(candmap.Candidate) bool { return true }), ", "))
 	case c.UUID == e.cfg.Self.Node:
 		return reply, cluster.Errorf(cluster.CodeConflict, "a node cannot evict itself").
 			WithHint("to hand the master role on, run on the master: gnt-cluster master-failover --to NODE")

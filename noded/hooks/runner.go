@@ -114,7 +114,9 @@ const drainDelay = 500 * time.Millisecond
 
 // one runs a script and returns why it failed, or "". An error means that the call has
 // ended. If there is also a reason, the script had already started.
-func (h *Runner) one(ctx context.Context, path string, env []string, out *output, limit time.Duration, effect func(func() error) error) (reason string, err error) {
+func (h *Runner) one(
+	ctx context.Context, path string, env []string, out *output, limit time.Duration, effect func(func() error) error,
+) (reason string, err error) {
 	if limit <= 0 {
 		return fmt.Sprintf("not run: the scripts before it took all of %s", h.phase), nil
 	}

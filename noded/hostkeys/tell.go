@@ -66,7 +66,8 @@ func (w *Watch) heard(n *candmap.RosterNode, verdict string, keys []cluster.SSHK
 	case verdict == "rejected":
 		w.cfg.Log.Warn("the administrator has rejected the host keys of this machine's sshd: ssh from other nodes refuses it", fields...)
 	case w.open:
-		w.cfg.Log.Warn("the host keys of this master candidate's sshd have changed: ssh from other nodes refuses it until an administrator confirms them, on the master: gnt-node accept-host-keys "+string(n.Name), fields...)
+		w.cfg.Log.Warn("the host keys of this master candidate's sshd have changed: ssh from other nodes refuses it "+
+			"until an administrator confirms them, on the master: gnt-node accept-host-keys "+string(n.Name), fields...)
 	default:
 		w.cfg.Log.Info("the master has taken the host keys of this machine's sshd", fields...)
 	}

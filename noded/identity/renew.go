@@ -99,7 +99,10 @@ func (c *Certificates) reportContact(ctx context.Context) error {
 func (c *Certificates) Lapsed() string {
 	for _, p := range []*Pair{c.Server, c.Caller} {
 		if id, err := p.Identify(); err == nil && id.Lapsed(c.cfg.Now()) {
-			return fmt.Sprintf("the %s certificate of this node expired %s, more than %d days ago, so it cannot be renewed: check the clock of this node; if it is right, run noded leave --yes, and then noded join - with a new join token. Unless this machine is a copy of a node that runs, get it on the master with: gnt-node add --readd %s",
+			return fmt.Sprintf("the %s certificate of this node expired %s, more than %d days ago, "+
+				"so it cannot be renewed: check the clock of this node; if it is right, run noded leave --yes, "+
+				"and then noded join - with a new join token. Unless this machine is a copy of a node that runs, "+
+				"get it on the master with: gnt-node add --readd %s",
 				id.Kind, id.NotAfter.UTC().Format(time.RFC3339), pki.Grace/(24*time.Hour), c.name())
 		}
 	}

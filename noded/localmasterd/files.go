@@ -34,7 +34,9 @@ func (l *Masterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply, erro
 		return reply, err // nobody waits any more
 	}
 	reply = l.remove(l.at.SigningKey(), l.at.NextSigningKey(), l.at.CandidateKey(), l.at.NextCandidateKey())
-	reply.Problems = append(reply.Problems, fmt.Sprintf("masterd does not confirm: it may hold keys in memory until it is restarted, and its state is still on disk: %v", err))
+	reply.Problems = append(reply.Problems,
+		fmt.Sprintf("masterd does not confirm: it may hold keys in memory until it is restarted, "+
+			"and its state is still on disk: %v", err))
 	return reply, nil
 }
 

@@ -87,7 +87,8 @@ func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
 	defer t.mu.Unlock()
 	for _, p := range l.serves {
 		for _, e := range t.entries[p.PID] {
-			if !isBefore(e, p.Began) && (e.From == l.conn.Remote || !e.From.IsValid() || !l.conn.Remote.IsValid()) && (first == nil || e.Monotonic < first.Monotonic) {
+			if !isBefore(e, p.Began) && (e.From == l.conn.Remote || !e.From.IsValid() || !l.conn.Remote.IsValid()) &&
+				(first == nil || e.Monotonic < first.Monotonic) {
 				first = &e
 			}
 		}

@@ -249,7 +249,9 @@ func (s *Sessions) stopLeftovers(ctx context.Context, uid int, list []rpc.Leftov
 }
 
 // signalSessions sends a signal, and returns the sessions that still have processes after the wait.
-func (s *Sessions) signalSessions(ctx context.Context, uid int, ids []string, send func(context.Context, []string) error, wait time.Duration) (left []string, err error) {
+func (s *Sessions) signalSessions(
+	ctx context.Context, uid int, ids []string, send func(context.Context, []string) error, wait time.Duration,
+) (left []string, err error) {
 	sendErr := send(ctx, ids) // it also fails if one of the sessions has ended by itself
 	sessions, err := s.awaitNoSessions(ctx, uid, wait, func(one systemd.Session) bool { return slices.Contains(ids, one.ID) })
 	if err != nil && !errors.Is(err, systemd.ErrHidden) {

@@ -95,7 +95,8 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 func (f *Feed) warnOfUnverified(pause time.Duration, wanted cluster.Version) {
 	all := f.computeFetchPause(pause) == pause
 	if all && !f.announcements.warned {
-		f.log.Warn("gossip tells of a newer map, but no other node sends it: either this node cannot reach those that have it, or somebody with the gossip key invents maps",
+		f.log.Warn("gossip tells of a newer map, but no other node sends it: "+
+			"either this node cannot reach those that have it, or somebody with the gossip key invents maps",
 			zap.Stringer("wanted", wanted), zap.Stringer("held", f.cfg.Keeper.View().At()))
 	}
 	f.announcements.warned = all

@@ -247,7 +247,8 @@ func (q *mapSearch) explainFailure(answers []answer) error {
 		return q.nobodyOffers(answered, newest, all)
 	case len(strange) > 0:
 		return cluster.Errorf(cluster.CodeIdentityMismatch,
-			"no node could be asked: %s answer with keys that this node's roster does not list, perhaps because their certificates were renewed in the meantime: %s", joinTexts(strange), all).
+			"no node could be asked: %s answer with keys that this node's roster does not list, "+
+				"perhaps because their certificates were renewed in the meantime: %s", joinTexts(strange), all).
 			WithHint(freshHash + comeBack)
 	case len(refusing) > 0:
 		return cluster.Errorf(cluster.CodeNotInRoster, "no node could be asked: %s no longer know this node: %s", joinTexts(refusing), all).WithHint(comeBack)

@@ -105,7 +105,8 @@ func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*foundMap, err
 		known = f.readRemainingView(saved)
 	}
 	if known.Map == nil || known.Roster == nil {
-		return nil, cluster.Errorf(cluster.CodeUnavailable, "the map or the roster on this disk is lost, so this node knows no other node to ask").WithHint(comeBack)
+		return nil, cluster.Errorf(cluster.CodeUnavailable,
+			"the map or the roster on this disk is lost, so this node knows no other node to ask").WithHint(comeBack)
 	}
 	q, err := f.newMapSearch(hash, known, newest)
 	if err != nil {
@@ -153,7 +154,8 @@ func tooOld(at, newest cluster.Version) error {
 const freshHash = "the hash changes with every new map, so first repeat the command with the one that gnt-cluster map shows now; if that fails, too, "
 
 // comeBack is the advice that works in every case.
-const comeBack = "take this node out and back in: gnt-node remove NAME on the master (not if this machine is a copy of a node that runs), noded leave --yes here, and noded join - with a new join token"
+const comeBack = "take this node out and back in: gnt-node remove NAME on the master (not if this " +
+	"machine is a copy of a node that runs), noded leave --yes here, and noded join - with a new join token"
 
 // newMapSearch prepares a search with the given view, which is the one in force or what
 // remains of it.

@@ -52,7 +52,8 @@ func (d Dir) ServesWithoutTCP(p Process) bool {
 	entries, _ := os.ReadDir(d.File(p.PID, "fd"))
 	for _, e := range entries { // the lists of connections lack one that is being closed
 		var protocol [32]byte
-		if n, err := unix.Getxattr(d.File(p.PID, "fd/"+e.Name()), "system.sockprotoname", protocol[:]); err == nil && strings.Contains(string(protocol[:n]), "TCP") { // or MPTCP, TCPv6
+		if n, err := unix.Getxattr(d.File(p.PID, "fd/"+e.Name()), "system.sockprotoname", protocol[:]); err == nil &&
+			strings.Contains(string(protocol[:n]), "TCP") { // or MPTCP, TCPv6
 			return false
 		}
 	}

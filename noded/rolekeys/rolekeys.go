@@ -115,7 +115,9 @@ func (k *Keys) ServeCreate(ctx context.Context, q *rpc.Request) (any, error) {
 		return nil, err
 	}
 	if r.Incarnation != k.cfg.Identity.Incarnation {
-		return nil, cluster.Errorf(cluster.CodeConflict, "the request is for incarnation %d of this node, but the node has incarnation %d", r.Incarnation, k.cfg.Identity.Incarnation).
+		return nil, cluster.Errorf(cluster.CodeConflict,
+			"the request is for incarnation %d of this node, but the node has incarnation %d",
+			r.Incarnation, k.cfg.Identity.Incarnation).
 			WithHint("the node was removed and added again: the request is older than that")
 	}
 	if err := checkOrder(r.SSHKey); err != nil {

@@ -97,7 +97,8 @@ func (s *Set) newRecipient() ([]byte, error) {
 
 func (s *Set) unseal(o rpc.SSHKeyOrder, c sshkeys.SealContext) (cluster.Secret, error) {
 	if s.recipient == nil || string(s.recipient.Public()) != string(o.Sealed.Recipient) {
-		return cluster.Secret{}, cluster.Errorf(cluster.CodeUnavailable, "the shared SSH key is sealed to another run of this node's noded").WithHint("the master asks again")
+		return cluster.Secret{}, cluster.Errorf(cluster.CodeUnavailable,
+			"the shared SSH key is sealed to another run of this node's noded").WithHint("the master asks again")
 	}
 	c.Key = *o.Shared
 	return s.recipient.Open(o.Sealed.Sealed, c)

@@ -70,7 +70,8 @@ func (f *Follower) checkFileDates(k *known, i *grants.Item) error {
 	}
 	for _, name := range i.ListAuthorities() {
 		if a := k.Trust.Authority(name); a != nil && a.Revoked.Updated.Sub(now) > grants.Backdate {
-			return fmt.Errorf("the revocation list of authority %s is not yet valid: it was made at %s, and %w %s", name, formatTime(a.Revoked.Updated), errDates, formatTime(now))
+			return fmt.Errorf("the revocation list of authority %s is not yet valid: it was made at %s, and %w %s",
+				name, formatTime(a.Revoked.Updated), errDates, formatTime(now))
 		}
 	}
 	return nil

@@ -44,7 +44,8 @@ func (d Dir) writeOne(name string, texts map[string]string) error {
 	case !ok:
 		return remove(path)
 	case len(text) > MaxFile:
-		return errors.Join(fmt.Errorf("ssconf_%s would have %d bytes, but Ganeti reads at most %d; the file is not written", name, len(text), MaxFile), remove(path))
+		return errors.Join(fmt.Errorf("ssconf_%s would have %d bytes, but Ganeti reads at most %d; the file is not written",
+			name, len(text), MaxFile), remove(path))
 	case says(path, text):
 		return nil
 	}

@@ -58,7 +58,8 @@ func (c *Command) explainHiding(ctx context.Context, conf sshkeys.Config) error 
 		return fmt.Errorf("%w: change that to yes", cause)
 	case (c.lacksInclude(ctx) || !c.includes(path)) && c.logsKeys(ctx, conf):
 		cause.Code = fault.JournalOnly
-		cause.Text = "noded identifies sessions by the journal alone, because sshd_config has no Include for its drop-in; for a second source, put this line at the beginning of sshd_config: ExposeAuthInfo yes"
+		cause.Text = "noded identifies sessions by the journal alone, because sshd_config has no Include for its drop-in; " +
+			"for a second source, put this line at the beginning of sshd_config: ExposeAuthInfo yes"
 		return cause
 	case c.lacksInclude(ctx) || c.includes(path):
 		return fmt.Errorf("%w: put this line at the beginning of sshd_config: ExposeAuthInfo yes", cause)

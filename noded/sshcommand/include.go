@@ -69,7 +69,8 @@ func includeLine(dropIn string) string {
 // explainUnread says why a drop-in has no effect, and how to change that.
 func (c *Command) explainUnread(ctx context.Context, dropIn string) error {
 	if c.lacksInclude(ctx) && !c.includes(dropIn) {
-		return fmt.Errorf("sshd %s cannot include %s: upgrade to OpenSSH 8.2 or later, or run gnt-cluster modify --ssh-authorize=file", c.cfg.SSHD.Program(ctx).Version, dropIn)
+		return fmt.Errorf("sshd %s cannot include %s: upgrade to OpenSSH 8.2 or later, "+
+			"or run gnt-cluster modify --ssh-authorize=file", c.cfg.SSHD.Program(ctx).Version, dropIn)
 	}
 	return fmt.Errorf("sshd_config does not include %s: put this line at its beginning: %s", dropIn, includeLine(dropIn))
 }

@@ -44,9 +44,11 @@ func (s *Server) chooseAccount() (a sshkeys.Account, why string, err error) {
 			return a, why, errors.New(why)
 		}
 	case err != nil:
-		why = fmt.Sprintf("noded keeps the account %s, because it cannot find the one in noded.toml (%v): correct user in [ssh], and restart noded", kept.Name, err)
+		why = fmt.Sprintf("noded keeps the account %s, because it cannot find the one in noded.toml (%v): "+
+			"correct user in [ssh], and restart noded", kept.Name, err)
 	case name == "" && kept.Name != "" && kept.Name != u.Username:
-		why = fmt.Sprintf("noded keeps the account %s, although noded.toml names none: in [ssh], set user = %[1]q, or user = %q to return to %[2]s, and restart noded", kept.Name, u.Username)
+		why = fmt.Sprintf("noded keeps the account %s, although noded.toml names none: in [ssh], "+
+			"set user = %[1]q, or user = %q to return to %[2]s, and restart noded", kept.Name, u.Username)
 	default:
 		a, err = s.describeUser(u)
 		return a, "", err

@@ -148,8 +148,10 @@ func (l *Logins) place(a sshkeys.Account, r record) {
 func (l *Logins) ListNotes() (notes []string) {
 	for _, f := range l.Others {
 		if slices.Contains(l.skipped, f.Path) && f.Fit() == nil {
-			notes = append(notes, fmt.Sprintf("the cluster's keys stay in %s, although sshd reads %s first; unless that file is shared at times, as on Proxmox, "+
-				"you can move them: set authorized_keys = %[2]q in [ssh] of noded.toml, and restart noded", l.Targets[0].Path, f.Path))
+			notes = append(notes,
+				fmt.Sprintf("the cluster's keys stay in %s, although sshd reads %s first; "+
+					"unless that file is shared at times, as on Proxmox, "+
+					"you can move them: set authorized_keys = %[2]q in [ssh] of noded.toml, and restart noded", l.Targets[0].Path, f.Path))
 		}
 	}
 	return notes

@@ -36,7 +36,8 @@ func (c clientFacts) equals(o *clientFacts) bool {
 }
 
 func isSameHost(a, b sshkeys.Host) bool {
-	return a.Node == b.Node && a.Name == b.Name && a.Port == b.Port && slices.Equal(a.Addresses, b.Addresses) && slices.EqualFunc(a.Keys, b.Keys, cluster.SSHKey.Equal)
+	return a.Node == b.Node && a.Name == b.Name && a.Port == b.Port &&
+		slices.Equal(a.Addresses, b.Addresses) && slices.EqualFunc(a.Keys, b.Keys, cluster.SSHKey.Equal)
 }
 
 // FindClientDelay returns how long Derive may be put off. In a burst of joins it may, if this node has no key

@@ -33,7 +33,8 @@ func (f *Files) listForeignKeys(path string, owner sshkeys.Owner, text []byte) [
 	c := &f.foreign
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if last := c.files[path]; last != nil && last.digest == next.digest && last.own == next.own && (last.zone == nil || reflect.DeepEqual(last.zone, findZone())) {
+	if last := c.files[path]; last != nil && last.digest == next.digest &&
+		last.own == next.own && (last.zone == nil || reflect.DeepEqual(last.zone, findZone())) {
 		return last.keys
 	}
 	if delete(c.files, path); c.files == nil || len(c.files) >= maxFiles {

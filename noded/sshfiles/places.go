@@ -36,7 +36,8 @@ func (f *Files) openPlaces() *keyPlaces {
 	p := &keyPlaces{file: filepath.Join(f.cfg.Paths.NodeDir(), placesFile), log: f.cfg.Log}
 	text, err := os.ReadFile(p.file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		p.log.Warn("old keys may be left in files that an earlier run has written", zap.Error(fmt.Errorf("read the list of files with keys of the cluster: %w", err)))
+		p.log.Warn("old keys may be left in files that an earlier run has written",
+			zap.Error(fmt.Errorf("read the list of files with keys of the cluster: %w", err)))
 	}
 	for l := range strings.Lines(string(text)) {
 		if l = strings.TrimSuffix(l, "\n"); filepath.IsAbs(l) {

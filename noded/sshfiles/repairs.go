@@ -66,9 +66,11 @@ func (r *repairs) listContestedFiles() []string {
 	var list []string
 	for path, c := range r.byPath {
 		if len(c.times) >= rivalMany {
-			list = append(list, fmt.Sprintf("noded has repaired %s %d times within %.0f minutes, because another program keeps rewriting it, such as Puppet with purge_ssh_keys or Ansible with exclusive. "+
-				"Each time, the keys of the cluster and of its administrators are missing for a moment. Give Rolekey a file of its own: "+
-				"see \"Configuration management\" in docs/administrators.rst", path, len(c.times), rivalWindow.Minutes()))
+			list = append(list,
+				fmt.Sprintf("noded has repaired %s %d times within %.0f minutes, "+
+					"because another program keeps rewriting it, such as Puppet with purge_ssh_keys or Ansible with exclusive. "+
+					"Each time, the keys of the cluster and of its administrators are missing for a moment. Give Rolekey a file of its own: "+
+					"see \"Configuration management\" in docs/administrators.rst", path, len(c.times), rivalWindow.Minutes()))
 		}
 	}
 	slices.Sort(list)

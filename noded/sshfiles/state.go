@@ -30,7 +30,11 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: f.keys.problem.Error()})
 	}
 	for _, path := range f.keys.report.Unsafe {
-		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: "sshd ignores the keys of the cluster because others can write to this path (run chmod go-w and chown root): " + path})
+		out.AddBlockFaults(fault.Fault{
+			Code: fault.KeyFile,
+			Text: "sshd ignores the keys of the cluster because others can " +
+				"write to this path (run chmod go-w and chown root): " + path,
+		})
 	}
 	out.AddBlockFaults(slices.Concat(f.said.refusals, fault.MakeList(fault.KeyFile, f.repairs.listContestedFiles()...))...)
 	set, err := f.cfg.SSHD.Settings(ctx)

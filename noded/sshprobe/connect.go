@@ -50,7 +50,10 @@ func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.Client
 					return nil
 				}
 			}
-			return fault.Fault{Code: fault.UnknownHostKey, Text: fmt.Sprintf("its %s %s is not in the roster", textform.LoginHostKey, ssh.FingerprintSHA256(key))}
+			return fault.Fault{
+				Code: fault.UnknownHostKey,
+				Text: fmt.Sprintf("its %s %s is not in the roster", textform.LoginHostKey, ssh.FingerprintSHA256(key)),
+			}
 		},
 	}
 }

@@ -73,7 +73,9 @@ func findObstacle(u *unit, s unitctl.Status) error {
 	case s.State == unitctl.Unknown:
 		return fmt.Errorf("systemd does not say whether %s runs", u.name)
 	case len(lost) > 0:
-		return cluster.Errorf(cluster.CodeConflict, "%s is not restarted, because the files of grant %s are gone, which it may need to start", u.name, strings.Join(lost, ", ")).
+		return cluster.Errorf(cluster.CodeConflict,
+			"%s is not restarted, because the files of grant %s are gone, which it may need to start",
+			u.name, strings.Join(lost, ", ")).
 			WithHint("if it does not need them: systemctl restart %s", u.name)
 	}
 	return nil

@@ -55,7 +55,8 @@ func showUnits(ctx context.Context, m unitctl.Manager, units ...string) ([]unitc
 // systemctl is a unitctl.Manager that runs the program of that name.
 type systemctl struct{ at paths.Layout }
 
-const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,Result,MainPID,NRestarts,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic"
+const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,Result,MainPID,NRestarts," +
+	"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic"
 
 func (systemctl) ReadBootID() string           { return systemd.ReadBootID() }
 func (systemctl) ReadMonotonic() time.Duration { return systemd.ReadMonotonic() }

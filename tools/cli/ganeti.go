@@ -40,7 +40,10 @@ var ganetiOptions = []ganetiOption{
 	{names: "secondary-ip/s=", where: "cluster init", instead: "give --address twice; the first is the primary one"},
 	{names: "node-parameters=", where: "cluster init,cluster modify", instead: "set them for each node: gnt-node modify --node-parameters ssh_port=PORT NODE"},
 	{names: "master-netmask=", where: "cluster init,cluster modify", instead: "it is part of the address: --master-ip 192.0.2.9/24"},
-	{names: "use-external-mip-script=", where: "cluster init,cluster modify", fine: "no", instead: "noded sets the master's address itself; use hooks for anything else"},
+	{
+		names: "use-external-mip-script=", where: "cluster init,cluster modify", fine: "no",
+		instead: "noded sets the master's address itself; use hooks for anything else",
+	},
 	{names: "maintain-node-health= user-shutdown= auto-balance-cluster=", where: "cluster init,cluster modify", fine: "no", instead: noMachines},
 	{names: "no-lvm-storage no-drbd-storage", where: "cluster init"},
 	{names: "modify-etc-hosts=", where: "cluster modify", fine: "no", instead: "Rolekey leaves /etc/hosts alone"},
@@ -67,7 +70,10 @@ var ganetiOptions = []ganetiOption{
 	{names: "roman", where: "cluster info", instead: "leave it out"},
 
 	{names: "no-ssh-key-check", where: "cluster renew-crypto"},
-	{names: "new-confd-hmac-key", where: "cluster renew-crypto", instead: "there is no confd; the key that all nodes share is the gossip key: --new-gossip-key"},
+	{
+		names: "new-confd-hmac-key", where: "cluster renew-crypto",
+		instead: "there is no confd; the key that all nodes share is the gossip key: --new-gossip-key",
+	},
 	{
 		names: "new-cluster-domain-secret cluster-domain-secret=", where: "cluster renew-crypto",
 		instead: "Rolekey shares no secret with other clusters; to replace the keys that sign candidate maps: --new-signing-keys",

@@ -88,7 +88,8 @@ func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io
 	if slices.Contains(after.Passed, rpc.CheckSharing) && !before.Member {
 		for _, f := range before.Report.SelectCode(finding.Code("check-" + rpc.CheckSharing)) {
 			f.Text = "before the join, " + f.Text
-			f.Remedies = []finding.Remedy{finding.GiveAdvice("give it a key file of its own").WithCondition("unless this machine was a node of this cluster before")}
+			f.Remedies = []finding.Remedy{finding.GiveAdvice("give it a key file of its own").
+				WithCondition("unless this machine was a node of this cluster before")}
 			after.Report = append(after.Report, f)
 		}
 	}

@@ -190,7 +190,9 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the keys of this node are to be destroyed")
 	help.OfferYes(cmd, &yes)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
-	cmd.Flags().BoolVar(&certain, "yes-do-it", false, "leave even if this node is a master candidate, whose copy of the cluster's state is then lost, or belongs to an adopted Ganeti cluster")
+	cmd.Flags().BoolVar(&certain, "yes-do-it", false,
+		"leave even if this node is a master candidate, "+
+			"whose copy of the cluster's state is then lost, or belongs to an adopted Ganeti cluster")
 	cmd.Flags().BoolVar(&deleteKeys, leavetext.Option, false, leavetext.OptionHelp)
 	return cmd
 }
@@ -255,7 +257,9 @@ func statusCommand(root *string, std streams) *cobra.Command {
 			printStatus(std.out, s)
 			if s.State == "none" {
 				return cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster").
-					WithHint("create one with gnt-cluster init NAME, or join one with noded join -; if it was a node before it was installed again, and is not a copy of one, run on the master: gnt-node add --readd NAME")
+					WithHint("create one with gnt-cluster init NAME, or join one with noded join -; " +
+						"if it was a node before it was installed again, " +
+						"and is not a copy of one, run on the master: gnt-node add --readd NAME")
 			}
 			return nil
 		},
@@ -300,5 +304,6 @@ func explainUnreached(r rpc.JoinReply) error {
 		WithHint("open TCP %s for the other nodes, and %d for clients of the remote API. "+
 			"Behind 1:1 NAT, unless this machine is a copy of the node, run on the master: gnt-node modify --address PUBLIC %s. "+
 			"Then repeat this command. A node that the master candidates cannot reach is not supported. "+
-			"Finally, in case the node has missed its promotion, run on the master: gnt-cluster verify --repair", finding.DescribePorts(ports), ports.RAPI, r.Name))
+			"Finally, in case the node has missed its promotion, run on the master: gnt-cluster verify --repair",
+			finding.DescribePorts(ports), ports.RAPI, r.Name))
 }

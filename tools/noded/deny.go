@@ -75,7 +75,8 @@ func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSO
 		fmt.Fprintf(std.out, "%s is denied on this node, until: noded deny --undo %[1]s\n", req.Name)
 	}
 	if req.Name != "" && !req.Undo {
-		fmt.Fprintf(std.err, "warning: this does not cover other nodes, the remote API, or the unlocking of candidates. When the cluster has a master: gnt-cluster admin remove %s\n", req.Name)
+		fmt.Fprintf(std.err, "warning: this does not cover other nodes, the remote API, "+
+			"or the unlocking of candidates. When the cluster has a master: gnt-cluster admin remove %s\n", req.Name)
 	}
 	printProblems(std.err, reply.Findings, reply.Problems...)
 	if len(reply.Problems) > 0 {

@@ -53,7 +53,10 @@ var errDeclined = errors.New("not confirmed")
 func Main(args []string, names func(string) string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	return run(ctx, args, streams{keyboard.Of(os.Stdin, ctx.Done()), &safetext.Writer{Out: os.Stdout, Edit: names}, &safetext.Writer{Out: os.Stderr, Edit: names}})
+	return run(ctx, args, streams{
+		keyboard.Of(os.Stdin, ctx.Done()), &safetext.Writer{Out: os.Stdout, Edit: names},
+		&safetext.Writer{Out: os.Stderr, Edit: names},
+	})
 }
 
 // streams are the program's standard files.
@@ -135,7 +138,8 @@ func rootCommand(std streams) *cobra.Command {
 			return serve(cmd.Context(), cfg, std.err)
 		},
 	}
-	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
+	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"),
+		"look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
 	cmd.Flags().BoolVar(&check, "check-config", false, "check noded.toml and exit")
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version") // cobra's makes the program larger
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)

@@ -33,7 +33,9 @@ var (
 	// privateKey matches the private keys of OpenSSH (also without their first line), OpenSSL,
 	// ssh.com, PuTTY, OpenPGP and age.
 	privateKey = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`PRIVATE KEY( BLOCK)? ?----|SSH2 ENCRYPTED PRIVATE KEY|SSH PRIVATE KEY FILE|b3BlbnNzaC1rZXktdjE|(?i:PuTTY-User-Key-File|AGE-SECRET-KEY-|AGE-PLUGIN-[A-Z0-9-]+-1[A-Z0-9]{8})`)
+		return regexp.MustCompile(
+			`PRIVATE KEY( BLOCK)? ?----|SSH2 ENCRYPTED PRIVATE KEY|SSH PRIVATE KEY FILE|b3BlbnNzaC1rZXktdjE|` +
+				`(?i:PuTTY-User-Key-File|AGE-SECRET-KEY-|AGE-PLUGIN-[A-Z0-9-]+-1[A-Z0-9]{8})`)
 	})
 	// otherKey matches the beginning of a key that is not in OpenSSH's format.
 	otherKey = sync.OnceValue(func() *regexp.Regexp {

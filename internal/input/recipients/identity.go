@@ -28,7 +28,11 @@ var otherIdentities = []struct{ mark, cause string }{
 	{"PGP PRIVATE KEY", errPGPIdentity.Error()},
 	{"BEGIN PGP MESSAGE", "this is an OpenPGP message: give what gpg -d makes of it"},
 	{"BEGIN PGP PUBLIC KEY", "this is a public OpenPGP key: leave out --identity, and gpg decrypts"},
-	{"PuTTY-User-Key-File", "this is a key in PuTTY's format (.ppk): convert it with puttygen FILE -O private-openssh -o NEW, or in PuTTYgen with Conversions, Export OpenSSH key"},
+	{
+		"PuTTY-User-Key-File",
+		"this is a key in PuTTY's format (.ppk): convert it with puttygen FILE -O private-openssh -o NEW, " +
+			"or in PuTTYgen with Conversions, Export OpenSSH key",
+	},
 	{"BEGIN SSH2 ENCRYPTED PRIVATE KEY", "this is a key in the format of ssh.com: convert it with ssh-keygen -i -f FILE"},
 	{"BEGIN ENCRYPTED PRIVATE KEY", "this is an encrypted key in the format PKCS #8: ssh-keygen -p -f FILE rewrites it in OpenSSH's format"},
 }

@@ -55,7 +55,8 @@ func splitKeys(text []byte) (keys []typedKey, err error) {
 		switch {
 		case word == "":
 		case strings.HasPrefix(word, pluginIdentity):
-			return nil, fmt.Errorf("line %d: this key needs a plugin of age, which Rolekey does not run: decrypt with age -d and give the result, or give a file without this line", n)
+			return nil, fmt.Errorf("line %d: this key needs a plugin of age, which Rolekey does not run: "+
+				"decrypt with age -d and give the result, or give a file without this line", n)
 		case strings.HasPrefix(word, "AGE-"):
 			keys = append(keys, typedKey{word, n, n})
 		case keyStart().MatchString(line) && strings.HasPrefix(word, "AGE1") || otherStart().MatchString(line):
@@ -112,7 +113,8 @@ func (k typedKey) parse() (age.Identity, error) {
 	case strings.Count(k.text, secretPrefix) > 1:
 		return nil, errSeveralInLine
 	case odd >= 0:
-		return nil, fmt.Errorf("the key has a typo in character %d: its last %d are letters and digits, but never B, I, O or 1", len(prefix)+odd+1, secretLength)
+		return nil, fmt.Errorf("the key has a typo in character %d: its last %d are letters and digits, but never B, I, O or 1",
+			len(prefix)+odd+1, secretLength)
 	case len(secret) != secretLength:
 		return nil, fmt.Errorf("the key has a typo: it has %d characters instead of %d", len(prefix+secret), len(prefix)+secretLength)
 	}

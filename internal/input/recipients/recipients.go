@@ -59,7 +59,8 @@ func (r Recipient) Usable(now time.Time) error {
 var (
 	errPrivate = errors.New("this is a private key: give the public one instead, and make a new pair if others may have seen this key")
 	errSeveral = errors.New("the text holds several keys: give one")
-	errNoKey   = errors.New("this is no public key: want an age key (age1...), an ssh-ed25519 or ssh-rsa public key, or an OpenPGP public key (gpg --export --armor NAME)")
+	errNoKey   = errors.New("this is no public key: want an age key (age1...), " +
+		"an ssh-ed25519 or ssh-rsa public key, or an OpenPGP public key (gpg --export --armor NAME)")
 )
 
 // Parse reads one public key that is stored; new input goes through [Accept]. The errors of both

@@ -26,7 +26,9 @@ func ListWarnings(path string) (warnings []string) {
 	for _, key := range doc.Keys {
 		name := toml.Key(key).String()
 		if other, ok := seen[strings.ToLower(name)]; ok {
-			warnings = append(warnings, fmt.Sprintf("%s:%d: %q and %q are the same key, and either may be used; delete one", path, doc.Line(key...), name, other))
+			warnings = append(warnings,
+				fmt.Sprintf("%s:%d: %q and %q are the same key, and either may be used; delete one",
+					path, doc.Line(key...), name, other))
 		}
 		seen[strings.ToLower(name)] = name
 	}

@@ -27,7 +27,8 @@ func CheckConflictMarkers(path, text string) error {
 	if at == nil {
 		return nil
 	}
-	return fmt.Errorf("%s:%d: this line marks a merge conflict: keep the lines that are right, and delete the others and all markers", path, findLine(text, at[0]))
+	return fmt.Errorf("%s:%d: this line marks a merge conflict: keep the lines that are right, "+
+		"and delete the others and all markers", path, findLine(text, at[0]))
 }
 
 // explainSyntax returns the parser's error with the path and, if known, the line and the key.
@@ -52,7 +53,8 @@ func explainSyntax(path, text string, err error) error {
 	case key == nil:
 		n, err = s.line, explainHeader(s, perr)
 	case isValid(s.text): // the table above is not named, because the key may be meant for another
-		n, err = s.line, fmt.Errorf("%.80q is set twice in one table: keep one, or add the table header that is missing above this line", strings.TrimSpace(key[1]))
+		n, err = s.line, fmt.Errorf("%.80q is set twice in one table: keep one, "+
+			"or add the table header that is missing above this line", strings.TrimSpace(key[1]))
 	default:
 		n, perr.Message = explainValue(s, n, perr.Message)
 		err = nameKey(perr.LastKey, perr.Message)

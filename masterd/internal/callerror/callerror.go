@@ -23,7 +23,8 @@ func ClassifyError(err error) health.Silence {
 		return health.OtherMachine
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return health.NothingListens
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH),
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded),
+		errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH),
 		errors.Is(err, syscall.EACCES): // a firewall rejects IPv6 as administratively prohibited
 		return health.PacketsLost
 	}

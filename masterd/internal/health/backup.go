@@ -121,7 +121,8 @@ func listBackupNotices(s *state.State, b readiness.Backup) (list finding.List) {
 		list = append(list, makeNotice("backup-outdated", nil, last+" is older than "+strings.Join(names, " and "), remedy))
 	}
 	if b.AuthorityChanges >= manyAuthorityChanges {
-		text := fmt.Sprintf("the voters or their keys have changed %d times since %s, and a restore follows fewer than %d such changes", b.AuthorityChanges, last, candmap.MaxChain)
+		text := fmt.Sprintf("the voters or their keys have changed %d times since %s, "+
+			"and a restore follows fewer than %d such changes", b.AuthorityChanges, last, candmap.MaxChain)
 		list = append(list, makeNotice("backup-far-behind", nil, text, remedy))
 	}
 	return list

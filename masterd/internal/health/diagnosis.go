@@ -28,7 +28,8 @@ const SlowText = "it is slow: noded runs, but does not finish its work in time"
 func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	restart := finding.RunOnNode(n.Name, "systemctl restart rolekey-noded").WithCondition("if the machine runs")
 	moved := finding.RunOnNode(n.Name, "noded status").WithCondition("if its address has changed, to get the command that sets the new one")
-	readd := finding.RunInCluster("gnt-node add --readd " + string(n.Name)).WithCondition("if it was installed again or restored (this revokes its present keys)")
+	readd := finding.RunInCluster("gnt-node add --readd " + string(n.Name)).
+		WithCondition("if it was installed again or restored (this revokes its present keys)")
 	switch s {
 	case NothingListens:
 		return []finding.Remedy{restart, readd}
@@ -37,7 +38,10 @@ func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 			"reach %s through firewalls and NAT; a node that the candidates can never reach is not supported", finding.DescribePorts(n.Ports))
 		return []finding.Remedy{finding.GiveAdvice(reconnect), moved, restart.WithCondition("if noded hangs")}
 	case Slow:
-		return []finding.Remedy{finding.RunOnNode(n.Name, "vmstat 1 5").WithCondition("it catches up by itself; to see whether it waits for its disk or its processors")}
+		return []finding.Remedy{
+			finding.RunOnNode(n.Name, "vmstat 1 5").
+				WithCondition("it catches up by itself; to see whether it waits for its disk or its processors"),
+		}
 	case OtherMachine:
 		return []finding.Remedy{readd, moved, finding.GiveAdvice("find out which machine answers at its address").WithCondition("if neither")}
 	}

@@ -72,7 +72,10 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case Behind:
 		return list{inCluster("", "gnt-cluster redist-conf")}
 	case Stale:
-		return list{onNode("to see its clock and its newest beacon", "noded status"), onNode("to find another cause", "journalctl --unit=rolekey-noded --lines=20")}
+		return list{
+			onNode("to see its clock and its newest beacon", "noded status"),
+			onNode("to find another cause", "journalctl --unit=rolekey-noded --lines=20"),
+		}
 	case WrongClock:
 		return list{clocks.AdviseStep(n.Name)}
 	case NoSSHKey:
@@ -93,7 +96,10 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case NotJoined:
 		return list{onNode("with the token that gnt-node add printed", "noded join -"), inCluster("if it will not join", "gnt-node remove "+name)}
 	case Offline:
-		return list{inCluster("when it is back, and if you trust it", "gnt-node modify --offline=no "+name), inCluster("if it is gone", "gnt-node remove "+name)}
+		return list{
+			inCluster("when it is back, and if you trust it", "gnt-node modify --offline=no "+name),
+			inCluster("if it is gone", "gnt-node remove "+name),
+		}
 	}
 	return nil
 }

@@ -69,7 +69,8 @@ func checkRemoteAdmission(s *state.State, body wire.Admit) error {
 	if m := body.MasterCapable; m != nil {
 		if old != nil && *m != capable && !s.Params.MasterCapabilityRAPIModifiable {
 			return cluster.Errorf(cluster.CodeForbidden, "the master_capable flag cannot be changed over RAPI in this cluster").
-				WithHint("on the master, as root: gnt-node add --readd --master-capable=%t %s, or gnt-cluster modify --master-capability-rapi-modifiable=yes", *m, body.Name)
+				WithHint("on the master, as root: gnt-node add --readd --master-capable=%t %s, "+
+					"or gnt-cluster modify --master-capability-rapi-modifiable=yes", *m, body.Name)
 		}
 		capable = *m
 	}
@@ -79,7 +80,9 @@ func checkRemoteAdmission(s *state.State, body wire.Admit) error {
 			readd = "--readd "
 		}
 		return cluster.Errorf(cluster.CodeForbidden, "the node would become a master candidate, and RAPI may not promote nodes in this cluster").
-			WithHint(`ask for it with "master_capable": false; or on the master, as root: gnt-node add %s%s, or gnt-cluster modify --rapi-may-promote=yes`, readd, body.Name)
+			WithHint(
+				`ask for it with "master_capable": false; or on the master, as root: gnt-node add %s%s, or gnt-cluster modify --rapi-may-promote=yes`,
+				readd, body.Name)
 	}
 	return nil
 }

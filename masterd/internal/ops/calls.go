@@ -59,7 +59,10 @@ var QueueDrain = declareCall(Call[wire.Queue]{
 // JobCancel asks for the end of the job with a number. The audit log gets its line when the job
 // has ended.
 var JobCancel = declareCall(Call[int64]{
-	Info:        Info{ID: "JOB_CANCEL", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, ForGanetiSync: true, Kind: state.KindJobUpdate, Act: audit.JobCanceled},
+	Info: Info{
+		ID: "JOB_CANCEL", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true,
+		ForGanetiSync: true, Kind: state.KindJobUpdate, Act: audit.JobCanceled,
+	},
 	CheckSync:   checkSyncCancellation,
 	CheckRemote: func(s *state.State, id int64) error { return checkUnprotected(s, "cancel", id) },
 })

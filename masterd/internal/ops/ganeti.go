@@ -27,7 +27,9 @@ var (
 )
 
 // ErrNotForSync is the answer to a request that sync does not need.
-var ErrNotForSync = cluster.Errorf(cluster.CodeForbidden, "rolekey ganeti sync may only read, promote and demote nodes, move the master role, cancel its own jobs, and store roles and reports")
+var ErrNotForSync = cluster.Errorf(cluster.CodeForbidden,
+	"rolekey ganeti sync may only read, promote and demote nodes, "+
+		"move the master role, cancel its own jobs, and store roles and reports")
 
 // CheckSyncRequest refuses all but a promotion or a demotion.
 func (r NodeModifyRequest) CheckSyncRequest() error {

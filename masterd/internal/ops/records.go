@@ -90,7 +90,10 @@ var (
 		describe: func(e *audit.Event, _ Commit, b state.PersonIssue) {
 			cert := b.Certificate
 			e.Target = cert.Person
-			e.After = audit.Values{"grant": cert.Grant, "authority": cert.Authority, "serial": cert.Serial.String(), "not_after": cert.Until.Format(time.RFC3339)}
+			e.After = audit.Values{
+				"grant": cert.Grant, "authority": cert.Authority,
+				"serial": cert.Serial.String(), "not_after": cert.Until.Format(time.RFC3339),
+			}
 		},
 	}
 

@@ -79,7 +79,8 @@ func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (w
 		err = checkTeamCommand(s, dropAssumedNodes(s, p.MakeCommand(s), assumed), p, now)
 	}
 	if assumed != s {
-		out.Warnings = append(out.Warnings, "The plan assumes that the new nodes have joined, with master_capable=no and without tags. It does not list the access that would remain")
+		out.Warnings = append(out.Warnings, "The plan assumes that the new nodes have joined, "+
+			"with master_capable=no and without tags. It does not list the access that would remain")
 		return out, TeamRequest{}, err
 	}
 	return out, buildTeamRequest(s, body, p, force), err
@@ -101,7 +102,9 @@ func checkTeamCommand(s *state.State, change state.AdminsChange, p roles.TeamPla
 	c, err := state.Propose(s, state.KindAdmins, change, state.Meta{Time: now})
 	encoded, _ := state.EncodeCommand(c) // Propose has tried that
 	if len(encoded) > state.MaxCommand-teamReserve || cluster.CodeOf(err) == cluster.CodeTooLarge && sizeOfRecipients(p) > teamReserve {
-		return cluster.Errorf(cluster.CodeTooLarge, "the change does not fit into one entry of the log; the recipient keys of the people who change have %d bytes", sizeOfRecipients(p)).
+		return cluster.Errorf(cluster.CodeTooLarge,
+			"the change does not fit into one entry of the log; the recipient keys of the people who change have %d bytes",
+			sizeOfRecipients(p)).
 			WithHint("apply the file without some of these changes first, or use age keys, which have 62 bytes")
 	}
 	return err

@@ -102,13 +102,16 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 		add(CodeFailed, finding.Error, DescribeDeath(s.Report, unit), finding.RunOnNode(s.Node.Name, FormatStart(s.Report, unit)))
 	}
 	if authority, at := FindLeftBehind(g, s.Node, s.Item); authority != "" && s.isBehindSince(g, at) {
-		add(CodeCutOff, finding.Error, fmt.Sprintf("unit %s is cut off: the rotation of authority %s has gone on without it", unit, authority), s.AdviseLoading()...)
+		add(CodeCutOff, finding.Error,
+			fmt.Sprintf("unit %s is cut off: the rotation of authority %s has gone on without it", unit, authority),
+			s.AdviseLoading()...)
 	}
 	switch files, presented := s.findFiles(), s.JudgePresented(); {
 	case presented == PresentsEarlier:
 		add(CodeEarlier, finding.Error, "the service at "+s.Item.Check+" presents an earlier certificate", s.AdviseLoading()...)
 	case presented == PresentsUnknown && files.Presented+files.Unchecked != "":
-		add(CodeUnchecked, finding.OK, "cannot check "+s.Item.Check+": "+cmp.Or(safetext.Shorten(safetext.Line(files.Unchecked), 200), "it presents no certificate of this grant"))
+		add(CodeUnchecked, finding.OK, "cannot check "+s.Item.Check+": "+
+			cmp.Or(safetext.Shorten(safetext.Line(files.Unchecked), 200), "it presents no certificate of this grant"))
 	}
 	if s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsEarlier {
 		add(CodeEarlierRoots, finding.Error, "the service at "+s.Item.Check+" checks its clients against an earlier ca.pem", s.AdviseLoading()...)

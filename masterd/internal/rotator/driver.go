@@ -73,7 +73,10 @@ func (d *Driver) observe() rotation.Input {
 
 func (d *Driver) makeInput(s *state.State) rotation.Input {
 	now := d.c.Now()
-	return rotation.Input{State: s, Answers: maps.Clone(d.answers), Refuted: d.listRefuted(), Notes: rotation.FollowNotes(d.notes, s, now), Newest: d.newest, Now: now}
+	return rotation.Input{
+		State: s, Answers: maps.Clone(d.answers), Refuted: d.listRefuted(),
+		Notes: rotation.FollowNotes(d.notes, s, now), Newest: d.newest, Now: now,
+	}
 }
 
 // makePlan plans, and counts the time of the nodes that have lost the role.

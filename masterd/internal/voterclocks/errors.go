@@ -10,7 +10,8 @@ import (
 // Hints of errors that the voters' clocks cause.
 const (
 	SetHint    = "set the clocks (timedatectl, chronyc makestep), and start any voter that is down"
-	RevokeHint = SetHint + "; until then, noded deny NAME on each node locks a person out, and gnt-cluster evict NODE on each other voter makes them reject a candidate"
+	RevokeHint = SetHint + "; until then, noded deny NAME on each node locks a person out, " +
+		"and gnt-cluster evict NODE on each other voter makes them reject a candidate"
 )
 
 // IsRefusal reports whether a voter has refused to sign because of the time. Every release answers

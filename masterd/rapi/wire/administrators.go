@@ -85,5 +85,6 @@ type AdministratorAccess struct {
 
 // Empty reports whether the request changes nothing.
 func (m *AdministratorAccess) Empty() bool {
-	return m.SSH == nil && len(m.AddSSH)+len(m.RemoveSSH) == 0 && m.From == nil && m.Until == nil && !m.NoEnd && m.Recipient == nil && m.Certificate == nil && m.On == nil
+	return m.SSH == nil && len(m.AddSSH)+len(m.RemoveSSH) == 0 && m.From == nil &&
+		m.Until == nil && !m.NoEnd && m.Recipient == nil && m.Certificate == nil && m.On == nil
 }

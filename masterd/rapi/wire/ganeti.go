@@ -100,4 +100,7 @@ const (
 )
 
 // GanetiCodes lists the codes of findings, the worst first.
-var GanetiCodes = []GanetiCode{GanetiKeyAuthorized, GanetiDemotionIgnored, GanetiRoleDiffers, GanetiNodeRemoved, GanetiCertsStale, GanetiSetupDeficient, GanetiUnchecked}
+var GanetiCodes = []GanetiCode{
+	GanetiKeyAuthorized, GanetiDemotionIgnored, GanetiRoleDiffers,
+	GanetiNodeRemoved, GanetiCertsStale, GanetiSetupDeficient, GanetiUnchecked,
+}

@@ -65,7 +65,8 @@ func (m *Machine) adviseOnLinkedBlock(path string) remedies {
 	if slices.ContainsFunc(listBlocks(text), func(id cluster.UUID) bool { return id != m.Cluster }) {
 		script = fmt.Sprintf(`/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{%s}`, m.Cluster, script)
 	}
-	return runHere("sed -i --follow-symlinks '"+script+"' "+safetext.QuoteWord(path), "systemctl reload rolekey-noded").addCondition("to delete the cluster's lines there")
+	return runHere("sed -i --follow-symlinks '"+script+"' "+safetext.QuoteWord(path),
+		"systemctl reload rolekey-noded").addCondition("to delete the cluster's lines there")
 }
 
 // listUnsafeFolders returns, quoted, the folders above a key file that sshd refuses.

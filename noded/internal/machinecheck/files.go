@@ -61,7 +61,9 @@ func checkKeyFiles(m *Machine, set *sshd.Settings, r *result) {
 		return
 	}
 	for _, path := range m.SSH.ListLinkedBlocks(set) {
-		r.addFinding(rpc.CheckError, path+" has keys of the cluster that noded cannot revoke, because sshd reads the file through a link", m.adviseOnLinkedBlock(path))
+		r.addFinding(rpc.CheckError,
+			path+" has keys of the cluster that noded cannot revoke, because sshd reads the file through a link",
+			m.adviseOnLinkedBlock(path))
 	}
 }
 

@@ -58,7 +58,8 @@ func (m *Machine) adviseOnPort(c conflict, moves []move) remedies {
 	case !m.isMember():
 		return m.movePorts(slices.DeleteFunc(slices.Clone(moves), func(to move) bool { return to.key == metricsKey }))
 	case c.ganeti || c.holder.pid <= 1:
-		return giveAdvice("free the port, or give this node others: gnt-node remove on the master (not if this machine is a copy of a node that runs), noded leave --yes and the remedy of noded check here, then add it again")
+		return giveAdvice("free the port, or give this node others: gnt-node remove on the master (not if this machine " +
+			"is a copy of a node that runs), noded leave --yes and the remedy of noded check here, then add it again")
 	}
 	return runHere(fmt.Sprint("ps -f -p ", c.holder.pid)).addCondition("a node keeps its ports, so give this program another one if it can be stopped")
 }
@@ -90,7 +91,9 @@ func (m *Machine) movePorts(moves []move) remedies {
 	if text, _ := os.ReadFile(file); otherTableForm().Match(text) {
 		return giveAdvice(fmt.Sprintf("set %s in the table ports of %s", strings.Join(settings, " and "), file)).addStep(restartNoded)
 	}
-	return runHere(fmt.Sprintf(`f=%s; grep -qs '^\[ports]' "$f" || printf '\n[ports]\n' >>"$f"; sed -i --follow-symlinks %s "$f" && %s`, safetext.QuoteWord(file), strings.Join(edits, " "), restartNoded))
+	return runHere(
+		fmt.Sprintf(`f=%s; grep -qs '^\[ports]' "$f" || printf '\n[ports]\n' >>"$f"; sed -i --follow-symlinks %s "$f" && %s`,
+			safetext.QuoteWord(file), strings.Join(edits, " "), restartNoded))
 }
 
 // adviseOnAddress returns the remedy for an address that the machine does not have.

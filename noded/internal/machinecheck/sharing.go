@@ -41,7 +41,9 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 			if id == m.Cluster {
 				checkAccounts(ctx, m, set, path, r)
 			} else {
-				r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s has keys of cluster %s, of which this machine is no node: they are left over, or the file is shared with another node", path, id), removeBlock(path, id))
+				r.addFinding(rpc.CheckWarning,
+					fmt.Sprintf("%s has keys of cluster %s, of which this machine is no node: they are left over, "+
+						"or the file is shared with another node", path, id), removeBlock(path, id))
 			}
 		}
 	}
@@ -59,11 +61,14 @@ func checkAccounts(ctx context.Context, m *Machine, set *sshd.Settings, path str
 	if name == "" {
 		return
 	}
-	text := fmt.Sprintf("the cluster's keys in %s also open other accounts than %s, such as %s, whose sessions no removal ends: AuthorizedKeysFile names the file for them", path, set.Account.Name, name)
+	text := fmt.Sprintf("the cluster's keys in %s also open other accounts than %s, such as %s, "+
+		"whose sessions no removal ends: AuthorizedKeysFile names the file for them", path, set.Account.Name, name)
 	if setting != "" {
 		text += " (" + setting + ")"
 	}
-	r.addFinding(rpc.CheckWarning, text, giveAdvice(fmt.Sprintf("name the file only in a block \"Match User %s\" at the end of sshd_config", set.Account.Name)).addStep(m.restartSSHD()))
+	r.addFinding(rpc.CheckWarning, text,
+		giveAdvice(fmt.Sprintf("name the file only in a block \"Match User %s\" at the end of sshd_config",
+			set.Account.Name)).addStep(m.restartSSHD()))
 }
 
 // checkPresenceFiles reports the first key file that other nodes of the cluster have marked as theirs.
@@ -161,7 +166,8 @@ func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) remedies {
 		read += " " + safetext.QuoteWord(path)
 	}
 	return runHere(
-		"{ "+read+" || true; } >"+safetext.QuoteWord(own), "chmod "+mode+" "+safetext.QuoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
+		"{ "+read+" || true; } >"+safetext.QuoteWord(own), "chmod "+mode+" "+safetext.QuoteWord(own),
+		m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
 	).addCondition("to have sshd read only a copy")
 }
 
@@ -179,6 +185,9 @@ func listBlocks(text []byte) (list []cluster.UUID) {
 
 // removeBlock keeps the lines of people, because one of them may be root's last key.
 func removeBlock(path string, id cluster.UUID) remedies {
-	return runHere(fmt.Sprintf(`sed -i --follow-symlinks '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`, id, safetext.QuoteWord(path))).
+	return runHere(
+		fmt.Sprintf(
+			`sed -i --follow-symlinks '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`,
+			id, safetext.QuoteWord(path))).
 		addCondition("to remove all but the keys of people; if the lines come back, the file is shared")
 }

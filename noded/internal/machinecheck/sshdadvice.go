@@ -79,7 +79,9 @@ func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusa
 
 // adviseOnKeyType names a kind of key that sshd accepts.
 func (m *Machine) adviseOnKeyType(ctx context.Context) remedies {
-	for _, spec := range []cluster.SSHKeySpec{{Type: "ed25519"}, {Type: "ecdsa", Bits: 256}, {Type: "ecdsa", Bits: 384}, {Type: "ecdsa", Bits: 521}, {Type: "rsa"}} {
+	for _, spec := range []cluster.SSHKeySpec{
+		{Type: "ed25519"}, {Type: "ecdsa", Bits: 256}, {Type: "ecdsa", Bits: 384}, {Type: "ecdsa", Bits: 521}, {Type: "rsa"},
+	} {
 		if refusals, err := m.judgeKeys(ctx, []cluster.SSHKey{DescribeKey(spec)}); err != nil || len(refusals) > 0 {
 			continue
 		}

@@ -19,7 +19,8 @@ var ExitCodes = []ExitCode{
 	{0, "The command succeeded. If it made a change, the change is in force on all nodes."},
 	{1, "The command failed, or the command line is wrong. The commands status, verify and check also exit with 1 when they find an error."},
 	{3, "The change is committed, but it is not yet in force on all nodes, or revoked access may still work. Standard error lists the nodes and what to do. " +
-		"The status command also exits with 3 when it has a warning or lacks information. The command noded join exits with 3 when the master cannot reach the new node, " +
+		"The status command also exits with 3 when it has a warning or lacks information. " +
+		"The command noded join exits with 3 when the master cannot reach the new node, " +
 		"and noded deny does so when the person is not completely locked out."},
 	{4, "The cluster has no quorum: a majority of the voters cannot be reached. Nothing can be changed, and any output may be out of date."},
 	{5, "This machine does not belong to a cluster."},

@@ -35,7 +35,8 @@ func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 		fmt.Fprintf(&b, "%s has no other unrestricted SSH key here.\n", safetext.Line(cmp.Or(r.Account, "Root")))
 	}
 	if b.Len() > 0 {
-		b.WriteString("To keep them, first add to " + nameAccount(r) + "'s authorized_keys what the master prints for: gnt-cluster admin export --authorized-keys\n")
+		b.WriteString("To keep them, first add to " + nameAccount(r) +
+			"'s authorized_keys what the master prints for: gnt-cluster admin export --authorized-keys\n")
 	}
 	return b.String()
 }

@@ -73,7 +73,8 @@ func explainLogin(to login, said string) *cluster.Error {
 	}
 	said = cmp.Or(said, "it gives no reason")
 	if to.account != root {
-		return cluster.Errorf(cluster.CodeConflict, "The login to %s@%s worked, but sudo -n rolekey %s did not run: %s", to.account, to.host, RelayCommand, said).
+		return cluster.Errorf(cluster.CodeConflict,
+			"The login to %s@%s worked, but sudo -n rolekey %s did not run: %s", to.account, to.host, RelayCommand, said).
 			WithHint("--via cannot give sudo a password or a terminal: %s needs NOPASSWD in sudoers, no requiretty, and rolekey in sudo's PATH. "+
 				"Or log in to the master, and run the command there with sudo", to.account)
 	}

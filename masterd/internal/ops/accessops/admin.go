@@ -189,7 +189,8 @@ func issueCertificate(s *state.State, c *wire.AdministratorSet, p *roles.AdminPl
 	if err != nil {
 		return nil, err
 	}
-	p.Results = append(p.Results, [2]string{"permission", string(c.Permission)}, [2]string{"certificate", encodePEM(der)}, [2]string{"ca", encodePEM(s.CA.Cert)})
+	p.Results = append(p.Results, [2]string{"permission", string(c.Permission)},
+		[2]string{"certificate", encodePEM(der)}, [2]string{"ca", encodePEM(s.CA.Cert)})
 	return &change, nil
 }
 

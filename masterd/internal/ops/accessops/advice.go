@@ -68,7 +68,8 @@ func warnOfKeySources(r *engine.Run) {
 		nodes = append(nodes, string(name))
 	}
 	if slices.Sort(nodes); len(nodes) > 0 {
-		r.ReportWarning("other-key-sources", finding.About(finding.KindNode, nodes...), "sshd also accepts keys that Rolekey cannot see, so revoke the person there, too",
+		r.ReportWarning("other-key-sources", finding.About(finding.KindNode, nodes...),
+			"sshd also accepts keys that Rolekey cannot see, so revoke the person there, too",
 			finding.RunInCluster("gnt-cluster admin found").WithCondition("to see the settings"))
 	}
 }
@@ -83,7 +84,8 @@ func warnOfPersonGrants(r *engine.Run, op *adminRequest) {
 	}
 	if op.Remove && len(names) > 0 {
 		r.ReportWarning("grants-name-person", []finding.Subject{{Kind: finding.KindPerson, Name: op.Name, Detail: engine.JoinNodes(names)}},
-			"grants still name admin:"+op.Name+", so whoever is added under that name can fetch them", finding.RunInCluster("gnt-cluster grants edit").WithCondition("to change that"))
+			"grants still name admin:"+op.Name+", so whoever is added under that name can fetch them",
+			finding.RunInCluster("gnt-cluster grants edit").WithCondition("to change that"))
 	}
 }
 

@@ -64,7 +64,8 @@ func closeAccess(ctx context.Context, r *engine.Run, op *adminRequest, lost []st
 	for _, c := range options {
 		results = append(results, [2]string{opcode.ResultOption, c.option})
 		if len(keys.all) == 0 {
-			r.ReportWarning("option-without-effect", finding.About(finding.KindPerson, op.Name), "--"+c.option+" does nothing, because the cluster knows no revoked SSH key")
+			r.ReportWarning("option-without-effect", finding.About(finding.KindPerson, op.Name),
+				"--"+c.option+" does nothing, because the cluster knows no revoked SSH key")
 			continue
 		}
 		results = append(results, closeOnNodes(ctx, r, c, op.Name, keys)...)
@@ -100,7 +101,10 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 	if len(missed) > 0 {
 		r.Report(finding.Finding{
 			Code: "option-incomplete", Subjects: open, Text: "--" + c.option + " is not complete",
-			Remedies: []finding.Remedy{finding.GiveAdvice("repeat the command, because the cluster does not repeat --" + c.option + " automatically").WithCondition("when these nodes are reachable and healthy")},
+			Remedies: []finding.Remedy{
+				finding.GiveAdvice("repeat the command, because the cluster does not repeat --" + c.option + " automatically").
+					WithCondition("when these nodes are reachable and healthy"),
+			},
 		})
 	}
 	auditClosing(r, c, person, total, missed)

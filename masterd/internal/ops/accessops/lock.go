@@ -40,7 +40,9 @@ func changeLock(ctx context.Context, r *engine.Run, op ops.LockRequest) (json.Ra
 	if op.On != nil && *op.On {
 		rotateops.NoteExposedKeys(r, left)
 		if n := len(s.Candidates()); n < fewCandidates {
-			r.ReportWarning("few-candidates", nil, fmt.Sprintf("The cluster has %d master candidate(s): after a reboot it may have no master until somebody unlocks one", n))
+			r.ReportWarning("few-candidates", nil,
+				fmt.Sprintf("The cluster has %d master candidate(s): "+
+					"after a reboot it may have no master until somebody unlocks one", n))
 		}
 	}
 	return r.CommitCluster(ctx, state.KindLock, left, func(u *state.JobUpdate) any {
@@ -84,7 +86,10 @@ func explainMissedLock(err error) string {
 // awaitUnlocked waits until the candidates store their data keys readable again.
 func awaitUnlocked(ctx context.Context, r *engine.Run) error {
 	for id, err := range awaitAllLocks(ctx, r) {
-		r.Report(finding.Finding{Code: "still-locked", Subjects: finding.AboutNode(r.NameNode(id), err.Error()), Text: "still locks its data", Remedies: adviseUnlock(r.NameNode(id), err)})
+		r.Report(finding.Finding{
+			Code: "still-locked", Subjects: finding.AboutNode(r.NameNode(id), err.Error()),
+			Text: "still locks its data", Remedies: adviseUnlock(r.NameNode(id), err),
+		})
 	}
 	r.Log(" - INFO: The disks of master candidates are readable: whoever steals one has the keys of the cluster")
 	return ctx.Err()

@@ -22,7 +22,8 @@ func WarnOfMapFormat(r *engine.Run, command func() (kind string, body any)) {
 	if kind, body := command(); kind == state.KindNodeChange || !r.SimulateCommand(kind, body).HeadMap().NeedsFormat4() {
 		return
 	}
-	r.ReportWarning("map-format", finding.About(finding.KindNode, offline...), "this change needs map format 4, and the release of an offline node is not known",
+	r.ReportWarning("map-format", finding.About(finding.KindNode, offline...),
+		"this change needs map format 4, and the release of an offline node is not known",
 		finding.GiveAdvice("upgrade rolekey there, or they may miss this and all later removals").WithCondition("before they return"))
 }
 

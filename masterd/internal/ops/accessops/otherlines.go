@@ -56,7 +56,8 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 			silent = append(silent, string(a.Node.Name))
 		}
 		if a.Reply.NoLogin != "" && slices.ContainsFunc(people, func(p keyedPerson) bool { return r.State().IsInScope(p.Admin, a.Node) }) {
-			r.ReportWarning("no-root-login", finding.AboutNode(a.Node.Name, a.Reply.NoLogin), "root cannot log in with any key, and Rolekey gives access to no other account",
+			r.ReportWarning("no-root-login", finding.AboutNode(a.Node.Name, a.Reply.NoLogin),
+				"root cannot log in with any key, and Rolekey gives access to no other account",
 				finding.RunOnNode(a.Node.Name, "noded check").WithCondition("for the remedy"))
 		}
 		for _, p := range people {

@@ -60,12 +60,14 @@ func warnOfOldCopies(r *engine.Run, owners string, again bool) {
 		key, about = "the recipient key", finding.About(finding.KindPerson, owners)
 	}
 	const condition = "if somebody may have them"
-	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --all").WithCondition(condition), finding.RunInCluster("gnt-cluster recovery-key new").WithCondition(condition)}
+	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --all").
+		WithCondition(condition), finding.RunInCluster("gnt-cluster recovery-key new").WithCondition(condition)}
 	if names := listSecrets(r.State()); names != "" {
 		remedies = append(remedies, replaceSecrets.WithCondition("then, for each of "+names))
 	}
 	if again {
-		remedies = append(remedies, finding.GiveAdvice("repeat that, because until then the key also opens what they store").WithCondition("when all candidates have new data keys"))
+		remedies = append(remedies, finding.GiveAdvice("repeat that, because until then the key also opens what they store").
+			WithCondition("when all candidates have new data keys"))
 	}
 	r.ReportWarning("old-copies", about, "with "+key+", earlier backups, recovery files and copies of disks can still be decrypted", remedies...)
 }

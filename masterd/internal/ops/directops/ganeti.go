@@ -47,7 +47,8 @@ func limitFindings(list []state.GanetiFinding) []state.GanetiFinding {
 	}
 	const kept = state.MaxGanetiFindings - 1
 	return append(list[:kept], state.GanetiFinding{
-		Code: string(wire.GanetiUnchecked), Warning: list[kept].Warning, Text: fmt.Sprintf("%d more findings are not stored", len(list)-kept), Remedy: showAllFindings,
+		Code: string(wire.GanetiUnchecked), Warning: list[kept].Warning,
+		Text: fmt.Sprintf("%d more findings are not stored", len(list)-kept), Remedy: showAllFindings,
 	})
 }
 

@@ -57,7 +57,9 @@ func planForNodes(ask AskNode, before, after *state.State, explain bool) wire.Gr
 func describeUnheardLosses(before, after *state.State) (losses []string) {
 	for _, n := range before.ListLosingFiles(after) {
 		if n.HeldGrants.IsZero() {
-			losses = append(losses, fmt.Sprintf("%s has not been heard since the recovery: when it is back, it overwrites newer secrets and files, and deletes those of other grants", n.Name))
+			losses = append(losses,
+				fmt.Sprintf("%s has not been heard since the recovery: when it is back, "+
+					"it overwrites newer secrets and files, and deletes those of other grants", n.Name))
 		}
 	}
 	return losses
@@ -80,7 +82,10 @@ func planHeld(ask AskNode, n *state.Node, gets *grants.List) heldPlan {
 	for _, item := range gets.Items {
 		p.Changed = append(p.Changed, item.Name)
 	}
-	p.losses = []string{fmt.Sprintf("%s does not say what it has: when it is back, it overwrites newer secrets and files, and deletes those of other grants", n.Name)}
+	p.losses = []string{
+		fmt.Sprintf("%s does not say what it has: when it is back, "+
+			"it overwrites newer secrets and files, and deletes those of other grants", n.Name),
+	}
 	return p
 }
 
@@ -126,6 +131,8 @@ func (p *heldPlan) planChange(has *rpc.GrantReport, item *grants.Item) {
 	}
 	p.Changed = append(p.Changed, item.Name)
 	if item.Authority() == "" || !has.Value.IsZero() {
-		p.losses = append(p.losses, fmt.Sprintf("%s overwrites the secret or file of grant %s, which may be newer than the cluster's, and the only copy", p.Node, item.Name))
+		p.losses = append(p.losses,
+			fmt.Sprintf("%s overwrites the secret or file of grant %s, "+
+				"which may be newer than the cluster's, and the only copy", p.Node, item.Name))
 	}
 }

@@ -85,7 +85,9 @@ func (k ProofKey) PlanLock(s *state.State, req wire.LockSet, dryRun bool, now ti
 		}
 		return ops.LockRequest{Shared: &key.Text}, nil
 	case *req.On && !s.Lock.On && (req.Proof != "" || !dryRun) && !k.checkCode(req.Proof, s.Recipients(), now):
-		return ops.LockRequest{}, cluster.Errorf(cluster.CodeConflict, "the code proves no recipient key: it is wrong, older than %d minutes, from another master, or a recipient key was changed since", proofLife).
+		return ops.LockRequest{}, cluster.Errorf(cluster.CodeConflict,
+			"the code proves no recipient key: it is wrong, older than %d minutes, "+
+				"from another master, or a recipient key was changed since", proofLife).
 			WithHint("run the command again without --proof, for another message")
 	}
 	return ops.LockRequest{On: req.On}, nil

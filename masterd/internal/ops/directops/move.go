@@ -35,7 +35,9 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 		var services []string
 		for _, name := range names {
 			g := s.Grants.Config.Grant(name)
-			services = append(services, fmt.Sprintf("%s (%s)", name, strings.TrimSpace(g.Unit()+" on "+cmp.Or(joinFirstNodes(holders[name]), "people's workstations"))))
+			services = append(services,
+				fmt.Sprintf("%s (%s)", name,
+					strings.TrimSpace(g.Unit()+" on "+cmp.Or(joinFirstNodes(holders[name]), "people's workstations"))))
 		}
 		if len(names) > 0 {
 			e.Warnings = append(e.Warnings, text+": "+strings.Join(services, "; "))
@@ -46,10 +48,13 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 	warn("the services of these grants are cut off until they and their clients have loaded the new files", m.Interrupted)
 	warn("some of these grants stop accepting each other's certificates, so their services are cut off if they connect to each other", m.Separated)
 	if len(m.Interrupted) > 0 {
-		e.Warnings = append(e.Warnings, fmt.Sprintf("to avoid that, apply three edits to all grants that connect to each other, and wait after each until gnt-cluster grants status shows nothing due: "+
-			"1. add also_trust = %[2]q; 2. change the authority to %[2]q, and also_trust to %[1]q; 3. remove also_trust", m.From, m.To))
+		e.Warnings = append(e.Warnings,
+			fmt.Sprintf("to avoid that, apply three edits to all grants that connect to each other, "+
+				"and wait after each until gnt-cluster grants status shows nothing due: "+
+				"1. add also_trust = %[2]q; 2. change the authority to %[2]q, and also_trust to %[1]q; 3. remove also_trust", m.From, m.To))
 	}
-	warn("these grants have not confirmed the previous change, so their services may be cut off until they have loaded their files", e.listUnloaded(ctx, ask, s, m.Prepared))
+	warn("these grants have not confirmed the previous change, "+
+		"so their services may be cut off until they have loaded their files", e.listUnloaded(ctx, ask, s, m.Prepared))
 }
 
 // listUnloaded returns those of the grants of which a node does not say that its service has the present files.

@@ -72,8 +72,10 @@ func WarnOfRevokedPeople(before, after *state.State) (warnings []string) {
 		}
 	}
 	for _, whose := range slices.Sorted(maps.Keys(ends)) {
-		warnings = append(warnings, fmt.Sprintf("this revokes the certificates of %s. Programs that read no revocation list, such as Kubernetes, accept them until the last one expires at %s",
-			whose, ends[whose].Format(time.RFC3339)))
+		warnings = append(warnings,
+			fmt.Sprintf("this revokes the certificates of %s. Programs that read no revocation list, "+
+				"such as Kubernetes, accept them until the last one expires at %s",
+				whose, ends[whose].Format(time.RFC3339)))
 	}
 	return warnings
 }

@@ -26,11 +26,13 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 	}
 	switch len(found) {
 	case 0:
-		return state.ReturnedConfirm{}, cluster.Errorf(cluster.CodeNotFound, "nothing of %.80q awaits confirmation", ref).WithHint("gnt-cluster suspended lists what does")
+		return state.ReturnedConfirm{}, cluster.Errorf(cluster.CodeNotFound, "nothing of %.80q awaits confirmation", ref).
+			WithHint("gnt-cluster suspended lists what does")
 	case 1:
 		return found[0], nil
 	}
-	return state.ReturnedConfirm{}, cluster.Errorf(cluster.CodeConflict, "several holders have the name %.80q", ref).WithHint("give one of %s", strings.Join(words, ", "))
+	return state.ReturnedConfirm{}, cluster.Errorf(cluster.CodeConflict, "several holders have the name %.80q", ref).
+		WithHint("give one of %s", strings.Join(words, ", "))
 }
 
 // PlanDismissal plans to take entries off a list, and returns them. An ID is that of an entry, or of
@@ -84,7 +86,8 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 		return nil, cluster.Errorf(cluster.CodeNotFound, "the list of remaining access has no entry %.64q", id).WithHint("gnt-cluster remaining shows the IDs")
 	case list[i].ID != id:
 	case !list[i].Severity.IsDismissible():
-		return nil, cluster.Errorf(cluster.CodeConflict, "entry %s is on node %s, which is a member and not offline, so it cannot be dismissed", id, list[i].Node).
+		return nil, cluster.Errorf(cluster.CodeConflict,
+			"entry %s is on node %s, which is a member and not offline, so it cannot be dismissed", id, list[i].Node).
 			WithHint("%s", list[i].Remedy)
 	case list[i].Reason == remaining.Unidentified || list[i].Reason == remaining.LeftRunning || list[i].Reason == remaining.OtherAccount:
 		return append([]string{id}, list[i].Causes...), nil

@@ -30,8 +30,10 @@ func addScopedPeople(plan *wire.GrantsPlan, before, after *state.State) {
 func DescribeWithheldScopes(s *state.State, nodes []*state.Node) (lines []string) {
 	for _, n := range nodes {
 		if selectors := s.ListWithheldSelectors(n); len(selectors) > 0 {
-			lines = append(lines, fmt.Sprintf("%s was changed over the remote API, so scopes with %s give no access there. To give it, run gnt-cluster grants confirm %s",
-				n.Name, strings.Join(selectors, ", "), n.Name))
+			lines = append(lines,
+				fmt.Sprintf("%s was changed over the remote API, so scopes with %s give no access there. "+
+					"To give it, run gnt-cluster grants confirm %s",
+					n.Name, strings.Join(selectors, ", "), n.Name))
 		}
 	}
 	return lines

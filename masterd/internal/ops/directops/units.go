@@ -39,7 +39,8 @@ func PlanRestart(ctx context.Context, askUnits AskUnits, s *state.State, unit st
 func surveyUnit(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (restarts.Situation, error) {
 	found := restarts.Situation{State: s, Unit: unit, Seen: map[cluster.NodeID]restarts.Status{}, Now: now}
 	if !s.RestartsUnit(unit) {
-		return found, cluster.Errorf(cluster.CodeNotFound, "no grant restarts unit %.80q", unit).WithHint("gnt-cluster grants status lists the restarts that wait")
+		return found, cluster.Errorf(cluster.CodeNotFound, "no grant restarts unit %.80q", unit).
+			WithHint("gnt-cluster grants status lists the restarts that wait")
 	}
 	if askUnits == nil {
 		return found, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their units")
@@ -97,8 +98,10 @@ func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unkno
 		}
 	}
 	for _, unit := range slices.Sorted(maps.Keys(unable)) {
-		warnings = append(warnings, fmt.Sprintf("unit %s cannot reload on %s, because it has no ExecReload. Add one with systemctl edit, or write restart instead of reload in the grant",
-			unit, joinFirstNodes(unable[unit])))
+		warnings = append(warnings,
+			fmt.Sprintf("unit %s cannot reload on %s, because it has no ExecReload. "+
+				"Add one with systemctl edit, or write restart instead of reload in the grant",
+				unit, joinFirstNodes(unable[unit])))
 	}
 	if unknown && len(silent) > 0 {
 		warnings = append(warnings, "these nodes do not say whether their units can reload: "+joinFirstNodes(silent))

@@ -45,8 +45,10 @@ func findVariables(s *state.State) (out []string) {
 			continue
 		}
 		if found := g.FindVariable(v.Content.Reveal()[grants.SaltSize:]); found != "" {
-			out = append(out, fmt.Sprintf("grant %s: the file %s contains %s, and each node replaces %s by its own. To keep it, add templates = false to the grant",
-				g.Name, g.File, found, found[1:]))
+			out = append(out,
+				fmt.Sprintf("grant %s: the file %s contains %s, and each node replaces %s by its own. "+
+					"To keep it, add templates = false to the grant",
+					g.Name, g.File, found, found[1:]))
 		}
 	}
 	return out
@@ -58,8 +60,10 @@ func findKeptShortNames(s *state.State) (out []string) {
 	for _, g := range s.Grants.Config.Grants {
 		v := s.Grants.Value(state.ValueFile, g.File)
 		if v != nil && !g.Verbatim && !g.ShortName && bytes.Contains(v.Content.Reveal()[grants.SaltSize:], []byte(grants.TemplateShortName)) {
-			out = append(out, fmt.Sprintf("grant %s: the file %s contains %s, which stays as it is. To have each node replace it, add templates = true to the grant",
-				g.Name, g.File, grants.TemplateShortName))
+			out = append(out,
+				fmt.Sprintf("grant %s: the file %s contains %s, which stays as it is. "+
+					"To have each node replace it, add templates = true to the grant",
+					g.Name, g.File, grants.TemplateShortName))
 		}
 	}
 	return out

@@ -113,7 +113,8 @@ func warnOfKnownSecrets(r *engine.Run, s *state.State) {
 		}
 	}
 	if len(names) > 0 {
-		r.ReportWarning("secrets-known", finding.About(finding.Kind(remaining.Secret), names...), "a former master candidate knows the value, and Rolekey replaces no secret",
+		r.ReportWarning("secrets-known", finding.About(finding.Kind(remaining.Secret), names...),
+			"a former master candidate knows the value, and Rolekey replaces no secret",
 			finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("unless you trust that machine"))
 	}
 }

@@ -76,7 +76,8 @@ func warnOfMissingValues(r *engine.Run) {
 	}
 	byName := func(a, b need) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name)) }
 	for _, v := range slices.SortedFunc(maps.Keys(nodes), byName) {
-		r.ReportWarning("value-missing", finding.About(finding.KindNode, slices.Compact(nodes[v])...), fmt.Sprintf("the %s %s has no value yet", v.kind, v.name),
+		r.ReportWarning("value-missing", finding.About(finding.KindNode, slices.Compact(nodes[v])...),
+			fmt.Sprintf("the %s %s has no value yet", v.kind, v.name),
 			finding.RunInCluster(fmt.Sprintf("gnt-cluster %s set %s <FILE", v.kind, safetext.QuoteWord(v.name))))
 	}
 }

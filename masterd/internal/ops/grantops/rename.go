@@ -36,7 +36,8 @@ func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster
 	renamed := &grants.List{Node: n.UUID, Name: name, Addresses: has.Addresses, Items: has.Items}
 	for _, i := range has.Items {
 		if err := s.CheckIssuable(renamed, i); err != nil && is.Selects(s.Grants.Config.Grant(i.Name).To) {
-			r.ReportWarning("rename-stops-certificate", finding.AboutNode(n.Name, err.Error()), "with the new name, it gets no further certificate for grant "+i.Name)
+			r.ReportWarning("rename-stops-certificate", finding.AboutNode(n.Name, err.Error()),
+				"with the new name, it gets no further certificate for grant "+i.Name)
 		}
 	}
 }

@@ -85,8 +85,11 @@ func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 	}
 	r.RecordLateServices(list)
 	r.Report(finding.Finding{
-		Code: "revocations-held", Text: "since the recovery, no revocation reaches the services, so they accept the revoked certificates", Until: &until, Advisory: true,
-		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --new-service-authorities --now").WithCondition("to replace the authorities, which interrupts the services")},
+		Code:  "revocations-held",
+		Text:  "since the recovery, no revocation reaches the services, so they accept the revoked certificates",
+		Until: &until, Advisory: true,
+		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --new-service-authorities --now").
+			WithCondition("to replace the authorities, which interrupts the services")},
 	})
 }
 

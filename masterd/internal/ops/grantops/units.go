@@ -43,8 +43,14 @@ func (g *servicesWait) reportUnits(revoked bool) {
 		}
 	}
 	status := []finding.Remedy{finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")}
-	reportServices(g.Run, dead, finding.Finding{Code: "service-dead", Severity: finding.Error, Text: "ended at the last reload or restart, and not running", Remedies: status})
-	reportServices(g.Run, waiting, finding.Finding{Code: "restart-waits", Severity: finding.Busy, Text: "will restart in turn, and use the former files until then", Remedies: status})
+	reportServices(g.Run, dead, finding.Finding{
+		Code: "service-dead", Severity: finding.Error,
+		Text: "ended at the last reload or restart, and not running", Remedies: status,
+	})
+	reportServices(g.Run, waiting, finding.Finding{
+		Code: "restart-waits", Severity: finding.Busy,
+		Text: "will restart in turn, and use the former files until then", Remedies: status,
+	})
 	if revoked {
 		reportServices(g.Run, stale, finding.Finding{
 			Code: "restart-needed", Text: "a revocation restarts nothing, so these services may accept revoked certificates until you restart them",
@@ -88,8 +94,13 @@ func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
 		Remedies: []finding.Remedy{edit.WithCondition("if another unit runs the service, to name that one")},
 	})
 	reportServices(r, unconfirmed, finding.Finding{
-		Code: restarts.CodeUnconfirmed, Text: "unconfirmed: the rotation may go on without evidence that all new files are loaded. A service that keeps its former files is cut off, and trusts the former root",
-		Remedies: []finding.Remedy{finding.GiveAdvice("test or restart these services after the rotation"), edit.WithCondition("to get evidence with check or restart")},
+		Code: restarts.CodeUnconfirmed,
+		Text: "unconfirmed: the rotation may go on without evidence that all new files are loaded. " +
+			"A service that keeps its former files is cut off, and trusts the former root",
+		Remedies: []finding.Remedy{
+			finding.GiveAdvice("test or restart these services after the rotation"),
+			edit.WithCondition("to get evidence with check or restart"),
+		},
 	})
 }
 

@@ -40,7 +40,8 @@ func refuseLastBastion(p roles.Plan) error {
 		offline += " --auto-promote"
 	}
 	e := ops.Prereq(roles.WrongState, "Node %s is the last place from which an administrator can log in to the master", p.Name)
-	e.Hint = fmt.Sprintf("To revoke the node's keys at once: gnt-node modify %s %s. Before you remove it, allow another place: gnt-cluster admin modify NAME --from PLACE. "+
+	e.Hint = fmt.Sprintf("To revoke the node's keys at once: gnt-node modify %s %s. "+
+		"Before you remove it, allow another place: gnt-cluster admin modify NAME --from PLACE. "+
 		"Or repeat the command with --yes-do-it, over the remote API with force=1", offline, p.Name)
 	return e
 }

@@ -130,7 +130,8 @@ func confirmMap(ctx context.Context, r *engine.Run, n *state.Node) error {
 // dryRunIsolation says what the step would do, and who would be root on the node.
 func dryRunIsolation(r *engine.Run, p roles.Plan) {
 	if p.Unmark {
-		r.LogDryRun(fmt.Sprintf("end the sessions of scoped people on node %s, and then promote it if the candidate pool has room and none of them has access left there", p.Name))
+		r.LogDryRun(fmt.Sprintf("end the sessions of scoped people on node %s, "+
+			"and then promote it if the candidate pool has room and none of them has access left there", p.Name))
 		return
 	}
 	r.LogDryRun(fmt.Sprintf("have node %s confirm that it has no candidate's state", p.Name))

@@ -106,7 +106,8 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if known := max(keys.Features, 1); known < s.FeatureLevel {
 		return nil, nil, &roles.PrereqError{
 			Class: roles.Environment, Hint: "upgrade rolekey on that node first",
-			Msg: fmt.Sprintf("Node %s cannot be a master candidate: its masterd knows feature level %d, and the cluster is at level %d", n.Name, known, s.FeatureLevel),
+			Msg: fmt.Sprintf("Node %s cannot be a master candidate: its masterd knows feature level %d, "+
+				"and the cluster is at level %d", n.Name, known, s.FeatureLevel),
 		}
 	}
 	if err := pki.CheckPossession(keys.Signing.Public(), s.Cluster.UUID, id, n.Incarnation, keys.Possession); err != nil {
@@ -123,7 +124,10 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err != nil {
 		return nil, nil, err
 	}
-	der, err := ca.Issue(pki.Request{Kind: pki.KindCandidate, Node: id, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey, Previous: n.Certs.Identity}, r.Now())
+	der, err := ca.Issue(pki.Request{
+		Kind: pki.KindCandidate, Node: id, Name: n.Name, Addresses: n.Addresses,
+		PublicKey: csr.PublicKey, Previous: n.Certs.Identity,
+	}, r.Now())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -125,7 +125,8 @@ func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 		warnOfVouched(r, in, old)
 	}
 	for _, name := range old {
-		if config := &in.State.Grants.Config; config.Renew[name] == grants.RenewManual || !n.Rotation.Vouched && config.ResolveRenewMode(name) == grants.RenewManual {
+		if config := &in.State.Grants.Config; config.Renew[name] == grants.RenewManual ||
+			!n.Rotation.Vouched && config.ResolveRenewMode(name) == grants.RenewManual {
 			r.LogDryRun(fmt.Sprintf("publish the next root of authority %s, which is renewed manually, and stop", name))
 		}
 	}
@@ -147,7 +148,8 @@ func dryRunStep(r *engine.Run, in rotation.Input, order *rotationOrder) {
 		}
 		r.LogDryRun(fmt.Sprintf("take this step of authority %s: %s", w.Authority, stepTexts[change.Step]))
 		if len(change.Skipped) > 0 {
-			warnOfServices(r, "services-cut-off", "these services have not confirmed the phase, and would be cut off until they load their files", change.Skipped)
+			warnOfServices(r, "services-cut-off",
+				"these services have not confirmed the phase, and would be cut off until they load their files", change.Skipped)
 		}
 	}
 }
@@ -160,7 +162,9 @@ func describeWaiting(w grants.Rotation) finding.Finding {
 	case w.IsStuck() && !w.NeedsStep:
 		text, remedy = "the renewal is not finished, and cannot continue by itself", finding.RunInCluster("gnt-cluster grants status").WithCondition("then")
 	case !w.NeedsStep:
-		text, remedy = "the renewal is not finished, and continues automatically", finding.RunInCluster("gnt-cluster grants status").WithCondition("to follow it")
+		text, remedy = "the renewal is not finished, and continues automatically", finding.RunInCluster(
+			"gnt-cluster grants status").
+			WithCondition("to follow it")
 	case w.Recovered:
 		remedy.Condition = "to replace the roots, after which you must restart the services"
 	default:

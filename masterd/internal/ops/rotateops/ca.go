@@ -162,7 +162,8 @@ func finishCAChange(ctx context.Context, r *engine.Run, order *renewal) error {
 	}
 	s := r.State()
 	if mayOverlap := order.Rotation.Exposed && s.HasRoomForCA(); len(s.CA.Old) > 0 && !mayOverlap {
-		return fmt.Errorf("the previous authority is still trusted, because these nodes need it: %s; bring them back, remove them or add them again", listHolders(r, s))
+		return fmt.Errorf("the previous authority is still trusted, because these nodes need it: "+
+			"%s; bring them back, remove them or add them again", listHolders(r, s))
 	}
 	return nil
 }

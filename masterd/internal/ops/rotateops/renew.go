@@ -42,7 +42,10 @@ var renewParts = []renewPart{
 	{stepRenewSigning, "signing keys", func(op ops.RenewRequest) bool { return op.SigningKeys }, true, renewSigning},
 	{stepRenewGossip, "the gossip key", func(op ops.RenewRequest) bool { return op.GossipKey }, false, renewGossip},
 	{stepSSHKeys, "SSH keys", func(op ops.RenewRequest) bool { return op.SSHKeys }, true, rotateSSHKeys},
-	{StepRenewAuthorities, "the authorities for services", func(op ops.RenewRequest) bool { return op.Authorities || op.AuthoritiesDue }, false, renewAuthorities},
+	{
+		StepRenewAuthorities, "the authorities for services",
+		func(op ops.RenewRequest) bool { return op.Authorities || op.AuthoritiesDue }, false, renewAuthorities,
+	},
 	{stepRenewRAPI, "the certificate of the remote API", func(op ops.RenewRequest) bool { return op.RAPICertificate }, false, renewRAPI},
 }
 

@@ -44,7 +44,10 @@ func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	if s.FeatureLevel < state.LevelSSH {
 		return nil
 	}
-	g := &SSHRotation{Run: r, left: left, old: append(left.listRetired(s), listKnownShared(r, left)...), fresh: map[cluster.NodeID]cluster.SSHKey{}, missed: map[cluster.NodeID]error{}}
+	g := &SSHRotation{
+		Run: r, left: left, old: append(left.listRetired(s), listKnownShared(r, left)...),
+		fresh: map[cluster.NodeID]cluster.SSHKey{}, missed: map[cluster.NodeID]error{},
+	}
 	if s.Params.SSHSetup {
 		if err := g.prepareKeys(ctx); err != nil {
 			return fmt.Errorf("the SSH keys of the master candidates are not replaced yet%s: %w", g.describeRetry(), err)
@@ -307,9 +310,15 @@ func (g *SSHRotation) reportResult() {
 		switch {
 		case err == nil:
 		case g.shared != nil || len(n.Keys.SSH) == 0:
-			g.Report(finding.Finding{Code: "no-ssh-key", Subjects: finding.AboutNode(n.Name, err.Error()), Text: "has no SSH key until it answers and the master has given it the new one"})
+			g.Report(finding.Finding{
+				Code: "no-ssh-key", Subjects: finding.AboutNode(n.Name, err.Error()),
+				Text: "has no SSH key until it answers and the master has given it the new one",
+			})
 		default:
-			g.Report(finding.Finding{Code: "old-ssh-key", Subjects: finding.AboutNode(n.Name, err.Error()), Text: "keeps its old SSH key until it answers and the master has given it a new one"})
+			g.Report(finding.Finding{
+				Code: "old-ssh-key", Subjects: finding.AboutNode(n.Name, err.Error()),
+				Text: "keeps its old SSH key until it answers and the master has given it a new one",
+			})
 		}
 	}
 	switch {

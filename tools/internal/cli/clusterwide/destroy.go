@@ -31,7 +31,10 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 			case !i.Rolekey.Ready:
 				return apiclient.NotMasterError(string(i.Master))
 			case i.Rolekey.Ganeti != "":
-				return &core.PrereqError{Class: "wrong_state", Text: "This cluster runs beside Ganeti, which depends on it.", Hint: "release Ganeti first: rolekey ganeti release"}
+				return &core.PrereqError{
+					Class: "wrong_state", Text: "This cluster runs beside Ganeti, which depends on it.",
+					Hint: "release Ganeti first: rolekey ganeti release",
+				}
 			case i.Rolekey.Nodes > 1:
 				form := "There are still %d node(s) in this cluster." // Ganeti's
 				if a.IsInteractive() {

@@ -43,7 +43,12 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 			switch err = printMaster(a, name); {
 			case err != nil || s.State != "member" || s.Fresh:
 			case s.MasterdLocked:
-				err = &core.ExitError{Code: core.ExitNoQuorum, Text: fmt.Sprintf(oldMaster, fmt.Sprintf("this master candidate is locked; on your workstation: gnt-cluster unlock %s --identity FILE", s.Name))}
+				err = &core.ExitError{
+					Code: core.ExitNoQuorum,
+					Text: fmt.Sprintf(oldMaster,
+						fmt.Sprintf("this master candidate is locked; on your workstation: "+
+							"gnt-cluster unlock %s --identity FILE", s.Name)),
+				}
 			default:
 				err = &core.ExitError{Code: core.ExitNoQuorum, Text: fmt.Sprintf(oldMaster, "ask another node")}
 			}

@@ -70,7 +70,8 @@ func (f *initFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.StringVar(&f.node, "node-name", "", "this node's name (default: the fully qualified host name, looked up in /etc/hosts)")
 	s.StringArrayVar(&f.addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
-	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, SSH or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil,
+		"age, SSH or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
 	s.BoolVar(&f.noRecovery, "no-recovery-key", false, "create no recovery key; the cluster then cannot recover from losing a majority of its voters")
 	s.BoolVar(&f.noSSH, "no-ssh-setup", false, "do not manage root's SSH keys and files; to turn that on later, run gnt-cluster modify --ssh-setup=yes")
 	list := slices.DeleteFunc(settings.ListIn(settings.InInit), func(s *settings.Setting) bool { return s == settings.SSHSetup })

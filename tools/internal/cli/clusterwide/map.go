@@ -58,7 +58,11 @@ func printMap(a *core.App, m wire.Map, t *output.Table[wire.MapNode]) error {
 		{Key: "Map", Value: fmt.Sprintf("version %d.%d, issued %s", m.Epoch, m.Version, output.FormatTime(m.Issued))},
 		{Key: "Hash", Value: m.Hash.String()},
 		{Key: "Master", Value: master},
-		{Key: "Lease", Value: fmt.Sprintf("%s for RPC (%s afterwards), %s for SSH keys", flagvalue.FormatSeconds(m.LeaseSeconds), m.Policy, flagvalue.FormatSeconds(m.SSHLease))},
+		{
+			Key: "Lease",
+			Value: fmt.Sprintf("%s for RPC (%s afterwards), %s for SSH keys",
+				flagvalue.FormatSeconds(m.LeaseSeconds), m.Policy, flagvalue.FormatSeconds(m.SSHLease)),
+		},
 		{Key: "SSH reach", Value: string(m.SSHReach)},
 		{Key: "Recovery", Value: describeRecovery(m.Recovery)},
 	})

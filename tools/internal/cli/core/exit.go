@@ -63,7 +63,11 @@ type HooksError string
 func (e HooksError) Error() string { return string(e) }
 
 // ErrNodedSilent is the error if the node daemon does not answer.
-var ErrNodedSilent = &ExitError{ExitFailed, "Cannot communicate with the node daemon.\nIs the process running and listening for connections?\nhint: systemctl start rolekey-noded"}
+var ErrNodedSilent = &ExitError{
+	ExitFailed,
+	"Cannot communicate with the node daemon.\n" +
+		"Is the process running and listening for connections?\nhint: systemctl start rolekey-noded",
+}
 
 // IsUnanswered reports whether a daemon on this machine gave no answer, not even a refusal.
 func IsUnanswered(err error) bool {

@@ -18,7 +18,8 @@ func (a *App) RequireLevel(ctx context.Context, subject string, level int) error
 	}
 	err := cluster.Errorf(cluster.CodeConflict, "%s feature level %d, and the cluster is at level %d", subject, level, i.Rolekey.FeatureLevel)
 	if holders := i.Rolekey.LevelHeldBy; len(holders) > 0 {
-		return err.WithHint("upgrade rolekey on all nodes, and remove /etc/rolekey/hold-feature-level on those that gnt-cluster info names, such as %s", holders[0])
+		return err.WithHint("upgrade rolekey on all nodes, "+
+			"and remove /etc/rolekey/hold-feature-level on those that gnt-cluster info names, such as %s", holders[0])
 	}
 	return err.WithHint("upgrade rolekey on all nodes; gnt-cluster info shows the level")
 }

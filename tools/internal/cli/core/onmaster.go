@@ -90,7 +90,8 @@ func (a *App) FetchSSHHosts(ctx context.Context) (hosts *wire.SSHHosts, isFromRo
 	}
 	if failed, ok := errors.AsType[*apiclient.TunnelError](err); ok && a.link != nil {
 		if known, from := a.link.FetchHosts(ctx); known != nil {
-			a.PrintWarning("The master was not reached, so this is what %s knows, which may be outdated. %s", from, strings.Join(strings.Fields(failed.Error()), " "))
+			a.PrintWarning("The master was not reached, so this is what %s knows, which may be outdated. %s",
+				from, strings.Join(strings.Fields(failed.Error()), " "))
 			return known, true, nil
 		}
 	}

@@ -20,7 +20,11 @@ func (a *App) checkConfirmed() error {
 	if names := strings.Join(stale.Locked, " "); names != "" {
 		hint = "too many master candidates are locked; on your workstation: gnt-cluster unlock " + safetext.Line(names) + " --identity FILE"
 	}
-	return &ExitError{ExitNoQuorum, fmt.Sprintf("Not confirmed: this node last heard from the cluster %s ago, and shows what it knew then.\nhint: %s", stale.Age, hint)}
+	return &ExitError{
+		ExitNoQuorum,
+		fmt.Sprintf("Not confirmed: this node last heard from the cluster %s ago, and shows what it knew then.\nhint: %s",
+			stale.Age, hint),
+	}
 }
 
 // markUnconfirmed adds the member unconfirmed_seconds to an object, or to each object of a list,

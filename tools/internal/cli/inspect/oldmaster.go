@@ -59,7 +59,10 @@ func fetchOldStatus(ctx context.Context, a *core.App) (s wire.Status, err error)
 }
 
 func (p *oldPage) convertToStatus() wire.Status {
-	s := wire.Status{Level: finding.Severity(p.Level), Headline: p.Headline, Findings: p.listFindings(), Cluster: p.Cluster, Master: p.Master.Name, Nodes: len(p.Nodes)}
+	s := wire.Status{
+		Level: finding.Severity(p.Level), Headline: p.Headline, Findings: p.listFindings(),
+		Cluster: p.Cluster, Master: p.Master.Name, Nodes: len(p.Nodes),
+	}
 	if p.Level == "partial" {
 		s.Level = finding.Unknown
 	}

@@ -23,11 +23,12 @@ import (
 func NewRemainingCommand(a *core.App) *cobra.Command {
 	var showEntries bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:     "remaining",
-		Short:   "List the revoked credentials that may still work",
-		Example: "  gnt-cluster remaining\n  gnt-cluster remaining --entries\n  gnt-cluster remaining --json | jq '.remaining[] | select(.holder.name == \"bob\")'",
-		Args:    core.ExactArgs(0),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return listRemaining(cmd.Context(), a, showEntries) },
+		Use:   "remaining",
+		Short: "List the revoked credentials that may still work",
+		Example: "  gnt-cluster remaining\n  gnt-cluster remaining --entries\n" +
+			"  gnt-cluster remaining --json | jq '.remaining[] | select(.holder.name == \"bob\")'",
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return listRemaining(cmd.Context(), a, showEntries) },
 	})
 	cmd.Flags().BoolVar(&showEntries, "entries", false, "print every entry with its ID and keys")
 	cmd.AddCommand(newDismissCommand(a))

@@ -81,11 +81,12 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 	var body wire.Verify
 	var quiet bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:     "verify",
-		Short:   "Check every node in depth and report what is wrong",
-		Example: "  gnt-cluster verify\n  gnt-cluster verify --quiet    # from cron: prints nothing if all is well\n  gnt-cluster verify --error-codes -I ENODETIME\n  gnt-cluster verify --json | jq '.errors[]'",
-		Args:    core.ExactArgs(0),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return verifyCluster(a, cmd, body, quiet) },
+		Use:   "verify",
+		Short: "Check every node in depth and report what is wrong",
+		Example: "  gnt-cluster verify\n  gnt-cluster verify --quiet    # from cron: prints nothing if all is well\n" +
+			"  gnt-cluster verify --error-codes -I ENODETIME\n  gnt-cluster verify --json | jq '.errors[]'",
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return verifyCluster(a, cmd, body, quiet) },
 	})
 	f := cmd.Flags()
 	f.BoolVar(&body.ErrorCodes, "error-codes", false, "print errors in a machine-readable format")
@@ -104,7 +105,10 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool) error {
 	for _, code := range body.IgnoreErrors {
 		if !slices.Contains(wire.VerifyCodes, code) {
-			return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("option -I: invalid choice: '%s' (choose from %s)", code, strings.Join(wire.VerifyCodes, ", "))}
+			return &core.ExitError{
+				Code: core.ExitFailed,
+				Text: fmt.Sprintf("option -I: invalid choice: '%s' (choose from %s)", code, strings.Join(wire.VerifyCodes, ", ")),
+			}
 		}
 	}
 	refreshGanetiReport(cmd.Context(), a)

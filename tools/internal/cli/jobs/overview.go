@@ -38,7 +38,8 @@ func (r Report) listOverview() []output.Item {
 	if r.Person != nil {
 		by = *r.Person + ", as " + r.Actor
 	}
-	out = append(out, output.Item{Key: "submitted", Value: output.FormatTimeOr(r.Received, "not known")}, output.Item{Key: "submitted by", Value: cmp.Or(by, "not known")})
+	out = append(out, output.Item{Key: "submitted", Value: output.FormatTimeOr(r.Received, "not known")},
+		output.Item{Key: "submitted by", Value: cmp.Or(by, "not known")})
 	switch {
 	case r.Start != nil && r.End != nil:
 		out = append(out, output.Item{Key: "ended", Value: fmt.Sprintf("%s, after %.2f seconds", output.FormatTime(*r.End), r.End.Sub(*r.Start).Seconds())})

@@ -34,8 +34,12 @@ type KeyFlags struct {
 // AddFlags adds the flags to a command.
 func (f *KeyFlags) AddFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
-	s.StringArrayVar(&f.Keys, "recovery-key", nil, "file with a recovery key, as gnt-cluster init wrote it or decrypted with age -d or gpg -d; - for standard input (repeatable)")
-	s.StringArrayVar(&f.Identities, "identity", nil, "file with the age identity or SSH private key that decrypts encrypted files; - for standard input (repeatable; default: gpg decrypts)")
+	s.StringArrayVar(&f.Keys, "recovery-key", nil,
+		"file with a recovery key, as gnt-cluster init wrote it or decrypted with age -d or gpg -d; "+
+			"- for standard input (repeatable)")
+	s.StringArrayVar(&f.Identities, "identity", nil,
+		"file with the age identity or SSH private key that decrypts encrypted files; "+
+			"- for standard input (repeatable; default: gpg decrypts)")
 }
 
 // UsesStdin reports whether a flag names standard input.
@@ -93,9 +97,12 @@ func (d *decrypter) explainFailure(path string, err error) error {
 	switch {
 	case errors.As(err, &gpg):
 		return core.UsageErrorf("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
-			"If your OpenPGP key is elsewhere, run gpg -d there on the output of: gnt-cluster backup --sealed-key %s\nGive the result with --identity", name, gpg, safetext.QuoteWordAlways(path))
+			"If your OpenPGP key is elsewhere, run gpg -d there on the output of: gnt-cluster backup --sealed-key %s\n"+
+			"Give the result with --identity", name, gpg, safetext.QuoteWordAlways(path))
 	case otherKey && len(d.identities) == 0:
-		return core.UsageErrorf("%s is encrypted. Give --identity: the file with the age identity or SSH private key that decrypts it. Or give what age -d makes of it on your workstation", name)
+		return core.UsageErrorf("%s is encrypted. Give --identity: "+
+			"the file with the age identity or SSH private key that decrypts it. "+
+			"Or give what age -d makes of it on your workstation", name)
 	case otherKey:
 		return fmt.Errorf("%s: %w", name, recipients.ErrOtherIdentity)
 	}
@@ -182,7 +189,8 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 	if recipients.IsPGPMessage(text) {
 		message, _ := usertext.Decode(text) // it is a text
 		if text, err = d.gpg(usertext.Trim(message)); err != nil {
-			return nil, core.UsageErrorf("%s is an OpenPGP message that gpg on this machine cannot decrypt:\n%v\nIf your key is elsewhere, run gpg -d there, and give the result", usertext.NameFile(path), err)
+			return nil, core.UsageErrorf("%s is an OpenPGP message that gpg on this machine cannot decrypt:\n%v\n"+
+				"If your key is elsewhere, run gpg -d there, and give the result", usertext.NameFile(path), err)
 		}
 		defer clear(text)
 	}

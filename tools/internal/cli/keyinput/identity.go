@@ -50,7 +50,8 @@ func readIdentityFrom(a *core.App, file string, stdin io.Reader) (*identity, err
 // readKeyFile reads a file with a private key; "-" is standard input.
 func readKeyFile(path string, stdin io.Reader) ([]byte, error) {
 	if path != "-" && pubkeys.IsPrivate([]byte(path)) {
-		return nil, core.UsageErrorf("A private key is given where the name of its file is wanted. Other users can see arguments: put the key into a file, or give - and send it to standard input")
+		return nil, core.UsageErrorf("A private key is given where the name of its file is wanted. " +
+			"Other users can see arguments: put the key into a file, or give - and send it to standard input")
 	}
 	text, err := usertext.ReadBytes(path, stdin, recipients.MaxIdentity)
 	if err == nil && len(text) == 0 {
@@ -113,7 +114,8 @@ func (i *identity) askPassphrase() ([]byte, error) {
 	}
 	terminal, ok := in.(*keyboard.Reader)
 	if !ok {
-		return nil, fmt.Errorf("%s has a passphrase, and there is no terminal to ask for it: use ssh -t, or decrypt with age -d and give the result", usertext.NameFile(i.file))
+		return nil, fmt.Errorf("%s has a passphrase, and there is no terminal to ask for it: "+
+			"use ssh -t, or decrypt with age -d and give the result", usertext.NameFile(i.file))
 	}
 	return i.a.ReadHidden(terminal, fmt.Sprintf("Passphrase of %s: ", usertext.NameFile(i.file)))
 }

@@ -106,6 +106,7 @@ func NoteRecoveryReaders(a *core.App, keys RecipientKeys, path string) {
 	case len(keys):
 		a.PrintWarning("The file is an OpenPGP message: gpg -d decrypts it.")
 	default:
-		a.PrintWarning("With an OpenPGP key, this prints the identity that decrypts it: gnt-cluster backup --sealed-key %s | gpg -d", safetext.QuoteWordAlways(path))
+		a.PrintWarning("With an OpenPGP key, this prints the identity that decrypts it: "+
+			"gnt-cluster backup --sealed-key %s | gpg -d", safetext.QuoteWordAlways(path))
 	}
 }

@@ -38,7 +38,8 @@ func ownRAPICertificate(a *core.App, f *renewFlags) (*wire.RAPICertificate, erro
 	case len(chain) == 0:
 		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: it contains none in PEM format", f.certFile)
 	case len(key) == 0:
-		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: its private key is missing; add it to the file, or give its file with --rapi-key", f.certFile)
+		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: "+
+			"its private key is missing; add it to the file, or give its file with --rapi-key", f.certFile)
 	}
 	if _, err := pki.WebPair(chain, cluster.NewSecret(key), a.Now()); err != nil {
 		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, err)

@@ -166,8 +166,12 @@ func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 	}
 	in, ok := a.OpenInput().(*keyboard.Reader)
 	if !ok {
-		return "", &core.ExitError{Code: core.ExitDeclined, Text: "Nothing was changed. Prove first that you can unlock the master candidates: decrypt a message (gpg -d, or age -d -i KEY),\n" +
-			"and within 15 minutes run: gnt-cluster modify --autolock=yes --proof CODE"}
+		return "", &core.ExitError{
+			Code: core.ExitDeclined,
+			Text: "Nothing was changed. Prove first that you can unlock the master candidates: " +
+				"decrypt a message (gpg -d, or age -d -i KEY),\n" +
+				"and within 15 minutes run: gnt-cluster modify --autolock=yes --proof CODE",
+		}
 	}
 	a.PrintWarning("Prove that you can unlock the master candidates: decrypt a message on your workstation (gpg -d, or age -d -i KEY).")
 	fmt.Fprint(a.Err, "Code: ")

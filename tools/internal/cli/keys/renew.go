@@ -145,7 +145,10 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 		return core.UsageErrorf("Please say what to renew, or give --all; see '%s --help'", cmd.CommandPath())
 	}
 	if f.all {
-		f.Renew = wire.Renew{ClusterCertificate: true, SigningKeys: true, GossipKey: true, SSHKeys: true, RAPICertificate: f.certFile == "", Authorities: true, Now: f.Now}
+		f.Renew = wire.Renew{
+			ClusterCertificate: true, SigningKeys: true, GossipKey: true, SSHKeys: true,
+			RAPICertificate: f.certFile == "", Authorities: true, Now: f.Now,
+		}
 	}
 	if !f.SSHKeys && (given("ssh-key-type") || given("ssh-key-bits")) {
 		return core.UsageErrorf("--ssh-key-type and --ssh-key-bits work only with --new-ssh-keys")
@@ -170,9 +173,11 @@ func confirmRenewal(a *core.App, f *renewFlags) error {
 	}
 	switch {
 	case f.ClusterCertificate:
-		return a.RequireConfirmation("Clients of the remote API that verify it by the cluster's CA certificate will need the new one.\nThe cluster itself is not interrupted. Continue?")
+		return a.RequireConfirmation("Clients of the remote API that verify it by the cluster's " +
+			"CA certificate will need the new one.\nThe cluster itself is not interrupted. Continue?")
 	case f.RAPICertificate:
-		return a.RequireConfirmation("Clients of the remote API that know its certificate will need the new one. A certificate of your\nown is replaced, too. The cluster itself is not interrupted. Continue?")
+		return a.RequireConfirmation("Clients of the remote API that know its certificate will need the new one. " +
+			"A certificate of your\nown is replaced, too. The cluster itself is not interrupted. Continue?")
 	}
 	return nil
 }

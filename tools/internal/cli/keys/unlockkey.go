@@ -59,7 +59,8 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	if err != nil {
 		return fmt.Errorf("make unlock key: %w", err)
 	}
-	text := fmt.Sprintf("# Unlocks the master candidates of %s. Made: %s\n# public key: %s\n%s\n", info.Name, a.Now().UTC().Format(time.RFC3339), key.Recipient(), key)
+	text := fmt.Sprintf("# Unlocks the master candidates of %s. Made: %s\n# public key: %s\n%s\n",
+		info.Name, a.Now().UTC().Format(time.RFC3339), key.Recipient(), key)
 	if err := printWhole(a, text); err != nil {
 		return fmt.Errorf("the unlock key cannot be written, and nothing was changed: %w", err)
 	}

@@ -80,7 +80,8 @@ func unlockNode(ctx context.Context, node, name string, open func(context.Contex
 	}
 	defer clear(key.Reveal())
 	if !isLockKey(key) {
-		return "", errors.New("it sent something encrypted that is no lock key. You have decrypted it, and it was not sent back. Find out who is root on that machine")
+		return "", errors.New("it sent something encrypted that is no lock key. " +
+			"You have decrypted it, and it was not sent back. Find out who is root on that machine")
 	}
 	text, err = rootShell(ctx, node, "rolekey cluster unlock -", key.Reveal())
 	return lastLine(text), err

@@ -220,7 +220,10 @@ func checkKnown(ctx context.Context, a *core.App, req *wire.Admit) error {
 	case err != nil:
 		return err
 	case !req.Readd:
-		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Node %s already in the cluster (as %s)\nhint: %s", req.Name, n.Name, adviseOnMember(n))}
+		return &core.ExitError{
+			Code: core.ExitFailed,
+			Text: fmt.Sprintf("Node %s already in the cluster (as %s)\nhint: %s", req.Name, n.Name, adviseOnMember(n)),
+		}
 	case n.RoleName == cluster.RoleMaster:
 		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Node %s is the master, cannot readd", req.Name)}
 	}
@@ -234,7 +237,8 @@ func adviseOnMember(n wire.Node) string {
 	if n.RoleName == cluster.RoleMaster || n.Reachable && !n.Offline {
 		return fmt.Sprintf("it runs; gnt-node info %s shows its state. Another machine needs another name", n.Name)
 	}
-	return fmt.Sprintf("gnt-node info %s shows its state. Only if its machine was installed again or has lost its disk, repeat the command with --readd, which revokes the node's keys", n.Name)
+	return fmt.Sprintf("gnt-node info %s shows its state. Only if its machine was installed again or has lost its disk, "+
+		"repeat the command with --readd, which revokes the node's keys", n.Name)
 }
 
 // checkStyle refuses a short name if all nodes have full names, because ssh, hooks and

@@ -123,7 +123,8 @@ func fetchMatchingNodes(ctx context.Context, a *core.App, refs []string) ([]wire
 func noteLocked(a *core.App, nodes []wire.Node) {
 	for _, n := range nodes {
 		if n.Locked {
-			a.PrintWarning("%s is locked, so it is no master candidate until somebody runs, on a workstation: gnt-cluster unlock %s --identity FILE", n.Name, n.Name)
+			a.PrintWarning("%s is locked, so it is no master candidate until somebody runs, "+
+				"on a workstation: gnt-cluster unlock %s --identity FILE", n.Name, n.Name)
 		}
 	}
 }

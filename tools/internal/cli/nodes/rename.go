@@ -25,13 +25,14 @@ func NewRenameCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"), wire.NodeRename{NewName: string(to)}, func(e *jobend.Ending) error {
-				out, err := decodeNodeChange(e.Job, args[0])
-				if e.JSON = out; !a.AsJSON && len(out.Changes) > 0 {
-					a.PrintData("%s node %s to %s", s.ChooseWording("Renamed", "Would rename"), args[0], to)
-				}
-				return err
-			})
+			return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"),
+				wire.NodeRename{NewName: string(to)}, func(e *jobend.Ending) error {
+					out, err := decodeNodeChange(e.Job, args[0])
+					if e.JSON = out; !a.AsJSON && len(out.Changes) > 0 {
+						a.PrintData("%s node %s to %s", s.ChooseWording("Renamed", "Would rename"), args[0], to)
+					}
+					return err
+				})
 		},
 	})
 	s.AddFlags(cmd)

@@ -36,7 +36,8 @@ func NewAdminCommand(a *core.App) *cobra.Command {
 		c.ValidArgsFunction = complete.FromCluster(a, complete.FetchAdminNames)
 		cmd.AddCommand(c)
 	}
-	cmd.AddCommand(newAdminAddCommand(a), newAdminListCommand(a), newAdminFoundCommand(a), newAdminApplyCommand(a), newAdminCheckCommand(a), newAdminExportCommand(a))
+	cmd.AddCommand(newAdminAddCommand(a), newAdminListCommand(a), newAdminFoundCommand(a),
+		newAdminApplyCommand(a), newAdminCheckCommand(a), newAdminExportCommand(a))
 	return cmd
 }
 
@@ -84,7 +85,8 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 	})
 	f.addFlags(cmd)
 	f.addForceFlag(cmd)
-	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or a file of keys, to authorize for root on the nodes (repeatable; - for standard input)")
+	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil,
+		"public SSH key, or a file of keys, to authorize for root on the nodes (repeatable; - for standard input)")
 	return cmd
 }
 
@@ -235,7 +237,12 @@ func removeCertificate(ctx context.Context, a *core.App, name string, f *accessF
 		err = jobrun.ChangeLogin(ctx, a, http.MethodDelete, buildAdminPath(name), nil)
 	}
 	if err == nil && a.AsJSON {
-		return a.End(ctx, jobend.Ending{JSON: accessChanged{Name: name, Changes: [][2]string{{"certificate", "none"}}, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}}})
+		return a.End(ctx, jobend.Ending{
+			JSON: accessChanged{
+				Name: name, Changes: [][2]string{{"certificate", "none"}},
+				Unreachable: []wire.Unreachable{}, Remaining: remaining.List{},
+			},
+		})
 	}
 	if err == nil && f.s.DryRun {
 		a.PrintResult("Dry run: would remove administrator %s", name)

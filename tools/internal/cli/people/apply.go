@@ -139,7 +139,8 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 
 // submitTeam sends a file. An error about a part of it gets the line.
 func submitTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
-	out.TeamPlan, err = sendTeam(ctx, a, f, wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
+	out.TeamPlan, err = sendTeam(ctx, a, f,
+		wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
 	return out, addLines(file, err)
 }
 
@@ -247,7 +248,8 @@ func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submi
 		a.PrintData("%s", text)
 	}
 	if out.Rekeys {
-		a.PrintData("A recipient key is taken from its owner, so the master candidates %s their data with new keys.", s.ChooseWording("encrypt", "would encrypt"))
+		a.PrintData("A recipient key is taken from its owner, so the master candidates %s their data with new keys.",
+			s.ChooseWording("encrypt", "would encrypt"))
 	}
 	switch {
 	case !out.Changed:

@@ -51,7 +51,8 @@ func parseCSRFile(data []byte) ([]byte, error) {
 	begun := strings.Count(string(text), "CERTIFICATE REQUEST-----") // twice in a whole request
 	switch private := pubkeys.IsPrivate(text); {
 	case private && begun > 0:
-		return nil, errors.New("contains a private key beside the request. The key must stay with its owner, and was not sent; openssl req -in FILE prints the request alone")
+		return nil, errors.New("contains a private key beside the request. The key must stay with its owner, " +
+			"and was not sent; openssl req -in FILE prints the request alone")
 	case private:
 		return nil, errPrivateCSR
 	case begun > 2:

@@ -40,14 +40,19 @@ func (f *accessFlags) addFlags(cmd *cobra.Command) {
 	s.IntVar(&f.days, "days", 365, "how many days the certificate is valid, at most 1825")
 	s.StringArrayVar(&f.from, "from", nil, "allow SSH logins only from `SOURCE`: a network, an address, or node:NAME (repeatable; default: anywhere)")
 	s.StringArrayVar(&f.on, "on", nil, "the nodes on which the person is root: tag:TAG, node:NAME, all or none (repeatable; default for a new person: all)")
-	s.StringVar(&f.until, "until", "", "when all access expires: a time such as 2027-03-01 or \"2027-03-01 18:00\" (local), a duration such as 90d or 12h, or never")
-	s.StringVar(&f.recipient, "recipient", "", "public key to which secrets are encrypted for this person: an age, SSH or OpenPGP key, or a file with one; none removes it")
+	s.StringVar(&f.until, "until", "",
+		"when all access expires: a time such as 2027-03-01 or \"2027-03-01 18:00\" (local), "+
+			"a duration such as 90d or 12h, or never")
+	s.StringVar(&f.recipient, "recipient", "",
+		"public key to which secrets are encrypted for this person: "+
+			"an age, SSH or OpenPGP key, or a file with one; none removes it")
 	f.s.AddFlags(cmd)
 }
 
 func (f *accessFlags) addForceFlag(cmd *cobra.Command) {
 	f.s.AddHooksFlag(cmd)
-	cmd.Flags().BoolVar(&f.force, "yes-do-it", false, "proceed without asking, even if afterwards no administrator can log in to the master or has a recipient key")
+	cmd.Flags().BoolVar(&f.force, "yes-do-it", false,
+		"proceed without asking, even if afterwards no administrator can log in to the master or has a recipient key")
 }
 
 // addClosingFlags adds the flags that close what the revocation of SSH keys leaves open.

@@ -201,10 +201,16 @@ func commentOf(k wire.FoundKey) (comment string) {
 // listUnaskedNodes returns the nodes whose keys are not known.
 func listUnaskedNodes(r wire.FoundKeys) (list finding.List) {
 	for _, p := range r.Problems {
-		list = append(list, finding.Finding{Code: "keys-unknown", Severity: finding.Unknown, Subjects: finding.AboutNode(p.Node, p.Problem), Text: "keys may be missing"})
+		list = append(list, finding.Finding{
+			Code: "keys-unknown", Severity: finding.Unknown,
+			Subjects: finding.AboutNode(p.Node, p.Problem), Text: "keys may be missing",
+		})
 	}
 	for _, node := range r.Offline {
-		list = append(list, finding.Finding{Code: "node-offline", Severity: finding.Unknown, Subjects: finding.AboutNode(node, ""), Text: "left out, because offline", Advisory: true})
+		list = append(list, finding.Finding{
+			Code: "node-offline", Severity: finding.Unknown, Subjects: finding.AboutNode(node, ""),
+			Text: "left out, because offline", Advisory: true,
+		})
 	}
 	return list
 }
@@ -254,7 +260,8 @@ func addCommands(r wire.FoundKeys) []string {
 	administrators, of := r.Administrators, map[string][]string{}
 	for _, k := range r.Keys {
 		mayBeRevoked := r.Removed == nil || k.Revoked != nil || findRemovedPerson(k, r.Removed) != nil
-		if mayBeRevoked || k.Administrator != "" || k.Node != "" || len(k.Machines) > 0 || explainUnsuitable(k) != "" || isWrittenByRolekey(k) || isEmergencyKey(k) {
+		if mayBeRevoked || k.Administrator != "" || k.Node != "" || len(k.Machines) > 0 ||
+			explainUnsuitable(k) != "" || isWrittenByRolekey(k) || isEmergencyKey(k) {
 			continue
 		}
 		name := matchCase(guessName(commentOf(k), k.Fingerprint), slices.Concat(administrators, names))

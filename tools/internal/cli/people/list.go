@@ -94,11 +94,23 @@ func newAdminTable(a *core.App) *output.Table[wire.Person] {
 			return d.Digest.Short()
 		}},
 		{Name: "changed", Title: "Changed", Value: func(d admin) any { return d.Changed }},
-		{Name: "ssh", Title: "SSHKeys", Value: func(d admin) any { return append([]wire.PersonKey{}, d.SSH...) }, Text: func(d admin) string { return strconv.Itoa(len(d.SSH)) }},
-		{Name: "from", Title: "From", Value: func(d admin) any { return append([]string{}, d.From...) }, Text: func(d admin) string { return formatLoginOrigins(d) }},
+		{
+			Name: "ssh", Title: "SSHKeys", Value: func(d admin) any { return append([]wire.PersonKey{}, d.SSH...) },
+			Text: func(d admin) string { return strconv.Itoa(len(d.SSH)) },
+		},
+		{
+			Name: "from", Title: "From", Value: func(d admin) any { return append([]string{}, d.From...) },
+			Text: func(d admin) string { return formatLoginOrigins(d) },
+		},
 		{Name: "until", Title: "Until", Value: func(d admin) any { return d.Until }, Text: func(d admin) string { return formatAccessExpiry(d, a.Now()) }},
-		{Name: "recipient", Title: "Recipient", Value: func(d admin) any { return d.Recipient }, Text: func(d admin) string { return formatRecipient(d.Recipient) }},
-		{Name: "suspended", Title: "Suspended", Value: func(d admin) any { return append([]string{}, d.Suspended...) }, Text: func(d admin) string { return cmp.Or(strings.Join(d.Suspended, ","), "-") }},
+		{
+			Name: "recipient", Title: "Recipient", Value: func(d admin) any { return d.Recipient },
+			Text: func(d admin) string { return formatRecipient(d.Recipient) },
+		},
+		{
+			Name: "suspended", Title: "Suspended", Value: func(d admin) any { return append([]string{}, d.Suspended...) },
+			Text: func(d admin) string { return cmp.Or(strings.Join(d.Suspended, ","), "-") },
+		},
 		{Name: "on", Title: "On", Value: func(d admin) any { return append([]string{}, d.On...) }, Text: formatScope},
 		{Name: "node_count", Title: "Nodes", Value: func(d admin) any { return d.NodeCount }, Text: formatNodeCount},
 		{Name: "unlocks", Title: "Unlocks", Value: func(d admin) any { return d.Recipient != "" }},
@@ -197,7 +209,11 @@ func listAdminItems(d wire.Person, scope *wire.Scope, now time.Time) []output.It
 	}
 	certificate := output.Item{Key: "Certificate", Value: "none"}
 	if d.Digest != nil {
-		certificate.Value = []output.Item{{Key: "permission", Value: *d.Permission}, {Key: "expires", Value: output.FormatTimeOr(d.NotAfter, "-")}, {Key: "digest", Value: d.Digest}}
+		certificate.Value = []output.Item{
+			{Key: "permission", Value: *d.Permission},
+			{Key: "expires", Value: output.FormatTimeOr(d.NotAfter, "-")},
+			{Key: "digest", Value: d.Digest},
+		}
 	}
 	out = append(append(out, certificate), services.ListGrantItems(d.Grants)...)
 	return append(out, output.Item{Key: "Recipient key", Value: formatRecipient(d.Recipient)}, output.Item{Key: "Changed", Value: output.FormatTime(d.Changed)})

@@ -68,7 +68,8 @@ func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func
 	if name == "" {
 		return nil
 	}
-	a.PrintWarning("WARNING: %s is connected from %s, which the new places exclude. That connection ends, and no other administrator is known to be able to log in to the master.", name, addr)
+	a.PrintWarning("WARNING: %s is connected from %s, which the new places exclude. That connection ends, "+
+		"and no other administrator is known to be able to log in to the master.", name, addr)
 	if f.s.DryRun {
 		return nil
 	}

@@ -39,7 +39,8 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 	}
 	switch {
 	case out.NotRevoked == nil:
-		a.AddAdvice("It is not known whose access the file would revoke. To remove a person without the file: %s", formatAdminCommand(a, []string{"remove", "NAME"}))
+		a.AddAdvice("It is not known whose access the file would revoke. To remove a person without the file: %s",
+			formatAdminCommand(a, []string{"remove", "NAME"}))
 	case len(out.NotRevoked) > 0:
 		a.AddAdvice("%s", formatKeptAccess(out.NotRevoked))
 	case len(out.Unread) == 0:

@@ -68,7 +68,10 @@ func newRootTable(format output.Format) *output.Table[wire.RootEntry] {
 		{Name: "reason", Title: "Reason", Value: func(e entry) any { return e.Reason }},
 		{Name: "selector", Title: "Selector", Value: func(e entry) any { return e.Selector }, Text: func(e entry) string { return cmp.Or(e.Selector, "-") }},
 		{Name: "from", Title: "From", Value: func(e entry) any { return append([]string{}, e.From...) }, Text: formatRootOrigins},
-		{Name: "until", Title: "Until", Value: func(e entry) any { return e.Until }, Text: func(e entry) string { return output.FormatTimeOr(e.Until, "never") }},
+		{
+			Name: "until", Title: "Until", Value: func(e entry) any { return e.Until },
+			Text: func(e entry) string { return output.FormatTimeOr(e.Until, "never") },
+		},
 		{Name: "detail", Title: "Why", Value: func(e entry) any { return e.Detail }},
 	}}
 	t.Defaults, t.JSONDefaults = []string{"name", "kind", "root", "from", "until", "detail"}, t.ListNames()

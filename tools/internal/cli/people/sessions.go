@@ -35,7 +35,10 @@ func NewSessionsCommand(a *core.App) *cobra.Command {
 func printSessions(a *core.App, list wire.Sessions) error {
 	lines := [][]string{{"Node", "Who", "Key", "From", "Since", "PID"}}
 	for _, s := range list.Sessions {
-		lines = append(lines, []string{string(s.Node), s.DescribeOwner(), s.DescribeKey(), s.DescribeOrigin(), output.FormatTime(s.Since), output.FormatValue(s.PID)})
+		lines = append(lines, []string{
+			string(s.Node), s.DescribeOwner(), s.DescribeKey(), s.DescribeOrigin(),
+			output.FormatTime(s.Since), output.FormatValue(s.PID),
+		})
 	}
 	return output.WriteLines(a.Out, lines, "")
 }
@@ -43,7 +46,10 @@ func printSessions(a *core.App, list wire.Sessions) error {
 // listMissingSessions returns the nodes whose connections may be missing.
 func listMissingSessions(problems []wire.SessionsProblem) (list finding.List) {
 	for _, p := range problems {
-		list = append(list, finding.Finding{Code: "sessions-unknown", Severity: finding.Unknown, Subjects: finding.AboutNode(p.Node, p.Problem), Text: "connections may be missing"})
+		list = append(list, finding.Finding{
+			Code: "sessions-unknown", Severity: finding.Unknown,
+			Subjects: finding.AboutNode(p.Node, p.Problem), Text: "connections may be missing",
+		})
 	}
 	return list
 }

@@ -44,11 +44,15 @@ func listSuspended(ctx context.Context, a *core.App) error {
 		})
 	}
 	for _, node := range got.Unheard {
-		e.Findings = append(e.Findings, finding.Finding{Code: "node-unheard", Severity: finding.Unknown, Subjects: finding.AboutNode(node, ""), Text: "not heard since the recovery"})
+		e.Findings = append(e.Findings, finding.Finding{
+			Code: "node-unheard", Severity: finding.Unknown,
+			Subjects: finding.AboutNode(node, ""), Text: "not heard since the recovery",
+		})
 	}
 	if !got.Recorded {
 		e.Findings = append(e.Findings, finding.Finding{
-			Code: "recovery-unrecorded", Severity: finding.Warning, Advisory: true, Text: "the last recovery took place below feature level 7, so nothing is suspended",
+			Code: "recovery-unrecorded", Severity: finding.Warning, Advisory: true,
+			Text:     "the last recovery took place below feature level 7, so nothing is suspended",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to see what came back")},
 		})
 	}

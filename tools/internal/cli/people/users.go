@@ -132,7 +132,8 @@ func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
 			return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
 		},
 	}
-	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords, Empty: true}, "permission", "change the permission; the password too, if --password-file is given")
+	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords, Empty: true},
+		"permission", "change the permission; the password too, if --password-file is given")
 	addPasswordFlag(cmd, &file)
 	return cmd
 }
@@ -169,7 +170,8 @@ func readPassword(a *core.App, name, file string) ([]byte, error) {
 	}
 	in, ok := a.OpenInput().(*keyboard.Reader)
 	if !ok {
-		return nil, core.UsageErrorf("standard input is not a terminal, so the command cannot ask for a password; give --password-file FILE, or - for standard input")
+		return nil, core.UsageErrorf("standard input is not a terminal, " +
+			"so the command cannot ask for a password; give --password-file FILE, or - for standard input")
 	}
 	once, err := a.ReadHidden(in, fmt.Sprintf("Password of %s: ", name))
 	if err != nil {

@@ -62,10 +62,13 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 		},
 	})
 	s := cmd.Flags()
-	s.StringArrayVar(&recipients, "recipient", nil, "age, SSH or OpenPGP public key, or a file of such keys, to encrypt to (repeatable; default: all administrators)")
+	s.StringArrayVar(&recipients, "recipient", nil,
+		"age, SSH or OpenPGP public key, or a file of such keys, to encrypt to (repeatable; default: all administrators)")
 	s.BoolVar(&sealedKey, "sealed-key", false, "print the age identity for this backup or recovery key, as a message to decrypt with gpg -d")
 	s.BoolVar(&verify, "verify", false, "read and check a backup instead of writing one")
-	s.StringArrayVar(&f.Identities, "identity", nil, "with --verify: file with the age identity or SSH private key that decrypts it; - for standard input (repeatable; default: gpg decrypts)")
+	s.StringArrayVar(&f.Identities, "identity", nil,
+		"with --verify: file with the age identity or SSH private key that decrypts it; "+
+			"- for standard input (repeatable; default: gpg decrypts)")
 	return cmd
 }
 

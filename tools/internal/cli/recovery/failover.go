@@ -70,7 +70,11 @@ func runFailover(ctx context.Context, a *core.App, to string) error {
 	for _, s := range r.Steps {
 		a.PrintNote("%s", s)
 	}
-	output.WriteItems(a.Out, []output.Item{{Key: "Master", Value: string(r.Master)}, {Key: "Previous master", Value: string(r.Previous)}, {Key: "Map", Value: r.Version.String()}})
+	output.WriteItems(a.Out, []output.Item{
+		{Key: "Master", Value: string(r.Master)},
+		{Key: "Previous master", Value: string(r.Previous)},
+		{Key: "Map", Value: r.Version.String()},
+	})
 	return nil
 }
 

@@ -228,7 +228,8 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 		a.PrintWarning("WARNING: %s", line)
 	}
 	if r.Unlocks {
-		a.PrintWarning("The disks of master candidates are not locked any more, because nobody is left who could unlock them. To lock them again: gnt-cluster admin modify NAME --recipient KEY, then gnt-cluster modify --autolock=yes")
+		a.PrintWarning("The disks of master candidates are not locked any more, because nobody is left who could unlock them. " +
+			"To lock them again: gnt-cluster admin modify NAME --recipient KEY, then gnt-cluster modify --autolock=yes")
 	}
 	if r.Locks { // a stolen disk must not become a candidate again
 		a.ListNames("Regular, because the cluster locks its disks (to promote one: gnt-node modify --master-candidate=yes NODE):", r.Again)
@@ -246,7 +247,8 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 // warnOfLocked names the voters that are not lost, but wait for somebody to unlock them.
 func warnOfLocked(a *core.App, r rpc.RecoverReply) {
 	if len(r.Locked) > 0 {
-		a.PrintWarning("WARNING: These voters are locked, not lost: %s. If they make a majority, the cluster needs no recovery. On your workstation, run: gnt-cluster unlock %s --identity FILE",
+		a.PrintWarning("WARNING: These voters are locked, not lost: %s. If they make a majority, "+
+			"the cluster needs no recovery. On your workstation, run: gnt-cluster unlock %s --identity FILE",
 			strings.Join(r.Locked, ", "), strings.Join(r.Locked, " "))
 	}
 }
@@ -262,7 +264,8 @@ func warnOfUnheard(a *core.App, r rpc.RecoverReply) {
 	if len(unheard) == 0 {
 		return
 	}
-	a.PrintWarning("WARNING: Revocations may have been lost: these nodes have not been heard, or hold a newer map than %s: %s", r.From, strings.Join(unheard, ", "))
+	a.PrintWarning("WARNING: Revocations may have been lost: these nodes have not been heard, or hold a newer map than %s: %s",
+		r.From, strings.Join(unheard, ", "))
 	a.PrintWarning("Whatever was removed or restricted after that map is valid again. Review gnt-cluster admin list, rapi-user list and grants show.")
 	if len(r.Settings) > 0 {
 		a.PrintWarning("Review these settings, too: %s", strings.Join(r.Settings, " "))

@@ -251,7 +251,8 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 		return nil, nil, err
 	}
 	if len(saved.Current) == 0 {
-		return nil, nil, cluster.Errorf(cluster.CodeNotFound, "the directory has no map").WithHint("give a copy of /var/lib/rolekey/map, which contains current.json")
+		return nil, nil, cluster.Errorf(cluster.CodeNotFound, "the directory has no map").
+			WithHint("give a copy of /var/lib/rolekey/map, which contains current.json")
 	}
 	current, err := candmap.ParseEnvelope(saved.Current)
 	if err != nil {
@@ -301,7 +302,8 @@ func explainMissingDocuments(err error) error {
 		return err
 	}
 	return cluster.Errorf(cluster.CodeNotFound, "%v", err).
-		WithHint("the directory was copied before the node had written its newest roster: copy it again. If the error stays, copy the directory of another node")
+		WithHint("the directory was copied before the node had written its newest roster: " +
+			"copy it again. If the error stays, copy the directory of another node")
 }
 
 // followLimit is how long a restore waits for the nodes that answered it.
@@ -317,7 +319,8 @@ func finishDryRestore(a *core.App, h backup.Header, plan rpc.RecoverReply) error
 		printf = a.PrintResult
 	}
 	if r.Interrupted {
-		return cluster.Errorf(cluster.CodeConflict, "an interrupted restore is committed on this machine").WithHint("run the command without --dry-run to complete it")
+		return cluster.Errorf(cluster.CodeConflict, "an interrupted restore is committed on this machine").
+			WithHint("run the command without --dry-run to complete it")
 	}
 	printRestore(a, printf, h, plan)
 	for _, refusal := range r.Refusals {

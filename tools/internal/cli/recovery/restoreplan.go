@@ -58,7 +58,8 @@ func warnOfSilence(a *core.App, h backup.Header, plan rpc.RecoverReply) {
 	if plan.From.Newer(h.Version) {
 		exception = ", except those in the given maps, which may be outdated or forged"
 	}
-	a.PrintWarning("WARNING: No node has confirmed map %s. Removals of people and nodes since the backup of %s are undone%s.", plan.From, output.FormatTime(h.Created), exception)
+	a.PrintWarning("WARNING: No node has confirmed map %s. Removals of people and nodes since the backup of %s are undone%s.",
+		plan.From, output.FormatTime(h.Created), exception)
 	if isHeld := slices.ContainsFunc(plan.Nodes, func(n rpc.RecoverNode) bool { return n.Version == plan.From }); !isHeld {
 		a.PrintWarning("If any node has survived, even one that joined later, start it and give a copy of its /var/lib/rolekey/map with --maps.")
 	}

@@ -97,7 +97,11 @@ func editGrants(ctx context.Context, a *core.App, yes bool) error {
 		return errors.Join(err, e.removeFolder())
 	}
 	if cluster.CodeOf(err) == cluster.CodeConflict {
-		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Somebody else changed the grants meanwhile, so yours are not applied. Your text is in %s. To compare: gnt-cluster grants show | diff %s -", e.path, e.path)}
+		return &core.ExitError{
+			Code: core.ExitFailed,
+			Text: fmt.Sprintf("Somebody else changed the grants meanwhile, so yours are not applied. "+
+				"Your text is in %s. To compare: gnt-cluster grants show | diff %s -", e.path, e.path),
+		}
 	}
 	a.PrintWarning("Your text is in %s. To see what it would change: gnt-cluster grants apply --dry-run %s", e.path, e.path)
 	return err

@@ -53,7 +53,8 @@ func checkFetch(a *core.App, grant, dir string, kubectl bool) error {
 	case kubectl && a.AsJSON:
 		return core.UsageErrorf("--kubectl prints JSON of its own: leave --json out")
 	case !a.Client.IsRemote():
-		return core.UsageErrorf("This command needs your administrator's certificate, even if you are root: give --profile NAME, or --rapi URL --cert FILE --key FILE")
+		return core.UsageErrorf("This command needs your administrator's certificate, " +
+			"even if you are root: give --profile NAME, or --rapi URL --cert FILE --key FILE")
 	}
 	return nil
 }

@@ -29,7 +29,8 @@ func NewGrantsCommand(a *core.App) *cobra.Command {
   gnt-cluster secret set app-token <token.txt
   gnt-cluster grants status`,
 	}
-	cmd.AddCommand(newGrantsEditCommand(a), newGrantsApplyCommand(a), newGrantsShowCommand(a), newGrantsStatusCommand(a), newGrantsConfirmCommand(a), newGrantsRenewCommand(a), newGrantsAllowRestartCommand(a), newFetchCommand(a))
+	cmd.AddCommand(newGrantsEditCommand(a), newGrantsApplyCommand(a), newGrantsShowCommand(a), newGrantsStatusCommand(a),
+		newGrantsConfirmCommand(a), newGrantsRenewCommand(a), newGrantsAllowRestartCommand(a), newFetchCommand(a))
 	return cmd
 }
 

@@ -80,7 +80,8 @@ func decodeFile(value []byte) ([]byte, error) {
 func trimSecret(a *core.App, value []byte) ([]byte, error) {
 	for _, mark := range []string{"\xff\xfe", "\xfe\xff", "\ufeff"} {
 		if bytes.HasPrefix(value, []byte(mark)) {
-			return nil, core.UsageErrorf("The secret begins with a byte order mark, which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
+			return nil, core.UsageErrorf("The secret begins with a byte order mark, " +
+				"which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
 		}
 	}
 	line := bytes.TrimRight(value, "\r\n")

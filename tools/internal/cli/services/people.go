@@ -62,7 +62,10 @@ func listPersonRows(people []wire.PersonGrant) (rows []grantRow) {
 		} else if n.valid > 0 {
 			status = "fetched"
 		}
-		rows = append(rows, grantRow{node: grants.ToAdmin + p.Person, grant: p.Grant, status: status, ends: n.ends, problem: strings.Join(n.listDoubts(p), "; ")})
+		rows = append(rows, grantRow{
+			node: grants.ToAdmin + p.Person, grant: p.Grant, status: status,
+			ends: n.ends, problem: strings.Join(n.listDoubts(p), "; "),
+		})
 	}
 	return rows
 }

@@ -21,7 +21,8 @@ func newGrantsAllowRestartCommand(a *core.App) *cobra.Command {
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var got wire.AllowedRestarts
-			if err := a.Client.Call(cmd.Context(), http.MethodPost, "/2/grants/allow-restart", wire.AllowRestart{Unit: args[0], DryRun: dryRun}, &got); err != nil {
+			if err := a.Client.Call(cmd.Context(), http.MethodPost, "/2/grants/allow-restart",
+				wire.AllowRestart{Unit: args[0], DryRun: dryRun}, &got); err != nil {
 				return err
 			}
 			if a.AsJSON {

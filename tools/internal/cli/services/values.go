@@ -138,8 +138,14 @@ func fetchValueNames(a *core.App, k valueKind) cobra.CompletionFunc {
 func newValueListCommand(a *core.App, k valueKind) *cobra.Command {
 	t := &output.Table[wire.GrantValue]{Columns: []output.Column[wire.GrantValue]{
 		{Name: "name", Title: "Name", Value: func(v wire.GrantValue) any { return v.Name }},
-		{Name: "size", Title: "Bytes", Value: func(v wire.GrantValue) any { return v.Size }, Text: func(v wire.GrantValue) string { return strconv.Itoa(v.Size) }},
-		{Name: "changed", Title: "Changed", Value: func(v wire.GrantValue) any { return v.Changed }, Text: func(v wire.GrantValue) string { return output.FormatTime(v.Changed) }},
+		{
+			Name: "size", Title: "Bytes", Value: func(v wire.GrantValue) any { return v.Size },
+			Text: func(v wire.GrantValue) string { return strconv.Itoa(v.Size) },
+		},
+		{
+			Name: "changed", Title: "Changed", Value: func(v wire.GrantValue) any { return v.Changed },
+			Text: func(v wire.GrantValue) string { return output.FormatTime(v.Changed) },
+		},
 		{Name: "used_by", Title: "UsedBy", Value: func(v wire.GrantValue) any { return v.UsedBy }, Text: func(v wire.GrantValue) string {
 			if len(v.UsedBy) == 0 {
 				return "-"

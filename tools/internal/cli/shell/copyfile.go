@@ -200,5 +200,6 @@ const copyScript = `umask 077; f=$1; test -d "$f" && { echo "$f is a directory t
 
 // buildCommand returns the command line for the node, which works in any shell.
 func (c *copyFile) buildCommand() string {
-	return fmt.Sprintf("exec sh -c %s copyfile %s %s %o %d %s", safetext.QuoteWordAlways(copyScript), safetext.QuoteWordAlways(c.path), c.owner, c.mode, c.size, c.sum)
+	return fmt.Sprintf("exec sh -c %s copyfile %s %s %o %d %s", safetext.QuoteWordAlways(copyScript),
+		safetext.QuoteWordAlways(c.path), c.owner, c.mode, c.size, c.sum)
 }

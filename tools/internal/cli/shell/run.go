@@ -151,7 +151,8 @@ func explainBarredLogin(refusal error) string {
 }
 
 // errNotRun is the error if sshd accepted the login but did not run the command.
-var errNotRun = errors.New("the login worked, but the command did not run: check sshd's ForceCommand, root's shell, and whether root's password has expired (chage -l root)")
+var errNotRun = errors.New("the login worked, but the command did not run: " +
+	"check sshd's ForceCommand, root's shell, and whether root's password has expired (chage -l root)")
 
 // loginProof is a word that a shell puts together when it runs its command. A program that
 // only repeats the command, or runs another one, does not print it.

@@ -117,7 +117,11 @@ func matchTag(all []wire.Node, tag string) (sure, unsure []wire.Node, err error)
 	for _, n := range all {
 		switch {
 		case n.Health == "":
-			return nil, nil, &core.PrereqError{Class: "environment_error", Text: "The master daemon runs a release that does not tell which tags root has confirmed", Hint: "upgrade it, or give --node"}
+			return nil, nil, &core.PrereqError{
+				Class: "environment_error",
+				Text:  "The master daemon runs a release that does not tell which tags root has confirmed",
+				Hint:  "upgrade it, or give --node",
+			}
 		case slices.Contains(n.UnconfirmedTags, tag):
 			unsure = append(unsure, n)
 		case slices.Contains(n.Tags, tag):
@@ -128,7 +132,10 @@ func matchTag(all []wire.Node, tag string) (sure, unsure []wire.Node, err error)
 	case len(sure) > 0:
 		return sure, unsure, nil
 	case len(unsure) > 0:
-		return nil, nil, &core.PrereqError{Class: "wrong_state", Text: "Root has confirmed the tag '" + tag + "' of no node, such as " + string(unsure[0].Name), Hint: confirmTagHint}
+		return nil, nil, &core.PrereqError{
+			Class: "wrong_state",
+			Text:  "Root has confirmed the tag '" + tag + "' of no node, such as " + string(unsure[0].Name), Hint: confirmTagHint,
+		}
 	}
 	return nil, nil, &core.PrereqError{Class: "unknown_entity", Text: "No node has the tag '" + tag + "'", Hint: "gnt-node list -o name,tags lists the tags"}
 }

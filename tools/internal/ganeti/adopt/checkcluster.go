@@ -14,7 +14,8 @@ import (
 // explainNoPersonKey names a file that sshd reads on this machine.
 func (s *survey) explainNoPersonKey() Problem {
 	return Problem{
-		Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended. A key that root's ssh on a node offers does not count",
+		Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended. " +
+			"A key that root's ssh on a node offers does not count",
 		Remedy: "authorize the same key, without options, on each node: with the program that distributes your keys, or with /usr/sbin/gnt-cluster command " +
 			safetext.QuoteWord(`echo "PUBLIC KEY" >>`+safetext.QuoteWord(s.findNode(s.self).facts.NameSiteFile())),
 	}
@@ -50,7 +51,8 @@ func (s *survey) checkAdmin() []Problem {
 	var l problemList
 	person, listed := s.findPerson(admin.Name)
 	for _, key := range admin.Fingerprints {
-		l.addIf(s.keys.FindOrigin(ganeti.KeyLine{Fingerprint: key}) != "", fmt.Sprintf("The key %s of --ssh-key is one of Ganeti's", key), "give a key that only the person has")
+		l.addIf(s.keys.FindOrigin(ganeti.KeyLine{Fingerprint: key}) != "",
+			fmt.Sprintf("The key %s of --ssh-key is one of Ganeti's", key), "give a key that only the person has")
 		l.addIf(listed && !slices.ContainsFunc(person.SSH, func(k wire.PersonKey) bool { return k.Fingerprint == key }),
 			fmt.Sprintf("The administrator %s exists, and lacks the key %s", admin.Name, key), "leave --admin out, and use rolekey cluster admin modify")
 	}
@@ -62,7 +64,8 @@ func (s *survey) checkCluster() []Problem {
 	var l problemList
 	switch own := s.findNode(s.self); {
 	case s.stateErr != nil:
-		l.addIf(true, "Rolekey's master does not answer: "+s.stateErr.Error(), "start a majority of its voters; without one, rolekey ganeti release gives Ganeti its keys back")
+		l.addIf(true, "Rolekey's master does not answer: "+s.stateErr.Error(),
+			"start a majority of its voters; without one, rolekey ganeti release gives Ganeti its keys back")
 	case s.hasCluster():
 		return slices.Concat(s.checkSettings(), s.checkMode(), s.checkMembers())
 	case own.hasFacts() && own.statusErr == nil:
@@ -75,12 +78,16 @@ func (s *survey) checkCluster() []Problem {
 func (s *survey) checkSettings() []Problem {
 	var l problemList
 	info := s.state.Info
-	l.addIf(s.want.Name != "" && s.want.Name != info.Name, fmt.Sprintf("This machine is in Rolekey's cluster %s, and --name says %s", info.Name, s.want.Name), "leave --name out")
-	l.addIf(info.Rolekey.RecoveryKeys == 0, "Rolekey's cluster has no recovery key", "on its master: rolekey cluster recovery-key new --recovery-recipient FILE.pub")
-	l.addIf(info.Rolekey.FeatureLevel < state.LevelScopes, fmt.Sprintf("Rolekey's cluster is at feature level %d, and needs %d", info.Rolekey.FeatureLevel, state.LevelScopes),
+	l.addIf(s.want.Name != "" && s.want.Name != info.Name,
+		fmt.Sprintf("This machine is in Rolekey's cluster %s, and --name says %s", info.Name, s.want.Name), "leave --name out")
+	l.addIf(info.Rolekey.RecoveryKeys == 0, "Rolekey's cluster has no recovery key",
+		"on its master: rolekey cluster recovery-key new --recovery-recipient FILE.pub")
+	l.addIf(info.Rolekey.FeatureLevel < state.LevelScopes,
+		fmt.Sprintf("Rolekey's cluster is at feature level %d, and needs %d", info.Rolekey.FeatureLevel, state.LevelScopes),
 		"upgrade all its nodes; rolekey cluster verify names those that hold the level")
 	l.addIf(info.Rolekey.QueueDrained, "Rolekey's job queue is drained", "on its master: rolekey cluster queue undrain")
-	l.addIf(s.want.Mode == cluster.GanetiFull && info.Rolekey.MasterIP != "", "Rolekey's cluster has an address of its own, and Ganeti keeps the cluster address",
+	l.addIf(s.want.Mode == cluster.GanetiFull && info.Rolekey.MasterIP != "",
+		"Rolekey's cluster has an address of its own, and Ganeti keeps the cluster address",
 		"on its master: rolekey cluster modify --no-master-ip")
 	for _, p := range s.state.People {
 		l.addIf(len(p.On) > 0, fmt.Sprintf("%s has a scope, but root on any node of Ganeti has Ganeti's shared secrets", p.Name),
@@ -105,8 +112,10 @@ func (s *survey) checkMembers() (problems []Problem) {
 	for _, m := range s.state.Nodes {
 		l, n := problemList{node: m.Name}, s.findNode(m.Name)
 		foreign := n.Name == ""
-		l.addIf(foreign && m.MasterCandidate && (s.state.Record.Mode == "" || m.Name == s.state.Info.Master), "it is a candidate in Rolekey, but no node of Ganeti",
-			fmt.Sprintf("move Rolekey's master to a node of Ganeti (rolekey cluster master-failover); there: rolekey node modify --master-candidate=no %s", m.Name))
+		l.addIf(foreign && m.MasterCandidate && (s.state.Record.Mode == "" || m.Name == s.state.Info.Master),
+			"it is a candidate in Rolekey, but no node of Ganeti",
+			fmt.Sprintf("move Rolekey's master to a node of Ganeti (rolekey cluster master-failover); "+
+				"there: rolekey node modify --master-candidate=no %s", m.Name))
 		l.addIf(!foreign && m.Offline, "it is offline in Rolekey", fmt.Sprintf("on Rolekey's master: rolekey node modify --offline=no %s", m.Name))
 		barred := m.Drained || !m.MasterCapable || s.isHeld(m.Name) || !s.state.Info.Rolekey.RAPIMayPromote
 		if s.want.Mode == cluster.GanetiFull && !s.hasTakenOver() && n.Candidate && !m.MasterCandidate && !m.Offline && barred {

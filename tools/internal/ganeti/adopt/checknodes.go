@@ -39,7 +39,12 @@ func (l *problemList) addIf(fails bool, text, remedy string) {
 func (s *survey) checkNode(n node) []Problem {
 	switch {
 	case n.Offline:
-		return []Problem{{n.Name, "it is offline in Ganeti, so it would keep Ganeti's keys", "bring it back with /usr/sbin/gnt-node add --readd, or remove it from Ganeti"}}
+		return []Problem{
+			{
+				n.Name, "it is offline in Ganeti, so it would keep Ganeti's keys",
+				"bring it back with /usr/sbin/gnt-node add --readd, or remove it from Ganeti",
+			},
+		}
 	case errors.Is(n.err, ganeti.ErrNoRolekey):
 		return []Problem{{n.Name, "Rolekey is not installed, or is too old for this command", "install the package of this machine there"}}
 	case n.err != nil:
@@ -82,7 +87,8 @@ func (s *survey) checkIdentity(n node) []Problem {
 	const newKey = "make one there with ssh-keygen -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key, and reload sshd"
 	l := problemList{node: n.Name}
 	l.addIf(n.facts.Name != n.Name || n.facts.ClusterName != s.cfg.Name,
-		fmt.Sprintf("the machine at its address is %s of Ganeti's cluster %s", n.facts.Name, n.facts.ClusterName), "correct its name or address; see /usr/sbin/gnt-cluster verify")
+		fmt.Sprintf("the machine at its address is %s of Ganeti's cluster %s", n.facts.Name, n.facts.ClusterName),
+		"correct its name or address; see /usr/sbin/gnt-cluster verify")
 	l.addIf(n.facts.Master != s.cfg.Master, fmt.Sprintf("it takes %s for Ganeti's master", n.facts.Master),
 		"find out which node is the master; there, run /usr/sbin/gnt-cluster redist-conf and this command")
 	l.addIf(n.facts.HostKey == "", "it has no Ed25519 host key", newKey)
@@ -110,7 +116,8 @@ func (s *survey) checkMembership(n node) []Problem {
 		l.addIf(true, fmt.Sprintf("it is in Rolekey's cluster %s (%s), and this machine is not", n.status.ClusterName, n.status.Cluster),
 			"to adopt Ganeti into that cluster, join this machine to it; "+leave)
 	default:
-		l.addIf(n.status.Name != n.Name, fmt.Sprintf("its name in Rolekey is %s", n.status.Name), "remove it from Rolekey's cluster; adoption joins it with Ganeti's name")
+		l.addIf(n.status.Name != n.Name, fmt.Sprintf("its name in Rolekey is %s", n.status.Name),
+			"remove it from Rolekey's cluster; adoption joins it with Ganeti's name")
 		l.addIf(n.status.Name == n.Name && s.hasCluster() && !listed, "Rolekey's master does not list it", "on the node: rolekey noded leave --yes")
 	}
 	return l.problems
@@ -120,7 +127,8 @@ func (s *survey) checkMembership(n node) []Problem {
 func (s *survey) describeOneVoter() string {
 	count := len(s.selectNodes(func(n node) bool { return n.Candidate }))
 	return describeIf(count < leastCandidates,
-		"Ganeti has %d master candidates. With fewer than %d, Rolekey has one voter, and can change and revoke nothing while that node is down", count, leastCandidates)
+		"Ganeti has %d master candidates. With fewer than %d, Rolekey has one voter, "+
+			"and can change and revoke nothing while that node is down", count, leastCandidates)
 }
 
 // checkCandidateCount applies only before a full adoption, after which Ganeti's ssh needs Rolekey's majority.

@@ -69,7 +69,9 @@ func (s *survey) checkWayBack() []Problem {
 	l.addIf(s.cfg.SSHKeyType == "dsa", "Ganeti's ssh_key_type is dsa. OpenSSH has dropped that type, so a release could not make Ganeti's keys",
 		"change the type first: "+renew+" --ssh-key-type=rsa --ssh-key-bits=3072")
 	sharing := ganeti.FindSharedKey(s.cfg, s.indexFacts())
-	l.addIf(len(sharing) > 0, fmt.Sprintf("Ganeti manages root's keys, but %s have the same one, so a release could not give the keys back", ganeti.JoinFirst(sharing)),
+	l.addIf(len(sharing) > 0,
+		fmt.Sprintf("Ganeti manages root's keys, but %s have the same one, so a release could not give the keys back",
+			ganeti.JoinFirst(sharing)),
 		"give each node its own key first: "+renew)
 	return l.problems
 }

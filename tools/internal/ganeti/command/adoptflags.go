@@ -34,7 +34,8 @@ func (f *adoptFlags) addFlags(cmd *cobra.Command) {
 	s.BoolVarP(&f.force, "force", "f", false, "do not ask for confirmation")
 	help.OfferYes(cmd, &f.force)
 	s.StringVar(&f.name, "name", "", "name of Rolekey's cluster (default: that of Ganeti's)")
-	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, SSH or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil,
+		"age, SSH or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
 	s.StringArrayVar(&f.admins, "admin", nil, "name of a first administrator; add others with rolekey cluster admin")
 	s.StringArrayVar(&f.sshKeys, "ssh-key", nil, "with --admin: the administrator's public SSH key, or a file of keys (repeatable)")
 }

@@ -53,7 +53,8 @@ func (a *app) runStatus(ctx context.Context) error {
 		return err
 	}
 	if r.View.Record.Mode == "" {
-		return cluster.Errorf(cluster.CodeConflict, "There is nothing to compare: %s", rolesync.NotAdopted).WithHint("on Ganeti's master: rolekey ganeti adopt --dry-run")
+		return cluster.Errorf(cluster.CodeConflict, "There is nothing to compare: %s", rolesync.NotAdopted).
+			WithHint("on Ganeti's master: rolekey ganeti adopt --dry-run")
 	}
 	self, _, err := host.NewLocal(a.layout).ReadNames()
 	if err != nil {

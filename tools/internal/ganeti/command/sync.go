@@ -179,7 +179,10 @@ func (s *syncRun) explainFailure(ctx context.Context, cfg ganeti.Config, err err
 	if ctx.Err() != nil || code == cluster.CodeNoMap || cfg.UUID == "" && !errors.Is(err, rolesync.ErrBusy) {
 		return err
 	}
-	s.open = append([]string{"Ganeti's roles may not be in force, and a demoted node may keep its access until the timer has copied them: " + rolesync.Describe(err)}, s.open...)
+	s.open = append([]string{
+		"Ganeti's roles may not be in force, and a demoted node may keep its access until the timer has copied them: " +
+			rolesync.Describe(err),
+	}, s.open...)
 	if rolesync.IsLoginFailure(err) {
 		s.open = append(s.open, rolesync.LoginAdvice)
 	}

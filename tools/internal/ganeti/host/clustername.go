@@ -26,14 +26,17 @@ func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
 		return text
 	}
 	match := fmt.Sprintf("Match localuser %s host %s", findAccount(), strings.Join(master.hosts, ","))
-	text = fmt.Appendf(slices.Clip(text), "\n# Ganeti's master, whichever node that is.\n%s\n\tKnownHostsCommand %s\n\tBindAddress %s\n", match, master.renderCommand(), from)
+	text = fmt.Appendf(slices.Clip(text),
+		"\n# Ganeti's master, whichever node that is.\n%s\n\tKnownHostsCommand %s\n\tBindAddress %s\n",
+		match, master.renderCommand(), from)
 	for _, name := range rolekeyKeyFiles {
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(filepath.Join(l.layout.SSHDir(), name)))
 	}
 	for _, name := range defaultKeyFiles { // an IdentityFile hides them
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(l.inRootSSH(name)))
 	}
-	return fmt.Appendf(text, "%s exec \"test -e '%s'\"\n\tIdentityAgent %s\n", match, filepath.Join(l.layout.SSHDir(), agentKeyFile), quotePath(l.layout.SSHAgentSock()))
+	return fmt.Appendf(text, "%s exec \"test -e '%s'\"\n\tIdentityAgent %s\n", match,
+		filepath.Join(l.layout.SSHDir(), agentKeyFile), quotePath(l.layout.SSHAgentSock()))
 }
 
 // listClusterHosts returns the name, the short name and the address of Ganeti's cluster.

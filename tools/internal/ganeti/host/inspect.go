@@ -125,7 +125,9 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 	case "member":
 		f.Member = status.Cluster.String()
 	case "removed":
-		f.Member, f.Obstacles = status.Cluster.String(), []string{textform.FormatObstacle("the machine was removed from its Rolekey cluster", "noded leave --yes")}
+		f.Member, f.Obstacles = status.Cluster.String(), []string{
+			textform.FormatObstacle("the machine was removed from its Rolekey cluster", "noded leave --yes"),
+		}
 	default:
 		f.Obstacles = l.listObstacles(ctx)
 	}

@@ -125,7 +125,8 @@ func (l *Local) hasUnprovedPins() bool {
 func (l *Local) writePins(ctx context.Context) error {
 	pins, err := l.listPins()
 	if err == nil {
-		err = writeOwnFile(l.layout.In(pinsFile), l.appendClusterName(renderPins(pins), pins), 0o644, func(temp string) error { return checkPins(ctx, temp, pins) })
+		err = writeOwnFile(l.layout.In(pinsFile), l.appendClusterName(renderPins(pins), pins),
+			0o644, func(temp string) error { return checkPins(ctx, temp, pins) })
 	}
 	if err != nil {
 		return fmt.Errorf("pin host keys: %w", err)

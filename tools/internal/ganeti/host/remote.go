@@ -109,5 +109,6 @@ func explainSilence(node cluster.Name, r ganeti.Result) error {
 	case exitNotFound:
 		return fmt.Errorf("%s %w: root's shell does not find the program; install the package rolekey there", node, ganeti.ErrNoRolekey)
 	}
-	return fmt.Errorf("%s %w: %q gave no answer (%s); install version %s there", node, ganeti.ErrNoRolekey, remoteCommand, describeFailure(r), buildinfo.Version())
+	return fmt.Errorf("%s %w: %q gave no answer (%s); install version %s there", node,
+		ganeti.ErrNoRolekey, remoteCommand, describeFailure(r), buildinfo.Version())
 }

@@ -18,7 +18,8 @@ const ownKeyFile = ".ssh/rolekey_keys"
 
 // Describe says who has the key, and what it opens.
 func (k Key) Describe() string {
-	return fmt.Sprintf("no demotion revokes the key %s: its private half is %s, and it is authorized %s", k.Fingerprint, describePlaces(k.Holders), describePlaces(k.Opens))
+	return fmt.Sprintf("no demotion revokes the key %s: its private half is %s, and it is authorized %s",
+		k.Fingerprint, describePlaces(k.Holders), describePlaces(k.Opens))
 }
 
 func describePlaces(places []Place) string {
@@ -41,10 +42,14 @@ func describePlaces(places []Place) string {
 func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 	for _, k := range r.Keys {
 		if !k.Dismissed {
-			list = append(list, finding.Finding{Code: finding.Code(wire.GanetiKeyAuthorized), Severity: finding.Warning, Text: k.Describe(), Remedies: []finding.Remedy{
-				finding.RunOnNode(master, "rolekey ganeti adopt").WithCondition("to prove that Ganeti works without the key, and to see which lines can go"),
-				finding.RunOnNode(master, "rolekey ganeti dismiss "+safetext.QuoteWord(k.Fingerprint)).WithCondition("if the key is meant to stay"),
-			}})
+			list = append(list, finding.Finding{
+				Code:     finding.Code(wire.GanetiKeyAuthorized),
+				Severity: finding.Warning, Text: k.Describe(), Remedies: []finding.Remedy{
+					finding.RunOnNode(master, "rolekey ganeti adopt").
+						WithCondition("to prove that Ganeti works without the key, and to see which lines can go"),
+					finding.RunOnNode(master, "rolekey ganeti dismiss "+safetext.QuoteWord(k.Fingerprint)).WithCondition("if the key is meant to stay"),
+				},
+			})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Unknown)) {

@@ -51,7 +51,9 @@ func (r *run) checkFlagIsOff() error {
 	if !r.cfg.ModifySSHSetup {
 		return nil
 	}
-	return cluster.Errorf(cluster.CodeConflict, "Ganeti manages its keys at present (modify_ssh_setup is true), so they cannot return to the site").WithHint("leave --keys-by out")
+	return cluster.Errorf(cluster.CodeConflict,
+		"Ganeti manages its keys at present (modify_ssh_setup is true), so they cannot return to the site").
+		WithHint("leave --keys-by out")
 }
 
 // checkGanetiKeys refuses keys that Ganeti could not manage, before anything changes.
@@ -68,6 +70,8 @@ func (r *run) checkGanetiKeys() error {
 }
 
 func refuseSharedKey(nodes []cluster.Name) error {
-	return cluster.Errorf(cluster.CodeConflict, "%s share root's key, so Ganeti cannot manage it: the demotion of one would lock out all", ganeti.JoinFirst(nodes)).
-		WithHint("if the site distributes that key, give --keys-by=site; otherwise move the key pair out of /root/.ssh on these nodes, and the next run makes new ones")
+	return cluster.Errorf(cluster.CodeConflict,
+		"%s share root's key, so Ganeti cannot manage it: the demotion of one would lock out all", ganeti.JoinFirst(nodes)).
+		WithHint("if the site distributes that key, give --keys-by=site; " +
+			"otherwise move the key pair out of /root/.ssh on these nodes, and the next run makes new ones")
 }

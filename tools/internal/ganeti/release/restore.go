@@ -153,7 +153,8 @@ func explainFailures(candidates []ganeti.Node, failed map[cluster.Name][]ganeti.
 	return cluster.Errorf(cluster.CodeUnavailable, "logins that fail with Ganeti's keys: %d\n%s",
 		len(lines), strings.Join(lines[:min(len(lines), maxFailuresShown)], "\n")).
 		WithHint("nothing of Rolekey's was turned off, but Ganeti's keys are authorized, and a demotion may leave them so; " +
-			"each sshd must offer its RSA host key and accept keys of Ganeti's type; correct the cause and run the command again, or go back with rolekey ganeti adopt")
+			"each sshd must offer its RSA host key and accept keys of Ganeti's type; " +
+			"correct the cause and run the command again, or go back with rolekey ganeti adopt")
 }
 
 // setFlag does not hold the lock: it waits for Ganeti's jobs, whose hooks wait for the lock.

@@ -74,14 +74,17 @@ func (r *run) wouldAdmit(ctx context.Context, from, to cluster.Name) bool {
 func (r *run) addFailedLogins(failed map[cluster.Name][]ganeti.LoginFailure) {
 	for _, n := range r.listReachedCandidates() {
 		if len(r.facts[n.Name].Identities) == 0 {
-			r.addOpen(n.Name, "give it the private key that the site's other candidates have, or a key of its own that all nodes authorize", "is a candidate, and root has no key but Rolekey's")
+			r.addOpen(n.Name, "give it the private key that the site's other candidates have, "+
+				"or a key of its own that all nodes authorize", "is a candidate, and root has no key but Rolekey's")
 			delete(failed, n.Name)
 		}
 	}
 	for _, to := range r.listReached() {
 		if from, _ := selectFailures(failed, to.Name, true); len(from) > 0 {
-			r.addOpen(to.Name, fmt.Sprintf("give it the host key that the other nodes share; or add its key under the name %s to /var/lib/ganeti/known_hosts here, "+
-				"and run gnt-cluster redist-conf", r.cfg.Name), "its host key is not in Ganeti's known_hosts on %s", ganeti.JoinFirst(from))
+			r.addOpen(to.Name,
+				fmt.Sprintf("give it the host key that the other nodes share; "+
+					"or add its key under the name %s to /var/lib/ganeti/known_hosts here, "+
+					"and run gnt-cluster redist-conf", r.cfg.Name), "its host key is not in Ganeti's known_hosts on %s", ganeti.JoinFirst(from))
 		}
 		if from, reason := selectFailures(failed, to.Name, false); len(from) > 0 {
 			r.addOpen(to.Name, fmt.Sprintf("authorize %s there, for example in %s", r.nameKeys(from), r.facts[to.Name].NameSiteFile()),

@@ -107,7 +107,8 @@ func (r *run) stopSSH(ctx context.Context) error {
 	}
 	for _, name := range pending {
 		if f, known := r.facts[name]; known && f.Member == "" {
-			r.addOpen(name, "on Rolekey's master: rolekey node remove "+string(name), "is a node of Rolekey's cluster, but the machine has lost that identity, as after a purge")
+			r.addOpen(name, "on Rolekey's master: rolekey node remove "+string(name),
+				"is a node of Rolekey's cluster, but the machine has lost that identity, as after a purge")
 			continue
 		}
 		r.addOpen(name, "start rolekey-noded there; if the node is gone for good: rolekey node remove "+string(name),

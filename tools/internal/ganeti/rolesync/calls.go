@@ -163,7 +163,8 @@ func decodeJob(job int64, fields []json.RawMessage) (end JobEnd, ended bool, err
 	if len(fields) != 4 {
 		return end, false, fmt.Errorf("read job %d: %d fields, want 4", job, len(fields))
 	}
-	err = errors.Join(json.Unmarshal(fields[0], &status), json.Unmarshal(fields[1], &failure), json.Unmarshal(fields[2], &unreachable), json.Unmarshal(fields[3], &results))
+	err = errors.Join(json.Unmarshal(fields[0], &status), json.Unmarshal(fields[1], &failure),
+		json.Unmarshal(fields[2], &unreachable), json.Unmarshal(fields[3], &results))
 	if err != nil {
 		return end, false, fmt.Errorf("read job %d: %w", job, err)
 	}

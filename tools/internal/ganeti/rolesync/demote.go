@@ -117,7 +117,10 @@ func (r *run) awaitRevocation(ctx context.Context, job int64, what string) (JobE
 	}
 	r.addTasks(job, end)
 	if late := r.selectOnline(end.Late); len(late) > 0 {
-		r.Open = append(r.Open, Issue{Revocation: true, Text: fmt.Sprintf("%s is not yet in force on %s: rolekey job info %d", what, strings.Join(late, ", "), job)})
+		r.Open = append(r.Open, Issue{
+			Revocation: true,
+			Text:       fmt.Sprintf("%s is not yet in force on %s: rolekey job info %d", what, strings.Join(late, ", "), job),
+		})
 	}
 	return end, err
 }

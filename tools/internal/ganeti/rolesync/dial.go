@@ -55,7 +55,8 @@ func locateNode(ctx context.Context, here *apiclient.Client, cfg ganeti.Config, 
 	}
 	var n wire.Node
 	if err := here.GetOnce(ctx, "/2/nodes/"+url.PathEscape(string(name)), &n); err != nil {
-		return ganeti.Node{}, cluster.Errorf(cluster.CodeConflict, "its address is known neither from Ganeti's configuration nor from this node's masterd: %s", Describe(err))
+		return ganeti.Node{}, cluster.Errorf(cluster.CodeConflict,
+			"its address is known neither from Ganeti's configuration nor from this node's masterd: %s", Describe(err))
 	}
 	node := ganeti.Node{Name: name, Address: n.PIP, SSHPort: 22}
 	if port, ok := n.NDParams["ssh_port"].(float64); ok && port > 0 {

@@ -99,7 +99,8 @@ func (p Pass) planAcceptance(ctx context.Context, root Cluster) (_ *run, err err
 		return nil, err
 	}
 	if poll := p.Machine.PollNodes(ctx, r.cfg); !poll.IsConfirmed() {
-		return nil, cluster.Errorf(cluster.CodeConflict, "the older configuration is not accepted: only %d of %d nodes confirm that %s is Ganeti's master", poll.Agreed, poll.Asked, r.cfg.Master).
+		return nil, cluster.Errorf(cluster.CodeConflict, "the older configuration is not accepted: "+
+			"only %d of %d nodes confirm that %s is Ganeti's master", poll.Agreed, poll.Asked, r.cfg.Master).
 			WithHint("on Ganeti's present master, set dead nodes offline, run /usr/sbin/gnt-cluster redist-conf, and repeat the command")
 	}
 	r.plan = PlanOlder(r.cfg, r.view)

@@ -86,7 +86,8 @@ func CheckConfig(cfg ganeti.Config, record wire.Ganeti) string {
 	case cfg.UUID != record.UUID:
 		return fmt.Sprintf("it is that of Ganeti's cluster %s, but Rolekey has adopted %s", cfg.UUID, record.UUID)
 	case cfg.Serial < record.Serial:
-		return fmt.Sprintf("its serial number is %d, but Rolekey has the roles of %d; %s may no longer be Ganeti's master", cfg.Serial, record.Serial, cfg.Master)
+		return fmt.Sprintf("its serial number is %d, but Rolekey has the roles of %d; %s may no longer be Ganeti's master",
+			cfg.Serial, record.Serial, cfg.Master)
 	case !isCandidate(cfg, cfg.Master):
 		return fmt.Sprintf("its master %s is no master candidate", cfg.Master)
 	}

@@ -53,7 +53,10 @@ func (r *run) finishPromotions(ctx context.Context, limit time.Duration) {
 		if r.cluster.CancelJob(ctx, p.job) == nil {
 			r.Open = append(r.Open, newPromotionIssue(p.node, fmt.Sprintf("job %d did not end in time, and is canceled", p.job)))
 		} else {
-			r.Open = append(r.Open, Issue{Node: p.node, Text: fmt.Sprintf("the promotion of %s is not known to have ended: rolekey job watch %d", p.node, p.job)})
+			r.Open = append(r.Open, Issue{
+				Node: p.node,
+				Text: fmt.Sprintf("the promotion of %s is not known to have ended: rolekey job watch %d", p.node, p.job),
+			})
 		}
 	}
 	r.pending = nil

@@ -60,7 +60,10 @@ func ListNodeTasks(cfg ganeti.Config, v View, name cluster.Name) []string {
 	case m.Offline && !n.Offline:
 		return []string{fmt.Sprintf("%s is still offline in Rolekey, and gets no grants; if it is repaired: rolekey node modify --offline=no %[1]s", name)}
 	case n.Offline && !m.Offline:
-		return []string{fmt.Sprintf("%s is not offline in Rolekey, so it keeps its certificates, and rotations wait for it; if it stays down: rolekey node modify --offline=yes %[1]s", name)}
+		return []string{
+			fmt.Sprintf("%s is not offline in Rolekey, so it keeps its certificates, "+
+				"and rotations wait for it; if it stays down: rolekey node modify --offline=yes %[1]s", name),
+		}
 	}
 	return nil
 }

@@ -153,7 +153,8 @@ func (c *comparison) checkVoters() {
 	candidates := len(rolesync.ListRoles(c.Config).Candidates)
 	if candidates < enough && len(c.Config.Nodes) >= enough {
 		c.addWarning(wire.GanetiRoleDiffers, nil,
-			fmt.Sprintf("Ganeti has fewer than %d master candidates, as after a drain, so Rolekey has one voter. While %s is down, no change of roles or people takes effect", enough, c.View.Master),
+			fmt.Sprintf("Ganeti has fewer than %d master candidates, as after a drain, so Rolekey has one voter. "+
+				"While %s is down, no change of roles or people takes effect", enough, c.View.Master),
 			finding.GiveAdvice("end the drain, or promote another node with "+gntNode+" modify --master-candidate=yes; until then, keep that node running"))
 	}
 }

@@ -60,7 +60,8 @@ func (c *comparison) checkKeys(n ganeti.Node, facts ganeti.Facts, keys ganeti.Ke
 			"root's authorized_keys has keys of Ganeti, which no demotion revokes", remedies...)
 	}
 	if facts.KeyFiles != nil && c.View.FindMember(n.Name).Joined && len(keys.ListEmergencyKeys(facts)) == 0 {
-		c.addWarning(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""), "it has no emergency key, so nobody could log in or release it after Rolekey's leases have ended",
+		c.addWarning(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""),
+			"it has no emergency key, so nobody could log in or release it after Rolekey's leases have ended",
 			finding.GiveAdvice(fmt.Sprintf("authorize a person's key there, without options, for example in %.200s", facts.NameSiteFile())))
 	}
 }
@@ -120,7 +121,8 @@ func (c *comparison) nameNode(uuid string) string {
 
 func (c *comparison) checkMasterName(n ganeti.Node, master cluster.Name) {
 	if master != c.Config.Master && !n.Offline {
-		c.addError(wire.GanetiUnchecked, finding.AboutNode(n.Name, ""), fmt.Sprintf("it takes %s for Ganeti's master, but the comparison is with %s", master, c.Config.Master),
+		c.addError(wire.GanetiUnchecked, finding.AboutNode(n.Name, ""),
+			fmt.Sprintf("it takes %s for Ganeti's master, but the comparison is with %s", master, c.Config.Master),
 			runHere("on the node that most nodes take for Ganeti's master", gntCluster+" redist-conf"))
 	}
 }
@@ -129,7 +131,8 @@ func (c *comparison) checkSetup(n ganeti.Node, facts ganeti.Facts) {
 	switch {
 	case !c.LacksSetup(n.Name):
 	case facts.Installed != c.View.Record.Mode:
-		c.addError(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""), fmt.Sprintf("it is not set up for the mode %s", c.View.Record.Mode), c.runOnMaster(syncCommand))
+		c.addError(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""),
+			fmt.Sprintf("it is not set up for the mode %s", c.View.Record.Mode), c.runOnMaster(syncCommand))
 	default:
 		c.addError(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""), strings.Join(facts.Defects, "; "), c.runOnMaster(syncCommand))
 	}

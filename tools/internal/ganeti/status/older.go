@@ -48,7 +48,8 @@ func (c *comparison) addOlder() {
 			finding.RunInCluster("rolekey node remove "+safetext.QuoteWord(string(name))).WithCondition("if it is not in use"))
 	}
 	c.addError(wire.GanetiUnchecked, nil,
-		fmt.Sprintf("Ganeti's configuration is ignored, and so is every demotion: its serial number is %d, but Rolekey has the roles of %d, as after a failover to a candidate that missed changes",
+		fmt.Sprintf("Ganeti's configuration is ignored, and so is every demotion: its serial number is %d, "+
+			"but Rolekey has the roles of %d, as after a failover to a candidate that missed changes",
 			c.Config.Serial, c.View.Record.Serial), c.adviseAcceptance())
 }
 

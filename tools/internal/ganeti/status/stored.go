@@ -11,7 +11,10 @@ import (
 func (r Report) ListRecords() []wire.GanetiFinding {
 	records := []wire.GanetiFinding{}
 	for _, f := range r.Findings {
-		record := wire.GanetiFinding{Code: wire.GanetiCode(f.Code), Warning: f.Severity == finding.Warning, Text: f.Text, Remedy: textform.FormatRemedies(f.Remedies)}
+		record := wire.GanetiFinding{
+			Code: wire.GanetiCode(f.Code), Warning: f.Severity == finding.Warning,
+			Text: f.Text, Remedy: textform.FormatRemedies(f.Remedies),
+		}
 		for _, node := range f.Subjects { // at most one
 			if record.Node = cluster.Name(node.Name); node.Detail != "" {
 				record.Text += ": " + node.Detail
