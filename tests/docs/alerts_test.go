@@ -93,7 +93,7 @@ func metricLabels(t *testing.T) map[string][]string {
 	for name := range metrics(t) {
 		known[name] = nil
 	}
-	declared := regexp.MustCompile(`\b(?:Gauge|Counter)\("(\w+)", (?:"[^"]*"|\x60[^\x60]*\x60)((?:, "\w+")+)\)`)
+	declared := regexp.MustCompile(`\b(?:Gauge|Counter)\("(\w+)",(?:\+?\s+(?:"[^"]*"|\x60[^\x60]*\x60))+((?:,\s+"\w+")+)\)`)
 	for _, path := range metricSources {
 		for _, m := range declared.FindAllStringSubmatch(read(t, filepath.Join(root, path)), -1) {
 			known[m[1]] = regexp.MustCompile(`\w+`).FindAllString(m[2], -1)

@@ -10,7 +10,7 @@ import (
 // isForUsers reports whether a page belongs to the users' manual.
 func isForUsers(name string) bool {
 	top, _, _ := strings.Cut(path.Dir(name), "/")
-	describesCode := name == "docs/architecture.rst" || name == "docs/guarantees.rst"
+	describesCode := name == "docs/architecture.rst"
 	return name == "README.rst" || top == "man" || top == "examples" || top == "docs" && !describesCode
 }
 
