@@ -102,8 +102,8 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 			"it lacks the node's address %s, and the master has not reached it lately", n.Addresses[0])
 		f.Remedies = []finding.Remedy{leave, finding.GiveAdvice(fmt.Sprintf("forward TCP port %d", n.Ports.Noded)).WithCondition("if it is behind NAT")}
 		if now := m.guessAddress(); now.IsValid() {
-			move := finding.RunInCluster(fmt.Sprintf("gnt-node modify --address %s %s", now, n.Name)).
-				WithCondition("if it has moved and is the original, on the master")
+			command, condition := "gnt-node modify --address "+now.String()+" "+string(n.Name), "if it has moved and is the original, on the master"
+			move := finding.RunInCluster(command).WithCondition(condition)
 			f.Remedies = slices.Insert(f.Remedies, 0, move)
 		}
 	case other == m.instance.id:

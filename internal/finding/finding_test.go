@@ -29,7 +29,7 @@ func TestMissingMembersFailClosed(t *testing.T) {
 
 func TestOneCauseIsOneFinding(t *testing.T) {
 	rows := List{{Code: "notice", Severity: OK, Advisory: true, Text: "nothing to do"}}
-	for n := range 36 {
+	for n := range 5 {
 		node := fmt.Sprint("node", n)
 		for _, person := range []string{"alice", "bob"} {
 			rows = append(rows, Finding{
@@ -43,10 +43,10 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 	for _, f := range rows.GroupByCause() {
 		lines = append(lines, Reader{Node: "node1", Options: []string{"--via", "gate"}}.FormatLines(f)...)
 	}
-	const want = `ERROR: 36 nodes (node0, node1, node2, ...); people alice, bob: sshd refuses root
+	const want = `ERROR: 5 nodes (node0, node1, node2, ...); people alice, bob: sshd refuses root
   - PermitRootLogin no
-  This ends by 1970-01-01T00:00:35Z.
-  On node0, node1, node2:
+  This ends by 1970-01-01T00:00:04Z.
+  On each of these 5 nodes (node0, node1, node2, node3, node4):
     noded check
   Then:
     gnt-cluster verify --via gate

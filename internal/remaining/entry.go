@@ -130,7 +130,8 @@ const (
 	// keep this access. The entry changes no exit status.
 	MachineKey Reason = "machine-key"
 	// A revocation does not restart services. A service that needs a restart to load new files ("restart" in
-	// its grant) may therefore still use an old certificate revocation list. Run "systemctl try-restart UNIT"
+	// its grant) may therefore still use an old certificate revocation list. If its configuration is good, run
+	// "systemctl try-restart UNIT"
 	// on one node at a time, or dismiss the entry if the program rereads the list automatically, as etcd does.
 	// The entry disappears when all the revoked certificates have expired.
 	StaleCRL Reason = "stale-crl"

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/times"
+
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
@@ -37,12 +39,12 @@ func (l *Leader) replaceIfAhead(ctx context.Context, limit time.Duration) {
 
 // isMisdated reports whether the newest map is more than limit ahead of one of these times, or the
 // newest time that was heard since it was published.
-func (l *Leader) isMisdated(limit time.Duration, times ...time.Time) bool {
+func (l *Leader) isMisdated(limit time.Duration, readings ...time.Time) bool {
 	newest := l.cfg.Raft.State().HeadMap().Issued
 	if !l.hasUnpublished() {
 		newest = times.PickLater(newest, l.cfg.Keeper.Lease().Last())
 	}
-	return slices.ContainsFunc(times, func(now time.Time) bool { return newest.Sub(now) > limit })
+	return slices.ContainsFunc(readings, func(now time.Time) bool { return newest.Sub(now) > limit })
 }
 
 // belief records that a map was replaced because a node had heard a time in the future.

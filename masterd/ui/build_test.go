@@ -2,6 +2,7 @@ package ui
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,7 +73,10 @@ func TestFirstLines(t *testing.T) {
 		c.edit(f)
 		s := f.build()
 		first := s.Headline
-		if len(s.Findings) > 0 {
+		if isNotice := func(f shownFinding) bool { return f.Level == LevelOK }; s.Leads && !slices.ContainsFunc(s.Findings, isNotice) {
+			t.Errorf("%s: no notice says that a backup is missing", name)
+		}
+		if len(s.Findings) > 0 && s.Findings[0].Level != LevelOK {
 			first += " " + s.Findings[0].Text
 		}
 		if s.Level != c.level || first != c.headline {

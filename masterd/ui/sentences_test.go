@@ -153,7 +153,7 @@ func TestOnlyFinishedJobsReadAsDone(t *testing.T) {
 		{demote, state.JobRunning, failed + `,"code":"no_quorum"`, routine},
 		{demote, state.JobCanceled, canceled, "root submitted a job to demote node3, which was canceled."},
 		{demote, state.JobCanceled, canceled + `,"request_id":"other"`, "root canceled a job to demote node3."},
-		{demote + `,"dry_run":true`, state.JobSuccess, ended, "root checked what it would take to demote node3 (dry run)."},
+		{demote + `,"dry_run":true`, state.JobSuccess, ended, ""},
 		{renew, state.JobSuccess, ended, "root ran a job to renew keys and certificates."},
 		{`"OP_ID":"OP_CLUSTER_ADMIN_APPLY"`, state.JobSuccess, ended, "root applied the team file."},
 	} {

@@ -181,7 +181,7 @@ func TestG5UnconfirmedGrants(t *testing.T) {
 	job := f.lab.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{json.RawMessage(`{"OP_ID":"X","rapi":true}`)}, Summary: []string{"X"}}).JobID
 	f.lab.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(3), AddTags: []string{"db"}, Job: &state.JobUpdate{ID: job}})
 	f.publish()
-	f.check("a tag", "WARNING:ENODEGRANT:node:node3.lab.test:it was changed over the remote API, so it does not get these grants until root confirms them: db", "gnt-cluster grants confirm node3.lab.test", RepairNone)
+	f.check("a tag", "WARNING:ENODEGRANT:node:node3.lab.test:it was changed over the remote API or by a recovery, so it does not get these grants until root confirms them: db", "gnt-cluster grants confirm node3.lab.test", RepairNone)
 	f.lab.Do(state.KindNodeAddress, state.NodeAddress{Node: statetest.ID(2), Name: new(cluster.Name("other.lab.test")), Job: &state.JobUpdate{ID: job}})
 	f.lab.Do(state.KindGrantsConfirm, state.GrantsConfirm{Nodes: []cluster.NodeID{statetest.ID(3)}})
 	f.publish()

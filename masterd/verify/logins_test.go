@@ -67,11 +67,11 @@ func TestFaultIsToldOnce(t *testing.T) {
 	}{
 		{
 			"sshd is dead", fails("connect: connection refused", to4),
-			"node4", "ssh communication with node 'node4.lab.test': connect: connection refused", "on node4.lab.test: " + restartSSHD,
+			"node4", "ssh communication with node 'node4.lab.test': connect: connection refused", "to see why, on node4.lab.test: journalctl",
 		},
 		{
 			"the master's sshd is dead", fails("connect: connection refused", func(_, to cluster.NodeID) bool { return to == n(1) }),
-			"node1", "ssh communication with node 'node1.lab.test'", "on node1.lab.test: ",
+			"node1", "ssh communication with node 'node1.lab.test'", "to see why, on node1.lab.test: ",
 		},
 		{
 			"no command runs", fails("root can log in, and no command runs: the login printed nothing", to4),

@@ -28,7 +28,7 @@ func TestSharedHostKeysBesideGaneti(t *testing.T) {
 		s, id := newField(t).lab.S, statetest.ID(4)
 		check := &check{s: s, answers: map[cluster.NodeID]rpc.NodeState{id: {NoGaneti: c.noGaneti}}}
 		f := Finding{typed: new(finding.Finding)}
-		if check.setSharedKeysRemedy(&f, s.Node(id), c.keys); f.Remedy != "to replace the shared keys, on node4.lab.test: "+c.want {
+		if check.setSharedKeysRemedy(&f, s.Node(id), c.keys); !strings.HasSuffix(f.Remedy, "changed key), on node4.lab.test: "+c.want) {
 			t.Errorf("%s: %s", name, f.Remedy)
 		}
 	}
@@ -53,7 +53,7 @@ func TestAdviceNamesOwnSSHDUnit(t *testing.T) {
 	n := newField(t).lab.S.Node(statetest.ID(4))
 	for unit, want := range map[string]string{"ssh": "systemctl restart ssh", "sshd": "systemctl restart sshd", "": restartSSHD, "etcd": restartSSHD} {
 		c := &check{answers: map[cluster.NodeID]rpc.NodeState{n.UUID: {SSHDUnit: unit}}}
-		if got := c.adviseOnLogin(n, "")[0].Command; got != want {
+		if got := c.adviseOnLogin(n, "")[1].Command; got != want {
 			t.Errorf("unit %q: %s", unit, got)
 		}
 	}

@@ -64,7 +64,7 @@ var faults = []struct {
 	{"printf 'Match User root\\nPubkeyAuthentication no\\n' >" + sshdDropIn, rpc.CheckSSHD, "PubkeyAuthentication no"},
 	{"echo 'AllowUsers deploy' >" + sshdDropIn, rpc.CheckSSHD, "AllowUsers deploy"},
 	{"echo 'AuthorizedKeysFile none' >" + sshdDropIn, rpc.CheckSSHD, "AuthorizedKeysFile none"},
-	{"sed -i /^Include/d /etc/ssh/sshd_config", rpc.CheckSessions, "ExposeAuthInfo"},
+	{"sed -i 's/^Include.*/LogLevel ERROR/' /etc/ssh/sshd_config", rpc.CheckSessions, "ExposeAuthInfo"},
 	{"printf '" + otherBlock + "' >>/root/.ssh/authorized_keys", rpc.CheckSharing, "of cluster 6ab2793f"},
 }
 
@@ -193,7 +193,7 @@ func copyHostKeys(t *testing.T, from, to *machines.Machine, kinds string) {
 // runHostKeyRemedy runs on node2 what verify advises, after which verify must be clean.
 func runHostKeyRemedy(t *testing.T, master, m *machines.Machine) (remedy string) {
 	t.Helper()
-	remedy = master.Await(t, `rolekey cluster verify -v | grep -A1 'node2.*each could impersonate' | sed -n 's/.*remedy: to replace the shared keys, on node2.example.com: //p' | grep -m1 .`)
+	remedy = master.Await(t, `rolekey cluster verify -v | grep -A1 'node2.*each could impersonate' | sed -n 's/.*remedy: to replace the shared keys (.*), on node2.example.com: //p' | grep -m1 .`)
 	m.Must(t, remedy)
 	master.MustWhenIdle(t, "rolekey node accept-host-keys --force node2.example.com")
 	master.MustWhenIdle(t, strings.ReplaceAll(verifyClean, "gnt-", "rolekey ")+" && ssh node2 true")

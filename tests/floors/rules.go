@@ -48,7 +48,7 @@ var layers = map[string][]layer{
 			name: "machine",
 			packages: []string{
 				"noded/identity", "noded/rootkey", "noded/processes", "noded/sshd", "noded/sshprobe",
-				"noded/internal/systemd",
+				"noded/internal/proctable", "noded/internal/systemd",
 			},
 			why: "access to keys, processes and sshd does not depend on what it is used for",
 		},

@@ -38,6 +38,7 @@ var readsOtherText = map[string]string{
 	"tools/internal/ganeti/host/run.go":      "ssh",
 	"tools/internal/onmaster/failure.go":     "ssh",
 	"tools/internal/output/prose.go":         "Go's network errors, for display only",
+	"tools/internal/output/wrap.go":          "the syntax of commands, for display only",
 }
 
 var (

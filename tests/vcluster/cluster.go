@@ -99,13 +99,21 @@ type Cluster struct {
 // then checks that nothing is left half done.
 func Run(t *testing.T, n int, o Options, scenario func(t *testing.T, c *Cluster)) {
 	t.Helper()
-	cryptotest.SetGlobalRandom(t, NewRand(t).Uint64()) // UUIDs decide who asks for votes first
+	seedKeys(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := New(t, n, o)
 		scenario(t, c)
 		c.Settle()
 		c.CheckForks()
 	})
+}
+
+// seedKeys derives keys and UUIDs from the test's seed, because UUIDs decide who asks for votes first.
+// The source is global, so parallel tests keep random keys. Package testing reveals such a test only by a panic.
+func seedKeys(t *testing.T) {
+	seed := NewRand(t).Uint64()
+	defer func() { _ = recover() }()
+	cryptotest.SetGlobalRandom(t, seed)
 }
 
 // New creates a cluster of n nodes in a bubble, and waits until it has settled. The first node

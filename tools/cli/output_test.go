@@ -73,7 +73,6 @@ func TestDataComesAsJSON(t *testing.T) {
 		{"gnt-cluster rapi-user passwd", "amy --permission read"},
 		{"gnt-cluster rapi-user import", m.file("users", "zoe {cleartext}secretpassword write\n")},
 		{"gnt-cluster rapi-user remove", "amy"},
-		{"gnt-cluster admin check", m.file("team.toml", "[admin.amy]")},
 		{"gnt-cluster master-ping", ""},
 		{"gnt-job cancel", "1"},
 		{"gnt-job wait", "1"},

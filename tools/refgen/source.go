@@ -103,8 +103,13 @@ func (s source) listFields(dir, typeName, tagKey string) (all []entry) {
 	return all
 }
 
-// readString returns the value of a string literal, and "" for any other expression.
+// readString returns the value of a string literal or a sum of them, and "" for any other expression.
 func readString(e ast.Expr) (text string) {
+	if sum, ok := e.(*ast.BinaryExpr); ok && sum.Op == token.ADD {
+		if left, right := readString(sum.X), readString(sum.Y); left != "" && right != "" {
+			return left + right
+		}
+	}
 	if literal, ok := e.(*ast.BasicLit); ok && literal.Kind == token.STRING {
 		text, _ = strconv.Unquote(literal.Value) // the parser has checked it
 	}

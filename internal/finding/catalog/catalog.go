@@ -97,7 +97,6 @@ var Topics = []Topic{
 		"not-promoted":        "A node could not be promoted to master candidate.",
 		"promotion":           `A node was made a master candidate, or would be in a dry run. A new node gets this finding if joining will promote it.`,
 		"regular-promotes":    `The remote API's role "regular" promotes a drained or offline node, because the candidate pool has room.`,
-		"single-voter":        "A voter has lost its role, and the job has ended before the cluster had three voters again.",
 		"voters-behind":       "A node's role has changed, but the master could not yet update the set of voters accordingly.",
 		"sshd-not-asking":     "The sshd of a node does not ask noded for keys, although --ssh-authorize=command is set.",
 		"shared-key-known":    "A former master candidate knows the SSH key that all candidates share, and that key was not replaced.",
@@ -188,10 +187,11 @@ var Topics = []Topic{
 		"backup-missing": "No master candidate has a record of a backup.",
 		"backup-unknown": "No backup is known, " +
 			"but one may have been made before an upgrade or a recovery, or on a candidate that does not answer.",
-		"backup-outdated":             "A CA, a secret or the recovery key is newer than the last known backup.",
-		"backup-far-behind":           "Since the last known backup, the voters or their keys have changed at least half as often as a restore can follow.",
-		"no-emergency-key":            "No SSH key outside Rolekey's control lets root log in to these nodes.",
-		"single-voter":                "Only one node votes, so no other can take over by itself.",
+		"backup-outdated":   "A CA, a secret or the recovery key is newer than the last known backup.",
+		"backup-far-behind": "Since the last known backup, the voters or their keys have changed at least half as often as a restore can follow.",
+		"no-emergency-key":  "No SSH key outside Rolekey's control lets root log in to these nodes.",
+		"single-voter": "Only one node votes, so no other can take over by itself. " +
+			"A job that takes a voter's role reports this if it ends before the cluster has three voters again.",
 		"no-recovery-key":             "The cluster has no recovery key.",
 		"recovery-recipient-revoked":  "A key that is revoked, or that the change revokes or lets expire, can open the recovery key.",
 		"recovery-recipients-unknown": "The cluster has no record of the keys to which its recovery key is encrypted.",

@@ -43,17 +43,10 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	onNode := func(condition, command string) finding.Remedy {
 		return finding.RunOnNode(n.Name, command).WithCondition(condition)
 	}
-	inCluster := func(condition, command string) finding.Remedy {
-		return finding.RunInCluster(command).WithCondition(condition)
-	}
 	type list = []finding.Remedy
 	switch c {
 	case Fork:
-		return list{
-			inCluster("if the voters were put back to an older state, to find the removals that you must repeat", "gnt-cluster admin list"),
-			inCluster("and the demotions", "gnt-node list"),
-			inCluster("then, for the further steps", "gnt-cluster verify"),
-		}
+		return adviseOnFork()
 	case TooSlow:
 		return Slow.ListRemedies(n)
 	case NeedsTrust:
@@ -70,7 +63,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case MasterdDown:
 		return append(AdviseMasterd(n.Name), AdviseMasterdPort(n))
 	case Behind:
-		return list{inCluster("", "gnt-cluster redist-conf")}
+		return list{adviseInCluster("", "gnt-cluster redist-conf")}
 	case Stale:
 		return list{
 			onNode("to see its clock and its newest beacon", "noded status"),
@@ -79,26 +72,26 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case WrongClock:
 		return list{clocks.AdviseStep(n.Name)}
 	case NoSSHKey:
-		return list{inCluster("if the master orders none within a minute", "gnt-cluster verify --repair")}
+		return list{adviseInCluster("if the master orders none within a minute", "gnt-cluster verify --repair")}
 	case Overruled:
-		return list{inCluster("to see what that map had", "gnt-cluster verify")}
+		return list{adviseInCluster("to see what that map had", "gnt-cluster verify")}
 	case GrantsHeld, GrantsWithheld:
-		return list{inCluster("if its grants are right", "gnt-cluster grants confirm "+name)}
+		return list{adviseInCluster("if its grants are right", "gnt-cluster grants confirm "+name)}
 	case Locked:
 		return list{finding.RunOnWorkstation("gnt-cluster unlock " + name + " --identity FILE").WithCondition("if you know that the machine is not stolen")}
 	case CannotStore:
 		return list{finding.GiveAdvice("free or repair the disk of /var/lib/rolekey")}
 	case Denying:
 		return list{
-			inCluster("to remove the person, unless you have done so", "gnt-cluster admin remove NAME"),
+			adviseInCluster("to remove the person, unless you have done so", "gnt-cluster admin remove NAME"),
 			onNode("to give the access back, or after this node has confirmed the removal", "noded deny --undo NAME"),
 		}
 	case NotJoined:
-		return list{onNode("with the token that gnt-node add printed", "noded join -"), inCluster("if it will not join", "gnt-node remove "+name)}
+		return list{onNode("with the token that gnt-node add printed", "noded join -"), adviseInCluster("if it will not join", "gnt-node remove "+name)}
 	case Offline:
 		return list{
-			inCluster("when it is back, and if you trust it", "gnt-node modify --offline=no "+name),
-			inCluster("if it is gone", "gnt-node remove "+name),
+			adviseInCluster("when it is back, and if you trust it", "gnt-node modify --offline=no "+name),
+			adviseInCluster("if it is gone", "gnt-node remove "+name),
 		}
 	}
 	return nil
@@ -109,5 +102,17 @@ func AdviseMasterd(node cluster.Name) []finding.Remedy {
 	return []finding.Remedy{
 		finding.RunOnNode(node, "journalctl --unit=rolekey-masterd --lines=20").WithCondition("to find the cause"),
 		finding.RunOnNode(node, "systemctl restart rolekey-masterd").WithCondition("then"),
+	}
+}
+
+func adviseInCluster(condition, command string) finding.Remedy {
+	return finding.RunInCluster(command).WithCondition(condition)
+}
+
+func adviseOnFork() []finding.Remedy {
+	return []finding.Remedy{
+		adviseInCluster("if the voters were put back to an older state, to find the removals that you must repeat", "gnt-cluster admin list"),
+		adviseInCluster("and the demotions", "gnt-node list"),
+		adviseInCluster("then, for the further steps", "gnt-cluster verify"),
 	}
 }

@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/masterd/state"
 )
 
 func TestSurvivorIsWarnedBeforeItIsAddedAgain(t *testing.T) {
-	s := &state.State{Recovered: &state.Recovered{Unconfirmed: cluster.Version{Epoch: 2}}}
+	s := &state.State{Recovered: new(state.Recovered)}
+	s.Recovered.Unconfirmed.Epoch = 2
 	for _, silence := range []Silence{NothingListens, OtherMachine} {
 		text := textform.FormatRemedies(silence.ListAllRemedies(s, &state.Node{Name: "node2"}, finding.Remedy{}))
 		if before, _, _ := strings.Cut(text, "--readd"); !strings.Contains(before, "If you find a survivor later") {

@@ -97,9 +97,9 @@ func TestStuckRotationGivesTheRemedyFirst(t *testing.T) {
 		l, id := newLab(t, grants.RenewAutomatic, steps[:phase+1]...), statetest.ID(1)
 		in := makeInput(l, withUnit(rpc.UnitReport{Problem: "exit status 1"}))
 		for want, answer := range map[string]Answer{
-			"systemctl restart " + unit:       in.Answers[id],
-			"systemctl restart rolekey-noded": {Silent: true},
-			"journalctl -u rolekey-noded":     {Silent: true, Missed: maxMissed},
+			"journalctl --lines=20 --unit=" + unit: in.Answers[id],
+			"systemctl restart rolekey-noded":      {Silent: true},
+			"journalctl -u rolekey-noded":          {Silent: true, Missed: maxMissed},
 		} {
 			in.Answers[id] = answer
 			r := MakePlan(in).Rotations[0]
