@@ -45,7 +45,7 @@ func TestAdviceWorksAndDoesNoHarm(t *testing.T) {
 		{"no Include", site.dropInclude},
 		{"emergency key", site.revokeEmergencyKey},
 		{"unmanaged line", site.disableUnmanagedLine},
-		{"other account", site.deleteKeyOfAccount},
+		{"other account", site.logOutOtherAccount},
 		{"processes", site.endProcesses},
 		{"own key", site.replaceOwnKey},
 		{"backup", site.mistypeBackup},
@@ -85,9 +85,9 @@ func (s site) refuseReload(site) {
 }
 
 func (s site) applyOtherGrant(site) {
-	s.want(0, `cp grants.toml more.toml && printf '[grant.ca]\nto = ["all"]\ntrust = "web"\nreload = "absent.service"\n' >>more.toml`)
-	s.want(0, "gnt-cluster grants apply more.toml", "absent.service")
-	s.want(0, `printf '[grant.ca2]\nto = ["all"]\ntrust = "web"\n' >>more.toml && gnt-cluster grants apply more.toml >said 2>&1 && ! grep absent.service said`)
+	s.want(0, `cp grants.toml more.toml && printf '[grant.ca]\nto = ["all"]\ntrust = "web"\nreload = "ssh.service"\n' >>more.toml`)
+	s.want(0, "gnt-cluster grants apply more.toml", "is unconfirmed")
+	s.want(0, `printf '[grant.ca2]\nto = ["all"]\ntrust = "web"\n' >>more.toml && gnt-cluster grants apply more.toml >said 2>&1 && ! grep unconfirmed said`)
 	s.want(0, "gnt-cluster grants apply grants.toml")
 }
 
@@ -140,13 +140,13 @@ func (s site) disableUnmanagedLine(site) {
 	s.want(0, "! accepts 127.0.0.1 && accepts -i kept 127.0.0.1")
 }
 
-func (s site) deleteKeyOfAccount(site) {
+func (s site) logOutOtherAccount(site) {
 	s.addPerson()
-	s.want(0, "useradd -mG sudo deploy && cat alice.pub $p.pub | install -D -o deploy /dev/stdin ~deploy/.ssh/authorized_keys")
-	s.want(3, "gnt-cluster admin remove $p")
-	s.want(0, s.readRemedy("gnt-cluster admin remove $p", "[a-z]"))
-	s.want(0, "! accepts deploy@127.0.0.1 && accepts -i alice deploy@127.0.0.1")
-	s.await("gnt-cluster admin remove $p")
+	s.want(0, "useradd -mG sudo deploy && install -D -o deploy $p.pub ~deploy/.ssh/authorized_keys")
+	s.want(0, "$ssh -f deploy@127.0.0.1 sleep 7031 >/dev/null 2>&1")
+	s.want(3, "gnt-cluster admin remove $p", "take the key out of that account's file")
+	s.want(0, "rm ~deploy/.ssh/authorized_keys\n"+s.readRemedy("gnt-cluster admin remove $p", "[a-z]"))
+	s.await("! pgrep -u deploy && gnt-cluster admin remove $p")
 }
 
 func (s site) endProcesses(site) {

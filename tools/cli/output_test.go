@@ -94,6 +94,24 @@ func TestDataComesAsJSON(t *testing.T) {
 	}
 }
 
+func TestAdminCheckPrintsJSON(t *testing.T) {
+	m := rapiMaster(t, 1)
+	var got struct {
+		People   int
+		Warnings []string
+	}
+	m.wantJSON(&got, Cluster, "admin", "check", "--json", m.file("team.toml", "[admin.amy]"))
+	if got.People != 1 || got.Warnings == nil {
+		t.Errorf("got %+v, want one person and a list of warnings", got)
+	}
+}
+
+func TestAddressAsNodeNameGetsHint(t *testing.T) {
+	if r := rapiMaster(t, 1).run(Node, "add", "192.0.2.14"); r.code != ExitFailed || !strings.Contains(r.err, "--address 192.0.2.14") {
+		t.Errorf("exit code %d without the hint: %s", r.code, r.err)
+	}
+}
+
 // TestTablesLookAlike: each has one line of titles without blanks, the same options, and
 // the same rows as JSON.
 func TestTablesLookAlike(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"time"
 
@@ -77,11 +76,7 @@ func (a *App) FinishRun(ctx context.Context, err error) int {
 		if FindExitCode(err) != ExitPending { // End has said all, and progress would bury it
 			_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // it is escaped already
 		}
-		if a.EndsOwnConnection && a.link != nil && (IsUnanswered(err) || errors.As(err, new(*apiclient.TunnelError))) {
-			a.PrintWarning("The connection has ended, as announced, so the result is not known here.")
-			return FindExitCode(err)
-		}
-		PrintError(a.Err, err)
+		PrintError(a.Err, a.describeLostConnection(err))
 		a.printAdvice(err)
 	}
 	return FindExitCode(err)

@@ -124,3 +124,18 @@ func shortenCallError(text string, err error) string {
 func ExtractMessage(err error, coded *cluster.Error) string {
 	return strings.Replace(err.Error(), coded.Error(), coded.Message, 1)
 }
+
+// describeLostConnection keeps a command from reporting a failure when it has announced that its change
+// ends its connection to the master. It returns other errors as they are.
+func (a *App) describeLostConnection(err error) error {
+	isLost := IsUnanswered(err) || cluster.CodeOf(err) == cluster.CodeUnavailable
+	if !a.EndsOwnConnection || a.link == nil || !isLost {
+		return err
+	}
+	f := describeFailure(err)
+	text := "Result not known: " + f.text
+	if f.hint != "" {
+		text += "\nhint: " + output.EscapeBlock(f.hint)
+	}
+	return &ExitError{Code: FindExitCode(err), Text: text}
+}
