@@ -117,7 +117,10 @@ func TestG4PeopleEndByThemselves(t *testing.T) {
 			}
 			h.up()
 		}
-		if !other.Dies() || time.Now().Before(bob.Until.Add(-time.Second)) || !refused(d, "bob") {
+		endsInTime := other.Dies() && !time.Now().Before(bob.Until.Add(-time.Second))
+		// why-sleep: the session can end before the line is gone, and sshd honors that during its last second
+		time.Sleep(time.Until(bob.Until.Truncate(time.Second).Add(time.Second)))
+		if !endsInTime || !refused(d, "bob") {
 			t.Errorf("restart %v: bob has access until %s, and now it is %s", restart, bob.Until, time.Now())
 		}
 		if !one.Alive() || refused(d, "alice") {
