@@ -38,18 +38,24 @@ func (n *Node) Stuck(id raft.ServerID) bool {
 
 // Storing makes all servers store one more entry, and returns which of the named servers did so before ctx
 // ended. After storeGrace it waits only for those that are slow, not for those that have failed.
+// It returns none if this leader's term ends first, so that no caller hands over in a later term.
 func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]bool {
 	ctx, cancel := context.WithTimeout(ctx, slack.Add(storeGrace)+n.transport.findTimeout()+n.allowForWrites())
 	defer cancel()
 	grace := time.NewTicker(slack.Add(storeGrace))
 	defer grace.Stop()
-	next := n.LastIndex() + 1
+	look := time.NewTicker(termLook)
+	defer look.Stop()
+	term, next := n.Term(), n.LastIndex()+1
 	n.Kick()
 	stored := map[raft.ServerID]bool{}
 	for {
 		news := n.transport.watchConfirmations()
+		if !n.Leads() || n.Term() != term {
+			return map[raft.ServerID]bool{}
+		}
 		for _, id := range ids {
-			if index, ok := n.transport.findMatchIndex(id, n.Term()); ok && index >= next || id == n.cfg.ID {
+			if index, ok := n.transport.findMatchIndex(id, term); ok && index >= next || id == n.cfg.ID {
 				stored[id] = true
 			}
 		}
@@ -58,6 +64,7 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 		}
 		select {
 		case <-news:
+		case <-look.C:
 		case <-grace.C:
 			if !slices.ContainsFunc(ids, func(id raft.ServerID) bool { return !stored[id] && !n.transport.isFailing(id) }) {
 				return stored
@@ -68,7 +75,10 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 	}
 }
 
-const storeGrace = time.Second
+const (
+	storeGrace = time.Second
+	termLook   = 20 * time.Millisecond // how often Storing checks that this node still leads
+)
 
 // isFailing reports whether a server has not stored the last entries that it was sent.
 func (t *Transport) isFailing(id raft.ServerID) bool {
