@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -113,7 +114,12 @@ func (p *Process) begin(c *Cluster, cmd Cmd, files []*os.File) error {
 	if err != nil {
 		dir = "/"
 	}
-	req := request{Op: opExec, Argv: cmd.Args, Env: append(without(os.Environ()), cmd.Env...), Dir: dir}
+	var replaced []string
+	for _, variable := range cmd.Env {
+		name, _, _ := strings.Cut(variable, "=")
+		replaced = append(replaced, name)
+	}
+	req := request{Op: opExec, Argv: cmd.Args, Env: append(without(os.Environ(), replaced...), cmd.Env...), Dir: dir}
 	if cmd.Node != "" {
 		req.Nodes = []string{cmd.Node}
 	}
