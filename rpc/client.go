@@ -257,7 +257,8 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 		if err == nil || errors.As(err, &coded) {
 			return err
 		}
-		if again || !failed || !reused || ctx.Err() != nil || !out.isRepeatable() {
+		// Even a new connection may end, because the server closes it when this node's tier changes.
+		if again || !failed || ctx.Err() != nil || !out.isRepeatable() {
 			return wrapCallError(p.name(), err)
 		}
 	}
