@@ -90,11 +90,12 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 		if c.Failures > 0 || c.At.IsZero() || c.Ack.MasterdLocked || l.keyConfirmations.get(n.UUID).isRecent(n, c.Ack.SSHMissing, l.now()) {
 			continue
 		}
-		if l.getPublishedMap().Candidate(n.UUID) == nil {
-			continue // a node whose map does not list it takes a certificate for that of a lost role, and destroys its keys
+		if !l.mayInstallCert(n.UUID, want) {
+			continue
 		}
 		keys, err := l.askKeys(ctx, st, n)
 		switch {
+		case !l.mayInstallCert(n.UUID, want): // a renewal has begun meanwhile, and may have destroyed the key
 		case cluster.CodeOf(err) == cluster.CodeKeysLost:
 			l.queueRekey(ctx, n)
 		case err != nil:
@@ -105,6 +106,18 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, keys.SSH})
 		}
 	}
+}
+
+// mayInstallCert reports whether a certificate is the candidate's newest, and the nodes accept it. A
+// running renewal installs it by itself, when all nodes have the map. A node whose map does not list it
+// as a candidate would take the certificate for that of a lost role, and destroy its keys.
+func (l *Leader) mayInstallCert(node cluster.NodeID, cert cluster.Digest) bool {
+	st := l.cfg.Raft.State()
+	n := st.Node(node)
+	if n == nil || cluster.DigestOf(n.Certs.Candidate) != cert || l.getPublishedMap().ByClient(cert) == nil {
+		return false
+	}
+	return len(n.Pins(state.CertCandidate)) == 1 || len(slices.Collect(st.ActiveJobs())) == 0
 }
 
 func (l *Leader) askKeys(ctx context.Context, st *state.State, n *state.Node) (rpc.CandidateKeys, error) {

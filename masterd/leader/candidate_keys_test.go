@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -174,4 +175,33 @@ func TestG7KeysAreEnsuredOnce(t *testing.T) {
 			t.Error("a candidate is not told that SSH is set up")
 		}
 	})
+}
+
+// TestRenewalInstallsItsOwnCertificate: the job waits until all nodes have the map that lists a new
+// certificate. The periodic check must not overtake it, or the candidate would be refused meanwhile.
+func TestRenewalInstallsItsOwnCertificate(t *testing.T) {
+	for _, hasJob := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			lab, node, renewed := sshLab(t), statetest.ID(2), []byte("renewed certificate")
+			r := newReign(t, lab)
+			r.world.up(members(1, 3)...)
+			r.lead()
+			time.Sleep(5 * time.Second)
+			if hasJob {
+				if err := queueJob(t.Context(), r.l, rpc.NewRequestID(), ops.ClusterSSHKeys, ops.NoRequest{}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			asked := r.keys.times(node)
+			pins := []cluster.Digest{lab.S.Node(node).Pins(state.CertCandidate)[0], cluster.DigestOf(renewed)}
+			overlap := state.NodeCerts{Node: node, Kind: state.CertCandidate, Cert: renewed, Pins: pins}
+			if _, _, err := r.l.Change(t.Context(), state.KindNodeCerts, overlap, state.Meta{Actor: selfActor}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * reconcilePause)
+			if isSent := r.keys.times(node) > asked; isSent == hasJob {
+				t.Errorf("with a job: %t; the check has sent the certificate: %t", hasJob, isSent)
+			}
+		})
+	}
 }
