@@ -29,8 +29,10 @@ func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 // Apply implements candmap.Effects. masterd writes no files by the map.
 func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
 
-// EvictionsChanged implements standing.Daemon: it closes the connections of the evicted.
+// EvictionsChanged implements standing.Daemon: it closes the connections of the evicted. A candidate
+// that has stopped because of what an evicted voter claimed starts again.
 func (d *Daemon) EvictionsChanged() {
+	d.poke()
 	m := d.current()
 	if m == nil {
 		return

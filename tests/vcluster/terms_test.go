@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log"
 	"math"
@@ -141,8 +142,16 @@ func TestG7FalseSeen(t *testing.T) {
 		victim, liar = c.Master(), c.others(1)[0]
 		end = liar.lies(rpc.SeenReply{Seen: rpc.Seen{Term: v.Term + 1000}})
 		victim.Restart()
-		c.Await(Limit, func() error { return victim.said("gnt-cluster evict " + string(liar.Name)) })
+		c.Await(Limit, func() error {
+			if err := victim.ready(); !strings.Contains(fmt.Sprint(err), "gnt-cluster evict "+string(liar.Name)) {
+				return fmt.Errorf("the victim says: %v", err)
+			}
+			return nil
+		})
+		victim.evict(liar, false)
+		c.Await(Limit, func() error { return victim.serves() })
 		end()
+		victim.evict(liar, true)
 		liar.Start()
 		standby.Start()
 	})
