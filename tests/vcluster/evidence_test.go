@@ -40,7 +40,7 @@ func TestRotationWaitsForIgnoredReload(t *testing.T) {
 		m, deaf := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4)
 		m.install(deaf, unitctltest.Unit{Reload: func() {}})
 		_, waiting := m.renewAuthorities()
-		m.wantText(waiting, "mesh.service on node4", "reads ca.pem when it starts", "the key restart", "--step")
+		m.wantText(waiting, "mesh.service on node4", "reads ca.pem when it starts", "restart instead of reload", "--step")
 		m.wantText(m.describeWeb(deaf), "Status:problem", "not done so for its reload")
 		deaf.Stop()
 		deaf.Start()
@@ -94,8 +94,13 @@ func TestUnconfirmedUnitsAreNamedEverywhere(t *testing.T) {
 		c.Pass(10 * time.Second) // or it would have died of its reload
 		m.giveUp(stopped)
 		stopped.Systemd.Stop(meshUnit)
-		var applied, renewed wire.GrantsPlan
-		c.must(c.callMaster(http.MethodPut, "/2/grants", wire.GrantsPut{Text: meshReloaded, DryRun: true}, &applied))
+		var repeated, applied, renewed wire.GrantsPlan
+		c.must(c.callMaster(http.MethodPut, "/2/grants", wire.GrantsPut{Text: meshReloaded, DryRun: true}, &repeated))
+		if len(repeated.Unconfirmed) > 0 {
+			t.Errorf("grants that do not change have notes: %q", repeated.Unconfirmed)
+		}
+		changed := strings.Replace(meshReloaded, "to = ['all']\n", "to = ['all']\nlifetime = '20d'\n", 1)
+		c.must(c.callMaster(http.MethodPut, "/2/grants", wire.GrantsPut{Text: changed, DryRun: true}, &applied))
 		c.must(c.callMaster(http.MethodPost, "/2/grants/renew", wire.GrantRenew{Grant: "web"}, &renewed))
 		for _, plan := range []wire.GrantsPlan{applied, renewed} {
 			m.wantText(fmt.Sprint(plan.Unconfirmed), "node2.vc.test, unit mesh.service is unconfirmed", "add check", "node3.vc.test, unit mesh.service is stopped")

@@ -251,7 +251,7 @@ func TestRotationOfManualAuthority(t *testing.T) {
 		m.giveUp(stuck)
 		log, waiting := m.renewAuthorities("step", "now")
 		m.wantText(log, "are cut off", "mesh.service on node4.vc.test:")
-		m.wantText(waiting, "no service trusts its former root", "systemctl restart mesh.service")
+		m.wantText(waiting, "no service trusts its former root", "systemctl reload mesh.service", "systemctl try-restart mesh.service")
 		stuck.Systemd.Start(meshUnit)
 		m.awaitFinished()
 	})

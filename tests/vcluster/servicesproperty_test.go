@@ -199,9 +199,11 @@ func (d *deployment) awaitRest() {
 	}
 }
 
-// awaitsEvidence reports whether a unit may still confirm its files, or be found to ignore them.
+// awaitsEvidence reports whether a unit may still confirm its files, or be found to ignore them. A
+// revocation restarts nothing, so it stays unconfirmed.
 func (d *deployment) awaitsEvidence(g wire.GrantState) bool {
-	return strings.Contains(g.Unconfirmed, "may still be loading") || d.needsRestart() && g.Unconfirmed != ""
+	awaitsRestart := d.needsRestart() && g.Unconfirmed != "" && !strings.Contains(g.Unconfirmed, "the last revocation")
+	return strings.Contains(g.Unconfirmed, "may still be loading") || awaitsRestart
 }
 
 // answerWarning restarts a unit that the status complains of. A well-behaved one gives no cause.

@@ -111,11 +111,25 @@ func planJoin(s *trial) sweptPlan {
 		return n.local.Do(s.t.Context(), "POST", rpc.LocalJoin, rpc.JoinRequest{Token: token}, new(rpc.JoinReply))
 	}
 	return sweptPlan{subject: n, call: join, check: func(st *state.State) error {
-		if member := st.NodeByName(n.Name); member == nil || !member.Joined {
+		member := st.NodeByName(n.Name)
+		if member == nil || !member.Joined {
 			return fmt.Errorf("%s has not joined; the repeated command: %v", n.Short(), join())
 		}
-		return nil
+		if member.Flags.MasterCandidate || member.Flags.Offline || !hasFailedJob(st, opcode.Summary(opcode.NodeAdd, string(n.Name))) {
+			return nil
+		}
+		_, err := s.runChange(Candidate(n, true)) // as verify advises
+		return fmt.Errorf("the promotion of the new node has failed; the repeated one: %v", err)
 	}}
+}
+
+func hasFailedJob(st *state.State, summary string) bool {
+	for _, j := range st.Jobs {
+		if j.Status == state.JobError && slices.Contains(j.Summary, summary) {
+			return true
+		}
+	}
+	return false
 }
 
 // A fault is one or several events, joined by "+". An event hits the master, the subject of the

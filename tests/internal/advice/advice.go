@@ -41,6 +41,9 @@ func parseCommand(words []string) error {
 	if err := cmd.ParseFlags(args); err != nil {
 		return err
 	}
+	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 {
+		return fmt.Errorf("unknown command %q", cmd.Flags().Arg(0))
+	}
 	return cmd.ValidateArgs(cmd.Flags().Args())
 }
 
