@@ -1,6 +1,7 @@
 package vcluster
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -69,11 +70,20 @@ func (n *Node) loseUnsynced() {
 	n.c.must(n.small.prepared(func() error {
 		for name, f := range n.cache.takeDirty() {
 			if path := n.at.Root + name; time.Since(f.since) <= writeback && atomicfile.Exists(path) {
-				n.c.must(os.WriteFile(path, f.before, 0o600))
+				n.c.must(overwriteFile(path, f.before))
 			}
 		}
 		return nil
 	}))
+}
+
+// overwriteFile replaces the content of a file, even of one that is read-only.
+func overwriteFile(path string, content []byte) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Chmod(path, 0o600), os.WriteFile(path, content, 0o600), os.Chmod(path, info.Mode()))
 }
 
 // SyncDisks has the effect of sync(1) on all nodes.
