@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"encoding/base64"
 	"net/netip"
 	"path"
 	"slices"
@@ -29,7 +30,7 @@ type keyLine struct {
 func ShutKeys(texts [][]byte, wanted []sshkeys.Authorized, now time.Time) (shut []rpc.ShutKey) {
 	var all []keyLine
 	for _, text := range texts {
-		all = append(all, keyLines(text)...)
+		all = append(all, parseKeyLines(text, wanted)...)
 	}
 	for _, a := range wanted {
 		for _, k := range a.Keys {
@@ -83,10 +84,20 @@ func fromMatches(list string, a netip.Addr) bool {
 	return found
 }
 
-// keyLines returns the lines of authorized_keys that hold a key.
-func keyLines(text []byte) (all []keyLine) {
-	for l := range strings.Lines(string(text)) {
-		key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(l))
+// parseKeyLines returns the lines of authorized_keys that have the text of a wanted key. It does not
+// decode the others, of which there may be 100,000.
+func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
+	var encoded [][]byte
+	for _, a := range wanted {
+		for _, k := range a.Keys {
+			encoded = append(encoded, base64.RawStdEncoding.AppendEncode(nil, k.Blob))
+		}
+	}
+	for l := range bytes.Lines(text) {
+		if !slices.ContainsFunc(encoded, func(key []byte) bool { return bytes.Contains(l, key) }) {
+			continue
+		}
+		key, _, options, _, err := ssh.ParseAuthorizedKey(l)
 		if err != nil {
 			continue
 		}
