@@ -66,7 +66,7 @@ func TestRoleChangesReadAsSentences(t *testing.T) {
 	}{
 		{"demote node2", demoted, proof, []string{"Demoted node2: " + receipt, summary, voter}},
 		{"demote node2", demoted, nil, []string{"Demoted node2", voter}},
-		{"demote node2", "", proof, []string{"Nothing changed: node2 is not a master candidate.", receipt, summary}},
+		{"demote node2", "", proof, []string{"The role is unchanged: node2 is not a master candidate.", receipt, summary}},
 		{"modify -D yes node2", demoted + `,["drained","True"]`, proof, []string{"Drained node2: " + receipt, summary, voter}},
 		{"modify -O yes node2", `["offline","True"]`, proof, []string{"Set node2 offline: " + receipt, summary}},
 		{"modify -O no node2", `["offline","False"]`, nil, []string{"Set node2 online"}},

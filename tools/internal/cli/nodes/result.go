@@ -191,5 +191,5 @@ func describeUnchanged(job jobend.Job, node string, m wire.NodeModify) string {
 	case *m.MasterCandidate:
 		return "Nothing changed: " + node + " is a master candidate already."
 	}
-	return "Nothing changed: " + node + " is not a master candidate."
+	return "The role is unchanged: " + node + " is not a master candidate." // the job may have stored that it stays out
 }
