@@ -3,13 +3,16 @@ package vcluster
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
@@ -224,6 +227,50 @@ func TestG5RestoreAfterRenewal(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSurvivorGetsTheRunbookFirst: node4 is off during a restore that does not know its keys. When it is
+// back, status and verify must name the runbook before a remedy that erases its maps, or cannot reach it.
+func TestSurvivorGetsTheRunbookFirst(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	id, err := NewIdentity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) { // the cluster does not become whole
+		c := New(t, 4, Options{Recovery: id.Recipient().String()})
+		backup, err := c.Master().ClearBackup(id)
+		c.must(err)
+		c.Must(Change{ID: opcode.ClusterRenewCrypto, NewCerts: true})
+		st, err := c.State()
+		c.must(err)
+		c.SyncDisks()
+		c.CutPower(c.Nodes...)
+		survivor, fresh := c.Node(4), c.Machine()
+		fresh.ID = cluster.NewUUID()
+		req := rpc.RestoreRequest{Cluster: st.Cluster.UUID, Node: fresh.ID, Incarnation: 1, Name: fresh.Name, SSHSetup: true, Backup: backup}
+		c.Await(Limit, func() error { _, err := fresh.Restore(req, id); return err })
+		survivor.Start()
+		c.Pass(time.Minute)
+		status, err := readJSON[wire.Status](c.Master(), "/2/status")
+		c.must(err)
+		verified, _ := c.Must(Change{ID: opcode.ClusterVerify}).ListFindings()
+		for command, list := range map[string]finding.List{"status": status.Findings, "verify": verified} {
+			isNamed := false
+			for _, f := range list {
+				if !slices.ContainsFunc(f.Subjects, func(s finding.Subject) bool { return s.Name == string(survivor.Name) }) {
+					continue
+				}
+				before, _, hasRunbook := strings.Cut(fmt.Sprint(f.Remedies), "If you find a survivor later")
+				if isNamed = isNamed || hasRunbook; strings.Contains(before, "--readd") || strings.Contains(before, "redist-conf") {
+					t.Errorf("%s: the remedies for %q are %v", command, f.Text, f.Remedies)
+				}
+			}
+			if !isNamed {
+				t.Errorf("%s does not name the runbook: %v", command, list)
+			}
+		}
+	})
 }
 
 // joinAgain does the same as gnt-node add --readd, noded leave and noded join.

@@ -91,6 +91,9 @@ func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, r
 			append([]finding.Remedy{m.adviseUpgrade()}, m.adviseContact()...)
 	case m.heard.reportsProblem():
 		detail = "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem)
+		if m.heard.Silence == health.OtherMachine { // no delivery can reach it
+			return remaining.NotEnforced, detail, m.adviseContact()
+		}
 		return remaining.NotEnforced, detail, m.adviseCheck("gnt-cluster redist-conf")
 	case m.heard.Silence == health.Slow:
 		return remaining.NotEnforced, "the node has not confirmed the revocation; " + health.SlowText, m.adviseContact()
