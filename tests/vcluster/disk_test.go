@@ -2,7 +2,6 @@ package vcluster
 
 import (
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
@@ -135,16 +134,6 @@ func TestWrongClockOfOneVoter(t *testing.T) {
 			})
 		})
 	}
-}
-
-// said returns nil if a daemon of the node has ended for this reason.
-func (n *Node) said(what string) error {
-	for _, err := range n.Exits() {
-		if strings.Contains(err.Error(), what) {
-			return nil
-		}
-	}
-	return errSilent
 }
 
 var (
