@@ -36,10 +36,11 @@ type batch struct {
 var commonFlags = []string{"test", "-json", "-buildvcs=false", "-trimpath", "-vet=off", "-ldflags=-w", "-parallel=4"}
 
 // suiteFlags come after commonFlags. Go's cache may answer only for quick tests. With -short,
-// property tests try fewer cases.
+// property tests try fewer cases. With empty caches, the virtual clusters get little processor time
+// until all else is compiled, and their time limit allows for that.
 var suiteFlags = map[suite.Suite][]string{
 	suite.Quick:   {"-timeout=10m", "-p=4", "-short"},
-	suite.Slow:    {"-timeout=45m", "-count=1"},
+	suite.Slow:    {"-timeout=80m", "-count=1"},
 	suite.Systems: {"-timeout=4h", "-count=1"},
 }
 
