@@ -272,7 +272,7 @@ func (l *Leader) publishWithin(ctx context.Context, v cluster.Version, limit tim
 		return err
 	}
 	ended := make(chan struct{})
-	if !l.push.startBackground(func() { defer close(ended); l.push.deliverToAll(ctx, d, nil) }) {
+	if !l.push.startBackground(func() { defer close(ended); l.announceIfMissed(l.push.deliverToAll(ctx, d, nil)) }) {
 		return errClosing
 	}
 	return wake.Pause(ctx, limit, ended)

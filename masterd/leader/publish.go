@@ -91,9 +91,7 @@ func (l *Leader) publishMap(
 		} else if err == nil {
 			o = l.push.deliverToAll(term, d, nil)
 		}
-		if slices.ContainsFunc(o.missed, l.mayBeServing) {
-			l.requestBeacon() // others may reach these nodes, by gossip
-		}
+		l.announceIfMissed(o)
 	})
 	if !started {
 		return Outcome{}, errClosing
@@ -103,6 +101,14 @@ func (l *Leader) publishMap(
 		return o, err
 	case <-ctx.Done():
 		return Outcome{}, context.Cause(ctx)
+	}
+}
+
+// announceIfMissed must follow the first delivery of each map. Other nodes may reach those that have
+// missed it, but gossip carries only a beacon, and a node drops its beacon when it gets a newer map.
+func (l *Leader) announceIfMissed(o Outcome) {
+	if slices.ContainsFunc(o.missed, l.mayBeServing) {
+		l.requestBeacon()
 	}
 }
 

@@ -56,7 +56,7 @@ func (l *Leader) publishHead(ctx context.Context) {
 	head := l.cfg.Raft.State().Head().Version
 	d, err := l.signMaps(ctx, head)
 	if err == nil {
-		l.push.deliverToAll(l.nameRequest(ctx, d.at), d, nil)
+		l.announceIfMissed(l.push.deliverToAll(l.nameRequest(ctx, d.at), d, nil))
 	} else if ctx.Err() == nil {
 		l.cfg.Log.Warn("a committed map is not published yet", zap.Stringer("version", head), zap.Error(err))
 	}

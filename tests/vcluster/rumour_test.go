@@ -54,10 +54,30 @@ func TestG4FormerVoterByGossip(t *testing.T) {
 		}
 		c.Partition() // ends the first cut
 		open := c.Now()
-		c.Await(time.Minute, func() error { return c.refuses(far, former) })
+		// The announcement may have ended during the cut. Push/pull chooses its peers at random, so only
+		// the next beacon is certain, after a third of the lease.
+		c.Await(2*time.Minute, func() error { return c.refuses(far, former) })
 		t.Logf("refused %v after the network came back", c.Now()-open)
 		c.Heal()
 		gone[1].Start()
+	})
+}
+
+// TestG4ChangeOfVotersIsAnnounced: a node misses a demotion, and the map with the new voters that follows
+// it. The other nodes must hold a beacon of that map, or gossip has nothing to tell the node.
+func TestG4ChangeOfVotersIsAnnounced(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 5, Options{Pool: 3, Lease: 5 * time.Minute}, func(t *testing.T, c *Cluster) {
+		c.Node(5).Stop()
+		c.Must(Candidate(c.other(), false))
+		c.Pass(5 * time.Second)
+		st, err := c.State()
+		c.must(err)
+		v, err := c.Node(4).View()
+		if c.must(err); len(st.Voters()) != 3 || v.Beacon == nil {
+			t.Errorf("%d voters; node4 has a beacon: %t", len(st.Voters()), v.Beacon != nil)
+		}
+		c.Node(5).Start()
 	})
 }
 
