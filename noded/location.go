@@ -91,16 +91,17 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 		return nil
 	}
 	other, err := m.askInstance(ctx, n.UUID)
-	leave := finding.RunOnNode("", "noded leave --yes").WithCondition("if it is a copy")
+	leave := finding.RunOnNode("", "noded leave --yes").WithCondition("if it is a copy (this deletes its keys and maps)")
 	if m.candidate(m.view()) {
-		leave = finding.RunOnNode("", "noded leave --yes-do-it").WithCondition("only if it is a copy, and the original runs")
+		leave = finding.RunOnNode("", "noded leave --yes-do-it").
+			WithCondition("only if it is a copy, and the original runs (this deletes its keys and its copy of the state)")
 	}
 	f := finding.Finding{Severity: finding.Warning, Advisory: true}
 	switch {
 	case err != nil:
 		f.Code, f.Text = "moved", fmt.Sprintf("this machine has probably moved: "+
 			"it lacks the node's address %s, and the master has not reached it lately", n.Addresses[0])
-		f.Remedies = []finding.Remedy{leave, finding.GiveAdvice(fmt.Sprintf("forward TCP port %d", n.Ports.Noded)).WithCondition("if it is behind NAT")}
+		f.Remedies = []finding.Remedy{finding.GiveAdvice(fmt.Sprintf("forward TCP port %d", n.Ports.Noded)).WithCondition("if it is behind NAT"), leave}
 		if now := m.guessAddress(); now.IsValid() {
 			command, condition := "gnt-node modify --address "+now.String()+" "+string(n.Name), "if it has moved and is the original, on the master"
 			move := finding.RunInCluster(command).WithCondition(condition)

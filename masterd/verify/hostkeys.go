@@ -53,7 +53,7 @@ func (c *check) checkHostKeys() {
 			setCause("sshd has other host keys than the roster; noded reports them within a minute", joinFingerprints(a.HostKeys))
 		f.setRemedies(RepairNone,
 			c.runWithSSHDUnit(n, restartSSHD),
-			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if the machine was installed again"))
+			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if the machine was installed again (this revokes its present keys)"))
 		c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	})
 	c.reportClones()

@@ -71,7 +71,7 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 			setCause("certificates expired too long ago for a renewal", formatTime(ends)).
 			setRemedies(RepairNone,
 				runInCluster("gnt-node add --readd %s", n.Name).WithCondition("to add it again"),
-				runOnNode(n.Name, "noded leave --yes").WithCondition("then"),
+				runOnNode(n.Name, "noded leave --yes").WithCondition("then (this deletes its keys, maps and grants)"),
 				runOnNode(n.Name, "noded join -").WithCondition("then, with the join token"),
 				adviseRemoval(n))
 	case now.After(ends):

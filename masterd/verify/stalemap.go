@@ -58,7 +58,7 @@ func (c *check) reportOtherMap(n *state.Node, format string, args ...any) {
 		setRemedies(RepairNone,
 			giveAdvice("keep its directory map/ as evidence"),
 			runOnNode("", "gnt-cluster evict %s", n.Name).WithCondition("if it is a voter, on each of the other voters"),
-			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("then, to add the node again"))
+			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("then, to add the node again (this revokes its present keys)"))
 }
 
 // reportForkEvidence reports a node that has seen two signed maps of one version.
