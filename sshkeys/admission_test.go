@@ -240,3 +240,31 @@ func TestRunningOptions(t *testing.T) {
 		t.Errorf("port %d, %s", c.Port, got)
 	}
 }
+
+// TestQuietRealSSHD: Ask runs sshd with debugging output, which must not hide the configured LogLevel.
+func TestQuietRealSSHD(t *testing.T) {
+	s, dir := askable(t)
+	for _, c := range []struct {
+		config, option string
+		isQuiet        bool
+	}{
+		{"", "", false},
+		{"LogLevel VERBOSE\nLogLevel ERROR", "", false},
+		{"loglevel error # less\nLogLevel INFO", "", true},
+		{"LogLevel=QUIET", "", true},
+		{"Match User root\nLogLevel ERROR", "", true},
+		{"Match User bin\nLogLevel ERROR", "", false},
+		{"LogLevel ERROR\nMatch User root\nLogLevel INFO", "", false},
+		{"LogLevel INFO", "LogLevel=FATAL", true},
+		{"LogLevel ERROR", "LogLevel INFO", false},
+	} {
+		writeFile(t, filepath.Join(dir, "config"), "HostKey "+filepath.Join(dir, "host", "id")+"\n"+c.config+"\n")
+		asked := s
+		if c.option != "" {
+			asked.Args = append([]string{"-o", c.option}, s.Args...)
+		}
+		if conf, err := asked.Ask(t.Context(), Login{User: "root"}); err != nil || conf.IsQuiet() != c.isQuiet {
+			t.Errorf("%q with option %q: quiet is %t, error %v", c.config, c.option, conf.IsQuiet(), err)
+		}
+	}
+}

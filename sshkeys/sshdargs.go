@@ -67,3 +67,14 @@ func (c *Config) readArgs(args []string, matched map[string][]string) {
 		}
 	}
 }
+
+// findArgValue returns the value of the first option -o with a keyword, or "".
+func findArgValue(args []string, keyword string) string {
+	for i := 0; i+1 < len(args); i++ {
+		words := strings.Fields(strings.ReplaceAll(args[i+1], "=", " "))
+		if args[i] == "-o" && len(words) > 1 && normalizeKeyword(words[0]) == keyword {
+			return words[1]
+		}
+	}
+	return ""
+}

@@ -1,6 +1,7 @@
 package sshkeys
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ var (
 		return regexp.MustCompile(`^debug2: load_server_config: filename (.+)$`)
 	})
 	logInclude = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug2: .+ line \d+: new include (.+)$`) })
-	logSetting = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug3: (.+:\d+) setting (\S+)`) })
+	logSetting = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug3: (.+:\d+) setting (\S+) ?(\S*)`) })
 	logMatch   = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^debug3: checking (?:syntax|match) for '(?:Match )?(.*?)'`)
 	})
@@ -40,7 +41,7 @@ type criterion struct{ on, patterns string }
 func (c *Config) readLog(log string, args []string) {
 	s := sources{lines: map[string][]string{}}
 	matched := map[string][]string{} // by Match blocks, which go before the rest
-	again := false
+	again, level := false, ""
 	for line := range strings.Lines(log) {
 		line = strings.TrimRight(line, "\r\n")
 		if m := logFile().FindStringSubmatch(line); m != nil {
@@ -59,6 +60,9 @@ func (c *Config) readLog(log string, args []string) {
 			} else {
 				s.lines[key] = append(s.lines[key], at)
 			}
+			if key == "loglevel" {
+				level = cmp.Or(level, m[3])
+			}
 		} else if strings.HasPrefix(line, "debug2: ") && strings.Contains(line, "config "+reprocessed) {
 			again = true
 		}
@@ -68,6 +72,10 @@ func (c *Config) readLog(log string, args []string) {
 	}
 	c.from = s
 	c.readArgs(args, matched)
+	// The option that makes sshd write this log also replaces its LogLevel, except that of a Match block.
+	if _, isKnown := c.values["loglevel"]; isKnown && matched["loglevel"] == nil {
+		c.values["loglevel"] = []string{strings.Trim(cmp.Or(findArgValue(args, "loglevel"), level, "INFO"), `"`)}
+	}
 }
 
 func (s *sources) addFile(path string) {
