@@ -73,7 +73,7 @@ func (c *Config) readLog(log string, args []string) {
 	c.from = s
 	c.readArgs(args, matched)
 	// The option that makes sshd write this log also replaces its LogLevel, except that of a Match block.
-	if _, isKnown := c.values["loglevel"]; isKnown && matched["loglevel"] == nil {
+	if c.readValue("LogLevel") == "DEBUG3" && matched["loglevel"] == nil {
 		c.values["loglevel"] = []string{strings.Trim(cmp.Or(findArgValue(args, "loglevel"), level, "INFO"), `"`)}
 	}
 }
