@@ -96,3 +96,36 @@ func TestOfflineNodesAreNotWaitedFor(t *testing.T) {
 		}
 	})
 }
+
+// TestMissedMapIsAnnouncedOnce, also if a job's confirmation is the first to deliver it.
+func TestMissedMapIsAnnouncedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReign(t, labOf(t, 2, 1800))
+		r.world.up(members(1, 2)...) // node 3 is dead
+		r.lead()
+		time.Sleep(time.Minute)
+		countBeacons := func() int {
+			synctest.Wait()
+			r.world.mu.Lock()
+			defer r.world.mu.Unlock()
+			return r.world.nodes[statetest.ID(2)].beacons
+		}
+		before := countBeacons()
+		r.l.signing.Add(1) // keeps the reconciler from publishing the map
+		defer r.l.signing.Add(-1)
+		_, err := r.l.cfg.Raft.Propose(t.Context(), state.KindParamsChange,
+			state.ParamsChange{Params: state.ParamsPatch{LeaseSeconds: new(uint32(3600))}}, state.Meta{Time: candmap.Stamp(r.l.now()), Actor: "test"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			if _, err := r.l.ConfirmMap(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			if got := countBeacons() - before; got != 1 {
+				t.Fatalf("node 2 has received %d beacons since the change, want 1", got)
+			}
+		}
+	})
+}

@@ -49,22 +49,36 @@ func (w worker) Change(ctx context.Context, kind string, body any, actor, reques
 	return w.summarizeOutcome(o), err
 }
 
+// deliverNewest signs the committed maps that lack signatures, and passes the newest map to deliver.
+func (w worker) deliverNewest(ctx context.Context, deliver func(delivery) Outcome) (Outcome, error) {
+	published := w.l.getPublishedMap().At()
+	d, err := w.l.signMaps(ctx, w.State().Head().Version)
+	if err != nil {
+		return Outcome{}, err
+	}
+	o := deliver(d)
+	if isFirstDelivery := d.at != published; isFirstDelivery {
+		w.l.announceIfMissed(o)
+	}
+	return o, nil
+}
+
 // Republish implements engine.Master.
 func (w worker) Republish(ctx context.Context) (engine.Spread, error) {
-	d, err := w.l.signMaps(ctx, w.State().Head().Version)
+	o, err := w.deliverNewest(ctx, func(d delivery) Outcome { return w.l.push.deliverToAll(ctx, d, nil) })
 	if err != nil {
 		return engine.Spread{}, err
 	}
-	return w.summarizeOutcome(w.l.push.deliverToAll(ctx, d, nil)), nil
+	return w.summarizeOutcome(o), nil
 }
 
 // Confirm implements engine.Master.
 func (w worker) Confirm(ctx context.Context) (engine.Spread, error) {
-	d, err := w.l.signMaps(ctx, w.State().Head().Version)
+	o, err := w.deliverNewest(ctx, func(d delivery) Outcome { return w.l.push.deliverToUnconfirmed(ctx, d) })
 	if err != nil {
 		return engine.Spread{}, err
 	}
-	return w.summarizeOutcome(w.l.push.deliverToUnconfirmed(ctx, d)), nil
+	return w.summarizeOutcome(o), nil
 }
 
 // ConfirmMap delivers the newest map to the nodes that have not confirmed it, and returns those
@@ -76,12 +90,13 @@ func (l *Leader) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
 
 // Redistribute implements engine.Master.
 func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
-	d, err := w.l.signMaps(ctx, w.State().Head().Version)
+	o, err := w.deliverNewest(ctx, func(d delivery) Outcome {
+		d.docs = w.State().Roster().DocList()
+		return w.l.push.deliverToAll(ctx, d, nil)
+	})
 	if err != nil {
 		return engine.Spread{}, err
 	}
-	d.docs = w.State().Roster().DocList()
-	o := w.l.push.deliverToAll(ctx, d, nil)
 	s := w.summarizeOutcome(o)
 	for _, n := range w.State().SortedNodes() {
 		for _, p := range textform.FormatAckProblems(o.acks[n.UUID].Faults) {
