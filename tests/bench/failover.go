@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -41,6 +42,34 @@ func (b *bench) failover(ctx context.Context) error {
 		show(o.what, "ms", times, o.target)
 	}
 	return nil
+}
+
+// compareFailover causes each outage in two clusters in turns. One runs the last release.
+func compareFailover(ctx context.Context, rounds int) error {
+	last, bin, err := buildLastRelease(ctx)
+	if err != nil {
+		return err
+	}
+	old, present := &fleet{name: last}, &fleet{name: "this code"}
+	compare := func() error {
+		for _, o := range outages {
+			times, order := map[*fleet][]float64{}, []*fleet{old, present}
+			for range (rounds + o.share - 1) / o.share {
+				for _, f := range order {
+					took, err := f.loseMaster(ctx, o)
+					if err != nil {
+						return fmt.Errorf("%s: %s: %w", f.name, o.what, err)
+					}
+					times[f] = append(times[f], ms(took))
+				}
+				slices.Reverse(order)
+			}
+			show(o.what+": "+old.name, "ms", times[old], target{})
+			show(o.what+": "+present.name, "ms", times[present], o.target)
+		}
+		return nil
+	}
+	return old.keepUp(ctx, 5, bin, func() error { return present.keepUp(ctx, 5, "", compare) })
 }
 
 // loseMaster times one outage, and starts the old master again.
