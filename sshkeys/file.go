@@ -160,28 +160,40 @@ type state struct {
 	info    fs.FileInfo // nil if there is no file
 }
 
-// read reads the file. It follows no symbolic link below home.
-func (f File) read() (state, error) {
+// open opens the file, and returns nil if there is none. It follows no symbolic link below home.
+func (f File) open() (io.ReadCloser, fs.FileInfo, error) {
 	if err := f.checkFolders(); err != nil {
-		return state{}, err
+		return nil, nil, err
 	}
 	h, err := f.chooseFS().OpenFile(f.Path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return state{}, nil
+		return nil, nil, nil
 	case errors.Is(err, unix.ELOOP):
-		return state{}, fmt.Errorf("read %s: %w: it is a symbolic link", f.Path, ErrUnsafe)
+		return nil, nil, fmt.Errorf("read %s: %w: it is a symbolic link", f.Path, ErrUnsafe)
 	case err != nil:
-		return state{}, fmt.Errorf("read key file: %w", err)
+		return nil, nil, fmt.Errorf("read key file: %w", err)
+	}
+	info, err := h.Stat()
+	switch {
+	case err != nil:
+		err = fmt.Errorf("read key file: %w", err)
+	case !info.Mode().IsRegular():
+		err = fmt.Errorf("read %s: %w: it is not a regular file", f.Path, ErrUnsafe)
+	default:
+		return h, info, nil
+	}
+	_ = h.Close()
+	return nil, nil, err
+}
+
+// read reads the whole file.
+func (f File) read() (state, error) {
+	h, info, err := f.open()
+	if h == nil {
+		return state{}, err
 	}
 	defer func() { _ = h.Close() }()
-	info, err := h.Stat()
-	if err != nil {
-		return state{}, fmt.Errorf("read key file: %w", err)
-	}
-	if !info.Mode().IsRegular() {
-		return state{}, fmt.Errorf("read %s: %w: it is not a regular file", f.Path, ErrUnsafe)
-	}
 	content, err := atomicfile.ReadSized(h, info.Size(), MaxFile+1)
 	if err != nil {
 		return state{}, fmt.Errorf("read key file: %w", err)
@@ -315,14 +327,30 @@ func (f File) makeFolders() error {
 
 // checkUnchanged returns an error if the file does not have the content that was read.
 func (f File) checkUnchanged(old state) error {
-	now, err := f.read()
-	if err != nil {
+	h, _, err := f.open()
+	if err != nil || h == nil && old.info == nil {
 		return err
 	}
-	if (now.info == nil) != (old.info == nil) || !bytes.Equal(now.content, old.content) {
+	if h == nil {
 		return errChanged
 	}
-	return nil
+	defer func() { _ = h.Close() }()
+	// The old and the new content are in memory already, and each may have 16 MiB.
+	piece := make([]byte, min(len(old.content)+1, 64<<10))
+	for rest := old.content; ; {
+		n, err := h.Read(piece)
+		if old.info == nil || !bytes.HasPrefix(rest, piece[:n]) {
+			return errChanged
+		}
+		switch rest = rest[n:]; {
+		case errors.Is(err, io.EOF) && len(rest) == 0:
+			return nil
+		case errors.Is(err, io.EOF):
+			return errChanged
+		case err != nil:
+			return fmt.Errorf("read key file: %w", err)
+		}
+	}
 }
 
 func readBounded(path string) ([]byte, error) {

@@ -62,10 +62,28 @@ func parseFile(content []byte, ours cluster.UUID, kind fileKind) []line {
 	return lines
 }
 
+// mayBeOurs is a fast test that every line passes unless it is a textLine.
+func mayBeOurs(raw []byte) bool {
+	return bytes.Contains(raw, []byte(commentPrefix)) || bytes.IndexByte(raw, '#') >= 0 || !bytes.HasSuffix(raw, []byte("\n"))
+}
+
+// collapseForeignLines keeps only the first of consecutive lines that cannot be ours. That changes the
+// owner of no line, and spares a caller that needs only our lines the memory for all others.
+func collapseForeignLines(content []byte) (out []byte) {
+	followsForeign := false
+	for raw := range bytes.Lines(content) {
+		isForeign := !mayBeOurs(raw)
+		if !isForeign || !followsForeign {
+			out = append(out, raw...)
+		}
+		followsForeign = isForeign
+	}
+	return out
+}
+
 func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 	l := line{bytes: raw}
-	mayBeOurs := bytes.Contains(raw, []byte(commentPrefix)) || bytes.IndexByte(raw, '#') >= 0 || !bytes.HasSuffix(raw, []byte("\n"))
-	if !mayBeOurs {
+	if !mayBeOurs(raw) {
 		return l
 	}
 	text := string(bytes.Trim(raw, blanks))

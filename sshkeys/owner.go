@@ -60,7 +60,7 @@ func (o Owner) claimMoved(lines []line, mine []bool) (found bool) {
 // findOtherBlocks says which lines stand between a BEGIN of another cluster and its END.
 func findOtherBlocks(lines []line) []bool {
 	inside := make([]bool, len(lines))
-	begins, reach := map[cluster.UUID]int{}, make([]int, len(lines))
+	begins, reach := map[cluster.UUID]int{}, map[int]int{}
 	for i, l := range lines {
 		if l.kind == beginOther {
 			begins[l.id] = i
@@ -134,7 +134,7 @@ func (o Owner) ListOwnKeys(content []byte) (list []OwnKey) {
 }
 
 func (o Owner) readOwnEntries(content []byte) (list []keyEntry) {
-	lines, mine, _ := o.claimFile(content, authorizedKeys)
+	lines, mine, _ := o.claimFile(collapseForeignLines(content), authorizedKeys)
 	for i, l := range lines {
 		if !mine[i] {
 			continue

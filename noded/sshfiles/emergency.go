@@ -59,7 +59,8 @@ func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
 		}
 		others = append(others, f.selectUnrestricted(file.Path, text)...)
 	}
-	return slices.DeleteFunc(append(ofPeople, others...), func(k cluster.SSHKey) bool { return !f.isAccepted(k) })
+	asked := f.cfg.SSHD.Questions()
+	return slices.DeleteFunc(append(ofPeople, others...), func(k cluster.SSHKey) bool { return !isAcceptedByAll(asked, k) })
 }
 
 // hasOwnKey reports whether an emergency key surely opens the account.
@@ -70,5 +71,9 @@ func (f *Files) hasOwnKey(ctx context.Context, set *sshd.Settings) bool {
 
 // isAccepted reports whether sshd accepts a key, whichever of its Match lines apply.
 func (f *Files) isAccepted(k cluster.SSHKey) bool {
-	return !slices.ContainsFunc(f.cfg.SSHD.Questions(), func(q sshd.Question) bool { return !q.Answer.AcceptsKey(k) })
+	return isAcceptedByAll(f.cfg.SSHD.Questions(), k)
+}
+
+func isAcceptedByAll(asked []sshd.Question, k cluster.SSHKey) bool {
+	return !slices.ContainsFunc(asked, func(q sshd.Question) bool { return !q.Answer.AcceptsKey(k) })
 }

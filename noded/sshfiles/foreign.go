@@ -51,7 +51,9 @@ func (f *Files) listForeignKeys(path string, owner sshkeys.Owner, text []byte) [
 
 // selectUnrestricted returns what [sshkeys.UnrestrictedKeys] does.
 func (f *Files) selectUnrestricted(path string, text []byte) (keys []cluster.SSHKey) {
-	for _, k := range f.listForeignKeys(path, f.owner(), text) {
+	foreign := f.listForeignKeys(path, f.owner(), text)
+	keys = slices.Grow(keys, len(foreign))
+	for _, k := range foreign {
 		if k.Unrestricted {
 			keys = append(keys, k.Key)
 		}
