@@ -174,6 +174,9 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 		// More processors would cost more than they gain.
 		runtime.GOMAXPROCS(1)
 	}
+	if os.Getenv("GOGC") == "" {
+		adaptGCPercent(defaultGCPercent)
+	}
 	wake.StartTicks()
 	cfg.Log, cfg.Program = newLogger(log, cfg.LogLevel), ownLink()
 	defer func() { _ = cfg.Log.Sync() }() // stderr may not be syncable
