@@ -27,6 +27,48 @@ func TestSlowNodeCompletesCommands(t *testing.T) {
 	})
 }
 
+// checkAdditionIsComplete adds a person, and fails unless the job has waited for all nodes.
+func (s *trial) checkAdditionIsComplete() {
+	s.addPerson("carol")
+	st, err := s.State()
+	s.must(err)
+	for _, j := range st.Jobs {
+		if len(j.Unreachable) > 0 && strings.Contains(fmt.Sprint(j.Summary), "carol") {
+			s.t.Errorf("%v has not waited for %v", j.Summary, j.Unreachable)
+		}
+	}
+}
+
+func TestSlowNodeCompletesAddition(t *testing.T) {
+	runLastingTrial(t, 5, Options{}, func(s *trial) {
+		s.Node(5).slowMaps(8 * time.Second)
+		s.checkAdditionIsComplete()
+		s.Node(5).slowMaps(0)
+	})
+}
+
+func TestLateMasterdCompletesAddition(t *testing.T) {
+	runLastingTrial(t, 5, Options{}, func(s *trial) {
+		delay := &s.other().socks.masterdDelay
+		delay.Store(int64(2 * time.Second))
+		time.AfterFunc(6*time.Second, func() { delay.Store(0) })
+		s.checkAdditionIsComplete()
+	})
+}
+
+// TestG4SlowNodeLeavesLimitOpen: nobody has looked for lines on that node that defeat the new limit.
+func TestG4SlowNodeLeavesLimitOpen(t *testing.T) {
+	runLastingTrial(t, 5, Options{}, func(s *trial) {
+		s.Node(5).slowMaps(8 * time.Second)
+		j, err := s.changePerson(roles.AdminRequest{Name: "bob", From: &[]string{"192.0.2.0/24"}, Force: true})
+		if s.must(err); len(j.Unreachable) != 1 {
+			s.t.Errorf("unreachable: %v, want the slow node", j.Unreachable)
+		}
+		s.Node(5).slowMaps(0)
+		s.Pass(time.Minute)
+	})
+}
+
 func TestSlowNodeHoldsUpNoOtherJob(t *testing.T) {
 	runLastingTrial(t, 5, Options{}, func(s *trial) {
 		s.Node(5).slowMaps(14 * time.Second)
@@ -52,7 +94,7 @@ func TestSlowNodeIsNotCalledDown(t *testing.T) {
 		s.Node(5).slowMaps(time.Minute)
 		j, err := s.changePerson(roles.AdminRequest{Name: "bob", Remove: true, Force: true})
 		s.must(err)
-		for _, text := range []string{fmt.Sprint(j.Findings, j.Progress), fmt.Sprint(s.readFindings())} {
+		for _, text := range []string{fmt.Sprint(j.Findings, j.Progress), fmt.Sprint(j.Unreachable), fmt.Sprint(s.readFindings())} {
 			if !strings.Contains(text, "slow") || strings.Contains(text, "firewall") || strings.Contains(text, "--offline") || strings.Contains(text, "does not answer") {
 				s.t.Errorf("it says: %s", text)
 			}

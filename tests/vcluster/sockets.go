@@ -10,8 +10,11 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
+	"rolekey/internal/paths"
 	"rolekey/internal/testing/memnet"
 )
 
@@ -20,6 +23,8 @@ import (
 // noded distinguishes runs of masterd.
 type sockets struct {
 	host *memnet.Host
+	// masterdDelay is how long masterd takes to send an answer on its socket.
+	masterdDelay atomic.Int64
 
 	mu sync.Mutex
 	at map[string]netip.AddrPort // by the socket's file name, because a crash changes the folder
@@ -44,7 +49,11 @@ func (s *sockets) listen(path string, mode os.FileMode) (net.Listener, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.at[filepath.Base(path)] = at.AddrPort()
-	return &socketListener{Listener: l, path: path}, nil
+	listener := &socketListener{Listener: l, path: path}
+	if filepath.Base(path) == filepath.Base(paths.Layout{}.MasterdSock()) {
+		listener.delay = &s.masterdDelay
+	}
+	return listener, nil
 }
 
 // place creates a new file at the path.
@@ -72,13 +81,14 @@ func (s *sockets) dial(ctx context.Context, path string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &socketConn{c}, nil
+	return &socketConn{Conn: c}, nil
 }
 
 // socketListener accepts connections with the user id of the peer.
 type socketListener struct {
 	net.Listener
-	path string
+	path  string
+	delay *atomic.Int64 // of each write; nil: none
 }
 
 // Accept implements net.Listener.
@@ -87,14 +97,26 @@ func (l *socketListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &socketConn{c}, nil
+	return &socketConn{Conn: c, delay: l.delay}, nil
 }
 
 // Addr implements net.Listener.
 func (l *socketListener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net: "unix"} }
 
 // socketConn is a connection whose peer is the current user.
-type socketConn struct{ net.Conn }
+type socketConn struct {
+	net.Conn
+	delay *atomic.Int64
+}
+
+// Write implements net.Conn.
+func (c *socketConn) Write(b []byte) (int, error) {
+	if c.delay != nil && c.delay.Load() > 0 {
+		// why-sleep: the delay is the simulated fault, in virtual time.
+		time.Sleep(time.Duration(c.delay.Load()))
+	}
+	return c.Conn.Write(b)
+}
 
 // PeerUID returns the user id that the kernel would report.
 func (*socketConn) PeerUID() (uint32, error) { return uint32(os.Geteuid()), nil }

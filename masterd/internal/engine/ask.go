@@ -38,7 +38,6 @@ var errSilent = errors.New("it does not answer")
 func AskNodes[T any](ctx context.Context, r *Run, limit time.Duration, ask func(context.Context, cluster.NodeID) (T, error)) []Answer[T] {
 	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
-	r.hasSkippedWork = r.hasSkippedWork || len(r.ListUnreachable()) > 0
 	return task.Map(r.State().SortedNodes(), MaxParallelCalls, func(n *state.Node) Answer[T] {
 		a := Answer[T]{Node: n}
 		switch {

@@ -155,6 +155,7 @@ func (r *Run) recordEnd(ctx context.Context, err error) error {
 		}
 	}
 	r.addOpenResults()
+	r.explainSlowNodes()
 	ferr := r.FlushLog(ctx)
 	if ferr == nil || isLeadershipLost(ferr) || ctx.Err() != nil {
 		return ferr

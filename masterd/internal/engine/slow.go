@@ -3,10 +3,12 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
@@ -26,6 +28,17 @@ func (r *Run) listAwaited() (nodes []cluster.NodeID) {
 		}
 	}
 	return nodes
+}
+
+// explainSlowNodes gives slow nodes an answer, so that no client calls them down. Steps would take that for
+// a reason to call them, so it must follow the last one.
+func (r *Run) explainSlowNodes() {
+	list := slices.Clone(r.ListUnreachable())
+	for i, u := range list {
+		if slices.Contains(r.LastSpread.Slow, u.Node) {
+			list[i].Answer, r.Update.Unreachable = health.SlowText, &list
+		}
+	}
 }
 
 func (r *Run) awaitSlowNodes(ctx context.Context) {

@@ -101,9 +101,6 @@ func describeBounds(u state.Unreachable) string {
 
 // describeUnconfirmed returns the finding for a node that does not follow the newest map.
 func describeUnconfirmed(s *state.State, u state.Unreachable, isSlow, areMostSilent bool) finding.Finding {
-	if isSlow {
-		u.Answer = health.SlowText
-	}
 	detail := cmp.Or(u.Answer, "it does not answer") + "; " + describeBounds(u)
 	if u.GrantsUntil != nil {
 		detail += "; its certificates for services expire at " + FormatExpiry(u.GrantsUntil)
@@ -164,6 +161,10 @@ func (r *Run) recordUnreachable(s Spread) {
 func (r *Run) RecordLateServices(list []state.Unreachable) {
 	r.Update.Unreachable, r.hasSkippedWork = &list, true
 }
+
+// NoteSkippedWork records that the nodes which are unreachable at this moment miss a step that the change
+// needs. A later confirmation of the map then does not complete the job.
+func (r *Run) NoteSkippedWork() { r.hasSkippedWork = r.hasSkippedWork || len(r.ListUnreachable()) > 0 }
 
 // ClearConfirmed takes the nodes off the list of unreachable ones that have confirmed the map since,
 // and for which the job has a proof of the effect.

@@ -86,6 +86,7 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 		}
 		return c.order(ctx, node)
 	}
+	r.NoteSkippedWork() // a node acts only on keys that its own map has revoked
 	for _, a := range engine.AskNodes(ctx, r, closeLimit, order) {
 		if a.Err != nil && !keys.wereOn(a.Node.UUID) {
 			continue

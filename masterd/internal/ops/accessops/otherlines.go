@@ -64,6 +64,9 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 			judgeOtherLines(r, p, a)
 		}
 	}
+	if len(silent) > 0 && slices.ContainsFunc(people, func(p keyedPerson) bool { return p.narrowed || p.repeated }) {
+		r.NoteSkippedWork() // for other people, such lines are only a warning
+	}
 	if len(silent) > 0 && slices.ContainsFunc(people, func(p keyedPerson) bool { return p.IsLimited() || p.Scope != nil }) {
 		r.Log(" - INFO: These nodes did not say whether the keys also stand in lines that Rolekey did not write: " +
 			engine.JoinNodes(silent) + ". When they answer, gnt-cluster verify finds such lines")
