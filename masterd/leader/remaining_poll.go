@@ -17,8 +17,9 @@ import (
 // Times of the requests in the background.
 const (
 	accessRound = time.Second
-	// revocationPause is the longest time for which the job of a revocation holds up these requests.
-	revocationPause = 5 * time.Second
+	// revocationPause is the longest time for which the job of a revocation holds up these requests. It
+	// covers the job's wait for slow nodes, which precedes its own requests.
+	revocationPause = 2*pushTimeout + slowLimit
 	// A node with something unsettled is asked again after a pause that doubles.
 	minAccessPause = time.Second
 	maxAccessPause = 45 * time.Second
@@ -83,7 +84,8 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 // nothing was unsettled. It leaves silent nodes to the reconciler, which finds out when they
 // are back.
 func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
-	if isRevoking(l.cfg.Raft.State(), l.now()) {
+	// The job asks the nodes itself. Each that is asked earlier would offer the lost keys to its sshd twice.
+	if isRevoking(l.cfg.Raft.State(), l.now(), revocationPause) {
 		return false
 	}
 	in := l.observeAccess()
@@ -109,11 +111,10 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	return len(open) == 0
 }
 
-// isRevoking reports whether a job has just begun to take access away. It asks the nodes itself when
-// all have its map, and each that is asked before that would offer the lost keys to its sshd twice.
-func isRevoking(st *state.State, now time.Time) bool {
+// isRevoking reports whether a job that takes access away is active, and is younger than maxAge.
+func isRevoking(st *state.State, now time.Time, maxAge time.Duration) bool {
 	for j := range st.ActiveJobs() {
-		if now.Sub(cmp.Or(j.Start, j.Received)).Abs() < revocationPause && j.HasOp(opcode.Request.IsRevocation) {
+		if now.Sub(cmp.Or(j.Start, j.Received)).Abs() < maxAge && j.HasOp(opcode.Request.IsRevocation) {
 			return true
 		}
 	}

@@ -41,7 +41,10 @@ func TestPollWaitsForRevocation(t *testing.T) {
 			if asked := hasAsked(); asked == waits {
 				t.Errorf("%s: the node was asked at once: %t", op, asked)
 			}
-			time.Sleep(revocationPause)
+			if time.Sleep(slowLimit); waits && hasAsked() {
+				t.Errorf("%s: the node was asked while the job may wait for slow nodes", op)
+			}
+			time.Sleep(revocationPause - slowLimit)
 			if !hasAsked() {
 				t.Errorf("%s: the node was not asked after %s", op, revocationPause)
 			}

@@ -92,7 +92,7 @@ func (l *Leader) followRootKeys(ctx context.Context) error {
 			})
 		}
 		// A revocation stores the keys together with its survey, and must not wait for another commit.
-		if st := l.cfg.Raft.State(); l.rootKeys.hasUnstored(st) && !isRevoking(st, l.now()) {
+		if st := l.cfg.Raft.State(); l.rootKeys.hasUnstored(st) && !isRevoking(st, l.now(), 5*time.Second) {
 			l.runEach(ctx, l.storeConfirmations)
 		}
 		if err := wake.Pause(ctx, wake.Align(accessRound), l.rootKeys.changed); err != nil {
