@@ -46,14 +46,15 @@ func TestTermNeverGoesBack(t *testing.T) {
 	})
 }
 
-// TestHungTransferEndsTheLeader: after two transfers to a voter that rejects entries, raft refuses all
-// proposals (hashicorp/raft#696).
+// TestHungTransferEndsTheLeader: after two or three transfers to a voter that rejects entries, raft
+// refuses all proposals (hashicorp/raft#696). A transfer hangs if the request of an earlier one still fills
+// the channel to the replication loop, which may take the first request before it gets stuck.
 func TestHungTransferEndsTheLeader(t *testing.T) {
 	cluster3(t, func(t *testing.T, b []*box) {
 		lead, full := b[0], b[1]
 		full.disk.isFull.Store(true)
 		mustAdmit(t, lead, 6)
-		for range 2 {
+		for range 3 {
 			if err := lead.node.Transfer(t.Context(), full.id); err == nil {
 				t.Fatal("a voter with a full disk has taken over")
 			}
