@@ -26,6 +26,9 @@ const (
 	rootKeysRetry    = 10 * time.Second // after a failure
 )
 
+// rootKeysStoreDelay is the longest time for which a revocation delays the storing of newly proved keys.
+const rootKeysStoreDelay = 5 * time.Second
+
 // rootKeyWatch has the default keys of root that the nodes have proved to this master. It collects
 // and stores them in advance, because a node may be dead, hostile or removed when it has lost its role.
 type rootKeyWatch struct {
@@ -92,7 +95,7 @@ func (l *Leader) followRootKeys(ctx context.Context) error {
 			})
 		}
 		// A revocation stores the keys together with its survey, and must not wait for another commit.
-		if st := l.cfg.Raft.State(); l.rootKeys.hasUnstored(st) && !isRevoking(st, l.now(), 5*time.Second) {
+		if st := l.cfg.Raft.State(); l.rootKeys.hasUnstored(st) && !isRevoking(st, l.now(), rootKeysStoreDelay) {
 			l.runEach(ctx, l.storeConfirmations)
 		}
 		if err := wake.Pause(ctx, wake.Align(accessRound), l.rootKeys.changed); err != nil {

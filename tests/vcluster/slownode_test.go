@@ -32,10 +32,18 @@ func (s *trial) checkAdditionIsComplete() {
 	s.addPerson("carol")
 	st, err := s.State()
 	s.must(err)
+	found := false
 	for _, j := range st.Jobs {
-		if len(j.Unreachable) > 0 && strings.Contains(fmt.Sprint(j.Summary), "carol") {
+		if !strings.Contains(fmt.Sprint(j.Summary), "carol") {
+			continue
+		}
+		found = true
+		if len(j.Unreachable) > 0 {
 			s.t.Errorf("%v has not waited for %v", j.Summary, j.Unreachable)
 		}
+	}
+	if !found {
+		s.t.Error("no job has added the person")
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // Go lets the heap grow to twice its live size before it collects. That keeps collections rare while the
-// heap is small. With a key file of several megabytes it would take a hundred more from the machine.
+// heap is small. With a key file of several megabytes, it takes too much memory from the machine.
 const (
 	largeHeap          = 16 << 20
 	largeHeapGCPercent = 40
@@ -15,7 +15,7 @@ const (
 )
 
 // adaptGCPercent sets GOGC by the size of the live heap, at once and after each collection. last is
-// its present value.
+// the value that GOGC has at the call.
 func adaptGCPercent(last int) {
 	live, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, defaultGCPercent
 	if metrics.Read(live); live[0].Value.Uint64() > largeHeap {
@@ -24,6 +24,7 @@ func adaptGCPercent(last int) {
 	if percent != last {
 		debug.SetGCPercent(percent)
 	}
-	// The object is garbage at once. It is a pointer, so that it shares no allocation with a live one.
+	// Nothing refers to the new object, so the next collection runs the cleanup. The object is a pointer,
+	// because Go would put a small object without pointers into one allocation with live ones.
 	runtime.AddCleanup(new(*byte), adaptGCPercent, percent)
 }

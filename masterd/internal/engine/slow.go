@@ -30,8 +30,8 @@ func (r *Run) listAwaited() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// explainSlowNodes gives slow nodes an answer, so that no client calls them down. Steps would take that for
-// a reason to call them, so it must follow the last one.
+// explainSlowNodes sets Answer for the unreachable nodes that are only slow, so that no client reports them
+// as down. It must run after the job's last step, because steps send requests to nodes that have an Answer.
 func (r *Run) explainSlowNodes() {
 	list := slices.Clone(r.ListUnreachable())
 	for i, u := range list {
