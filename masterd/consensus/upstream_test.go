@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -58,6 +59,7 @@ func TestHungTransferEndsTheLeader(t *testing.T) {
 			if err := lead.node.Transfer(t.Context(), full.id); err == nil {
 				t.Fatal("a voter with a full disk has taken over")
 			}
+			synctest.Wait() // raft reports a failed transfer before it ends it, and meanwhile refuses the next
 		}
 		select {
 		case <-lead.fatal:
