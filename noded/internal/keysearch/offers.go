@@ -1,7 +1,6 @@
 package keysearch
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -75,12 +74,12 @@ func (o *Offers) NoteOlder(lost Lost) {
 func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, again bool) ([]rpc.KeyOffer, []unchecked.Check) {
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
-	return o.updateAnswers(ctx, lost, again, func(ctx context.Context, due []cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check) {
+	return o.updateAnswers(ctx, lost, again, func(ctx context.Context, due []cluster.SSHKey) outcome {
 		return o.offerKeys(ctx, listTargets(ctx, server, lost.ListValid), due)
 	})
 }
 
-type offerFunc func(context.Context, []cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check)
+type offerFunc func(context.Context, []cluster.SSHKey) outcome
 
 func (o *Offers) updateAnswers(ctx context.Context, lost Lost, again bool, offer offerFunc) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
 	o.mu.Lock()
@@ -94,10 +93,12 @@ func (o *Offers) updateAnswers(ctx context.Context, lost Lost, again bool, offer
 		o.older = isLost
 	}
 	o.runRound(ctx, first, offer)
+	// A round in the background may have ended meanwhile.
+	later = slices.DeleteFunc(later, func(k cluster.SSHKey) bool { return !o.answers[k.Fingerprint()].isMissing() })
 	if len(later) > 0 && o.backlog == nil {
-		o.startBacklog(ctx, later, offer)
+		o.startBacklog(ctx, backlogTime, func(ctx context.Context) { o.runRound(ctx, later, offer) })
 	}
-	if backlog := o.backlog; backlog != nil && !isProof {
+	if backlog := o.backlog; backlog != nil && !isProof && o.lacksRefusal(o.rounds) {
 		o.mu.Unlock()
 		_ = wake.Pause(ctx, backlogTime, backlog) // the keys then have no answer yet
 		o.mu.Lock()
@@ -147,32 +148,55 @@ func (o *Offers) runRound(ctx context.Context, keys []cluster.SSHKey, offer offe
 	}
 	o.rounds++
 	round := o.rounds
-	var fresh []rpc.KeyOffer
-	var gaps []unchecked.Check
-	o.mu.Unlock()
-	if err := task.ContainFunc(func() { fresh, gaps = offer(ctx, keys) }); err != nil {
-		gaps = []unchecked.Check{describeUnasked("", err)}
+	finish := o.collectAnswers(round, func() outcome { return offer(ctx, keys) }).finish
+	if finish == nil {
+		return
 	}
-	o.mu.Lock()
-	for _, a := range fresh {
-		if last, counts := o.answers[a.Key]; counts && last.round < round {
-			o.answers[a.Key] = answer{a, round}
-		}
-	}
-	if o.offered = time.Now(); round == o.rounds || len(o.gaps) == 0 {
-		o.gaps = gaps
+	collectRest := func(ctx context.Context) { o.collectAnswers(round, func() outcome { return finish(ctx) }) }
+	if o.backlog == nil {
+		o.startBacklog(ctx, slack.Add(lateAnswerTime), collectRest)
+	} else { // ctx has ended, so this closes the connections, which must not pile up at a hung sshd
+		collectRest(ctx)
 	}
 }
 
-// startBacklog offers keys in the background. The caller holds mu.
-func (o *Offers) startBacklog(ctx context.Context, keys []cluster.SSHKey, offer offerFunc) {
+// collectAnswers notes the outcome of a round. The caller holds mu, which is released while await runs.
+func (o *Offers) collectAnswers(round int, await func() outcome) (out outcome) {
+	o.mu.Unlock()
+	if err := task.ContainFunc(func() { out = await() }); err != nil {
+		out.gaps = []unchecked.Check{describeUnasked("", err)}
+	}
+	o.mu.Lock()
+	for _, a := range out.offers {
+		if last, counts := o.answers[a.Key]; counts && last.round <= round {
+			o.answers[a.Key] = answer{a, round}
+		}
+	}
+	if o.offered = time.Now(); round == o.rounds || len(o.gaps) == 0 && o.lacksRefusal(round) {
+		o.gaps = out.gaps
+	}
+	return out
+}
+
+// lacksRefusal reports whether some key is not known to be refused, and was not offered after a round.
+func (o *Offers) lacksRefusal(round int) bool {
+	for _, a := range o.answers {
+		if a.round <= round && !a.Refused {
+			return true
+		}
+	}
+	return false
+}
+
+// startBacklog runs work in the background. Both the caller and work hold mu.
+func (o *Offers) startBacklog(ctx context.Context, limit time.Duration, work func(context.Context)) {
 	o.backlog = make(chan struct{})
 	go func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), backlogTime)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 		defer cancel()
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		o.runRound(ctx, keys, offer)
+		work(ctx)
 		close(o.backlog)
 		o.backlog = nil
 	}()
@@ -186,40 +210,4 @@ func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) 
 		offers = append(offers, answers...)
 	}
 	return offers
-}
-
-// offerKeys returns one item for each key. An endpoint that has accepted a key and does not answer
-// counts as accepting it.
-func (o *Offers) offerKeys(
-	ctx context.Context, list targetList, keys []cluster.SSHKey,
-) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
-	o.mu.Lock()
-	earlier := maps.Clone(o.answers)
-	o.mu.Unlock()
-	for _, k := range keys {
-		offer := rpc.KeyOffer{Key: k.Fingerprint(), Refused: len(list.targets) > 0 && !list.partial}
-		if list.partial {
-			offer.AcceptedBy = earlier[offer.Key].AcceptedBy
-		}
-		offers = append(offers, offer)
-	}
-	gaps = list.gaps
-	ask := func(t target) (reply, error) { return t.askTwice(ctx, keys) }
-	for _, a := range task.Collect(list.targets, endpointsAtOnce, ask) {
-		if a.Err != nil {
-			gaps = append(gaps, describeUnasked(a.Item.name, a.Err))
-		}
-		for i := range offers {
-			answered := i < len(a.Value.accepted)
-			accepts := answered && a.Value.accepted[i]
-			refuses := answered && !accepts && a.Value.credible
-			hasAccepted := earlier[offers[i].Key].AcceptedBy == a.Item.name
-			mayStillAccept := hasAccepted && !refuses
-			offers[i].Refused = offers[i].Refused && refuses
-			if accepts || mayStillAccept {
-				offers[i].AcceptedBy = cmp.Or(offers[i].AcceptedBy, a.Item.name)
-			}
-		}
-	}
-	return offers, slices.Clip(gaps)
 }

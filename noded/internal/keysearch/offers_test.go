@@ -18,7 +18,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/slack"
-	"rolekey/internal/unchecked"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -89,12 +88,12 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 	want := func(when string, again bool, people, nodes int) []rpc.KeyOffer {
 		t.Helper()
 		got := map[byte]int{}
-		offers, _ := o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) (answers []rpc.KeyOffer, _ []unchecked.Check) {
+		offers, _ := o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
 			for _, k := range due {
 				got[k.Blob[0]]++
-				answers = append(answers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
+				out.offers = append(out.offers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
 			}
-			return answers, nil
+			return out
 		})
 		if got['p'] != people || got['n'] != nodes {
 			t.Errorf("%s: offered %d keys of people and %d of nodes, want %d and %d", when, got['p'], got['n'], people, nodes)
@@ -146,7 +145,8 @@ func TestRefusalNeedsAcceptedValidKey(t *testing.T) {
 			}
 			return new(net.Dialer).DialContext(ctx, "tcp", at.String())
 		}
-		got, gaps := new(Offers).offerKeys(t.Context(), targetList{targets: []target{one}}, []cluster.SSHKey{lost})
+		out := offerTo(new(Offers), one)(t.Context(), []cluster.SSHKey{lost})
+		got, gaps := out.offers, out.gaps
 		if got[0].Refused != c.refused || (got[0].AcceptedBy != "") != c.accepted || len(gaps) != c.gaps {
 			t.Errorf("%s: %+v, not checked %+v", name, got, gaps)
 		}
@@ -184,7 +184,7 @@ func TestUnansweredOffersAreRepeated(t *testing.T) {
 	}
 	var o Offers
 	count := func(again bool) (n int) {
-		o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check) {
+		o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) outcome {
 			n += len(due)
 			return o.offerKeys(t.Context(), targetList{}, due)
 		})
@@ -206,14 +206,14 @@ func TestG4ProofWaitsOnlyForItsOwnKeys(t *testing.T) {
 		answered := make(chan struct{})
 		var offered atomic.Int32
 		countRefused := func(again bool) (refused int) {
-			offers, _ := o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) (answers []rpc.KeyOffer, _ []unchecked.Check) {
+			offers, _ := o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
 				for _, k := range due {
 					if offered.Add(1); k.Blob[0] < older {
 						<-answered
 					}
-					answers = append(answers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
+					out.offers = append(out.offers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
 				}
-				return answers, nil
+				return out
 			})
 			return len(slices.DeleteFunc(offers, func(a rpc.KeyOffer) bool { return !a.Refused }))
 		}
