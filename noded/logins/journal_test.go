@@ -205,3 +205,25 @@ func TestLoginQuotas(t *testing.T) {
 		t.Errorf("later: %v, %d omitted", ok, omitted)
 	}
 }
+
+// TestKnownLoginsCauseNoFrequentSweeps: a colleague's session cannot turn into one of the removed person,
+// unless it may have used a second key that the journal does not name.
+func TestKnownLoginsCauseNoFrequentSweeps(t *testing.T) {
+	session := processes.Process{ID: processes.ID{PID: 5000000}, Began: time.Second, Title: "sshd: root@pts/0"}
+	known := []*login{{serves: []processes.Process{session}}}
+	for name, c := range map[string]struct {
+		survey
+		want time.Duration
+	}{
+		"known":           {survey{logins: known}, sweepPause},
+		"unknown":         {survey{}, personPause},
+		"several methods": {survey{logins: known, sshd: SSHD{SeveralMethods: true}}, personPause},
+	} {
+		s := newSweeper(t, nil)
+		s.pending = revocation{Keys: []string{"AAAA"}, people: true, refused: time.Minute}
+		c.list, c.taken = []processes.Process{session}, time.Hour
+		if s.selectServing(c.survey); s.choosePause() != c.want {
+			t.Errorf("%s: the next sweep is in %s, want %s", name, s.choosePause(), c.want)
+		}
+	}
+}

@@ -88,7 +88,7 @@ func (s *Sessions) choosePause() time.Duration {
 	return sweepPause
 }
 
-// noteOldest notes that sshd has no connection that began before a time.
+// noteOldest notes that sshd has no connection that began before a time, and may have a revoked key.
 func (s *Sessions) noteOldest(began time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

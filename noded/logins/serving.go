@@ -50,7 +50,8 @@ func (s *Sessions) selectServing(v survey) (list []processes.Process) {
 			others[p.ID] = true
 			continue
 		}
-		if p.ServesConnection() { // whichever account its title names
+		hasKnownKey := known[p.PID] != nil && !v.sshd.SeveralMethods // the journal names only the last method
+		if p.ServesConnection() && !hasKnownKey {                    // whichever account its title names
 			oldest = min(oldest, p.Began)
 		}
 		if known[p.PID] == nil && v.sshd.servesAccount(p, s.proc) {

@@ -108,7 +108,7 @@ type Sessions struct {
 	pending revocation    // what the sweeps look for
 	clean   int           // how many sweeps in a row found nothing
 	last    time.Time     // when the last of them was
-	oldest  time.Duration // no connection of sshd began before it; counted from the start of the machine
+	oldest  time.Duration // see noteOldest; counted from the start of the machine
 	former  owners        // of the keys that were revoked during this run
 
 	endedByKey map[string]int // the number of connections that were ended, by fingerprint; under mu
