@@ -28,8 +28,9 @@ func (c *check) reportLogins(a *attempts) {
 		return
 	}
 	lonely := map[*state.Node][]*login{} // by candidate: logins that fail only for it
+	byTarget := indexByTarget(a.logins)
 	for _, to := range c.listAnswering() {
-		t := groupLogins(to, a.logins)
+		t := groupLogins(byTarget[to])
 		c.count.logins += len(t.worked)
 		switch {
 		case len(t.failed) == 0:
@@ -46,8 +47,8 @@ func (c *check) reportLogins(a *attempts) {
 				}
 			}
 		}
-		c.reportOtherAddresses(to, a.logins)
-		c.checkUnknownKey(to, a.logins)
+		c.reportOtherAddresses(to, byTarget[to])
+		c.checkUnknownKey(to, byTarget[to])
 	}
 	for _, from := range c.listSources() {
 		if all := lonely[from]; len(all) > 0 {
@@ -174,7 +175,7 @@ func (c *check) reportKnownCause(failed []*login) bool {
 // reportOtherAddresses reports other addresses of a node at which logins fail.
 func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 	for _, l := range all {
-		if l.to == to && l.address > 0 && l.err == nil && l.problem != "" && !c.noLogin[to.UUID] {
+		if l.address > 0 && l.err == nil && l.problem != "" && !c.noLogin[to.UUID] {
 			c.addFinding("WARNING", CodeNodeSSH, "node", string(to.Name),
 				fmt.Sprintf("at its further address %s: ssh communication with node '%s': %s (%s tried)",
 					to.Addresses[l.address], to.Name, l.problem, l.from.Name)).
@@ -189,7 +190,7 @@ func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 func (c *check) checkUnknownKey(to *state.Node, all []*login) {
 	for _, l := range all {
 		switch {
-		case l.to != to || l.unknownKey == "":
+		case l.unknownKey == "":
 		case l.unknownKey == rpc.LoginRefused:
 			c.count.refusedLogins++
 		case !c.acceptsAnyKey[to.UUID]:

@@ -72,9 +72,9 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 	for _, l := range made {
 		gone[l.from] = gone[l.from] || l.err != nil
 	}
-	sources := c.listSources()
+	sources, byTarget := c.listSources(), indexByTarget(made)
 	for _, to := range c.listAnswering() {
-		t := groupLogins(to, made)
+		t := groupLogins(byTarget[to])
 		want := loginsToFail - len(t.failed)
 		if len(t.failed) == 0 {
 			want = min(1, t.unmade)
@@ -83,11 +83,11 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 			continue
 		}
 		if len(t.worked) > 0 {
-			next = append(next, c.planForcedLogins(to, made)...)
+			next = append(next, c.planForcedLogins(to, sources, byTarget[to])...)
 			continue
 		}
 		for _, from := range sources {
-			if want > 0 && from != to && !gone[from] && !slices.ContainsFunc(made, func(l *login) bool { return l.from == from && l.to == to }) {
+			if want > 0 && from != to && !gone[from] && !slices.ContainsFunc(byTarget[to], func(l *login) bool { return l.from == from }) {
 				next = append(next, &login{from: from, to: to})
 				want--
 			}
@@ -98,14 +98,12 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 
 // planForcedLogins selects a candidate for each ForceCommand of a node that no login has tested
 // yet, because such a command may or may not run what it is given.
-func (c *check) planForcedLogins(to *state.Node, made []*login) (next []*login) {
+func (c *check) planForcedLogins(to *state.Node, sources []*state.Node, made []*login) (next []*login) {
 	met := map[string]bool{"": true}
 	for _, l := range made {
-		if l.to == to {
-			met[c.findForcedCommand(l)] = true
-		}
+		met[c.findForcedCommand(l)] = true
 	}
-	for _, from := range c.listSources() {
+	for _, from := range sources {
 		if l := (&login{from: from, to: to}); from != to && !met[c.findForcedCommand(l)] {
 			met[c.findForcedCommand(l)] = true
 			next = append(next, l)
@@ -131,10 +129,19 @@ type loginResults struct {
 	unmade         int // the candidate could not try
 }
 
-func groupLogins(to *state.Node, all []*login) (t loginResults) {
+func indexByTarget(all []*login) map[*state.Node][]*login {
+	index := map[*state.Node][]*login{}
+	for _, l := range all {
+		index[l.to] = append(index[l.to], l)
+	}
+	return index
+}
+
+// groupLogins sorts the logins to one node by their result.
+func groupLogins(all []*login) (t loginResults) {
 	for _, l := range all {
 		switch {
-		case l.to != to || l.address > 0:
+		case l.address > 0:
 		case l.err != nil:
 			t.unmade++
 		case l.problem == "":
