@@ -27,6 +27,19 @@ func TestSlowNodeCompletesCommands(t *testing.T) {
 	})
 }
 
+func TestSlowNodeCompletesItsOwnRoleChange(t *testing.T) {
+	runLastingTrial(t, 5, Options{}, func(s *trial) {
+		for _, isCandidate := range []bool{true, false} {
+			s.Node(4).slowMaps(8 * time.Second)
+			if j := s.Must(Candidate(s.Node(4), isCandidate)); len(j.Unreachable) > 0 {
+				s.t.Errorf("candidate %t: the job has not waited for %v: %v", isCandidate, j.Unreachable, j.Findings)
+			}
+			s.Node(4).slowMaps(0)
+			s.Pass(time.Minute)
+		}
+	})
+}
+
 // checkAdditionIsComplete adds a person, and fails unless the job has waited for all nodes.
 func (s *trial) checkAdditionIsComplete() {
 	s.addPerson("carol")

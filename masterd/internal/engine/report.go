@@ -129,6 +129,11 @@ func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.En
 	}
 }
 
+// HasReported reports whether the job has a finding with one of these codes.
+func (r *Run) HasReported(codes ...finding.Code) bool {
+	return slices.ContainsFunc(r.reports, func(p report) bool { return slices.Contains(codes, p.Code) })
+}
+
 // addReport reports whether the finding is new. One that is known becomes open if this one is.
 func (s *reportState) addReport(next report) bool {
 	key := identifyFinding(next.Finding)

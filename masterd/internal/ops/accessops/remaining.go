@@ -39,12 +39,11 @@ func RecordRemaining(ctx context.Context, r *engine.Run) error {
 	return r.Update.SetRemaining(list, r.State().FeatureLevel)
 }
 
-// NeedsOnlyMap reports whether all that the job does on a node follows from the map. A node whose role
-// changes has more to do.
+// NeedsOnlyMap reports whether all that the job has left to do on a node follows from the map.
 func NeedsOnlyMap(r *engine.Run, n *state.Node) bool {
 	for _, raw := range r.Job.Ops {
 		if request := opcode.ParseRequest(raw); request.TakesRole() || opcode.ID(raw) == opcode.NodeSetParams {
-			if id, _ := resolveNode(r.State(), request.Node); id == n.UUID {
+			if id, _ := resolveNode(r.State(), request.Node); id == n.UUID && !isRoleChangeDone(r, request) {
 				return false
 			}
 		} else if !opcode.ChangesPeople(opcode.ID(raw)) {
@@ -52,6 +51,13 @@ func NeedsOnlyMap(r *engine.Run, n *state.Node) bool {
 		}
 	}
 	return true
+}
+
+// isRoleChangeDone reports whether a request only promotes or demotes a node, and the node has installed or
+// destroyed its keys. Other changes of a node have steps that skip it while it lacks the map.
+func isRoleChangeDone(r *engine.Run, request opcode.Request) bool {
+	changesMore := request.Capable != nil || request.Offline != nil || request.SetsAddresses()
+	return request.ID == opcode.NodeSetParams && !changesMore && !r.HasReported("candidate-not-ready", "cleanup-failed")
 }
 
 // isProvedOn reports whether the list of remaining access speaks for all that the job does on a node,
