@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/candmap"
+	"rolekey/cluster"
 	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
@@ -68,7 +69,8 @@ func (w *world) loseCandidates() {
 	}
 }
 
-// awaitStoredRoster waits until a node has written the roster of its map, which it does a moment later.
+// awaitStoredRoster waits until a node has written the roster of its map and deleted the earlier one,
+// which it does a moment after the map.
 func (w *world) awaitStoredRoster(node string) {
 	w.T.Helper()
 	n := w.FindNode(node)
@@ -77,9 +79,21 @@ func (w *world) awaitStoredRoster(node string) {
 		w.Check(err)
 		m, err := candmap.DecodeMap(env.Payload)
 		w.Check(err)
-		saved, err := candmap.OpenFileStore(filepath.Join(n.Root, "var/lib/rolekey/map")).Load()
-		if err == nil && saved.Roster != m.Roster {
-			err = errors.New("it is that of an earlier map")
+		dir := filepath.Join(n.Root, "var/lib/rolekey/map")
+		store := candmap.OpenFileStore(dir)
+		if saved, err := store.Load(); err != nil || saved.Roster != m.Roster {
+			return errors.Join(errors.New("it is not that of the newest map"), err)
+		}
+		roster, err := candmap.AssembleRoster(m.Roster, func(d cluster.Digest) []byte {
+			doc, _ := store.Doc(d) // it then counts as missing
+			return doc
+		})
+		if err != nil {
+			return err
+		}
+		files, err := filepath.Glob(filepath.Join(dir, "roster", "*.json"))
+		if err == nil && len(files) != len(roster.Docs()) {
+			err = errors.New("documents of an earlier roster are left")
 		}
 		return err
 	})
