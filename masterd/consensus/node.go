@@ -148,6 +148,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.raft = started
 	n.pacing.Unlock()
 	n.adjustTimeouts()
+	n.watchdog.Go(func() { n.restoreTimeouts(life) })
 	n.watchdog.Go(func() { n.watchDisk(life) })
 	n.watchdog.Go(func() { n.watchLeader(life) })
 	return n, nil

@@ -69,6 +69,23 @@ func (n *Node) adjustTimeouts() {
 	}
 }
 
+// restoreTimeouts ends a leader's longer timeouts as soon as it steps down, because they would delay the
+// next election. It runs until ctx ends, and never waits for the disk.
+func (n *Node) restoreTimeouts(ctx context.Context) {
+	roles := make(chan raft.Observation, 1)
+	n.raft.RegisterObserver(raft.NewObserver(roles, false, isRoleChange))
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-roles:
+		}
+		if !n.Leads() {
+			n.adjustTimeouts()
+		}
+	}
+}
+
 // measureDisk writes once, unless a recent write has shown how fast the disk is. An idle follower
 // writes nothing, and would begin an election with outdated limits.
 func (n *Node) measureDisk(ctx context.Context) {
