@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -24,17 +25,27 @@ func hostile3(t *testing.T, rules Rules, f func(t *testing.T, lead, b *box, host
 }
 
 // gaps returns the longest time without a leader, and the number of changes of the leader, while
-// do runs every 50 ms.
+// do runs every 50 ms. do has its own goroutine, because a leader may take a second to refuse a request.
 func gaps(d time.Duration, do func(), boxes ...*box) (longest time.Duration, changes int) {
 	last, began := boxes[0], time.Now()
 	since := time.Now()
+	var caller sync.WaitGroup
+	defer caller.Wait()
+	caller.Go(func() {
+		for time.Since(began) < d {
+			do()
+			time.Sleep(50 * time.Millisecond) // why-sleep: virtual time
+		}
+	})
 	for time.Since(began) < d {
-		do()
 		time.Sleep(50 * time.Millisecond) // why-sleep: virtual time
 		for _, b := range boxes {
 			if b.node.Leads() {
 				if b != last {
 					changes++
+					for _, voter := range boxes {
+						voter.node.TookOffice(b.id) // as masterd does when the new master's map arrives
+					}
 				}
 				last, since = b, time.Now()
 			}
