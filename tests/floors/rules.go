@@ -235,7 +235,7 @@ var impureCalls = map[string]bool{
 	"time.NewTimer": true, "time.NewTicker": true, "time.Tick": true, "time.AfterFunc": true,
 }
 
-// Limits of size.
+// Limits of size. Blank lines and comments do not count.
 const (
 	maxFileLines = 500
 	maxFuncLines = 60

@@ -1,9 +1,9 @@
 package floors
 
 import (
-	"bytes"
 	"go/ast"
 	"go/parser"
+	"go/scanner"
 	"go/token"
 	"io/fs"
 	"os"
@@ -21,12 +21,12 @@ const (
 
 // source is one parsed Go file.
 type source struct {
-	path  string // below the root
-	pkg   string // the folder of path
-	name  string // the name in the package clause
-	test  bool
-	file  *ast.File
-	lines int
+	path string // below the root
+	pkg  string // the folder of path
+	name string // the name in the package clause
+	test bool
+	file *ast.File
+	code map[int]bool // the numbers of the lines that are neither blank nor only a comment
 }
 
 var fset = token.NewFileSet()
@@ -69,8 +69,39 @@ func parse(path string) (source, error) {
 	}
 	return source{
 		path: rel, pkg: filepath.ToSlash(filepath.Dir(rel)), name: file.Name.Name, file: file,
-		test: strings.HasSuffix(path, "_test.go"), lines: bytes.Count(text, []byte("\n")),
+		test: strings.HasSuffix(path, "_test.go"), code: findCodeLines(text),
 	}, nil
+}
+
+// findCodeLines returns the numbers of the lines that have a token or a part of one.
+func findCodeLines(text []byte) map[int]bool {
+	file := token.NewFileSet().AddFile("", -1, len(text))
+	var tokens scanner.Scanner
+	tokens.Init(file, text, nil, 0)
+
+	lines := map[int]bool{}
+	for {
+		pos, kind, literal := tokens.Scan()
+		switch kind {
+		case token.EOF:
+			return lines
+		case token.SEMICOLON: // the scanner inserts one at the end of a line
+			continue
+		}
+		for i := range strings.Count(literal, "\n") + 1 {
+			lines[file.Line(pos)+i] = true
+		}
+	}
+}
+
+// countCodeLines returns the length of a declaration without blank lines and comments.
+func (s source) countCodeLines(d ast.Decl) (n int) {
+	for line := fset.Position(d.Pos()).Line; line <= fset.Position(d.End()).Line; line++ {
+		if s.code[line] {
+			n++
+		}
+	}
+	return n
 }
 
 func load(t *testing.T) []source {

@@ -2,7 +2,9 @@ package floors
 
 import (
 	"go/ast"
+	"maps"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strings"
 	"testing"
@@ -10,8 +12,8 @@ import (
 
 func TestFilesAreShort(t *testing.T) {
 	for _, s := range load(t) {
-		if s.lines > maxFileLines {
-			t.Errorf("%s has %d lines, at most %d are readable", s.path, s.lines, maxFileLines)
+		if len(s.code) > maxFileLines {
+			t.Errorf("%s has %d lines of code, at most %d are readable", s.path, len(s.code), maxFileLines)
 		}
 	}
 }
@@ -26,10 +28,18 @@ func TestFunctionsAreShort(t *testing.T) {
 			if !ok {
 				continue
 			}
-			if n := fset.Position(f.End()).Line - fset.Position(f.Pos()).Line + 1; n > maxFuncLines {
-				t.Errorf("%s: func %s has %d lines, at most %d are readable", s.path, f.Name.Name, n, maxFuncLines)
+			if n := s.countCodeLines(f); n > maxFuncLines {
+				t.Errorf("%s: func %s has %d lines of code, at most %d are readable", s.path, f.Name.Name, n, maxFuncLines)
 			}
 		}
+	}
+}
+
+func TestOnlyCodeCounts(t *testing.T) {
+	const text = "// comment\npackage p // comment\n\n/*\ncomment\n*/\nvar s = `\n// text\n`\n"
+	got := slices.Sorted(maps.Keys(findCodeLines([]byte(text))))
+	if want := []int{2, 7, 8, 9}; !slices.Equal(got, want) {
+		t.Errorf("got code in the lines %v, want %v", got, want)
 	}
 }
 
