@@ -27,4 +27,5 @@ package cluster
 //	   certificates are pruned by running time, too
 //	10 the default SSH keys of root on each machine; the incarnation that had a
 //	   revoked key; the nodes that know a secret
-const FeatureLevel = 10
+//	11 the access without an expiry that a node has reported
+const FeatureLevel = 11
