@@ -17,6 +17,9 @@ const (
 	SSHD Kind = "sshd"
 	// Processes: the processes that sessions have left could not all be listed.
 	Processes Kind = "processes"
+	// Connection: nothing says how an open connection to an account that can become root logged in.
+	// Without a subject, the connections to such accounts could not be listed.
+	Connection Kind = "connection"
 )
 
 // Check is one check whose result is not known.
