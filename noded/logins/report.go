@@ -74,27 +74,6 @@ func (s *Sessions) countEnded(key string, conn processes.Connection) {
 	}
 }
 
-// ListOtherAccounts returns the keys of the open connections to other accounts, as the journal has them.
-func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey) {
-	d, err := s.cfg.SSHD(ctx)
-	if err != nil {
-		return nil // Report names it
-	}
-	s.logged.mu.Lock()
-	entries := slices.Concat(slices.Collect(maps.Values(s.logged.entries))...)
-	s.logged.mu.Unlock()
-	for _, e := range entries {
-		if e.Key == "" || d.isNamed(e.Account) {
-			continue
-		}
-		if p := s.proc.Describe(processes.ID{PID: e.PID}); p.ServesConnection() && !isBefore(e, p.Began) && s.proc.SharesRoot(p) {
-			list = append(list, rpc.AccountKey{Account: e.Account, Key: e.Key, PID: e.PID})
-		}
-	}
-	slices.SortFunc(list, func(a, b rpc.AccountKey) int { return a.PID - b.PID })
-	return list
-}
-
 func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.LoginsReport {
 	out := rpc.LoginsReport{Connections: []rpc.SSHConnection{}, Boot: s.record.data.Boot}
 	v, err := s.surveyDecided(ctx, deadline)

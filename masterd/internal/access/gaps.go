@@ -25,6 +25,7 @@ const (
 	gapOtherSource  gap = "another source of keys"
 	gapDirectory    gap = "a directory of accounts"
 	gapHome         gap = "the home of an account"
+	gapConnection   gap = "a connection to an account"
 	gapSSHD         gap = "an sshd"
 	gapNotSearched  gap = "an sshd or account that was not searched"
 	gapProcesses    gap = "processes that sessions have left"
@@ -38,15 +39,16 @@ const (
 // gapOrder is the order of the gaps in the output. It must have all gaps: listFindings omits any other.
 var gapOrder = []gap{
 	gapNoSetup, gapRecovery, gapCopy, gapNoReport, gapOlderNode, gapOtherSource,
-	gapDirectory, gapHome, gapSSHD, gapNotSearched, gapProcesses, gapOtherCheck,
+	gapDirectory, gapHome, gapConnection, gapSSHD, gapNotSearched, gapProcesses, gapOtherCheck,
 	gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys,
 }
 
 var gapOfCheck = map[unchecked.Kind]gap{
-	unchecked.Directory: gapDirectory,
-	unchecked.Home:      gapHome,
-	unchecked.SSHD:      gapSSHD,
-	unchecked.Processes: gapProcesses,
+	unchecked.Directory:  gapDirectory,
+	unchecked.Home:       gapHome,
+	unchecked.Connection: gapConnection,
+	unchecked.SSHD:       gapSSHD,
+	unchecked.Processes:  gapProcesses,
 }
 
 // gaps has the nodes of each gap that applies. A node's detail is the directory, account or listener.
@@ -104,7 +106,7 @@ func (all gaps) listFindings() (list finding.List) {
 		}
 		f := remaining.DescribeUnchecked(string(g), nodes)
 		for _, n := range nodes {
-			namesAccount := g == gapHome && n.Detail != ""
+			namesAccount := (g == gapHome || g == gapConnection) && n.Detail != ""
 			if namesAccount && len(f.People) < maxNames {
 				f.People = lists.AppendNew(f.People, n.Detail)
 			}

@@ -49,6 +49,7 @@ func TestPeopleAndNodesHaveTheSameGaps(t *testing.T) {
 		{"", func(*rpc.AccessReport) {}},
 		{"a directory of accounts (sss on node4)", fail(unchecked.Directory, "sss")},
 		{"the home of an account (carol on node4)", fail(unchecked.Home, "carol")},
+		{"a connection to an account (deploy on node4)", fail(unchecked.Connection, "deploy")},
 		{"an sshd ([::]:22 on node4)", fail(unchecked.SSHD, "[::]:22")},
 		{"a check of a newer release (node4)", fail("future", "")},
 		{"processes that sessions have left (node4)", func(r *rpc.AccessReport) { r.Logins.Unchecked = []unchecked.Check{{Kind: unchecked.Processes}} }},

@@ -41,7 +41,7 @@ type Query struct {
 	ListFiles   func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error)
 	Lost        Lost
 	IsPersonKey func(cluster.SSHKey) bool
-	Connections []rpc.AccountKey // the open ones, without their privileges
+	Connections []rpc.AccountKey // the open ones, without their privileges; an empty key or account is not known
 	Again       bool
 }
 
@@ -125,8 +125,31 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 		}
 		out.Keys[i].Privilege = privilege
 	}
+	out.separateUnidentified()
 	out.truncateKeys(s.lost, indexKeys(q.Lost.People))
 	return out
+}
+
+// separateUnidentified takes the connections without a known key from Keys. Those of accounts that can
+// become root are not checked.
+func (f *Found) separateUnidentified() {
+	var gaps []unchecked.Check
+	named := map[string]bool{}
+	for _, k := range f.Keys {
+		if k.Key == "" && k.Privilege != "" && !named[k.Account] {
+			named[k.Account] = true
+			gaps = append(gaps, describeUnidentified(k))
+		}
+	}
+
+	// A check without a subject stands for all accounts.
+	if len(gaps) > maxNamed {
+		reason := fmt.Sprintf("sshd does not report the keys of connections to %d accounts that can become root", len(gaps))
+		gaps = append(gaps[:maxNamed], unchecked.Check{Kind: unchecked.Connection, Reason: reason})
+	}
+
+	f.Keys = slices.DeleteFunc(f.Keys, func(k rpc.AccountKey) bool { return k.Key == "" })
+	f.Unchecked = append(f.Unchecked, gaps...)
 }
 
 // truncateKeys keeps the keys that matter most.

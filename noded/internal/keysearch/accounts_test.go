@@ -261,3 +261,28 @@ func TestAuthorityInOtherAccount(t *testing.T) {
 		}
 	})
 }
+
+// TestG4UnidentifiedConnections: carol can become root, dave cannot, and the others are not local.
+func TestG4UnidentifiedConnections(t *testing.T) {
+	for _, c := range []struct{ connected, want []string }{
+		{[]string{"carol", "dave", "carol"}, []string{"carol"}},
+		{[]string{""}, []string{""}},
+		{[]string{"a", "b", "c", "d", "e", "f", "g"}, []string{"a", "b", "c", "d", "e", ""}},
+	} {
+		q := newQuery(t, map[string]string{"/etc/group": "sudo:x:27:carol", "/home/carol": ""})
+		for _, account := range c.connected {
+			q.Connections = append(q.Connections, rpc.AccountKey{Account: account})
+		}
+
+		found := new(Accounts).Search(t.Context(), q)
+		var got []string
+		for _, g := range found.Unchecked {
+			if g.Kind == unchecked.Connection {
+				got = append(got, g.Subject)
+			}
+		}
+		if !slices.Equal(got, c.want) || len(found.Keys) > 0 {
+			t.Errorf("%q: got checks %q and keys %+v, want %q and no keys", c.connected, got, found.Keys, c.want)
+		}
+	}
+}

@@ -21,6 +21,18 @@ func describeUnread(account string, err error) unchecked.Check {
 	return unchecked.Check{Kind: unchecked.Home, Subject: account, Reason: sshprobe.OneLine(err)}
 }
 
+// unlistedConnections says that any account may have a connection with any key.
+var unlistedConnections = unchecked.Check{Kind: unchecked.Connection, Reason: "the connections to other accounts could not be listed"}
+
+func describeUnidentified(k rpc.AccountKey) unchecked.Check {
+	if k.Account == "" {
+		return unlistedConnections
+	}
+
+	reason := fmt.Sprintf("sshd does not report the key of a connection (process %d) to the account %.64s, which can become root", k.PID, k.Account)
+	return unchecked.Check{Kind: unchecked.Connection, Subject: k.Account, Reason: reason}
+}
+
 // summarizeUnread replaces all but the first accounts by their number.
 func summarizeUnread(gaps []unchecked.Check) []unchecked.Check {
 	if len(gaps) <= maxNamed+1 {
@@ -56,7 +68,7 @@ func FormatNotes(gaps []unchecked.Check) (notes []string) {
 // DescribeUnfinished stands in for a search that has not ended. It has no refusal, and keeps what the
 // last search has found, which may be nil.
 func DescribeUnfinished(last *rpc.KeySearch, why error) *rpc.KeySearch {
-	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []unchecked.Check{describeUnasked("", why), describeUnread("", why)}}
+	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []unchecked.Check{describeUnasked("", why), describeUnread("", why), unlistedConnections}}
 	if out.Notes = FormatNotes(out.Unchecked); last != nil {
 		out.Accounts = last.Accounts
 		for _, o := range last.Offers {
