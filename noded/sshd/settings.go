@@ -26,6 +26,7 @@ type Settings struct {
 	Answer     int    // a number that grows each time that sshd is asked again
 	Stamp      string // changes only with the files of sshd, its configuration and its host keys
 
+	server  *Server // that has answered; nil for fallback settings
 	version sshkeys.Version
 	conf    sshkeys.Config // for a login from this machine
 }
@@ -82,6 +83,7 @@ func (s *Server) ask(ctx context.Context) (*Settings, error) {
 		return nil, err
 	}
 	set := s.newSettings(ctx, account)
+	set.server = s
 	if set.conf, err = s.askConfig(ctx, account.Name); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,36 @@
+package sshd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"rolekey/internal/slack"
+	"rolekey/sshkeys"
+)
+
+// notesTime limits the questions to sshd that ListNotes needs after a change of the configuration.
+const notesTime = 2 * time.Second
+
+// ListNotes returns what is unusual about sshd and no fault: the notes of Logins, and a LogLevel
+// that hides logins to the account.
+func (s *Settings) ListNotes() []string {
+	notes := s.Logins.ListNotes()
+	if s.server == nil || !s.Told() {
+		return notes
+	}
+
+	ctx, cancel := slack.WithTimeout(context.Background(), notesTime)
+	defer cancel()
+	s.server.mu.Lock()
+	defer s.server.mu.Unlock()
+	answers, _ := s.server.askAboutAnybody(ctx, s) // ListKeySources reports the error
+
+	if i := slices.IndexFunc(answers, sshkeys.Config.IsQuiet); i >= 0 {
+		notes = append(notes, "sshd's LogLevel is below INFO ("+cmp.Or(answers[i].At("LogLevel"), "place not known")+"), "+
+			"so logins are not audited, and noded may not know who owns a detached process or a connection to another account; "+
+			"a removal may then list a colleague's processes or end a colleague's idle connection; set it to INFO, and restart sshd")
+	}
+	return notes
+}
