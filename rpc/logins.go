@@ -22,6 +22,7 @@ type LoginsReport struct {
 	// because it demands several methods. Possible has those keys.
 	Unfinished []SSHConnection `json:"unfinished,omitempty"`
 	// Ended counts the connections that this run of noded has ended, by the fingerprint of the revoked key.
+	// Those that ended because they came from a revoked node are counted by that node's UUID.
 	Ended map[string]int `json:"ended,omitempty"`
 	// Boot identifies the start of the machine, after which PIDs and IDs of sessions are used again.
 	Boot string `json:"boot,omitempty"`

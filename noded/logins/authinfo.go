@@ -23,7 +23,8 @@ import (
 //     harms only the session that it is in.
 //   - To spare a session from a revoked address, the file must be trusted: all
 //     processes of the session name the same file, no other session names it, and it
-//     is as sshd made it at that login, untouched since the processes started.
+//     is as sshd made it at that login, untouched since the processes started. If they name
+//     no file, all that are possible must say the same; see idle.go.
 //
 // If anything differs or cannot be read, the address decides.
 

@@ -1,6 +1,7 @@
 package logins
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/netip"
@@ -189,6 +190,13 @@ func (l *login) isStillAccepted(now Access) bool {
 	if !trusted && l.auth.trusted && l.agreesWithJournal(l.auth.own) {
 		trusted, keys, certified = true, listFingerprints(l.auth.keys), l.auth.own.certified
 	}
+
+	// No program names the file of an idle connection. Its identity may be from the record, and the file gone.
+	if !trusted && l.isIdentified() && len(l.auth.files) == 0 {
+		file := cmp.Or(l.auth.assigned, &authFile{})
+		trusted, keys, certified = len(l.id.keys) > 0 || file.plain, l.id.keys, file.certified
+	}
+
 	return trusted && !slices.ContainsFunc(keys, func(key string) bool {
 		_, ofNode := (Access{Ours: now.Ours}).findKey(key)
 		isAcceptedByAuthority := !ofNode && slices.Contains(certified, key)
@@ -232,7 +240,13 @@ func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
 		zap.String("from", formatRemote(l.conn.Remote)),
 		zap.String("told_by", string(why.cause)), zap.String("key", why.key))
 	s.auditEnd(l, why)
-	s.countEnded(why.key, l.conn)
+
+	revoked := why.key
+	if why.cause == byAddress && !l.isUnfinished() {
+		revoked = s.findFormerNode(l.conn.Remote.Addr())
+	}
+	s.countEnded(revoked, l.conn)
+
 	s.hangups.add(systemd.FindSessionID(s.proc, l.findOldestProcess().PID), l.conn.Remote)
 	for _, p := range l.serves {
 		s.ended[p.Name()] = true

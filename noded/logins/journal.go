@@ -23,7 +23,7 @@ type Journal interface {
 }
 
 const (
-	backlogWait  = 500 * time.Millisecond // how long sweeps wait for the journal, once after the start
+	backlogWait  = 500 * time.Millisecond // how long sweeps wait for the journal, after the start and for a lookup
 	entrySlack   = time.Second            // journald dates an entry by when it woke up, which may be before it was sent
 	maxReplay    = 24 * time.Hour         // older logins are not audited after a downtime
 	minRetry     = time.Second            // until journalctl is started again
@@ -39,7 +39,8 @@ type loginTable struct {
 	mu        sync.Mutex
 	entries   map[int][]systemd.Login // by PID
 	pruneAt   int
-	readUntil time.Duration // by CLOCK_MONOTONIC
+	readUntil time.Duration   // by CLOCK_MONOTONIC
+	lookedUp  map[string]bool // the logins of the last lookup, by name
 }
 
 // noteProgress notes that the entries up to a time have been added.
@@ -49,12 +50,12 @@ func (t *loginTable) noteProgress(until time.Duration) {
 	t.readUntil = max(t.readUntil, until)
 }
 
-// findProgress returns up to when the journal has been read, counted from the start of the machine.
-// An earlier login without an entry gets none: it was vacuumed, or its sshd logs elsewhere.
-func (t *loginTable) findProgress() time.Duration {
+// hasPassed reports whether the journal has been read beyond the time of a login. If the login has no
+// entry then, it gets none: the entry was dropped or vacuumed, or its sshd logs elsewhere.
+func (t *loginTable) hasPassed(l *login) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.readUntil + systemd.MeasureSuspension()
+	return t.lookedUp[l.name()] || l.findEarliestFileTime()+usualLogin <= t.readUntil+systemd.MeasureSuspension()
 }
 
 // addEntry keeps an entry if the process that has its PID can have written it.
@@ -140,19 +141,23 @@ func (s *Sessions) loadBacklog(ctx context.Context) {
 			pids = append(pids, p.PID)
 		}
 	}
-	var entries []systemd.Login
 	if err == nil {
-		entries, err = s.cfg.Journal.FindLogins(ctx, pids)
+		err = s.loadEntries(ctx, pids)
 	}
 	if err != nil && ctx.Err() == nil {
 		s.cfg.Log.Warn("cannot look up open SSH connections in the journal", zap.Error(err))
 	}
-	for _, e := range entries {
-		s.logged.addEntry(e)
-	}
 	if err == nil {
 		s.logged.noteProgress(asked - loginWindow) // journald itself may be late
 	}
+}
+
+func (s *Sessions) loadEntries(ctx context.Context, pids []int) error {
+	entries, err := s.cfg.Journal.FindLogins(ctx, pids)
+	for _, e := range entries {
+		s.logged.addEntry(e)
+	}
+	return err
 }
 
 // awaitBacklog gives loadBacklog a moment, so that a removal that this node has missed does not

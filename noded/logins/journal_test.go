@@ -47,14 +47,18 @@ func (o *office) newEntry(c *sshdtest.Client, name string) systemd.Login {
 // startWithJournal restarts noded with a journal, and returns when it follows the journal.
 func (o *office) startWithJournal(old ...systemd.Login) *fakeJournal {
 	j := &fakeJournal{old, make(chan systemd.Login)}
+	o.runWithJournal(j)
+	j.news <- systemd.Login{}
+	return j
+}
+
+func (o *office) runWithJournal(j Journal) {
 	cfg := o.s.cfg
 	cfg.Journal, cfg.Admits = j, func(context.Context) Access { return Access{People: o.people("bob", "carol")} }
 	o.s = New(cfg)
 	done := make(chan error)
 	go func() { done <- o.s.Run(o.t.Context()) }()
 	o.t.Cleanup(func() { <-done })
-	j.news <- systemd.Login{}
-	return j
 }
 
 // revokeAlice is removeAlice for Sessions that run.

@@ -51,6 +51,8 @@ func TestG4RealSessions(t *testing.T) {
 		key   string // "": the password
 		does  func(c *sshdtest.Client)
 		stays bool
+
+		byTime bool // only its time tells which file is the login's
 	}{
 		"revoked key":                         {from: lostAddr, key: "lost", does: runs(wait)},
 		"revoked key, sshd does not tell":     {hides: true, from: lostAddr, key: "lost", does: runs(wait)},
@@ -67,8 +69,9 @@ func TestG4RealSessions(t *testing.T) {
 		"administrator from elsewhere":        {from: otherAddr, key: "admin", does: runs(wait), stays: true},
 		"the same, sshd does not tell  ":      {hides: true, from: otherAddr, key: "admin", does: runs(wait), stays: true},
 		"administrator, sshd does not tell":   {hides: true, from: lostAddr, key: "admin", does: runs(wait)},
-		"administrator without a session":     {from: lostAddr, key: "admin", does: (*sshdtest.Client).Forwards},
-		"administrator hides the variable":    {from: lostAddr, key: "admin", does: runs("exec env -u SSH_USER_AUTH sh -c '" + wait + "'")},
+		"administrator without a session":     {from: lostAddr, key: "admin", does: (*sshdtest.Client).Forwards, stays: true, byTime: true},
+		"administrator hides the variable":    {from: lostAddr, key: "admin", does: runs("exec env -u SSH_USER_AUTH sh -c '" + wait + "'"), stays: true, byTime: true},
+		"former key without a session":        {from: lostAddr, key: "gone", does: (*sshdtest.Client).Forwards},
 		"other candidate":                     {from: otherAddr, key: "peer", does: runs(wait), stays: true},
 		"other candidate's key from here":     {from: lostAddr, key: "peer", does: runs(wait)},
 		"shared key from the node":            {from: lostAddr, key: "shared", does: runs(wait)},
@@ -83,6 +86,9 @@ func TestG4RealSessions(t *testing.T) {
 		t.Run(strings.TrimSpace(name), func(t *testing.T) {
 			if c.key == "" && os.Geteuid() != 0 {
 				t.Skip("SKIP: only root can make an sshd that asks for passwords")
+			}
+			if c.byTime && os.Geteuid() != 0 {
+				t.Skip("SKIP: only root can keep the files of other tests out of sshd's /tmp")
 			}
 			d := sshdtest.Start(t, sshdtest.OwnAddress(), asks[!c.hides], "lost", "admin", "peer", "shared", "gone")
 			one := d.LoginUnpaused(c.from, c.key)

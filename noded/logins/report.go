@@ -57,8 +57,8 @@ func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 	return slices.ContainsFunc(s.unknown, func(name string) bool { return !slices.Contains(earlier, name) })
 }
 
-// countEnded counts a connection that is ended because of a key. It may be ended twice: a process that
-// sshd has started since the survey can start another one.
+// countEnded counts a connection that is ended because of a key or a node. It may be ended twice: a process
+// that sshd has started since the survey can start another one.
 func (s *Sessions) countEnded(key string, conn processes.Connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -46,7 +46,42 @@ func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 	for _, a := range next {
 		s.reinstateKeys(a.Keys)
 	}
+	s.noteFormerNodes(old, next)
 	return s.add(findLostAccess(old, next))
+}
+
+// noteFormerNodes notes the addresses of the nodes that lose their authorization, and forgets the nodes
+// that have one.
+func (s *Sessions) noteFormerNodes(old, next []sshkeys.Authorized) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	isAuthorized := map[cluster.NodeID]bool{}
+	for _, a := range next {
+		isAuthorized[a.Node] = true
+		delete(s.endedByKey, a.Node.String())
+	}
+	maps.DeleteFunc(s.formerNodes, func(_ netip.Prefix, node cluster.NodeID) bool { return isAuthorized[node] })
+
+	for _, a := range old {
+		for _, from := range a.From {
+			if !isAuthorized[a.Node] {
+				s.formerNodes[from] = a.Node
+			}
+		}
+	}
+}
+
+// findFormerNode returns the UUID of the node because of which an address is being revoked, or "".
+func (s *Sessions) findFormerNode(addr netip.Addr) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, from := range s.pending.From {
+		if node, ok := s.formerNodes[from]; ok && from.Contains(addr) {
+			return node.String()
+		}
+	}
+	return ""
 }
 
 // reinstateKeys spares the sessions of keys that are good again.

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
@@ -93,6 +94,7 @@ type Sessions struct {
 
 	record      record
 	logged      loginTable
+	lookups     chan lookup // to serveLookups, while it is idle
 	quotas      loginQuotas
 	backlog     chan struct{} // closed by backlogRead
 	backlogRead func()        // sweeps need not wait for the journal any more
@@ -111,7 +113,9 @@ type Sessions struct {
 	oldest  time.Duration // see noteOldest; counted from the start of the machine
 	former  owners        // of the keys that were revoked during this run
 
-	endedByKey map[string]int // the number of connections that were ended, by fingerprint; under mu
+	formerNodes map[netip.Prefix]cluster.NodeID // that lost their authorization during this run, by address; under mu
+
+	endedByKey map[string]int // see rpc.LoginsReport.Ended; under mu
 	counted    []string       // the sockets of the latest of them; under mu
 	unknown    []string       // the sessions and connections without a known key in the last report; under mu
 }
@@ -129,9 +133,11 @@ func newSessions(cfg Config) *Sessions {
 		cfg: cfg, proc: processes.System, root: "/",
 		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), loggedIn: make(chan struct{}, 1),
 		endedByKey: map[string]int{}, ended: map[string]bool{}, former: owners{}, quotas: loginQuotas{},
-		record:  record{path: cfg.Record, log: cfg.Log},
-		logged:  loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
-		backlog: make(chan struct{}),
+		record:      record{path: cfg.Record, log: cfg.Log},
+		logged:      loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
+		backlog:     make(chan struct{}),
+		lookups:     make(chan lookup),
+		formerNodes: map[netip.Prefix]cluster.NodeID{},
 	}
 	s.backlogRead = sync.OnceFunc(func() { close(s.backlog) })
 	s.record.load()
@@ -179,6 +185,9 @@ func (s *Sessions) Run(ctx context.Context) error {
 	g.Go("sweeps", s.repeatSweeps)
 	g.Go("journal", s.followJournal)
 	g.Go("records", s.recordLogins)
+	if journal, ok := s.cfg.Journal.(journalSyncer); ok {
+		g.Go("lookups", func(ctx context.Context) error { return s.serveLookups(ctx, journal) })
+	}
 	return g.Wait()
 }
 

@@ -95,21 +95,33 @@ func isSubsystem(p processes.Process, list []processes.Process) bool {
 
 func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Time) {
 	s.awaitBacklog(ctx)
-	readUntil := s.logged.findProgress()
-	for _, l := range v.logins {
-		l.logged = s.logged.findEntry(l)
-	}
 	all := slices.Concat(v.logins, v.others)
 	s.readAuthInfo(all, v.list, v.sshd.UID)
+
+	s.findEntries(v)
+	hasWaited := s.requestLookup(ctx, v.logins)
+	if hasWaited {
+		s.findEntries(v)
+	}
+
 	s.findPossibleFiles(all, v.sshd.UID, listed)
 	for _, l := range v.logins {
-		l.several, l.journaled = v.sshd.SeveralMethods, s.cfg.Journal != nil && !v.sshd.Quiet
-		_, recorded := s.record.findLogin(l.name())
-		expectsEntry := l.journaled && l.logged == nil && l.findEarliestFileTime()+usualLogin > readUntil
-		l.guessed = expectsEntry && !recorded && l.auth.own == nil
 		if l.id = s.recallIdentity(l); l.isIdentified() {
 			s.recordLogin(l)
 		}
+	}
+}
+
+// findEntries gives each login its entry of the journal, and marks those that must wait for one.
+func (s *Sessions) findEntries(v survey) {
+	for _, l := range v.logins {
+		l.several, l.journaled = v.sshd.SeveralMethods, s.cfg.Journal != nil && !v.sshd.Quiet
+		hasPassed := s.logged.hasPassed(l) // first, because the entry may come in between
+		l.logged = s.logged.findEntry(l)
+
+		_, recorded := s.record.findLogin(l.name())
+		expectsEntry := l.journaled && l.logged == nil && !hasPassed
+		l.guessed = expectsEntry && !recorded && l.auth.own == nil
 	}
 }
 

@@ -25,9 +25,11 @@ const (
 // isUnfinished reports whether sshd has not decided the login.
 func (l *login) isUnfinished() bool { return !l.isAuthenticated() && l.logged == nil }
 
-// watchUnfinished makes the sweeps go on if an unfinished login may have a revoked key.
+// watchUnfinished makes the sweeps go on if an unfinished login may have a revoked key, or one
+// whose entry is not overdue yet.
 func (s *Sessions) watchUnfinished(v survey) {
-	if len(s.listUnfinished(v)) > 0 {
+	awaitsLookup := func(l *login) bool { return s.awaitsEntry(l) && v.taken-l.findEarliestFileTime() <= entryDelay }
+	if len(s.listUnfinished(v)) > 0 || slices.ContainsFunc(v.logins, awaitsLookup) {
 		s.watchUntil.Store(int64(processes.SinceBoot() + watchAfter))
 	}
 }
@@ -63,11 +65,11 @@ func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (surve
 	}
 }
 
-// mayBeDecidedSoon reports whether a login is new, is not identified yet, and may have a revoked key.
+// mayBeDecidedSoon reports whether a login may have a revoked key, and sshd or the journal may be about to tell.
 func (s *Sessions) mayBeDecidedSoon(l *login) bool {
 	isNew := processes.SinceBoot()-l.findStartTime() < slack.Add(withPeople.age)
 	awaitsMethod := l.several && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
-	return isNew && (awaitsMethod || s.awaitsEntry(l))
+	return (isNew && awaitsMethod) || s.awaitsEntry(l)
 }
 
 // awaitsEntry reports whether a login has outlived a revocation, and only the journal can clear it.

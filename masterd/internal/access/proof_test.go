@@ -73,7 +73,7 @@ func TestG4ProofOfDemotion(t *testing.T) {
 		"the node is down": {func(d *demotion) { d.silence(3) }, all, "none", false},
 		"ended sessions": {
 			onNode4(func(r *rpc.AccessReport, k cluster.SSHKey) {
-				r.Logins.Ended = map[string]int{k.Fingerprint(): 2, "other": 1}
+				r.Logins.Ended = map[string]int{k.Fingerprint(): 1, statetest.ID(3).String(): 1, "other": 1}
 			}),
 			all + ", 2 sessions ended", "none", false,
 		},

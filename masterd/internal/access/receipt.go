@@ -83,6 +83,7 @@ func (p *prover) countNode(m *member) {
 	if r == nil {
 		return
 	}
+	p.ended += min(max(r.Logins.Ended[p.Loss.Node.String()], 0), maxEnded)
 	for _, k := range p.revoked {
 		p.ended += min(max(r.Logins.Ended[k.Fingerprint], 0), maxEnded)
 	}

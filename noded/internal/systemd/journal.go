@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	maxEntry   = 1 << 20         // bytes; journalctl omits fields of more than 4 KiB
-	maxMatches = 256             // PIDs on one command line
-	queryLimit = 5 * time.Second // for a query that does not follow the journal
+	maxEntry   = 1 << 20          // bytes; journalctl omits fields of more than 4 KiB
+	maxMatches = 256              // PIDs on one command line
+	queryLimit = 5 * time.Second  // for a query that does not follow the journal
+	syncLimit  = 30 * time.Second // journald waits for the disk
 )
 
 // ReadMonotonic returns the time by CLOCK_MONOTONIC, which stands still during a suspend.
@@ -57,6 +58,16 @@ func (h *Host) FindLogins(ctx context.Context, pids []int) (list []Login, err er
 		}
 	}
 	return list, nil
+}
+
+// SyncJournal returns when journald has stored or dropped all that was logged before the call.
+func (h *Host) SyncJournal(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, syncLimit)
+	defer cancel()
+	if err := h.newCommand(ctx, "journalctl", "--sync").Run(); err != nil {
+		return fmt.Errorf("journalctl --sync: %w", err)
+	}
+	return nil
 }
 
 // HasJournal reports whether the journal can be read, and keeps entries.
