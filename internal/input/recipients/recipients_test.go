@@ -137,6 +137,12 @@ func TestHardwareKey(t *testing.T) {
 	if file, err := Encrypt([]Recipient{r}, cluster.NewSecret([]byte(secret))); err != nil || r.Fingerprint != public {
 		t.Errorf("got %+v, %q, %v", r, file, err)
 	}
+
+	// The plugins that people have installed must open the file.
+	stanzas := must(must(r.parseAgeKey())(t).Wrap(make([]byte, 16)))(t)
+	if got := stanzas[0].Type; got != "p256tag" {
+		t.Errorf("got a stanza of type %s, want p256tag", got)
+	}
 }
 
 func TestParseAsPeopleSaveIt(t *testing.T) {
