@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -36,13 +37,23 @@ func explainFlagError(c *cobra.Command, err error) error {
 
 // explainValue says what the value of an option must be.
 func explainValue(e *pflag.InvalidValueError) error {
-	number := (*strconv.NumError)(nil)
+	cause := e.Unwrap()
+	switch e.GetFlag().Value.Type() { // pflag hides the errors of its own types
+	case "bool":
+		_, err := strconv.ParseBool(e.GetValue())
+		cause = cmp.Or(err, cause)
+	case "int":
+		_, err := strconv.ParseInt(e.GetValue(), 0, 0)
+		cause = cmp.Or(err, cause)
+	}
+
+	number, ok := errors.AsType[*strconv.NumError](cause)
 	switch {
-	case !errors.As(e, &number):
-		return e.Unwrap()
+	case !ok:
+		return cause
 	case number.Func == "ParseBool":
 		return errors.New("want true or false")
-	case errors.Is(e, strconv.ErrRange):
+	case errors.Is(cause, strconv.ErrRange):
 		return errors.New("the number is too large")
 	}
 	return errors.New("want a whole number")
