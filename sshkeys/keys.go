@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/sshparse"
 )
 
 // Limits of keys. The largest RSA key that OpenSSH reads has 16384 bits; its blob
@@ -65,7 +66,7 @@ func parseKey(k cluster.SSHKey, check func(ssh.PublicKey) error) (ssh.PublicKey,
 	if len(k.Blob) > maxBlob {
 		return nil, fmt.Errorf("parse ssh key: %d bytes, the limit is %d", len(k.Blob), maxBlob)
 	}
-	pub, err := ssh.ParsePublicKey(k.Blob)
+	pub, err := sshparse.ParseKey(k.Blob)
 	if err != nil {
 		return nil, fmt.Errorf("parse ssh key: %w", err)
 	}
@@ -121,8 +122,8 @@ func ParsePublicLine(line []byte) (cluster.SSHKey, error) {
 	if len(line) > 3*maxBlob {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: more than %d bytes", 3*maxBlob)
 	}
-	pub, _, options, _, err := ssh.ParseAuthorizedKey(line)
-	if kind, _, _ := strings.Cut(string(line), " "); err != nil && strings.HasPrefix(kind, "ssh-mldsa") {
+	pub, _, options, err := sshparse.ParseLine(string(line))
+	if kind, _, _ := strings.Cut(string(line), " "); strings.HasPrefix(kind, "ssh-mldsa") {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: Rolekey does not use keys of type %.60q", kind)
 	}
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/cryptobyte"
-	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/sshparse"
 )
 
 // readRevoked reads the file that RevokedKeys names. It is a list of public keys,
@@ -27,7 +27,7 @@ func readRevoked(path string) (func(cluster.SSHKey) bool, error) {
 		}
 	} else {
 		for l := range strings.Lines(string(text)) {
-			if key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(l)); err == nil {
+			if key, _, _, err := sshparse.ParseLine(l); err == nil {
 				set[string(key.Marshal())] = true
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/cluster"
+	"rolekey/internal/sshparse"
 	"rolekey/sshkeys"
 )
 
@@ -88,12 +89,13 @@ func (a *authFile) parseText(text string) (valid bool) {
 }
 
 func (a *authFile) parseKey(text string) bool {
-	key, _, _, rest, err := ssh.ParseAuthorizedKey([]byte(text))
-	if err != nil || len(rest) > 0 {
+	key, _, _, err := sshparse.ParseLine(text)
+	if err != nil {
 		return false
 	}
-	if c, ok := key.(*ssh.Certificate); ok {
-		key, a.certified = c.Key, append(a.certified, ssh.FingerprintSHA256(c.Key))
+	if certified, _, ok := sshparse.SplitCertificate(key); ok {
+		key = certified
+		a.certified = append(a.certified, ssh.FingerprintSHA256(key))
 	}
 	a.keys = append(a.keys, sshkeys.KeyOf(key))
 	return true

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/sshparse"
 )
 
 // maxAuthTries is sshd's default. It logs an error when it has refused that many keys on one connection.
@@ -45,7 +46,7 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	var baits []*Bait
 	var signers []ssh.Signer
 	for _, k := range keys {
-		public, err := ssh.ParsePublicKey(k.Blob)
+		public, err := sshparse.ParseKey(k.Blob)
 		if err != nil {
 			return nil, err
 		}

@@ -3,6 +3,7 @@ package sshprobe
 import (
 	"context"
 	"net"
+	"os"
 	"slices"
 	"testing"
 
@@ -10,6 +11,15 @@ import (
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 )
+
+func readDSAKey(t *testing.T) cluster.SSHKey {
+	t.Helper()
+	line, err := os.ReadFile("../../internal/sshparse/testdata/dsa.pub")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sshkeys.Owner{}.ListForeignKeys(line, nil)[0].Key
+}
 
 func TestOfferPublicKeys(t *testing.T) {
 	all := []bool{false, true, false, false, false, false, false, false, true}
@@ -25,6 +35,7 @@ func TestOfferPublicKeys(t *testing.T) {
 				keys[len(keys)-1] = sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())
 			}
 		}
+		keys[0] = readDSAKey(t) // it must not keep the others from being offered
 		last := byte(0)
 		connect := func(ctx context.Context) (net.Conn, error) {
 			last++

@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"golang.org/x/crypto/ssh"
+
+	"rolekey/internal/sshparse"
 )
 
 // The causes of a refusal, for [errors.Is].
@@ -146,7 +148,7 @@ func isWholeKey(word string) bool {
 	if err != nil {
 		return false
 	}
-	_, err = ssh.ParsePublicKey(blob)
+	_, err = sshparse.ParseKey(blob)
 	return err == nil
 }
 

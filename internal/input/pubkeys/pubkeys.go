@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/sshparse"
 )
 
 // Key is a public SSH key in a text. It is never a certificate.
@@ -121,15 +122,15 @@ func parseLine(text string) (Key, error) {
 		public, err := parseBlob(blob)
 		return Key{Public: public}, err
 	}
-	public, comment, options, _, err := ssh.ParseAuthorizedKey([]byte(rsaAlgorithm().ReplaceAllString(text, "${1}ssh-rsa$2")))
+	public, comment, options, err := sshparse.ParseLine(rsaAlgorithm().ReplaceAllString(text, "${1}ssh-rsa$2"))
 	if err != nil {
 		return Key{}, explainLine(text)
 	}
 	if ContainsKey(comment) || ContainsKey(strings.Join(options, ",")) {
 		return Key{}, errSeveralInLine
 	}
-	if _, ok := public.(*ssh.Certificate); ok {
-		return Key{}, ErrCertificate
+	if err := checkType(public.Type()); err != nil {
+		return Key{}, err
 	}
 	return Key{Public: public, Comment: comment, Options: options}, nil
 }
@@ -148,7 +149,7 @@ func parseBlob(blob []byte) (ssh.PublicKey, error) {
 	if err := checkType(readType(blob)); err != nil {
 		return nil, err
 	}
-	public, err := ssh.ParsePublicKey(blob)
+	public, err := sshparse.ParseKey(blob)
 	if err != nil {
 		return nil, errDamaged
 	}

@@ -112,7 +112,7 @@ func TestCommentsAndOptions(t *testing.T) {
 }
 
 func TestCauses(t *testing.T) {
-	cert := &ssh.Certificate{Key: edKey.Public, CertType: ssh.UserCert}
+	cert := &ssh.Certificate{Key: edKey.Public, CertType: ssh.UserCert, ValidPrincipals: []string{"root"}}
 	if err := cert.SignCert(rand.Reader, must(ssh.NewSignerFromKey(edPrivate))); err != nil {
 		t.Fatal(err)
 	}

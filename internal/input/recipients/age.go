@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/sshparse"
 )
 
 const agePrefix = "age1"
@@ -88,7 +89,7 @@ func parseSSH(text string) (Recipient, error) {
 	if len(lines) == 0 {
 		return Recipient{}, errors.New("it is empty")
 	}
-	key, comment, _, _, err := ssh.ParseAuthorizedKey([]byte(lines[0]))
+	key, comment, _, err := sshparse.ParseLine(lines[0])
 	if err != nil {
 		return Recipient{}, errNoKey
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/sshparse"
 )
 
 // MaxIdentity limits the size of a file with private keys, in bytes.
@@ -131,14 +132,17 @@ func parseSSHIdentities(text []byte, passphrase func() ([]byte, error)) ([]age.I
 	if bytes.Count(text, []byte("-----BEGIN ")) > 1 || bytes.Contains(text, []byte(secretPrefix)) {
 		return nil, errors.New("the file holds several keys: give each in a file of its own")
 	}
-	if block, _ := pem.Decode(text); block == nil {
+	block, _ := pem.Decode(text)
+	if block == nil {
 		return nil, errors.New("the ssh private key is cut off or damaged")
 	}
+	public, _ := sshparse.InspectPrivateKey(text)
+	if block.Type == "DSA PRIVATE KEY" || (public != nil && canDecrypt(public) != nil) {
+		return nil, errSSHType
+	}
+
 	id, err := agessh.ParseIdentity(text)
 	if locked := (*ssh.PassphraseMissingError)(nil); errors.As(err, &locked) {
-		if locked.PublicKey != nil && canDecrypt(locked.PublicKey) != nil {
-			return nil, errSSHType
-		}
 		id, err = unlockSSHKey(text, passphrase)
 	}
 	switch {

@@ -14,6 +14,8 @@ import (
 	"syscall"
 
 	"golang.org/x/crypto/ssh"
+
+	"rolekey/internal/sshparse"
 )
 
 const (
@@ -139,7 +141,7 @@ func readKey(file string) string {
 	}
 	for line := range bytes.Lines(readFile(file)) {
 		if text, ok := bytes.CutPrefix(line, []byte("publickey ")); ok {
-			if key, _, _, _, err := ssh.ParseAuthorizedKey(text); err == nil {
+			if key, _, _, err := sshparse.ParseLine(string(text)); err == nil {
 				return ssh.FingerprintSHA256(key)
 			}
 		}

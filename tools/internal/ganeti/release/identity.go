@@ -1,13 +1,11 @@
 package release
 
 import (
-	"errors"
 	"fmt"
 	"os"
 
-	"golang.org/x/crypto/ssh"
-
 	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/sshparse"
 )
 
 // maxIdentitySize is far above the size of any private key.
@@ -28,11 +26,11 @@ func CheckIdentity(path string) error {
 		return err
 	}
 	defer clear(text)
-	_, err = ssh.ParseRawPrivateKey(text) // other errors may be about types that only OpenSSH knows
+	_, hasPassphrase := sshparse.InspectPrivateKey(text)
 	switch {
 	case !pubkeys.IsPrivate(text):
 		return fmt.Errorf("%q has no private SSH key", path)
-	case errors.As(err, new(*ssh.PassphraseMissingError)):
+	case hasPassphrase:
 		return fmt.Errorf("%q has a passphrase; load it into an agent with ssh-add, and leave out this option", path)
 	case info.Mode().Perm()&0o077 != 0:
 		return fmt.Errorf("other users can access %q, so ssh ignores it; give it mode 600", path)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/sshparse"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -23,12 +24,12 @@ type publicKey struct {
 // parseKey accepts one key without options. Its line goes into the files of other nodes.
 func parseKey(text string) (publicKey, error) {
 	line := strings.TrimSpace(text)
-	key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(line))
+	key, _, options, err := sshparse.ParseLine(line)
 	if err != nil || len(options) > 0 || strings.ContainsFunc(line, unicode.IsControl) {
 		return publicKey{}, fmt.Errorf("%.60q is not one public key", line)
 	}
 	bare := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
-	if _, isCertificate := key.(*ssh.Certificate); isCertificate || !strings.HasPrefix(line, bare) {
+	if _, _, isCertificate := sshparse.SplitCertificate(key); isCertificate || !strings.HasPrefix(line, bare) {
 		return publicKey{}, fmt.Errorf("%.60q is not a plain public key", line)
 	}
 	return publicKey{line, bare, ssh.FingerprintSHA256(key)}, nil

@@ -1,0 +1,158 @@
+// Package sshparse extends the parsers of golang.org/x/crypto/ssh to key types that OpenSSH has and
+// the library lacks: DSA and ML-DSA. Such a key has a fingerprint and can be offered to sshd, but
+// verifies no signature.
+package sshparse
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// keyFormat describes the wire format of a key type.
+type keyFormat struct {
+	name        string
+	certificate string // the name of its certificates
+	fields      int    // the number of strings after the name
+	isOpaque    bool   // the library may lack the type
+}
+
+// keyFormats also has the library's types, because an opaque key may have signed their certificates.
+var keyFormats = []keyFormat{
+	{"ssh-dss", "ssh-dss-cert-v01@openssh.com", 4, true},
+	{ssh.KeyAlgoMLDSA44Ed25519, ssh.CertAlgoMLDSA44Ed25519, 1, true},
+	{ssh.KeyAlgoRSA, ssh.CertAlgoRSAv01, 2, false},
+	{ssh.KeyAlgoED25519, ssh.CertAlgoED25519v01, 1, false},
+	{ssh.KeyAlgoECDSA256, ssh.CertAlgoECDSA256v01, 2, false},
+	{ssh.KeyAlgoECDSA384, ssh.CertAlgoECDSA384v01, 2, false},
+	{ssh.KeyAlgoECDSA521, ssh.CertAlgoECDSA521v01, 2, false},
+	{ssh.KeyAlgoSKED25519, ssh.CertAlgoSKED25519v01, 2, false},
+	{ssh.KeyAlgoSKECDSA256, ssh.CertAlgoSKECDSA256v01, 3, false},
+}
+
+// opaqueKey is a key or a certificate in wire format.
+type opaqueKey struct {
+	Name   string
+	Fields []byte `ssh:"rest"`
+}
+
+func (k opaqueKey) Type() string    { return k.Name }
+func (k opaqueKey) Marshal() []byte { return ssh.Marshal(k) }
+
+func (opaqueKey) Verify([]byte, *ssh.Signature) error { return errors.ErrUnsupported }
+
+// ParseKey reads a key or a certificate in wire format.
+func ParseKey(blob []byte) (ssh.PublicKey, error) {
+	parsed, err := ssh.ParsePublicKey(blob)
+	var key opaqueKey
+	if err == nil || ssh.Unmarshal(blob, &key) != nil {
+		return parsed, err
+	}
+
+	for _, format := range keyFormats {
+		rest, ok := skipStrings(key.Fields, format.fields)
+		if format.isOpaque && format.name == key.Name && ok && len(rest) == 0 {
+			return key, nil
+		}
+	}
+	if _, _, ok := SplitCertificate(key); ok {
+		return key, nil
+	}
+	return nil, err
+}
+
+// SplitCertificate returns the key in a certificate, and the key that it names as its signer. It
+// verifies nothing. ok is false for a plain key.
+func SplitCertificate(certificate ssh.PublicKey) (key, authority ssh.PublicKey, ok bool) {
+	if c, ok := certificate.(*ssh.Certificate); ok {
+		return c.Key, c.SignatureKey, true
+	}
+
+	opaque, _ := certificate.(opaqueKey)
+	for _, format := range keyFormats {
+		if format.certificate != opaque.Name {
+			continue
+		}
+		var signer opaqueKey
+		var tail struct {
+			Serial                        uint64
+			Role                          uint32
+			ID, Principals                []byte
+			ValidAfter, ValidBefore       uint64
+			Options, Extensions, Reserved []byte
+			Signer, Signature             []byte
+		}
+		fields, _ := skipStrings(opaque.Fields, 1) // the nonce
+		rest, ok := skipStrings(fields, format.fields)
+		if ok && ssh.Unmarshal(rest, &tail) == nil && ssh.Unmarshal(tail.Signer, &signer) == nil {
+			return opaqueKey{format.name, fields[:len(fields)-len(rest)]}, signer, true
+		}
+	}
+	return nil, nil, false
+}
+
+// skipStrings returns what follows n strings in wire format.
+func skipStrings(data []byte, n int) (rest []byte, ok bool) {
+	for range n {
+		var next opaqueKey
+		if ssh.Unmarshal(data, &next) != nil {
+			return nil, false
+		}
+		data = next.Fields
+	}
+	return data, true
+}
+
+// placeholder takes the place of an opaque key, so that the library reads the rest of the line.
+const placeholder = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
+
+// ParseLine reads a line of authorized_keys, or a .pub file.
+func ParseLine(line string) (key ssh.PublicKey, comment string, options []string, err error) {
+	key, comment, options, _, err = ssh.ParseAuthorizedKey([]byte(line))
+	if err == nil {
+		return key, comment, options, nil
+	}
+
+	for word := range strings.FieldsSeq(line) {
+		blob, decodeErr := base64.StdEncoding.DecodeString(word)
+		key, parseErr := ParseKey(blob)
+		if decodeErr != nil || parseErr != nil {
+			continue
+		}
+		before, after, _ := strings.Cut(line, word)
+		before, hasType := strings.CutSuffix(strings.TrimRight(before, " \t"), key.Type())
+		_, comment, options, _, parseErr = ssh.ParseAuthorizedKey([]byte(before + placeholder + after))
+		if hasType && parseErr == nil {
+			return key, comment, options, nil
+		}
+		break
+	}
+	return nil, "", nil, err
+}
+
+// InspectPrivateKey reads the part of a private key file that is not encrypted. public is nil
+// unless the file has OpenSSH's own format.
+func InspectPrivateKey(text []byte) (public ssh.PublicKey, hasPassphrase bool) {
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil, false
+	}
+	defer clear(block.Bytes)
+
+	var header struct {
+		Cipher, KDF, KDFOptions string
+		Keys                    uint32
+		Public                  string
+		Private                 []byte `ssh:"rest"`
+	}
+	body, isOpenSSH := bytes.CutPrefix(block.Bytes, []byte("openssh-key-v1\x00"))
+	if !isOpenSSH || ssh.Unmarshal(body, &header) != nil {
+		return nil, block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED")
+	}
+	public, _ = ParseKey([]byte(header.Public)) // nil for an unknown type
+	return public, header.Cipher != "none"
+}
