@@ -23,6 +23,7 @@ type keyProof struct {
 	text      cluster.Digest
 	key       cluster.SSHKey
 	signature []byte // nil: the file has no key that can sign
+	err       error  // why the file may have a key nevertheless
 }
 
 // newKeyProver returns the prover of a node.
@@ -58,6 +59,8 @@ func (p *keyProver) proveKeys(ctx context.Context, home string) (rpc.MachineKeys
 			out.Problem = err.Error()
 		} else if got := p.signOnce(name, text); got.signature != nil {
 			out.Keys = append(out.Keys, rpc.MachineKey{Key: got.key, File: path, Signature: got.signature})
+		} else if got.err != nil {
+			out.Problem = path + ": " + got.err.Error()
 		}
 		clear(text)
 	}
@@ -66,8 +69,9 @@ func (p *keyProver) proveKeys(ctx context.Context, home string) (rpc.MachineKeys
 
 func (p *keyProver) signOnce(name string, text []byte) keyProof {
 	if digest := cluster.DigestOf(text); p.proofs[name].text != digest {
-		next := keyProof{text: digest}
-		if public, signature := machinekey.Sign(text, p.claim); signature != nil {
+		public, signature, err := machinekey.Sign(text, p.claim)
+		next := keyProof{text: digest, err: err}
+		if signature != nil {
 			next.key, next.signature = sshkeys.KeyOf(public), signature
 		}
 		p.proofs[name] = next

@@ -74,7 +74,6 @@ func TestOnlyKeysThatCanSignAreProved(t *testing.T) {
 		"RSA":             {writeKeyFile(makeKeyFile(t, rsaKey, "")), 1},
 		"a link to a key": {func(p string) error { return errors.Join(writeKeyFile(key)(p+".real"), link("id_rsa.real")(p)) }, 1},
 		"a passphrase":    {writeKeyFile(makeKeyFile(t, nil, "secret")), 0},
-		"half a key":      {writeKeyFile(key[:len(key)/2]), 0},
 		"an empty file":   {writeKeyFile(nil), 0},
 		"a dangling link": {link("missing"), 0},
 		"a loop":          {link("id_rsa"), 0},
@@ -110,5 +109,41 @@ func TestKeySignsAgainOnlyAfterChange(t *testing.T) {
 	}
 	if reply := proveFile(t, p, home, os.Remove); len(reply.Keys) > 0 {
 		t.Errorf("after the deletion: %+v", reply)
+	}
+}
+
+func TestKeyThatCannotSignIsAProblem(t *testing.T) {
+	t.Parallel()
+	encode := func(kind string, headers map[string]string) []byte {
+		return pem.EncodeToMemory(&pem.Block{Type: kind, Headers: headers, Bytes: []byte("secret")})
+	}
+	encodeUnknown := func(cipher string) []byte {
+		header := ssh.Marshal(struct {
+			Cipher, KDF, Options string
+			Keys                 uint32
+			Public, Private      string
+		}{Cipher: cipher, Keys: 1})
+		return pem.EncodeToMemory(&pem.Block{Type: "OPENSSH PRIVATE KEY", Bytes: append([]byte("openssh-key-v1\x00"), header...)})
+	}
+	for name, c := range map[string]struct {
+		file string
+		text []byte
+		want bool
+	}{
+		"half a key":                   {"id_ecdsa", makeKeyFile(t, nil, "")[:200], true},
+		"a blank line":                 {"id_ecdsa", []byte("\n"), false},
+		"DSA":                          {"id_dsa", encode("DSA PRIVATE KEY", nil), true},
+		"DSA with a passphrase":        {"id_dsa", encode("DSA PRIVATE KEY", map[string]string{"Proc-Type": "4,ENCRYPTED"}), false},
+		"PKCS #8 with a passphrase":    {"id_rsa", encode("ENCRYPTED PRIVATE KEY", nil), false},
+		"a new type":                   {"id_mldsa44_ed25519", encodeUnknown("none"), true},
+		"a new type with a passphrase": {"id_mldsa44_ed25519", encodeUnknown("aes256-ctr"), false},
+	} {
+		p, home := newKeyProver(cluster.NewUUID(), cluster.NewUUID()), t.TempDir()
+		for range 2 { // the second answer comes from the cache
+			reply := proveFile(t, p, home, func(string) error { return writeKeyFile(c.text)(filepath.Join(home, ".ssh", c.file)) })
+			if len(reply.Keys) > 0 || (reply.Problem != "") != c.want {
+				t.Errorf("%s: got %+v; want no key, and a problem: %t", name, reply, c.want)
+			}
+		}
 	}
 }

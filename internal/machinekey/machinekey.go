@@ -4,6 +4,7 @@
 package machinekey
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -16,13 +17,32 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/sshparse"
 )
 
 // maxFile is more than the largest private key that ssh accepts.
 const maxFile = 64 << 10
 
+// PostQuantumFile is a default key from OpenSSH 10.6 on.
+const PostQuantumFile = "id_mldsa44_ed25519"
+
+// algorithms has the signature algorithm for each key type that all releases can verify. Older
+// masters ignore a claim of another type, and would conclude that the machine has no key.
+var algorithms = map[string]string{
+	ssh.KeyAlgoRSA:      ssh.KeyAlgoRSASHA256,
+	ssh.KeyAlgoECDSA256: ssh.KeyAlgoECDSA256,
+	ssh.KeyAlgoECDSA384: ssh.KeyAlgoECDSA384,
+	ssh.KeyAlgoECDSA521: ssh.KeyAlgoECDSA521,
+	ssh.KeyAlgoED25519:  ssh.KeyAlgoED25519,
+}
+
+// errUnproved replaces the parser's errors, which may quote the file.
+var errUnproved = errors.New("the key is damaged, or of a type with which Rolekey cannot sign")
+
 // ListDefaultFiles returns the names of the keys in ~/.ssh that ssh uses without a security token.
-func ListDefaultFiles() []string { return []string{"id_rsa", "id_ecdsa", "id_dsa", "id_ed25519"} }
+func ListDefaultFiles() []string {
+	return []string{"id_rsa", "id_ecdsa", "id_dsa", "id_ed25519", PostQuantumFile}
+}
 
 // FormatClaim returns what a node of a cluster signs. It is useless for a login: what a login signs
 // begins with the length of a session ID, and these first four bytes are far too large for that.
@@ -45,25 +65,26 @@ func ReadFile(path string) ([]byte, error) {
 }
 
 // Sign signs a claim with the private key in a file's text, and returns the signature in the wire
-// format of SSH. A key with a passphrase yields none. public is nil if the text does not show a key.
-func Sign(text, claim []byte) (public ssh.PublicKey, signature []byte) {
-	signer, err := ssh.ParsePrivateKey(text)
-	if locked, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
-		return locked.PublicKey, nil
-	} else if err != nil {
-		return nil, nil
+// format of SSH. An empty text or a key with a passphrase yields neither a signature nor an error.
+// After an error, ssh may still be able to use the key. public is nil if the text does not show a key.
+func Sign(text, claim []byte) (public ssh.PublicKey, signature []byte, err error) {
+	public, hasPassphrase := sshparse.InspectPrivateKey(text)
+	if hasPassphrase || len(bytes.TrimSpace(text)) == 0 {
+		return public, nil, nil
 	}
+
+	parsed, err := ssh.ParsePrivateKey(text)
+	signer, ok := parsed.(ssh.AlgorithmSigner)
+	if err != nil || !ok || algorithms[signer.PublicKey().Type()] == "" {
+		return public, nil, errUnproved
+	}
+
 	public = signer.PublicKey()
-	algorithm := public.Type()
-	if algorithm == ssh.KeyAlgoRSA {
-		algorithm = ssh.KeyAlgoRSASHA256
+	signed, err := signer.SignWithAlgorithm(rand.Reader, claim, algorithms[public.Type()])
+	if err != nil {
+		return public, nil, errUnproved
 	}
-	if s, ok := signer.(ssh.AlgorithmSigner); ok {
-		if signed, err := s.SignWithAlgorithm(rand.Reader, claim, algorithm); err == nil {
-			return public, ssh.Marshal(signed)
-		}
-	}
-	return public, nil
+	return public, ssh.Marshal(signed), nil
 }
 
 // Verify reports whether a key has signed a claim.

@@ -52,6 +52,18 @@ func ListIdentities(n Node, f Facts) (list []Identity) {
 	return list
 }
 
+// ListUnprovedFiles returns the files of a node that may have a machine key which is not proved.
+// Older releases sign with DSA keys, which this one cannot verify.
+func ListUnprovedFiles(n Node, f Facts) []string {
+	files := slices.Clone(f.Unproved[:min(len(f.Unproved), MaxIdentities)])
+	for _, id := range f.Identities[:min(len(f.Identities), MaxIdentities)] {
+		if id.Signature != nil && !n.Candidate && !id.isProvedBy(n.Name) {
+			files = append(files, id.File)
+		}
+	}
+	return files
+}
+
 // namesKey reports whether an identity is in the file that Ganeti would manage.
 func (c Config) namesKey(id Identity) bool { return path.Base(id.File) == "id_"+c.SSHKeyType }
 

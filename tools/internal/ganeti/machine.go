@@ -97,6 +97,10 @@ type Facts struct {
 	Identities     []Identity `json:"identities"`
 	KeyFiles       *KeyFiles  `json:"key_files"`   // nil: noded does not tell
 	KnownHosts     []string   `json:"known_hosts"` // the lines of Ganeti's known_hosts, on its master
+
+	// Unproved has the files of machine keys with which the node cannot sign, although they have no
+	// passphrase. Releases before 0.7.0 do not send it.
+	Unproved []string `json:"unproved,omitempty"`
 }
 
 // KeyFiles is what noded knows of the files in which sshd looks for root's keys.

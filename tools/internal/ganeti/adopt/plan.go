@@ -126,7 +126,7 @@ func (s *survey) listNotes() []string {
 
 // listWarnings returns what weakens the adoption, or may make it fail.
 func (s *survey) listWarnings(found machinekeys.Result) []string {
-	warnings := []string{}
+	warnings := append([]string{}, found.DescribeUnproved()...)
 	for _, k := range found.Keys {
 		if !k.Dismissed {
 			warnings = append(warnings, k.Describe())

@@ -79,3 +79,11 @@ func TestTwoNodesAreAdoptedForPeople(t *testing.T) {
 	w.adopt(peopleOnly)
 	w.wantAdopted(peopleOnly)
 }
+
+func TestUnprovedKeyPreventsThePromise(t *testing.T) {
+	w := newWorld(t, 4)
+	w.Machine(w.Config.Master).Facts.Unproved = []string{"/root/.ssh/id_dsa"}
+	if r := w.adopt(full); r.DemotionEndsSSH || len(r.Open) > 0 || !strings.Contains(strings.Join(r.Advice, " "), "Not checked") {
+		t.Errorf("got %+v, want no promise, nothing open, and the key as not checked", r)
+	}
+}

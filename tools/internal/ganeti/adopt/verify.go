@@ -101,6 +101,7 @@ func (r *run) reportMachineKeys(ctx context.Context) error {
 	}
 	found := r.findMachineKeys(ctx)
 	r.result.MachineKeys, r.result.Advice = found.Keys, found.ListAdvice(r.cfg, r.indexFacts(), r.planRecord().KeysBy)
-	r.result.DemotionEndsSSH = len(found.Keys)+len(found.Unknown) == 0
+	r.result.Advice = append(r.result.Advice, found.DescribeUnproved()...)
+	r.result.DemotionEndsSSH = len(found.Keys)+len(found.Unknown)+len(found.Unproved) == 0
 	return nil
 }

@@ -31,6 +31,7 @@ type statusReport struct {
 	Nodes         []status.NodeRoles   `json:"nodes"`
 	Findings      []wire.GanetiFinding `json:"findings"`
 	MachineKeys   []machinekeys.Key    `json:"machine_keys,omitempty"` // dismissed ones, too
+	UncheckedKeys []machinekeys.Place  `json:"unchecked_keys,omitempty"`
 }
 
 func (a *app) newStatusCommand() *cobra.Command {
@@ -79,6 +80,7 @@ func (a *app) printStatus(r status.Report, self cluster.Name) error {
 	out := statusReport{
 		OK: len(r.Findings) == 0, Mode: r.View.Record.Mode, GanetiMaster: r.Config.Master, RolekeyMaster: r.View.Master,
 		Serial: r.Config.Serial, Nodes: r.ListRoles(), Findings: r.ListRecords(), MachineKeys: r.MachineKeys.Keys,
+		UncheckedKeys: r.MachineKeys.Unproved,
 	}
 	if !a.asJSON {
 		a.printStatusFindings(r, self)
@@ -106,6 +108,10 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 			nothing = "nothing else"
 			a.printData("Dismissed: %s.", k.Describe())
 		}
+	}
+	for _, line := range r.MachineKeys.DescribeUnproved() {
+		nothing = "nothing else"
+		a.printData("%s", line)
 	}
 	if len(r.Findings) == 0 {
 		a.printData("All nodes were checked, and %s was found.", nothing)

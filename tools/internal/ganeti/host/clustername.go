@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"rolekey/internal/atomicfile"
+	"rolekey/internal/machinekey"
 )
 
 // rolekeyKeyFiles are the names under which noded may keep the key of a candidate. ssh skips missing ones.
@@ -33,6 +36,9 @@ func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(filepath.Join(l.layout.SSHDir(), name)))
 	}
 	for _, name := range defaultKeyFiles { // an IdentityFile hides them
+		if name == machinekey.PostQuantumFile && !atomicfile.Exists(l.inRootSSH(name)) {
+			continue // otherwise the file would count as changed after each upgrade from, or rollback to, 0.6.0
+		}
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(l.inRootSSH(name)))
 	}
 	return fmt.Appendf(text, "%s exec \"test -e '%s'\"\n\tIdentityAgent %s\n", match,

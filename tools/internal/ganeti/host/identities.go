@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/machinekey"
+	"rolekey/internal/sshparse"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
 )
@@ -37,41 +38,55 @@ func (l *Local) listIdentityFiles(s sshSettings) (files []string) {
 
 func (l *Local) isRolekeyKey(file string) bool { return strings.HasPrefix(file, l.layout.SSHDir()+"/") }
 
-// listIdentities returns the machine keys of this node. No private key leaves the process.
-func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []ganeti.Identity) {
+// listIdentities returns the machine keys of this node, and the files whose keys it cannot prove. No
+// private key leaves the process.
+func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []ganeti.Identity, unproved []string) {
 	if self == "" {
-		return nil
+		return nil, nil
 	}
 	settings, _ := evaluateConfig(ctx, append(l.selectConfig(), string(self))...) // without them, the defaults count
 	for _, file := range l.listIdentityFiles(settings) {
-		if id, ok := readIdentity(file, self); ok {
-			list = append(list, id)
+		id, err := readIdentity(file, self)
+		if id != nil {
+			list = append(list, *id)
+		}
+
+		// These names stand for a key on a security token, or in an agent.
+		isElsewhere := strings.HasSuffix(file, "_sk") || strings.HasSuffix(file, ".pub")
+		if err != nil && !isElsewhere {
+			unproved = append(unproved, file)
 		}
 	}
-	return list
+	return list, unproved
 }
 
-// readIdentity takes the public half from the .pub file only if the private key does not show it.
-func readIdentity(file string, self cluster.Name) (id ganeti.Identity, ok bool) {
-	text, _ := machinekey.ReadFile(file) // ssh cannot read it either
+// readIdentity takes the public half from the .pub file only if the private key does not show it. It
+// returns nil without a public half. An error says that the key is not proved, and may come with a result.
+func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
+	text, err := machinekey.ReadFile(file)
 	defer clear(text)
-	public, signature := machinekey.Sign(text, ganeti.FormatClaim(self))
+	if err != nil || len(text) == 0 {
+		return nil, err
+	}
+
+	public, signature, err := machinekey.Sign(text, ganeti.FormatClaim(self))
 	if public == nil {
 		public = readPublicKey(file + ".pub")
 	}
-	if public == nil || len(text) == 0 {
-		return id, false
+	if public == nil {
+		return nil, err
 	}
-	if cert, ok := readPublicKey(file + "-cert.pub").(*ssh.Certificate); ok {
-		id.Authority = ssh.FingerprintSHA256(cert.SignatureKey)
+
+	id := &ganeti.Identity{Key: sshkeys.KeyOf(public), File: file, Signature: signature}
+	if _, authority, ok := sshparse.SplitCertificate(readPublicKey(file + "-cert.pub")); ok {
+		id.Authority = ssh.FingerprintSHA256(authority)
 	}
-	id.Key, id.File, id.Signature = sshkeys.KeyOf(public), file, signature
-	return id, true
+	return id, err
 }
 
 // readPublicKey returns nil if the file has none.
 func readPublicKey(file string) ssh.PublicKey {
-	key, _, _, _, _ := ssh.ParseAuthorizedKey(readThroughLinks(file))
+	key, _, _, _ := sshparse.ParseLine(string(readThroughLinks(file)))
 	return key
 }
 

@@ -33,7 +33,7 @@ func (l *Local) Inspect(ctx context.Context) (ganeti.Facts, error) {
 	if err != nil {
 		return ganeti.Facts{}, fmt.Errorf("inspect the machine: %w", err)
 	}
-	f.Identities = l.listIdentities(ctx, f.Name)
+	f.Identities, f.Unproved = l.listIdentities(ctx, f.Name)
 	return f, nil
 }
 

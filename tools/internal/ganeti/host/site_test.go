@@ -72,7 +72,12 @@ func TestIdentitiesAreFoundWhereverSSHFindsThem(t *testing.T) {
 	m.write(clientConfigFile, "IdentityFile ~/.ssh/cluster\nIdentityFile "+m.layout.SSHKey()+"\n")
 	must(t, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-a", "1", "-N", "passphrase", "-f", m.inRootSSH("locked")).Run())
 	must(t, os.Symlink("locked", m.inRootSSH("id_ed25519")))
-	facts := ganeti.Facts{Identities: m.listIdentities(t.Context(), "localhost")}
+	m.write("/root/.ssh/id_dsa", "a key that cannot be parsed")
+	var facts ganeti.Facts
+	facts.Identities, facts.Unproved = m.listIdentities(t.Context(), "localhost")
+	if len(facts.Unproved) != 1 || facts.Unproved[0] != m.inRootSSH("id_dsa") {
+		t.Errorf("got %q as not proved, want id_dsa", facts.Unproved)
+	}
 	for node, want := range map[ganeti.Node]int{{Name: "localhost", Candidate: true}: 3, {Name: "localhost"}: 2, {Name: "other"}: 0} {
 		if got := ganeti.ListIdentities(node, facts); len(got) != want {
 			t.Errorf("%+v has %d keys, want %d", node, len(got), want)

@@ -22,6 +22,16 @@ func (k Key) Describe() string {
 		k.Fingerprint, describePlaces(k.Holders), describePlaces(k.Opens))
 }
 
+// DescribeUnproved returns a line about the keys that were not checked, or none. It is no finding,
+// because nothing shows that such a key opens a node.
+func (r Result) DescribeUnproved() []string {
+	if len(r.Unproved) == 0 {
+		return nil
+	}
+	return []string{"Not checked: whether root's key " + safetext.Line(describePlaces(r.Unproved)) +
+		" opens other nodes, because Rolekey cannot sign with it. If nothing needs the key, delete it and the lines that authorize it."}
+}
+
 func describePlaces(places []Place) string {
 	nodes := map[string][]cluster.Name{}
 	for _, p := range places {

@@ -33,8 +33,9 @@ type Place struct {
 
 // Result has the keys that were found, and says for each node why others may open it.
 type Result struct {
-	Keys    []Key // sorted by fingerprint
-	Unknown map[cluster.Name]string
+	Keys     []Key // sorted by fingerprint
+	Unknown  map[cluster.Name]string
+	Unproved []Place // private keys of which it is not known what they open
 }
 
 // Find compares the machine keys of all nodes with the key files of those that have facts, and asks
@@ -58,16 +59,30 @@ func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.
 		}
 	}
 	r.Keys = append(r.Keys, slices.DeleteFunc(keys, func(k Key) bool { return len(k.Opens) == 0 })...)
+
+	for _, n := range cfg.Nodes {
+		for _, file := range ganeti.ListUnprovedFiles(n, facts[n.Name]) {
+			r.Unproved = append(r.Unproved, Place{n.Name, file})
+		}
+	}
 	return r
 }
 
-// collectKeys takes the keys of a node from the record if the node does not tell them.
+// collectKeys takes the keys of a node from the record if the node does not tell them, or cannot
+// prove them again.
 func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys []Key) {
 	record, held, byFingerprint := ganeti.FindRecord(cfg, facts), map[cluster.Name][]ganeti.Identity{}, map[string]Key{}
 	maps.Copy(held, record.MachineKeys)
 	for _, n := range cfg.Nodes {
 		if f := facts[n.Name]; f.KeepsRecord {
 			held[n.Name] = ganeti.ListIdentities(n, f)
+			unproved := ganeti.ListUnprovedFiles(n, f)
+			for _, id := range record.MachineKeys[n.Name] {
+				isHeld := slices.ContainsFunc(held[n.Name], func(other ganeti.Identity) bool { return other.Key.Equal(id.Key) })
+				if !isHeld && slices.Contains(unproved, id.File) {
+					held[n.Name] = append(held[n.Name], id)
+				}
+			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(held)) {

@@ -3,6 +3,7 @@ package machinekeys
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/tools/internal/ganeti"
@@ -52,4 +53,31 @@ func TestFind(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUnprovedKeyIsNotChecked(t *testing.T) {
+	w := world{ganetitest.NewCluster(4, 3)}
+	node, id := w.getNode(4), ganetitest.MakeIdentity(ganetitest.NameNode(4), extra, "id_dsa")
+	w.getNode(2).SiteLines = []string{extra}
+	check := func(when string, wantKeys int) {
+		t.Helper()
+		r := w.findKeys(t)
+		text := strings.Join(r.DescribeUnproved(), "")
+		if len(r.ListFindings(w.Config.Master)) != wantKeys || !strings.Contains(text, "in id_dsa on node4") {
+			t.Errorf("%s: got %+v, want %d keys, and id_dsa as not checked", when, r, wantKeys)
+		}
+	}
+
+	id.Signature = []byte("of DSA")
+	node.Facts.Identities = []ganeti.Identity{id}
+	check("signed by an older release", 0)
+
+	id.Signature = nil
+	node.Facts.Identities, node.Facts.Unproved = []ganeti.Identity{id}, []string{id.File}
+	check("not signed", 0)
+
+	record := ganeti.Record{}.MakeSuccessor(w.Config, time.Now())
+	record.MachineKeys = map[cluster.Name][]ganeti.Identity{node.Name: {id}}
+	w.getNode(1).Facts.Record = record
+	check("proved earlier", 1)
 }
