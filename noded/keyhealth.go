@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,8 +31,8 @@ type keyHealth struct {
 	probed  wake.Bell
 	problem atomic.Pointer[string]
 
-	hasEmergencyKey atomic.Pointer[bool]   // nil: not known
-	account         atomic.Pointer[string] // as in readiness.Node; nil: not known
+	emergencyKeys atomic.Pointer[[]string] // as in readiness.Node
+	account       atomic.Pointer[string]   // as in readiness.Node; nil: not known
 }
 
 // answerKeyProbes probes the key files each time that findKeyProblem asks for it.
@@ -53,14 +54,14 @@ func (m *member) answerKeyProbes(ctx context.Context) error {
 	}
 }
 
-// probeEmergencyKey notes the account, and whether it has an emergency key.
+// probeEmergencyKey notes the account, and its emergency keys.
 func (m *member) probeEmergencyKey(ctx context.Context) {
 	if !sshd.Managed(m.view()) {
 		return
 	}
 	ctx, cancel := detachCheck(ctx)
 	defer cancel()
-	var has *bool
+	var found *[]string
 	_ = task.Contain(func() error { // after an error it is not known
 		set, err := m.sshd.Settings(ctx)
 		if err != nil {
@@ -68,11 +69,11 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 		}
 		m.keyHealth.account.Store(new(cmp.Or(nameSharedAccount(set.Account), "root")))
 		if keys, isCertain := m.ssh.ListEmergencyKeys(ctx, set); isCertain {
-			has = new(len(keys) > 0)
+			found = new(slices.Clone(keys[:min(len(keys), readiness.MaxEmergencyKeys)]))
 		}
 		return nil
 	})
-	m.keyHealth.hasEmergencyKey.Store(has)
+	m.keyHealth.emergencyKeys.Store(found)
 }
 
 // nameSharedAccount returns the name of an account that needs sudo, and "" for the daemon's own.
@@ -87,7 +88,10 @@ func (h *keyHealth) getAccount() string { return *cmp.Or(h.account.Load(), new("
 
 // reportReadiness returns the result of the last probe, and a candidate's last backup.
 func (m *member) reportReadiness() readiness.Node {
-	r := readiness.Node{HasEmergencyKey: m.keyHealth.hasEmergencyKey.Load(), Account: m.keyHealth.getAccount()}
+	r := readiness.Node{EmergencyKeys: m.keyHealth.emergencyKeys.Load(), Account: m.keyHealth.getAccount()}
+	if r.EmergencyKeys != nil {
+		r.HasEmergencyKey = new(len(*r.EmergencyKeys) > 0)
+	}
 	if m.candidate(m.view()) {
 		r.Backup = readiness.ReadNote(m.cfg.Paths.BackupNote())
 	}

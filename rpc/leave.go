@@ -8,6 +8,9 @@ type LeaveReply struct {
 	Account string `json:"account,omitempty"`
 	// NoOwnKey is set if no line that others wrote in authorized_keys surely opens the account.
 	NoOwnKey bool `json:"no_own_key,omitempty"`
+	// Revoked describes the lines of others whose keys the cluster has listed, and admits for no person here.
+	// They still open the account, and do not count for NoOwnKey.
+	Revoked []string `json:"revoked,omitempty"`
 	// Kept are the keys of administrators that stay in File for this reason.
 	Kept []KeptKey `json:"kept,omitempty"`
 	File string    `json:"file,omitempty"`

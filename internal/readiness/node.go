@@ -28,7 +28,13 @@ type Node struct {
 	Backup          *BackupNote `json:"backup,omitempty"` // zero: the candidate has noted none
 	// Account is where people log in: "root", or the name of a shared account. Read it with GetAccount.
 	Account string `json:"account,omitempty"`
+	// EmergencyKeys has the fingerprints of the keys for which HasEmergencyKey is true, those of
+	// administrators last. Releases before 0.7.0 do not send it.
+	EmergencyKeys *[]string `json:"emergency_keys,omitempty"`
 }
+
+// MaxEmergencyKeys is the length at which Node.EmergencyKeys is cut.
+const MaxEmergencyKeys = 16
 
 var accountName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,63}$`) })
 

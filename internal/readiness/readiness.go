@@ -58,6 +58,8 @@ const (
 type EmergencyKey struct {
 	MissingOn []cluster.Name `json:"missing_on"`
 	UnknownOn []cluster.Name `json:"unknown_on"`
+	// PersonalOn has the nodes on which only keys of administrators work without Rolekey.
+	PersonalOn []cluster.Name `json:"personal_on,omitempty"`
 }
 
 // RecoveryKey says who can open the recovery key.

@@ -1959,6 +1959,7 @@ components:
           required: [missing_on, unknown_on]
           properties:
             missing_on: {type: array, items: {type: string}}
+            personal_on: {type: array, description: "Nodes on which only keys of administrators work without Rolekey.", items: {type: string}}
             unknown_on: {type: array, items: {type: string}}
         voters: {type: integer}
         recovery_key:

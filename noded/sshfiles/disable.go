@@ -165,8 +165,10 @@ func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
 			usable, hidden = append(usable, u...), append(hidden, h...)
 		}
 	}
+
+	isRevoked := d.newRevocationCheck(set)
 	return slices.ContainsFunc(usable, func(k cluster.SSHKey) bool {
-		return !d.isWanted(k) && !slices.ContainsFunc(hidden, k.Equal) && d.isAccepted(k)
+		return !d.isWanted(k) && !isRevoked(k) && !slices.ContainsFunc(hidden, k.Equal) && d.isAccepted(k)
 	})
 }
 

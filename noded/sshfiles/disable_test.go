@@ -95,9 +95,10 @@ func TestLastKeyIsNotDisabled(t *testing.T) {
 	other := keyLine(ct.SSHKey("own", 1)) + "\n"
 	for line, reason := range map[string]string{
 		"": lastKey, other: "", `command="backup" ` + other: lastKey, `expiry-time="20200101" ` + other: lastKey, `command="false" ` + other + other: "",
+		keyLine(alice.SSH[0]) + "\n": lastKey, // revoked, too
 	} {
 		m := newMachine(t)
-		m.follow(bob)
+		m.follow(alice, bob)
 		v := m.follow()
 		m.write(m.keys, m.read(m.keys)+line+keyLine(bob.SSH[0])+"\n")
 		m.wantDisabled(v, askToDisable(bob.SSH[0]), reason)

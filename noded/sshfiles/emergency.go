@@ -11,35 +11,42 @@ import (
 )
 
 // ListEmergencyKeys returns the fingerprints of the keys that open the account without Rolekey, by
-// sshd's configuration. isCertain is false if an unreadable file may have the only one, or if the
-// running sshd may read only an earlier file that has none.
+// sshd's configuration. Revoked keys are left out, and those of administrators come last. isCertain is
+// false if an unreadable file may have the only one, or if the running sshd may read only an earlier
+// file that has none.
 func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fingerprints []string, isCertain bool) {
 	fingerprints, isCertain = []string{}, true
+	isRevoked := f.newRevocationCheck(set)
+	var personal []string
 	for _, path := range set.Reads() {
-		found, err := f.readEmergencyKeys(set, path)
-		fingerprints, isCertain = append(fingerprints, found...), isCertain && err == nil
+		found, err := f.readEmergencyKeys(set, path, isRevoked)
+		isCertain = isCertain && err == nil
+		for _, k := range found {
+			if f.IsPersonKey(k) {
+				personal = append(personal, k.Fingerprint())
+			} else {
+				fingerprints = append(fingerprints, k.Fingerprint())
+			}
+		}
 	}
+	fingerprints = append(fingerprints, personal...)
 	if len(fingerprints) == 0 {
 		return fingerprints, isCertain
 	}
+
 	earlier := slices.DeleteFunc(f.listEarlier(set), func(path string) bool {
-		found, _ := f.readEmergencyKeys(set, path) // an unreadable file has none
+		found, _ := f.readEmergencyKeys(set, path, isRevoked) // an unreadable file has none
 		return len(found) > 0 || !f.hasBlock(path)
 	})
 	return fingerprints, len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) == len(earlier)
 }
 
-func (f *Files) readEmergencyKeys(set *sshd.Settings, path string) (fingerprints []string, err error) {
+func (f *Files) readEmergencyKeys(set *sshd.Settings, path string, isRevoked func(cluster.SSHKey) bool) ([]cluster.SSHKey, error) {
 	text, err := readKeys(path)
 	if err != nil || set.File(path).Fit() != nil || len(sshd.ListUnreadable(set.File(path))) > 0 {
 		return nil, err
 	}
-	for _, k := range f.selectUnrestricted(path, text) {
-		if f.isAccepted(k) {
-			fingerprints = append(fingerprints, k.Fingerprint())
-		}
-	}
-	return fingerprints, nil
+	return slices.DeleteFunc(f.selectUnrestricted(path, text), func(k cluster.SSHKey) bool { return isRevoked(k) || !f.isAccepted(k) }), nil
 }
 
 // ListUnrestrictedKeys returns the keys that the files with the cluster's lines admit from any address, and

@@ -29,7 +29,9 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 		return rpc.LeaveReply{}, err
 	}
 	f.recordBlock(set, cluster.Version{})
-	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set)}
+
+	revokedLines, revokedKeys := f.findRevokedLines(set)
+	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set), Revoked: revokedLines}
 	var kept []sshkeys.PersonLine
 	present := f.listPresentPeople(set, deleteAdminKeys)
 	if deleteAdminKeys {
@@ -43,6 +45,12 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	if err := errors.Join(f.cfg.Command.Withdraw(ctx), f.cfg.Command.Conceal(ctx)); err != nil {
 		return rpc.LeaveReply{}, err
 	}
+
+	if len(kept) == 0 {
+		revokedKeys = nil // the note only protects kept lines
+	}
+	f.noteRevokedKeys(revokedKeys)
+
 	reply.Kept, reply.Deleted = describeKeys(kept, nil), describeKeys(present, kept)
 	holders := f.listHolders(set)
 	if len(holders) > 0 {
@@ -71,7 +79,13 @@ func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found boo
 			return true
 		})
 	})
-	return rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set), Deleted: deleted}, found, err
+
+	reply = rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set), Deleted: deleted}
+	reply.Revoked, _ = f.findRevokedLines(set)
+	if err == nil {
+		f.noteRevokedKeys(nil)
+	}
+	return reply, found, err
 }
 
 // currentPeople returns the lines of the cluster's administrators that have not expired. A line without

@@ -27,7 +27,7 @@ const (
 
 // purge runs what a purge of the Debian package does, on empty folders that only it sees. It
 // returns what is left of root's authorized_keys, after what was printed.
-func purge(t *testing.T, keys string) string {
+func purge(t *testing.T, keys string, prepare ...string) string {
 	t.Helper()
 	cmd := exec.Command("unshare", "--mount", "sh", "-s", "purge")
 	cmd.Stdin = strings.NewReader(`set -e
@@ -38,7 +38,7 @@ for dir in /etc/ganeti /etc/rolekey /etc/credstore.encrypted; do [ ! -d $dir ] |
 touch /etc/ssh/ssh_config.d/51-rolekey-ganeti.conf /etc/ssh/ssh_config.d/52-rolekey-ganeti-key.conf
 touch /var/lib/rolekey/node/node.key /var/lib/rolekey/recovery-1.age /etc/ssh/sshd_config.d/50-rolekey.conf
 printf %s '` + keys + `' >/root/.ssh/authorized_keys
-` + read(t, "package/functions.sh") + read(t, "package/deb/postrm") + `
+` + strings.Join(prepare, "\n") + "\n" + read(t, "package/functions.sh") + read(t, "package/deb/postrm") + `
 echo ---
 find /root /etc/ssh /var/lib/rolekey -type f
 cat /root/.ssh/* 2>/dev/null || true
@@ -141,6 +141,23 @@ func TestPurgeLocksNobodyOut(t *testing.T) {
 		kept := strings.HasPrefix(c.left, keptBegin)
 		if left != want || strings.Contains(said, "\n  2097-01-23 alice SHA256:") != kept || strings.Contains(said, "Root has no") != kept {
 			t.Errorf("%q: left %q, want %q; said %q", name, left, want, said)
+		}
+	}
+}
+
+// TestPurgeCountsNoRevokedKey: a node has the key in its history, and a machine that has left in a note.
+func TestPurgeCountsNoRevokedKey(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.RequirePrivilege(t, suite.RootNamespaces)
+	suite.RequirePrograms(t, "systemctl")
+	erin, alice := sshdtest.NewKey(t).PublicKey(), sshdtest.NewKey(t).PublicKey()
+	block := blockBegin + `expiry-time="20970123014400Z" ` + keyText(alice) + " rolekey:person:alice\n" + blockEnd
+	for _, file := range []string{"node/key_history.json", "revoked_ssh_keys"} {
+		for wantKept, key := range map[bool]ssh.PublicKey{true: erin, false: alice} {
+			got := purge(t, block+keyText(key)+"\n", "echo "+cluster.DigestOf(key.Marshal()).String()+" >/var/lib/rolekey/"+file)
+			if strings.Contains(got, keptBegin) != wantKept {
+				t.Errorf("%s: got %q, want alice's line kept: %t", file, got, wantKept)
+			}
 		}
 	}
 }

@@ -189,7 +189,9 @@ var Topics = []Topic{
 			"but one may have been made before an upgrade or a recovery, or on a candidate that does not answer.",
 		"backup-outdated":   "A CA, a secret or the recovery key is newer than the last known backup.",
 		"backup-far-behind": "Since the last known backup, the voters or their keys have changed at least half as often as a restore can follow.",
-		"no-emergency-key":  "No SSH key outside Rolekey's control lets root log in to these nodes.",
+		"no-emergency-key":  "No SSH key outside Rolekey's control lets root log in to these nodes. Revoked keys do not count.",
+		"personal-emergency-key": "The only SSH keys that open these nodes without Rolekey are everyday keys of administrators. " +
+			"Such a line keeps working after its owner is removed.",
 		"single-voter": "Only one node votes, so no other can take over by itself. " +
 			"A job that takes a voter's role reports this if it ends before the cluster has three voters again.",
 		"no-recovery-key":             "The cluster has no recovery key.",

@@ -1,8 +1,6 @@
 package health
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"rolekey/cluster"
@@ -15,11 +13,11 @@ import (
 // nodes that answer. Status and verify both show it. It has no part in the level of health.
 func AssessReadiness(s *state.State, nodes map[cluster.NodeID]readiness.Node, now time.Time) readiness.Report {
 	r := readiness.Report{
-		Backup: assessBackup(s, nodes), EmergencyKey: assessEmergencyKey(s, nodes), Voters: len(s.Voters()), RecoveryKey: assessRecoveryKey(s, now),
+		Backup: assessBackup(s, nodes), EmergencyKey: assessEmergencyKey(s, nodes, now), Voters: len(s.Voters()), RecoveryKey: assessRecoveryKey(s, now),
 	}
 	r.Notices = append(finding.List{}, listBackupNotices(s, r.Backup)...)
 	if k := r.EmergencyKey; k != nil {
-		r.Notices = append(r.Notices, listEmergencyNotices(s, nodes, k.MissingOn)...)
+		r.Notices = append(r.Notices, listEmergencyNotices(s, nodes, k)...)
 	}
 	if r.Voters == 1 {
 		r.Notices = append(r.Notices, describeSingleVoter(s))
@@ -41,38 +39,6 @@ func (f *Facts) AssessReadiness() readiness.Report {
 
 func makeNotice(code finding.Code, about []finding.Subject, text string, remedies ...finding.Remedy) finding.Finding {
 	return finding.Finding{Code: code, Severity: finding.OK, Advisory: true, Subjects: about, Text: text, Remedies: remedies}
-}
-
-func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node) *readiness.EmergencyKey {
-	if !s.Params.SSHSetup {
-		return nil
-	}
-	k := &readiness.EmergencyKey{MissingOn: []cluster.Name{}, UnknownOn: []cluster.Name{}}
-	for _, n := range s.SortedNodes() {
-		if has := nodes[n.UUID].HasEmergencyKey; has == nil || n.Flags.Offline {
-			k.UnknownOn = append(k.UnknownOn, n.Name)
-		} else if !*has {
-			k.MissingOn = append(k.MissingOn, n.Name)
-		}
-	}
-	return k
-}
-
-// listEmergencyNotices returns one notice for each account that lacks the key on some nodes.
-func listEmergencyNotices(s *state.State, nodes map[cluster.NodeID]readiness.Node, missingOn []cluster.Name) (list finding.List) {
-	accounts := make(map[cluster.Name]string, len(nodes))
-	for id, n := range nodes {
-		accounts[s.NameOf(id)] = n.GetAccountOrRoot()
-	}
-	missing := map[string][]cluster.Name{}
-	for _, name := range missingOn {
-		missing[accounts[name]] = append(missing[accounts[name]], name)
-	}
-	for _, account := range slices.Sorted(maps.Keys(missing)) {
-		list = append(list, makeNotice("no-emergency-key", finding.About(finding.KindNode, missing[account]...), account+" has no emergency key",
-			finding.RunOnWorkstation("ssh-copy-id -f -i ~/.ssh/emergency.pub "+account+"@NODE")))
-	}
-	return list
 }
 
 func describeSingleVoter(s *state.State) finding.Finding {

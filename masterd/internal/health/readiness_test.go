@@ -75,7 +75,7 @@ func TestGapsAreNoticesWithRemedies(t *testing.T) {
 		f.Contacts[statetest.ID(i)] = Contact{Failed: i == 3, Readiness: readiness.Node{HasEmergencyKey: new(i != 2)}}
 	}
 	r := f.AssessReadiness()
-	const want = "{[node2.lab.test] [node3.lab.test]} [backup-unknown no-emergency-key single-voter recovery-recipients-unknown]"
+	const want = "{[node2.lab.test] [node3.lab.test] []} [backup-unknown no-emergency-key single-voter recovery-recipients-unknown]"
 	if got := fmt.Sprint(*r.EmergencyKey, listCodes(r.Notices)); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -142,6 +142,33 @@ func TestEmergencyAdviceNamesOnlyValidAccounts(t *testing.T) {
 		f.Contacts[statetest.ID(2)] = Contact{Readiness: readiness.Node{HasEmergencyKey: new(false), Account: named}}
 		if got := fmt.Sprint(f.AssessReadiness().Notices); !strings.Contains(got, "emergency.pub "+want+"@NODE") {
 			t.Errorf("%q: %s", named, got)
+		}
+	}
+}
+
+func TestKeysOfPeopleAreNoEmergencyKeys(t *testing.T) {
+	lab, keys := foundWithAlice(t)
+	end := statetest.Epoch.Add(time.Hour)
+	lab.Do(state.KindAdmins, state.AdminsChange{Was: lab.S.AdminsVersion(), Set: []state.Admin{{Name: "alice", SSH: keys[:1], Until: end}}})
+	current, revoked := keys[0].Fingerprint(), keys[1].Fingerprint()
+	const missing, unknown, personal = "{[node1.lab.test] [] []}", "{[] [node1.lab.test] []}", "{[] [] [node1.lab.test]}"
+	for name, c := range map[string]struct {
+		keys *[]string
+		at   time.Time
+		want string
+	}{
+		"another key":   {&[]string{revoked, "SHA256:other", current}, lab.Now, "{[] [] []}"},
+		"revoked":       {&[]string{revoked}, lab.Now, missing},
+		"everyday key":  {&[]string{revoked, current}, lab.Now, personal},
+		"expired":       {&[]string{current}, end, missing},
+		"cut list":      {new(slices.Repeat([]string{revoked}, readiness.MaxEmergencyKeys)), lab.Now, unknown},
+		"older release": {nil, lab.Now, unknown},
+	} {
+		nodes := map[cluster.NodeID]readiness.Node{statetest.ID(1): {HasEmergencyKey: new(true), EmergencyKeys: c.keys}}
+		r := AssessReadiness(lab.S, nodes, c.at)
+		hasNotice := slices.Contains(listCodes(r.Notices), "personal-emergency-key")
+		if got := fmt.Sprint(*r.EmergencyKey); got != c.want || hasNotice != (c.want == personal) {
+			t.Errorf("%s: got %s with %s, want %s", name, got, listCodes(r.Notices), c.want)
 		}
 	}
 }

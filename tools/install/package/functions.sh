@@ -47,13 +47,46 @@ foreign_lines() {
 	}' "$1"
 }
 
+# kept_blocks FILE prints what noded leave would keep of each cluster's block: the lines by which
+# administrators can log in until a later time; see sshkeys.KeptBlock. It fails if there are none.
+kept_blocks() {
+	# The added line ends a block that lacks its own end.
+	{ cat "$1"; printf '\n# END ROLEKEY \n'; } | awk -v utc="$(date -u +%Y%m%d%H%M%S)" -v here="$(date +%Y%m%d%H%M%S)" '
+		/^# BEGIN ROLEKEY / { id = $4; lines = "" }
+		id && /^[^#]* rolekey:person:[^ ]+$/ && match($0, /expiry-time="[0-9]+/) &&
+			substr($0, RSTART + 13, 14) > (substr($0, RSTART + 27, 1) == "Z" ? utc : here) { lines = lines $0 "\n" }
+		/^# END ROLEKEY / {
+			if (lines != "") {
+				print "# BEGIN ROLEKEY " id
+				print "# ROLEKEY KEPT: this machine has left the cluster; these lines stay until they expire"
+				print lines "# END ROLEKEY " id
+				some = 1
+			}
+			id = lines = ""
+		}
+		END { exit !some }'
+}
+
+# omit_revoked FILE copies the fingerprints in its input, except those of keys that the cluster has
+# listed, and for which FILE has no current line of a person. noded records keys by their hex digests.
+omit_revoked() {
+	admitted=$(kept_blocks "$1" 2>/dev/null | ssh-keygen -l -f - 2>/dev/null || true)
+	while read -r key; do
+		digest=$(echo "${key#SHA256:}=" | base64 -d | od -An -v -tx1 | tr -d ' \n')
+		if echo "$admitted" | grep -qF " $key " || ! grep -qsF "$digest" $data/node/key_history.json $data/revoked_ssh_keys; then
+			echo "$key"
+		fi
+	done
+}
+
 # own_keys FILE: whether authorized_keys has a key that surely lets its owner in without Rolekey.
-# The rule is that of sshkeys.UnrestrictedKeys.
+# The rule is that of sshkeys.UnrestrictedKeys, without revoked keys.
 own_keys() {
 	foreign_lines "$1" 2>/dev/null | grep -v ' rolekey:[^ ]*$' |
 		grep -Ei '^[[:space:]]*((restrict|(no-)?(pty|user-rc|(agent|port|x11)-forwarding))[,[:space:]]+)*(ssh|ecdsa|sk)-' |
 		ssh-keygen -l -f - 2>/dev/null |
-		awk '$NF ~ /^\((ED25519|ECDSA)(-SK)?\)$/ || $NF == "(RSA)" && $1 >= 2048 { some = 1 } END { exit !some }'
+		awk '$NF ~ /^\((ED25519|ECDSA)(-SK)?\)$/ || $NF == "(RSA)" && $1 >= 2048 { print $2 }' |
+		omit_revoked "$1" | grep . >/dev/null
 }
 
 # key_files prints the files that may have the cluster's keys.

@@ -54,13 +54,19 @@ func Warning(r rpc.LeaveReply) string {
 	for _, line := range r.Sessions {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(line))
 	}
+	if len(r.Revoked) > 0 {
+		b.WriteString("Warning: these revoked or expired keys still open " + nameAccount(r) + "'s account, by lines that Rolekey did not write:\n")
+	}
+	for _, line := range r.Revoked {
+		fmt.Fprintf(&b, "  %s\n", safetext.Line(line))
+	}
 	return b.String() + describeLastKeys(r)
 }
 
 // AdviseDismissal returns lines that say when to run the command that dismisses the machine.
 func AdviseDismissal(r rpc.LeaveReply, command string) string {
 	when := "If this machine was removed from the cluster"
-	if len(r.Kept)+len(r.Sessions) > 0 {
+	if len(r.Kept)+len(r.Sessions)+len(r.Revoked) > 0 {
 		when += ", and what is listed above is gone"
 	}
 	return when + ", run this on the master to record that it has left:\n  " + command + "\n"

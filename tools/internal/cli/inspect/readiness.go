@@ -43,7 +43,9 @@ func describeBackup(b readiness.Backup) string {
 }
 
 func describeEmergencyKey(k *readiness.EmergencyKey) string {
-	parts := appendNodes(appendNodes(nil, "missing", k.MissingOn), "unknown", k.UnknownOn)
+	parts := appendNodes(nil, "missing", k.MissingOn)
+	parts = appendNodes(parts, "only an administrator's key", k.PersonalOn)
+	parts = appendNodes(parts, "unknown", k.UnknownOn)
 	return cmp.Or(strings.Join(parts, "; "), "on all nodes")
 }
 
