@@ -8,6 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
@@ -45,32 +46,32 @@ type enforced struct {
 
 // serveAccess reports the ways into root's account that the map does not control.
 func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
-	return m.reportAccess(ctx, q.Arg() == rpc.SearchAgain), nil
+	return m.reportAccess(ctx, accessquery.Parse(q.HTTP.URL.Query())), nil
 }
 
 // reportAccess collects the evidence of who can still act as root on this node: root's key files, the open
-// sessions, the local denials, and a search for revoked keys in other places. With searchAgain, that search
-// refreshes its cached results; see package keysearch.
+// sessions, the local denials, and a search for revoked keys in other places. The query says which
+// of its cached results that search must refresh; see package keysearch.
 //
 // The report has no conclusion; the master, noded deny and noded check draw their own. A check that fails
 // must appear in the report, so that they do not take it for a check that found nothing.
-func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessReport {
+func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.AccessReport {
 	deadline, v, c := time.Now().Add(slack.Add(accessReportTime)), m.view(), &m.checks
 	// The version comes first, so that the report is at least as new as it says.
 	out, basis := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}, enforced{v.At(), m.upkeep.Follows(v)}
 	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
-	rootKeys := c.rootKeys.Begin(ctx, basis, searchAgain, m.listRootKeys)
+	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, m.listRootKeys)
 	_ = wake.Pause(ctx, headStart, rootKeys.Done()) // the checks do not end with ctx
-	logins := c.logins.Begin(ctx, basis, searchAgain, m.logins.Report)
+	logins := c.logins.Begin(ctx, basis, q.Again, m.logins.Report)
 	_ = wake.Pause(ctx, headStart, logins.Done())
-	search := c.search.Begin(ctx, basis, searchAgain, func(ctx context.Context) rpc.KeySearch {
+	search := c.search.Begin(ctx, basis, q.Again || len(q.Keys) > 0, func(ctx context.Context) rpc.KeySearch {
 		hasOtherSource := true
 		// That check finds the other sshd, whose key files the search must read.
 		if _ = wake.Pause(ctx, time.Until(deadline)-minSearchTime, rootKeys.Done()); rootKeys.HasEnded() {
 			root, err := rootKeys.Await(deadline)
 			hasOtherSource = root.OtherKeys || err != nil
 		}
-		found := m.searchKeys(ctx, searchAgain, hasOtherSource)
+		found := m.searchKeys(ctx, q, hasOtherSource)
 		c.found.Store(found)
 		return *found
 	})
@@ -94,7 +95,7 @@ func (m *member) listLostKeys(v *candmap.View) keysearch.Lost {
 }
 
 // searchKeys offers the revoked keys to sshd, and meanwhile looks for them in other accounts.
-func (m *member) searchKeys(ctx context.Context, again, hasOtherSource bool) *rpc.KeySearch {
+func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSource bool) *rpc.KeySearch {
 	v, out := m.view(), &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
 	canSearch := err == nil && v.Map != nil && !m.cfg.simulated
@@ -106,14 +107,14 @@ func (m *member) searchKeys(ctx context.Context, again, hasOtherSource bool) *rp
 	lost.ListValid = func() []cluster.SSHKey { return m.ssh.ListUnrestrictedKeys(set) }
 	isRootsFile := func(path string) bool { return slices.Contains(set.Reads(), path) }
 	var offers task.Fanout
-	offers.Go(func() { out.Offers, out.Unchecked = m.offers.Ask(ctx, m.sshd, lost, again) })
+	offers.Go(func() { out.Offers, out.Unchecked = m.offers.Ask(ctx, m.sshd, lost, q) })
 	found := m.accounts.Search(ctx, keysearch.Query{
 		Paths:       m.cfg.Paths,
 		Root:        set.Account,
 		Lost:        lost,
 		IsPersonKey: m.ssh.IsPersonKey,
 		Connections: m.logins.ListOtherAccounts(ctx),
-		Again:       again,
+		Again:       q.Again,
 		ListFiles: func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error) {
 			files, err := m.sshd.ListKeyFilesOf(ctx, a, groups)
 			return slices.DeleteFunc(files, isRootsFile), err

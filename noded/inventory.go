@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/accessquery"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/noded/identity"
@@ -20,7 +21,7 @@ import (
 // findAccessDespite lists the ways in which denied keys may still work on this node, and warns of the
 // checks that gave no answer.
 func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) (problems, warnings finding.List) {
-	r := m.reportAccess(ctx, true)
+	r := m.reportAccess(ctx, accessquery.Query{Again: true, Keys: d.Keys})
 	for _, f := range describeErrors("not-listed", keysearch.FormatNotes(slices.Concat(r.Search.Unchecked, r.Logins.Unchecked))...) {
 		f.Severity = finding.Warning
 		warnings = append(warnings, f)
@@ -93,7 +94,7 @@ func (m *member) addInventory(ctx context.Context, reply *rpc.CheckReply) {
 	if err != nil {
 		return // the reply has it
 	}
-	r := m.reportAccess(ctx, true)
+	r := m.reportAccess(ctx, accessquery.Query{Again: true})
 	endpoints, _ := m.sshd.ListEndpoints(ctx, set) // the report has the error
 	for _, e := range endpoints {
 		reply.Inventory = append(reply.Inventory, "sshd listens at "+e.Name)

@@ -98,7 +98,6 @@ func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, 
 	if err := m.followRoots(m.view()); err != nil {
 		m.log.Warn("the authorities of the roster are not kept on disk", zap.Error(err))
 	}
-	m.offers.NoteOlder(m.listLostKeys(m.view()))
 	return m, m.open(ctx)
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/safetext"
 )
 
@@ -37,6 +38,8 @@ func newOutgoing(ctx context.Context, m *Method, arg string, req, resp any) (*ou
 	}
 	switch v := req.(type) {
 	case nil:
+	case accessquery.Query:
+		out.query = v.Encode()
 	case []byte:
 		out.body, out.raw = v, true
 	case io.Reader:

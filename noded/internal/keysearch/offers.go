@@ -2,12 +2,12 @@ package keysearch
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/unchecked"
@@ -45,7 +45,6 @@ type Lost struct {
 type Offers struct {
 	mu      sync.Mutex        // guards all fields, and is not held during offers
 	answers map[string]answer // by fingerprint
-	older   map[string]bool   // the keys that were lost before the start, or before the last request to ask again
 	rounds  int               // of offers, that have begun
 	offered time.Time         // when the last round ended
 	gaps    []unchecked.Check // of that round
@@ -59,51 +58,39 @@ type answer struct {
 
 func (a answer) isMissing() bool { return !a.Refused && a.AcceptedBy == "" }
 
-// NoteOlder says that no proof is waiting for these keys.
-func (o *Offers) NoteOlder(lost Lost) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.older = indexKeys(slices.Concat(lost.People, lost.Nodes))
-}
-
 // Ask returns sshd's answers about the latest lost keys, and the listeners that gave none. It offers the
-// keys that are new, were accepted or got no answer. With again it also repeats the latest refused keys.
+// keys that are new, were accepted or got no answer, and repeats the refused ones that the query demands.
 //
-// If keys were lost since the last call with again, this one is the proof of their revocation. It then
-// waits only for those keys and for accepted ones. Older keys without an answer follow in the background.
-func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, again bool) ([]rpc.KeyOffer, []unchecked.Check) {
+// A proof waits only for the keys that it names, and for accepted ones. The others follow in the background.
+func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, q accessquery.Query) ([]rpc.KeyOffer, []unchecked.Check) {
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
-	return o.updateAnswers(ctx, lost, again, func(ctx context.Context, due []cluster.SSHKey) outcome {
+	return o.updateAnswers(ctx, lost, q, func(ctx context.Context, due []cluster.SSHKey) outcome {
 		return o.offerKeys(ctx, listTargets(ctx, server, lost.ListValid), due)
 	})
 }
 
 type offerFunc func(context.Context, []cluster.SSHKey) outcome
 
-func (o *Offers) updateAnswers(ctx context.Context, lost Lost, again bool, offer offerFunc) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
+func (o *Offers) updateAnswers(ctx context.Context, lost Lost, q accessquery.Query, offer offerFunc) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	all := slices.Concat(lost.People, lost.Nodes)
-	isLost := indexKeys(all)
-	maps.DeleteFunc(o.older, func(key string, _ bool) bool { return !isLost[key] })
-	isProof := again && len(o.older) < len(isLost)
-	first, later := o.selectDue(lost, again, isProof)
-	if again {
-		o.older = isLost
-	}
+
+	first, later := o.selectDue(lost, q)
 	o.runRound(ctx, first, offer)
+
 	// A round in the background may have ended meanwhile.
 	later = slices.DeleteFunc(later, func(k cluster.SSHKey) bool { return !o.answers[k.Fingerprint()].isMissing() })
 	if len(later) > 0 && o.backlog == nil {
 		o.startBacklog(ctx, backlogTime, func(ctx context.Context) { o.runRound(ctx, later, offer) })
 	}
-	if backlog := o.backlog; backlog != nil && !isProof && o.lacksRefusal(o.rounds) {
+	if backlog := o.backlog; backlog != nil && !q.IsProof && o.lacksRefusal(o.rounds) {
 		o.mu.Unlock()
 		_ = wake.Pause(ctx, backlogTime, backlog) // the keys then have no answer yet
 		o.mu.Lock()
 	}
-	for _, k := range all {
+
+	for _, k := range slices.Concat(lost.People, lost.Nodes) {
 		if a, ok := o.answers[k.Fingerprint()]; ok {
 			offers, gaps = append(offers, a.KeyOffer), o.gaps
 		}
@@ -113,21 +100,26 @@ func (o *Offers) updateAnswers(ctx context.Context, lost Lost, again bool, offer
 
 // selectDue returns the keys to offer at once, and those for the background. Afterwards answers has
 // exactly the keys that count.
-func (o *Offers) selectDue(lost Lost, again, isProof bool) (first, later []cluster.SSHKey) {
+func (o *Offers) selectDue(lost Lost, q accessquery.Query) (first, later []cluster.SSHKey) {
 	answers := map[string]answer{}
-	mayRetry := again || time.Since(o.offered) >= retryPause
-	var accepted []cluster.SSHKey
+	mayRetry := q.Again || time.Since(o.offered) >= retryPause
+	var named, accepted []cluster.SSHKey
 	selectFrom := func(keys []cluster.SSHKey, repeats bool) {
 		for i, k := range keys {
 			key := k.Fingerprint()
 			a, isKnown := o.answers[key]
-			isOpen := !isKnown || a.isMissing() && mayRetry
-			switch a.Key = key; {
+			a.Key = key
+
+			isOpen := a.isMissing() && (mayRetry || a.round == 0)
+			isRepeated := q.Again && (repeats || isOpen)
+			switch {
 			case a.AcceptedBy != "":
 				accepted = append(accepted, k)
+			case slices.Contains(q.Keys, key):
+				named = append(named, k)
 			case i >= maxOfferedKeys:
 				continue
-			case !o.older[key] && (again || isOpen), again && !isProof && i < repeatedKeys && (repeats || isOpen):
+			case !q.IsProof && i < repeatedKeys && (isRepeated || !isKnown):
 				first = append(first, k)
 			case isOpen:
 				later = append(later, k)
@@ -135,10 +127,11 @@ func (o *Offers) selectDue(lost Lost, again, isProof bool) (first, later []clust
 			answers[key] = a
 		}
 	}
+
 	selectFrom(lost.People, true)
 	selectFrom(lost.Nodes, lost.HasOtherSource || len(o.gaps) > 0)
 	o.answers = answers
-	return append(first, accepted...), later
+	return slices.Concat(named, first, accepted), later
 }
 
 // runRound offers keys, and notes the answers. The caller holds mu, which is released meanwhile.
@@ -206,7 +199,7 @@ func (o *Offers) startBacklog(ctx context.Context, limit time.Duration, work fun
 // accepted nor refused.
 func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer) {
 	for some := range slices.Chunk(keys, repeatedKeys) {
-		answers, _ := new(Offers).Ask(ctx, server, Lost{People: some}, false)
+		answers, _ := new(Offers).Ask(ctx, server, Lost{People: some}, accessquery.Query{})
 		offers = append(offers, answers...)
 	}
 	return offers

@@ -17,12 +17,23 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
+
+var routine, again = accessquery.Query{}, accessquery.Query{Again: true}
+
+func proveKeys(keys ...cluster.SSHKey) accessquery.Query {
+	q := accessquery.Query{Again: true, IsProof: true}
+	for _, k := range keys {
+		q.Keys = append(q.Keys, k.Fingerprint())
+	}
+	return q
+}
 
 // startSilentSSHD returns an sshd with one endpoint that never answers: a shell named sshd holds
 // the socket.
@@ -69,7 +80,7 @@ func TestG4SilenceOfSSHDIsNoRefusal(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 0) // waiting would change nothing
 	defer cancel()
 	key := sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())
-	offers, notes := new(Offers).Ask(ctx, server, Lost{People: []cluster.SSHKey{key}}, false)
+	offers, notes := new(Offers).Ask(ctx, server, Lost{People: []cluster.SSHKey{key}}, routine)
 	if len(offers) != 1 || offers[0].Refused || offers[0].AcceptedBy != "" || len(notes) != 1 {
 		t.Errorf("got %+v and %q, want a key that is neither refused nor accepted, and one note", offers, notes)
 	}
@@ -85,10 +96,10 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 			*list = slices.Insert(*list, 0, cluster.SSHKey{Blob: []byte{kind, byte(count)}})
 		}
 	}
-	want := func(when string, again bool, people, nodes int) []rpc.KeyOffer {
+	want := func(when string, q accessquery.Query, people, nodes int) []rpc.KeyOffer {
 		t.Helper()
 		got := map[byte]int{}
-		offers, _ := o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
+		offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
 			for _, k := range due {
 				got[k.Blob[0]]++
 				out.offers = append(out.offers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
@@ -102,20 +113,22 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 	}
 	lose(&lost.People, 'p', 10)
 	lose(&lost.Nodes, 'n', 100)
-	if offers := want("at first", true, 10, maxOfferedKeys); len(offers) != 10+maxOfferedKeys || offers[0].Key != lost.People[0].Fingerprint() {
+	if offers := want("at first", again, 10, maxOfferedKeys); len(offers) != 10+maxOfferedKeys || offers[0].Key != lost.People[0].Fingerprint() {
 		t.Errorf("%d answers, or people's are not the first", len(offers))
 	}
-	want("in a routine report", false, 0, 0)
+	want("in a routine report", routine, 0, 0)
 	lose(&lost.People, 'p', 1)
-	want("after a removal", false, 1, 0)
-	want("for its proof", true, 1, 0)
+	want("after a removal", routine, 1, 0)
+	want("for its proof", proveKeys(lost.People[0]), 1, 0)
 	lose(&lost.Nodes, 'n', 1)
-	want("for the proof of a demotion", true, 0, 1)
-	want("for verify", true, repeatedKeys, 0)
+	want("for the proof of a demotion", proveKeys(lost.Nodes[0]), 0, 1)
+	want("for verify", again, repeatedKeys, 0)
+	lose(&lost.People, 'p', 1)
+	want("for a verify that is the first search after a loss", again, repeatedKeys, 0)
 	o.answers[lost.Nodes[0].Fingerprint()] = answer{}
-	want("after sshd was silent", true, repeatedKeys, 1)
+	want("after sshd was silent", again, repeatedKeys, 1)
 	lost.HasOtherSource = true
-	want("with another source of keys", true, repeatedKeys, repeatedKeys)
+	want("with another source of keys", again, repeatedKeys, repeatedKeys)
 }
 
 func TestRefusalNeedsAcceptedValidKey(t *testing.T) {
@@ -184,7 +197,7 @@ func TestUnansweredOffersAreRepeated(t *testing.T) {
 	}
 	var o Offers
 	count := func(again bool) (n int) {
-		o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) outcome {
+		o.updateAnswers(t.Context(), lost, accessquery.Query{Again: again}, func(_ context.Context, due []cluster.SSHKey) outcome {
 			n += len(due)
 			return o.offerKeys(t.Context(), targetList{}, due)
 		})
@@ -205,8 +218,8 @@ func TestG4ProofWaitsOnlyForItsOwnKeys(t *testing.T) {
 		var lost Lost
 		answered := make(chan struct{})
 		var offered atomic.Int32
-		countRefused := func(again bool) (refused int) {
-			offers, _ := o.updateAnswers(t.Context(), lost, again, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
+		countRefused := func(q accessquery.Query) (refused int) {
+			offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
 				for _, k := range due {
 					if offered.Add(1); k.Blob[0] < older {
 						<-answered
@@ -218,14 +231,16 @@ func TestG4ProofWaitsOnlyForItsOwnKeys(t *testing.T) {
 			return len(slices.DeleteFunc(offers, func(a rpc.KeyOffer) bool { return !a.Refused }))
 		}
 		for i := range older + 2 {
-			if lost.Nodes = slices.Insert(lost.Nodes, 0, cluster.SSHKey{Blob: []byte{byte(i)}}); i < older {
-				o.NoteOlder(lost)
-			} else if got, want := countRefused(true), i+1-older; got != want {
+			lost.Nodes = slices.Insert(lost.Nodes, 0, cluster.SSHKey{Blob: []byte{byte(i)}})
+			if i < older {
+				continue
+			}
+			if got, want := countRefused(proveKeys(lost.Nodes[0])), i+1-older; got != want {
 				t.Errorf("%d keys count as refused, want %d", got, want)
 			}
 		}
 		close(answered)
-		if got := countRefused(false); got != older+2 || offered.Load() != older+2 {
+		if got := countRefused(routine); got != older+2 || offered.Load() != older+2 {
 			t.Errorf("%d keys are refused after %d offers, want %d of each", got, offered.Load(), older+2)
 		}
 	})
@@ -245,4 +260,34 @@ func TestHungSSHDGetsOneConnection(t *testing.T) {
 			t.Errorf("%d connections, %v", connections, err)
 		}
 	})
+}
+
+// TestG4NamedKeyGetsNewAnswer: sshd has refused a key, and accepts it by the time of the next proof.
+func TestG4NamedKeyGetsNewAnswer(t *testing.T) {
+	for _, place := range []int{0, repeatedKeys, maxOfferedKeys} {
+		var o Offers
+		var lost Lost
+		for i := range maxOfferedKeys + 1 {
+			lost.People = append(lost.People, cluster.SSHKey{Blob: []byte{byte(i)}})
+		}
+		ask := func(q accessquery.Query, answer rpc.KeyOffer) (accepted []rpc.KeyOffer, rounds int) {
+			offers, _ := o.updateAnswers(t.Context(), lost, q, func(_ context.Context, due []cluster.SSHKey) (out outcome) {
+				rounds++
+				for _, k := range due {
+					answer.Key = k.Fingerprint()
+					out.offers = append(out.offers, answer)
+				}
+				return out
+			})
+			return slices.DeleteFunc(offers, func(a rpc.KeyOffer) bool { return a.AcceptedBy == "" }), rounds
+		}
+		ask(again, rpc.KeyOffer{Refused: true})
+
+		old, added := lost.People[place], cluster.SSHKey{Blob: []byte("added")}
+		lost.People = slices.Insert(lost.People, 0, added)
+		got, rounds := ask(proveKeys(added, old), rpc.KeyOffer{AcceptedBy: "sshd"})
+		if len(got) != 2 || got[1].Key != old.Fingerprint() || rounds != 1 {
+			t.Errorf("key %d: got the acceptances %v in %d rounds, want both named keys in one", place, got, rounds)
+		}
+	}
 }

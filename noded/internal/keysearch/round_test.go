@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/slack"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -37,7 +38,7 @@ func TestSlowSSHDGetsOneConnection(t *testing.T) {
 		}
 		var o Offers
 		lost := Lost{People: []cluster.SSHKey{key}}
-		got, gaps := o.updateAnswers(proof, lost, true, offerTo(&o, slow))
+		got, gaps := o.updateAnswers(proof, lost, proveKeys(lost.People...), offerTo(&o, slow))
 		if got[0].Refused || got[0].AcceptedBy != "" || len(gaps) != 1 {
 			t.Errorf("before the answer: %+v, not checked %+v", got, gaps)
 		}
@@ -48,7 +49,7 @@ func TestSlowSSHDGetsOneConnection(t *testing.T) {
 		if <-ended; connections.Load() != 1 {
 			t.Errorf("%d connections", connections.Load())
 		}
-		got, gaps = o.updateAnswers(proof, lost, false, offerTo(&o, slow)) // it has no time for a connection
+		got, gaps = o.updateAnswers(proof, lost, routine, offerTo(&o, slow)) // it has no time for a connection
 		if got[0].Refused == isAccepted || (got[0].AcceptedBy != "") != isAccepted || (len(gaps) > 0) != isAccepted {
 			t.Errorf("accepted is %t, but the report has %+v, not checked %+v", isAccepted, got, gaps)
 		}
@@ -83,7 +84,7 @@ func TestHungSSHDKeepsOneConnection(t *testing.T) {
 		for range 3 {
 			began := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), offerTime)
-			got, gaps := o.updateAnswers(ctx, lost, true, offerTo(&o, hung))
+			got, gaps := o.updateAnswers(ctx, lost, proveKeys(lost.People...), offerTo(&o, hung))
 			cancel()
 			if synctest.Wait(); got[0].Refused || len(gaps) != 1 || time.Since(began) != offerTime || open.Load() != 1 {
 				t.Errorf("after %s: %+v, not checked %+v, %d open connections", time.Since(began), got, gaps, open.Load())
@@ -107,13 +108,13 @@ func TestLateFailureHidesNoLaterProof(t *testing.T) {
 		}}
 		ctx, cancel := context.WithTimeout(t.Context(), offerTime)
 		defer cancel()
-		o.updateAnswers(ctx, lost, true, offerTo(&o, hung))
+		o.updateAnswers(ctx, lost, proveKeys(lost.People...), offerTo(&o, hung))
 		repaired := func(context.Context, []cluster.SSHKey) outcome {
 			return outcome{offers: []rpc.KeyOffer{{Key: lost.People[0].Fingerprint(), Refused: true}}}
 		}
 		for _, again := range []bool{true, false} {
 			began := time.Now()
-			if got, gaps := o.updateAnswers(t.Context(), lost, again, repaired); !got[0].Refused || len(gaps) > 0 || time.Since(began) > 0 {
+			if got, gaps := o.updateAnswers(t.Context(), lost, accessquery.Query{Again: again}, repaired); !got[0].Refused || len(gaps) > 0 || time.Since(began) > 0 {
 				t.Errorf("after %s: %+v, not checked %+v", time.Since(began), got, gaps)
 			}
 			time.Sleep(2 * lateAnswerTime) // why-sleep: virtual time
