@@ -27,5 +27,5 @@ package cluster
 //	   certificates are pruned by running time, too
 //	10 the default SSH keys of root on each machine; the incarnation that had a
 //	   revoked key; the nodes that know a secret
-//	11 the access without an expiry that a node has reported
+//	11 the access that each machine has reported, and that no map can end
 const FeatureLevel = 11

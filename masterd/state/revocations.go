@@ -41,6 +41,8 @@ type Revocations struct {
 	Forgotten int `json:"forgotten,omitempty"`
 	// RootKeys has the default SSH keys of members and of removed nodes, from feature level 10 on.
 	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
+	// Sightings has the access that members and removed machines have reported, from feature level 11 on.
+	Sightings map[cluster.NodeID][]remaining.Sighting `json:"sightings,omitempty"`
 }
 
 // RevokedKey is an SSH key or a candidate's client certificate that a map has taken away, or an

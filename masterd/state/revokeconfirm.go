@@ -71,9 +71,14 @@ type RevocationsConfirm struct {
 	Erased  []Disk         `json:"erased,omitempty"`  // disks of former candidates that hold no keys
 	// RootKeys replaces the records of these machines.
 	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
+	// Sightings replaces the records of these machines. An empty list deletes one.
+	Sightings map[cluster.NodeID][]remaining.Sighting `json:"sightings,omitempty"`
 }
 
 func (c *RevocationsConfirm) level() int {
+	if len(c.Sightings) > 0 {
+		return remaining.LevelSightings
+	}
 	if len(c.RootKeys) > 0 {
 		return remaining.LevelMachines
 	}
@@ -96,6 +101,7 @@ func (c *RevocationsConfirm) apply(d *draft) error {
 			r.Disks[i].Generation = max(r.Disks[i].Generation, min(l.Generation, d.Lock.Generation))
 		}
 	}
+	r.replaceSightings(c.Sightings)
 	return d.storeRootKeys(c.RootKeys)
 }
 

@@ -107,6 +107,7 @@ func (r *Revocations) takeBackMachine(n *Node) {
 	former := selectRecords(r.Machines, isSame)
 	open := r.listRevokedOn(former)
 	r.inheritPlaces(n.UUID, former)
+	r.inheritSightings(n.UUID, former)
 	r.Machines = dropRecords(r.Machines, isSame)
 	isNamed := slices.ContainsFunc(r.Cleared, func(g ClearedNodes) bool { return slices.Contains(g.Nodes, n.UUID) })
 	if len(open) == 0 || len(r.Cleared) == 0 || isNamed {
@@ -211,7 +212,7 @@ func (r *Revocations) limitMachines(now time.Time) {
 		mayBeConnected := func(k RevokedKey) bool {
 			return k.Holder.Kind == remaining.Person && k.Time.Before(m.Expiry.People) && slices.Contains(m.Keys, k.Fingerprint)
 		}
-		if now.Before(m.Expiry.People) || slices.ContainsFunc(r.Keys, mayBeConnected) {
+		if now.Before(m.Expiry.People) || len(r.Sightings[m.Node]) > 0 || slices.ContainsFunc(r.Keys, mayBeConnected) {
 			r.Forgotten++
 		}
 	}
