@@ -6,6 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/masterd/internal/required"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
@@ -190,9 +191,9 @@ func (c calls) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.Kil
 	return sendOrder[rpc.KillLeftoversReply](ctx, c, node, rpc.MethodKillLeftovers, r)
 }
 
-// SearchAccess is FetchAccess with a new search for keys. Release 0.3.0 ignores the argument.
-func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error) {
-	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, rpc.SearchAgain, nil)
+// SearchAccess is FetchAccess with a query, which release 0.3.0 ignores.
+func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error) {
+	return fetchReply[rpc.AccessReport](ctx, c, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", q)
 }
 
 // FetchMachineKeys asks a node to prove which default SSH keys root has.

@@ -118,7 +118,8 @@ const (
 	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys in its
 	// last candidate map until they expire. Run "noded leave --yes --delete-admin-keys" there, unless the
 	// machine has joined again. Then dismiss the entry, because the master cannot see that you ran the
-	// command.
+	// command. An entry without a date is about access that neither expires nor ends with that command, such
+	// as a hand-written line: close it first.
 	RemovedMachine Reason = "removed-machine"
 	// A second machine runs noded with this node's identity. That machine receives revocations late and never
 	// confirms them to the master. This entry does not make a revoking command exit with status 3. Dismiss it,

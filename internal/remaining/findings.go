@@ -48,6 +48,9 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.isAboutMachine() {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
 	}
+	if e.Reason == RemovedMachine && e.IsLasting() { // the other entries form a group that keeps its date
+		f.Text += ", and does not expire"
+	}
 	if e.Reason == OtherAccount { // the key and the connections of an account are dismissed together, so they form one group
 		f.Text = credentialNames[SSHKey] + " may still work" + reasonPhrases[e.Reason]
 	}
@@ -80,6 +83,9 @@ func (e Entry) AsFinding() finding.Finding {
 	}
 	return f
 }
+
+// IsLasting reports whether the entry is known to have no end.
+func (e Entry) IsLasting() bool { return e.Until == nil && e.EndUnknown == "" }
 
 // isAboutMachine reports whether the entry is about the keys that a removed machine accepts.
 func (e Entry) isAboutMachine() bool {

@@ -107,13 +107,16 @@ func (l *Leader) listPromotionWork(st *state.State) (list []pending.Work) {
 	return list
 }
 
-// listAccessWork names the nodes that have not reported since the last revocation. What a report
-// finds is remaining access, which only an administrator can end.
+// listAccessWork names the nodes that have not reported since the last revocation, or whose
+// incomplete report awaits its first retry. What a report finds is remaining access, which only
+// an administrator can end.
 func (l *Leader) listAccessWork() (list []pending.Work) {
 	in := l.observeAccess()
 	open := access.ListQuestions(in)
 	for _, n := range in.State.SortedNodes() {
-		if heard := in.Nodes[n.UUID]; open[n.UUID].Fresh && heard.Answers {
+		q, a := open[n.UUID], l.access.getAnswers(n)
+		awaitsRetry := q.IsRetry && (a.pause <= minAccessPause || a.busy > 0)
+		if heard := in.Nodes[n.UUID]; (q.Fresh || awaitsRetry) && heard.Answers {
 			list = append(list, pending.Report(pending.Access, n.Name, heard.ReportError)...)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/access"
@@ -32,6 +33,9 @@ type accessWatch struct {
 	// When somebody last read the list, or the reports. Nobody else needs them to be recent.
 	listRead, reportsRead time.Time
 	polled                time.Time // when pollAccess last ran
+
+	proofs        map[*[]string]bool   // the keys of each proof in progress
+	listSightings access.SightingsFunc // for the state in which nodes were last asked
 
 	derived     state.Revocations // of a state that stores none
 	derivedFrom *state.State
@@ -60,7 +64,11 @@ type accessAnswers struct {
 }
 
 func newAccessWatch() *accessWatch {
-	return &accessWatch{nodes: map[cluster.NodeID]accessAnswers{}, turn: make(chan struct{}, 1)}
+	return &accessWatch{
+		nodes:  map[cluster.NodeID]accessAnswers{},
+		proofs: map[*[]string]bool{},
+		turn:   make(chan struct{}, 1),
+	}
 }
 
 // getAnswers returns the answers of a node. Those of an earlier incarnation do not count.
@@ -130,6 +138,11 @@ func (l *Leader) observeAccess() access.Input {
 			in.Nodes[d.Node] = access.Node{Erased: l.access.nodes[d.Node].erased}
 		}
 	}
+	for _, m := range in.Revocations.Machines {
+		if a, ok := l.access.nodes[m.Node]; ok && st.Node(m.Node) == nil {
+			in.Nodes[m.Node] = access.Node{Erased: a.erased, Report: a.report}
+		}
+	}
 	return in
 }
 
@@ -160,8 +173,12 @@ func (l *Leader) Remaining() remaining.List {
 
 // RefreshRemaining implements access.Lister.
 func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
-	in := l.observeAccess()
-	l.askAboutAccess(ctx, in, in.NeedsReports())
+	return l.refreshRemaining(ctx, l.observeAccess(), false)
+}
+
+// refreshRemaining asks all nodes if the list depends on their reports, and returns the list.
+func (l *Leader) refreshRemaining(ctx context.Context, in access.Input, isProof bool) remaining.List {
+	l.askAboutAccess(ctx, in, accessquery.Query{Again: in.NeedsReports(), IsProof: isProof})
 	l.queryUnrecordedBriefly(ctx)
 	l.storeConfirmations(ctx)
 	return access.ListRemaining(l.observeAccess())
@@ -169,7 +186,7 @@ func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
 
 // PreviewRemaining implements access.Lister.
 func (l *Leader) PreviewRemaining(ctx context.Context, next *state.State) remaining.List {
-	l.askAboutAccess(ctx, l.observeAccess(), true)
+	l.askAboutAccess(ctx, l.observeAccess(), accessquery.Query{Again: true})
 	return access.ListRemaining(l.observeAccess().AssumeEnforced(next))
 }
 

@@ -23,6 +23,7 @@ const (
 	// A node with something unsettled is asked again after a pause that doubles.
 	minAccessPause = time.Second
 	maxAccessPause = 45 * time.Second
+	maxRetryPause  = time.Hour // for a check that gave no answer, which on some machines it never does
 	// Other nodes are asked only while somebody reads the result, and in a large cluster less
 	// often: the interval is at least pollPerNode for each node.
 	readerTimeout  = 5 * time.Minute
@@ -36,8 +37,14 @@ func (a *accessAnswers) noteRequest(head cluster.Version, now time.Time) {
 	if head != a.head {
 		a.pause = 0
 	}
-	a.pause = task.Backoff{First: minAccessPause, Max: maxAccessPause}.Next(a.pause)
+	a.pause = task.Backoff{First: minAccessPause, Max: maxRetryPause}.Next(a.pause)
 	a.number, a.busy, a.asked, a.head = a.number+1, a.busy+1, now, head
+}
+
+// beginRetries makes the master ask a node again soon, although it has paused for long. The caller holds mu.
+func (w *accessWatch) beginRetries(a *accessAnswers) {
+	a.pause = minAccessPause
+	w.polled = time.Time{}
 }
 
 // followAccess keeps the list of remaining access current.
@@ -81,7 +88,7 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 }
 
 // pollAccess asks the nodes whose turn it is, stores what they confirm, and reports whether
-// nothing was unsettled. It leaves silent nodes to the reconciler, which finds out when they
+// nothing is due within maxAccessPause. It leaves silent nodes to the reconciler, which finds out when they
 // are back.
 func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	// The job asks the nodes itself. Each that is asked earlier would offer the lost keys to its sshd twice.
@@ -91,24 +98,37 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	in := l.observeAccess()
 	l.access.forgetRemoved(in)
 	open, interval := access.ListQuestions(in), l.choosePollInterval(in)
+
+	settled = true
 	due := map[cluster.NodeID]access.Questions{}
 	for id, n := range in.State.Nodes {
 		q, unsettled := open[id]
 		a, heard := l.access.getAnswers(n), in.Nodes[id]
+		hasOtherQuestions := q.Lock || q.Keys || q.Services
+		pause := min(a.pause, maxAccessPause)
+		if q.IsRetry && !hasOtherQuestions {
+			pause = a.pause
+			settled = settled && (pause > maxAccessPause || !heard.Answers)
+		} else if unsettled {
+			settled = false
+		}
+
 		waited := in.Now.Sub(a.asked).Abs()
-		q.Report = q.Report || interval > 0 && waited >= interval
-		switch {
-		case a.busy > 0 || !heard.Answers || heard.Ack.Version != in.State.Head().Version:
-		case unsettled && (waited >= max(a.pause, spreadPolls(len(open))) ||
-			a.head != heard.Ack.Version && (q.Fresh || q.Lock || q.Keys || q.Services)), interval > 0 && waited >= interval:
+		isRead := interval > 0 && waited >= interval
+		hasPaused := unsettled && waited >= max(pause, spreadPolls(len(open)))
+		hasNewMap := a.head != heard.Ack.Version && (q.Fresh || hasOtherQuestions)
+		canAsk := a.busy == 0 && heard.Answers && heard.Ack.Version == in.State.Head().Version
+		if canAsk && (isRead || hasPaused || hasNewMap) {
+			q.Report = q.Report || isRead
 			due[id] = q
 		}
 	}
-	if len(due) > 0 || len(open) == 0 {
-		l.askNodes(ctx, in.State, due)
+
+	if len(due) > 0 || settled {
+		l.askNodes(ctx, in, due)
 		l.storeConfirmations(ctx)
 	}
-	return len(open) == 0
+	return settled
 }
 
 // isRevoking reports whether a job that takes access away is active, and is younger than maxAge.

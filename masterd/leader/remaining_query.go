@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
@@ -33,24 +34,30 @@ const (
 	accessPerNode = 5 * time.Millisecond
 )
 
-// askAboutAccess asks the nodes for which package access has open questions. If everybody is set, it
-// also asks every node for a report with a new search for keys.
-func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, everybody bool) {
+// askAboutAccess asks the nodes for which package access has open questions. If the query demands a new
+// search, it also asks every node for a report with that query.
+func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, query accessquery.Query) {
 	questions := access.ListQuestions(in)
 	for id := range in.State.Nodes {
-		if q := questions[id]; everybody {
-			q.Report, q.Search = true, true
+		if q := questions[id]; query.Again {
+			query.Keys = q.Search.Keys
+			q.Report, q.Search = true, query
 			questions[id] = q
 		}
 	}
-	l.askNodes(ctx, in.State, questions)
+	l.askNodes(ctx, in, questions)
 }
 
 // askNodes asks nodes in parallel. Those that have answered lately go first, so that silent ones
 // cannot use up the time.
-func (l *Leader) askNodes(ctx context.Context, st *state.State, questions map[cluster.NodeID]access.Questions) {
+func (l *Leader) askNodes(ctx context.Context, in access.Input, questions map[cluster.NodeID]access.Questions) {
 	ctx, cancel := context.WithTimeout(ctx, 2*slack.Add(accessTimeout)+time.Duration(len(questions))*accessPerNode)
 	defer cancel()
+
+	l.access.mu.Lock()
+	l.access.listSightings = access.MakeSightingsFunc(in)
+	l.access.mu.Unlock()
+
 	var order, silent []cluster.NodeID
 	for id := range questions {
 		if l.push.contacts.getContact(id).Failures > 0 {
@@ -60,7 +67,7 @@ func (l *Leader) askNodes(ctx context.Context, st *state.State, questions map[cl
 		}
 	}
 	task.ForEach(append(order, silent...), accessAtOnce, func(_ int, id cluster.NodeID) {
-		l.askNode(ctx, st, st.Node(id), questions[id])
+		l.askNode(ctx, in.State, in.State.Node(id), questions[id])
 	})
 }
 
@@ -71,6 +78,9 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 	defer l.access.updateAnswers(n, func(a *accessAnswers) {
 		a.busy--
 		if q.Report {
+			if isFirstMiss := a.ended <= a.stored && a.stored < number; isFirstMiss && a.pause > maxAccessPause {
+				l.access.beginRetries(a)
+			}
 			a.ended = max(a.ended, number)
 		}
 	})
@@ -115,7 +125,7 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 
 // awaitReport asks for a report, and waits until ctx ends. A later answer is kept, too. Like every report,
 // it counts only for the map that the node had confirmed before the request; see access.NewReport.
-func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, search bool) {
+func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, search accessquery.Query) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -142,41 +152,69 @@ func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, sea
 
 // askReport fetches a node's access report for the request with this number. Requests may overlap, and
 // the report of an earlier one never replaces that of a later one.
-func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, search bool) {
+func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, search accessquery.Query) {
 	before, asked := l.observeNode(n, l.getPublishedMap().At()), l.now()
+	keys := l.access.addProofKeys(search.Keys)
+	search.Keys = keys[:min(len(keys), accessquery.MaxKeys)]
+
 	reply, partial, err := l.fetchAccess(ctx, n.UUID, search)
+	if err == nil && search.IsProof && before.Features == levelGuessesProofs {
+		reply, partial, err = l.fetchAccess(ctx, n.UUID, search)
+	}
 	if err != nil {
 		l.access.updateAnswers(n, func(a *accessAnswers) { a.reportError = sanitizeText(err.Error()) })
 		return
 	}
+
 	if partial {
 		reply.Version = before.Ack.Version
 	}
 	report := access.NewReport(before, reply, asked)
 	report.Partial = partial
+	report.DropRefusals(keys[len(search.Keys):])
 	if !before.Enforces {
 		// Ask which keys the node has written. Without an answer, its acknowledgement decides.
 		if s, err := l.cfg.Nodes.State(ctx, n.UUID); err == nil {
 			report.Written = slices.Concat(s.People, s.Authorized)
 		}
 	}
-	l.access.updateAnswers(n, func(a *accessAnswers) {
-		if number > a.stored {
-			a.report, a.reportError, a.stored = report, "", number
+
+	l.access.storeReport(n, before, report, number)
+}
+
+// storeReport replaces a node's report, unless that answers a later request. The sightings of the old
+// report pass to the new one.
+func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *access.Report, number int) {
+	w.updateAnswers(n, func(a *accessAnswers) {
+		if number <= a.stored {
+			return
 		}
+
+		heard.Report = a.report
+		report.Earlier = w.listSightings(n, heard)
+
+		wasComplete := a.report == nil || !a.report.IsIncomplete()
+		if wasComplete && report.IsIncomplete() {
+			w.beginRetries(a)
+		}
+
+		a.report = report
+		a.reportError = ""
+		a.stored = number
 	})
 }
 
 // fetchAccess gets a node's report. It is partial for older releases: a node of 0.2.0 lists only the
 // key lines that Rolekey does not manage, and one of 0.1.0, which knows no people, lists nothing.
 func (l *Leader) fetchAccess(
-	ctx context.Context, node cluster.NodeID, search bool,
+	ctx context.Context, node cluster.NodeID, search accessquery.Query,
 ) (reply rpc.AccessReport, partial bool, err error) {
 	if l.cfg.Access != nil {
-		if search {
-			reply, err = l.calls.SearchAccess(ctx, node)
+		isRoutine := !search.Again && len(search.Keys) == 0
+		if !isRoutine {
+			reply, err = l.calls.SearchAccess(ctx, node, search)
 		}
-		if !search || errors.Is(err, required.ErrMissing) {
+		if isRoutine || errors.Is(err, required.ErrMissing) {
 			reply, err = l.cfg.Access.FetchAccess(ctx, node)
 		}
 		if cluster.CodeOf(err) != cluster.CodeNotFound {
@@ -257,36 +295,6 @@ func (l *Leader) storeConfirmations(ctx context.Context) {
 	}
 }
 
-// SurveyNodes implements access.Prover. It skips nodes whose last delivery failed, because the job has
-// just tried to reach them with its map. Offline nodes get only givenUpTimeout to answer.
-func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
-	l, st := w.l, w.State()
-	online, offline := map[cluster.NodeID]access.Questions{}, map[cluster.NodeID]access.Questions{}
-	for id, n := range st.Nodes {
-		switch {
-		case slices.Contains(except, id) || l.push.contacts.getContact(id).Failures > 0:
-		case n.Flags.Offline:
-			offline[id] = access.Questions{Report: true, Search: true}
-		default:
-			online[id] = access.Questions{Report: true, Search: true}
-		}
-	}
-	var both task.Fanout
-	both.Go(func() {
-		briefly, cancel := slack.WithTimeout(ctx, givenUpTimeout)
-		defer cancel()
-		l.askNodes(briefly, st, offline)
-	})
-	l.askNodes(ctx, st, online)
-	both.Wait()
-	l.storeConfirmations(ctx)
-}
-
-// ProveLoss implements access.Prover.
-func (w worker) ProveLoss(loss access.Loss) access.Proof {
-	return access.ProveLoss(w.l.observeAccess(), loss)
-}
-
 var _ access.ScopeChecker = worker{}
 
 // RefreshScopedAccess implements access.ScopeChecker.
@@ -296,7 +304,8 @@ func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaini
 		return nil, nil
 	}
 	last := l.access.getAnswers(n).number
-	l.askNodes(ctx, l.cfg.Raft.State(), map[cluster.NodeID]access.Questions{n.UUID: {Report: true, Search: true}})
+	q := access.Questions{Report: true, Search: accessquery.Query{Again: true}}
+	l.askNodes(ctx, l.observeAccess(), map[cluster.NodeID]access.Questions{n.UUID: q})
 	a, list := l.access.getAnswers(n), access.ListScopedAccess(l.observeAccess(), n)
 	if a.stored <= last {
 		return list, errors.New(cmp.Or(a.reportError, "it does not answer"))

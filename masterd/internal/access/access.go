@@ -52,9 +52,10 @@ func ListRemaining(in Input) remaining.List {
 	}
 	a.addOtherSources(out)
 	a.addDisks(out)
-	a.addRemovedMachines(out)
+	for i := range in.Revocations.Machines {
+		a.addRemovedMachine(out, &in.Revocations.Machines[i])
+	}
 	a.addCopies(out)
-	a.addRootKeys(out)
 	a.addServiceCertificates(out)
 	a.addPersonCertificates(out)
 	a.visitStaleServices(out.add)

@@ -36,8 +36,9 @@ type assessment struct {
 	dismissed        map[string]bool                    // IDs of entries and of causes
 
 	// Caches, which are filled on demand.
-	uncovered  map[position][]*state.RevokedKey // see listUncovered
-	successors map[cluster.NodeID]*state.Node   // see findSuccessor
+	uncovered     map[position][]*state.RevokedKey // see listUncovered
+	successors    map[cluster.NodeID]*state.Node   // see findSuccessor
+	rootKeySearch *rootKeySearch                   // see getRootKeySearch
 }
 
 // position is a Clearance without its exceptions.

@@ -17,9 +17,19 @@ import (
 // the state has that already.
 func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 	a := newAssessment(in)
-	if groups, changed := a.groupClearances(); changed {
+	clearances := map[cluster.NodeID]state.Clearance{}
+	sightings := map[cluster.NodeID][]remaining.Sighting{}
+	for id, n := range in.State.Nodes {
+		m := a.examineNode(n)
+		clearances[id] = m.computeClearance()
+		sightings[id] = m.listSightings()
+	}
+
+	if groups, changed := a.groupClearances(clearances); changed {
 		c.Cleared = groups
 	}
+	c.Sightings = a.selectUnstoredSightings(sightings)
+
 	for _, d := range in.Revocations.Disks {
 		generation := min(in.Nodes[d.Node].Generation, in.State.Lock.Generation)
 		switch {
@@ -30,16 +40,17 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 			c.Locked = append(c.Locked, d)
 		}
 	}
+
 	c.RootKeys = SelectUnstored(in.State, in.RootKeys)
-	return c, len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
+	return c, len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
 // groupClearances groups the members by their clearance, and reports whether any differs from the
 // stored one. The largest group is the default, and names no nodes.
-func (a *assessment) groupClearances() (list []state.ClearedNodes, changed bool) {
+func (a *assessment) groupClearances(all map[cluster.NodeID]state.Clearance) (list []state.ClearedNodes, changed bool) {
 	groups := map[string]*state.ClearedNodes{}
 	for _, id := range slices.SortedFunc(maps.Keys(a.State.Nodes), state.CompareID) {
-		c := a.examineNode(a.State.Nodes[id]).computeClearance()
+		c := all[id]
 		changed = changed || !reflect.DeepEqual(c, a.findStoredClearance(id))
 		key := fmt.Sprint(c)
 		if groups[key] == nil {

@@ -32,6 +32,9 @@
 // keeps them off the list when the node fails or the master changes. It does not hide what a later
 // report finds, nor hold for a node that has gone back to a map before the revocation.
 //
+// A [remaining.Sighting] is the stored opposite: access that a report has shown. It keeps its entry
+// on the list until the same check has run again, also if the machine is removed.
+//
 // Time is weaker evidence. An expiry counts only with the margin for the node's clock, and does not
 // end the connections that an SSH key has opened. A dismissal is root's judgement in place of
 // evidence: it takes an entry that is not open, or a cause such as a session, off the list.
@@ -71,7 +74,7 @@
 //  1. access.go and report.go: the inputs. ListRemaining calls every source of entries.
 //  2. assessment.go and member.go: which revocations a node has yet to complete.
 //  3. unconfirmed.go: what follows from missing evidence. keyfiles.go, connections.go, leftovers.go
-//     and search.go: what follows from a report.
+//     and search.go: what follows from a report. sightings.go and unanswered.go: what outlasts it.
 //  4. exposure.go, entries.go and causes.go: entries, their IDs, and dismissals.
 //  5. gaps.go, summary.go and proof.go: the summary.
 //  6. questions.go and clearance.go: what the master does next.

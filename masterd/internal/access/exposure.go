@@ -16,6 +16,10 @@ type exposure struct {
 	entryKey
 	name     cluster.Name // of entryKey.node
 	severity remaining.Severity
+	account  string // unless it is root
+
+	hasNodeSeverity bool // severity follows from whether the node is offline
+	isUnanswered    bool // it comes from a sighting, not from the last report
 
 	// credential is what may work at present. It equals class, except that it is Connection for a
 	// key that has expired on the node.
@@ -25,8 +29,9 @@ type exposure struct {
 	revocation revocation
 	cause      string // see makeCauseID; empty if it has no cause that root can dismiss
 
-	until time.Time // when it ends by itself; zero if it does not, or if doubt is set
-	doubt string    // why no end can be promised although there is an expiry
+	expiry time.Time // by the node's clock
+	until  time.Time // when it ends by itself; zero if it does not, or if doubt is set
+	doubt  string    // why no end can be promised although there is an expiry
 
 	// These become the fields of the same names in remaining.Entry.
 	detail   string
@@ -51,6 +56,7 @@ type entryKey struct {
 // setEnd gives the exposure the end that can be promised for an expiry on a node.
 func (f *exposure) setEnd(expiry time.Time, m clocks.Margin) {
 	if !expiry.IsZero() {
+		f.expiry = expiry
 		f.until, f.doubt = m.StateEnd(expiry), m.Doubt
 	}
 }

@@ -20,6 +20,7 @@ const (
 	gapNoSetup      gap = "SSH, which this cluster does not manage"
 	gapRecovery     gap = "removals that a restore or recovery may have undone"
 	gapCopy         gap = "a copy of a machine"
+	gapRemoved      gap = "other ways into a removed machine"
 	gapNoReport     gap = "a node without a complete report"
 	gapOlderNode    gap = "a node of an older release"
 	gapOtherSource  gap = "another source of keys"
@@ -38,7 +39,7 @@ const (
 
 // gapOrder is the order of the gaps in the output. It must have all gaps: listFindings omits any other.
 var gapOrder = []gap{
-	gapNoSetup, gapRecovery, gapCopy, gapNoReport, gapOlderNode, gapOtherSource,
+	gapNoSetup, gapRecovery, gapCopy, gapRemoved, gapNoReport, gapOlderNode, gapOtherSource,
 	gapDirectory, gapHome, gapConnection, gapSSHD, gapNotSearched, gapProcesses, gapOtherCheck,
 	gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys,
 }
@@ -125,8 +126,8 @@ func (r *Report) lacksAnswer(matters func(fingerprint string) bool) bool {
 // omitsOffer reports whether the node has offered keys to sshd, but not this one.
 func (r *Report) omitsOffer(k *state.RevokedKey) bool {
 	hasOffers := r.Search != nil && len(r.Search.Offers) > 0
-	isOfKey := func(o rpc.KeyOffer) bool { return o.Key == k.Fingerprint }
-	return hasOffers && !slices.ContainsFunc(r.Search.Offers, isOfKey)
+	_, isOffered := r.findOffer(k.Fingerprint)
+	return hasOffers && !isOffered
 }
 
 // findGaps returns the checks for these revoked keys that gave no answer. Nodes offer only the latest
@@ -152,6 +153,8 @@ func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 		isUnasked := isSilent || (needsOffers && slices.ContainsFunc(a.selectKeysOf(n.UUID, keys), r.omitsOffer))
 		all.noteSearch(m, r, isUnasked)
 	}
+
+	a.noteMachineGaps(all, keys)
 	return all
 }
 

@@ -72,7 +72,11 @@ func (w *world) report(i int, r rpc.AccessReport) {
 	w.edit(i, func(n *Node) {
 		r.Version = w.S.Head().Version
 		n.Ack, n.Enforces, n.Answers, n.Problem = rpc.MapAck{Version: r.Version, Durable: true, SSHUntil: w.Now.Add(day)}, true, true, ""
-		n.Report, n.Generation = NewReport(*n, r, w.Now), w.S.Lock.Generation
+		report := NewReport(*n, r, w.Now)
+		if node := w.S.Node(statetest.ID(i)); node != nil {
+			report.Earlier = MakeSightingsFunc(w.observe())(node, *n)
+		}
+		n.Report, n.Generation = report, w.S.Lock.Generation
 	})
 }
 
@@ -85,7 +89,12 @@ func (w *world) edit(i int, change func(*Node)) {
 func (w *world) silence(i int) { w.edit(i, func(n *Node) { n.Answers = false }) }
 
 func (w *world) observe() Input {
-	return Input{State: w.S, Revocations: w.S.ListRevocations(), Nodes: w.heard, Now: w.Now}
+	in := Input{State: w.S, Revocations: w.S.ListRevocations(), Nodes: w.heard, Now: w.Now}
+	in.RootKeys = map[cluster.NodeID]RootKeys{}
+	for id, keys := range in.Revocations.RootKeys {
+		in.RootKeys[id] = RootKeys(keys)
+	}
+	return in
 }
 
 // confirm commits what the master would, and checks that nothing is left to commit then.

@@ -27,11 +27,16 @@ type member struct {
 	narrowed []*narrowedKey      // likewise, its keys with a narrower --from
 
 	// exposures keep their keys out of the node's next clearance, and make the master ask again.
-	// listed do neither: they are about unprivileged accounts and routinely renewed keys.
+	// listed do neither: they are about unprivileged accounts, routinely renewed keys and machine keys.
 	exposures []exposure
 	listed    []exposure
 
 	doubts map[*state.RevokedKey]int // unidentified connections and sessions, up to maxDoubts
+
+	sighted    []remaining.Sighting // in the last report
+	unanswered []remaining.Sighting // in earlier ones, and not checked since
+
+	assumedRevoked []string // fingerprints of keys that count although they are valid; see examineMachine
 }
 
 // examineNode finds the ways in which revoked keys may still work on a node. The order of the checks
@@ -46,6 +51,7 @@ func (a *assessment) examineNode(n *state.Node) *member {
 		}
 	}
 	m.checkNarrowedKeys()
+
 	hasReportToCheck := m.heard.Report != nil && len(a.keys)+len(m.narrowed) > 0
 	if hasReportToCheck {
 		m.checkUnmanagedLines()
@@ -58,6 +64,12 @@ func (a *assessment) examineNode(n *state.Node) *member {
 		m.checkAccounts()
 		m.checkCompleteness()
 	}
+
+	if m.heard.Report != nil {
+		m.checkRootKeys()
+		m.noteSightings()
+	}
+	m.checkUnanswered()
 	return m
 }
 
@@ -111,6 +123,7 @@ func (m *member) add(f exposure) {
 	}
 	f.node = m.node.UUID
 	f.name = m.node.Name
+	f.hasNodeSeverity = f.severity == ""
 	f.severity = cmp.Or(f.severity, chooseSeverity(m.node))
 	m.exposures = append(m.exposures, f)
 }
@@ -127,6 +140,9 @@ func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
 	isSSHKey := k != nil && k.Credential == remaining.SSHKey
 	if isSSHKey {
 		return k
+	}
+	if slices.Contains(m.assumedRevoked, fingerprint) {
+		return &state.RevokedKey{Credential: remaining.SSHKey, Fingerprint: fingerprint}
 	}
 	return nil
 }

@@ -13,8 +13,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Prover lets a job check that a node has lost its access. The master implements it.
+// Prover lets a job check that a node or a person has lost access. The master implements it.
 type Prover interface {
+	// SurveyPeople is [Lister.RefreshRemaining] with new answers of sshd about the revoked keys of these people.
+	SurveyPeople(ctx context.Context, people []string) remaining.List
 	// SurveyNodes asks all other nodes for new reports. It does not wait for one that is known to be silent.
 	SurveyNodes(ctx context.Context, except []cluster.NodeID)
 	// ProveLoss is [ProveLoss] for the reports that the master has.

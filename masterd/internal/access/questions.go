@@ -4,19 +4,22 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )
 
 // Questions are what the master must ask a node before it can close the node's entries.
 type Questions struct {
-	Report   bool // its access report
-	Search   bool // with a new search for keys, in place of the node's last one
-	Lock     bool // the generation of its lock
-	Keys     bool // whether it still has keys of a candidate
-	Services bool // which revocation lists its services have loaded
+	Report   bool              // its access report
+	Search   accessquery.Query // what that report must not take from a cache
+	Lock     bool              // the generation of its lock
+	Keys     bool              // whether it still has keys of a candidate
+	Services bool              // which revocation lists its services have loaded
 	// Fresh says that the node has not been asked about the newest revocation.
 	Fresh bool
+	// IsRetry says that the report is wanted only because a check gave no answer.
+	IsRetry bool
 }
 
 // HasRevokedSSHKeys reports whether any SSH key is revoked or narrowed. A node that has
@@ -39,16 +42,12 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 	if in.NeedsReports() {
 		newest := a.roundDownClearance(state.Clearance{Version: in.State.Head().Version, Time: in.findLaterTime()})
 		for id, n := range in.State.Nodes {
-			m := a.examineNode(n)
-			isBehind := m.heard.Report == nil ||
-				newest.Version.Newer(m.reported.Version) ||
-				newest.Time.After(m.reported.Time)
-			needsReport := isBehind || len(m.exposures) > 0
-			if needsReport {
-				out[id] = Questions{Report: true, Fresh: isBehind}
+			if q := a.examineNode(n).planReport(newest); q.Report {
+				out[id] = q
 			}
 		}
 	}
+
 	for _, d := range in.Revocations.Disks {
 		q := out[d.Node]
 		q.Keys = !d.Left.IsZero() && !a.isErased(d)
@@ -65,4 +64,30 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 		out[f.node] = q
 	})
 	return out
+}
+
+// planReport says whether the master needs a new report from the node, and why. newest covers all
+// revocations. An offline node is not asked again for what it has left unanswered.
+func (m *member) planReport(newest state.Clearance) (q Questions) {
+	r := m.heard.Report
+	q.Fresh = r == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
+
+	mayRetry := !m.node.Flags.Offline
+	hasEntry := slices.ContainsFunc(m.exposures, func(f exposure) bool { return mayRetry || !f.isUnanswered })
+	q.IsRetry = !q.Fresh && !hasEntry && mayRetry && (m.heard.MissedReport || r.IsIncomplete())
+	q.Report = q.Fresh || hasEntry || q.IsRetry
+
+	// A node that has restarted offers only the latest keys by itself.
+	for _, s := range m.unanswered {
+		if s.Reason == remaining.SSHDAccepts {
+			q.Search.Keys = append(q.Search.Keys, s.Key)
+		}
+	}
+	// It may also have a refusal from an earlier revocation of the same key.
+	for _, k := range slices.Backward(m.pending) {
+		if k.Credential == remaining.SSHKey && !m.reported.Covers(k) && len(q.Search.Keys) < accessquery.MaxKeys {
+			q.Search.Keys = append(q.Search.Keys, k.Fingerprint)
+		}
+	}
+	return q
 }

@@ -9,30 +9,33 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addRemovedMachines lists the keys that removed machines still accept.
-func (a *assessment) addRemovedMachines(out entries) {
-	for i := range a.Revocations.Machines {
-		m := &a.Revocations.Machines[i]
-		acceptsPeople := len(m.People) > 0 && !a.hasPassedOn(m.Node, m.Expiry.People)
-		if acceptsPeople {
-			out.add(a.placeOnMachine(m, describeMachine(m)))
+// addRemovedMachine lists the keys that a removed machine still accepts.
+func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
+	if a.dismissed[remaining.IdentifyMachine(m.Node)] {
+		return
+	}
+	a.addSightingsOnMachine(out, m)
+
+	acceptsPeople := len(m.People) > 0 && !a.hasPassedOn(m.Node, m.Expiry.People)
+	if acceptsPeople {
+		out.add(a.placeOnMachine(m, describeMachine(m)))
+	}
+
+	for _, fingerprint := range m.Keys {
+		k := a.byFingerprint[fingerprint]
+		isForeignSSHKey := k != nil && k.Credential == remaining.SSHKey && k.Node != m.Node
+		if isForeignSSHKey {
+			a.addKeyOnMachine(out, m, k)
 		}
-		for _, fingerprint := range m.Keys {
-			k := a.byFingerprint[fingerprint]
-			isForeignSSHKey := k != nil && k.Credential == remaining.SSHKey && k.Node != m.Node
-			if isForeignSSHKey {
-				a.addKeyOnMachine(out, m, k)
-			}
-			if k := a.findPartialOn(m.Node, fingerprint); k != nil {
-				// The state may merge partial records. With the machine's version, the entry keeps its ID.
-				a.addKeyOnMachine(out, m, &state.RevokedKey{
-					Holder:      k.Holder,
-					Credential:  k.Credential,
-					Fingerprint: fingerprint,
-					Version:     m.Version,
-					Time:        k.Time,
-				})
-			}
+		if k := a.findPartialOn(m.Node, fingerprint); k != nil {
+			// The state may merge partial records. With the machine's version, the entry keeps its ID.
+			a.addKeyOnMachine(out, m, &state.RevokedKey{
+				Holder:      k.Holder,
+				Credential:  k.Credential,
+				Fingerprint: fingerprint,
+				Version:     m.Version,
+				Time:        k.Time,
+			})
 		}
 	}
 }
@@ -69,6 +72,8 @@ func (a *assessment) addKeyOnMachine(out entries, m *state.RemovedMachine, k *st
 		f.credential = remaining.Connection
 		f.until = time.Time{}
 		f.detail += ". The key has expired there, but its connections may be open"
+	} else {
+		f.detail += ". Only Rolekey's own lines expire there, and the rest is not checked"
 	}
 	out.add(a.placeOnMachine(m, f))
 }

@@ -1,11 +1,14 @@
 package access
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/internal/unchecked"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -62,6 +65,8 @@ type Report struct {
 	// Written are the keys in Rolekey's own lines. They are known only of a node that cannot
 	// enforce its map.
 	Written []cluster.SSHKey
+	// Earlier are the sightings that the master had when the report arrived; see [SightingsFunc].
+	Earlier []remaining.Sighting
 
 	isSearchCut bool            // the master has not kept all of Search
 	enforced    cluster.Version // sshd had the keys of this map, or of a later one
@@ -145,6 +150,23 @@ func (r *Report) hasConnection(id connection) bool {
 
 // hasProblems reports whether the lists of key files or of logins may be incomplete.
 func (r *Report) hasProblems() bool { return len(r.RootKeys.Problems)+len(r.Logins.Problems) > 0 }
+
+// IsIncomplete reports whether a check has failed that may succeed later.
+func (r *Report) IsIncomplete() bool {
+	hasGap := func(kind unchecked.Kind) bool { return r.hasGap(kind, "") }
+	return r.hasProblems() ||
+		r.lacksAnswer(func(string) bool { return true }) ||
+		slices.ContainsFunc([]unchecked.Kind{unchecked.SSHD, unchecked.Home, unchecked.Processes, unchecked.Connection}, hasGap)
+}
+
+// DropRefusals makes sshd's refusals of these keys count as no answer.
+func (r *Report) DropRefusals(keys []string) {
+	for i, o := range cmp.Or(r.Search, &rpc.KeySearch{}).Offers {
+		if slices.Contains(keys, o.Key) {
+			r.Search.Offers[i].Refused = false
+		}
+	}
+}
 
 // listRefused returns the keys with which no connection can have begun after the report.
 func (r *Report) listRefused() state.Clearance {

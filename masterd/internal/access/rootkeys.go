@@ -167,26 +167,35 @@ func (k lostKey) isOnCandidate() bool { return k.member != nil && k.member.Flags
 
 func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offline }
 
-// addRootKeys lists the lines and connections by which machines that have lost their role can
-// still log in with their default keys. A key that the cluster has revoked has its own entries.
-func (a *assessment) addRootKeys(out entries) {
-	lost := a.indexLostKeys()
-	maps.DeleteFunc(lost, func(fingerprint string, _ []lostKey) bool { return a.byFingerprint[fingerprint] != nil })
-	if len(lost) == 0 {
-		return
+// checkRootKeys lists the lines and connections by which machines that have lost their role can
+// still log in with their default keys.
+func (m *member) checkRootKeys() {
+	if s := m.getRootKeySearch(); len(s.lost) > 0 {
+		s.addLines(m, m.heard.Report.RootKeys)
+		s.addConnections(m, m.heard.Report.Logins.Connections)
 	}
-	s := rootKeySearch{assessment: a, lost: lost, holders: a.IndexRootKeys(), owners: map[netip.Addr]*state.Node{}}
+}
+
+// getRootKeySearch indexes the lost keys on first use. A key that the cluster has revoked has its own entries.
+func (a *assessment) getRootKeySearch() *rootKeySearch {
+	if a.rootKeySearch != nil {
+		return a.rootKeySearch
+	}
+
+	s := &rootKeySearch{assessment: a, lost: a.indexLostKeys(), owners: map[netip.Addr]*state.Node{}}
+	maps.DeleteFunc(s.lost, func(fingerprint string, _ []lostKey) bool { return a.byFingerprint[fingerprint] != nil })
+	a.rootKeySearch = s
+	if len(s.lost) == 0 {
+		return s
+	}
+
+	s.holders = a.IndexRootKeys()
 	for _, n := range a.State.SortedNodes() {
 		for _, address := range n.Addresses {
 			s.owners[address] = n
 		}
 	}
-	for id, n := range a.State.Nodes {
-		if r := a.Nodes[id].Report; r != nil {
-			s.addLines(out, n, r.RootKeys)
-			s.addConnections(out, n, r.Logins.Connections)
-		}
-	}
+	return s
 }
 
 // rootKeySearch looks for the lost keys in the nodes' reports.
@@ -197,7 +206,8 @@ type rootKeySearch struct {
 	owners  map[netip.Addr]*state.Node // the member that has an address
 }
 
-func (s rootKeySearch) addLines(out entries, n *state.Node, r rpc.RootKeysReply) {
+func (s rootKeySearch) addLines(m *member, r rpc.RootKeysReply) {
+	n := m.node
 	for _, line := range r.Keys {
 		admitsRoot := r.NoLogin == "" && s.isLineInForce(n.UUID, line)
 		if !admitsRoot {
@@ -206,7 +216,7 @@ func (s rootKeySearch) addLines(out entries, n *state.Node, r rpc.RootKeysReply)
 		for _, k := range s.lost[line.Key.Fingerprint()] {
 			admitsOtherMachine := k.member != n && s.mayComeFrom(k, line.From)
 			if admitsOtherMachine {
-				out.add(s.describeLine(k, n, line))
+				m.addListed(s.describeLine(k, n, line))
 			}
 		}
 	}
@@ -255,7 +265,8 @@ func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) 
 
 // addConnections lists a node's connections that have the lost key of another machine. It leaves out
 // those that come from a node which has the same key.
-func (s rootKeySearch) addConnections(out entries, n *state.Node, connections []rpc.SSHConnection) {
+func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection) {
+	n := m.node
 	for _, c := range connections {
 		for _, k := range s.lost[c.Key] {
 			if k.member == n {
@@ -270,10 +281,10 @@ func (s rootKeySearch) addConnections(out entries, n *state.Node, connections []
 			f.detail = fmt.Sprintf("the connection from %s since %s has the key %s, which %s had in %s",
 				quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), k.fingerprint, k.name, k.file)
 			f.remedies = []finding.Remedy{
-				s.describeMember(n).adviseKill(c),
+				m.adviseKill(c),
 				adviseDismissal("or if the machine may keep this access"),
 			}
-			out.add(f)
+			m.addListed(f)
 		}
 	}
 }

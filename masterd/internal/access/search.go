@@ -58,7 +58,7 @@ func (m *member) checkAccounts() {
 			f = describeKey(k, remaining.OtherAccount, remaining.Connection)
 			advice = "end that account's connection"
 		}
-		f.detail, f.qualifier = quote(a.Describe()), " "+a.Account
+		f.detail = quote(a.Describe())
 		f.remedies = []finding.Remedy{adviseOnNode(m.node.Name, advice)}
 		if k.Holder.Kind == remaining.Person {
 			f.remedies = append(f.remedies,
@@ -66,13 +66,26 @@ func (m *member) checkAccounts() {
 		} else {
 			f.remedies = append(f.remedies, adviseDismissal("or if whoever has a copy of the key may use the account"))
 		}
-		isOnlyListed := a.Privilege == "" || isRoutine
-		if isOnlyListed {
-			m.addListed(f)
-			continue
+
+		if a.Privilege != "" && !isRoutine {
+			f.severity = remaining.Waiting
 		}
-		f.severity, f.qualifier = remaining.Waiting, f.qualifier+" privileged"
-		f.cause = makeCauseID(causeAccount, m.node.UUID.String(), a.Account, k.Fingerprint, k.Version.String())
-		m.add(f)
+		m.placeInAccount(&f, a.Account)
+		if f.severity == remaining.Waiting {
+			m.add(f)
+		} else {
+			m.addListed(f)
+		}
+	}
+}
+
+// placeInAccount gives an exposure an entry for its account. If the severity says that the account can
+// become root, the key in it is a cause.
+func (m *member) placeInAccount(f *exposure, account string) {
+	f.account = account
+	f.qualifier = " " + account
+	if f.severity == remaining.Waiting {
+		f.qualifier += " privileged"
+		f.cause = makeCauseID(causeAccount, m.node.UUID.String(), account, f.record.Fingerprint, f.record.Version.String())
 	}
 }

@@ -18,10 +18,12 @@ import (
 // person, or its sources for all.
 func (a *assessment) addOtherSources(out entries) {
 	bySources := map[string][]*state.Node{}
-	for _, n := range a.listNodesWithOtherKeys() {
-		cause := identifySources(&a.Nodes[n.UUID].Report.RootKeys)
-		bySources[cause] = append(bySources[cause], n)
+	for _, n := range a.State.Nodes {
+		if cause := a.findSourceID(n); cause != "" {
+			bySources[cause] = append(bySources[cause], n)
+		}
 	}
+
 	for _, cause := range slices.Sorted(maps.Keys(bySources)) {
 		names := map[string][]cluster.Name{} // caches selectNodesOfKey for records with the same nodes
 		for _, k := range a.keys {
@@ -44,6 +46,7 @@ func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) 
 			names = append(names, n.Name)
 		}
 	}
+	slices.Sort(names)
 	return names
 }
 
@@ -61,16 +64,20 @@ func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string
 	return f
 }
 
-func (a *assessment) listNodesWithOtherKeys() (nodes []*state.Node) {
-	for id, n := range a.State.Nodes {
-		r := a.Nodes[id].Report
-		hasOtherKeys := r != nil && r.RootKeys.OtherKeys
-		if hasOtherKeys {
-			nodes = append(nodes, n)
+// findSourceID returns the cause for the other sources of keys that a node has reported last, or "".
+func (a *assessment) findSourceID(n *state.Node) string {
+	m := a.describeMember(n)
+	if r := m.heard.Report; r != nil && r.RootKeys.OtherKeys {
+		return identifySources(&r.RootKeys)
+	}
+
+	var cause string
+	for _, s := range m.listUnanswered() {
+		if s.Reason == remaining.OtherSource {
+			cause = cmp.Or(cause, s.Cause)
 		}
 	}
-	slices.SortFunc(nodes, func(x, y *state.Node) int { return cmp.Compare(x.Name, y.Name) })
-	return nodes
+	return cause
 }
 
 // ListKeySources returns the nodes whose sshd may accept keys that no file lists, unless root has

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
@@ -36,7 +37,7 @@ func (Missing) FetchOverruledProof(context.Context, cluster.NodeID) (rpc.Overrul
 }
 
 // SearchAccess returns [ErrMissing].
-func (Missing) SearchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, error) {
+func (Missing) SearchAccess(context.Context, cluster.NodeID, accessquery.Query) (rpc.AccessReport, error) {
 	return rpc.AccessReport{}, ErrMissing
 }
 
@@ -104,6 +105,9 @@ func (m Missing) PreviewRemaining(_ context.Context, st *state.State) remaining.
 
 // DescribeSearch implements access.Lister.
 func (Missing) DescribeSearch([]string) finding.List { return nil }
+
+// SurveyPeople implements access.Prover.
+func (m Missing) SurveyPeople(context.Context, []string) remaining.List { return m.Remaining() }
 
 // SurveyNodes implements access.Prover.
 func (Missing) SurveyNodes(context.Context, []cluster.NodeID) {}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/accessquery"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/rotation"
@@ -22,8 +23,8 @@ var ErrMissing = cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot mak
 // ByLeader is what the leader needs beyond leader.Nodes.
 type ByLeader interface {
 	OverruledFetcher
-	// SearchAccess gets a node's report with a new search for keys.
-	SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
+	// SearchAccess gets a node's report with the new results that the query demands.
+	SearchAccess(ctx context.Context, node cluster.NodeID, q accessquery.Query) (rpc.AccessReport, error)
 	FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error)
 	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
 	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)

@@ -31,9 +31,7 @@ func RecordRemaining(ctx context.Context, r *engine.Run) error {
 		if len(opcode.ParseRequest(raw).ListRemovedPeople()) > 0 {
 			warnOfKeySources(r)
 		}
-		if opcode.ChangesPeople(opcode.ID(raw)) {
-			reportReceipt(r, opcode.ParseRequest(raw))
-		}
+		reportReceipt(r, listRevokedPeople(r, opcode.ParseRequest(raw)))
 	}
 	r.ClearConfirmed(func(n *state.Node) bool { return isProvedOn(r, n, list) })
 	return r.Update.SetRemaining(list, r.State().FeatureLevel)
@@ -85,21 +83,28 @@ func mergeEntries(list, further remaining.List) remaining.List {
 // recordSelection records and returns the entries that concern an operation.
 func recordSelection(ctx context.Context, r *engine.Run, op int) (entries remaining.List) {
 	part := makeSelection(r.State(), r.Job.Ops[op])
-	if part == nil {
+	switch people := listRevokedPeople(r, opcode.ParseRequest(r.Job.Ops[op])); {
+	case part == nil:
 		return nil
-	}
-	if part.fresh {
+	case len(people) > 0:
+		entries = r.Master.SurveyPeople(ctx, people)
+	case part.fresh:
 		entries = r.Master.RefreshRemaining(ctx)
-	} else {
+	default:
 		entries = r.Master.Remaining()
 	}
+
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e remaining.Entry) bool { return !part.covers(e) })
 	r.RecordAccess(op, entries, part.awaits)
 	return entries
 }
 
-// reportReceipt says what the nodes have done about the SSH keys that an operation has taken away.
-func reportReceipt(r *engine.Run, request opcode.Request) {
+// listRevokedPeople returns the people whom an operation removes, or from whom it has taken SSH keys.
+func listRevokedPeople(r *engine.Run, request opcode.Request) []string {
+	if !opcode.ChangesPeople(request.ID) {
+		return nil
+	}
+
 	people, record := request.ListRemovedPeople(), r.State().Revocations
 	for _, k := range slices.Concat(record.Keys, record.Partial) {
 		isAffected := request.Name == "" || k.Holder.Name == request.Name
@@ -107,6 +112,11 @@ func reportReceipt(r *engine.Run, request opcode.Request) {
 			people = append(people, k.Holder.Name)
 		}
 	}
+	return people
+}
+
+// reportReceipt says what the nodes have done about the SSH keys that these people have lost.
+func reportReceipt(r *engine.Run, people []string) {
 	if len(people) == 0 {
 		return
 	}

@@ -1,0 +1,138 @@
+package access
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"rolekey/internal/remaining"
+	"rolekey/internal/unchecked"
+	"rolekey/rpc"
+)
+
+// listUnanswered returns the earlier sightings whose check has not run since.
+func (m *member) listUnanswered() []remaining.Sighting {
+	r := m.heard.Report
+	if r == nil {
+		return m.Revocations.Sightings[m.node.UUID]
+	}
+	return slices.DeleteFunc(slices.Clone(r.Earlier), func(s remaining.Sighting) bool {
+		return m.isAnswered(s) || slices.ContainsFunc(m.sighted, s.Matches)
+	})
+}
+
+// isAnswered reports whether the node's report would show the access of a sighting if it still existed.
+func (m *member) isAnswered(s remaining.Sighting) bool {
+	r, k := m.heard.Report, m.findSSHKey(s.Key)
+	hasKeyFiles := len(r.RootKeys.Problems) == 0
+	hasLogins := len(r.Logins.Problems) == 0
+	hasAccount := hasKeyFiles && r.Search != nil && !r.isSearchCut && !r.hasGap(unchecked.Home, s.Account)
+
+	switch {
+	case s.Reason == remaining.SSHDAccepts:
+		offer, _ := r.findOffer(s.Key)
+		isJudged := k != nil && m.reported.Covers(k)
+		return offer.Refused || (offer.AcceptedBy != "" && isJudged)
+	case s.Reason == remaining.OtherAccount && s.Credential == remaining.SSHKey:
+		return hasAccount
+	case s.Reason == remaining.OtherAccount, s.Reason == remaining.Unknown:
+		return hasAccount && hasLogins && !r.hasGap(unchecked.Connection, s.Account)
+	case s.Credential == remaining.SSHKey:
+		return hasKeyFiles
+	case s.Credential == remaining.Process:
+		return hasLogins && !r.hasGap(unchecked.Processes, "")
+	case s.Reason == remaining.MachineKey: // no other entry says that an unidentified connection may have the key
+		return hasLogins && !slices.ContainsFunc(r.Logins.Connections, isUnidentified)
+	}
+	return hasLogins
+}
+
+// hasGap reports whether a kind of check gave no answer for an account; "" means for any. A check that
+// names no single account concerns all.
+func (r *Report) hasGap(kind unchecked.Kind, account string) bool {
+	search := cmp.Or(r.Search, &rpc.KeySearch{})
+	return slices.ContainsFunc(slices.Concat(search.Unchecked, r.Logins.Unchecked), func(c unchecked.Check) bool {
+		return c.Kind == kind && (account == "" || c.Subject == account || !userName().MatchString(c.Subject))
+	})
+}
+
+// findOffer returns sshd's answer about a key; ok is false if the node does not offer that key.
+func (r *Report) findOffer(fingerprint string) (_ rpc.KeyOffer, ok bool) {
+	for _, o := range cmp.Or(r.Search, &rpc.KeySearch{}).Offers {
+		if o.Key == fingerprint {
+			return o, true
+		}
+	}
+	return rpc.KeyOffer{}, false
+}
+
+// checkUnanswered keeps the entries of the sightings whose check has not run since.
+func (m *member) checkUnanswered() {
+	m.unanswered = m.listUnanswered()
+	for _, s := range m.unanswered {
+		for _, f := range m.restoreExposures(s) {
+			f.isUnanswered = true
+			f.detail += "; the node has not checked that since"
+			f.remedies = m.adviseCheck("gnt-cluster remaining")
+			if !m.heard.Answers {
+				f.remedies = m.adviseContact()
+			} else if m.mayNeverAnswer(s) {
+				f.severity = cmp.Or(f.severity, remaining.Waiting)
+				f.remedies = append(f.remedies, adviseDismissal("or if you have made sure that this access has ended"))
+			}
+
+			if f.severity == remaining.Listed {
+				m.addListed(f)
+			} else {
+				m.add(f)
+			}
+		}
+	}
+}
+
+// mayNeverAnswer reports whether the check of a sighting has failed, rather than not run yet. Root must
+// then be able to dismiss the entry: a reinstalled node, for example, has no revoked key to offer.
+func (m *member) mayNeverAnswer(s remaining.Sighting) bool {
+	r := m.heard.Report
+	if r == nil {
+		return false
+	}
+	_, isOffered := r.findOffer(s.Key)
+	return s.Reason != remaining.SSHDAccepts || !isOffered || r.hasGap(unchecked.SSHD, "")
+}
+
+// restoreExposures returns the exposures of a sighting, without remedies. They belong to the same
+// entries as when they were reported. There are none if the access has expired or is granted again.
+func (m *member) restoreExposures(s remaining.Sighting) (list []exposure) {
+	var expiry time.Time
+	if s.Expires != 0 {
+		expiry = time.Unix(s.Expires, 0)
+	}
+
+	switch k := m.findSSHKey(s.Key); {
+	case m.hasPassedOn(m.node.UUID, expiry):
+	case s.Reason == remaining.MachineKey:
+		for _, lost := range m.getRootKeySearch().lost[s.Key] {
+			if lost.name != m.node.Name {
+				list = append(list, lost.placeOn(m.node, s.Credential))
+			}
+		}
+	case k == nil:
+	case s.Reason == remaining.LeftRunning && m.isOfCandidate(k):
+	default:
+		f := describeKey(k, s.Reason, s.Credential)
+		f.node = m.node.UUID
+		f.severity = s.Severity
+		f.cause = s.Cause
+		if s.Reason == remaining.OtherAccount {
+			m.placeInAccount(&f, s.Account)
+		}
+		list = append(list, f)
+	}
+
+	for i := range list {
+		list[i].detail = s.Detail
+		list[i].setEnd(expiry, m.Clocks.FindMargin(m.node.UUID))
+	}
+	return list
+}

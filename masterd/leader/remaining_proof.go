@@ -1,0 +1,86 @@
+package leader
+
+import (
+	"context"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/accessquery"
+	"rolekey/internal/lists"
+	"rolekey/internal/remaining"
+	"rolekey/internal/slack"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/access"
+)
+
+// levelGuessesProofs is the feature level of release 0.6.0. In its first search after a revocation, its
+// noded may report a cached refusal. So a proof asks it twice.
+const levelGuessesProofs = 10
+
+// beginProof makes all requests for a report name these keys, until end is called. That includes the
+// requests of others, because their reports may replace those of the proof before the job reads them.
+func (w *accessWatch) beginProof(keys []string) (end func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.proofs[&keys] = true
+
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.proofs, &keys)
+	}
+}
+
+// addProofKeys returns the keys of the proofs in progress, and then the given ones.
+func (w *accessWatch) addProofKeys(keys []string) (all []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for proof := range w.proofs {
+		all = append(all, *proof...)
+	}
+	for _, key := range keys {
+		all = lists.AppendNew(all, key)
+	}
+	return all
+}
+
+// SurveyPeople implements access.Prover.
+func (w worker) SurveyPeople(ctx context.Context, people []string) remaining.List {
+	in := w.l.observeAccess()
+	defer w.l.access.beginProof(access.ListKeysOfPeople(in, people))()
+	return w.l.refreshRemaining(ctx, in, true)
+}
+
+// SurveyNodes implements access.Prover. It skips nodes whose last delivery failed, because the job has
+// just tried to reach them with its map. Offline nodes get only givenUpTimeout to answer.
+func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
+	l, in := w.l, w.l.observeAccess()
+	defer l.access.beginProof(access.ListKeysOfNodes(in, except))()
+
+	q := access.Questions{Report: true, Search: accessquery.Query{Again: true, IsProof: true}}
+	online, offline := map[cluster.NodeID]access.Questions{}, map[cluster.NodeID]access.Questions{}
+	for id, n := range in.State.Nodes {
+		switch {
+		case slices.Contains(except, id) || l.push.contacts.getContact(id).Failures > 0:
+		case n.Flags.Offline:
+			offline[id] = q
+		default:
+			online[id] = q
+		}
+	}
+
+	var both task.Fanout
+	both.Go(func() {
+		briefly, cancel := slack.WithTimeout(ctx, givenUpTimeout)
+		defer cancel()
+		l.askNodes(briefly, in, offline)
+	})
+	l.askNodes(ctx, in, online)
+	both.Wait()
+	l.storeConfirmations(ctx)
+}
+
+// ProveLoss implements access.Prover.
+func (w worker) ProveLoss(loss access.Loss) access.Proof {
+	return access.ProveLoss(w.l.observeAccess(), loss)
+}
