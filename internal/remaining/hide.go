@@ -30,3 +30,11 @@ func (l List) HidePeople() List {
 	})
 	return out
 }
+
+// HideAccounts returns a finding about the search for revoked keys without the details, because the
+// names of accounts are those of people.
+func HideAccounts(f finding.Finding) finding.Finding {
+	f.Subjects = finding.About(finding.KindNode, f.ListNames(finding.KindNode)...)
+	f.People = nil
+	return f
+}

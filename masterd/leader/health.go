@@ -10,6 +10,7 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -19,6 +20,7 @@ import (
 func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
 	f := l.collectHealthFacts(st)
 	f.Remaining, f.Rotations, f.Services = l.Remaining(), l.Rotations(), l.rotator.ListServices(st)
+	f.NotChecked = l.DescribeSearch(nil).SelectCode(remaining.CodeNotChecked)
 	return health.Assess(f)
 }
 

@@ -50,7 +50,7 @@ func (a *api) describeSearch(isAdmin bool) finding.List {
 		return list
 	}
 	for i, f := range list {
-		list[i].Subjects, list[i].People = finding.About(finding.KindNode, f.ListNames(finding.KindNode)...), nil
+		list[i] = remaining.HideAccounts(f)
 	}
 	return list
 }

@@ -70,6 +70,10 @@ func Build(f *Facts) *Status {
 		whole.Findings = append(whole.Findings, ready.Notices...)
 		public.Findings = append(public.Findings, ready.HidePeople().Notices...)
 	}
+	for _, gap := range h.NotChecked {
+		whole.Findings = append(whole.Findings, gap)
+		public.Findings = append(public.Findings, remaining.HideAccounts(gap))
+	}
 	out.showVerdict(whole)
 	out.public = public
 	return out

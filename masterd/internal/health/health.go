@@ -26,12 +26,13 @@ type Facts struct {
 	Now    time.Time
 	Master cluster.Name // who is in office; empty: nobody
 
-	Leads     bool      // this node is the master in office
-	Since     time.Time // when it took office
-	Contacts  map[cluster.NodeID]Contact
-	Remaining remaining.List
-	Rotations []grants.Rotation
-	Services  []restarts.Observed
+	Leads      bool      // this node is the master in office
+	Since      time.Time // when it took office
+	Contacts   map[cluster.NodeID]Contact
+	Remaining  remaining.List
+	NotChecked finding.List // the checks for remaining access that gave no answer
+	Rotations  []grants.Rotation
+	Services   []restarts.Observed
 }
 
 // Contact is what the master knows of a node. The zero value means that it knows nothing.

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/restarts"
 )
 
@@ -52,8 +53,9 @@ func (n serviceNames) listFindings() (list finding.List) {
 	return list
 }
 
-// describeDoubts counts the unconfirmed and the stopped services, or returns "".
-func describeDoubts(c grants.ServiceCounts) string {
+// describeDoubts counts the unconfirmed and the stopped services, and says whether a check for revoked
+// access gave no answer. Without any of these it returns "".
+func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
 	var clauses []string
 	add := func(count int, e grants.Evidence) {
 		if count == 1 {
@@ -64,5 +66,8 @@ func describeDoubts(c grants.ServiceCounts) string {
 	}
 	add(c.Unconfirmed, grants.EvidenceUnconfirmed)
 	add(c.Stopped, grants.EvidenceStopped)
+	if len(h.NotChecked) > 0 {
+		clauses = append(clauses, "revoked access was not checked everywhere")
+	}
 	return strings.Join(clauses, " and ")
 }

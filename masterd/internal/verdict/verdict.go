@@ -52,7 +52,7 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 		whole.Findings, public.Findings = append(whole.Findings, v.Open...), append(public.Findings, public.Verify.Open...)
 	}
 	whole.Findings, public.Findings = sortFindings(whole.Findings), sortFindings(public.Findings)
-	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings, describeDoubts(whole.Services))
+	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings, describeDoubts(h, whole.Services))
 	public.Level, public.Headline = whole.Level, whole.Headline
 	return whole, public
 }
@@ -153,6 +153,8 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 		return level, "A change is on its way. It needs no action."
 	case level != finding.OK: // a known root, whose rotation has not begun
 		return level, "Revoked access may still work; gnt-cluster remaining lists it."
+	case slices.ContainsFunc(h.Remaining, remaining.Entry.IsLasting):
+		return level, "Revoked access that does not expire may remain on a removed machine."
 	case doubts != "" && jobs > 0:
 		return finding.Busy, fmt.Sprintf("No problem is known, but %s. Running jobs: %d.", doubts, jobs)
 	case doubts != "":

@@ -139,3 +139,21 @@ func TestFindingStaysForOmittedNodes(t *testing.T) {
 		t.Errorf("the level is %s, with the findings %+v", v.Level, v.Findings)
 	}
 }
+
+func TestG4HeadlineClaimsOnlyWhatIsKnown(t *testing.T) {
+	lasting := remaining.Entry{Reason: remaining.RemovedMachine, Severity: remaining.Listed}
+	dated := lasting
+	dated.Until = new(time.Now())
+
+	for want, edit := range map[string]func(*world){
+		"All is well":            func(w *world) { w.Remaining = remaining.List{dated} },
+		"does not expire":        func(w *world) { w.Remaining = remaining.List{dated, lasting} },
+		"not checked everywhere": func(w *world) { w.NotChecked = finding.List{remaining.DescribeUnchecked("an sshd", nil)} },
+	} {
+		w := newWorld(t)
+		edit(w)
+		if v, _ := Judge(health.Assess(w.Facts)); v.Level != finding.OK || !strings.Contains(v.Headline, want) {
+			t.Errorf("got %q at the level %s, want %q at the level ok", v.Headline, v.Level, want)
+		}
+	}
+}

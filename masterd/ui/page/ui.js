@@ -183,7 +183,11 @@ function showFigures() {
     const leases = data.nodes.filter((n) => n.lease && n.role !== "offline").map((n) => n.lease).sort();
     list.push([`nodes have map ${data.map.version}`, `${count.format(data.map.have)} of ${count.format(data.map.of)}`, data.map.have / (data.map.of || 1)]);
     list.push(["shortest lease", left(leases[0])]);
-    if (data.remaining) list.push(["remaining access", count.format(data.remaining.length + (data.more_remaining || 0))]);
+    if (data.remaining) {
+      const found = count.format(data.remaining.length + (data.more_remaining || 0));
+      const hasGaps = (data.findings || []).some((f) => f.code === "not-checked");
+      list.push(["remaining access", hasGaps ? found + " found" : found]);
+    }
   } else {
     list.push(["newest map", data.map.version]);
   }

@@ -70,7 +70,7 @@ func summarizeRemaining(r wire.Remaining) string {
 	text := "No remaining access"
 	switch {
 	case r.Remaining.IsPending():
-		return "Revoked access may still work on nodes of the cluster."
+		text = "Revoked access may still work on nodes of the cluster"
 	case len(r.Remaining) > 0:
 		text = "No removal waits for a node, but revoked access may still work in other ways"
 	case len(r.Findings) > 0:
