@@ -25,12 +25,18 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 		return []rpc.AccountKey{{}} // Report names the error
 	}
 
+	// A second factor that the site adds later says nothing about the connections that are open already.
+	if !d.SeveralMethods {
+		s.oneMethodUntil.Store(int64(processes.SinceBoot()))
+	}
+
 	limit, cancel := slack.WithTimeout(ctx, decisionWait)
 	defer cancel()
 
 	for uid, logins := range s.findLoginsOfOthers(d, all) {
 		for _, l := range logins {
-			l.several, l.journaled = d.SeveralMethods, s.cfg.Journal != nil && !d.Quiet
+			l.several = d.SeveralMethods && l.findStartTime() > time.Duration(s.oneMethodUntil.Load())
+			l.journaled = s.cfg.Journal != nil && !d.Quiet
 			s.awaitEntry(limit, l)
 		}
 

@@ -36,6 +36,7 @@ func TestG4OtherAccounts(t *testing.T) {
 				t.Errorf("for the managed account: got %+v, want nothing", got)
 			}
 
+			o.restart()
 			entry.Method = c.method
 			if !c.logsKey {
 				entry.Key = ""

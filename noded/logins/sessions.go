@@ -86,6 +86,8 @@ type Sessions struct {
 	loggedIn   chan struct{} // wakes recordLogins
 	watchUntil atomic.Int64  // see watchUnfinished; a time since the start of the machine
 
+	oneMethodUntil atomic.Int64 // earlier logins needed only one method; a time since the start of the machine
+
 	sweeping sync.Mutex
 	others   map[processes.ID]bool // those of sshd that serve another node or a container; under sweeping
 	surveyed []*login              // by the last survey; under sweeping
