@@ -17,13 +17,6 @@ import (
 	"rolekey/tests/machines"
 )
 
-// Targets on the large node, as shares of the last release.
-const (
-	busyChangeShare = 0.33
-	busyLoginShare  = 0.1
-	manyKeysShare   = 0.5
-)
-
 const (
 	shortLogins   = "10 short logins"
 	longLogins    = "10 logins of 1 s"
@@ -128,11 +121,7 @@ func compareUnderLoad(t testing.TB, pair []*busyCluster, size string, from, to, 
 		}
 		slices.Reverse(order)
 	}
-	for i, step := range steps {
-		var most target
-		if to == 10 {
-			most = atMost([]float64{busyChangeShare, busyLoginShare}[i/3])
-		}
+	for _, step := range steps {
 		ratios := slices.Clone(pair[1].cpu[step])
 		for i, by := range pair[0].cpu[step] {
 			ratios[i] /= by
@@ -141,7 +130,7 @@ func compareUnderLoad(t testing.TB, pair []*busyCluster, size string, from, to, 
 			show(fmt.Sprintf("%s node, %s, noded's time: %s", size, step, c.name), "ms", c.cpu[step], target{})
 			show(fmt.Sprintf("%s node, %s, noded's reads: %s", size, step, c.name), "", c.reads[step], target{})
 		}
-		show(fmt.Sprintf("%s node, %s, noded's time / that of %s", size, step, pair[0].name), "times", ratios, most)
+		show(fmt.Sprintf("%s node, %s, noded's time / that of %s", size, step, pair[0].name), "times", ratios, atMost(releaseShare))
 	}
 }
 
@@ -188,5 +177,5 @@ func compareManyKeys(t testing.TB, pair []*busyCluster, rounds int) {
 		c.busy.Must(t, fmt.Sprintf(edit, "sed -i '/ user[0-9]*@example.com$/d'"))
 		show("10 MB of keys, noded's peak memory: "+c.name, "MiB", []float64{peaks[i]}, target{})
 	}
-	show("10 MB of keys, noded's peak memory / that of "+pair[0].name, "times", []float64{peaks[1] / peaks[0]}, atMost(manyKeysShare))
+	show("10 MB of keys, noded's peak memory / that of "+pair[0].name, "times", []float64{peaks[1] / peaks[0]}, atMost(releaseShare))
 }

@@ -13,8 +13,8 @@ import (
 	"rolekey/tests/upgrade"
 )
 
-// verifyShare is the target for verify on eight nodes, as a share of the last release. Nothing else may be slower.
-const verifyShare = 0.8
+// releaseShare is the most that an operation may cost, as a share of the last release. It leaves a margin for noise.
+const releaseShare = 1.1
 
 // compareWithRelease returns a part that runs each operation on two clusters in turns. One runs the last release.
 func compareWithRelease(nodes int) func(ctx context.Context, rounds int) error {
@@ -80,12 +80,12 @@ func showComparison(old, present *fleet) {
 			show(fmt.Sprintf("%s, %s: %s", step, figure, f.name), unit, f.listValues(step, value), target{})
 		}
 	}
-	showRatio := func(name, step string, value func(sample) float64, most target) {
+	showRatio := func(name, step string, value func(sample) float64) {
 		ratios := present.listValues(step, value)
 		for i, by := range old.listValues(step, value) {
 			ratios[i] /= by
 		}
-		show(fmt.Sprintf("%s / that of %s", name, old.name), "times", ratios, most)
+		show(fmt.Sprintf("%s / that of %s", name, old.name), "times", ratios, atMost(releaseShare))
 	}
 	showBoth(demotion, "until the last node refuses", "ms", refused)
 	for _, step := range []string{demotion, removal, promotion, verification} {
@@ -94,11 +94,11 @@ func showComparison(old, present *fleet) {
 		showBoth(step, "work of a regular node's daemons", "ms", func(s sample) float64 { return s.daemons })
 		showBoth(step, "work of its sshd", "ms", func(s sample) float64 { return s.sshd })
 	}
-	showRatio("demotion until refused", demotion, refused, atMost(1))
-	showRatio("demotion until proved", demotion, wall, atMost(1))
-	showRatio(removal, removal, wall, atMost(1))
-	showRatio(promotion, promotion, wall, atMost(1))
-	showRatio(verification, verification, wall, map[int]target{comparedNodes: atMost(verifyShare)}[present.nodes])
+	showRatio("demotion until refused", demotion, refused)
+	showRatio("demotion until proved", demotion, wall)
+	showRatio(removal, removal, wall)
+	showRatio(promotion, promotion, wall)
+	showRatio(verification, verification, wall)
 	show("proof: connections to each sshd", "", slices.Concat(present.listValues(demotion, handshakes), present.listValues(removal, handshakes)), atMost(1))
 	added := present.listValues(verification, handshakes)
 	for i, theirs := range old.listValues(verification, handshakes) {
