@@ -26,6 +26,14 @@ func TestLevel9Vector(t *testing.T) {
 	checkReleasedLog(t, "0.5.0", `"unconfirmed":{`, `"running":{`, `"keep":`, `"end_unknown":`, `"serial":5`)
 }
 
+// TestLevel10Vector is the same for release 0.6.0.
+//
+// The first snapshot has a secret that a demoted node knows. The log stores the keys of root on two
+// machines, removes one of them, and demotes two candidates with certificates, of which one returns.
+func TestLevel10Vector(t *testing.T) {
+	checkReleasedLog(t, "0.6.0", `"root_keys":{`, `"complete":true`, `"known_to":[`, `"last_revoked":`, `Z","incarnation":1}`)
+}
+
 // checkReleasedLog replays the vector of a release, whose second snapshot must have the members.
 func checkReleasedLog(t *testing.T, release string, members ...string) {
 	read := func(name string) []byte {

@@ -74,6 +74,10 @@ var releasedPages = map[string][]string{
 		"ssh.rst#shared-key-files", "ssh.rst#ssh-between-nodes", "troubleshooting.rst#damaged-or-conflicting-maps",
 		"troubleshooting.rst#there-is-no-master", "unlock.rst#turn-on-autolock", "upgrade.rst",
 	},
+	"0.6.0": {
+		"architecture.rst", "index.rst", "limits.rst", "monitoring.rst#health", "monitoring.rst#metrics-and-health-checks",
+		"remaining-access.rst#close-remaining-access",
+	},
 }
 
 func TestPagesThatReleasesNameExist(t *testing.T) {

@@ -29,6 +29,10 @@ $ssh -i bob 'setsid -f sleep 9002 >/dev/null 2>&1'`
 
 const loginCommand = "ssh -F /dev/null -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHostKeyChecking=no 127.0.0.1"
 
+// findLoggedLogin succeeds if noded lists a login of frank, and has stored that the journal confirmed his key.
+const findLoggedLogin = `gnt-cluster sessions | grep frank &&
+	grep -o '{[^{}]*"logged":true' /var/lib/rolekey/node/logins-details.json | grep -F "$(ssh-keygen -lf frank.pub | cut -d' ' -f2)"`
+
 // rollBackInUse: the release knows whose logins and processes a node has, although the journal does not,
 // and this checkout still knows after another upgrade.
 func rollBackInUse(t *testing.T, from Release) {
@@ -68,9 +72,18 @@ func rollBackInUse(t *testing.T, from Release) {
 	m.Must(t, "echo second | gnt-cluster secret set token")
 	m.Await(t, "rm /run/reloaded")
 
+	hasDetails := levels[from.Version] >= 10
+	if hasDetails {
+		m.Must(t, loginCommand+" -i frank -N -f >/dev/null 2>&1")
+		m.Await(t, findLoggedLogin)
+	}
+
 	install("newer")
 	m.MustWhenIdle(t, "gnt-cluster admin remove carol")
 	m.Await(t, "! ssh -S carol.sock -O check x")
 	machines.Runner{Limit: limit}.WantExit(t, cli.ExitPending, m, "gnt-cluster admin remove alice")
 	m.Must(t, "gnt-cluster admin remove alice --kill-processes && ! pgrep -fx 'sleep 9001'")
+	if hasDetails { // noded has rewritten the file, because logins have ended
+		m.Must(t, findLoggedLogin)
+	}
 }
