@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/task"
@@ -97,6 +98,8 @@ func (f *failover) begin(st *state.State, to *state.Node) error {
 // takeOver makes this voter the leader. The other voters elect it, as they would if the
 // leader were dead.
 func (f *failover) takeOver(ctx context.Context) error {
+	f.awaitState(ctx)
+
 	m := f.m
 	st := m.node.State()
 	self := st.Node(m.self.UUID)
@@ -109,6 +112,8 @@ func (f *failover) takeOver(ctx context.Context) error {
 	if err := m.checkSuccessorClock(ctx, self); err != nil {
 		return err
 	}
+
+	f.replaces(m.node.Leader())
 	if st.Params.MovesMaster() == cluster.FailoverByMaster {
 		return cluster.Errorf(cluster.CodeConflict, "In this cluster only the master hands its role over (failover-by=master)").
 			WithHint("run on the master, %s: gnt-cluster master-failover --to %s; if that master hangs, run on the other voters: gnt-cluster evict %s",
@@ -124,11 +129,21 @@ func (f *failover) takeOver(ctx context.Context) error {
 			return err
 		}
 		if leads {
-			return f.awaitOffice(ctx, self)
+			err := f.awaitOffice(ctx, self)
+			f.notePrevious(st.Head().Version)
+			return err
 		}
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "the voters elected another node each time, which holds more of the log").
 		WithHint("gnt-cluster getmaster tells who is master; the command may be run again")
+}
+
+// awaitState waits until a node that has just started has its state again. Until a leader confirms
+// the log, it has only its last snapshot. If the wait fails, the later steps name the cause.
+func (f *failover) awaitState(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, failoverLimit/2)
+	defer cancel()
+	_ = task.Until(ctx, electionLook, func() (bool, error) { return f.m.node.Resumed(), nil })
 }
 
 // campaign tries once to become leader, and reports whether this node leads. First it
@@ -140,7 +155,6 @@ func (f *failover) campaign(ctx context.Context) (bool, error) {
 	if err != nil || leader == n.ID() {
 		return err == nil, err
 	}
-	f.replaces(leader)
 	if f.ask(ctx, leader) {
 		return true, nil
 	}
@@ -163,8 +177,19 @@ func (f *failover) campaign(ctx context.Context) (bool, error) {
 // cut off may name an earlier master.
 func (f *failover) replaces(leader raft.ServerID) {
 	id, _, err := consensus.ParseServerID(leader)
-	if n := f.m.node.State().Node(id); err == nil && n != nil {
+	if n := f.m.node.State().Node(id); err == nil && n != nil && id != f.m.self.UUID {
 		f.reply.Previous = n.Name
+	}
+}
+
+// notePrevious notes the last other master in the maps after a version. This node may have been
+// elected without ever seeing that master lead.
+func (f *failover) notePrevious(since cluster.Version) {
+	st := f.m.node.State()
+	for _, e := range st.After(since) {
+		if m, err := candmap.DecodeMap(e.Payload); err == nil && m.Master != f.m.self.UUID {
+			f.reply.Previous = st.NameOf(m.Master)
+		}
 	}
 }
 
