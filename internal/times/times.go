@@ -43,3 +43,8 @@ func PickLaterOptionalExpiry(a, b *time.Time) *time.Time {
 	}
 	return b
 }
+
+// HaveExpiredTogether reports whether two expiry times are the same, and not after now. nil means never.
+func HaveExpiredTogether(a, b *time.Time, now time.Time) bool {
+	return a != nil && b != nil && a.Equal(*b) && !a.After(now)
+}

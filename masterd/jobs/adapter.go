@@ -12,6 +12,7 @@ import (
 	"rolekey/masterd/internal/required"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
+	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
 )
 
@@ -91,6 +92,11 @@ func (a *adapter) Rotator() *rotator.Driver { return a.driver }
 
 // IsClockAgreed implements engine.Backend. A Cluster knows no node's clock.
 func (*adapter) IsClockAgreed() bool { return false }
+
+// DescribeTrust implements engine.Backend. A Cluster knows no node's leases.
+func (*adapter) DescribeTrust(n *state.Node, _ bool) state.Unreachable {
+	return state.Unreachable{Node: string(n.Name)}
+}
 
 // assertOr returns c as a T if it is one, and else the fallback.
 func assertOr[T any](c any, fallback T) T {

@@ -2901,7 +2901,7 @@ components:
             gained: {type: integer}
             lost: {type: integer}
     Unreachable:
-      description: "Unreachable is a node that has not confirmed a change, with the times at which its old trust expires. Null means: no bound, or none that is known. Answer is what it says, if it does answer; Code is that of its refusal."
+      description: "Unreachable is a node that has not confirmed a change, with the times at which its old trust expires. Null means: no bound, or none that is known. If it answers and only its services are late, both are the past time at which it last confirmed the newest map. Answer is what it says, if it does answer; Code is that of its refusal."
       type: object
       additionalProperties: false
       required: [node, rpc_until, ssh_until]

@@ -50,6 +50,9 @@ func (c confirmations) listWaiting(j *state.Job) []Waiting {
 		}
 		w := Waiting{Node: safetext.Line(u.Node), Until: lastOf(u.RPCUntil, u.SSHUntil, u.GrantsUntil), Why: safetext.Line(health.ExplainSilence(u.Answer))}
 		mayTrust := w.Until != nil && w.Until.After(c.Now)
+		if !mayTrust {
+			w.Until = nil
+		}
 		if u.EndUnknown != "" {
 			w.Until, mayTrust = nil, true
 			w.Why = cmp.Or(w.Why, "it does not answer") + "; the end of its trust is not known, because " + safetext.Line(u.EndUnknown)

@@ -87,3 +87,14 @@ func TestJobTitlesHidePeopleFromReaders(t *testing.T) {
 		t.Errorf("the job is %q, and for readers %q", whole, public)
 	}
 }
+
+func TestRunningJobShowsNoEndedTrust(t *testing.T) {
+	f := newField(t)
+	id := f.lab.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{[]byte(`{"OP_ID":"X"}`)}, Summary: []string{"X"}}).JobID
+	late := []state.Unreachable{{Node: string(statetest.Name(4)), RPCUntil: &statetest.Epoch, SSHUntil: &statetest.Epoch, Answer: "disk full"}}
+	f.lab.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Status: state.JobRunning, Unreachable: &late})
+
+	if got := f.build().Jobs; len(got) != 1 || len(got[0].Waiting) != 1 || got[0].Waiting[0].Until != nil {
+		t.Errorf("got %+v, want one job that waits for a node, without a date", got)
+	}
+}

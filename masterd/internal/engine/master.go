@@ -38,6 +38,10 @@ type Backend interface {
 	Now() time.Time
 	// IsClockAgreed reports whether the clocks of most nodes are known to agree with Now.
 	IsClockAgreed() bool
+	// DescribeTrust returns the entry for a node whose services are late, with the ends of its leases.
+	// If the node answers and has confirmed the newest map, both times are that of its last
+	// confirmation, by which its trust in older maps had ended.
+	DescribeTrust(n *state.Node, answers bool) state.Unreachable
 	// Dismiss delivers the newest map to a node that has been removed.
 	Dismiss(ctx context.Context, gone *state.Node) error
 	// Voting returns who votes in the map and in raft, and who answers now.

@@ -180,7 +180,7 @@ func (r *Run) listFinalFindings() (list finding.List) {
 		}
 	}
 	for _, u := range late {
-		f := describeUnconfirmed(r.State(), u, slices.Contains(r.LastSpread.Slow, u.Node), others-len(late) < candmap.PollQuorum(others))
+		f := r.describeUnconfirmed(u, slices.Contains(r.LastSpread.Slow, u.Node), others-len(late) < candmap.PollQuorum(others))
 		if slices.Contains(r.advised, u.Node) {
 			f.Remedies = nil
 		}

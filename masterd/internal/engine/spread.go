@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/safetext"
+	"rolekey/internal/times"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
@@ -100,8 +101,11 @@ func describeBounds(u state.Unreachable) string {
 }
 
 // describeUnconfirmed returns the finding for a node that does not follow the newest map.
-func describeUnconfirmed(s *state.State, u state.Unreachable, isSlow, areMostSilent bool) finding.Finding {
-	detail := cmp.Or(u.Answer, "it does not answer") + "; " + describeBounds(u)
+func (r *Run) describeUnconfirmed(u state.Unreachable, isSlow, areMostSilent bool) finding.Finding {
+	detail := cmp.Or(u.Answer, "it does not answer")
+	if !times.HaveExpiredTogether(u.RPCUntil, u.SSHUntil, r.Now()) { // otherwise it trusts no older map
+		detail += "; " + describeBounds(u)
+	}
 	if u.GrantsUntil != nil {
 		detail += "; its certificates for services expire at " + FormatExpiry(u.GrantsUntil)
 	}
@@ -111,7 +115,7 @@ func describeUnconfirmed(s *state.State, u state.Unreachable, isSlow, areMostSil
 		Subjects: finding.AboutNode(u.Node, detail),
 		Text:     "the change is not yet in force",
 	}
-	if n := cmp.Or(s.Find(u.Node), &state.Node{Name: cluster.Name(u.Node)}); isSlow {
+	if n := cmp.Or(r.State().Find(u.Node), &state.Node{Name: cluster.Name(u.Node)}); isSlow {
 		f.Remedies = health.Slow.ListRemedies(n)
 	} else if u.Answer == "" {
 		f.Remedies = []finding.Remedy{

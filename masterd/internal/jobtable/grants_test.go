@@ -142,6 +142,10 @@ func TestServicesThatDoNotFollow(t *testing.T) {
 				if u.Node != "node2.lab.test" || u.Answer != c.answer || u.GrantsUntil == nil || u.GrantsUntil.Before(ends) || u.RPCUntil == nil {
 					t.Errorf("unreachable %+v", u)
 				}
+				detail := j.Findings.SelectCode("node-unconfirmed")[0].Subjects[0].Detail
+				if got, want := strings.Contains(detail, "RPC lease expires"), c.answer == ""; got != want {
+					t.Errorf("%q names the end of the lease: %t, want %t", detail, got, want)
+				}
 				if last := j.Progress[len(j.Progress)-1].Text; last != "services: 3 of 4 nodes; node2.lab.test" {
 					t.Errorf("progress %q", last)
 				}

@@ -24,6 +24,14 @@ func (w *world) Confirm(ctx context.Context) (engine.Spread, error) {
 	return w.spread(), err
 }
 
+func (w *world) DescribeTrust(n *state.Node, answers bool) state.Unreachable {
+	end := statetest.Epoch
+	if !answers {
+		end = end.Add(time.Hour)
+	}
+	return state.Unreachable{Node: string(n.Name), RPCUntil: &end, SSHUntil: &end}
+}
+
 func (w *world) spread() engine.Spread {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -56,7 +56,7 @@ func (j *Job) findDownNode(f finding.Finding) string {
 	isDown := hasReason(f, remaining.Unreachable) || hasReason(f, remaining.Offline)
 	if u := j.findUnreachable(nodes[0]); u != nil {
 		mayBeCausedBySilence := isDown || isUnconfirmed(f) || hasReason(f, remaining.Unknown)
-		isDown = u.Answer == "" && mayBeCausedBySilence
+		isDown = u.Answer == "" && mayBeCausedBySilence && !j.hasOnlyLateServices(*u)
 	}
 	if !isDown {
 		return ""

@@ -10,6 +10,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
+	"rolekey/internal/times"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/output"
@@ -64,7 +65,7 @@ func (j *Job) ListFindings() finding.List {
 //
 //   - The master limits the size of stored findings, so they may lack some of the nodes.
 //   - Their times are part of a sentence, and in UTC. Commands print local times.
-//   - They state how long the node trusts the old map, which misleads if only its services are late.
+//   - They may state how long the node trusts the old map, which misleads if only its services are late.
 //
 // The master's remedies are kept, unless j.OnlyServices is set: they depend on the cluster's state.
 func (j *Job) listUnconfirmed() (list finding.List) {
@@ -171,7 +172,7 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 	}
 	if n.EndUnknown != "" {
 		text = "the end of its trust is not known, because " + n.EndUnknown + "; " + text
-	} else if !j.OnlyServices && !hasOnlyLateServices(n) {
+	} else if !j.OnlyServices && !j.hasOnlyLateServices(n) {
 		text = fmt.Sprintf("RPC trust expires: %s; SSH trust expires: %s; %s",
 			output.FormatTimeOr(n.RPCUntil, "no bound"), output.FormatTimeOr(n.SSHUntil, "no bound"), text)
 	}
@@ -182,11 +183,15 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 }
 
 // hasOnlyLateServices reports whether a node follows the map, but its services do not. No field says
-// so. Such a node answers, and both bounds of its trust in the old map are the same time in the past.
-func hasOnlyLateServices(n wire.Unreachable) bool {
-	answersWithGrants := n.GrantsUntil != nil && n.Answer != ""
-	hasOneBound := n.RPCUntil != nil && n.SSHUntil != nil && n.RPCUntil.Equal(*n.SSHUntil)
-	return answersWithGrants && hasOneBound && n.RPCUntil.Before(time.Now())
+// so. Both bounds of its trust in the old map are then the same time in the past. Masters up to
+// release 0.6.0 also write that for a node that does not answer.
+func (j *Job) hasOnlyLateServices(n wire.Unreachable) bool {
+	if n.Answer != "" && times.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, time.Now()) {
+		return true
+	}
+
+	// The progress is dated by the master's clock, from which this machine's may differ.
+	return len(j.Progress) > 0 && times.HaveExpiredTogether(n.RPCUntil, n.SSHUntil, j.Progress[len(j.Progress)-1].Time)
 }
 
 func selectOpen(list finding.List) finding.List {

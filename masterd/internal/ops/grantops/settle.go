@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/candmap"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
@@ -81,7 +80,7 @@ func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 	}
 	list := slices.Clone(r.ListUnreachable())
 	for _, id := range rotation.ListHolders(s) {
-		list = addUnreachable(list, s.Node(id), "its services keep the revocation lists from before the recovery", nil, now)
+		list = addUnreachable(r, list, s.Node(id), "its services keep the revocation lists from before the recovery", nil)
 	}
 	r.RecordLateServices(list)
 	r.Report(finding.Finding{
@@ -136,7 +135,7 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 		}
 		text := strings.Join(why, "; ")
 		missed = append(missed, string(n.Name)) // the list of unreachable nodes says why
-		list = addUnreachable(list, n, text, until, g.Now())
+		list = addUnreachable(g.Run, list, n, text, until)
 	}
 	if asked > 0 {
 		g.AddPhaseProgress("services", asked, missed)
@@ -147,13 +146,14 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 }
 
 // addUnreachable adds a node whose services do not follow to a list, or says so in its entry.
-// The trust of a node in the former map has ended if only its services do not follow.
-func addUnreachable(list []state.Unreachable, n *state.Node, why string, until *time.Time, now time.Time) []state.Unreachable {
+// why is empty if the node does not answer.
+func addUnreachable(r *engine.Run, list []state.Unreachable, n *state.Node, why string, until *time.Time) []state.Unreachable {
 	at := slices.IndexFunc(list, func(u state.Unreachable) bool { return u.Node == string(n.Name) })
 	if at < 0 {
-		now = candmap.Stamp(now)
-		list, at = append(list, state.Unreachable{Node: string(n.Name), RPCUntil: &now, SSHUntil: &now}), len(list)
+		at = len(list)
+		list = append(list, r.Master.DescribeTrust(n, why != ""))
 	}
+
 	list[at].GrantsUntil = until
 	if list[at].Answer == "" {
 		list[at].Answer = safetext.Shorten(why, state.MaxAnswer)
