@@ -69,14 +69,18 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 		}
 	}
 
-	var both task.Fanout
-	both.Go(func() {
-		briefly, cancel := slack.WithTimeout(ctx, givenUpTimeout)
-		defer cancel()
-		l.askNodes(briefly, in, offline)
-	})
+	briefly, cancel := slack.WithTimeout(ctx, givenUpTimeout)
+	defer cancel()
+	var all task.Fanout
+	all.Go(func() { l.askNodes(briefly, in, offline) })
+	for _, id := range except {
+		if in.Nodes[id].Answers { // root there may have made a key since the last routine request
+			all.Go(func() { _ = l.askRootKeys(briefly, id) })
+		}
+	}
 	l.askNodes(ctx, in, online)
-	both.Wait()
+	all.Wait()
+
 	l.storeConfirmations(ctx)
 }
 

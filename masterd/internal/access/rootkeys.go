@@ -44,8 +44,8 @@ func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[c
 	return some
 }
 
-// AddReply returns the keys together with those that a node proves in a reply. It ignores a claim
-// without a valid signature, and does not verify that of a known key.
+// AddReply returns the keys together with those that a node proves in a reply. A claim without a valid
+// signature adds no key, and makes the result incomplete. The signature of a known key is not verified.
 func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.MachineKeysReply) RootKeys {
 	isComplete := reply.Problem == "" && len(reply.Keys) <= maxClaims
 	out := RootKeys{Files: map[string]string{}, Complete: isComplete}
@@ -57,6 +57,8 @@ func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.Machi
 			out.Complete = false
 		case machinekey.Verify(k.Key, machinekey.FormatClaim(id, node), k.Signature):
 			out.Files[fingerprint] = quote(k.File)
+		default:
+			out.Complete = false
 		}
 	}
 	return out

@@ -174,7 +174,7 @@ func TestMachineKeyOfSeveralNodes(t *testing.T) {
 	}
 }
 
-func TestUnprovedClaimChangesNothing(t *testing.T) {
+func TestUnprovedClaimIsNotChecked(t *testing.T) {
 	w := newKeyWorld(t, cluster.FeatureLevel)
 	w.report(1, reportLine(w.prove(2, "emergency")))
 	w.demote(3)
@@ -189,7 +189,7 @@ func TestUnprovedClaimChangesNothing(t *testing.T) {
 		"of another text":    w.sign("emergency", []byte("a login")),
 	} {
 		w.claim(3, k)
-		if w.want(name, ""); len(w.observe().IndexRootKeys()[key.Fingerprint()]) != 1 || !w.observe().knowsRootKeys(statetest.ID(3)) {
+		if w.want(name, ""); len(w.observe().IndexRootKeys()[key.Fingerprint()]) != 1 || w.observe().knowsRootKeys(statetest.ID(3)) {
 			t.Errorf("%s: the master knows %+v", name, w.keys)
 		}
 	}
