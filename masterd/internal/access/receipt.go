@@ -32,7 +32,8 @@ func (r *receipt) countNode(m *member, keys []*state.RevokedKey) {
 	report := m.heard.Report
 	isUnreported := func(k *state.RevokedKey) bool { return !m.reported.Covers(k) }
 	hasSearched := report != nil && report.Search != nil && !slices.ContainsFunc(keys, isUnreported)
-	if !hasSearched {
+	isOfEarlierCommand := !m.heard.Answers || m.heard.MissedReport
+	if !hasSearched || isOfEarlierCommand {
 		return
 	}
 	refuses, accepts := true, false

@@ -73,7 +73,7 @@ func (a *assessment) addKeyOnMachine(out entries, m *state.RemovedMachine, k *st
 		f.until = time.Time{}
 		f.detail += ". The key has expired there, but its connections may be open"
 	} else {
-		f.detail += ". Only Rolekey's own lines expire there, and the rest is not checked"
+		f.detail += "; " + onlyOwnLinesExpire
 	}
 	out.add(a.placeOnMachine(m, f))
 }

@@ -161,6 +161,11 @@ func TestReceipt(t *testing.T) {
 	w.report(3, done)
 	w.report(4, done)
 	wantReceipt("4 of 4 nodes: key removed, sshd refuses it, 4 sessions ended")
+
+	// The removal is repeated, and two nodes send no new report.
+	w.silence(3)
+	w.edit(4, func(n *Node) { n.MissedReport = true })
+	wantReceipt("4 of 4 nodes: key removed, sshd refuses it on 2, sshd not asked on 2, 2 sessions ended")
 }
 
 func TestReceiptCountsOnlyAnswersOfSSHD(t *testing.T) {

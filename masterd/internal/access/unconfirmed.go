@@ -14,6 +14,9 @@ import (
 	"rolekey/rpc"
 )
 
+// onlyOwnLinesExpire qualifies the date for a machine that has not reported on a revocation.
+const onlyOwnLinesExpire = "only Rolekey's own lines expire there, and the rest is not checked"
+
 // checkUnreported judges a revocation about which the node has sent no report.
 func (m *member) checkUnreported(k *state.RevokedKey) {
 	switch {
@@ -67,6 +70,13 @@ func (m *member) addUnconfirmed(k *state.RevokedKey) {
 	if reasonSaysAll {
 		f.brief = new("")
 	}
+	if isPersonalSSHKey(k) && !f.until.IsZero() {
+		f.detail += "; " + onlyOwnLinesExpire
+		if reasonSaysAll {
+			f.brief = new(onlyOwnLinesExpire)
+		}
+	}
+
 	m.add(f)
 }
 
