@@ -3,6 +3,8 @@ package masterd
 import (
 	"context"
 	"errors"
+	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	"rolekey/masterd/signer"
 	"rolekey/masterd/standing"
 	"rolekey/rpc"
+	"rolekey/seal"
 )
 
 // candidate is this node while the map lists it as one. It runs raft, the RPC server on the
@@ -38,6 +41,10 @@ type candidate struct {
 	log    *zap.Logger
 	office office
 	drain  rootDrain
+
+	ring      *seal.Keyring // seals store and snaps
+	logFile   os.FileInfo   // of raft.db when store opened it
+	resealing sync.Mutex    // held while the data keys change
 
 	masterSeen   atomic.Pointer[time.Time]      // see watchVacancy; nil: not since the start
 	lockedVoters atomic.Pointer[[]string]       // names; see findLocked
@@ -130,8 +137,13 @@ func (m *candidate) openStores() (at consensus.Position, signed cluster.Version,
 	if ring == nil || d.vault.Signer() == nil {
 		return at, signed, errors.New("start as a candidate: its keys are gone")
 	}
+	m.ring = ring
+
 	fault := func() error { return d.cfg.Crash("store") }
 	if m.store, err = consensus.OpenStore(consensus.StoreConfig{Path: d.cfg.Paths.RaftDB(), Sealer: ring, Fault: &fault}); err != nil {
+		return at, signed, err
+	}
+	if m.logFile, err = os.Stat(d.cfg.Paths.RaftDB()); err != nil {
 		return at, signed, err
 	}
 	if m.snaps, err = consensus.OpenSnapshots(consensus.SnapshotsConfig{Dir: d.cfg.Paths.SnapshotDir(), Keyring: ring}); err != nil {

@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/pending"
 	"rolekey/internal/readiness"
+	"rolekey/internal/startfiles"
 	"rolekey/rpc"
 )
 
@@ -30,6 +31,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalKeysCreate, d.createKeys)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalKeysDestroy, d.destroyKeys)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalKeysState, d.keysState)
+	rpc.HandleLocal(top, http.MethodPost, startfiles.RewritePath, d.rewriteStartFiles)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalFailover, d.failover)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEvictions, d.evictions)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalUnlock, d.sealedKeys)
@@ -128,6 +130,9 @@ func (d *Daemon) keysState(ctx context.Context, _ *struct{}) (any, error) {
 	}
 	if rpc.LocalQuery(ctx, pending.Query) != "" {
 		reply.Pending = d.listPending()
+	}
+	if rpc.LocalQuery(ctx, startfiles.Query) != "" {
+		reply.StartFiles = d.checkStartFiles(ctx)
 	}
 	return reply, nil
 }

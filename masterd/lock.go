@@ -61,6 +61,9 @@ func awaitChange(ctx context.Context, changed <-chan struct{}) error {
 // lock locks or unlocks the keyring, and seals everything again if that changed. It returns
 // the order that it followed, which is in the newest state.
 func (m *candidate) lock(ctx context.Context) (o rpc.LockOrder, err error) {
+	m.resealing.Lock()
+	defer m.resealing.Unlock()
+
 	newest := func() (rpc.LockOrder, error) {
 		s, err := m.known()
 		if err == nil {

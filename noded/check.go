@@ -3,13 +3,18 @@ package noded
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
 	"rolekey/internal/finding"
+	"rolekey/internal/newer"
+	"rolekey/internal/safetext"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
@@ -38,14 +43,16 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 		if sshd.Managed(m.view()) {
 			m.addInventory(ctx, &reply)
 		}
+		machinecheck.AddStartFiles(&reply, m.checkStartFiles(ctx))
 		m.addClockFindings(ctx, &reply)
 		m.addMasterdDamage(ctx, &reply)
 		reply.Report = append(reply.Report, m.compareWithRoster(ctx)...)
 		return reply, nil
 	}
-	id, err := identity.Read(d.cfg.Paths.NodeDir())
-	if err != nil {
-		return nil, err
+
+	id, idErr := identity.Read(d.cfg.Paths.NodeDir())
+	if newer.Is(idErr) {
+		return nil, idErr
 	}
 	subject := d.describeMachine()
 	if id != nil { // a node that cannot start, for example because its port is taken
@@ -55,7 +62,50 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 		subject.SSH = d.describeSSH(d.guessAddress())
 		subject.SSH.Keys = []cluster.SSHKey{machinecheck.DescribeKey(spec)}
 	}
-	return machinecheck.Run(ctx, &subject), nil
+
+	reply := machinecheck.Run(ctx, &subject)
+	d.addFailedStart(&reply, id, idErr)
+	return reply, nil
+}
+
+// addFailedStart reports why a machine with the files of a node serves no cluster. id and idErr
+// are the result of reading its identity.
+func (d *Daemon) addFailedStart(reply *rpc.CheckReply, id *identity.Identity, idErr error) {
+	d.mu.Lock()
+	m, problem := d.member, d.problem
+	d.mu.Unlock()
+
+	dir := d.cfg.Paths.NodeDir()
+	if id == nil && idErr == nil && atomicfile.Exists(d.cfg.Paths.ServerKey()) {
+		idErr = fmt.Errorf("%s is missing", d.file(identity.File))
+	}
+	hasPortFault := slices.ContainsFunc(reply.Findings, func(f rpc.CheckFinding) bool {
+		return f.Check == rpc.CheckPorts && f.Severity != rpc.CheckWarning
+	})
+
+	switch {
+	case idErr != nil: // noded leave needs the identity
+		machinecheck.AddFailedStart(reply, idErr, adviseRejoin("mv "+safetext.QuoteWord(dir)+" "+safetext.QuoteWord(dir+".lost"), "NAME")...)
+	case newer.Is(problem):
+		machinecheck.AddFailedStart(reply, problem, finding.GiveAdvice(newer.Hint))
+	case m != nil && m.keeper.NeedsUpgrade() != nil:
+		machinecheck.AddFailedStart(reply, m.keeper.NeedsUpgrade(), finding.GiveAdvice(newer.Hint))
+	case m != nil && m.view().Map == nil:
+		machinecheck.AddFailedStart(reply, cmp.Or(m.keeper.Damage(), errors.New("it has no candidate map")), finding.GiveAdvice(howToTrust))
+	case id != nil && problem != nil && !hasPortFault:
+		machinecheck.AddFailedStart(reply, problem, adviseRejoin("noded leave --yes", id.Name)...)
+	}
+}
+
+// adviseRejoin returns the remedies for a node that cannot load its files. The command leave takes
+// it out of the cluster, and must not destroy the state of a candidate.
+func adviseRejoin(leave string, name cluster.Name) []finding.Remedy {
+	return []finding.Remedy{
+		finding.RunOnNode("", "systemctl restart rolekey-noded").WithCondition("if you have corrected the cause, or put the file back"),
+		finding.RunOnNode("", leave).WithCondition("if the file is lost, and another node is the master"),
+		finding.RunInCluster("gnt-node add --readd " + string(name)).WithCondition("then"),
+		finding.RunOnNode("", "noded join -").WithCondition("then, with that join token"),
+	}
 }
 
 func (m *machine) describeMachine() machinecheck.Machine {

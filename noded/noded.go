@@ -264,9 +264,18 @@ func (d *Daemon) setPhase(phase string) {
 	d.phase = phase
 }
 
+// findIdentity returns the identity in use, or else the one on disk. So commands keep working on a
+// node that has lost the file, and can repair it.
+func (d *Daemon) findIdentity() (*identity.Identity, error) {
+	if m := d.runningMember(); m != nil {
+		return &m.id, nil
+	}
+	return identity.Read(d.cfg.Paths.NodeDir())
+}
+
 // serving is the member that runs; the error tells why there is none.
 func (d *Daemon) serving() (*member, error) {
-	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	id, err := d.findIdentity()
 	if err != nil {
 		return nil, err
 	}

@@ -17,8 +17,8 @@ import (
 const mendTime = 10 * time.Second
 
 // repair has this node put its own files right: those of SSH, those that follow
-// from map and roster, and the modes of what others must not read. It can do
-// nothing but what noded does by itself at its start.
+// from map and roster, those that a start needs, and the modes of what others
+// must not read. The caller supplies no content.
 func (m *member) repair(ctx context.Context, q *rpc.Request) (any, error) {
 	var req struct{}
 	if err := q.Decode(&req); err != nil {
@@ -42,6 +42,7 @@ func (m *member) repairFiles(ctx context.Context, v *candmap.View, reply *rpc.Re
 		m.log.Info("repaired for the master", zap.String("what", done))
 	}
 	report.MendModes(m.cfg.Paths, func(fault string, err error) { note("put right: "+fault, err) })
+	m.rewriteStartFiles(ctx, note)
 	if v.Map == nil {
 		return
 	}

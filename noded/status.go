@@ -19,7 +19,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
-	"rolekey/noded/identity"
 	"rolekey/noded/internal/burst"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -78,7 +77,7 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 	if problem != nil {
 		s.Problem = problem.Error()
 	}
-	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	id, err := d.findIdentity()
 	switch {
 	case err != nil:
 		return s, err

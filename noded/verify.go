@@ -100,6 +100,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	f.Derived = m.ssh.Differences(ctx, m.keeper.View())
 	f.Shut, f.Plain = m.shutKeys(ctx), m.reach.Problems(ctx)
 	f.Machine = m.checkForVerify(ctx)
+	f.StartFiles = m.checkStartFiles(ctx)
 	f.NoHooks = !m.hooks.Has(rpc.HookClusterVerify, rpc.HooksPost)
 	for _, o := range m.feed.Members() {
 		if o.State == gossip.StateAlive {

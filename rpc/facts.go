@@ -6,6 +6,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/startfiles"
 )
 
 // FactsRequest asks a node for facts that only verify needs, and that take the node
@@ -49,6 +50,9 @@ type NodeFacts struct {
 	// Machine has the findings of noded check that no other member covers. They have no
 	// remedies, because nobody should run on the master what a node has written.
 	Machine []CheckFinding `json:"machine,omitempty"`
+
+	// StartFiles says whether the daemons could start again. Releases up to 0.6.0 send none.
+	StartFiles *startfiles.Report `json:"start_files,omitempty"`
 }
 
 // ShutKey is a candidate's key that authorized_keys does not accept from one of the

@@ -8,6 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/pending"
+	"rolekey/internal/startfiles"
 )
 
 // Paths on the unix sockets of the daemons. Only root and the user of the daemon
@@ -239,6 +240,8 @@ type LocalKeysReply struct {
 	Pending []pending.Work `json:"pending,omitempty"` // only if the request has the parameter pending=1
 
 	Damage string `json:"damage,omitempty"` // for people: why raft's files cannot be used
+
+	StartFiles *startfiles.Report `json:"start_files,omitempty"` // only if the request has the parameter files=1
 }
 
 // FailoverRequest moves the master role while the cluster works. Sent to a voter

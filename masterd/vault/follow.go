@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"rolekey/masterd/internal/purpose"
 	"rolekey/rpc"
 	"rolekey/seal"
 )
@@ -74,10 +75,10 @@ func (v *Vault) with(ring *seal.Keyring, f func() error) error {
 // reseal seals the keys of this candidate with the active data key.
 func (v *Vault) reseal(ring *seal.Keyring) error {
 	for _, f := range [][2]string{
-		{v.at.SigningKey(), purposeSigningKey},
-		{v.at.NextSigningKey(), purposeSigningKey},
-		{v.at.CandidateKey(), purposeClientKey},
-		{v.at.NextCandidateKey(), purposeClientKey},
+		{v.at.SigningKey(), purpose.SigningKey},
+		{v.at.NextSigningKey(), purpose.SigningKey},
+		{v.at.CandidateKey(), purpose.ClientKey},
+		{v.at.NextCandidateKey(), purpose.ClientKey},
 	} {
 		secret, err := ring.OpenFile(f[0], f[1])
 		if errors.Is(err, fs.ErrNotExist) {

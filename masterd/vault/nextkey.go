@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/masterd/internal/purpose"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/seal"
@@ -22,7 +23,7 @@ import (
 
 // readKey opens a sealed client key.
 func readKey(ring *seal.Keyring, path string) (crypto.Signer, error) {
-	secret, err := ring.OpenFile(path, purposeClientKey)
+	secret, err := ring.OpenFile(path, purpose.ClientKey)
 	if err != nil {
 		return nil, fmt.Errorf("read candidate key: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
+	"rolekey/masterd/internal/purpose"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/seal"
@@ -133,7 +134,7 @@ func (v *Vault) retireLocked() error {
 		return err
 	}
 	// A crash in between leaves the key under both names.
-	if err := v.ring.SealFile(v.at.SigningKey(), purposeSigningKey, secretOf(next)); err != nil {
+	if err := v.ring.SealFile(v.at.SigningKey(), purpose.SigningKey, secretOf(next)); err != nil {
 		return fmt.Errorf("retire signing key: %w", err)
 	}
 	if err := atomicfile.Remove(v.at.NextSigningKey()); err != nil {

@@ -24,17 +24,11 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
+	"rolekey/masterd/internal/purpose"
 	"rolekey/masterd/lock"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/seal"
-)
-
-// Purposes of the sealed files. A file that is sealed for one purpose does not
-// open for the other.
-const (
-	purposeClientKey  = "candidate-key"
-	purposeSigningKey = "signing-key"
 )
 
 // Vault holds the candidate keys of this node. Its methods may be called
@@ -187,7 +181,7 @@ func createSigning(ring *seal.Keyring, path string) error {
 	if err != nil {
 		return fmt.Errorf("create signing key: %w", err)
 	}
-	return ring.SealFile(path, purposeSigningKey, cluster.NewSecret(key.Seed()))
+	return ring.SealFile(path, purpose.SigningKey, cluster.NewSecret(key.Seed()))
 }
 
 func createClient(ring *seal.Keyring, path string) error {
@@ -199,11 +193,11 @@ func createClient(ring *seal.Keyring, path string) error {
 	if err != nil {
 		return err
 	}
-	return ring.SealFile(path, purposeClientKey, text)
+	return ring.SealFile(path, purpose.ClientKey, text)
 }
 
 func readSigning(ring *seal.Keyring, path string) (ed25519.PrivateKey, error) {
-	seed, err := ring.OpenFile(path, purposeSigningKey)
+	seed, err := ring.OpenFile(path, purpose.SigningKey)
 	if err != nil {
 		return nil, fmt.Errorf("read signing key: %w", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
+	"rolekey/masterd/internal/purpose"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -442,7 +443,7 @@ func TestG9NothingInTheClear(t *testing.T) {
 	if err := v.Open(contextOf(r)); err != nil {
 		t.Fatal(err)
 	}
-	client, err := v.Keyring().OpenFile(at.CandidateKey(), purposeClientKey)
+	client, err := v.Keyring().OpenFile(at.CandidateKey(), purpose.ClientKey)
 	if err != nil {
 		t.Fatal(err)
 	}

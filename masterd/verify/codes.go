@@ -53,7 +53,8 @@ const (
 
 	// A file that must be the same on all nodes differs or is missing.
 	CodeClusterFileCheck = "ECLUSTERFILECHECK"
-	// A file has the wrong mode, owner or SELinux label, or noded cannot write it.
+	// A file that the next start of a daemon needs is missing or wrong. Or a file has the wrong
+	// mode, owner or SELinux label, or noded cannot write it.
 	CodeNodeFileCheck = "ENODEFILECHECK"
 	// Nodes run different releases, a node's release is too old for the cluster, or
 	// /etc/rolekey/hold-feature-level stops the cluster from switching to a new release's data formats. See

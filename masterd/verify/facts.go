@@ -18,16 +18,17 @@ import (
 	"rolekey/sshkeys"
 )
 
-// checkFacts asks all nodes that answered about their files and their environment, and checks
-// the answers. Nodes of an earlier release do not support this.
-func (c *check) checkFacts(ctx context.Context) {
-	found := c.awaitFacts(ctx)
+// checkFacts checks what the nodes say about their files and their environment. Nodes of an
+// earlier release do not support this.
+func (c *check) checkFacts() {
+	found := c.facts
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		c.checkReachOfAccount(n, a.Readiness.GetAccountOrRoot())
 		f, ok := found[n.UUID]
 		if !ok {
 			return
 		}
+		c.reportStartFiles(n)
 		c.reportModes(n, f)
 		if len(f.Unsaved) > 0 { // all of them have the same cause, the disk
 			c.reportNode(n, CodeNodeMap, "uses its candidate map but cannot save it: %s: after a restart it would use an older one", f.Unsaved[0]).

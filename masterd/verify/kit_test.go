@@ -14,6 +14,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/startfiles"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/required"
 	"rolekey/masterd/roles"
@@ -197,7 +198,7 @@ func (f *field) Facts(_ context.Context, node cluster.NodeID, r rpc.FactsRequest
 	if got, ok := f.facts[node]; ok {
 		return got, nil
 	}
-	out := rpc.NodeFacts{Files: map[string]cluster.Digest{"ssconf_master_node": {1}}}
+	out := rpc.NodeFacts{Files: map[string]cluster.Digest{"ssconf_master_node": {1}}, StartFiles: &startfiles.Report{Intact: true}}
 	for _, n := range f.lab.S.SortedNodes() {
 		out.Gossip = append(out.Gossip, n.UUID)
 	}

@@ -56,7 +56,7 @@ func (c *check) checkLocks(ctx context.Context) {
 		case slices.Contains(c.s.Lock.Exposed, n.UUID):
 			c.reportNode(n, CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
 				setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
-		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] ||
+		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] || c.hasFaultyMasterdFiles(n) ||
 			cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // reported elsewhere
 		case errors.Is(err, context.DeadlineExceeded):
 			c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "it has not told in time whether it uses the newest data keys").
@@ -136,6 +136,7 @@ func (c *check) askLocks(ctx context.Context) map[cluster.NodeID]lockAnswer {
 		a, answers := c.answers[n.UUID]
 		return !answers || a.MasterdLocked
 	})
+	unlocked = slices.DeleteFunc(unlocked, c.hasFaultyMasterdFiles) // the call would write to them
 	for _, r := range task.Collect(unlocked, task.Unlimited, func(n *state.Node) (rpc.LockReply, error) {
 		return c.ask.Lock(ctx, n.UUID, rpc.LockRequest{Generation: c.s.Lock.Generation, On: true})
 	}) {

@@ -139,7 +139,7 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 		c.reportNode(n, CodeClientCert, "Node '%s' is not a master candidate, but still listed in the map of master candidate certificates.", n.Name).
 			setCause("is in the candidate map, but no master candidate", "").setRemedies(RepairPush, pushRemedy)
 	case entry == nil || foreign || slices.ContainsFunc(a.Client, func(d cluster.Digest) bool { return slices.Contains(entry.Client, d) }):
-	case a.MasterdLocked, c.outdated[n.UUID]: // reported elsewhere
+	case a.MasterdLocked, c.outdated[n.UUID], len(a.Client) == 0 && c.hasFaultyMasterdFiles(n): // reported elsewhere
 		c.rejectedByPeers[n.UUID] = true
 	case len(a.Client) == 0 && a.MasterKeys: // its files exist, but masterd does not report them
 		c.rejectedByPeers[n.UUID] = true

@@ -98,16 +98,3 @@ func (f *Finding) addManualStep(step finding.Remedy, reason string) {
 	f.Rest = step.Command + ", because " + reason
 	f.setRemedies(f.Repair, append(slices.Clone(f.typed.Remedies), step.WithCondition("then, because "+reason))...)
 }
-
-// setRekeyRemedy sets the remedy for a candidate that needs new keys. A job can do that,
-// except for the master, which would lose its role, and in a cluster that locks its data.
-func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
-	switch {
-	case n.UUID == c.s.Master:
-		f.setRemedies(RepairNone, runInCluster("gnt-cluster master-failover --to ANOTHER"), repairRemedy.WithCondition("then, with the new master"))
-	case c.s.Lock.On:
-		c.setLostKeysRemedy(f, n)
-	default:
-		f.setRemedies(RepairRekey, repairRemedy)
-	}
-}

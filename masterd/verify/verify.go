@@ -88,6 +88,7 @@ type check struct {
 	faults
 
 	answers   map[cluster.NodeID]rpc.NodeState
+	facts     map[cluster.NodeID]rpc.NodeFacts
 	versions  map[cluster.NodeID]rpc.VersionReply
 	readings  map[cluster.NodeID]clocks.Reading
 	remaining remaining.List
@@ -176,7 +177,15 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 // checkConsistency compares the nodes with the replicated state.
 func (c *check) checkConsistency(ctx context.Context) {
 	c.writeSection("Verifying configuration file consistency")
-	c.runEach(c.checkMaps, c.checkCertificates, c.checkKeys, func() { c.checkLocks(ctx) }, func() { c.checkFacts(ctx) }, c.checkHostKeys)
+	c.runEach(
+		c.checkMaps,
+		func() { c.facts = c.awaitFacts(ctx) }, // the remedies of the next checks depend on them
+		c.checkCertificates,
+		c.checkKeys,
+		func() { c.checkLocks(ctx) },
+		c.checkFacts,
+		c.checkHostKeys,
+	)
 }
 
 // reportError records an error, or a warning if its code is to be ignored.

@@ -10,36 +10,27 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/noded/internal/evictfile"
 	"rolekey/rpc"
 )
 
 // File is the name of the file in the node folder; noded/identity/README.rst lists it.
 const File = "evicted.json"
 
-// format is the number of the file's format.
-const format = 1
-
-// content is what local root decided. It is on disk before it has an effect.
-type content struct {
-	Format  int            `json:"format"`
-	Cluster cluster.UUID   `json:"cluster"`
-	Evicted []rpc.Eviction `json:"evicted"`
-}
-
 // Open reads the file. It fails if it cannot: an evicted node must not come back
 // unnoticed.
 func Open(cfg Config) (*Evictions, error) {
 	e := &Evictions{cfg: cfg, path: filepath.Join(cfg.Dir, File), saved: true}
 	e.held.Store(new([]rpc.Eviction))
-	var f content
-	ok, err := atomicfile.ReadFormat(e.path, format, &f)
+	var f evictfile.Content
+	ok, err := atomicfile.ReadFormat(e.path, evictfile.Format, &f)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read evictions: %w", err)
 	case !ok:
 		return e, nil
-	case f.Format != format:
-		return nil, fmt.Errorf("read evictions: %s has format %d, want %d", e.path, f.Format, format)
+	case f.Format != evictfile.Format:
+		return nil, fmt.Errorf("read evictions: %s has format %d, want %d", e.path, f.Format, evictfile.Format)
 	case f.Cluster != cfg.Self.Cluster: // left by a life in another one
 		return e, nil
 	}
@@ -114,7 +105,7 @@ func (e *Evictions) save(list []rpc.Eviction) error {
 }
 
 func (e *Evictions) write(list []rpc.Eviction) error {
-	err := atomicfile.WriteJSON(e.path, content{format, e.cfg.Self.Cluster, list})
+	err := atomicfile.WriteJSON(e.path, evictfile.Content{Format: evictfile.Format, Cluster: e.cfg.Self.Cluster, Evicted: list})
 	e.saved = err == nil
 	return err
 }

@@ -4,10 +4,11 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/rollbacktest"
+	"rolekey/noded/internal/evictfile"
 )
 
 func TestOlderReleasesReadFiles(t *testing.T) {
-	rollbacktest.CheckFile[content, struct {
+	rollbacktest.CheckFile[evictfile.Content, struct {
 		Format  int
 		Cluster string
 		Evicted []struct {

@@ -81,8 +81,13 @@ func (r *keyring) selectKeys(one []byte, all [][]byte) error {
 		// The old key stays accepted for a while, because other nodes may not have the new one yet.
 		keys = []cluster.Secret{known[len(known)-1], have[0]}
 	}
-	if len(keys) == 0 || slices.Equal(digestsOf(keys), digestsOf(have)) {
-		return nil // without a new key, keep the old one
+	if len(keys) == 0 {
+		keys = have // without a new key, keep the old one
+	}
+
+	stored, _ := readKeys(r.path) // a lost or damaged file is written again
+	if slices.Equal(digestsOf(keys), digestsOf(have)) && slices.Equal(digestsOf(keys), digestsOf(stored)) {
+		return nil
 	}
 	return r.useKeys(keys)
 }

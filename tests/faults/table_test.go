@@ -38,6 +38,8 @@ var elsewhere = []proved{
 	{"a node has an old list of revoked certificates", "ENODEGRANT", byRepair, grantsTest, "old CRL"},
 	{"root must confirm what services of a node get", "ENODEGRANT", byRemedy, grantsTest, "TestG5UnconfirmedGrants"},
 	{"the rotation of an authority waits", "ECLUSTERGRANT", byRemedy, "masterd/verify/rotations_test.go", "TestRotationFindings"},
+	{"a key, certificate, keyring or map on disk is deleted, damaged or another node's", "ENODEFILECHECK", byBoth, "tests/faults/disk_test.go", "TestStartFiles"},
+	{"``raft.db`` was deleted or replaced", "ENODEFILECHECK", byRemedy, "tests/faults/disk_test.go", "TestLostLog"},
 	{"a join token is open", "none: a notice", "none needed", faultsTest, "TestOpenToken"},
 }
 

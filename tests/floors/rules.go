@@ -98,7 +98,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "formats",
-			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire"},
+			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/internal/purpose"},
 			why:      "clients use the formats without the server",
 		},
 	},

@@ -1,0 +1,94 @@
+package verify
+
+import (
+	"slices"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/startfiles"
+	"rolekey/masterd/state"
+)
+
+// reportStartFiles reports the files with which the next start of a node's daemons would fail.
+func (c *check) reportStartFiles(n *state.Node) {
+	report := c.facts[n.UUID].StartFiles
+	if report == nil { // an older release
+		return
+	}
+	if report.Unchecked != "" && !c.rejectedByPeers[n.UUID] { // otherwise its masterd is reported
+		c.addFinding("WARNING", CodeNodeFileCheck, "node", string(n.Name), report.Unchecked).
+			groupUnder("the files of masterd are not checked").setRemedies(RepairNone, adviseJournal(n.Name, "rolekey-masterd"))
+	}
+
+	for _, fault := range report.Faults {
+		if fault.Kind == startfiles.Unopened && !c.answers[n.UUID].MasterKeys { // checkKeys has reported that
+			continue
+		}
+
+		cause := fault.Kind.DescribeCause()
+		f := c.reportNode(n, CodeNodeFileCheck, "%s: %s", cause, fault.Text).setCause(cause, fault.Text)
+		remedies := c.listStartRemedies(fault.Kind)
+
+		switch fault.Kind {
+		case startfiles.NodeFile, startfiles.CandidateKey, startfiles.Keyring:
+			f.setRemedies(RepairNode, remedies...)
+		case startfiles.Foreign:
+			f.setRemedies(RepairNode, remedies...)
+			f.addManualStep(runInCluster("gnt-cluster renew-crypto --new-node-certificates"), "the other node's key may have been copied")
+		case startfiles.State, startfiles.Unopened:
+			c.setRekeyRemedy(f, n)
+		default:
+			f.setRemedies(RepairNone, remedies...)
+		}
+	}
+}
+
+func (c *check) listStartRemedies(kind startfiles.Kind) []finding.Remedy {
+	return startfiles.ListRemedies(kind, c.nameNode(c.s.Master))
+}
+
+// hasFaultyMasterdFiles reports whether a node's masterd has reported a fault of its keys or state.
+func (c *check) hasFaultyMasterdFiles(n *state.Node) bool {
+	return c.facts[n.UUID].StartFiles.HasFault(startfiles.CandidateKey, startfiles.Keyring, startfiles.State, startfiles.Forbidden, startfiles.Unopened)
+}
+
+// findIntactCandidate returns a candidate other than n that would have the cluster's state after a
+// restart, or nil. It prefers a voter, which can become the master.
+func (c *check) findIntactCandidate(n *state.Node) (intact *state.Node) {
+	for _, other := range c.s.Candidates() {
+		report, entry := c.facts[other.UUID].StartFiles, c.held.Candidate(other.UUID)
+		if other.UUID == n.UUID || entry == nil || report == nil || !report.Intact || len(report.Faults) > 0 {
+			continue
+		}
+		if entry.Voter {
+			return other
+		}
+		intact = other
+	}
+	return intact
+}
+
+// setRekeyRemedy sets the remedy for a candidate that needs new keys. That discards its copy of the
+// state, so another candidate must be intact. A job can do it, except for the master, which would
+// lose its role, and in a cluster that locks its data.
+func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
+	intact := c.findIntactCandidate(n)
+	switch {
+	case intact == nil:
+		f.setRemedies(RepairNone, giveAdvice("no other master candidate is known to be intact: repair one, or promote another node, "+
+			"and verify again; if that is impossible, restore the backup (docs/runbooks.rst, all candidates lost)"))
+	case n.UUID == c.s.Master:
+		f.setRemedies(RepairNone, runInCluster("gnt-cluster master-failover --to %s", intact.Name), repairRemedy.WithCondition("then, with the new master"))
+	case c.s.Lock.On:
+		c.setLostKeysRemedy(f, n)
+	default:
+		f.setRemedies(RepairRekey, repairRemedy)
+	}
+
+	if intact == nil || c.facts[n.UUID].StartFiles.HasFault(startfiles.Keyring, startfiles.State) {
+		steps := f.typed.Remedies
+		if intact != nil {
+			steps[0].Condition = "then, if you know the cause"
+		}
+		f.setRemedies(f.Repair, slices.Concat(c.listStartRemedies(startfiles.State), steps)...)
+	}
+}

@@ -1,0 +1,42 @@
+package verify
+
+import (
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/startfiles"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+func TestStateIsDiscardedOnlyIfAnotherIsIntact(t *testing.T) {
+	lost := &startfiles.Report{Faults: []startfiles.Fault{{Kind: startfiles.State, Text: "raft.db is missing"}}}
+	for name, tc := range map[string]struct {
+		other *startfiles.Report
+		want  Repair
+	}{
+		"intact":           {&startfiles.Report{Intact: true}, RepairRekey},
+		"older release":    {nil, RepairNone},
+		"locked or behind": {&startfiles.Report{}, RepairNone},
+		"lost, too":        {lost, RepairNone},
+		"noded is faulty":  {&startfiles.Report{Intact: true, Faults: []startfiles.Fault{{Kind: startfiles.NodeFile}}}, RepairNone},
+	} {
+		f := newField(t)
+		c := &check{s: f.lab.S, held: f.held, reported: reported{counts: map[string]int{}}, out: func(string) {}}
+		c.facts = map[cluster.NodeID]rpc.NodeFacts{
+			statetest.ID(1): {StartFiles: tc.other},
+			statetest.ID(2): {StartFiles: lost},
+			statetest.ID(4): {StartFiles: &startfiles.Report{Intact: true}}, // no candidate
+		}
+
+		c.reportStartFiles(c.s.Node(statetest.ID(2)))
+		c.reportStartFiles(c.s.Node(statetest.ID(3))) // an older release
+		if len(c.findings) != 1 {
+			t.Fatalf("%s: got %d findings, want 1", name, len(c.findings))
+		}
+		if got := c.findings[0]; got.Repair != tc.want || !strings.HasPrefix(got.typed.Remedies[0].Command, "gnt-cluster backup") {
+			t.Errorf("%s: got %q and %q, want %q and a backup first", name, got.Repair, got.Remedy, tc.want)
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package noded
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/candmap/gossip"
+	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
+	"rolekey/internal/slack"
+	"rolekey/internal/startfiles"
+	"rolekey/noded/evict"
+	"rolekey/noded/identity"
+	"rolekey/noded/internal/deny"
+	"rolekey/noded/internal/evictfile"
+	"rolekey/pki"
+	"rolekey/rpc"
+)
+
+// masterdFilesTime is how long masterd may take to compare its files.
+const masterdFilesTime = 3 * time.Second
+
+// checkStartFiles has both daemons compare the files that their next start needs with what they use.
+func (m *member) checkStartFiles(ctx context.Context) *startfiles.Report {
+	report := m.checkMasterdFiles(ctx)
+	report.Faults = append(report.Faults, startfiles.FindFaults(ctx, m.listStartFiles())...)
+
+	if _, err := LoadConfig(m.cfg.Paths); err != nil {
+		report.Faults = append(report.Faults, startfiles.Fault{Kind: startfiles.Config, Text: err.Error()})
+	}
+	return report
+}
+
+func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.Report {
+	ctx, cancel := context.WithTimeout(ctx, masterdFilesTime)
+	defer cancel()
+
+	var reply rpc.LocalKeysReply
+	err := m.callMasterd(ctx, http.MethodGet, rpc.LocalKeysState+"?"+startfiles.Query+"=1", nil, &reply)
+	switch {
+	case err != nil && m.candidate(m.view()):
+		return &startfiles.Report{Unchecked: "masterd has not compared its files: " + err.Error()}
+	case reply.StartFiles == nil: // an older masterd, or none on a node that needs none
+		return &startfiles.Report{OlderMasterd: err == nil}
+	}
+	return reply.StartFiles
+}
+
+func (m *member) callMasterd(ctx context.Context, verb, path string, request, reply any) error {
+	client := rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) { return m.cfg.DialLocal(ctx, m.cfg.Paths.MasterdSock()) })
+	defer client.Close()
+	return client.Do(ctx, verb, path, request, reply)
+}
+
+// rewriteStartFiles has both daemons write their faulty files again from memory.
+func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, err error)) {
+	_ = os.Mkdir(m.cfg.Paths.NodeDir(), 0o700) // if it stays missing, each write says so
+	startfiles.RewriteFaulty(ctx, m.listStartFiles(), note)
+
+	if m.checkMasterdFiles(ctx).HasFault(startfiles.Keyring, startfiles.CandidateKey) {
+		ctx, cancel := slack.WithTimeout(ctx, mendTime)
+		defer cancel()
+		note("masterd wrote its keys again", m.callMasterd(ctx, http.MethodPost, startfiles.RewritePath, struct{}{}, &struct{}{}))
+	}
+}
+
+// listStartFiles lists the files of newMember that other nodes do not send again.
+func (m *member) listStartFiles() []startfiles.File {
+	files := []startfiles.File{
+		describeNodeFile(m.file(identity.File), m.compareIdentity, m.rewriteIdentity),
+		describeNodeFile(m.cfg.Paths.CACert(), m.compareCA, m.rewriteCA),
+		describeNodeFile(m.file(gossipFile), m.compareGossipKeys, func() error { return m.feed.KeepGossipKeys(&rpc.CertificateReply{}) }),
+		describeNodeFile(m.file(termFile), m.checkTerm, m.rewriteTerm),
+		describeNodeFile(m.file(deny.File), m.compareDenials, m.denied.Save),
+		describeNodeFile(m.file(evict.File), m.compareEvictions, m.rewriteEvictions),
+		describeNodeFile(m.cfg.Paths.CurrentMap(), m.compareMap, m.rewriteMap),
+	}
+	return slices.Concat(files, m.describePair("server", m.certs.Server), m.describePair("node", m.certs.Caller))
+}
+
+func describeNodeFile(path string, compare, rewrite func() error) startfiles.File {
+	return startfiles.File{Path: path, Kind: startfiles.NodeFile, Compare: compare, Rewrite: rewrite}
+}
+
+// describePair describes a certificate and its key. pki.Files.Load is of no use here, because it
+// completes a renewal.
+func (m *member) describePair(name string, pair *identity.Pair) []startfiles.File {
+	keyPath, certPath := m.file(name+".key"), m.file(name+".pem")
+	getCert := func() *x509.Certificate {
+		used, _ := pair.TLS() // never fails
+		return used.Leaf
+	}
+
+	compareKey := func() error {
+		key, err := pki.ReadKey(keyPath)
+		if err != nil {
+			return err
+		}
+		_, err = pki.NewPair(getCert(), key)
+		return startfiles.RequireEqual(err == nil, nil)
+	}
+	rewriteCert := func() error {
+		return atomicfile.Write(certPath, pki.EncodeCert(getCert().Raw), atomicfile.Durable(0o644))
+	}
+
+	return []startfiles.File{
+		describeNodeFile(keyPath, compareKey, func() error { return pki.WriteKey(keyPath, pair.Key()) }),
+		describeNodeFile(certPath, func() error { return m.compareCert(certPath, getCert()) }, rewriteCert),
+	}
+}
+
+func (m *member) compareCert(path string, used *x509.Certificate) error {
+	text, err := atomicfile.ReadSmall(path)
+	if err != nil {
+		return err
+	}
+	stored, err := pki.ParseCert(text)
+	if err != nil {
+		return err
+	}
+
+	if id, err := pki.Identify(stored); err == nil && id.Node != m.id.Node {
+		return startfiles.ErrForeign
+	}
+	return startfiles.RequireEqual(stored.Equal(used), nil)
+}
+
+// compareIdentity ignores the name and the addresses, which a start takes from the roster.
+func (m *member) compareIdentity() error {
+	id, err := identity.Read(m.cfg.Paths.NodeDir())
+	equal := id != nil && id.Cluster == m.id.Cluster && id.Node == m.id.Node && id.Incarnation == m.id.Incarnation && id.Ports == m.id.Ports
+	return startfiles.RequireEqual(equal, err)
+}
+
+func (m *member) rewriteIdentity() error {
+	id := m.id
+	id.Follow(m.view())
+	return id.Write(m.cfg.Paths.NodeDir())
+}
+
+func (m *member) compareCA() error {
+	text, err := atomicfile.ReadSmall(m.cfg.Paths.CACert())
+	if err != nil {
+		return err
+	}
+	stored, err := pki.ParseRoots(text)
+	return startfiles.RequireEqual(err == nil && bytes.Equal(stored.Encode(), m.certs.Roots().Encode()), err)
+}
+
+func (m *member) rewriteCA() error {
+	return atomicfile.Write(m.cfg.Paths.CACert(), m.certs.Roots().Encode(), atomicfile.Durable(0o644))
+}
+
+func (m *member) compareGossipKeys() error {
+	text, err := atomicfile.ReadSmall(m.file(gossipFile))
+	defer clear(text)
+
+	var stored []cluster.Digest
+	for key := range slices.Chunk(text, gossip.KeySize) {
+		stored = append(stored, cluster.DigestOf(key))
+	}
+	return startfiles.RequireEqual(slices.Equal(stored, m.feed.GossipKeys()), err)
+}
+
+// checkTerm accepts a missing or older term, as a start does. With a newer one, the node would
+// refuse the master.
+func (m *member) checkTerm() error {
+	stored, err := rpc.OpenTermFile(m.file(termFile))
+	return startfiles.RequireEqual(err == nil && !stored.Highest().Newer(m.terms.Highest()), err)
+}
+
+func (m *member) rewriteTerm() error {
+	return atomicfile.Write(m.file(termFile), []byte(m.terms.Highest().String()+"\n"), atomicfile.Durable(0o600))
+}
+
+func (m *member) compareDenials() error {
+	stored, err := deny.Open(m.cfg.Paths.NodeDir(), m.id.Cluster)
+	isSame := func(a, b rpc.Denial) bool { return a.Name == b.Name && slices.Equal(a.Keys, b.Keys) }
+	return startfiles.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.denied.List(), isSame), err)
+}
+
+func (m *member) compareEvictions() error {
+	stored, err := evict.Open(evict.Config{Dir: m.cfg.Paths.NodeDir(), Self: m.id})
+	isSame := func(a, b rpc.Eviction) bool { return a.Node == b.Node && a.Incarnation == b.Incarnation }
+	return startfiles.RequireEqual(err == nil && slices.EqualFunc(stored.List(), m.evicted.List(), isSame), err)
+}
+
+func (m *member) rewriteEvictions() error {
+	return atomicfile.WriteJSON(m.file(evict.File), evictfile.Content{Format: evictfile.Format, Cluster: m.id.Cluster, Evicted: m.evicted.List()})
+}
+
+func (m *member) compareMap() error {
+	used := m.view().Map
+	if used == nil || !m.keeper.Ack().Durable { // the keeper is saving it, or reports why it cannot
+		return nil
+	}
+
+	saved, err := candmap.OpenFileStore(m.cfg.Paths.MapDir()).Load()
+	if err != nil {
+		return err
+	}
+	stored, err := candmap.ParseEnvelope(saved.Current)
+	return startfiles.RequireEqual(err == nil && bytes.Equal(stored.Encode(), used.Envelope.Encode()), err)
+}
+
+// rewriteMap also saves the roster, since the whole folder may be gone. It repeats that if a map
+// arrives meanwhile, so that it leaves no older one on the disk.
+func (m *member) rewriteMap() error {
+	store, err := candmap.NewFileStore(m.cfg.Paths.MapDir())
+	if err != nil {
+		return err
+	}
+
+	for {
+		v := m.view()
+		err := store.SaveCurrent(v.Map.Envelope)
+		if v.Roster != nil {
+			err = errors.Join(err, store.SaveRoster(v.Roster.Hash(), v.Roster.Docs()))
+		}
+		if m.view() == v {
+			return err
+		}
+	}
+}
