@@ -170,9 +170,13 @@ func (l *Leader) needsSSHRotation(st *state.State) bool {
 // queueRekey queues the job that gives a candidate new keys, unless one is queued.
 func (l *Leader) queueRekey(ctx context.Context, n *state.Node) {
 	name := string(n.Name)
+	askLater := func() {
+		l.keyConfirmations.set(n.UUID, keyConfirmation{cluster.DigestOf(n.Certs.Candidate), l.now(), n.Keys.SSH, nil})
+	}
+
 	if l.cfg.Raft.State().Lock.On {
 		// Whoever has a stolen disk and the network could also have the keys replaced.
-		l.keyConfirmations.set(n.UUID, keyConfirmation{cluster.DigestOf(n.Certs.Candidate), l.now(), n.Keys.SSH, nil}) // it is asked again later
+		askLater()
 		l.cfg.Log.Error("a candidate says that it has lost its keys; because the cluster locks its data, "+
 			"only an administrator may give it others: see gnt-cluster verify", zap.String("node", name))
 		return
@@ -184,9 +188,31 @@ func (l *Leader) queueRekey(ctx context.Context, n *state.Node) {
 		l.cfg.Log.Error("this master has lost its own candidate keys; hand leadership to another candidate and promote this node again")
 		return
 	}
+	if !l.hasOtherIntactCandidate(ctx, n) {
+		askLater()
+		l.cfg.Log.Error("a candidate has lost its keys; new ones would discard its state, and no other candidate "+
+			"is known to be intact: see gnt-cluster verify", zap.String("node", name))
+		return
+	}
+
 	l.cfg.Log.Warn("candidate has lost its keys", zap.String("node", name))
 	err := queueJob(ctx, l, rpc.NewRequestID(), ops.NodeRekey, ops.NodeRequest{Node: name})
 	if err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("the job that gives it new keys is not queued yet", zap.String("node", name), zap.Error(err))
 	}
+}
+
+// hasOtherIntactCandidate reports whether a candidate other than n would have the cluster's state
+// after a restart.
+func (l *Leader) hasOtherIntactCandidate(ctx context.Context, n *state.Node) bool {
+	return slices.ContainsFunc(l.cfg.Raft.State().Candidates(), func(other *state.Node) bool {
+		if other.UUID == n.UUID || l.Contact(other.UUID).Failures > 0 {
+			return false
+		}
+
+		ctx, cancel := context.WithTimeout(ctx, ensureLimit)
+		defer cancel()
+		facts, err := l.cfg.Nodes.Facts(ctx, other.UUID, rpc.FactsRequest{})
+		return err == nil && facts.StartFiles != nil && facts.StartFiles.Intact
+	})
 }

@@ -93,6 +93,8 @@ func (twins) Pulse(context.Context, cluster.NodeID) error { return nil }
 
 // keyTwin plays the noded of every node when it is asked for keys.
 type keyTwin struct {
+	intact cluster.NodeID // the only node that could load its state again
+
 	mu    sync.Mutex
 	asked []cluster.NodeID
 	ssh   bool // the last one was asked for an SSH key

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/startfiles"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -56,6 +57,7 @@ func TestG9LostKeysStayLost(t *testing.T) {
 			r := newReign(t, lab)
 			r.world.up(members(1, 3)...)
 			r.keys.fail = cluster.Errorf(cluster.CodeKeysLost, "they are gone")
+			r.keys.intact = statetest.ID(1)
 			r.lead()
 			time.Sleep(5 * time.Minute)
 			rekeyed := slices.Contains(r.submitted(), opcode.Summary(opcode.NodeRekey, string(statetest.Name(2))))
@@ -143,6 +145,28 @@ func TestLateLockIsFinished(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		if jobs := r.submitted(); !slices.Equal(jobs, []string{"CLUSTER_LOCK"}) {
 			t.Errorf("jobs %v", jobs)
+		}
+	})
+}
+
+func (w twins) Facts(_ context.Context, node cluster.NodeID, _ rpc.FactsRequest) (rpc.NodeFacts, error) {
+	return rpc.NodeFacts{StartFiles: &startfiles.Report{Intact: node == w.keyTwin.intact}}, nil
+}
+
+// TestLastStateIsNotDiscarded: new keys erase a candidate's state, and the master's own files are lost.
+func TestLastStateIsNotDiscarded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lab := lockedLab(t)
+		lab.Do(state.KindLock, state.LockChange{On: new(false)})
+		r := newReign(t, lab)
+		r.world.up(members(1, 3)...)
+		r.keys.fail = cluster.Errorf(cluster.CodeKeysLost, "they are gone")
+		r.keys.intact = statetest.ID(2)
+
+		r.lead()
+		time.Sleep(5 * time.Minute)
+		if got := r.submitted(); slices.Contains(got, opcode.Summary(opcode.NodeRekey, string(statetest.Name(2)))) {
+			t.Errorf("got the jobs %v, want no new keys", got)
 		}
 	})
 }
