@@ -11,4 +11,5 @@
 // TestRemovalsVirtual and TestRemovalsMachines play random scripts in the same two worlds.
 // TestScopesVirtual and TestScopesMachines do that with scripts about people who are root on some nodes only.
 // TestRemovalsSystemd removes people who have other ways to root on Debian 13, such as tmux or a second sshd.
+// TestRemovalsPlanted leaves such a way open during random events, and judges what all outputs say of it.
 package chaos

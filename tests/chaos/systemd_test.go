@@ -75,21 +75,33 @@ type debianSite struct {
 	removed int // people
 }
 
-// startDebianSite installs the package, and replaces its program by the one in bin unless that is empty.
-func startDebianSite(t *testing.T, bin string) *debianSite {
+// startDebianMachines installs the package, and replaces its program by the one in bin unless that is
+// empty. Each machine has the account "own", with sudo.
+func startDebianMachines(t *testing.T, bin string, names ...string) []*debian.Machine {
 	deb := debian.Deb(t)
-	s := &debianSite{nodes: debian.Debian13.With("cron", "dbus-user-session", "sudo", "tmux").Start(t, "node1", "node2").Machines}
-	for _, m := range s.nodes {
-		if m.Install(t, deb); bin != "" {
-			program, err := os.ReadFile(filepath.Join(bin, "rolekey"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			m.Write(t, "/usr/sbin/rolekey", string(program), 0o755)
-			m.Must(t, "systemctl restart rolekey-noded rolekey-masterd")
+	nodes := debian.Debian13.With("cron", "dbus-user-session", "sudo", "tmux").Start(t, names...).Machines
+	for _, m := range nodes {
+		m.Install(t, deb)
+		m.Must(t, "useradd -m own && echo 'own ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/own")
+		if bin == "" {
+			continue
 		}
+
+		program, err := os.ReadFile(filepath.Join(bin, "rolekey"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.Write(t, "/usr/sbin/rolekey", string(program), 0o755)
+		m.Must(t, "systemctl restart rolekey-noded rolekey-masterd")
+	}
+	return nodes
+}
+
+func startDebianSite(t *testing.T, bin string) *debianSite {
+	s := &debianSite{nodes: startDebianMachines(t, bin, "node1", "node2")}
+	for _, m := range s.nodes {
 		m.Write(t, "askpass", "#!/bin/sh\necho second\n", 0o700)
-		m.Must(t, "echo root:second | chpasswd && useradd -m own && echo 'own ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/own")
+		m.Must(t, "echo root:second | chpasswd")
 	}
 	s.nodes[0].Must(t, "gnt-cluster init cluster.example.com --no-recovery-key --candidate-pool-size 1")
 	s.nodes[1].Must(t, "noded join -", s.nodes[0].Must(t, "gnt-node add node2.example.com"))
