@@ -32,7 +32,7 @@ var falseClaims = []struct {
 	},
 	{
 		name:   "missing answer",
-		script: newTrialScript(keyCommand, regular, plantWay, revoke, restartNoded, removeOther),
+		script: newTrialScript(keyCommand, regular, plantWay, revoke, restartAndRemove, restartAndRemove),
 		broken: []string{judge.RuleStays, judge.RuleHeadline},
 	},
 	{

@@ -40,6 +40,9 @@ const (
 	stopNode       trialKind = "stop both daemons" // sshd goes on
 	setOffline     trialKind = "set offline"
 	removeNode     trialKind = "remove"
+
+	// restartAndRemove leaves the master little time for a routine report in between. It is not random.
+	restartAndRemove trialKind = "restart the way's noded, and remove another person at once"
 )
 
 var (

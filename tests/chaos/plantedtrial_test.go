@@ -132,6 +132,10 @@ func (r *trial) causeEvent(e trialEvent) (effect judge.Effect, readings []judge.
 		if e.kind == returnOther {
 			r.setKeys("add", other, other)
 		}
+	case restartAndRemove:
+		other := r.addPerson("other")
+		r.runScript(r.node, "systemctl restart rolekey-noded")
+		readings = append(readings, r.change("gnt-cluster admin remove "+other))
 	case expireOther:
 		r.expirePerson(r.addPerson("other"))
 	case askNodes:
