@@ -171,6 +171,7 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 	}
 	report := access.NewReport(before, reply, asked)
 	report.Partial = partial
+	report.Named = search.Keys
 	report.DropRefusals(keys[len(search.Keys):])
 	if !before.Enforces {
 		// Ask which keys the node has written. Without an answer, its acknowledgement decides.

@@ -29,10 +29,13 @@ func (r *Revocations) replaceSightings(changed map[cluster.NodeID][]remaining.Si
 	}
 }
 
-// inheritSightings gives a node that joins the sightings of the removed machines that it was.
+// inheritSightings gives a node that joins the sightings of the removed machines that it was, unless
+// root has dismissed them.
 func (r *Revocations) inheritSightings(node cluster.NodeID, former []RemovedMachine) {
 	for _, m := range former {
-		if m.Node != node {
+		if slices.Contains(r.Dismissed, remaining.IdentifyMachine(m.Node)) {
+			r.replaceSightings(map[cluster.NodeID][]remaining.Sighting{m.Node: nil})
+		} else if m.Node != node {
 			r.replaceSightings(map[cluster.NodeID][]remaining.Sighting{
 				node:   slices.Concat(r.Sightings[node], r.Sightings[m.Node]),
 				m.Node: nil,

@@ -53,7 +53,7 @@ func (c *check) reportRemaining() {
 	for _, f := range c.ask.DescribeSearch(nil) {
 		if f.Code == remaining.CodeNotSearched { // its details may name people
 			c.reportNotice(f.Summarize() + "; noded check on the node says what.")
-		} else if access.IsRootKeyGap(f) {
+		} else if access.IsMachineGap(f) {
 			c.reportNotice(f.Summarize() + ".")
 		}
 	}

@@ -20,12 +20,7 @@ func TestEntryFollowsMachine(t *testing.T) {
 	}
 	rejoin := func(w *world) {
 		remove(w)
-		record, n := w.Record(4), statetest.Node(4)
-		record.Node, n.Node, n.Record = statetest.ID(5), statetest.ID(5), record.ID
-		n.Server, n.Identity = statetest.Node(5).Server, statetest.Node(5).Identity
-		n.ServerCert, n.IdentityCert = statetest.Node(5).ServerCert, statetest.Node(5).IdentityCert
-		w.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: record})
-		w.Do(state.KindNodeAdmit, n)
+		w.rejoinLastNode()
 	}
 	for name, c := range map[string]struct {
 		then func(*world)
@@ -46,4 +41,14 @@ func TestEntryFollowsMachine(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+// rejoinLastNode lets the machine that was node 4 join with the UUID of node 5.
+func (w *world) rejoinLastNode() {
+	record, n := w.Record(4), statetest.Node(4)
+	record.Node, n.Node, n.Record = statetest.ID(5), statetest.ID(5), record.ID
+	n.Server, n.Identity = statetest.Node(5).Server, statetest.Node(5).Identity
+	n.ServerCert, n.IdentityCert = statetest.Node(5).ServerCert, statetest.Node(5).IdentityCert
+	w.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: record})
+	w.Do(state.KindNodeAdmit, n)
 }

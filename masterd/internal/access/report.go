@@ -67,6 +67,8 @@ type Report struct {
 	Written []cluster.SSHKey
 	// Earlier are the sightings that the master had when the report arrived; see [SightingsFunc].
 	Earlier []remaining.Sighting
+	// Named are the keys that the master has asked the node to offer to sshd.
+	Named []string
 
 	isSearchCut bool            // the master has not kept all of Search
 	enforced    cluster.Version // sshd had the keys of this map, or of a later one

@@ -91,9 +91,11 @@ func (a *assessment) noteRootKeyGaps(all gaps) {
 	}
 }
 
-// IsRootKeyGap reports whether a finding is the one about machines whose default keys are not known.
-func IsRootKeyGap(f finding.Finding) bool {
-	return f.Text == remaining.DescribeUnchecked(string(gapRootKeys), nil).Text
+// IsMachineGap reports whether a finding is about machines whose default keys are not known, or about
+// removed ones. No node's note or silence explains these gaps.
+func IsMachineGap(f finding.Finding) bool {
+	isSame := func(g gap) bool { return f.Text == remaining.DescribeUnchecked(string(g), nil).Text }
+	return isSame(gapRootKeys) || isSame(gapRemoved)
 }
 
 // IndexRootKeys returns the sorted names of the present and removed nodes that have each key, by fingerprint.

@@ -271,3 +271,28 @@ func TestProofNamesItsKeys(t *testing.T) {
 		t.Errorf("got the keys %v of node 3, want %s and the renewed one", got, last)
 	}
 }
+
+// TestSightingFollowsMachine: the machine joins again, and has forgotten bob's key.
+func TestSightingFollowsMachine(t *testing.T) {
+	for name, c := range map[string]struct{ hasSource, isDismissed, want bool }{
+		"with the key command": {hasSource: true, want: true},
+		"without it":           {},
+		"dismissed":            {hasSource: true, isDismissed: true},
+	} {
+		w, _ := plantWay(t, remaining.LevelSightings, listWays()["key command"].found)
+		w.removeLastNode()
+		if c.isDismissed {
+			w.Do(state.KindRemainingDismiss, state.RemainingDismiss{IDs: []string{remaining.IdentifyMachine(statetest.ID(4))}})
+		}
+		w.rejoinLastNode()
+
+		r := reportSearch(rpc.KeySearch{})
+		r.RootKeys.OtherKeys = c.hasSource
+		named := ListQuestions(w.observe())[statetest.ID(5)].Search.Keys
+		w.report(5, r)
+		w.edit(5, func(n *Node) { n.Report.Named = named })
+		if got := summarize(w.list()); strings.Contains(got, "sshd-accepts waiting") != c.want {
+			t.Errorf("%s: got %q, want sshd's acceptance among them: %t", name, got, c.want)
+		}
+	}
+}

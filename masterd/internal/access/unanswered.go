@@ -30,7 +30,11 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 
 	switch {
 	case s.Reason == remaining.SSHDAccepts:
-		offer, _ := r.findOffer(s.Key)
+		offer, isOffered := r.findOffer(s.Key)
+		if !isOffered && slices.Contains(r.Named, s.Key) {
+			// The node has forgotten the key, as after a new join. Without another source, its files decide.
+			return hasKeyFiles && !r.RootKeys.OtherKeys && r.Search != nil && !r.hasGap(unchecked.SSHD, "")
+		}
 		isJudged := k != nil && m.reported.Covers(k)
 		return offer.Refused || (offer.AcceptedBy != "" && isJudged)
 	case s.Reason == remaining.OtherAccount && s.Credential == remaining.SSHKey:
