@@ -215,10 +215,17 @@ func TestChangesCauseNoStartFault(t *testing.T) {
 			}
 		}
 	}()
-	defer func() { stop(); <-ended }()
+	endChecks := func() {
+		stop()
+		<-ended
+	}
+	defer endChecks()
 
 	w.Check(w.command(0, "gnt-cluster", "renew-crypto", "--new-cluster-certificate", "--new-node-certificates", "--new-signing-keys", "--new-gossip-key"))
 	w.Check(w.modify("node3", "-C", "no"))
 	w.Check(w.modify("node3", "-C", "yes"))
+
+	// Each check writes in folders that noded watches, so the node is not idle while they go on.
+	endChecks()
 	w.clean()
 }
