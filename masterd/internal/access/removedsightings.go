@@ -74,7 +74,7 @@ func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMa
 		f = a.placeOnMachine(machine, f)
 		if a.findSuccessor(machine.Node, machine.Name) == nil {
 			advice := adviseOnNode(machine.Name, "close this access by hand, because noded leave keeps it")
-			f.remedies = slices.Insert(f.remedies, 0, advice)
+			f.remedies = slices.Insert(f.remedies, len(f.remedies)-1, advice) // before the dismissal
 		}
 		out.add(f)
 	}
