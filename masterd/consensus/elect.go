@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/votes"
 )
 
 // Raft lets every voter begin an election at any time: with the mark of a leadership
@@ -58,12 +59,14 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 	case leader != "" && !b.transfer: // raft refuses it
 		return nil
 	case rules.Master && n.masterStays(ctx, b):
+		n.noteRefusal(b.from, votes.MasterStays)
 		return cluster.Errorf(cluster.CodeConflict, "the master is there, and does not hand over to this server (failover-by=master)")
 	case !b.real || n.claims.beginPause(b.from, time.Now()):
 		return nil
 	case leader != "" && leader != n.cfg.ID && n.isLeaderLeaving(ctx, leader, b):
 		return nil
 	}
+	n.noteRefusal(b.from, votes.Paused)
 	return cluster.Errorf(cluster.CodeConflict, "this server has asked for votes too often, and did not become master")
 }
 
@@ -77,7 +80,7 @@ func (n *Node) isLeaderLeaving(ctx context.Context, leader raft.ServerID, b ball
 // asks.
 func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 	master := n.findMaster()
-	if master == b.from || !n.Votes(master) || n.measureLeaderless() > masterWait*n.cfg.Timing.Election || n.absent.isPaused(master, time.Now()) {
+	if master == b.from || !n.mayWaitFor(master) || n.absent.isPaused(master, time.Now()) {
 		return false
 	}
 	if master == n.cfg.ID {
@@ -86,9 +89,15 @@ func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 	s, err := n.askStance(ctx, master)
 	if err != nil || s.Stuck {
 		n.absent.beginPause(master, time.Now())
+		n.refused.Store(nil)
 		return false
 	}
 	return !b.isTransferTarget(s.Heir)
+}
+
+// mayWaitFor reports whether the master has a vote, and masterWait is not over.
+func (n *Node) mayWaitFor(master raft.ServerID) bool {
+	return n.Votes(master) && n.measureLeaderless() <= masterWait*n.cfg.Timing.Election
 }
 
 // measureLeaderless returns how long this node has had no contact with a leader since it started.

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/votes"
 )
 
 // Handle passes a message to raft and returns the encoded answer.
@@ -36,11 +37,13 @@ func (n *Node) admitMessage(ctx context.Context, m *Message) error {
 	if err := n.transport.terms.checkTerm(m.from, n.Term(), termOf(m)); err != nil {
 		return cluster.Errorf(cluster.CodeConflict, "%s: %v", m.name, err)
 	}
-	err := n.checkTrusted(m.from)
-	if err == nil {
-		err = n.checkMessage(ctx, m)
+	if err := n.checkTrusted(m.from); err != nil {
+		if m.name == MessageRequestVote || m.name == MessageRequestPreVote {
+			n.noteRefusal(m.from, votes.ContradictingLog)
+		}
+		return err
 	}
-	if err != nil {
+	if err := n.checkMessage(ctx, m); err != nil {
 		return err
 	}
 	if err := n.checkTermStorable(ctx, termOf(m)); err != nil {

@@ -101,6 +101,8 @@ type Node struct {
 	unsupported    *pauses                // leaders without a majority
 	absent         *pauses                // masters that do not answer
 
+	refused atomic.Pointer[refusal] // the last one, or nil
+
 	proposing *semaphore.Weighted // limits concurrent proposals, see Propose
 	closing   atomic.Bool         // no more proposals are accepted
 	watchdog  sync.WaitGroup

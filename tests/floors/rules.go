@@ -98,7 +98,7 @@ var layers = map[string][]layer{
 		},
 		{
 			name:     "formats",
-			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/internal/purpose"},
+			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/internal/purpose", "masterd/internal/votes"},
 			why:      "clients use the formats without the server",
 		},
 	},
@@ -215,6 +215,7 @@ var pure = map[string]string{
 	"masterd/internal/losses":   "what people lose follows from two states and the time",
 	"masterd/internal/rotation": "any master must continue a rotation in the same way",
 	"masterd/internal/restarts": "a turn follows from state, reports and time",
+	"masterd/internal/votes":    "the reasons for refusing a vote are values",
 	"masterd/opcode":            "the state reads operations",
 }
 

@@ -1,0 +1,38 @@
+package consensus
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"rolekey/masterd/internal/votes"
+)
+
+// refusal is a vote request that this node did not pass to raft.
+type refusal struct {
+	from raft.ServerID
+	why  votes.Refusal
+	at   time.Time
+}
+
+func (n *Node) noteRefusal(from raft.ServerID, why votes.Refusal) {
+	n.refused.Store(&refusal{from, why, time.Now()})
+}
+
+// VoteRefusal returns why this voter has recently refused a vote. It returns "" if it has had a leader or
+// voted since then, or knows that the cause has ended.
+func (n *Node) VoteRefusal() votes.Refusal {
+	r := n.refused.Load()
+	longestElection := 2 * (n.cfg.Timing.Election + maxElectionGrowth)
+	if r == nil || n.Leader() != "" || time.Since(r.at) > min(n.measureSilence(), longestElection) {
+		return ""
+	}
+
+	switch {
+	case r.why == votes.Paused && n.claims.isPaused(r.from, time.Now()),
+		r.why == votes.MasterStays && n.mayWaitFor(n.findMaster()),
+		r.why == votes.ContradictingLog && n.liars.isPaused(r.from, time.Now()):
+		return r.why
+	}
+	return ""
+}
