@@ -62,7 +62,7 @@ func (n *Node) findNewestSnapshot() (*raft.SnapshotMeta, error) {
 // checkTrusted refuses a server that has recently tried to change a committed entry.
 func (n *Node) checkTrusted(from raft.ServerID) error {
 	if n.liars.isPaused(from, time.Now()) {
-		return cluster.Errorf(cluster.CodeConflict, "refused for a while: this server's log contradicted what this voter has committed")
+		return cluster.Errorf(cluster.CodeMapFork, "refused for a while: this server's log contradicted what this voter has committed")
 	}
 	return nil
 }

@@ -87,6 +87,7 @@ type Transport struct {
 	news     chan struct{}               // closed and replaced when match changes
 	failing  map[raft.ServerID]time.Time // since when a server has stored nothing
 	answered map[raft.ServerID]time.Time // when a server answered last
+	refusing map[raft.ServerID]bool      // see Node.RefusesLog
 
 	ctx   context.Context // ends when the transport closes
 	close context.CancelFunc
@@ -109,7 +110,7 @@ func NewTransport(local raft.ServerID, sender Sender) *Transport {
 	return &Transport{
 		local: local, sender: sender, inbox: make(chan raft.RPC), match: map[raft.ServerID]confirmation{},
 		news: make(chan struct{}), failing: map[raft.ServerID]time.Time{},
-		answered: map[raft.ServerID]time.Time{}, ctx: ctx, close: cancel,
+		answered: map[raft.ServerID]time.Time{}, refusing: map[raft.ServerID]bool{}, ctx: ctx, close: cancel,
 	}
 }
 
@@ -162,6 +163,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	if err == nil {
 		t.noteAnswer(id)
 	}
+	t.noteRefusal(id, err, !isHeartbeat(args) && resp.Success)
 	if isHeartbeat(args) {
 		return err
 	}
@@ -186,7 +188,7 @@ func (t *Transport) checkTerm(id raft.ServerID, own, said uint64) error {
 		return err
 	}
 	if said > own && t.hooks.MayDepose != nil && !t.hooks.MayDepose(id) {
-		return fmt.Errorf("%s, which does not vote, claims term %d, this is %d", id, said, own)
+		return cluster.Errorf(cluster.CodeTermOlder, "%s, which does not vote, claims term %d, this is %d", id, said, own)
 	}
 	return t.checkAnswerTerm(id, own, said)
 }
@@ -241,6 +243,7 @@ func (t *Transport) dropConfirmations(id raft.ServerID) {
 	defer t.matchMu.Unlock()
 	t.match[id] = confirmation{life: t.match[id].life + 1}
 	delete(t.failing, id)
+	delete(t.refusing, id)
 }
 
 // RequestVote implements raft.Transport.

@@ -47,6 +47,9 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		if seen.answering && now.Sub(seen.raftChanged) > storingWithin && l.cfg.Raft.Stuck(l.findServerID(id)) {
 			out.Masterd = health.MasterdStuck
 		}
+		if n.Flags.MasterCandidate && l.cfg.Raft.RefusesLog(l.findServerID(id)) {
+			out.Masterd = health.MasterdRefusing
+		}
 		if out.Code = c.code; id == l.cfg.Self {
 			out.Disk = l.cfg.Raft.Disk()
 		}
@@ -76,6 +79,11 @@ func (v verifier) IsUnlocking(node cluster.NodeID) bool {
 
 // IsEvicted tells verify what health.Contact.Evicted says.
 func (v verifier) IsEvicted(node cluster.NodeID) bool { return v.l.isEvicted(node) }
+
+// RefusesLog tells verify whether a candidate is in the state health.MasterdRefusing.
+func (v verifier) RefusesLog(node cluster.NodeID) bool {
+	return v.l.cfg.Raft.RefusesLog(v.l.findServerID(node))
+}
 
 // State implements verify.Nodes. It records the node's time and readiness, so that the status agrees
 // with verify before the next beacon.

@@ -30,6 +30,9 @@ type (
 	evictionWatcher interface {
 		IsEvicted(node cluster.NodeID) bool
 	}
+	logWatcher interface {
+		RefusesLog(node cluster.NodeID) bool
+	}
 	accessLister   = access.Lister
 	rotationLister = rotation.Lister
 )
@@ -46,6 +49,7 @@ type completedAsker struct {
 	versionAsker
 	unlockWatcher
 	evictionWatcher
+	logWatcher
 	accessLister
 	rotationLister
 }
@@ -71,6 +75,7 @@ func completeAsker(ask Asker, view View, now func() time.Time) (fullAsker, []str
 		findMethods[versionAsker](s, s, "feature levels"),
 		findMethods[unlockWatcher](s, s, ""),
 		findMethods[evictionWatcher](s, s, ""),
+		findMethods[logWatcher](s, s, ""),
 		findMethods[accessLister](s, s, "remaining access"),
 		findMethods[rotationLister](s, s, "rotations"),
 	}, s.missing

@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
 )
 
 // checkVoters compares the nodes in raft with those in the map.
@@ -30,11 +31,12 @@ func (c *check) checkVoters(ctx context.Context) {
 	for _, id := range v.Candidates {
 		switch {
 		case c.ask.IsEvicted(id) && c.s.Node(id) != nil:
-			c.reportNode(c.s.Node(id), CodeClusterConfig, "%s", health.Evicted.Describe().Text).
-				setCondition(health.Evicted).setRemedies(RepairNone, health.Evicted.ListRemedies(c.s.Node(id))...)
+			c.reportCandidate(c.s.Node(id), health.Evicted)
 		case !slices.Contains(inRaft, id):
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes")
 		case c.rejectedByPeers[id]: // already reported
+		case c.ask.RefusesLog(id) && c.s.Node(id) != nil:
+			c.reportCandidate(c.s.Node(id), health.RefusesLog)
 		case c.answers[id].MasterdDamage != "" && c.s.Node(id) != nil:
 			f := c.reportError(CodeClusterConfig, "node", c.nameNode(id), "Its raft state is damaged: %s", c.answers[id].MasterdDamage).
 				setCondition(health.MasterdDown).setCause("its raft state is damaged", c.answers[id].MasterdDamage)
@@ -68,6 +70,12 @@ func (c *check) checkVoters(ctx context.Context) {
 	if len(v.MapVoters) > 1 && v.Spare() < 1 {
 		c.reportNotice("no other voter may fail: without a majority of the voters, nothing can be changed.")
 	}
+}
+
+// reportCandidate reports a condition in the words of the status. Its remedies need a person's decision.
+func (c *check) reportCandidate(n *state.Node, condition health.Condition) {
+	c.reportNode(n, CodeClusterConfig, "%s", condition.Describe().Text).
+		setCondition(condition).setRemedies(RepairNone, condition.ListRemedies(n)...)
 }
 
 // The voters follow a change of roles in the background, for so long at most.

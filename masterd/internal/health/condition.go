@@ -21,6 +21,7 @@ const (
 	TooSlow        Condition = "slow"
 	CannotWrite    Condition = "cannot-write"
 	MasterdDown    Condition = "masterd-down"
+	RefusesLog     Condition = "refuses-log"
 	NotEnforcing   Condition = "not-enforcing"
 	Behind         Condition = "behind"
 	Stale          Condition = "stale"
@@ -58,6 +59,7 @@ var descriptions = []Description{
 	{TooSlow, finding.Error, "is slow, and has not confirmed the map in time"},
 	{CannotWrite, finding.Error, "cannot write its SSH keys"},
 	{MasterdDown, finding.Error, "has no working masterd"},
+	{RefusesLog, finding.Error, "refuses the master's log: the master was reverted to a snapshot, or one of the two lies"},
 	{NotEnforcing, finding.Error, "does not enforce its map"},
 	{Behind, finding.Error, "has an older map"},
 	{Stale, finding.Error, "does not trust its map"},

@@ -79,7 +79,8 @@ const (
 	MasterdUnknown Masterd = iota // the master or the candidate is too new to tell
 	MasterdWorks
 	MasterdSilent
-	MasterdStuck // it answers, but does not store raft's log
+	MasterdStuck    // it answers, but does not store raft's log
+	MasterdRefusing // it claims other entries than the master has, or a later term
 )
 
 // CodeReturned is the code of findings about what Assessment.Returned counts.

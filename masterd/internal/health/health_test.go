@@ -50,6 +50,7 @@ func TestConditionsOfANode(t *testing.T) {
 			c.Locked, c.NoSSHKey, c.Masterd = true, true, MasterdSilent
 		}, []Condition{Locked}, finding.Error},
 		"evicted":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd, c.Failed, c.Evicted = MasterdSilent, true, true }, []Condition{Evicted}, finding.Error},
+		"refuses the log": {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdRefusing }, []Condition{RefusesLog}, finding.Error},
 		"masterd down":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdSilent }, []Condition{MasterdDown}, finding.Error},
 		"masterd unknown": {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdUnknown }, []Condition{Unknown}, finding.Unknown},
 		"full disk":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd, c.Unstored = MasterdStuck, "a" }, []Condition{CannotStore}, finding.Error},

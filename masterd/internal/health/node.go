@@ -37,7 +37,8 @@ func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 	list.addIf(len(list) == 0, Healthy, "")
 	slices.SortStableFunc(list, func(a, b symptom) int { return a.Condition.rank() - b.Condition.rank() })
 	isSilenceExpected := c.Evicted || c.Locked && !c.Failed
-	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && !isSilenceExpected}
+	isAbsent := c.Masterd == MasterdSilent || c.Masterd == MasterdRefusing
+	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && isAbsent && !isSilenceExpected}
 	for _, s := range slices.CompactFunc(list, func(a, b symptom) bool { return a.Condition == b.Condition }) {
 		found := s.Condition.makeFinding(n, s.Detail)
 		switch {
@@ -112,6 +113,7 @@ func examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 	}
 	list.addIf(c.Masterd == MasterdUnknown, Unknown, "")
 	list.addIf(c.Masterd == MasterdSilent, MasterdDown, "")
+	list.addIf(c.Masterd == MasterdRefusing, RefusesLog, "")
 	list.addIf(c.Disk != "", CannotStore, c.Disk)
 	list.addIf(c.Masterd == MasterdStuck, CannotStore, "its masterd does not store raft's log")
 	list.addIf(c.NoSSHKey && c.Unlocking, Unlocking, "")

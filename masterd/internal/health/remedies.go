@@ -62,6 +62,13 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:
 		return append(AdviseMasterd(n.Name), AdviseMasterdPort(n))
+	case RefusesLog:
+		return list{
+			adviseInCluster("only if you know that the master was reverted (this erases the only copy of the changes since the snapshot, "+
+				"such as secrets, grants and API users)", "gnt-node demote "+name),
+			adviseInCluster("then", "gnt-node promote "+name),
+			finding.GiveAdvice(`follow "Runbook: hostile master" in the manual`).WithCondition("otherwise"),
+		}
 	case Behind:
 		return list{adviseInCluster("", "gnt-cluster redist-conf")}
 	case Stale:

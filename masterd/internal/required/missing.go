@@ -84,6 +84,9 @@ func (Missing) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) 
 	return rpc.VersionReply{}, ErrMissing
 }
 
+// RefusesLog returns false. So such a candidate is reported as silent.
+func (Missing) RefusesLog(cluster.NodeID) bool { return false }
+
 // IsEvicted returns false. So an evicted candidate is reported as silent.
 func (Missing) IsEvicted(cluster.NodeID) bool { return false }
 

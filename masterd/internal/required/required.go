@@ -46,6 +46,8 @@ type ByVerify interface {
 	VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error)
 	// IsEvicted reports whether root on the master has evicted a candidate.
 	IsEvicted(node cluster.NodeID) bool
+	// RefusesLog reports whether a candidate claims a raft log that contradicts the master's.
+	RefusesLog(node cluster.NodeID) bool
 	// IsUnlocking reports whether a candidate was unlocked a moment ago.
 	IsUnlocking(node cluster.NodeID) bool
 }
