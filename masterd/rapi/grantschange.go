@@ -119,7 +119,9 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 	}
 	// After the commit, so that a silent node delays no revocation. The job names such nodes; a dry run has none.
 	var background task.Fanout
-	background.Go(func() { e.Unconfirmed = c.DescribeUnconfirmed(r.Context(), a.findUnitsAsker(), s, e.Next, observed) })
+	background.Go(func() {
+		e.Unconfirmed, e.UnconfirmedUnchanged = c.DescribeUnconfirmed(r.Context(), a.findUnitsAsker(), s, e.Next, observed)
+	})
 	if c.Kind() == state.KindGrants {
 		e.Warnings = append(e.Warnings, directops.WarnOfReloads(r.Context(), a.findUnitsAsker(), e.Next, c.DryRun)...)
 	}

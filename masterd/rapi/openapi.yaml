@@ -2453,6 +2453,7 @@ components:
         units: {type: array, items: {$ref: "#/components/schemas/GrantsUnitPlan"}, description: "that the change reloads or restarts where they run"}
         cut_off: {type: array, items: {type: string}, description: "grants whose services refuse others after the change, for a time or for good"}
         unconfirmed: {type: array, items: {type: string}, description: "for people: which units cannot confirm that they use new files, and how to change that"}
+        unconfirmed_unchanged: {type: array, items: {type: string}, description: "those of unconfirmed that are only about grants that stay as they are"}
     GrantsUnitPlan:
       description: "GrantsUnitPlan says where a change reloads or restarts a unit."
       type: object

@@ -96,13 +96,16 @@ func TestUnconfirmedUnitsAreNamedEverywhere(t *testing.T) {
 		stopped.Systemd.Stop(meshUnit)
 		var repeated, applied, renewed wire.GrantsPlan
 		c.must(c.callMaster(http.MethodPut, "/2/grants", wire.GrantsPut{Text: meshReloaded, DryRun: true}, &repeated))
-		if len(repeated.Unconfirmed) > 0 {
-			t.Errorf("grants that do not change have notes: %q", repeated.Unconfirmed)
+		if !slices.Equal(repeated.UnconfirmedUnchanged, repeated.Unconfirmed) {
+			t.Errorf("notes of unchanged grants: got %q, want %q", repeated.UnconfirmedUnchanged, repeated.Unconfirmed)
 		}
 		changed := strings.Replace(meshReloaded, "to = ['all']\n", "to = ['all']\nlifetime = '20d'\n", 1)
 		c.must(c.callMaster(http.MethodPut, "/2/grants", wire.GrantsPut{Text: changed, DryRun: true}, &applied))
 		c.must(c.callMaster(http.MethodPost, "/2/grants/renew", wire.GrantRenew{Grant: "web"}, &renewed))
-		for _, plan := range []wire.GrantsPlan{applied, renewed} {
+		if got := slices.Concat(applied.UnconfirmedUnchanged, renewed.UnconfirmedUnchanged); len(got) > 0 {
+			t.Errorf("changed grants: got %q as unchanged, want none", got)
+		}
+		for _, plan := range []wire.GrantsPlan{repeated, applied, renewed} {
 			m.wantText(fmt.Sprint(plan.Unconfirmed), "node2.vc.test, unit mesh.service is unconfirmed", "add check", "node3.vc.test, unit mesh.service is stopped")
 		}
 		c.Job(renewed.Job)

@@ -54,6 +54,8 @@ type GrantsPlan struct {
 	CutOff []string `json:"cut_off,omitempty"`
 	// Unconfirmed says, for people, which units cannot confirm that they use new files, and how to change that.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	// UnconfirmedUnchanged are those of Unconfirmed that are only about grants that stay as they are.
+	UnconfirmedUnchanged []string `json:"unconfirmed_unchanged,omitempty"`
 }
 
 // GrantsUnitPlan says where a change reloads or restarts a unit.

@@ -17,48 +17,70 @@ import (
 )
 
 // DescribeUnconfirmed names the units of which Rolekey will not know whether they use their new files,
-// and says how to change that. It leaves out the grants that stay as they are.
-func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, next *state.State, observed []restarts.Observed) (lines []string) {
+// and says how to change that. unchanged repeats those lines that are only about grants that stay as they are.
+func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, next *state.State, observed []restarts.Observed) (lines, unchanged []string) {
 	ctx, cancel := slack.WithTimeout(ctx, reloadCheckLimit)
 	defer cancel()
+
 	byNode := map[cluster.Name][]restarts.Observed{}
 	for _, o := range observed {
 		byNode[o.Node] = append(byNode[o.Node], o)
 	}
+
+	type doubt struct {
+		text      string
+		isChanged bool
+	}
 	nodes := next.SortedNodes()
-	found := task.Map(nodes, MaxAsked, func(n *state.Node) (doubts []string) {
-		items := c.listItemsWithUnits(s, next, n)
+	found := task.Map(nodes, MaxAsked, func(n *state.Node) (doubts []doubt) {
+		items, changed := c.listItemsWithUnits(s, next, n)
 		report := fetchUnits(ctx, ask, n.UUID, items)
 		for _, i := range items {
-			if doubt := describeDoubt(i, restarts.FindService(report, i.Unit()), c.listUnprovable(i, byNode[n.Name])); doubt != "" {
-				doubts = append(doubts, doubt)
+			if text := describeDoubt(i, restarts.FindService(report, i.Unit()), c.listUnprovable(i, byNode[n.Name])); text != "" {
+				doubts = append(doubts, doubt{text, slices.Contains(changed, i)})
 			}
 		}
 		return doubts
 	})
+
 	where := map[string][]string{}
+	isChanged := map[string]bool{}
 	for at, doubts := range found {
-		for _, doubt := range doubts {
-			where[doubt] = append(where[doubt], string(nodes[at].Name))
+		for _, d := range doubts {
+			where[d.text] = append(where[d.text], string(nodes[at].Name))
+			isChanged[d.text] = isChanged[d.text] || d.isChanged
 		}
 	}
-	for _, doubt := range slices.Sorted(maps.Keys(where)) {
-		lines = append(lines, "on "+joinFirstNodes(slices.Compact(where[doubt]))+", "+doubt)
+
+	for _, text := range slices.Sorted(maps.Keys(where)) {
+		line := "on " + joinFirstNodes(slices.Compact(where[text])) + ", " + text
+		lines = append(lines, line)
+		if !isChanged[text] {
+			unchanged = append(unchanged, line)
+		}
 	}
-	return lines
+	return lines, unchanged
 }
 
-// listItemsWithUnits returns a node's grants with a unit whose description or files change.
-func (c GrantsChange) listItemsWithUnits(s, next *state.State, n *state.Node) []*grants.Item {
-	had, gets, touched := s.GrantsOf(n.UUID), next.GrantsOf(n.UUID), listTouchedItems(s, next, n)
-	isChanged := func(i *grants.Item) bool {
-		if c.Kind() != state.KindGrants {
-			return slices.Contains(touched, i)
-		}
-		was := had.Item(i.Name)
-		return was == nil || !(restarts.Observed{Item: was}).AppliesTo(i) || !i.HasSameContent(gets, was, had)
+// listItemsWithUnits returns a node's grants with a unit that the request concerns, and those among them
+// whose description or files change. A new text of the grants concerns all.
+func (c GrantsChange) listItemsWithUnits(s, next *state.State, n *state.Node) (items, changed []*grants.Item) {
+	had, gets := s.GrantsOf(n.UUID), next.GrantsOf(n.UUID)
+	items = slices.DeleteFunc(slices.Clone(gets.Items), func(i *grants.Item) bool { return i.Unit() == "" })
+
+	if c.Kind() != state.KindGrants {
+		touched := listTouchedItems(s, next, n)
+		items = slices.DeleteFunc(items, func(i *grants.Item) bool { return !slices.Contains(touched, i) })
+		return items, items
 	}
-	return slices.DeleteFunc(slices.Clone(gets.Items), func(i *grants.Item) bool { return i.Unit() == "" || !isChanged(i) })
+
+	for _, i := range items {
+		was := had.Item(i.Name)
+		if was == nil || !(restarts.Observed{Item: was}).AppliesTo(i) || !i.HasSameContent(gets, was, had) {
+			changed = append(changed, i)
+		}
+	}
+	return items, changed
 }
 
 // fetchUnits returns what a node says about the units of some grants, if it answers.

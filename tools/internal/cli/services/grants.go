@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -172,7 +173,9 @@ func printPlan(a *core.App, t *output.Table[wire.GrantsNodePlan], p wire.GrantsP
 		}
 	}
 	for _, line := range p.Unconfirmed {
-		a.PrintWarning("Note: %s", line)
+		if !slices.Contains(p.UnconfirmedUnchanged, line) {
+			a.PrintWarning("Note: %s", line)
+		}
 	}
 	for _, w := range p.Warnings {
 		a.PrintWarning("WARNING: %s", w)
