@@ -135,7 +135,7 @@ func (m *candidate) unsure(why string) error {
 			WithHint("try again in a moment"))
 	}
 	return m.explainVacancy(cluster.Errorf(cluster.CodeNoQuorum, "this candidate has heard from no master for %s: %s", m.age().Round(time.Second), why).
-		WithHint("ask another candidate; if none has a master, start the other voters, or see gnt-cluster recover --help"))
+		WithHint("ask another candidate; if none has a master, start any voter that is down, or see gnt-cluster recover --help"))
 }
 
 // isMasterExpected reports whether there is a master, or may be one in a moment.

@@ -9,13 +9,15 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/candmap"
+	"github.com/hashicorp/raft"
+
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/redact"
+	"rolekey/masterd/internal/votes"
 	"rolekey/rpc"
 )
 
@@ -49,12 +51,11 @@ func (m *candidate) explainVacancy(e *cluster.Error) error {
 	isLasting := vacant > briefVacancy && !m.hasMaster()
 	if isLasting {
 		e.Message += fmt.Sprintf("; this node has seen no master for %s", vacant.Round(time.Second))
-		e.Hint = "start or repair the voters, on which journalctl --unit=rolekey-masterd says more; " +
-			"if a majority is lost for good, see gnt-cluster recover --help"
+		e.Hint = "gnt-cluster status on a master candidate describes each voter"
 	}
 	if names := m.locked(); len(names) > 0 && e.Code == cluster.CodeNoQuorum {
 		e.Message += "; locked: " + strings.Join(names, ", ")
-		e.Hint = "on your workstation: gnt-cluster unlock " + strings.Join(names, " ") + " --identity FILE"
+		e.Hint = adviseUnlock(names)
 	}
 	if isLasting {
 		return &redact.DetailedError{Public: e, Describe: m.describeVoters}
@@ -62,36 +63,128 @@ func (m *candidate) explainVacancy(e *cluster.Error) error {
 	return e
 }
 
-// describeVoters asks the voters of the map, and says what this node sees of each.
-func (m *candidate) describeVoters(ctx context.Context) string {
-	voters := slices.DeleteFunc(slices.Clone(m.keeper.View().Map.Candidates), func(c candmap.Candidate) bool { return !c.Voter })
-	lines := task.Map(voters, task.Unlimited, func(c candmap.Candidate) string {
-		return string(c.Name) + ": " + safetext.Shorten(safetext.Line(m.describeVoter(ctx, c.UUID)), maxVoterText)
-	})
-	slices.Sort(lines)
-	return ". The voters: " + strings.Join(lines, "; ")
+func adviseUnlock(names []string) string {
+	return "on your workstation: gnt-cluster unlock " + strings.Join(names, " ") + " --identity FILE"
+}
+
+// listVoters returns the voters of the map and those of raft. They differ while a vote moves, and a master needs
+// a majority of both.
+func (m *candidate) listVoters() (ids []cluster.NodeID) {
+	for _, c := range m.keeper.View().Map.Candidates {
+		if c.Voter {
+			ids = append(ids, c.UUID)
+		}
+	}
+
+	servers, _ := m.node.Servers() // without raft, the map's voters are all that is known
+	for _, s := range servers {
+		if id, _, err := consensus.ParseServerID(s.ID); err == nil && s.Suffrage == raft.Voter && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// voterReport is what this node sees of a voter.
+type voterReport struct {
+	name     string
+	text     string
+	isMaster bool // by the map
+	isSilent bool
+	canVote  bool
+	refusal  votes.Refusal
+}
+
+// describeVoters asks the voters, and says what this node sees of each and what to do.
+func (m *candidate) describeVoters(ctx context.Context) redact.Details {
+	voters := task.Map(m.listVoters(), task.Unlimited, func(id cluster.NodeID) voterReport { return m.askVoter(ctx, id) })
+	slices.SortFunc(voters, func(a, b voterReport) int { return cmp.Compare(a.name, b.name) })
+
+	var lines []string
+	for _, v := range voters {
+		lines = append(lines, v.name+": "+safetext.Shorten(safetext.Line(v.text), maxVoterText))
+	}
+	return redact.Details{Text: ". The voters: " + strings.Join(lines, "; "), Hint: m.adviseRepair(voters)}
 }
 
 // maxVoterText limits what is quoted of a voter, in bytes.
 const maxVoterText = 300
 
-func (m *candidate) describeVoter(ctx context.Context, id cluster.NodeID) string {
+var refusalTexts = map[votes.Refusal]string{
+	votes.Paused:           "to a voter that has asked too often, until a pause ends",
+	votes.MasterStays:      "to all but the last master, which still answers (failover-by=master)",
+	votes.ContradictingLog: "to a voter whose log contradicts its own",
+}
+
+func (m *candidate) askVoter(ctx context.Context, id cluster.NodeID) voterReport {
 	seen := rpc.SeenReply{Now: m.node.Term(), Last: m.node.LastIndex(), Leads: new(m.node.Leads()), Disk: m.node.Disk()}
+	seen.VoteRefusal = string(m.node.VoteRefusal())
 	var err error
 	if id != m.self.UUID {
 		seen, err = m.peers.Ask(ctx, id)
 	}
+
+	held := m.keeper.View().Map
+	listed := held.Candidate(id)
+	if listed == nil {
+		return voterReport{name: cmp.Or(string(m.self.NameOf(id)), id.String()), text: "is no candidate in this node's map"}
+	}
+
+	v := voterReport{name: string(listed.Name), isMaster: id == held.Master}
 	switch {
 	case m.d.noded.Evicts(id):
-		return "is evicted on this node"
+		v.text = "is evicted on this node"
+	case err != nil && slices.Contains(m.locked(), v.name):
+		v.text = "is locked"
 	case cluster.CodeOf(err) == cluster.CodeUnavailable || errors.Is(err, context.DeadlineExceeded):
-		return "does not answer"
+		v.text = "does not answer"
+		v.isSilent = true
 	case err != nil:
-		return fmt.Sprintf("cannot be asked (%v)", err)
+		v.text = fmt.Sprintf("cannot be asked (%v)", err)
 	case seen.Disk != "":
-		return fmt.Sprintf("cannot store raft's log (%s)", seen.Disk)
+		v.text = fmt.Sprintf("cannot store raft's log (%s)", seen.Disk)
 	case seen.Leads != nil && *seen.Leads:
-		return fmt.Sprintf("is elected in term %d, but does not work as master for this node", seen.Now)
+		v.text = fmt.Sprintf("is elected in term %d, but does not work as master for this node", seen.Now)
+		v.canVote = true
+	default:
+		v.text = fmt.Sprintf("runs, in term %d with %d log entries", seen.Now, seen.Last)
+		v.canVote = true
+		v.refusal = votes.Refusal(seen.VoteRefusal)
 	}
-	return fmt.Sprintf("runs, in term %d with %d log entries", seen.Now, seen.Last)
+
+	if v.refusal != "" {
+		v.text += ", and refuses its vote " + cmp.Or(refusalTexts[v.refusal], "for a reason that this release does not know")
+	}
+	return v
+}
+
+// adviseRepair returns the steps that lead to a master, the safest first.
+func (m *candidate) adviseRepair(voters []voterReport) string {
+	var steps, silent []string
+	if names := m.locked(); len(names) > 0 {
+		steps = append(steps, adviseUnlock(names))
+	}
+
+	for _, v := range voters {
+		if v.isSilent {
+			silent = append(silent, v.name)
+		}
+	}
+	if len(silent) > 0 {
+		steps = append(steps, "start masterd on "+strings.Join(silent, ", ")+" if it is down, or else repair this node's connection to it")
+	}
+
+	// A refusal may be outdated or false, so it counts only if the setting is in force and the master answers.
+	master := slices.IndexFunc(voters, func(v voterReport) bool { return v.isMaster && v.canVote })
+	isAwaited := slices.ContainsFunc(voters, func(v voterReport) bool { return v.refusal == votes.MasterStays })
+	if master >= 0 && isAwaited && m.keeper.View().Map.FailoverBy == cluster.FailoverByMaster {
+		steps = append(steps, "repair "+voters[master].name+" and its connections, because the voters wait ten minutes for it",
+			"if that fails and a majority runs without it, systemctl stop rolekey-masterd there lets any voter win, even a hostile one")
+	}
+
+	steps = append(steps, "journalctl --unit=rolekey-masterd on the voters says more")
+	if slices.ContainsFunc(voters, func(v voterReport) bool { return !v.canVote }) {
+		steps = append(steps, "if a majority is lost for good, see gnt-cluster recover --help")
+	}
+	return strings.Join(steps, "; ")
 }

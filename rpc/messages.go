@@ -484,6 +484,9 @@ type SeenReply struct {
 	Follows *Office `json:"follows,omitempty"` // the leader that it follows, perhaps itself
 	Voted   *Office `json:"voted,omitempty"`   // its last vote
 	Heir    *Office `json:"heir,omitempty"`    // to whom it hands over, and the term that ends
+
+	// VoteRefusal is a code that says why it refuses votes, for display only. Empty: it refuses none, or does not say.
+	VoteRefusal string `json:"vote_refusal,omitempty"`
 }
 
 // Office is the leadership of a raft server in a term.

@@ -107,6 +107,7 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	stance := n.Stance()
 	reply := rpc.SeenReply{Last: n.LastIndex(), Now: stance.Term, Leads: &stance.Leads, Led: stance.Led, Disk: n.Disk(), Evicted: p.Evicted()}
 	reply.Follows, reply.Voted, reply.Heir = tell(stance.Follows), tell(stance.Voted), tell(stance.Heir)
+	reply.VoteRefusal = string(n.VoteRefusal())
 	if c := p.Keeper.View().Map.Candidate(node); c != nil {
 		reply.Seen = p.seen.of(lifeOf(c))
 		reply.Signed = p.signedMap(p.seen.proof(lifeOf(c)))

@@ -1,6 +1,7 @@
 package rapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -39,7 +40,7 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 			err = checkForm(r)
 		}
 		var out any
-		var details string
+		var details redact.Details
 		if err == nil {
 			r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))
 			err = task.Contain(func() (err error) {
@@ -71,9 +72,10 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 
 // writeRefusal answers with an error. If this node is not the master, the answer names the
 // master's address.
-func (g *gate) writeRefusal(w http.ResponseWriter, err error, details string) {
+func (g *gate) writeRefusal(w http.ResponseWriter, err error, details redact.Details) {
 	body := errorBody(err)
-	body.Message += escape.Replace(details)
+	body.Message += escape.Replace(details.Text)
+	body.Hint = cmp.Or(details.Hint, body.Hint)
 	if body.Reason == cluster.CodeNotMaster {
 		body.MasterURL = masterURL(g.b, body.Node)
 	}

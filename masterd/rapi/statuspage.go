@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/state"
 	"rolekey/masterd/ui"
 	"rolekey/rpc"
@@ -75,7 +76,7 @@ func (g *gate) refusePage(w http.ResponseWriter, r *http.Request, err error) {
 		writeJSON(w, body.Code, body)
 		return
 	}
-	g.writeRefusal(w, err, "")
+	g.writeRefusal(w, err, redact.Details{})
 }
 
 // The page gets this many connections and lines of the audit log, which is read at most every

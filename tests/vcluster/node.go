@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
@@ -39,7 +40,9 @@ type Node struct {
 	Name cluster.Name
 	Addr netip.Addr
 	Host *memnet.Host
-	ID   cluster.NodeID // set by Init and Join
+
+	lacksEgress atomic.Bool    // it cannot connect to another masterd, but accepts connections
+	ID          cluster.NodeID // set by Init and Join
 
 	// Skew is the difference of the node's wall clock; positive means ahead. Set it while the
 	// node is down.
@@ -178,6 +181,9 @@ func (n *Node) listenAway(_ context.Context, addr netip.AddrPort) (net.Listener,
 }
 
 func (n *Node) dial(ctx context.Context, _ netip.Addr, to netip.AddrPort) (net.Conn, error) {
+	if n.lacksEgress.Load() && to.Port() == cluster.DefaultPorts.Masterd {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ENETUNREACH}
+	}
 	return n.Host.Dial(ctx, to)
 }
 

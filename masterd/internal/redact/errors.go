@@ -11,7 +11,13 @@ import (
 // RevealDetails treats it as Public.
 type DetailedError struct {
 	Public   *cluster.Error
-	Describe func(context.Context) string // it may ask other nodes
+	Describe func(context.Context) Details // it may ask other nodes
+}
+
+// Details are what an authenticated caller gets in addition to a refusal.
+type Details struct {
+	Text string // follows the message
+	Hint string // replaces the hint, unless it is empty
 }
 
 // Error implements error.
@@ -20,10 +26,10 @@ func (e *DetailedError) Error() string { return e.Public.Error() }
 // Unwrap returns the refusal without the details.
 func (e *DetailedError) Unwrap() error { return e.Public }
 
-// RevealDetails returns the text that an authenticated caller gets after an error's message, or "".
-func RevealDetails(ctx context.Context, err error) string {
+// RevealDetails returns the details of an error, if it has any.
+func RevealDetails(ctx context.Context, err error) Details {
 	if e, ok := errors.AsType[*DetailedError](err); ok {
 		return e.Describe(ctx)
 	}
-	return ""
+	return Details{}
 }

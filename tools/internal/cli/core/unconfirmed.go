@@ -16,7 +16,7 @@ func (a *App) checkConfirmed() error {
 	if stale == nil {
 		return nil
 	}
-	hint := "run the command on another candidate; if none knows a master, start the other voters, or see gnt-cluster recover --help"
+	hint := "run the command on another candidate; if none knows a master, start any voter that is down, or see gnt-cluster recover --help"
 	if names := strings.Join(stale.Locked, " "); names != "" {
 		hint = "too many master candidates are locked; on your workstation: gnt-cluster unlock " + safetext.Line(names) + " --identity FILE"
 	}

@@ -118,7 +118,8 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	printReadiness(ctx, a, s.Readiness)
 }
 
-var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters must be up to elect a master").WithHint("start or unlock the other voters")
+var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters must be up to elect a master").
+	WithHint("start any voter that is down, and unlock any that is locked")
 
 // missingStatus has the verdict for each refusal that says something about the cluster.
 var missingStatus = map[cluster.Code]struct {
