@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
@@ -25,6 +27,7 @@ var sweepSample = []string{
 	"promote-third/crash-subject/3ms",
 	"demote-spare/blackout/5ms",
 	"demote-of-3/blackout/12ms",
+	"demote-of-3/dead-voter/12ms",
 	"demote-of-4/dead-master/20ms",
 	"demote-of-4/dead-voter/12ms",
 	"demote-of-4/full-master+blackout/23ms",
@@ -48,10 +51,13 @@ var sweepSample = []string{
 	"rename/blackout/14ms",
 	"address/full-voter/5ms",
 	"readd/blackout/12ms",
+	"offline-of-4/dead-voter/12ms",
+	"drain-of-4/dead-master/20ms",
+	"remove-of-4/dead-voter/20ms",
 }
 
-// singleVoterLimit excuses a case in which a node breaks for good while the cluster has only one voter, or
-// moves between one and three.
+// singleVoterLimit excuses a case in which a voter breaks for good while the cluster has only one voter, or
+// moves between one and three. Status must name that voter.
 const singleVoterLimit = `docs/limits.rst, "Outages"`
 
 // TestG11Sweep causes a fault at each moment at which an operation has changed a disk, each in a new
@@ -85,8 +91,9 @@ type sweep struct {
 
 // recording describes an operation without faults.
 type recording struct {
-	moments []time.Duration // at which a disk has changed
-	single  []time.Duration // those of them at which the cluster had one voter
+	moments []time.Duration       // at which a disk has changed
+	single  []time.Duration       // those of them at which the cluster had one voter
+	voters  map[cluster.Name]bool // the nodes that had a vote at any time
 }
 
 // listCases returns the names of the cases of a part, as OPERATION/FAULT/MOMENT. A part has whole operations.
@@ -151,6 +158,7 @@ func (w *sweep) record(t *testing.T, op sweptOp) recording {
 	if ok {
 		return rec
 	}
+	rec.voters = map[cluster.Name]bool{}
 	w.beginOp(t, op, func(r *sweepRun) {
 		var writes atomic.Int64
 		for _, n := range r.Nodes {
@@ -158,6 +166,7 @@ func (w *sweep) record(t *testing.T, op sweptOp) recording {
 		}
 		began, last := r.Now(), r.hashFolders()
 		for quiet := 1; quiet%100 > 0 || !r.answered.Load() || r.Check() != nil; quiet++ {
+			r.noteVoters(rec.voters)
 			r.Pass(defaultLatency)
 			if now := r.hashFolders() + writes.Load(); now != last {
 				rec.moments, last, quiet = append(rec.moments, r.Now()-began), now, 0
@@ -175,6 +184,14 @@ func (w *sweep) record(t *testing.T, op sweptOp) recording {
 	}
 	w.recorded[op.name] = rec
 	return rec
+}
+
+func (r *sweepRun) noteVoters(voters map[cluster.Name]bool) {
+	if st, err := r.State(); err == nil {
+		for _, c := range st.HeadMap().Candidates {
+			voters[c.Name] = voters[c.Name] || c.Voter
+		}
+	}
 }
 
 // hashFolders changes when a node replaces a file with its keys or maps.
@@ -203,7 +220,8 @@ func (w *sweep) runCase(t *testing.T, name string) {
 	if err != nil || i < 0 || len(parts) != 3 {
 		t.Fatalf("%s: want PART/PARTS, or cases as OPERATION/FAULT/MOMENT", sweepVariable)
 	}
-	var stalled error
+	var stalled, unnamed error
+	var broken cluster.Name
 	w.beginOp(t, ops[i], func(r *sweepRun) {
 		r.Pass(at)
 		mend := r.inflict(parts[1])
@@ -211,7 +229,9 @@ func (w *sweep) runCase(t *testing.T, name string) {
 			r.demandCompletion(!strings.Contains(parts[1], "+"))
 			r.must(r.demandRemoval())
 		} else if stalled = r.demandProgress(); stalled != nil {
-			if !w.recorded[ops[i].name].hasSingleVoter(at) {
+			broken = r.broken[0].Name
+			unnamed = r.checkStatusNames(broken)
+			if unnamed != nil || !w.recorded[ops[i].name].hasSingleVoter(at) {
 				r.t.Log(r.Log())
 			}
 			r.lacksCandidate = true
@@ -223,12 +243,32 @@ func (w *sweep) runCase(t *testing.T, name string) {
 	})
 	switch {
 	case stalled == nil || t.Failed():
-	case w.record(t, ops[i]).hasSingleVoter(at):
+	case !w.record(t, ops[i]).hasSingleVoter(at) || !w.record(t, ops[i]).voters[broken]:
+		t.Error(stalled)
+	case unnamed != nil:
+		t.Errorf("%v; %v", stalled, unnamed)
+	default:
 		w.excused++
 		t.Logf("excused by %s", singleVoterLimit)
-	default:
-		t.Error(stalled)
 	}
+}
+
+// checkStatusNames returns nil if status on another node lists this one as a voter with a fault.
+func (r *sweepRun) checkStatusNames(broken cluster.Name) error {
+	named := regexp.MustCompile("The voters: .*" + regexp.QuoteMeta(string(broken)) + ": (does not answer|cannot store)")
+	return r.poll(time.Minute, func() error {
+		var got []byte
+		for _, n := range r.Up() {
+			if n.Name != broken {
+				text, _ := n.Ask("/2/status") // a refusal is expected
+				got = append(got, text...)
+			}
+		}
+		if !named.Match(got) {
+			return fmt.Errorf("status: got %s, want %q", got, named)
+		}
+		return nil
+	})
 }
 
 // inflict causes the events of a fault one after the other. Only the last one may last, and then mend ends it.

@@ -54,7 +54,18 @@ func listSweptOps() []sweptOp {
 	for _, m := range manySteps {
 		list = append(list, sweptOp{m.name, 5, 3, false, m.plan})
 	}
-	return list
+	for _, m := range manySteps {
+		if m.name == "offline" || m.name == "drain" {
+			list = append(list, sweptOp{m.name + "-of-4", 4, 4, false, m.plan})
+		}
+	}
+	return append(list, sweptOp{"remove-of-4", 4, 4, false, planRemovalOf4})
+}
+
+func planRemovalOf4(s *trial) sweptPlan {
+	return sweptPlan{change: Remove(s.Node(2)), check: func(st *state.State) error {
+		return counts(st, 3, func(*state.Node) bool { return true }, 3)
+	}}
 }
 
 func (m manyStep) plan(s *trial) sweptPlan {
