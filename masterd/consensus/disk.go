@@ -61,6 +61,9 @@ func (n *Node) checkTermStorable(ctx context.Context, term uint64) error {
 	if term <= n.Term() || n.Disk() == "" {
 		return nil
 	}
+	if n.probes.Load() > 0 { // another write would only make the disk slower
+		return errors.New("an earlier write still waits for the disk")
+	}
 	return n.storeCommitIndex(ctx)
 }
 
@@ -69,7 +72,13 @@ func (n *Node) checkTermStorable(ctx context.Context, term uint64) error {
 // for ever.
 func (n *Node) storeCommitIndex(ctx context.Context) error {
 	done := make(chan error, 1)
-	go func() { done <- n.cfg.Stable.SetUint64(keyCommitted, n.findCommitIndex()) }()
+	n.probes.Add(1)
+	go func() {
+		err := n.cfg.Stable.SetUint64(keyCommitted, n.findCommitIndex())
+		n.probes.Add(-1)
+		done <- err
+	}()
+
 	limit := time.NewTimer(n.cfg.Timing.Hung)
 	defer limit.Stop()
 	for {

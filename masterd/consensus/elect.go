@@ -14,6 +14,9 @@ import (
 // transfer also while there is a leader. Each request with a higher term ends the leadership of
 // a leader, or an election that others are about to win. So a voter may do that once, and
 // then only after pauses that grow, until it becomes master.
+//
+// Honest voters earn these pauses, too: through slow disks, lost answers, refused handovers, and terms
+// in which they could not become master. So a voter without a leader shortens them; see limitPause.
 
 // setPauses sets the pauses of servers that disturb this node.
 func (n *Node) setPauses(election time.Duration) {
@@ -29,6 +32,29 @@ func (n *Node) setPauses(election time.Duration) {
 // answers and is not elected, before it elects another server. It is that long because a hostile
 // voter can prevent the master's election while another voter is down.
 const masterWait = 300
+
+// The times for shortening a pause, as multiples of Timing.Election.
+const (
+	voteWait   = 2  // for the vote of a voter with a slow disk
+	leaderWait = 5  // for the election of a server that has no pause
+	shortPause = 10 // leaves the other servers time for their elections
+)
+
+// limitPause returns how much of a pause for votes applies. All of it does while the request could end a
+// leadership, or an election in which this node has voted.
+func (n *Node) limitPause() time.Duration {
+	election := n.cfg.Timing.Election
+	isElecting := n.votes.writes.Load() > 0 || min(n.measureSilence(), n.campaigned.measureAge()) < voteWait*election
+	if isElecting || n.measureLeaderless() < leaderWait*election {
+		return n.claims.most
+	}
+	return shortPause * election
+}
+
+// isVotePaused reports whether a server must wait before it asks for this node's vote.
+func (n *Node) isVotePaused(id raft.ServerID) bool {
+	return n.claims.isPausedWithin(id, time.Now(), n.limitPause())
+}
 
 // TookOffice records that a server has become master, which ends the limits on its elections.
 func (n *Node) TookOffice(id raft.ServerID) { n.claims.resetPause(id) }
@@ -61,7 +87,9 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 	case rules.Master && n.masterStays(ctx, b):
 		n.noteRefusal(b.from, votes.MasterStays)
 		return cluster.Errorf(cluster.CodeConflict, "the master is there, and does not hand over to this server (failover-by=master)")
-	case !b.real || n.claims.beginPause(b.from, time.Now()):
+	case !b.real && !n.isVotePaused(b.from): // a paused server would raise its term in vain
+		return nil
+	case b.real && n.claims.beginPauseAfter(b.from, time.Now(), n.limitPause()):
 		return nil
 	case leader != "" && leader != n.cfg.ID && n.isLeaderLeaving(ctx, leader, b):
 		return nil
@@ -101,11 +129,12 @@ func (n *Node) mayWaitFor(master raft.ServerID) bool {
 }
 
 // measureLeaderless returns how long this node has had no contact with a leader since it started.
+// Unlike in measureSilence, a vote is no such contact.
 func (n *Node) measureLeaderless() time.Duration {
-	if n.Leads() { // raft updates the last contact only when the leadership ends
+	if n.Leader() != "" {
 		return 0
 	}
-	return min(n.measureSilence(), time.Since(n.began))
+	return min(n.led.measureAge(), time.Since(n.began))
 }
 
 // findMaster returns the master by the map, or "".

@@ -14,6 +14,9 @@ func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 	if err := n.admitMessage(ctx, m); err != nil {
 		return nil, err
 	}
+	if m.from == n.Leader() {
+		n.led.setNow()
+	}
 	if term, index, ok := m.Position(); ok && n.transport.hooks.Confirmed != nil {
 		n.transport.hooks.Confirmed(m.from, term, index)
 	}

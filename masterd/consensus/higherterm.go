@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -25,18 +26,25 @@ func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 		n.adoptTerm(ctx, id, own, said)
 		return fmt.Errorf("%s claims term %d, and a majority follows this leader in term %d", id, said, own)
 	}
+
+	wait := n.cfg.Timing.Election / 2 // the other voters answer before
+	if n.Campaigns() && n.Term() == own {
+		wait = voteWait * n.cfg.Timing.Election // they must store their votes first
+	}
 	select {
-	case <-time.After(n.cfg.Timing.Election / 2): // the other voters answer before
+	case <-time.After(wait):
 		return nil
-	case <-ctx.Done():
+	case <-n.transport.ctx.Done():
 		return errClosed
 	}
 }
 
 // hasMajorityWithout reports whether a majority follows this leader without the given server.
+// Voters that store nothing do not count, because the leader cannot commit with them.
 func (n *Node) hasMajorityWithout(ctx context.Context, term uint64, without raft.ServerID) bool {
 	o := Office{term, n.cfg.ID}
-	return n.findSupport(ctx, o, [][]raft.ServerID{n.listVoters()}, map[raft.ServerID]bool{n.cfg.ID: true}, without)
+	stuck := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return !n.Stuck(id) })
+	return n.findSupport(ctx, o, [][]raft.ServerID{n.listVoters()}, map[raft.ServerID]bool{n.cfg.ID: true}, append(stuck, without)...)
 }
 
 // adoptTerm moves this leader to a higher term that a server claims, and has it elected again,

@@ -101,7 +101,10 @@ type Node struct {
 	unsupported    *pauses                // leaders without a majority
 	absent         *pauses                // masters that do not answer
 
-	refused atomic.Pointer[refusal] // the last one, or nil
+	refused    atomic.Pointer[refusal] // the last one, or nil
+	led        timestamp               // this node led, or heard from its leader
+	campaigned timestamp               // it stored a term or a vote for its own election
+	probes     atomic.Int32            // writes of the commit index that have not ended
 
 	proposing *semaphore.Weighted // limits concurrent proposals, see Propose
 	closing   atomic.Bool         // no more proposals are accepted
@@ -125,7 +128,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		began: time.Now(), before: loadLeader(cfg.Stable),
 	}
 	n.votes = newVoteStore(n.newRetryingStore(life))
-	n.votes.stored = n.adjustTimeouts
+	n.votes.stored = n.noteVoteWrite
 	n.transport.allowance, n.transport.keepsTerm = n.allowForWrites, n.keepsTerm
 	n.setPauses(cfg.Timing.Election)
 	n.transport.hooks, n.transport.terms.refused = cfg.Hooks, cfg.Hooks.TermRefused

@@ -59,6 +59,13 @@ func (n *Node) adjustTimeouts() {
 	if n.raft.State() == raft.Leader {
 		times = calmness
 	}
+
+	// Raft applies the timeout to the next election. If elections fail, a voter's disk may be slower than this one.
+	hasCampaigned := n.Campaigns() && n.campaigned.measureAge() < n.measureSilence()
+	if hasCampaigned || n.measureLeaderless() > leaderWait*n.cfg.Timing.Election {
+		t.Election = max(t.Election, (1+voteWait)*n.cfg.Timing.Election)
+	}
+
 	c := n.raft.ReloadableConfig()
 	c.HeartbeatTimeout, c.ElectionTimeout = times*t.Heartbeat, max(times*n.cfg.Timing.Election, t.Election)
 	if c == n.raft.ReloadableConfig() {
@@ -67,6 +74,17 @@ func (n *Node) adjustTimeouts() {
 	if err := n.raft.ReloadConfig(c); err != nil {
 		n.cfg.Logger.Error("cannot change raft's timeouts", "error", err)
 	}
+}
+
+// noteVoteWrite is called when raft has stored a term, which it also does while it starts.
+func (n *Node) noteVoteWrite() {
+	n.pacing.Lock()
+	if n.raft != nil && n.Campaigns() {
+		n.campaigned.setNow()
+	}
+	n.pacing.Unlock()
+
+	n.adjustTimeouts()
 }
 
 // restoreTimeouts ends a leader's longer timeouts as soon as it steps down, because they would delay the

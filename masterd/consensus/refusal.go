@@ -29,7 +29,7 @@ func (n *Node) VoteRefusal() votes.Refusal {
 	}
 
 	switch {
-	case r.why == votes.Paused && n.claims.isPaused(r.from, time.Now()),
+	case r.why == votes.Paused && n.isVotePaused(r.from),
 		r.why == votes.MasterStays && n.mayWaitFor(n.findMaster()),
 		r.why == votes.ContradictingLog && n.liars.isPaused(r.from, time.Now()):
 		return r.why

@@ -29,6 +29,9 @@ func (n *Node) watchDisk(ctx context.Context) {
 		case <-tick.C:
 		}
 		leads := n.Leads() // a later change is in roles
+		if leads {
+			n.led.setNow()
+		}
 		n.adjustTimeouts()
 		if err := n.checkLeader(ctx); err != nil && n.Leads() {
 			_ = n.transport.Close() // only cancels
