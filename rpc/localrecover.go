@@ -144,6 +144,9 @@ type Revived struct {
 	Jobs    int            `json:"jobs"`            // that end with an error
 	Strings int            `json:"strings"`         // open join tokens that are revoked
 	Locks   bool           `json:"locks,omitempty"` // the candidates lock their data
+	// StayOut names the nodes that lost the candidate role after the state was stored. They are not
+	// promoted automatically.
+	StayOut []cluster.Name `json:"stay_out,omitempty"`
 	// Unlocks is set if they locked their data and no longer do, because nobody has a
 	// recipient key.
 	Unlocks bool `json:"unlocks,omitempty"`

@@ -196,8 +196,11 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 	e, contains := own.Entry(newest.At())
 	r.Behind = !contains || e.Hash != newest.Hash
 	for _, n := range own.SortedNodes() {
-		if next.Node(n.UUID) == nil {
+		switch kept := next.Node(n.UUID); {
+		case kept == nil:
 			r.Removed = append(r.Removed, n.Name)
+		case kept.StaysOut && !n.StaysOut:
+			r.StayOut = append(r.StayOut, n.Name)
 		}
 	}
 	for _, n := range next.Again() {

@@ -180,6 +180,22 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	d.adoptAccess(m, roster.Settings())
 	d.adoptGrants(roster)
 	d.pinScopes(m)
+	d.adoptDemotions(old)
+}
+
+// adoptDemotions keeps the nodes out of the pool that have lost the candidate role since the old state.
+// A roster does not say why, so each may be distrusted. Beside Ganeti, storeGanetiRole holds them instead.
+func (d *draft) adoptDemotions(old map[cluster.NodeID]*Node) {
+	recordsDemotions := d.FeatureLevel >= LevelAnswers && d.Ganeti == nil
+
+	for id, n := range d.Nodes { // copies, made by adoptNode
+		switch was := old[id]; {
+		case n.Flags.MasterCandidate:
+			n.StaysOut = false
+		case recordsDemotions && was != nil && was.Flags.MasterCandidate:
+			n.StaysOut = true
+		}
+	}
 }
 
 // adoptSSH takes the SSH settings from the roster. SSHSetup is not part of it, but

@@ -297,3 +297,33 @@ func TestG4RecoveredClusterForgetsTheSharedKey(t *testing.T) {
 		t.Error("a cluster that left SSH alone does not any more")
 	}
 }
+
+// TestG3RecoverKeepsDemotions: since the old state, node 3 lost its role, and the demoted node 4 was promoted.
+func TestG3RecoverKeepsDemotions(t *testing.T) {
+	for name, c := range map[string]struct {
+		flags  state.FlagPatch
+		ganeti *state.Ganeti
+	}{
+		"demoted":       {},
+		"drained":       {flags: state.FlagPatch{Drained: new(true)}},
+		"offline":       {flags: state.FlagPatch{Offline: new(true)}},
+		"beside Ganeti": {ganeti: &state.Ganeti{Mode: cluster.GanetiPeopleOnly, UUID: "g"}},
+	} {
+		l := three(t)
+		l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGaneti})
+		l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(4), StaysOut: new(true)})
+		old := *l.S
+		old.Ganeti = c.ganeti
+
+		c.flags.MasterCandidate = new(false)
+		l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(3), Flags: &c.flags, Voters: &[]cluster.NodeID{statetest.ID(1)}})
+		l.Promote(4)
+		s := reread(t, mustRecover(t, &old, revival(l, 1)))
+
+		for i, want := range map[int]bool{2: false, 3: c.ganeti == nil, 4: false} {
+			if n := s.Node(statetest.ID(i)); n.StaysOut != want || n.WasCandidate != (i != 3) {
+				t.Errorf("%s: node %d: got stays out %t and returns %t, want %t and %t", name, i, n.StaysOut, n.WasCandidate, want, i != 3)
+			}
+		}
+	}
+}

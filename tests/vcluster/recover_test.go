@@ -392,3 +392,33 @@ func TestRecoverAfterALongSilence(t *testing.T) {
 		c.allAgain(3)
 	})
 }
+
+// TestG3DemotionSurvivesRecovery: the recovered state is from before the demotion, and the pool is short.
+func TestG3DemotionSurvivesRecovery(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	recoverable(t, 3, Options{Pool: 2}, func(t *testing.T, c *Cluster, id age.Identity) {
+		n, demoted, successor := c.Master(), c.Node(2), c.Node(3)
+		c.Settle()
+		snapshot := n.Backup("snapshot")
+		c.Must(Candidate(demoted, false))
+		c.Settle()
+		successor.PowerOff()
+		n.PowerOff()
+		n.PutBack(snapshot)
+		c.Heal()
+		n.Start()
+		c.Await(Limit, n.checkStoppedAsCopy)
+
+		if got := c.goOn(n, id).StayOut; len(got) != 1 || got[0] != demoted.Name {
+			t.Errorf("the plan keeps out %v, want %s", got, demoted.Name)
+		}
+		c.Must(Remove(successor))
+		st, err := c.State()
+		c.must(err)
+		if got := len(st.Candidates()); got != 1 {
+			t.Errorf("got %d candidates after a removal, want 1", got)
+		}
+
+		c.Must(Candidate(demoted, true))
+	})
+}
