@@ -306,7 +306,7 @@ func (d *Daemon) running() (*candidate, error) {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "the raft state of this candidate is damaged: %v", problem).
 			WithHint("for the remedy, run on the master: gnt-cluster verify")
 	case errors.Is(problem, peers.ErrRestored):
-		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem).WithHint(revertedHint)
+		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem).WithHint("%s", d.adviseReverted(self))
 	case problem != nil:
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem).WithHint("%s", cluster.HintOf(problem))
 	case !d.noded.Told():

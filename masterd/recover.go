@@ -78,10 +78,10 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 	return reply, err
 }
 
-// needsRecovery refuses if the voters have a leader.
+// needsRecovery refuses if the voters have a leader, or if this disk is outdated and another can be used.
 func (d *Daemon) needsRecovery(ctx context.Context) error {
 	if d.reverted.Load() || errors.Is(d.getProblem(), peers.ErrRestored) {
-		return d.refuseRecoveryBesideMaster(ctx)
+		return d.refuseOutdatedRecovery(ctx)
 	}
 	m := d.current()
 	if m == nil {

@@ -71,6 +71,56 @@ func TestG11RevertedVoterLeavesTheMasterAlone(t *testing.T) {
 	})
 }
 
+// TestRevertedVoterSparesNewerState: of two candidates, only the one without a vote has a later API user.
+func TestRevertedVoterSparesNewerState(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	for _, choice := range []string{"trusted", "evicted", "off"} {
+		t.Run(choice, func(t *testing.T) {
+			suite.KeepInCI(t, choice == "trusted")
+			recoverable(t, 3, Options{Pool: 2}, func(t *testing.T, c *Cluster, id age.Identity) {
+				n, other := c.Master(), c.Node(2)
+				c.Settle()
+				snapshot := n.Backup("snapshot")
+				c.setUser("monitor", "old")
+				c.Settle()
+				n.PowerOff()
+				n.PutBack(snapshot)
+				c.Heal()
+				n.Start()
+				c.Await(Limit, n.checkStoppedAsCopy)
+
+				if hint := cluster.HintOf(n.ready()); !strings.Contains(hint, string(other.Name)) {
+					t.Errorf("got the advice %q, want it to name %s", hint, other.Name)
+				}
+				_, err := n.Recover(id)
+				if cluster.CodeOf(err) != cluster.CodeConflict || !strings.Contains(cluster.HintOf(err), "evict "+string(other.Name)) {
+					t.Fatalf("recover on the reverted disk: got %v, want a refusal that names %s", err, other.Name)
+				}
+
+				switch choice {
+				case "trusted":
+					c.goOn(other, id)
+				case "evicted":
+					n.evict(other, false)
+					c.goOn(n, id)
+				case "off":
+					other.PowerOff()
+					c.goOn(n, id)
+					c.Heal()
+					other.Start()
+				}
+				c.allAgain(2)
+
+				st, err := c.State()
+				c.must(err)
+				if got, want := len(st.RAPI.Users) == 1, choice == "trusted"; got != want {
+					t.Errorf("the API user is kept: got %t, want %t", got, want)
+				}
+			})
+		})
+	}
+}
+
 // TestForkBehindSkippedMaps: the reverted voter continues on another branch while the other node is off.
 func TestForkBehindSkippedMaps(t *testing.T) {
 	suite.Require(t, suite.Slow)
