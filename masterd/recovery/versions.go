@@ -96,6 +96,7 @@ func (n answer) contradicts(m *candmap.Verified) bool {
 func (n answer) isNewer(m *candmap.Verified) bool { return n.Version.Newer(m.At()) || n.contradicts(m) }
 
 // isMaster reports whether the node is a running master: that of the map, or of a newer one.
+// Until its lease ends, one whose masterd is locked or stopped gives the same answer.
 func (n answer) isMaster(m *candmap.Verified) bool {
 	leads := n.node.UUID == m.Master
 	if reportsRole := !n.Hash.IsZero(); reportsRole && n.isNewer(m) {
@@ -171,8 +172,9 @@ func refuseNewer(n answer, m *candmap.Verified) restoreplan.Refusal {
 func refuseTakeover(evidence string) restoreplan.Refusal {
 	return restoreplan.Refusal{
 		Reason: restoreplan.RunningMaster,
-		Error: cluster.Errorf(cluster.CodeConflict, "%s: a restore would take over its cluster", evidence).
-			WithHint("to rehearse, give --dry-run. If most voters are lost, follow docs/runbooks.rst#runbook-lost-majority; if the master is hostile, " +
+		Error: cluster.Errorf(cluster.CodeConflict, "%s, or was within the last lease: a restore would take over its cluster", evidence).
+			WithHint("to rehearse, give --dry-run. If the master is locked, unlock it, or wait until the lease has ended. " +
+				"If most voters are lost, follow docs/runbooks.rst#runbook-lost-majority; if the master is hostile, " +
 				"docs/runbooks.rst#runbook-hostile-master. To take the cluster over and discard its state, give --ignore-running-master"),
 	}
 }

@@ -42,7 +42,7 @@ func TestG5RestoreSaysWhatItKnows(t *testing.T) {
 
 	// This waits, because a node writes its roster after the map.
 	w.wantOutput("node1", 0, restoreCommand+newKey+maps+"--dry-run", "fit together", "already in a cluster")
-	w.wantRestore("node3", 0, newKey+maps+"--dry-run", "Confirmed by: node1.example, node2.example", "new     person carol", "is running")
+	w.wantRestore("node3", 0, newKey+maps+"--dry-run", "Confirmed by: node1.example, node2.example", "new     person carol", "is running, or was")
 	w.wantRestore("node3", 0, newKey+maps+"--dry-run --json", `"confirmed_by"`, `"running-master"`)
 	w.wantRestore("node3", 1, oldKey+maps+"--dry-run", "was replaced")
 	w.wantRestore("node3", 1, oldKey+"--dry-run", "--ignore-newer")

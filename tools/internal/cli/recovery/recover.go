@@ -185,13 +185,30 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 	printf("A node cannot follow if its certificates or its CA are newer than the recovered state; add it again.")
 	if r.Behind {
 		a.PrintWarning("This node's state is older than that map. Facts that are not in the map and its roster, such as tags, come from the old state.")
-		a.PrintWarning("Certificates, passwords and recipient keys that people got since then are lost.")
+		a.PrintWarning("Secrets, grants, passwords, and people's certificates and recipient keys that were set since then are lost.")
 	}
 	warnOfLocked(a, r)
 	warnOfUnheard(a, r)
 	printLost(a, r.Lost)
 	a.ListNames("Removed, because the newest roster does not have them:", r.Removed)
 	printConsequences(a, printf, r)
+	warnOfErasure(a, r)
+}
+
+// warnOfErasure names the other candidates. Any of them may have newer state, even if no map shows that.
+func warnOfErasure(a *core.App, r rpc.RecoverReply) {
+	var names []string
+	for _, n := range r.Nodes {
+		if n.Role == cluster.RoleMaster.String() || n.Role == cluster.RoleCandidate.String() {
+			names = append(names, string(n.Name))
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+
+	a.PrintWarning("WARNING: The recovery erases the state on %s, with all secrets, grants, passwords and tags that this node lacks. "+
+		"If a candidate that you trust may have newer state, start or unlock it, and recover there instead.", strings.Join(names, ", "))
 }
 
 // printAnswers prints the maps and what each node has answered. It returns how many had no problem.
@@ -224,8 +241,12 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 	for _, line := range r.Weakened {
 		a.PrintWarning("WARNING: a security setting may allow more than before: %s", line)
 	}
-	for _, line := range append(r.CAWarnings, r.Scopes...) {
-		a.PrintWarning("WARNING: %s", line)
+	for _, text := range append(r.CAWarnings, r.Scopes...) {
+		lines := strings.Split(text, "\n")
+		a.PrintWarning("WARNING: %s", lines[0])
+		for _, line := range lines[1:] {
+			a.PrintWarning("    %s", strings.TrimSpace(line))
+		}
 	}
 	if r.Unlocks {
 		a.PrintWarning("The disks of master candidates are not locked any more, because nobody is left who could unlock them. " +
@@ -236,6 +257,8 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 	} else {
 		a.ListNames("Regular at first, and promoted again when they answer:", r.Again)
 	}
+	a.ListNames("Demoted, drained or set offline since this state was stored, "+
+		"and out of the candidate pool until you run gnt-node promote NODE:", r.StayOut)
 	if r.Jobs > 0 {
 		printf("%d jobs fail with the error \"interrupted by recovery\".", r.Jobs)
 	}

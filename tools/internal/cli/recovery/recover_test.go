@@ -17,6 +17,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/restoreplan"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
@@ -103,6 +104,35 @@ func TestRecoverWaitsForFollowers(t *testing.T) {
 	for text, want := range map[string]bool{"node2": false, "node3": true, "node4": false, "works again": false} {
 		if strings.Contains(out.String(), text) != want {
 			t.Errorf("%q in the output: want %v:\n%s", text, want, &out)
+		}
+	}
+}
+
+func TestPlanNamesConsequences(t *testing.T) {
+	var out strings.Builder
+	a := &core.App{Out: io.Discard, Err: &out, Notes: io.Discard}
+	printRecovery(a, a.PrintResult, rpc.RecoverReply{
+		Nodes: []rpc.RecoverNode{{Name: "node1", Role: "master"}, {Name: "node2", Role: "master-candidate"}, {Name: "node3", Role: "regular"}},
+		Revived: rpc.Revived{
+			StayOut:    []cluster.Name{"node3"},
+			CAWarnings: []string{"Clients need it:\n  bob: get it"},
+		},
+	})
+
+	for _, want := range []string{"erases the state on node1, node2, with all secrets, grants", "promote NODE: node3\n", "need it:\n    bob: get it\n"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("got %q, want it to contain %q", &out, want)
+		}
+	}
+}
+
+func TestPlanTellsAPIUsersFromPeople(t *testing.T) {
+	for want, p := range map[string]restoreplan.Person{
+		"API user ops: password":          {Name: "ops", Access: []string{"password"}},
+		"person bob: password; loses SSH": {Name: "bob", Access: []string{"password"}, Lost: []string{"SSH"}},
+	} {
+		if got := describePerson(p); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -81,8 +81,13 @@ func describePerson(p restoreplan.Person) string {
 	if p.Name == "" {
 		who = "in a safe"
 	}
-	if p.Change == restoreplan.Removed && slices.Equal(p.Lost, []string{"password"}) {
-		return "API user " + p.Name + ": loses its password, which was changed or removed since"
+	isAPIUser := slices.Equal(slices.Concat(p.Access, p.Lost), []string{"password"})
+	if isAPIUser {
+		who = "API user " + p.Name
+	}
+
+	if p.Change == restoreplan.Removed && isAPIUser {
+		return who + ": loses its password, which was changed or removed since"
 	}
 	if p.Change == restoreplan.Removed {
 		return who + ": loses " + strings.Join(p.Lost, ", ")
