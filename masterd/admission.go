@@ -110,7 +110,12 @@ func (m *candidate) serveAdmit(ctx context.Context, q *rpc.Request) (any, error)
 	if err != nil {
 		return nil, err
 	}
+
+	resumed := m.node.Resumed()
 	reply, err := m.keys.Admit(ctx, call, req)
+	if !resumed && cluster.CodeOf(err) == cluster.CodeTokenUnknown {
+		err = cluster.Errorf(cluster.CodeBusy, "this candidate has restarted, and cannot check the join token until there is a master")
+	}
 	if err != nil {
 		m.auditAdmission(q, req.Request, err)
 	}

@@ -1,8 +1,11 @@
 package masterd
 
 import (
+	"cmp"
 	"context"
 	"time"
+
+	"go.uber.org/zap"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -40,9 +43,12 @@ func (m *candidate) IsClockAgreed() bool {
 func (m *candidate) Change(ctx context.Context, kind string, body any, actor, request string) (state.Result, error) {
 	l := m.office.holder()
 	if l == nil {
-		return state.Result{}, m.Ready()
+		return state.Result{}, cmp.Or(m.Ready(), errJustElected)
 	}
 	result, _, err := l.Change(ctx, kind, body, state.Meta{Actor: actor, RequestID: request})
+	if cluster.CodeOf(err) == cluster.CodeInternal {
+		m.log.Warn("a change was interrupted", zap.String("kind", kind), zap.String("request_id", request), zap.Error(err))
+	}
 	return result, err
 }
 

@@ -230,8 +230,16 @@ func TestJoinByWayOfCandidate(t *testing.T) {
 	}
 }
 
-// During an election nobody is master; joining waits for a while.
+// During an election nobody is master; joining waits for a while. A master of 0.6.0
+// reports the end of its leadership as an internal error.
 func TestJoinDuringElection(t *testing.T) {
+	t.Parallel()
+	for _, code := range []cluster.Code{cluster.CodeNoQuorum, cluster.CodeInternal} {
+		t.Run(string(code), func(t *testing.T) { joinAfterRefusal(t, code) })
+	}
+}
+
+func joinAfterRefusal(t *testing.T, code cluster.Code) {
 	t.Parallel()
 	w, _ := founded(t)
 	h := newHost(t)
@@ -240,7 +248,7 @@ func TestJoinDuringElection(t *testing.T) {
 	tries := 0
 	w.refuse = func() error {
 		if tries++; tries == 1 {
-			return cluster.Errorf(cluster.CodeNoQuorum, "no master at present")
+			return cluster.Errorf(code, "no master at present")
 		}
 		return nil
 	}

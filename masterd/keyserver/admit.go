@@ -39,6 +39,9 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	a, err := s.prepare(call, body)
 	if err == nil {
 		_, err = s.master.Change(ctx, state.KindNodeAdmit, a, "node "+string(body.Name), call.Request)
+		if cluster.CodeOf(err) == cluster.CodeInternal {
+			err = fmt.Errorf("%w: %w", errInterrupted, err)
+		}
 	}
 	if err != nil {
 		st := s.master.State()
@@ -50,6 +53,10 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	}
 	return s.welcome(body, req.Pin)
 }
+
+// errInterrupted is the answer if a commit or its publication ends without a refusal, as at the end of a
+// leadership. The node may be admitted or not, and repeats its request. It is not told the cause.
+var errInterrupted = cluster.Errorf(cluster.CodeUnavailable, "the admission was interrupted on this master, whose log has the cause")
 
 // introduce returns the maps that prove who the candidates are, if the caller knows the
 // hash of a map of this cluster.

@@ -92,6 +92,7 @@ func TestAdmitRefusals(t *testing.T) {
 			n.body.Addresses = append(n.body.Addresses, statetest.Addr(3))
 		}},
 		{name: "no address", code: cluster.CodeBadFormat, prepare: func(n *newcomer) { n.body.Addresses = nil }},
+		{name: "the leadership ends", code: cluster.CodeUnavailable, prepare: func(n *newcomer) { n.o.fail = errors.New("leadership is over") }},
 		{name: "the commit fails", code: cluster.CodeNoQuorum, prepare: func(n *newcomer) { n.o.fail = cluster.Errorf(cluster.CodeNoQuorum, "no") }},
 	} {
 		t.Run(c.name, func(t *testing.T) {

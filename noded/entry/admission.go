@@ -1,6 +1,7 @@
 package entry
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -21,8 +22,8 @@ import (
 )
 
 const (
-	admissionRounds = 10
-	admissionPause  = time.Second
+	admissionLimit = 90 * time.Second // after the first failure; an election may take a minute (G11)
+	admissionPause = time.Second
 )
 
 // admission asks candidates of a cluster, which it knows by the hash of one map
@@ -33,7 +34,8 @@ type admission struct {
 	server, caller identity.Request // for its certificates
 	client         *rpc.Client
 	now            func() time.Time
-	needHostKeys   error // why there are none; nil if there are
+	needHostKeys   error             // why there are none; nil if there are
+	seen           *candmap.Verified // the map of the candidate that answered last; nil: none has
 }
 
 // welcome is a reply that was verified.
@@ -71,23 +73,24 @@ var errNotYet = errors.New("the cluster has no master at present")
 // run finds the master and asks it. Whom it asks has proved before to be a
 // candidate of the map that the string pins, or of one that follows from it.
 func (a *admission) run(ctx context.Context) (*welcome, error) {
-	for round := 1; ; round++ {
-		w, err := a.round(ctx)
-		if !errors.Is(err, errNotYet) || round == admissionRounds {
-			return w, err
-		}
+	w, err := a.round(ctx)
+	for failed := time.Now(); errors.Is(err, errNotYet) && time.Since(failed) < admissionLimit; {
 		if err := wake.Pause(ctx, admissionPause, nil); err != nil {
 			return nil, err
 		}
+		w, err = a.round(ctx)
 	}
+	return w, err
 }
 
-// round asks every candidate of the string, and whom they call master.
+// round asks every candidate of the string, the voters that it has learned of, and whom they call master.
+// Once a candidate has answered, the network works, and silence may be a change of master.
 func (a *admission) round(ctx context.Context) (*welcome, error) {
-	queue := slices.Clone(a.token.Candidates)
+	queue := slices.Concat(a.token.Candidates, listVoterAddresses(a.seen))
 	var tried []netip.AddrPort
 	var reasons []string
-	met := false
+	var unknownPin error
+	busy := false
 	for len(queue) > 0 {
 		to := queue[0]
 		queue = queue[1:]
@@ -95,55 +98,79 @@ func (a *admission) round(ctx context.Context) (*welcome, error) {
 			continue
 		}
 		tried = append(tried, to)
-		w, next, err := a.ask(ctx, to)
+
+		w, isMaster, err := a.ask(ctx, to)
+		code := cluster.CodeOf(err)
 		switch {
-		case err == nil && w != nil:
+		case err == nil && isMaster:
 			return w, nil
 		case err == nil:
-			met, queue = true, append(next, queue...)
-		case errors.Is(err, errNotYet):
-			met, queue = true, append(next, queue...)
-			reasons = append(reasons, fmt.Sprintf("%s: %v", to, err))
-		case cluster.CodeOf(err) == cluster.CodeUnavailable && ctx.Err() == nil:
-			reasons = append(reasons, err.Error())
-		default:
+			queue = append(masterAddresses(w.newest), queue...)
+			continue
+		case code == cluster.CodeTokenUnknown && !isMaster: // this candidate may lag behind
+			unknownPin = err
+		case !isTransient(err), ctx.Err() != nil:
 			return nil, err
 		}
+		busy = busy || code == cluster.CodeBusy
+		reasons = append(reasons, err.Error())
 	}
+
 	err := unreachable(tried, reasons, a.body.Ports)
-	if met {
+	if a.seen != nil || (busy && unknownPin == nil) {
 		return nil, fmt.Errorf("%w: %w", errNotYet, err)
 	}
-	return nil, err
+	return nil, cmp.Or(unknownPin, err)
 }
 
-// ask speaks to one address. Without a welcome it returns where the master is.
-func (a *admission) ask(ctx context.Context, to netip.AddrPort) (*welcome, []netip.AddrPort, error) {
+// isTransient reports whether a call may succeed later, or with another master. Repeating it is safe:
+// the token is bound to the first key that it admits, and that key gets the same answer again.
+func isTransient(err error) bool {
+	e, ok := errors.AsType[*cluster.Error](err)
+	return ok && !errors.Is(err, errNoSSH) && slices.Contains([]cluster.Code{
+		cluster.CodeNotMaster, cluster.CodeNoQuorum, cluster.CodeUnavailable, cluster.CodeBusy,
+		cluster.CodeInternal, // from a master of 0.6.0 or older that has lost its leadership
+	}, e.Code)
+}
+
+// errNoSSH marks a fault of this machine, which no other master would accept.
+var errNoSSH = errors.New("check sshd")
+
+// ask speaks to one address. If that is not the master's, the welcome has only maps.
+func (a *admission) ask(ctx context.Context, to netip.AddrPort) (w *welcome, isMaster bool, err error) {
 	conn, err := a.client.DialAdmission(ctx, to, nil)
 	if err != nil {
-		return nil, nil, err
+		return nil, false, err
 	}
 	defer conn.Close()
+
 	w, node, err := a.meet(ctx, conn, to)
-	if cluster.CodeOf(err) == cluster.CodeBusy {
-		err = fmt.Errorf("%w: %w", errNotYet, err) // many nodes join at once
-	}
 	if err != nil {
-		return nil, nil, err
+		return nil, false, err
 	}
+	a.seen = w.newest
 	if node != w.newest.Master {
-		return nil, masterAddresses(w.newest), nil
+		return w, false, nil
 	}
+
 	if w.newest.ManagesSSH() && preventsSetup(a.needHostKeys, w.newest.SSHReach == cluster.ReachNone) {
-		return nil, nil, cluster.Errorf(cluster.CodeUnavailable, "SSH cannot be set up on this node: %v", a.needHostKeys).
+		refusal := cluster.Errorf(cluster.CodeUnavailable, "SSH cannot be set up on this node: %v", a.needHostKeys).
 			WithHint("install and configure sshd, or write [ssh] into noded.toml; the join token is still good")
+		return nil, true, fmt.Errorf("%w: %w", errNoSSH, refusal)
 	}
-	err = a.apply(ctx, conn, w)
-	switch cluster.CodeOf(err) {
-	case cluster.CodeNotMaster, cluster.CodeNoQuorum, cluster.CodeUnavailable, cluster.CodeBusy:
-		return nil, nil, fmt.Errorf("%w: %w", errNotYet, err)
+	return w, true, a.apply(ctx, conn, w)
+}
+
+func listVoterAddresses(m *candmap.Verified) (list []netip.AddrPort) {
+	if m == nil {
+		return nil
 	}
-	return w, nil, err
+	for _, c := range m.Candidates {
+		if c.Voter {
+			list = append(list, netip.AddrPortFrom(c.Addresses[0], c.MasterdPort))
+		}
+	}
+	return list
 }
 
 func masterAddresses(m *candmap.Verified) []netip.AddrPort {

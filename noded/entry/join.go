@@ -131,6 +131,7 @@ func unreachable(tried []netip.AddrPort, reasons []string, own cluster.Ports) er
 		at = append(at, a.String())
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "no master of the cluster could be reached at %s: %s", strings.Join(at, ", "), strings.Join(reasons, "; ")).
-		WithHint("check the network and the firewall between this node and these addresses; the join token is still good. "+
+		WithHint("check the network and the firewall between this node and these addresses, and that gnt-cluster status shows a master. "+
+			"Then run noded join again on this machine; the join token is still good. "+
 			"Every node must open its ports for the other nodes; on this one, they are TCP %s", finding.DescribePorts(own))
 }

@@ -303,7 +303,8 @@ func explainUnreached(r rpc.JoinReply) error {
 	return fmt.Errorf("join: %w, but %w", errUnreached, cluster.Errorf(cluster.CodeUnavailable, "the master has not reached it at %s", r.Unreached).
 		WithHint("open TCP %s for the other nodes, and %d for clients of the remote API. "+
 			"Behind 1:1 NAT, unless this machine is a copy of the node, run on the master: gnt-node modify --address PUBLIC %s. "+
-			"Then repeat this command. A node that the master candidates cannot reach is not supported. "+
+			"Then repeat this command; if the cluster was without a master, that alone is enough. "+
+			"A node that the master candidates cannot reach is not supported. "+
 			"Finally, in case the node has missed its promotion, run on the master: gnt-cluster verify --repair",
 			finding.DescribePorts(ports), ports.RAPI, r.Name))
 }
