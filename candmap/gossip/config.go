@@ -61,6 +61,10 @@ type Config struct {
 	// what it does then. The rules of OnNews apply. It may be nil.
 	OnRumour func(at cluster.Version)
 
+	// OnUnknownKey is called for each message that no key of this node decrypts. Anybody can send
+	// one, from any address. Calls may be concurrent, and must return at once. It may be nil.
+	OnUnknownKey func(from netip.Addr)
+
 	Log     *zap.Logger // nil: none
 	Network Network     // nil: the system's sockets
 }

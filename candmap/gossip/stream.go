@@ -37,6 +37,8 @@ func (s *stream) Read(p []byte) (int, error) {
 			s.msg, s.err = msg, io.EOF
 		} else if isSuspicious(err) {
 			s.t.g.count.streams.Add(1)
+		} else if errors.Is(err, errNoKey) {
+			s.t.reportUnknownKey(s.RemoteAddr())
 		}
 	})
 	if len(s.msg) == 0 {
@@ -125,8 +127,14 @@ func (t *transport) forget(s *stream) {
 	}
 }
 
-func peerOf(conn net.Conn) netip.Addr {
-	at, err := netip.ParseAddrPort(conn.RemoteAddr().String())
+func (t *transport) reportUnknownKey(from net.Addr) {
+	if report := t.g.cfg.OnUnknownKey; report != nil {
+		report(peerOf(from))
+	}
+}
+
+func peerOf(remote net.Addr) netip.Addr {
+	at, err := netip.ParseAddrPort(remote.String())
 	if err != nil {
 		return netip.IPv6Unspecified() // all such peers share one limit
 	}

@@ -140,7 +140,7 @@ func (t *transport) acceptStreams() {
 			}
 			continue
 		}
-		s, err := t.track(conn, peerOf(conn))
+		s, err := t.track(conn, peerOf(conn.RemoteAddr()))
 		if err != nil {
 			t.g.count.streams.Add(1)
 			continue
@@ -171,6 +171,7 @@ func (t *transport) readPackets() {
 		}
 		if err := t.vetPacket(buf[:n]); errors.Is(err, errNoKey) {
 			t.log.Printf("[WARN] packet refused: %v from=%s", err, from)
+			t.reportUnknownKey(from)
 			continue
 		} else if err != nil {
 			t.g.count.packets.Add(1)

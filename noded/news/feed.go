@@ -54,6 +54,7 @@ type Feed struct {
 
 	skipped  chan *candmap.Verified // maps that this node has left for one that is not their successor
 	nodeGone chan struct{}          // signals that a removed node knows the gossip key
+	otherKey chan struct{}          // signals that a node gossips with a key that this one lacks
 
 	away          away
 	announcements announcements
@@ -71,6 +72,7 @@ func New(cfg Config) (*Feed, error) {
 	f := &Feed{cfg: cfg, log: cfg.Log, nodeGone: make(chan struct{}, 1), skipped: make(chan *candmap.Verified, maxSkips)}
 	f.away.turn, f.away.news = make(chan struct{}, 1), make(chan struct{}, 1)
 	f.announcements.news = make(chan struct{}, 1)
+	f.otherKey = make(chan struct{}, 1)
 	return f, f.openGossip()
 }
 
@@ -80,6 +82,7 @@ func (f *Feed) Run(ctx context.Context) error {
 	g.Go("gossip", f.gossip.Run)
 	g.Go("gossip key", f.followKeys)
 	g.Go("pull", f.pullMissing)
+	g.Go("pull without gossip", f.pullWithoutGossip)
 	g.Go("chain", f.keepChain)
 	g.Go("skips", f.checkSkips)
 	g.Go("announcements", f.fetchAnnouncedMaps)

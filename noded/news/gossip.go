@@ -55,6 +55,7 @@ func (f *Feed) openGossip() error {
 	}
 	c.Self, c.Key, c.Holder, c.Log = f.cfg.Self, keys[0], f.cfg.Keeper, f.log.Named("gossip")
 	c.OnNews, c.OnRumour = func(candmap.Envelope) { f.heardByGossip() }, f.announcements.noteVersion
+	c.OnUnknownKey = f.noteUnknownKey
 	if f.gossip, err = gossip.New(c); err != nil {
 		return err
 	}
@@ -153,18 +154,26 @@ func (f *Feed) updateGossipKeys(ctx context.Context) (again bool, err error) {
 	if wanted == nil || slices.Equal(wanted, have) {
 		return false, nil
 	}
-	lacks := slices.ContainsFunc(wanted, func(d cluster.Digest) bool { return !slices.Contains(have, d) })
-	if !lacks {
+	if !f.lacksGossipKey() {
 		return false, f.ring.selectKeys(nil, nil)
 	}
-	spread := rekeySpread * time.Duration(max(1, len(f.cfg.Keeper.View().Roster.Nodes())))
-	if err := wake.Pause(ctx, rand.N(spread), nil); err != nil {
+	if err := wake.Pause(ctx, rand.N(f.computeRekeySpread()), nil); err != nil {
 		return false, err
 	}
 	if err := f.askKeys(ctx); err != nil {
 		return false, err
 	}
 	return !slices.Equal(f.wantedKeys(), f.ring.listDigests()), nil
+}
+
+func (f *Feed) lacksGossipKey() bool {
+	have := f.ring.listDigests()
+	return slices.ContainsFunc(f.wantedKeys(), func(d cluster.Digest) bool { return !slices.Contains(have, d) })
+}
+
+// computeRekeySpread needs a roster.
+func (f *Feed) computeRekeySpread() time.Duration {
+	return rekeySpread * time.Duration(max(1, len(f.cfg.Keeper.View().Roster.Nodes())))
 }
 
 // askKeys requests the gossip keys from the master. They come with every answer to a
