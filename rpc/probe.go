@@ -20,6 +20,9 @@ type ProbeRequest struct {
 	Logins []cluster.NodeID `json:"logins"`
 	// OwnSSHD is only for nodes that report NodeState.ProbesOwnSSHD. Others refuse it.
 	OwnSSHD *OwnSSHDProbe `json:"own_sshd,omitempty"`
+	// Masterd is a candidate whose masterd the node must be able to connect to. Nodes know it from
+	// feature level 11 on.
+	Masterd cluster.NodeID `json:"masterd,omitzero"`
 }
 
 // OwnSSHDProbe asks a node to offer a new key to its own sshd, from a loopback address.
@@ -42,6 +45,8 @@ type ProbeReply struct {
 	Calls   []ProbedCall   `json:"calls"`
 	Logins  []ProbedLogin  `json:"logins"`
 	OwnSSHD *OwnSSHDResult `json:"own_sshd,omitempty"`
+
+	MasterdError string `json:"masterd_error,omitempty"` // why ProbeRequest.Masterd did not answer
 }
 
 // ProbedCall says how a node answered. The code is ProbeServed if it served the

@@ -18,6 +18,7 @@ type attempts struct {
 	logins  []*login
 	probes  []*peerProbe
 	offers  []*ownOffer
+	inbound []*inboundProbe
 	own     masterProbes
 	running task.Fanout // the attempts of other nodes
 }
@@ -26,6 +27,8 @@ type attempts struct {
 // these attempts, and do not change the fields of c that they read.
 func (c *check) startAttempts(ctx context.Context) *attempts {
 	a := &attempts{probes: c.planProbes()}
+	a.inbound = c.planInbound()
+	a.running.Go(func() { c.probeInbound(ctx, a.inbound) })
 	if c.s.Params.SSHSetup {
 		c.planSSH(a, int(runCount.Add(1)))
 	}

@@ -25,7 +25,7 @@ const (
 	// A node does not answer, or another machine answers at its address.
 	CodeNodeRPC = "ENODERPC"
 	// The wrong node holds the cluster address (--master-ip), announcements of new maps (gossip) do not reach
-	// a node, or another program uses one of Rolekey's ports.
+	// a node, a node cannot connect to the master, or another program uses one of Rolekey's ports.
 	CodeNodeNet = "ENODENET"
 	// An SSH login that should work failed or could not run a command, a login that should fail succeeded, or
 	// an SSH file is wrong.

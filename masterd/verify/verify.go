@@ -156,7 +156,12 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 	c.runEach(
 		func() { c.checkVoters(ctx) },
 		c.checkNodeStatus,
-		func() { c.finishAttempts(trying, a); c.reportLogins(a); c.reportRejections(a) },
+		func() {
+			c.finishAttempts(trying, a)
+			c.reportInbound(a.inbound)
+			c.reportLogins(a)
+			c.reportRejections(a)
+		},
 		func() { c.checkPeople(keys) },
 		c.reportRemaining,
 		func() { c.checkGrants(services) },

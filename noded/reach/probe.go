@@ -80,7 +80,23 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 	if req.OwnSSHD != nil {
 		reply.OwnSSHD = r.probeOwnSSHD(ctx, *req.OwnSSHD)
 	}
+	if !req.Masterd.IsZero() {
+		reply.MasterdError = probeMasterd(ctx, stranger, req.Masterd)
+	}
 	return reply, stranger.Close()
+}
+
+// probeMasterd returns why a masterd does not answer, or "". The client must be new, because a firewall
+// may keep established connections.
+func probeMasterd(ctx context.Context, client *rpc.Client, id cluster.NodeID) string {
+	ctx, cancel := slack.WithTimeout(ctx, probeTime)
+	defer cancel()
+
+	err := client.Call(ctx, rpc.Target{Node: id, Daemon: rpc.Masterd}, rpc.MethodVersion, "", nil, new(rpc.VersionReply))
+	if err == nil || cluster.CodeOf(err) == cluster.CodeBusy {
+		return ""
+	}
+	return sshprobe.OneLine(err)
 }
 
 // probeCall reads a node's state as somebody who may not. What it is told, if it

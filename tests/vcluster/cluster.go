@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -79,6 +80,8 @@ func (o Options) withDefaults() Options {
 type Cluster struct {
 	Net   *memnet.Network
 	Nodes []*Node
+
+	dropped sync.Map // of netip.AddrPort: a firewall drops new RPC connections from other nodes
 
 	t     testing.TB
 	opts  Options

@@ -184,6 +184,10 @@ func (n *Node) dial(ctx context.Context, _ netip.Addr, to netip.AddrPort) (net.C
 	if n.lacksEgress.Load() && to.Port() == cluster.DefaultPorts.Masterd {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ENETUNREACH}
 	}
+	if _, drops := n.c.dropped.Load(to); drops && to.Addr() != n.Addr {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	return n.Host.Dial(ctx, to)
 }
 

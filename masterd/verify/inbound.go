@@ -1,0 +1,70 @@
+package verify
+
+import (
+	"context"
+	"math/rand/v2"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/task"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+const (
+	levelInbound = 11 // the feature level of rpc.ProbeRequest.Masterd
+	maxInbound   = 32 // more handshakes at once could time out on a healthy master
+)
+
+// inboundProbe is a node's attempt to connect to the master's masterd. The master opens the connections
+// for maps and raft itself, so these work even if its own ports are closed.
+type inboundProbe struct {
+	from, to *state.Node
+	reply    rpc.ProbeReply
+	err      error
+}
+
+// planInbound selects random nodes that know the master's present address and certificate.
+func (c *check) planInbound() (all []*inboundProbe) {
+	master := c.s.Node(c.held.Master)
+	if master == nil || c.s.FeatureLevel < levelInbound {
+		return nil
+	}
+
+	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
+		if n.UUID != master.UUID && n.Joined && a.Version == c.held.At() && a.Roster == c.held.Roster {
+			all = append(all, &inboundProbe{from: n, to: master})
+		}
+	})
+	if len(all) > maxInbound {
+		rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
+	}
+	return all[:min(len(all), maxInbound)]
+}
+
+func (c *check) probeInbound(ctx context.Context, all []*inboundProbe) {
+	ctx, cancel := context.WithTimeout(ctx, oneProbe)
+	defer cancel()
+
+	task.ForEach(all, task.Unlimited, func(_ int, p *inboundProbe) {
+		p.reply, p.err = c.ask.Probe(ctx, p.from.UUID, rpc.ProbeRequest{Calls: []cluster.NodeID{}, Logins: []cluster.NodeID{}, Masterd: p.to.UUID})
+	})
+}
+
+// reportInbound only warns, because revocations still work.
+func (c *check) reportInbound(all []*inboundProbe) {
+	var unasked []string
+	for _, p := range all {
+		if p.err != nil {
+			unasked = append(unasked, string(p.from.Name))
+		} else if why := p.reply.MasterdError; why != "" {
+			cause := "cannot connect to " + string(p.to.Name) + " for certificates, grants and gossip keys"
+			c.addFinding("WARNING", CodeNodeNet, "node", string(p.from.Name), cause+": "+why).setCause(cause, why).
+				setRemedy(RepairNone, "let all nodes reach %s through firewalls and NAT; it uses %s", p.to.Name, finding.DescribePorts(p.to.Ports))
+		}
+	}
+
+	if len(unasked) > 0 {
+		c.reportNotice("Not checked: whether " + joinNames(unasked) + " can connect to the master.")
+	}
+}
