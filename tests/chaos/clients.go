@@ -86,7 +86,7 @@ func (c *client) ask(ctx context.Context, q *request) (no *refusal) {
 // follow waits for the end of a job, and notes its outcome. That stays unknown if patience ends.
 func (c *client) follow(ctx context.Context, id int64, op *judge.Op) {
 	op.Answer, op.Text = judge.Unknown, fmt.Sprintf("job %d", id)
-	_, _ = waittest.Wait{Limit: patience, Every: 50 * time.Millisecond}.Poll(ctx, waittest.Check(func() bool {
+	_, _ = waittest.Wait{Limit: c.plan.allowForDisks(patience), Every: c.plan.allowForDisks(50 * time.Millisecond)}.Poll(ctx, waittest.Check(func() bool {
 		return c.noteOutcome(ctx, id, op)
 	}))
 }

@@ -119,7 +119,7 @@ func NewScript(p *Plan, length int) Script {
 	for range length {
 		e := Event{Kind: chooseKind(dice, eventWeights), Person: pick(dice, people), Node: dice.IntN(p.Nodes)}
 		if e.Kind == Break {
-			e.Fault = pick(dice, lastingFaults)
+			e.Fault = p.varyFault(pick(dice, lastingFaults))
 		}
 		s.Events = append(s.Events, e)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/tests/kit"
 )
 
 // The state of each machine is in a small file system of its own, in memory. So it can be filled
@@ -56,6 +57,19 @@ func (m *machines) hang(node int, d time.Duration) error {
 	_, err = out.Read(make([]byte, 1)) // nothing comes if it cannot freeze the disk
 	go func() { _ = c.Wait() }()
 	return err
+}
+
+// delaySyncs delays the syncs of a node's running masterd. It returns nil if there is none, or no strace.
+func (m *machines) delaySyncs(f Fault) (end func()) {
+	if _, err := exec.LookPath("strace"); err != nil {
+		return nil
+	}
+
+	nodes, err := m.Cluster.Nodes(m.ctx)
+	if err != nil || nodes[f.Nodes[0]].PIDs.Masterd == 0 {
+		return nil
+	}
+	return kit.Inject(m.t, nodes[f.Nodes[0]].PIDs.Masterd, fmt.Sprintf("fsync,fdatasync:delay_exit=%.0f", f.Size*1e6)).End
 }
 
 // mended mounts the disk of a node again if it is still read-only.

@@ -36,6 +36,7 @@ func TestMain(m *testing.M) {
 // machines is a cluster whose nodes have a network, a disk and an sshd of their own.
 type machines struct {
 	*lab.Cluster
+	t     *testing.T
 	ctx   context.Context
 	start time.Time
 	nodes []Node
@@ -43,8 +44,9 @@ type machines struct {
 
 var machineFaults = []FaultKind{Kill, Kill, Stop, Stop, Cut, OneWay, Loss, Full, ReadOnly, Hung, Restore, KillNoded}
 
-func newMachines(ctx context.Context, c *lab.Cluster) (*machines, error) {
-	m := &machines{Cluster: c, ctx: ctx, start: time.Now()}
+func newMachines(t *testing.T, c *lab.Cluster) (*machines, error) {
+	ctx := t.Context()
+	m := &machines{Cluster: c, t: t, ctx: ctx, start: time.Now()}
 	list, err := c.Nodes(ctx)
 	if err != nil {
 		return nil, err
@@ -91,6 +93,11 @@ func (m *machines) Inflict(f Fault) func() {
 	case KillNoded:
 		begin = func() error { return m.Kill(m.ctx, n, lab.Noded) }
 		end = func() error { return m.Start(m.ctx, n) }
+	case stopMasterd:
+		begin = func() error { return m.Kill(m.ctx, n, lab.Masterd) }
+		end = func() error { return m.Start(m.ctx, n) }
+	case slowSyncs:
+		return m.delaySyncs(f)
 	case Reboot:
 		begin = func() error { return m.offline(n, "rm -f /run/rolekey/lock.key") }
 	case KeysReadOnly:
@@ -247,7 +254,7 @@ func startMachines(t *testing.T, cfg lab.Config) *machines {
 			t.Error(err)
 		}
 	})
-	m, err := newMachines(t.Context(), c)
+	m, err := newMachines(t, c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +268,7 @@ func TestMachines(t *testing.T) {
 	seeds(t, "TestMachines", 1, func(t *testing.T, seed uint64) (*Run, error) {
 		p := NewPlan(seed, 15*time.Second, machineFaults)
 		p.Nodes, p.Rest = 4, 300*time.Millisecond
-		return Carry(t.Context(), p, startMachines(t, lab.Config{Nodes: p.Nodes, CandidatePoolSize: p.Pool}))
+		return Carry(t.Context(), p.addConditions(), startMachines(t, lab.Config{Nodes: p.Nodes, CandidatePoolSize: p.Pool}))
 	})
 }
 

@@ -41,6 +41,9 @@ func Play(ctx context.Context, p *Plan, s Script, site Site) (*Run, error) {
 		scopes: map[string][]string{},
 	}
 	defer o.closeConnections(func(heldConnection) bool { return true })
+	if err := o.setFailoverBy(ctx); err != nil {
+		return r, fmt.Errorf("prepare: %w", err)
+	}
 	if err := o.addEverybody(ctx, s.Scopes); err != nil {
 		return r, fmt.Errorf("prepare: %w", err)
 	}

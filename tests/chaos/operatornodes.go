@@ -50,18 +50,18 @@ func (o *operator) findNode(from int, has func(int) bool) int {
 func (o *operator) isImpaired(node int) bool { return o.broken[node] != nil || o.offline[node] }
 
 // findCandidate returns the entry of a node in the newest map, or nil.
-func (o *operator) findCandidate(node int) *candmap.Candidate {
-	m, err := newestMap(o.world.Nodes())
+func (r *Run) findCandidate(node int) *candmap.Candidate {
+	m, err := newestMap(r.world.Nodes())
 	if err != nil {
 		return nil
 	}
-	return entryOf(m, o.world.Nodes()[node])
+	return entryOf(m, r.world.Nodes()[node])
 }
 
-func (o *operator) isCandidate(node int) bool { return o.findCandidate(node) != nil }
+func (r *Run) isCandidate(node int) bool { return r.findCandidate(node) != nil }
 
-func (o *operator) isVoter(node int) bool {
-	c := o.findCandidate(node)
+func (r *Run) isVoter(node int) bool {
+	c := r.findCandidate(node)
 	return c != nil && c.Voter
 }
 
@@ -70,8 +70,8 @@ func (o *operator) isStandby(node int) bool {
 	return o.isCandidate(node) && !leads(o.world.Nodes(), o.world.Nodes()[node])
 }
 
-func (o *operator) countNodes(has func(int) bool) (count int) {
-	for node := range o.plan.Nodes {
+func (r *Run) countNodes(has func(int) bool) (count int) {
+	for node := range r.plan.Nodes {
 		if has(node) {
 			count++
 		}

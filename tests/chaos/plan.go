@@ -17,6 +17,8 @@ type Plan struct {
 	Rest    time.Duration // longest pause of a client between two commands
 	Faults  []FaultKind   // that may happen
 	Readds  bool          // nodes leave and are added again
+
+	conditions
 }
 
 // FaultKind names a fault.
@@ -39,8 +41,9 @@ const (
 	KillNoded    FaultKind = "kill -9 of noded" // sshd and its connections go on
 	KeysReadOnly FaultKind = "read-only key files"
 
-	blackout  FaultKind = "power failure of all nodes"
-	slowSyncs FaultKind = "slow syncs"
+	blackout    FaultKind = "power failure of all nodes"
+	slowSyncs   FaultKind = "slow syncs" // Size is the time of one, in seconds
+	stopMasterd FaultKind = "stop of masterd"
 )
 
 // Fault is one fault.
@@ -72,7 +75,7 @@ func NewPlan(seed uint64, length time.Duration, faults []FaultKind) *Plan {
 // fault chooses the next fault.
 func (p *Plan) fault(r *rand.Rand) Fault {
 	f := Fault{
-		Kind: p.Faults[r.IntN(len(p.Faults))], Nodes: []int{r.IntN(p.Nodes)},
+		Kind: p.varyFault(pick(r, p.Faults)), Nodes: []int{r.IntN(p.Nodes)},
 		For: time.Duration(r.IntN(8000)) * time.Millisecond, Size: r.Float64(),
 	}
 	if f.Kind == Cut && r.IntN(2) == 0 {

@@ -125,7 +125,7 @@ func (r *Run) spares(ctx context.Context, m *candmap.Map, n Node) bool {
 			return false
 		}
 	}
-	if time.Since(m.Issued) < settled {
+	if time.Since(m.Issued) < r.plan.allowForDisks(settled) {
 		return false
 	}
 	return m.Master != entry.UUID && (!entry.Voter || voters >= 3 && r.idle(ctx))

@@ -35,8 +35,9 @@ type Run struct {
 	away     Node       // leaves the cluster, to join it again
 	left     bool       // it has left
 
-	restored []restored
-	active   []activeFault
+	restored  []restored
+	active    []activeFault
+	slowDisks map[int]func() // ends the delay of a node
 }
 
 func newRun(ctx context.Context, p *Plan, w World) *Run {
@@ -46,6 +47,7 @@ func newRun(ctx context.Context, p *Plan, w World) *Run {
 	}
 	r.record.history.Pool = p.Pool
 	r.thief.Run = r
+	r.slowDisks = map[int]func(){}
 	return r
 }
 
@@ -77,6 +79,7 @@ const (
 	actorFaults = 1000 + iota
 	actorThief
 	actorEvents
+	actorConditions
 )
 
 func (r *Run) client(number int) *client {
@@ -117,6 +120,10 @@ const renewSetting = `renew = "automatic"`
 
 // prepare describes the grants, and notes the values of all registers.
 func (c *client) prepare(ctx context.Context) error {
+	if err := c.setFailoverBy(ctx); err != nil {
+		return err
+	}
+
 	text := offered
 	if _, old := c.world.(Release); old {
 		text = strings.Replace(text, renewSetting, "", 1)
@@ -153,7 +160,7 @@ func (c *client) readSettings(ctx context.Context) error {
 
 // within repeats something until it works.
 func (r *Run) within(limit time.Duration, try func() error) error {
-	_, err := waittest.Wait{Limit: limit, Every: 100 * time.Millisecond}.Poll(r.ctx, try)
+	_, err := waittest.Wait{Limit: limit, Every: r.plan.allowForDisks(100 * time.Millisecond)}.Poll(r.ctx, try)
 	return err
 }
 
@@ -173,6 +180,12 @@ func (r *Run) disturb(ctx context.Context) {
 			}
 			next = now + time.Duration(dice.IntN(5000))*time.Millisecond
 		}
+
+		// Slow disks allow few commands, so they begin late. In worlds without that fault, a restart would end them.
+		if now > r.plan.Length*2/3 && slices.Contains(r.plan.Faults, slowSyncs) {
+			r.slowDownDisks()
+		}
+
 		r.caughtUp()
 		r.thief.step(ctx)
 		if dice.IntN(40) == 0 {

@@ -56,7 +56,9 @@ func NewScopeScript(p *Plan, length int) Script {
 			Event{Kind: SetScope, Person: name, On: []string{"tag:" + scopeTags[i]}})
 	}
 	for range length {
-		s.Events = append(s.Events, chooseScopeEvent(dice, p.Nodes))
+		e := chooseScopeEvent(dice, p.Nodes)
+		e.Fault = p.varyFault(e.Fault)
+		s.Events = append(s.Events, e)
 	}
 	return s
 }

@@ -16,7 +16,7 @@ func newScopePlan(seed uint64) *Plan {
 func TestScopesVirtual(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	seeds(t, "TestScopesVirtual", 1, func(t *testing.T, seed uint64) (*Run, error) {
-		p := newScopePlan(seed)
+		p := newScopePlan(seed).addConditions()
 		return playVirtual(t, p, NewScopeScript(p, 25))
 	})
 }
@@ -25,7 +25,7 @@ func TestScopesVirtual(t *testing.T) {
 func TestScopesMachines(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	seeds(t, "TestScopesMachines", 0, func(t *testing.T, seed uint64) (*Run, error) {
-		p := newScopePlan(seed)
+		p := newScopePlan(seed).addConditions()
 		return Play(t.Context(), p, NewScopeScript(p, 25), startSizedSite(t, "", p.Nodes))
 	})
 }

@@ -68,7 +68,7 @@ func TestG4KnownFaults(t *testing.T) {
 func TestRemovalsVirtual(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	seeds(t, "TestRemovalsVirtual", 1, func(t *testing.T, seed uint64) (*Run, error) {
-		p := newScriptPlan(seed)
+		p := newScriptPlan(seed).addConditions()
 		return playVirtual(t, p, NewScript(p, 20))
 	})
 }
@@ -101,7 +101,7 @@ func TestG4RemovedMachines(t *testing.T) {
 func TestRemovalsMachines(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	seeds(t, "TestRemovalsMachines", 0, func(t *testing.T, seed uint64) (*Run, error) {
-		p := newScriptPlan(seed)
+		p := newScriptPlan(seed).addConditions()
 		return Play(t.Context(), p, NewScript(p, 25), startMachineSite(t, ""))
 	})
 }

@@ -17,6 +17,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/masterd/consensus"
 	"rolekey/tests/vcluster"
 )
 
@@ -31,6 +32,17 @@ type virtual struct {
 
 // Faults in virtual time. To its peers, a stopped node is like one that is cut off.
 var virtualFaults = []FaultKind{Kill, Kill, Reboot, Cut, Cut, OneWay, Loss, Full, ReadOnly, Hung, Restore, Clock, KillNoded, blackout, slowSyncs}
+
+// chooseOptions returns the cluster for a plan. The promise about slow disks needs raft's time limits of
+// production, and a lease that outlasts an election.
+func chooseOptions(p *Plan) vcluster.Options {
+	o := vcluster.Options{Pool: p.Pool, SmallDisks: true}
+	if p.hasSlowDisks() {
+		o.Timing = consensus.DefaultTiming
+		o.Lease = progressLimit
+	}
+	return o
+}
 
 func newVirtual(c *vcluster.Cluster) *virtual {
 	v := &virtual{c: c, start: time.Now(), blocked: map[[2]netip.Addr]int{}}
@@ -52,6 +64,8 @@ func (v *virtual) Inflict(f Fault) func() {
 		return v.cut(f, true)
 	case OneWay:
 		return v.cut(f, false)
+	case slowSyncs:
+		return n.SlowSyncs(time.Duration(f.Size * float64(time.Second)))
 	case Loss:
 		v.c.Net.SetLoss(f.Size/4, uint64(f.For)) // everywhere; the latest share counts
 		return func() { v.c.Net.SetLoss(0, 0) }
@@ -68,8 +82,8 @@ func (v *virtual) Inflict(f Fault) func() {
 		for _, n := range running {
 			n.Start()
 		}
-	case slowSyncs:
-		return n.SlowSyncs(time.Duration(f.Size * float64(time.Second)))
+	case stopMasterd:
+		return n.StopMasterd()
 	case Kill:
 		n.Crash()
 		return func() { up(n) }
@@ -179,11 +193,11 @@ func expired(option string) bool {
 func TestVirtual(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	seeds(t, "TestVirtual", 2, func(t *testing.T, seed uint64) (r *Run, err error) {
-		p := NewPlan(seed, 30*time.Second, virtualFaults)
+		p := NewPlan(seed, 30*time.Second, virtualFaults).addConditions()
 		cryptotest.SetGlobalRandom(t, seed)
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(24 * time.Hour) // it begins with the year 2000, and maps have no earlier time
-			c := vcluster.New(t, p.Nodes, vcluster.Options{Pool: p.Pool, SmallDisks: true})
+			c := vcluster.New(t, p.Nodes, chooseOptions(p))
 			if r, err = Carry(t.Context(), p, newVirtual(c)); err != nil {
 				t.Log(c.Log())
 			}

@@ -26,11 +26,19 @@ type virtualSite struct {
 
 // playVirtual carries out a script in virtual time.
 func playVirtual(t *testing.T, p *Plan, s Script) (r *Run, err error) {
+	// masterd holds a mutex while it encrypts its log again, and virtual time stops while a goroutine waits
+	// for a mutex. So a delayed write would never end.
+	if slices.ContainsFunc(s.Events, func(e Event) bool { return e.Kind == Autolock }) {
+		p.syncs = nil
+	}
+
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(24 * time.Hour) // it begins with the year 2000, and maps have no earlier time
 		owner := newIdentity(t)
-		c := vcluster.New(t, p.Nodes, vcluster.Options{Pool: p.Pool, SmallDisks: true, Recovery: owner.Recipient().String()})
+		options := chooseOptions(p)
+		options.Recovery = owner.Recipient().String()
+		c := vcluster.New(t, p.Nodes, options)
 		if r, err = Play(t.Context(), p, s, virtualSite{newVirtual(c), owner}); err != nil {
 			t.Log(c.Log())
 		}

@@ -13,31 +13,83 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
+	"rolekey/masterd/consensus"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
 
 // TestG7Chaos makes random changes and random faults on random nodes. The reports of jobs
 // must be true at that moment. When all nodes run and are connected again, the cluster
-// must recover.
+// must recover. Each second series of changes has failover-by=master, and each third has slow disks,
+// which need raft's time limits of production.
 func TestG7Chaos(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	rounds := 12
+	count := 3
 	if every {
-		rounds = 200
+		count = 50
 	}
-	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
-		for round := range rounds {
-			c.chaos(c.rand)
-			if round%4 == 3 {
-				c.recover(fmt.Sprintf("round %d", round))
+
+	Run(t, 5, Options{Timing: consensus.DefaultTiming, Lease: 12 * time.Second}, func(t *testing.T, c *Cluster) {
+		disks := NewRand(t) // leaves the seed's changes and faults as they are
+		for i := range count {
+			s := &chaosSeries{Cluster: c}
+			if i > 0 {
+				by := []cluster.FailoverBy{cluster.FailoverByVoters, cluster.FailoverByMaster}[i%2]
+				c.Must(Change{ID: opcode.ClusterSetParams, FailoverBy: by})
+			}
+
+			if name := fmt.Sprintf("series %d", i); i%3 == 2 {
+				s.playOnSlowDisks(name, disks)
+				c.recover(name + ", after the election")
+			} else {
+				s.playChanges(name, 4)
 			}
 		}
-		c.recover("end")
 	})
 }
 
+// chaosSeries is a few changes with faults, after which the cluster must recover.
+type chaosSeries struct {
+	*Cluster
+	stopped []func() // each starts a masterd again
+}
+
+func (c *chaosSeries) playChanges(name string, count int) {
+	c.t.Helper()
+	for range count {
+		c.chaos(c.rand)
+	}
+
+	for _, start := range c.stopped {
+		start()
+	}
+	c.recover(name)
+}
+
+// playOnSlowDisks plays changes on disks that sync in 0 to 0.5 s. Then the master fails, and the
+// others must elect one within a minute (G11).
+func (c *chaosSeries) playOnSlowDisks(name string, r *rand.Rand) {
+	c.t.Helper()
+	syncs := []time.Duration{0, 0, 250 * time.Millisecond, 500 * time.Millisecond, 500 * time.Millisecond}
+	for i, node := range r.Perm(len(c.Nodes)) {
+		defer c.Nodes[node].SlowSyncs(syncs[i])()
+	}
+	c.playChanges(name, 2)
+
+	c.Pass(5 * time.Second) // raft's voters may follow those of the map
+	st, err := c.State()
+	c.must(err)
+	if len(st.Voters()) < 3 {
+		c.t.Logf("%s: no election, because only the master votes", name)
+		return
+	}
+
+	c.Master().PowerOff()
+	c.Master()
+}
+
 // chaos makes one change, and causes a fault meanwhile.
-func (c *Cluster) chaos(r *rand.Rand) {
+func (c *chaosSeries) chaos(r *rand.Rand) {
 	c.t.Helper()
 	target := c.Nodes[r.IntN(len(c.Nodes))]
 	ch := c.anything(r, target)
@@ -67,7 +119,7 @@ func (c *Cluster) anything(r *rand.Rand, n *Node) Change {
 }
 
 // anyhow causes a random fault on a node.
-func (c *Cluster) anyhow(r *rand.Rand) {
+func (c *chaosSeries) anyhow(r *rand.Rand) {
 	n := c.Nodes[r.IntN(len(c.Nodes))]
 	switch r.IntN(6) {
 	case 0:
@@ -88,6 +140,10 @@ func (c *Cluster) anyhow(r *rand.Rand) {
 		c.Partition(n, c.Nodes[r.IntN(len(c.Nodes))])
 	case 4:
 		c.Heal()
+	case 5:
+		if n.Up() {
+			c.stopped = append(c.stopped, n.StopMasterd())
+		}
 	}
 	c.Pass(time.Duration(r.IntN(3000)) * time.Millisecond)
 }
@@ -164,6 +220,7 @@ func (c *Cluster) recover(when string) {
 			n.Start()
 		}
 	}
+	c.Master() // within a minute (G11)
 	if err := c.within(3*Limit, c.Check); err != nil {
 		c.t.Fatalf("%s: not settled: %v", when, err)
 	}

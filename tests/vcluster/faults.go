@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -68,19 +69,38 @@ func (n *Node) Hangs() (free func()) {
 }
 
 // SlowSyncs makes each sync of the node's raft take a time. A write has two, and one write runs at a
-// time. The returned function ends that.
+// time. The returned function ends that; restarts and other faults of the disk do not. Of several
+// delays, the latest counts.
 func (n *Node) SlowSyncs(each time.Duration) (end func()) {
-	writer := make(chan struct{}, 1)
-	n.disk.Store(new(func() error {
-		writer <- struct{}{}
-		defer func() { <-writer }()
-		select {
-		case <-time.After(2 * each):
-		case <-*n.killed.Load():
-		}
-		return nil
-	}))
-	return func() { n.disk.Store(nil) }
+	delay := &syncDelay{each: each, writer: make(chan struct{}, 1), earlier: n.delay.Load()}
+	n.delay.Store(delay)
+	return func() { delay.hasEnded.Store(true) }
+}
+
+// syncDelay is the effect of one call of SlowSyncs.
+type syncDelay struct {
+	each     time.Duration
+	writer   chan struct{} // held during a write
+	earlier  *syncDelay
+	hasEnded atomic.Bool
+}
+
+// delayWrite takes as long as a write of raft.
+func (n *Node) delayWrite() {
+	delay := n.delay.Load()
+	for delay != nil && delay.hasEnded.Load() {
+		delay = delay.earlier
+	}
+	if delay == nil {
+		return
+	}
+
+	delay.writer <- struct{}{}
+	defer func() { <-delay.writer }()
+	select {
+	case <-time.After(2 * delay.each):
+	case <-*n.killed.Load():
+	}
 }
 
 // Reinstall gives a node that is down the disk of a newly installed machine.

@@ -62,6 +62,7 @@ type Node struct {
 	cache  pageCache
 	fault  func(step string) error       // returns an error if masterd's recovery must fail before a step; nil: no faults
 	disk   atomic.Pointer[func() error]  // makes writes of raft fail or block; nil: no faults
+	delay  atomic.Pointer[syncDelay]     // the latest of SlowSyncs
 	killed atomic.Pointer[chan struct{}] // closed by a crash of the running daemons
 	small  *smallDisk                    // nil: its files are with those of the others
 	run    *life                         // nil while the node is down
@@ -71,8 +72,9 @@ type Node struct {
 type life struct {
 	ready atomic.Bool // noded has told its service manager that it serves
 
-	cancel context.CancelFunc
-	ended  sync.WaitGroup
+	cancel       context.CancelFunc
+	ended        sync.WaitGroup
+	masterdEnded <-chan struct{} // of the latest startMasterd
 
 	mu         sync.Mutex
 	masterd    *masterd.Daemon
@@ -223,6 +225,7 @@ func (n *Node) masterdConfig() masterd.Config {
 // step returns an error if masterd must fail at this step.
 func (n *Node) step(name string) error {
 	if name == "store" {
+		n.delayWrite()
 		if fault := n.disk.Load(); fault != nil {
 			return (*fault)()
 		}
@@ -289,10 +292,24 @@ func (n *Node) StopNoded() (start func()) { return n.run.endNoded() }
 func (n *Node) startMasterd(whole context.Context, l *life) {
 	ctx, cancel := context.WithCancel(whole)
 	l.endMasterd = func() func() {
+		isRunning := ctx.Err() == nil
 		cancel()
-		return func() { n.startMasterd(whole, l) }
+		return func() {
+			if isRunning && n.run == l {
+				n.startMasterd(whole, l)
+			}
+		}
 	}
-	l.supervise(ctx, n.c.logs.of(n.Short()), "masterd", func(ctx context.Context) error {
+
+	previous := l.masterdEnded
+	l.masterdEnded = l.supervise(ctx, n.c.logs.of(n.Short()), "masterd", func(ctx context.Context) error {
+		if previous != nil {
+			<-previous // it may wait for its disk
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+		}
+
 		pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels("masterd", n.Short()))) // for profiles
 		d := masterd.New(n.masterdConfig())
 		l.mu.Lock()
@@ -302,7 +319,7 @@ func (n *Node) startMasterd(whole context.Context, l *life) {
 	})
 }
 
-// StopMasterd ends masterd alone. The returned function starts it again.
+// StopMasterd ends masterd alone. The returned function starts it again, unless the node has crashed since.
 func (n *Node) StopMasterd() (start func()) { return n.run.endMasterd() }
 
 // supervise runs a daemon until ctx ends, and restarts it when it fails. It closes the channel at the end.
