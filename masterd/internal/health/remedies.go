@@ -52,10 +52,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case NeedsTrust:
 		return list{onNode("with the hash that gnt-cluster map shows", "noded trust HASH")}
 	case Evicted:
-		return list{
-			AdviseOffline(n, "to revoke its keys"),
-			finding.GiveAdvice("run gnt-cluster evict --undo " + name + " on each voter that has evicted it").WithCondition("if the eviction was a mistake"),
-		}
+		return adviseOnEviction(n, name)
 	case Unreachable:
 		return list{AdviseOffline(n, "if the machine is gone")}
 	case CannotWrite, NotEnforcing, SSHDRefuses:
@@ -63,12 +60,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case MasterdDown:
 		return append(AdviseMasterd(n.Name), AdviseMasterdPort(n))
 	case RefusesLog:
-		return list{
-			adviseInCluster("only if you know that the master was reverted (this erases the only copy of the changes since the snapshot, "+
-				"such as secrets, grants and API users)", "gnt-node demote "+name),
-			adviseInCluster("then", "gnt-node promote "+name),
-			finding.GiveAdvice(`follow "Runbook: hostile master" in the manual`).WithCondition("otherwise"),
-		}
+		return adviseOnRefusedLog(name)
 	case Behind:
 		return list{adviseInCluster("", "gnt-cluster redist-conf")}
 	case Stale:
@@ -121,5 +113,21 @@ func adviseOnFork() []finding.Remedy {
 		adviseInCluster("if the voters were put back to an older state, to find the removals that you must repeat", "gnt-cluster admin list"),
 		adviseInCluster("and the demotions", "gnt-node list"),
 		adviseInCluster("then, for the further steps", "gnt-cluster verify"),
+	}
+}
+
+func adviseOnRefusedLog(name string) []finding.Remedy {
+	return []finding.Remedy{
+		adviseInCluster("only if you know that the master was reverted (this erases the only copy of the changes since the snapshot, "+
+			"such as secrets, grants and API users)", "gnt-node demote "+name),
+		adviseInCluster("then", "gnt-node promote "+name),
+		finding.GiveAdvice(`follow "Runbook: hostile master" in the manual`).WithCondition("otherwise"),
+	}
+}
+
+func adviseOnEviction(n *state.Node, name string) []finding.Remedy {
+	return []finding.Remedy{
+		AdviseOffline(n, "to revoke its keys"),
+		finding.GiveAdvice("run gnt-cluster evict --undo " + name + " on each voter that has evicted it").WithCondition("if the eviction was a mistake"),
 	}
 }
