@@ -2357,9 +2357,8 @@ components:
       description: "Query is the body of a query: fields, and a filter in Ganeti's form."
       type: object
       additionalProperties: false
-      required: [fields]
       properties:
-        fields: {type: array, items: {type: string}}
+        fields: {type: array, items: {type: string}, description: "required, unless the URL has the parameter fields"}
         qfilter: {nullable: true}
         filter: {nullable: true, description: "its old name"}
     QueryAnswer:

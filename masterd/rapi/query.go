@@ -111,8 +111,9 @@ func (a *api) runQuery(r *http.Request) (any, error) {
 			return nil, err
 		}
 		q.What = what
-	} else if fields := r.URL.Query().Get("fields"); fields != "" {
-		q.Fields = strings.Split(fields, ",")
+	}
+	if len(q.Fields) == 0 {
+		q.Fields = parseURLFields(r)
 	}
 	if len(q.Fields) == 0 {
 		return nil, badRequest("Required parameter 'fields' is missing")
@@ -129,6 +130,19 @@ func (a *api) runQuery(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return found.query(a, r, s, q, f)
+}
+
+// parseURLFields returns the names in the URL's parameter fields. Ganeti allows spaces around them.
+func parseURLFields(r *http.Request) (names []string) {
+	list := r.URL.Query().Get("fields")
+	if list == "" {
+		return nil
+	}
+
+	for name := range strings.SplitSeq(list, ",") {
+		names = append(names, strings.TrimSpace(name))
+	}
+	return names
 }
 
 // filterOf reads the filter. Ganeti's client sends it under two names.
@@ -155,10 +169,7 @@ func (a *api) listQueryFields(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var names []string // none: all
-	if list := r.URL.Query().Get("fields"); list != "" {
-		names = strings.Split(list, ",")
-	}
+	names := parseURLFields(r) // none: all
 	if len(names) > maxFields {
 		return nil, badRequest(fmt.Sprintf("More than %d fields", maxFields))
 	}
