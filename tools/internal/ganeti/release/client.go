@@ -65,13 +65,9 @@ func (c Client) ReadRecord(ctx context.Context) (record wire.Ganeti, err error) 
 }
 
 // ListMembers implements Cluster.
-func (c Client) ListMembers(ctx context.Context) (names []cluster.Name, err error) {
-	var nodes []wire.Node
+func (c Client) ListMembers(ctx context.Context) (nodes []wire.Node, err error) {
 	err = c.readLatest(ctx, "/2/nodes?bulk=1", &nodes)
-	for _, n := range nodes {
-		names = append(names, n.Name)
-	}
-	return names, err
+	return nodes, err
 }
 
 // ListAccess implements Cluster.

@@ -32,6 +32,7 @@ func (r *run) printPlan(ctx context.Context) error {
 	default:
 		r.Print("Would set --ssh-reach=none, end the adoption, and remove Rolekey's hooks, timer and pins")
 		r.Print("The Rolekey cluster would keep its people and grants")
+		r.printRoleAdvice(ctx)
 	}
 	r.Print("Dry run; nothing was changed")
 	return nil

@@ -20,8 +20,8 @@ type Cluster interface {
 	// ReadRecord returns what the cluster stores about Ganeti. Without an adoption the mode is empty.
 	// With an error, it returns what this node knew last, if anything.
 	ReadRecord(ctx context.Context) (wire.Ganeti, error)
-	// ListMembers returns the names of all nodes.
-	ListMembers(ctx context.Context) ([]cluster.Name, error)
+	// ListMembers returns all nodes.
+	ListMembers(ctx context.Context) ([]wire.Node, error)
 	// ListAccess returns the names of the people and of the grants.
 	ListAccess(ctx context.Context) (people, grants []string, err error)
 	// StopSSH sets --ssh-reach=none, and returns the nodes that have not confirmed it. The record

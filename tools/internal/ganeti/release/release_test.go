@@ -24,6 +24,17 @@ func TestKeysFollowTheCurrentRoles(t *testing.T) {
 	w.requirePrinted("Nothing is adopted here")
 }
 
+func TestReleaseExplainsThePool(t *testing.T) {
+	for _, opts := range []Options{{}, {DryRun: true}} {
+		w := newAdoptedWorld(t)
+		w.findNode(node4).MasterCapable = false
+		w.finish(opts)
+		w.requirePrinted("roles no longer follow Ganeti")
+		w.requirePrinted("rolekey cluster modify --candidate-pool-size=3")
+		w.requirePrinted("demoted them in Rolekey: " + string(node3) + "\n")
+	}
+}
+
 func TestKilledAtEveryCall(t *testing.T) {
 	for _, opts := range []Options{{}, {Leave: true}} {
 		whole := newAdoptedWorld(t)

@@ -121,6 +121,7 @@ func (r *run) stopSSH(ctx context.Context) error {
 		return err
 	}
 	r.Print("Set --ssh-reach=none and ended the adoption; the Rolekey cluster keeps its people and grants")
+	r.printRoleAdvice(ctx)
 	return nil
 }
 
@@ -192,9 +193,9 @@ func (r *run) listStrangers(ctx context.Context) (names []cluster.Name) {
 	if err != nil {
 		r.Print("Rolekey's members cannot be listed. On any that is no node of Ganeti, run: noded leave --yes-do-it")
 	}
-	for _, name := range members {
-		if !r.isGanetiNode(name) {
-			names = append(names, name)
+	for _, n := range members {
+		if !r.isGanetiNode(n.Name) {
+			names = append(names, n.Name)
 		}
 	}
 	return names

@@ -104,8 +104,14 @@ func (w *world) ReadRecord(ctx context.Context) (wire.Ganeti, error) {
 	return w.record, nil
 }
 
-func (w *world) ListMembers(ctx context.Context) ([]cluster.Name, error) {
-	return append([]cluster.Name{node1, node2}, w.strangers...), w.callMaster(ctx)
+func (w *world) ListMembers(ctx context.Context) (nodes []wire.Node, err error) {
+	for _, n := range w.Config.Nodes {
+		nodes = append(nodes, wire.Node{Name: n.Name, MasterCandidate: n.Candidate, MasterCapable: n.MasterCapable})
+	}
+	for _, name := range w.strangers {
+		nodes = append(nodes, wire.Node{Name: name})
+	}
+	return nodes, w.callMaster(ctx)
 }
 
 func (w *world) ListAccess(ctx context.Context) (people, grants []string, err error) {
