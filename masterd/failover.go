@@ -114,14 +114,19 @@ func (f *failover) takeOver(ctx context.Context) error {
 	}
 
 	f.replaces(m.node.Leader())
+	if !m.node.Votes(m.node.ID()) {
+		hint := fmt.Sprintf("run on the master, %s: gnt-cluster master-failover --to %s", f.reply.Previous, self.Name)
+		if len(m.listVoters()) == 1 {
+			hint = fmt.Sprintf("%s is the only voter: if it is down, start it; if it is lost for good, see gnt-cluster recover --help; otherwise %s",
+				f.reply.Previous, hint)
+		}
+		return cluster.Errorf(cluster.CodeConflict, "Node %s is a candidate that does not vote, and so cannot take over by itself", self.Name).
+			WithHint("%s", hint)
+	}
 	if st.Params.MovesMaster() == cluster.FailoverByMaster {
 		return cluster.Errorf(cluster.CodeConflict, "In this cluster only the master hands its role over (failover-by=master)").
 			WithHint("run on the master, %s: gnt-cluster master-failover --to %s; if that master hangs, run on the other voters: gnt-cluster evict %s",
 				f.reply.Previous, self.Name, f.reply.Previous)
-	}
-	if !m.node.Votes(m.node.ID()) {
-		return cluster.Errorf(cluster.CodeConflict, "Node %s is a candidate that does not vote, and so cannot take over by itself", self.Name).
-			WithHint("run on the master, %s: gnt-cluster master-failover --to %s", f.reply.Previous, self.Name)
 	}
 	for range campaignTries {
 		leads, err := f.campaign(ctx)

@@ -3,6 +3,7 @@ package vcluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -278,5 +279,17 @@ func TestFailoverWithoutMajority(t *testing.T) {
 				n.Start()
 			}
 		}
+	})
+}
+
+func TestFailoverWithoutTheOnlyVoterNamesRecover(t *testing.T) {
+	Run(t, 2, Options{}, func(t *testing.T, c *Cluster) {
+		c.Settle()
+		c.Node(1).Stop()
+		c.Pass(6 * time.Second)
+		if _, err := c.Node(2).failover(""); !strings.Contains(cluster.HintOf(err), "gnt-cluster recover") {
+			t.Errorf("got %v with the hint %q, want one that names recover", err, cluster.HintOf(err))
+		}
+		c.Node(1).Start()
 	})
 }

@@ -47,8 +47,8 @@ func noVotingHere() error {
 	return &core.PrereqError{
 		Class: "wrong_input",
 		Text:  "A failover without a vote is impossible: the voters would sign no map of such a master, and no node would obey it",
-		Hint: "a dead master is replaced automatically; to depose one that you no longer trust, run gnt-cluster evict on the other voters; " +
-			"a lost majority needs the recovery key",
+		Hint: "a majority of the voters replaces a dead master by itself; if that majority or the only voter is lost, see gnt-cluster recover --help; " +
+			"to depose a master that you no longer trust, run gnt-cluster evict on the other voters",
 	}
 }
 
