@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -85,7 +86,15 @@ func (s *syncRun) maintainNode(ctx context.Context) {
 }
 
 func (s *syncRun) makePass() rolesync.Pass {
-	return rolesync.Pass{Machine: s.node, Self: s.node.Self, Hook: s.hook, MayDemote: s.isNodeHook(), Timer: s.timer, AcceptOlder: s.acceptOlder}
+	return rolesync.Pass{
+		Machine:     s.node,
+		Self:        s.node.Self,
+		Hook:        s.hook,
+		MayDemote:   s.isNodeHook(),
+		Timer:       s.timer,
+		AcceptOlder: s.acceptOlder,
+		Unreported:  rolesync.Unreported(filepath.Join(s.layout.RunDir(), "ganeti-unreported")),
+	}
 }
 
 func (s *syncRun) runPass(ctx context.Context) error {

@@ -3,7 +3,6 @@ package command
 import (
 	"bytes"
 	"errors"
-	"os"
 	"strings"
 	"testing"
 
@@ -79,22 +78,5 @@ func TestStatusPrintsOneCauseOnce(t *testing.T) {
 	const want = "Problems found: 1.\nERROR: node3, node4: it differs\n  On this node:\n    rolekey ganeti sync\n  On node2:\n    rolekey cluster verify\n"
 	if out.String() != want {
 		t.Errorf("got:\n%s", &out)
-	}
-}
-
-func TestHookPrintsTheTimersTasksOnce(t *testing.T) {
-	t.Setenv("GANETI_HOOKS_PATH", "node-modify")
-	a := &app{out: new(bytes.Buffer)}
-	a.layout.Root = t.TempDir()
-	if err := os.MkdirAll(a.layout.RunDir(), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	timer := &syncRun{app: a, timer: true}
-	timer.reportTasks([]string{"first", "second"})
-	for _, want := range []string{"to do: first|to do: second", "to do: second"} {
-		hook := &syncRun{app: a, hook: true}
-		if hook.reportTasks([]string{"second"}); strings.Join(hook.open, "|") != want || len(timer.open) > 0 {
-			t.Errorf("hook %q, timer %q", hook.open, timer.open)
-		}
 	}
 }

@@ -3,22 +3,13 @@ package command
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/atomicfile"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/rolesync"
-)
-
-// The timer may copy a change before Ganeti has started the hook. It then leaves its tasks in a file,
-// so that Ganeti's command still prints them.
-const (
-	tasksFile   = "ganeti-tasks"
-	maxTasksAge = time.Minute
 )
 
 // isNodeHook reports whether Ganeti is adding, modifying or removing a node.
@@ -40,12 +31,6 @@ func (s *syncRun) listTargetTasks(ctx context.Context, cfg ganeti.Config) []stri
 
 // reportTasks says what root has to do. Only a hook fails for that, because Ganeti shows no other output.
 func (s *syncRun) reportTasks(tasks []string) {
-	path := filepath.Join(s.layout.RunDir(), tasksFile)
-	if s.isNodeHook() {
-		tasks = append(takeTasks(path), tasks...)
-	} else if s.timer && len(tasks) > 0 {
-		_ = atomicfile.Write(path, []byte(strings.Join(tasks, "\n")), atomicfile.Derived(0o600)) // the journal has them, too
-	}
 	for _, text := range tasks {
 		if !s.hook {
 			s.printData("To do: %s", text)
@@ -53,18 +38,4 @@ func (s *syncRun) reportTasks(tasks []string) {
 			s.open = append(s.open, line)
 		}
 	}
-}
-
-// takeTasks removes the timer's file, and returns its tasks if they are recent.
-func takeTasks(path string) []string {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil
-	}
-	text, err := atomicfile.ReadSmall(path)
-	_ = os.Remove(path) // otherwise it expires
-	if err != nil || time.Since(info.ModTime()) > maxTasksAge {
-		return nil
-	}
-	return strings.Split(string(text), "\n")
 }

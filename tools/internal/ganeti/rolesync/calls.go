@@ -12,6 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/textform"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
@@ -62,7 +63,8 @@ func readView(get func(path string, out any) error) (v View, err error) {
 	for _, n := range nodes {
 		v.Members = append(v.Members, Member{
 			Name: n.Name, Joined: n.Joined, Candidate: n.MasterCandidate, Voter: n.Voter, MasterCapable: n.MasterCapable,
-			Reachable: n.Reachable, Locked: n.Locked, Offline: n.Offline,
+			Reachable: n.Reachable, Locked: n.Locked, Offline: n.Offline, Drained: n.Drained,
+			MasterdDown: n.Health == "masterd-down",
 		})
 	}
 	return v, err
@@ -109,6 +111,13 @@ func (c *Conn) StoreReport(ctx context.Context, findings []wire.GanetiFinding) e
 func (c *Conn) SubmitRole(ctx context.Context, node cluster.Name, candidate bool) (job int64, err error) {
 	err = c.Call(ctx, http.MethodPost, "/2/nodes/"+url.PathEscape(string(node))+"/modify", wire.NodeModify{MasterCandidate: &candidate}, &job)
 	return job, err
+}
+
+// ListRemaining implements Cluster.
+func (c *Conn) ListRemaining(ctx context.Context) (remaining.List, error) {
+	var answer wire.Remaining
+	err := c.GetOnce(ctx, "/2/remaining", &answer)
+	return answer.Remaining, err
 }
 
 // CancelJob implements Cluster.

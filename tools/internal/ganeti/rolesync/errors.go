@@ -48,9 +48,9 @@ func Describe(err error) string {
 	if coded, ok := errors.AsType[*cluster.Error](err); ok {
 		text = strings.Replace(text, coded.Error(), coded.Message, 1)
 	}
-	return joinLines(text)
+	return joinLines(textform.DropJobHint(text))
 }
 
 func joinLines(text string) string {
-	return strings.Join(strings.Fields(textform.DropJobHint(text)), " ")
+	return strings.Join(strings.Fields(strings.ReplaceAll(text, "\nhint: ", "; hint: ")), " ")
 }

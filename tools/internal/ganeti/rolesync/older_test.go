@@ -108,6 +108,6 @@ func TestDrainAndReaddNameTasks(t *testing.T) {
 		n.Offline = false
 		expectOfNode("rolekey node modify --offline=no node4")
 		n.Candidate = true
-		expectOfNode("rolekey node promote node4")
+		expectOfNode("as root: rolekey node modify --offline=no node4")
 	})
 }

@@ -48,6 +48,8 @@ type Pass struct {
 	Timer bool
 	// AcceptOlder is set if root accepts a configuration with a lower serial number.
 	AcceptOlder bool
+	// Unreported is read by a pass with MayDemote, and written by all others.
+	Unreported Unreported
 }
 
 // Run takes the lock, reads the configuration, and calls the master unless this node's masterd
@@ -63,6 +65,12 @@ func (p Pass) Run(ctx context.Context) (ganeti.Config, Result, error) {
 		return ganeti.Config{}, Result{}, err
 	}
 	opts := Options{OnlyNew: p.Hook, SkipSilent: p.Hook || p.Timer, AlwaysStore: err != nil}
+	if p.MayDemote {
+		opts.reportFrom = p.Unreported
+	} else {
+		opts.noteIn = p.Unreported
+	}
+
 	cfg, err := p.Machine.ReadConfig(ctx)
 	if err != nil {
 		return cfg, Result{}, err
@@ -96,7 +104,7 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 		return p.callMaster(ctx, cfg, opts)
 	}
 	plan := MakePlan(cfg, v)
-	switch settled := p.isSettled(plan, v); {
+	switch settled := p.isSettled(plan, v) && !opts.reportFrom.isPending(); {
 	case plan.Ignored != "" && confirmed:
 		return Result{Ignored: plan.Ignored}, nil
 	case settled && !confirmed && (!p.Hook || p.MayDemote):

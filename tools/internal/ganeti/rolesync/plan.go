@@ -20,16 +20,18 @@ type View struct {
 	ActiveJobs   []int64 // of earlier runs
 }
 
-// Member is a node of Rolekey. Only the master knows Reachable and Locked.
+// Member is a node of Rolekey. Only the master knows Reachable, Locked and MasterdDown.
 type Member struct {
 	Name          cluster.Name
 	Joined        bool
 	Candidate     bool
 	Offline       bool
+	Drained       bool
 	Voter         bool
 	MasterCapable bool
 	Reachable     bool
 	Locked        bool
+	MasterdDown   bool
 }
 
 // Issue is something that a run leaves open.
@@ -178,7 +180,13 @@ func ExplainBlock(v View, m Member) string {
 }
 
 func newBlockedIssue(v View, m Member) Issue {
-	return newPromotionIssue(m.Name, ExplainBlock(v, m)+"; as root: rolekey node promote "+string(m.Name))
+	command := "promote"
+	if m.Offline {
+		command = "modify --offline=no"
+	} else if m.Drained {
+		command = "modify --drained=no"
+	}
+	return newPromotionIssue(m.Name, fmt.Sprintf("%s; as root: rolekey node %s %s", ExplainBlock(v, m), command, m.Name))
 }
 
 func newPromotionIssue(node cluster.Name, why string) Issue {
@@ -192,7 +200,7 @@ func (p *Plan) sortDemotions(v View) {
 	})
 }
 
-func (m Member) canVote() bool { return m.Reachable && !m.Locked }
+func (m Member) canVote() bool { return m.Reachable && !m.Locked && !m.MasterdDown }
 
 // listSuccessors returns the candidates that stay: those that work before the others, and among
 // them Ganeti's master, then the voters.

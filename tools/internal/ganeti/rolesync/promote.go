@@ -21,6 +21,7 @@ func (r *run) submitPromotions(ctx context.Context, nodes []cluster.Name) {
 		if job, err := r.cluster.SubmitRole(ctx, node, true); err != nil {
 			r.Open = append(r.Open, newPromotionIssue(node, Describe(err)))
 		} else {
+			r.noteIn.noteJob(notedJob{ID: job})
 			r.pending = append(r.pending, promotion{node, job})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 )
@@ -19,6 +20,7 @@ type Cluster interface {
 	SubmitRole(ctx context.Context, node cluster.Name, candidate bool) (job int64, err error)
 	// AwaitJob waits for the end of a job. The error means that the end is not known.
 	AwaitJob(ctx context.Context, job int64) (JobEnd, error)
+	ListRemaining(ctx context.Context) (remaining.List, error)
 	CancelJob(ctx context.Context, job int64) error
 	MoveMaster(ctx context.Context, to cluster.Name) error
 }
@@ -45,7 +47,8 @@ const (
 type Options struct {
 	// OnlyNew leaves promotions to a later run unless Ganeti's roles have changed, or a node is to be demoted.
 	OnlyNew bool
-	// SkipSilent leaves out the promotions of nodes that do not answer the master, unless Ganeti's roles have changed.
+	// SkipSilent leaves out the promotions of nodes that do not answer the master, and the demotions
+	// that lack a majority, unless Ganeti's roles have changed.
 	SkipSilent bool
 	// AlwaysStore stores the serial number even if no role differs, so that the master refuses
 	// a concurrent run with an older configuration.
@@ -55,6 +58,9 @@ type Options struct {
 	// PollNodes, if it is set, is called before new roles are stored. A former master that comes back
 	// can have a higher serial number than the present one.
 	PollNodes func(context.Context, ganeti.Config) Poll
+
+	noteIn     Unreported
+	reportFrom Unreported
 }
 
 // Result says what a run has done.
@@ -83,6 +89,7 @@ type run struct {
 	plan    Plan
 	awaited []int64 // jobs that the run has not submitted itself
 	pending []promotion
+	noteIn  Unreported
 }
 
 // Run gives Rolekey the roles of a configuration. The caller has read that after it took the lock.
@@ -93,6 +100,7 @@ func Run(ctx context.Context, c Cluster, cfg ganeti.Config, opts Options) (Resul
 }
 
 func (r *run) finishRun(ctx context.Context, opts Options) (Result, error) {
+	r.noteIn = opts.noteIn
 	err := r.copyRoles(ctx, opts)
 	slices.SortStableFunc(r.Open, func(a, b Issue) int { return preferTrue(a.Revocation, b.Revocation) })
 	return r.Result, err
@@ -112,14 +120,14 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 		}
 	}
 	r.awaited = append(r.awaited, r.view.ActiveJobs...)
-	promotes := !opts.OnlyNew || r.plan.Store || r.plan.TakesRoles()
+	promotes := !opts.OnlyNew || r.plan.Store || r.plan.TakesRoles() || opts.reportFrom.isPending()
 	if r.plan.Store || opts.AlwaysStore {
 		if err := r.storeRoles(ctx, ListRoles(r.cfg)); err != nil || r.Ignored != "" {
 			return err
 		}
 	}
 	if !promotes {
-		return r.awaitOtherJobs(ctx)
+		return r.awaitOtherJobs(ctx, nil)
 	}
 	return r.changeRoles(ctx, opts)
 }
@@ -131,18 +139,20 @@ func (r *run) changeRoles(ctx context.Context, opts Options) error {
 	r.Open = append(r.Open, r.plan.Blocked...)
 	r.submitPromotions(ctx, r.plan.Promote)
 	r.awaitPromotions(ctx, headStart)
-	refused, err := r.takeRoles(ctx)
+
+	isRepeated := opts.SkipSilent && !r.Stored && len(r.Promoted) == 0 && !opts.reportFrom.isPending()
+	refused, err := r.takeRoles(ctx, isRepeated)
 	if err != nil {
 		return err
 	}
 	r.finishPromotions(ctx, promotionLimit)
 	if len(refused) > 0 {
-		if refused, err = r.retakeRoles(ctx); err != nil {
+		if refused, err = r.retakeRoles(ctx, refused); err != nil {
 			return err
 		}
 	}
 	r.Open = append(r.Open, refused...)
-	if err := r.awaitOtherJobs(ctx); err != nil {
+	if err := r.awaitOtherJobs(ctx, opts.reportFrom.takeJobs()); err != nil {
 		return err
 	}
 	r.promoteSilent(ctx, silent, opts.SkipSilent && !r.Stored)
@@ -166,6 +176,10 @@ func (r *run) replan(ctx context.Context) error {
 }
 
 func (r *run) storeRoles(ctx context.Context, roles wire.GanetiRoles) error {
+	if r.plan.Store {
+		r.noteIn.noteChange()
+	}
+
 	var stored wire.GanetiRolesStored
 	err := callWithin(ctx, callLimit, func(ctx context.Context) (err error) {
 		stored, err = r.cluster.StoreRoles(ctx, roles)
@@ -182,6 +196,7 @@ func (r *run) storeRoles(ctx context.Context, roles wire.GanetiRoles) error {
 		r.Open = append(r.Open, Issue{Text: text, Revocation: true})
 	}
 	if stored.Job != 0 {
+		r.noteIn.noteJob(notedJob{stored.Job, otherChange})
 		r.awaited = append(r.awaited, stored.Job)
 	}
 	return nil

@@ -13,15 +13,22 @@ import (
 
 // A task is one line that says what root has to do in Rolekey after a change in Ganeti.
 
-// needsRoot reports whether a finding of a job lasts until root acts.
-func needsRoot(f finding.Finding) bool {
+// needsRoot reports whether a finding of a job is passed on. Every warning and error is, with these exceptions.
+func (r *run) needsRoot(f finding.Finding) bool {
 	switch f.Code {
-	case "grants-withheld", "root-needs-step", "secrets-known", "shared-key-known", "revocations-held", "restart-needed", "reload-by-hand", "service-dead":
+	case "reload-by-hand": // also as a notice
 		return true
+	case "node-unconfirmed": // JobEnd.Late has these nodes
+		return false
+	case "remaining-can-only-expire", "remaining-known-root": // they end by themselves, or the rotation has its own finding
+		return false
+	case "remaining-unreachable", "remaining-offline", "hooks-not-run", "revoked-accepted", "certificates-kept":
+		nodes := f.ListNames(finding.KindNode)
+		return len(nodes) == 0 || f.Omitted > 0 || len(selectOnline(r, nodes)) > 0
 	case "roots-rotating": // only a rotation that is stuck has a detail
 		return slices.ContainsFunc(f.Subjects, func(s finding.Subject) bool { return s.Detail != "" })
 	}
-	return false
+	return f.Severity != finding.OK && f.Severity != finding.Busy
 }
 
 // addTasks records the findings of a job that need root. In Ganeti's output, gnt-cluster would mean Ganeti's program.
@@ -30,8 +37,12 @@ func (r *run) addTasks(job int64, end JobEnd) {
 		r.Tasks = append(r.Tasks, fmt.Sprintf("the warnings of a job are not known; to see them: rolekey job info %d", job))
 	}
 	rename := strings.NewReplacer("gnt-cluster ", "rolekey cluster ", "gnt-node ", "rolekey node ", "gnt-job ", "rolekey job ")
+	isUnnamed := func(node string) bool { return !slices.Contains(end.Late, cluster.Name(node)) }
 	for _, f := range end.Findings {
-		if text := rename.Replace(FormatFinding(f)); needsRoot(f) && !slices.Contains(r.Tasks, text) {
+		if f.Code == "remaining-unreachable" && len(end.Late) > 0 && !slices.ContainsFunc(f.ListNames(finding.KindNode), isUnnamed) {
+			continue // recordEnd names these nodes
+		}
+		if text := rename.Replace(FormatFinding(f)); r.needsRoot(f) && !slices.Contains(r.Tasks, text) {
 			r.Tasks = append(r.Tasks, text)
 		}
 	}
@@ -59,6 +70,8 @@ func ListNodeTasks(cfg ganeti.Config, v View, name cluster.Name) []string {
 		return []string{newBlockedIssue(v, m).Text}
 	case m.Offline && !n.Offline:
 		return []string{fmt.Sprintf("%s is still offline in Rolekey, and gets no grants; if it is repaired: rolekey node modify --offline=no %[1]s", name)}
+	case m.Drained && !n.Drained && !n.Offline:
+		return []string{fmt.Sprintf("%s is still drained in Rolekey; if its maintenance is over: rolekey node modify --drained=no %[1]s", name)}
 	case n.Offline && !m.Offline:
 		return []string{
 			fmt.Sprintf("%s is not offline in Rolekey, so it keeps its certificates, "+
