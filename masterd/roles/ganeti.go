@@ -20,35 +20,79 @@ func (m *modification) checkSync() error {
 	return nil
 }
 
-// planHold holds a node that anybody but sync demotes, and ends the hold when root promotes it.
+// recordsMaintenance reports whether the feature level lets a hold record that a maintenance caused it.
+func (m *modification) recordsMaintenance() bool {
+	const level = 11
+	return m.s.FeatureLevel >= level
+}
+
+// hasLastingHold reports whether the node has a hold that does not end with a maintenance.
+func (m *modification) hasLastingHold() bool { return m.n.Ganeti.Held && !m.n.Ganeti.Maintenance }
+
+// planHold holds a node that anybody but sync demotes, drains or sets offline. Only root ends a hold.
 func (m *modification) planHold(p *Plan) {
-	asked := m.asked
-	if m.s.Ganeti == nil || asked.GanetiSync {
+	if m.s.Ganeti == nil || m.asked.GanetiSync {
 		return
 	}
-	switch held := m.n.Ganeti.Held; {
-	case asked.mightDemote() && !p.NewFlags.MasterCandidate:
-		if !held {
-			p.Held = new(true)
-		}
-		p.Messages = append(p.Messages, warnOfHold(m.n))
-	case !asked.RAPI && is(m.req.MasterCandidate, true):
-		if held {
-			p.Held = new(false)
-		}
-		if m.n.Ganeti.Role != cluster.GanetiCandidate && m.s.Ganeti.Serial > 0 {
-			p.Messages = append(p.Messages, makeWarning("ganeti-role-differs",
-				finding.AboutNode(m.n.Name, ""), "is no master candidate in Ganeti, so the next sync demotes it",
-				finding.GiveAdvice("promote it with Ganeti's /usr/sbin/gnt-node modify")))
-		}
-	case held && !p.NewFlags.MasterCandidate && (is(asked.Drained, false) || is(asked.Offline, false)):
-		p.Messages = append(p.Messages, warnOfHold(m.n))
+
+	if m.asked.mightDemote() && !p.NewFlags.MasterCandidate {
+		m.beginHold(p)
+	} else if m.n.Ganeti.Held {
+		m.endHold(p)
+	}
+
+	rootPromotes := !m.asked.RAPI && is(m.req.MasterCandidate, true)
+	if rootPromotes && m.n.Ganeti.Role != cluster.GanetiCandidate && m.s.Ganeti.Serial > 0 {
+		p.Messages = append(p.Messages, makeWarning("ganeti-role-differs",
+			finding.AboutNode(m.n.Name, ""), "is no master candidate in Ganeti, so the next sync demotes it",
+			finding.GiveAdvice("promote it with Ganeti's /usr/sbin/gnt-node modify")))
 	}
 }
 
-func warnOfHold(n *state.Node) Message {
-	return makeWarning("ganeti-hold", finding.AboutNode(n.Name, ""), "cannot serve as Ganeti's master: it stays demoted, whatever its role in Ganeti",
-		finding.RunInCluster("rolekey node modify --master-candidate=yes "+string(n.Name)).WithCondition("if you trust it again"))
+// beginHold holds the node. A demotion before or during a maintenance makes the hold outlast it.
+func (m *modification) beginHold(p *Plan) {
+	demotes := m.adminDemotes || is(m.asked.MasterCapable, false)
+	isMaintenance := m.recordsMaintenance() && !demotes && !m.hasLastingHold()
+
+	if !m.n.Ganeti.Held || m.n.Ganeti.Maintenance != isMaintenance {
+		p.Held = new(true)
+		p.maintenance = isMaintenance
+	}
+	p.warnOfHold(isMaintenance)
+}
+
+// endHold ends any hold if root promotes the node or sets it master capable, and the hold of a
+// maintenance if root ends that. A node that remains drained or offline remains held.
+func (m *modification) endHold(p *Plan) {
+	mayEnd := !m.asked.RAPI && !p.NewFlags.Drained && !p.NewFlags.Offline
+	trusts := is(m.req.MasterCandidate, true) || is(m.asked.MasterCapable, true)
+	returns := is(m.asked.Drained, false) || is(m.asked.Offline, false)
+
+	switch {
+	case mayEnd && (trusts || (returns && m.n.Ganeti.Maintenance)):
+		p.Held = new(false)
+		p.maintenance = !trusts
+		p.Messages = append(p.Messages, info("Node %s follows its role in Ganeti again", p.Name))
+	case (trusts || returns) && !p.NewFlags.MasterCandidate:
+		p.warnOfHold(m.n.Ganeti.Maintenance)
+	}
+}
+
+// warnOfHold adds a warning with the command that ends the hold.
+func (p *Plan) warnOfHold(isMaintenance bool) {
+	command := "rolekey node modify "
+	if !isMaintenance {
+		command += "--master-capable=yes "
+	}
+	if p.NewFlags.Drained {
+		command += "--drained=no "
+	} else if p.NewFlags.Offline || isMaintenance {
+		command += "--offline=no "
+	}
+
+	p.Messages = append(p.Messages, makeWarning("ganeti-hold", finding.AboutNode(p.Name, ""),
+		"cannot serve as Ganeti's master: it stays demoted, whatever its role in Ganeti",
+		finding.RunInCluster(command+string(p.Name)).WithCondition("to let it follow Ganeti again, if you trust it")))
 }
 
 // listGanetiRemovalWarnings warns of the removal of a node that Ganeti has. A revocation is never refused.

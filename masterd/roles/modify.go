@@ -199,7 +199,7 @@ func (m *modification) promoteIfWanted() {
 	}
 	after := m.computeFlags()
 	available := after.MasterCapable && !after.Drained && !after.Offline
-	untrusted := m.n.WasScoped || m.n.Isolation == state.IsolationEnding
+	untrusted := m.n.WasScoped || m.n.Isolation == state.IsolationEnding || (m.recordsMaintenance() && m.hasLastingHold())
 	if !available || untrusted {
 		return
 	}

@@ -60,6 +60,8 @@ type Plan struct {
 	Steps    []Step
 	Messages []Message // for the job's log
 	Results  []Flag
+
+	maintenance bool // Held concerns only the hold of a maintenance
 }
 
 // Promotes reports whether the plan makes the node a candidate.
@@ -85,6 +87,7 @@ func (p Plan) Has(kind StepKind) bool {
 // VotersAfterLoss), and otherwise nil.
 func (p Plan) Change(newVoters []cluster.NodeID) state.NodeChange {
 	c := state.NodeChange{Node: p.Node, Flags: state.PatchTo(p.NewFlags), StaysOut: p.StaysOut, Held: p.Held, Isolate: p.Isolate, Unmark: p.Unmark}
+	c.Maintenance = p.maintenance
 	if newVoters != nil {
 		c.Voters = &newVoters
 	}

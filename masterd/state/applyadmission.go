@@ -183,6 +183,9 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 		}
 		n.CTime, n.Serial, n.Tags, n.StaysOut = old.CTime, old.Serial+1, old.Tags, old.StaysOut
 		n.Confirmed, n.HeldGrants, n.Ganeti = old.Confirmed, old.HeldGrants, old.Ganeti
+		if !r.Remote {
+			n.Ganeti.setHold(false, true) // root's readd ends a maintenance
+		}
 	}
 	if err := cmp.Or(d.checkUnique(n), d.checkCapableWish(r.Name, r.MasterCapable)); err != nil {
 		return err

@@ -244,6 +244,9 @@ type NodeChange struct {
 	Held      *bool             `json:"held,omitempty"`    // GanetiNode.Held; ignored unless the cluster runs beside a Ganeti
 	Job       *JobUpdate        `json:"job,omitempty"`
 
+	// Maintenance limits Held to the hold of a maintenance; see GanetiNode.Maintenance.
+	Maintenance bool `json:"maintenance,omitempty"`
+
 	Premise *Premise `json:"-"` // nil: none
 }
 

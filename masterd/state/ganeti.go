@@ -14,6 +14,9 @@ const LevelGaneti = 7
 // LevelOlderGaneti is the level from which root can accept an older configuration of Ganeti.
 const LevelOlderGaneti = 9
 
+// levelMaintenance is the level from which a hold records that a maintenance caused it.
+const levelMaintenance = 11
+
 // Ganeti is the record of the Ganeti on the same machines. It is immutable. What concerns one node
 // is in Node.Ganeti, so it follows the node through a rename, a readd and a removal.
 type Ganeti struct {
@@ -28,7 +31,9 @@ type Ganeti struct {
 // GanetiNode is what the record says of a member.
 type GanetiNode struct {
 	Role cluster.GanetiRole `json:"role,omitempty"` // empty: Ganeti has never had the node
-	Held bool               `json:"held,omitempty"` // sync must not promote it until root has
+	Held bool               `json:"held,omitempty"` // sync must not promote it until root allows that
+	// Maintenance is set if the node is held only because it was drained or set offline.
+	Maintenance bool `json:"maintenance,omitempty"`
 }
 
 // GanetiChange begins an adoption or changes its mode. Without a mode it ends the adoption.
@@ -123,11 +128,16 @@ func (d *draft) setGanetiNode(n *Node, to GanetiNode) {
 }
 
 // recoverGanetiRecord drops the report, and has the next roles hold what the state cannot vouch for.
+// The state may lack a demotion during a maintenance, so no hold ends with its maintenance.
 func (d *draft) recoverGanetiRecord() {
 	if d.Ganeti != nil {
 		next := *d.Ganeti
 		next.Recovered, next.Report = true, GanetiReport{}
 		d.Ganeti = &next
+	}
+
+	for _, n := range d.SortedNodes() {
+		d.setGanetiNode(n, GanetiNode{Role: n.Ganeti.Role, Held: n.Ganeti.Held})
 	}
 }
 
@@ -159,6 +169,9 @@ func (s *State) checkGanetiRecord() error {
 		known := n.Ganeti.Role == "" || n.Ganeti.Role == cluster.GanetiRemoved || n.IsInGanetiCluster()
 		if !known || s.Ganeti == nil && n.Ganeti != (GanetiNode{}) {
 			return errors.New("a node's role in Ganeti is unknown, or there is no record of Ganeti")
+		}
+		if n.Ganeti.Maintenance && (!n.Ganeti.Held || s.FeatureLevel < levelMaintenance) {
+			return errors.New("a node's maintenance has no hold, or is below its feature level")
 		}
 	}
 	switch {

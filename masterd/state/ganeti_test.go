@@ -227,3 +227,45 @@ func TestOlderRolesNeedTheirLevelAndRoot(t *testing.T) {
 		t.Error("replaces roles that root has not seen")
 	}
 }
+
+func TestHoldOfMaintenance(t *testing.T) {
+	id := statetest.ID(2)
+	end := state.NodeChange{Node: id, Held: new(false), Maintenance: true}
+
+	for name, c := range map[string]struct {
+		event    func(*statetest.Lab)
+		wantHeld bool
+	}{
+		"root's readd": {func(l *statetest.Lab) { l.Add(2) }, false},
+		"readd over RAPI": {func(l *statetest.Lab) {
+			r := l.Record(2)
+			r.Remote = true
+			l.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: r})
+			n := statetest.Node(2)
+			n.Record = r.ID
+			n.Incarnation = l.S.NextIncarnation(id)
+			l.Do(state.KindNodeAdmit, n)
+		}, true},
+		"end": {func(l *statetest.Lab) { l.Do(state.KindNodeChange, end) }, false},
+		"end after a recovery": {func(l *statetest.Lab) {
+			l.S = mustDecode(t, snapshot(t, mustRecover(t, l.S, revival(l, 1))))
+			l.Do(state.KindNodeChange, end)
+		}, true},
+		"end after an older configuration": {func(l *statetest.Lab) {
+			older := statetest.GanetiRoles(1, []int{1, 2}, 3)
+			older.Replaces = 2
+			l.Do(state.KindGanetiRoles, older)
+			l.Do(state.KindNodeChange, end)
+		}, true},
+	} {
+		l := adoptGaneti(granting(t), cluster.GanetiFull)
+		l.Do(state.KindGanetiRoles, statetest.GanetiRoles(2, []int{1}, 2, 3))
+		l.Do(state.KindNodeChange, state.NodeChange{Node: id, Held: new(true), Maintenance: true})
+		l.S = mustDecode(t, snapshot(t, l.S))
+
+		c.event(l)
+		if got := readGanetiNode(l, 2); got.Held != c.wantHeld {
+			t.Errorf("%s: got %+v, want held %t", name, got, c.wantHeld)
+		}
+	}
+}

@@ -85,7 +85,7 @@ func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole, mayLackDemotio
 	next.Ganeti.Role = role
 	next.WasCandidate = n.WasCandidate && role == cluster.GanetiCandidate
 	if mayLackDemotion && role == cluster.GanetiCandidate && !n.Flags.MasterCandidate && !n.WasCandidate {
-		next.Ganeti.Held = true
+		next.Ganeti.setHold(true, false)
 	}
 	if next.Ganeti != n.Ganeti || next.WasCandidate != n.WasCandidate {
 		d.putNode(&next)
@@ -124,10 +124,20 @@ func (c *NodeChange) followGanetiHold(d *draft, n *Node) error {
 	if d.actor == GanetiSyncActor && c.Flags != nil {
 		return d.CheckSyncRole(n, c.Flags.Apply(n.Flags).MasterCandidate)
 	}
-	if d.Ganeti != nil {
-		set(&n.Ganeti.Held, c.Held)
+	if d.Ganeti != nil && c.Held != nil {
+		n.Ganeti.setHold(*c.Held, c.Maintenance)
 	}
 	return nil
+}
+
+// setHold begins or ends a hold. A maintenance neither replaces nor ends a hold that has another cause.
+func (g *GanetiNode) setHold(held, byMaintenance bool) {
+	if byMaintenance && g.Held && !g.Maintenance {
+		return
+	}
+
+	g.Held = held
+	g.Maintenance = held && byMaintenance
 }
 
 // IsSyncDemotion reports whether these operations are a demotion by sync. Ganeti has made that

@@ -168,6 +168,9 @@ func (c *GrantIssue) level() int { return LevelGrants }
 func (c *GrantsConfirm) level() int { return LevelGrants }
 
 func (c *NodeChange) level() int {
+	if c.Maintenance {
+		return levelMaintenance
+	}
 	if c.Held != nil {
 		return LevelGaneti
 	}

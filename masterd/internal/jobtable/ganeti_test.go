@@ -61,7 +61,7 @@ func TestSyncFollowsTheStoredRoles(t *testing.T) {
 
 func TestHoldLastsUntilRootPromotes(t *testing.T) {
 	for _, actor := range []string{rootActor, otherActor} {
-		for _, change := range []string{toRegular, `"drained":true`, `"offline":true`} {
+		for _, change := range []string{toRegular, toRegular + `,"drained":true`, toRegular + `,"offline":true`} {
 			runBesideGaneti(t, func(t *testing.T, w *queueWorld) {
 				w.start()
 				w.runAs(actor, modify(3, change), state.JobSuccess, heldWarning)
@@ -78,6 +78,19 @@ func TestHoldLastsUntilRootPromotes(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestSyncPromotesAfterMaintenance(t *testing.T) {
+	runBesideGaneti(t, func(_ *testing.T, w *queueWorld) {
+		w.start()
+		w.runAs(rootActor, modify(4, `"offline":true`), state.JobSuccess, heldWarning)
+		w.runAs(otherActor, modify(4, `"offline":false`), state.JobSuccess, heldWarning)
+		w.storeRoles([]int{1, 2, 3, 4}, 5)
+		w.runAs(syncActor, modify(4, toCandidate), state.JobError, "sync does not promote it")
+
+		w.runAs(rootActor, modify(4, `"offline":false`), state.JobSuccess, "follows its role in Ganeti again")
+		w.runAs(syncActor, modify(4, toCandidate), state.JobSuccess, "")
+	})
 }
 
 func TestSyncDemotionPassesSlowJobs(t *testing.T) {
