@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/wake"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
 
@@ -31,6 +34,17 @@ func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func
 		return nil, err
 	}
 	return release, nil
+}
+
+// collectDemotionHints says what the demotions that Ganeti has made are waiting for.
+func (l *Leader) collectDemotionHints(st *state.State) map[cluster.NodeID]string {
+	hints := map[cluster.NodeID]string{}
+	for _, n := range access.ListUncopiedDemotions(st) {
+		if refusal, ok := errors.AsType[*roles.PrereqError](roles.CheckLoss(l.viewVoters(), n.UUID, st.NameOf)); ok && len(st.Voters()) > 1 {
+			hints[n.UUID] = refusal.Hint
+		}
+	}
+	return hints
 }
 
 // voteMoveLimit is the time after which a revocation waits for no further step of moving a vote.

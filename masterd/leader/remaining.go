@@ -128,6 +128,7 @@ func (l *Leader) observeAccess() access.Input {
 	for id, n := range st.Nodes {
 		in.Nodes[id] = l.observeNode(n, st.Head().Version)
 	}
+	in.DemotionHints = l.collectDemotionHints(st)
 	in.Clocks = l.FindMargins()
 	in.Unrecorded, in.Rotations = l.unrecorded.describeRecovery(in), l.Rotations()
 	in.RootKeys = l.rootKeys.copyKeys(st)

@@ -34,7 +34,7 @@ func TestGanetiFindings(t *testing.T) {
 		"new":      {func(f *field) { f.lab.Add(7) }, "WARNING:EGANETIROLE:node:node7.lab.test:is a member of this cluster, but no node"},
 		"stored":   {func(f *field) { f.storeReport(key) }, "ERROR:EGANETIKEY:node:node4.lab.test:a key?[2J - ERROR: forged"},
 		"ignored":  {func(f *field) { f.storeReport(key); f.opts = `{"error_codes":true,"ignore_errors":["EGANETIKEY"]}` }, "WARNING:EGANETIKEY:"},
-		"old":      {func(f *field) { f.lab.Now = f.lab.Now.Add(maxReportAge + time.Second) }, "ERROR:EGANETIUNKNOWN:cluster:None:the last report"},
+		"old":      {func(f *field) { f.lab.Now = f.lab.Now.Add(15*time.Minute + time.Second) }, "ERROR:EGANETIUNKNOWN:cluster:None:the last report"},
 		"missing":  {func(f *field) { f.lab.S.Ganeti.Report = state.GanetiReport{} }, "ERROR:EGANETIUNKNOWN:cluster:None:there is no report"},
 		"unfinished": {func(f *field) {
 			f.lab.Do(state.KindGaneti, state.GanetiChange{Mode: cluster.GanetiPeopleOnly, UUID: statetest.GanetiUUID})

@@ -38,6 +38,8 @@ type Input struct {
 	RootKeys   map[cluster.NodeID]RootKeys // also of removed nodes
 	Unrecorded Unrecorded
 	Rotations  []grants.Rotation // of the roots of the services' certificate authorities
+	// DemotionHints has the hints with which jobs would refuse those of ListUncopiedDemotions.
+	DemotionHints map[cluster.NodeID]string
 
 	Now    time.Time      // by the master's clock
 	Clocks clocks.Margins // how the nodes' clocks may differ from it

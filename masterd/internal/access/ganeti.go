@@ -4,11 +4,13 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
 )
 
-// addIgnoredDemotions lists the candidates that an ignored configuration of Ganeti has demoted. The
-// master cannot read that configuration, so it relies on the stored report.
+// addIgnoredDemotions lists the candidates that Ganeti has demoted. The master cannot read an older
+// configuration, so for that it relies on the stored report.
 func (in Input) addIgnoredDemotions(out entries) {
 	if in.State.Ganeti == nil {
 		return
@@ -17,12 +19,7 @@ func (in Input) addIgnoredDemotions(out entries) {
 	if in.State.Ganeti.Mode == cluster.GanetiFull {
 		credential = remaining.SSHKey
 	}
-	for _, f := range in.State.Ganeti.Report.Findings {
-		n := in.State.NodeByName(f.Node)
-		keepsRole := f.Code == string(wire.GanetiDemotionIgnored) && n != nil && n.Flags.MasterCandidate
-		if !keepsRole {
-			continue
-		}
+	add := func(n *state.Node, detail string, remedy finding.Remedy) {
 		out.add(exposure{
 			entryKey: entryKey{
 				holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)},
@@ -32,8 +29,31 @@ func (in Input) addIgnoredDemotions(out entries) {
 			severity:   remaining.Open,
 			credential: credential,
 			revocation: revocation{number: in.State.Ganeti.Serial},
-			detail:     "it is a master candidate here, but not in Ganeti's older configuration",
-			remedies:   []finding.Remedy{finding.GiveAdvice(f.Remedy)},
+			detail:     detail,
+			remedies:   []finding.Remedy{remedy},
 		})
 	}
+
+	for _, n := range ListUncopiedDemotions(in.State) {
+		remedy := health.AdviseSync()
+		if hint := in.DemotionHints[n.UUID]; hint != "" {
+			remedy = finding.GiveAdvice(hint)
+		}
+		add(n, "it is a master candidate here, but not in Ganeti", remedy)
+	}
+	for _, f := range in.State.Ganeti.Report.Findings {
+		if n := in.State.NodeByName(f.Node); f.Code == string(wire.GanetiDemotionIgnored) && n != nil && n.Flags.MasterCandidate {
+			add(n, "it is a master candidate here, but not in Ganeti's older configuration", finding.GiveAdvice(f.Remedy))
+		}
+	}
+}
+
+// ListUncopiedDemotions returns the candidates that Ganeti's stored roles have demoted or removed.
+func ListUncopiedDemotions(s *state.State) (list []*state.Node) {
+	for _, n := range s.Nodes {
+		if n.Flags.MasterCandidate && n.Ganeti.Role != "" && n.Ganeti.Role != cluster.GanetiCandidate {
+			list = append(list, n)
+		}
+	}
+	return list
 }

@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/redact"
+	"rolekey/masterd/rapi/wire"
 )
 
 const codeExpired finding.Code = "service-certificates-expired"
@@ -46,6 +47,10 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	public = whole
 	whole.Findings = slices.Concat(times, access, nodes, others)
 	public.Findings = slices.Concat(times, hideHolders(access), hideDetails(nodes), others)
+	if ganeti := listGanetiFindings(h); len(ganeti) > 0 {
+		whole.Findings = append(whole.Findings, ganeti...)
+		public.Findings = append(public.Findings, redact.NewFilter(h.State).HideInFindings(ganeti)...)
+	}
 	if v := whole.Verify; v != nil {
 		public.Verify = new(*v)
 		public.Verify.Open = hideDetails(redact.NewFilter(h.State).HideInFindings(v.Open))
@@ -147,6 +152,8 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 		return level, "1 problem needs attention."
 	case problems > 1:
 		return level, fmt.Sprintf("%d problems need attention.", problems)
+	case level == finding.Unknown && h.Level != finding.Unknown && len(list.SelectCode(finding.Code(wire.GanetiUnchecked))) > 0:
+		return level, "No problem is known, but Ganeti was not checked."
 	case level == finding.Unknown:
 		return level, "The master does not know the state of all nodes yet."
 	case level == finding.Busy:

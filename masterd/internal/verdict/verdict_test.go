@@ -55,6 +55,7 @@ func TestVerdict(t *testing.T) {
 	}{
 		"a notice of verify":         {func(w *world) { w.addVerify(true, finding.Finding{Severity: finding.OK}) }, finding.OK, nil},
 		"a warning of verify":        {func(w *world) { w.addVerify(true, warning) }, finding.Warning, []string{"old: is late (last verify)"}},
+		"a past difference":          {func(w *world) { w.addVerify(false, finding.Finding{Code: "EGANETIROLE"}) }, finding.OK, nil},
 		"a later verify":             {func(w *world) { w.addVerify(true, warning); w.addVerify(true) }, finding.OK, nil},
 		"a failure without findings": {func(w *world) { w.addVerify(false) }, finding.Error, []string{failed}},
 		"expired":                    {func(w *world) { w.addVerify(false, finding.Finding{Until: new(w.Now.Add(-time.Second))}) }, finding.OK, nil},

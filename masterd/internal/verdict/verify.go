@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
@@ -91,6 +92,9 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 	}
 	if f.Code == codeNodeTime {
 		return areClocksKnown(f, h)
+	}
+	if slices.Contains(wire.GanetiCodes, wire.GanetiCode(f.Code)) {
+		return true
 	}
 	family, _, _ := strings.Cut(string(f.Code), "-")
 	return health.IsCondition(f.Code) || f.Code == health.CodeRotation || f.Code == health.CodeReturned || family == "remaining"

@@ -78,7 +78,7 @@ func (a *app) checkStatus(ctx context.Context) (status.Report, error) {
 
 func (a *app) printStatus(r status.Report, self cluster.Name) error {
 	out := statusReport{
-		OK: len(r.Findings) == 0, Mode: r.View.Record.Mode, GanetiMaster: r.Config.Master, RolekeyMaster: r.View.Master,
+		OK: r.Findings.FindWorst() == finding.OK, Mode: r.View.Record.Mode, GanetiMaster: r.Config.Master, RolekeyMaster: r.View.Master,
 		Serial: r.Config.Serial, Nodes: r.ListRoles(), Findings: r.ListRecords(), MachineKeys: r.MachineKeys.Keys,
 		UncheckedKeys: r.MachineKeys.Unproved,
 	}
@@ -98,7 +98,7 @@ func (a *app) printStatus(r status.Report, self cluster.Name) error {
 }
 
 func isKnownError(f finding.Finding) bool {
-	return f.Severity != finding.Warning && wire.GanetiCode(f.Code) != wire.GanetiUnchecked
+	return f.Severity.Rank() > finding.Warning.Rank() && wire.GanetiCode(f.Code) != wire.GanetiUnchecked
 }
 
 func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
@@ -117,7 +117,8 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 		a.printData("All nodes were checked, and %s was found.", nothing)
 		return
 	}
-	a.printData("Problems found: %d.", len(r.Findings.GroupByCause()))
+	problems := slices.DeleteFunc(r.Findings.GroupByCause(), func(f finding.Finding) bool { return f.Severity == finding.OK })
+	a.printData("Problems found: %d.", len(problems))
 	list := r.Findings
 	if self != r.View.Master {
 		list = placeOnMaster(list, r.View.Master)

@@ -36,6 +36,8 @@ type Survey struct {
 	Poll        rolesync.Poll           // in place of Facts, if the configuration is older
 	// Changing is set if Ganeti's candidates have changed during every attempt to read all nodes.
 	Changing bool
+	// AwaitsSync is set if the timer runs, and may not have tried the newest promotions.
+	AwaitsSync bool
 }
 
 // comparison collects the findings of a survey.
@@ -67,7 +69,7 @@ func Compare(s Survey) finding.List {
 
 func rankFinding(f finding.Finding) int {
 	rank := slices.Index(wire.GanetiCodes, wire.GanetiCode(f.Code))
-	if f.Severity == finding.Warning {
+	if f.Severity != finding.Error {
 		rank += len(wire.GanetiCodes)
 	}
 	return rank
@@ -89,6 +91,21 @@ func (c *comparison) addWarning(code wire.GanetiCode, about []finding.Subject, t
 	c.findings = append(c.findings, finding.Finding{Code: finding.Code(code), Severity: finding.Warning, Subjects: about, Text: text, Remedies: remedies})
 }
 
+// addNotice records a difference of roles that is intended, or that ends by itself.
+func (c *comparison) addNotice(about []finding.Subject, text string, remedies ...finding.Remedy) {
+	c.addWarning(wire.GanetiRoleDiffers, about, text, remedies...)
+	c.findings[len(c.findings)-1].Severity = finding.OK
+}
+
+// adviseDemotion names no voter, because only Rolekey's master knows which of them answer.
+func (c *comparison) adviseDemotion() []finding.Remedy {
+	return []finding.Remedy{
+		finding.GiveAdvice("if another candidate is down or locked, the demotion waits for it: bring it back, or set it offline with " +
+			gntNode + " modify --offline=yes --auto-promote NODE"),
+		c.runOnMaster(syncCommand).WithCondition("otherwise"),
+	}
+}
+
 // runHere returns a remedy that names no machine.
 func runHere(condition, command string) finding.Remedy {
 	return finding.RunOnNode("", command).WithCondition(condition)
@@ -107,15 +124,18 @@ func (c *comparison) checkMember(m rolesync.Member) {
 	case role == cluster.GanetiCandidate && !m.Candidate && m.Joined:
 		c.checkUnpromoted(m)
 	case role == cluster.GanetiRegular && m.Candidate:
-		c.addError(wire.GanetiRoleDiffers, node, "it is a master candidate in Rolekey, but not in Ganeti", c.runOnMaster(syncCommand))
+		c.addError(wire.GanetiRoleDiffers, node, "it is a master candidate in Rolekey, but not in Ganeti", c.adviseDemotion()...)
 	case role != cluster.GanetiCandidate && m.Candidate:
-		c.addError(wire.GanetiRoleDiffers, node, "it is a master candidate in Rolekey, but no node of Ganeti", c.runOnMaster(syncCommand))
+		c.addError(wire.GanetiRoleDiffers, node, "it is a master candidate in Rolekey, but no node of Ganeti", c.adviseDemotion()...)
 	case m.Offline && role == cluster.GanetiRegular && c.isOnline(m.Name):
 		c.addWarning(wire.GanetiRoleDiffers, node, "it is offline in Rolekey, but not in Ganeti, and gets no grants",
 			finding.RunInCluster("rolekey node modify --offline=no "+name).WithCondition("if it is repaired"),
 			c.runOnMaster(gntNode+" modify --offline=yes "+name).WithCondition("otherwise"))
+	case role == cluster.GanetiRegular && c.View.FindRecord(m.Name).Held && !m.Offline:
+		c.addNotice(node, "it is held, so sync would not copy a promotion in Ganeti",
+			finding.RunInCluster("rolekey node modify --master-capable=yes --drained=no "+name).WithCondition("if you trust it"))
 	case role == "":
-		c.addWarning(wire.GanetiRoleDiffers, node, "it is a node of Rolekey, but not of Ganeti",
+		c.addNotice(node, "it is a node of Rolekey, but not of Ganeti",
 			c.runOnMaster(gntNode+" add "+name).WithCondition("if it belongs in Ganeti"), remove)
 	}
 	if role == cluster.GanetiRemoved {
@@ -128,14 +148,23 @@ func (c *comparison) checkUnpromoted(m rolesync.Member) {
 	why, name := rolesync.ExplainBlock(c.View, m), safetext.QuoteWord(string(m.Name))
 	promote := finding.RunInCluster("rolekey node promote " + name).WithCondition("if you trust it")
 	demote := c.runOnMaster(gntNode + " modify --master-candidate=no " + name).WithCondition("otherwise")
+	hasFailed := slices.ContainsFunc(c.View.Record.Report.Findings, func(f wire.GanetiFinding) bool {
+		return f.Code == wire.GanetiRoleDiffers && f.Node == m.Name && !f.Warning
+	})
+
 	switch node := finding.AboutNode(m.Name, why); {
+	case why == "" && c.AwaitsSync && !hasFailed:
+		c.addNotice(node, text+" until the next sync", c.runOnMaster(syncCommand))
 	case why == "":
 		c.addError(wire.GanetiRoleDiffers, node, text, c.runOnMaster(syncCommand))
 	case m.Name == c.Config.Master:
 		c.addError(wire.GanetiRoleDiffers, node, "it is Ganeti's master, but no master candidate in Rolekey",
 			promote, runHere("otherwise, on another candidate", gntCluster+" master-failover"))
+	case m.Offline:
+		c.addWarning(wire.GanetiRoleDiffers, node, text,
+			finding.RunInCluster("rolekey node modify --offline=no "+name).WithCondition("if it is repaired"), demote)
 	case c.View.FindRecord(m.Name).Held:
-		c.addWarning(wire.GanetiRoleDiffers, node, text, promote, demote)
+		c.addNotice(node, text, promote, demote)
 	default:
 		c.addError(wire.GanetiRoleDiffers, node, text, promote, demote)
 	}
@@ -150,12 +179,12 @@ func (c *comparison) checkFlag() {
 // checkVoters is silent in a cluster that has too few nodes for more voters.
 func (c *comparison) checkVoters() {
 	const enough = 3
-	candidates := len(rolesync.ListRoles(c.Config).Candidates)
-	if candidates < enough && len(c.Config.Nodes) >= enough {
+	voters := slices.DeleteFunc(slices.Clone(c.View.Members), func(m rolesync.Member) bool { return !m.Voter })
+	if len(voters) == 1 && len(c.Config.Nodes) >= enough {
 		c.addWarning(wire.GanetiRoleDiffers, nil,
-			fmt.Sprintf("Ganeti has fewer than %d master candidates, as after a drain, so Rolekey has one voter. "+
-				"While %s is down, no change of roles or people takes effect", enough, c.View.Master),
-			finding.GiveAdvice("end the drain, or promote another node with "+gntNode+" modify --master-candidate=yes; until then, keep that node running"))
+			fmt.Sprintf("Rolekey has one voter, and needs %d working master candidates for more. "+
+				"While %s is down, no change of roles or people takes effect", enough, voters[0].Name),
+			finding.GiveAdvice("end a drain or hold, or promote another node with "+gntNode+" modify --master-candidate=yes; until then, keep that node running"))
 	}
 }
 

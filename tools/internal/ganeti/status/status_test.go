@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
@@ -36,7 +37,7 @@ func newWorld() *world {
 		m := w.Machine(n.Name)
 		w.retired[n.Name], m.Authorized = m.Authorized, []string{ganetitest.MakeKey("person") + " ann@example.com"}
 		m.Facts.Installed, m.Pinned = cluster.GanetiFull, true
-		w.view.Members = append(w.view.Members, rolesync.Member{Name: n.Name, Joined: true, Candidate: n.Candidate, MasterCapable: true})
+		w.view.Members = append(w.view.Members, rolesync.Member{Name: n.Name, Joined: true, Candidate: n.Candidate, Voter: n.Candidate, MasterCapable: true})
 		w.view.Record.Nodes = append(w.view.Record.Nodes, wire.GanetiNode{Name: n.Name, Role: rolesync.FindRole(w.Config, wire.GanetiNode{Name: n.Name})})
 	}
 	return w
@@ -79,6 +80,14 @@ func TestFindings(t *testing.T) {
 	}{
 		"well":        {func(*world) {}, nil},
 		"not demoted": {func(w *world) { w.view.Members[3].Candidate = true }, []string{"error EGANETIROLE node4: rolekey ganeti sync"}},
+		"one voter": {
+			func(w *world) { w.view.Members[1].Voter, w.view.Members[2].Voter = false, false },
+			[]string{"warning EGANETIROLE : one voter"},
+		},
+		"refused demotion, three voters": {
+			func(w *world) { w.Config.Nodes[2].Drained = true },
+			[]string{"error EGANETIROLE node3: --offline=yes"},
+		},
 		"not promoted": {
 			func(w *world) { w.view.Members[2].Candidate, w.view.MayPromote = false, false },
 			[]string{"error EGANETIROLE node3: --rapi-may-promote=no"},
@@ -225,6 +234,23 @@ func TestUpkeepSetsUpMembersOnly(t *testing.T) {
 	}
 	if len(w.reported) != 1 || !slices.EqualFunc(w.reported[0], []string{"error EGANETIROLE node5: "}, matchFinding) {
 		t.Errorf("stored %+v", w.reported)
+	}
+}
+
+func TestOnlyAFailedPromotionIsAProblem(t *testing.T) {
+	w := newWorld()
+	w.view.Record.Report.Time = time.Now()
+	w.view.Members[1].Candidate, w.view.Members[2].Candidate = false, false
+	w.view.Record.Nodes[1].Held = true
+
+	for pass, want := range []finding.Severity{finding.OK, finding.Error} {
+		if r, err := w.makeSource().Check(t.Context()); err != nil || len(r.Findings) != 2 || r.Findings.FindWorst() != want {
+			t.Errorf("after %d passes: got %+v, %v; want two findings, at worst %s", pass, r.Findings, err, want)
+		}
+		if _, _, err := w.makeUpkeep(t).Run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.view.Record.Report.Findings = w.reported[pass]
 	}
 }
 

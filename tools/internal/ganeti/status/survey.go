@@ -30,6 +30,8 @@ type Source struct {
 	Observe    func(context.Context) (rolesync.View, error)
 	Connect    func(ganeti.Config) map[cluster.Name]ganeti.Machine
 	SettleTime time.Duration // between two attempts
+
+	followsSync bool // a pass of sync has just ended
 }
 
 // NewSource returns the source that reaches Ganeti's nodes from this machine. observe asks Rolekey.
@@ -96,6 +98,7 @@ func (src Source) checkOnce(ctx context.Context, failed map[cluster.Name]string)
 	} else if r.IsOlder() {
 		r.Poll = rolesync.PollNodes(ctx, r.Config, src.Connect(r.Config))
 	}
+	r.AwaitsSync = !src.followsSync && time.Since(r.View.Record.Report.Time).Abs() <= 3*cleanReportAge
 	r.Findings = Compare(r.Survey)
 	return r, ctx.Err()
 }

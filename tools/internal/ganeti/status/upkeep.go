@@ -59,13 +59,14 @@ func makeStamp(cfg ganeti.Config, v rolesync.View) string {
 	text, _ := json.Marshal(cfg) // it has only plain types
 	text = fmt.Appendln(text, v.Record.Mode, v.Record.Nodes, v.MayPromote)
 	for _, m := range v.Members {
-		text = fmt.Appendln(text, m.Name, m.Joined, m.Candidate)
+		text = fmt.Appendln(text, m.Name, m.Joined, m.Candidate, m.Offline, m.Voter)
 	}
 	return fmt.Sprintf("%x\n", sha256.Sum256(text))
 }
 
 // Run returns the nodes that it has set up, and what it has left open.
 func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.Issue, err error) {
+	u.followsSync = true
 	r, err := u.Check(ctx)
 	if err != nil {
 		return nil, nil, err

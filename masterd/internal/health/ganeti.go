@@ -1,0 +1,147 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// maxReportAge is three times the interval at which sync stores a report.
+const maxReportAge = 15 * time.Minute
+
+const asRootOnMaster = "on Rolekey's master, as root"
+
+// GanetiDifference is a finding about the cooperation with Ganeti.
+type GanetiDifference struct {
+	state.GanetiFinding                  // as verify reports it
+	Level               finding.Severity // in the status, which raises no alarm for what is intended or ends by itself
+	Remedies            []finding.Remedy // none: Remedy is advice that the master has not built
+}
+
+// AdviseSync returns the command that copies Ganeti's roles.
+func AdviseSync() finding.Remedy {
+	return finding.RunOnNode("", "rolekey ganeti sync").WithCondition("on Ganeti's master")
+}
+
+// CompareGaneti returns what the record of an adopted Ganeti shows, and what the last report has found
+// on the machines.
+func CompareGaneti(s *state.State, now time.Time) (list []GanetiDifference) {
+	for _, c := range s.ListGanetiConflicts() {
+		f := state.GanetiFinding{Code: string(wire.GanetiSetupDeficient), Text: c.Subject + " does not suit Ganeti: " + c.Reason, Remedy: c.Remedy}
+		list = append(list, GanetiDifference{GanetiFinding: f, Level: finding.Error})
+	}
+	for _, n := range s.SortedNodes() {
+		if d, differs := compareGanetiRole(s, n); differs {
+			list = append(list, d)
+		}
+	}
+
+	report, recorded := s.Ganeti.Report, len(list)
+	if now.Sub(report.Time).Abs() > maxReportAge {
+		return append(list, describeStaleReport(report.Time))
+	}
+
+	for _, f := range report.Findings {
+		d := GanetiDifference{GanetiFinding: f, Level: finding.Error}
+		if f.Warning || f.Code == string(wire.GanetiUnchecked) {
+			d.Level = finding.Warning
+		}
+
+		i := slices.IndexFunc(list[:recorded], func(o GanetiDifference) bool { return f.Node != "" && o.Node == f.Node && o.Code == f.Code })
+		switch {
+		case isOutdated(s, f):
+		case i < 0:
+			list = append(list, d)
+		case !f.Warning && list[i].Level != finding.Error: // a promotion has failed, or the held node is Ganeti's master
+			list[i] = d
+		}
+	}
+	return list
+}
+
+// compareGanetiRole returns how a member differs from Ganeti's stored roles.
+func compareGanetiRole(s *state.State, n *state.Node) (d GanetiDifference, differs bool) {
+	d = GanetiDifference{
+		GanetiFinding: state.GanetiFinding{Code: string(wire.GanetiRoleDiffers), Node: n.Name},
+		Level:         finding.Error,
+		Remedies:      []finding.Remedy{AdviseSync()},
+	}
+	remove := finding.RunInCluster("rolekey node remove " + string(n.Name))
+
+	switch role, isCandidate := n.Ganeti.Role, n.Flags.MasterCandidate; {
+	case role == cluster.GanetiRemoved:
+		d.Code, d.Text = string(wire.GanetiNodeRemoved), "Ganeti has removed the node, and it is still a member of this cluster"
+		d.Remedies = []finding.Remedy{remove.WithCondition(asRootOnMaster)}
+	case isCandidate && role != cluster.GanetiCandidate:
+		d.Text = "is a master candidate here, but not in Ganeti"
+	case role == "":
+		d.Warning, d.Level = true, finding.OK
+		d.Text = "is a member of this cluster, but no node of Ganeti"
+		d.Remedies = []finding.Remedy{
+			finding.GiveAdvice("if it belongs in Ganeti, add it with Ganeti's /usr/sbin/gnt-node add"),
+			remove.WithCondition("if it is not in use"),
+		}
+	case isCandidate || role == cluster.GanetiRegular:
+		return d, false
+	case n.IsHeldFromSync():
+		d.Warning, d.Level = true, finding.OK
+		d.Text = "is a master candidate in Ganeti, but lost that role here, so it cannot serve as Ganeti's master"
+		d.Remedies = []finding.Remedy{adviseReturn(n), finding.GiveAdvice("demote it with Ganeti's /usr/sbin/gnt-node modify").WithCondition("or")}
+	case !s.Params.RAPIMayPromote:
+		d.Text = "is a master candidate in Ganeti, but sync may not promote it (rapi-may-promote=no)"
+		d.Remedies = []finding.Remedy{adviseReturn(n)}
+	default:
+		d.Level, d.Text = finding.Busy, "is a master candidate in Ganeti, but not here until the next sync"
+	}
+	return d, true
+}
+
+// adviseReturn returns the next step that gives one of Ganeti's candidates its role.
+func adviseReturn(n *state.Node) finding.Remedy {
+	option := "--master-candidate=yes"
+	switch {
+	case n.Flags.Offline:
+		option = "--offline=no"
+	case n.Flags.Drained:
+		option = "--drained=no"
+	case !n.Flags.MasterCapable:
+		option = "--master-capable=yes"
+	}
+	return finding.RunInCluster("rolekey node modify " + option + " " + string(n.Name)).WithCondition(asRootOnMaster)
+}
+
+// isOutdated reports whether the state knows better than a finding of the stored report.
+func isOutdated(s *state.State, f state.GanetiFinding) bool {
+	switch n, code := s.NodeByName(f.Node), wire.GanetiCode(f.Code); {
+	case code == wire.GanetiNodeRemoved:
+		return n == nil
+	case code == wire.GanetiDemotionIgnored:
+		return n == nil || !n.Flags.MasterCandidate
+	case code != wire.GanetiRoleDiffers:
+		return false
+	case f.Node == "": // the warning about one voter
+		return len(s.Voters()) > 1
+	case f.Warning: // the record lacks only whether Ganeti has a node offline, too
+		return n == nil || !n.Flags.Offline
+	default:
+		return n != nil && n.Joined && n.MTime.After(s.Ganeti.Report.Time)
+	}
+}
+
+func describeStaleReport(at time.Time) GanetiDifference {
+	text := "there is no report on Ganeti's keys, hooks and certificates, so they are not checked"
+	if !at.IsZero() {
+		text = "the last report on Ganeti is of " + at.Format(time.RFC3339) + ", so Ganeti is not checked, and sync may not be running"
+	}
+
+	showTimer := finding.RunOnNode("", "systemctl status rolekey-ganeti.timer rolekey-ganeti.service")
+	return GanetiDifference{
+		GanetiFinding: state.GanetiFinding{Code: string(wire.GanetiUnchecked), Text: text},
+		Level:         finding.Unknown,
+		Remedies:      []finding.Remedy{AdviseSync(), showTimer.WithCondition(AdviseSync().Condition)},
+	}
+}

@@ -1,0 +1,52 @@
+package verdict
+
+import (
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/rapi/wire"
+)
+
+// listGanetiFindings leaves out the demotions that the remaining access has.
+func listGanetiFindings(h *health.Assessment) (list finding.List) {
+	if h.State.Ganeti == nil || !h.Leads {
+		return nil
+	}
+
+	for _, d := range health.CompareGaneti(h.State, h.Now) {
+		isAboutRole := d.Code == string(wire.GanetiRoleDiffers) || d.Code == string(wire.GanetiDemotionIgnored)
+		isDemotion := func(e remaining.Entry) bool {
+			return e.Reason == remaining.DemotionIgnored && e.Holder.Name == string(d.Node)
+		}
+		if isAboutRole && slices.ContainsFunc(h.Remaining, isDemotion) {
+			continue
+		}
+
+		f := finding.Finding{Code: finding.Code(d.Code), Severity: d.Level, Text: safetext.Line(d.Text), Remedies: d.Remedies}
+		if d.Node != "" {
+			f.Subjects = finding.AboutNode(d.Node, "")
+		}
+		if d.Remedy != "" {
+			f.Remedies = []finding.Remedy{finding.GiveAdvice(safetext.Line(d.Remedy))}
+		}
+		list = append(list, f)
+	}
+
+	for _, n := range h.State.SortedNodes() {
+		if n.Ganeti.Held && n.Ganeti.Role == cluster.GanetiRegular && !n.Flags.Offline {
+			endHold := finding.RunInCluster("rolekey node modify --master-capable=yes --drained=no " + string(n.Name))
+			list = append(list, finding.Finding{
+				Code:     finding.Code(wire.GanetiRoleDiffers),
+				Severity: finding.OK,
+				Subjects: finding.AboutNode(n.Name, ""),
+				Text:     "is held, so sync would not copy a promotion in Ganeti",
+				Remedies: []finding.Remedy{endHold.WithCondition("if you trust it")},
+			})
+		}
+	}
+	return groupFindings(list)
+}
