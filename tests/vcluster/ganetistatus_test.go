@@ -58,6 +58,11 @@ func TestStatusFollowsGaneti(t *testing.T) {
 		c.wantGanetiStatus("with a hold", "ok EGANETIROLE")
 		c.mustStoreRoles(12, c.Nodes[:3], n4)
 		c.wantGanetiStatus("with a hold of a regular node", "ok EGANETIROLE")
+		var job int64
+		c.must(c.callMaster(http.MethodPost, "/2/nodes/"+string(n4.Name)+"/modify", wire.NodeModify{MasterCapable: new(true), Drained: new(false)}, &job))
+		c.Job(job)
+		c.wantGanetiStatus("after the advised end of the hold")
+
 		c.mustStoreRoles(13, c.Nodes[:3])
 		c.wantGanetiStatus("after a removal", "error EGANETIREMOVED")
 	})
