@@ -173,6 +173,7 @@ func TestJoinRepeatedAfterVacancy(t *testing.T) {
 		for _, n := range c.Nodes[:3] {
 			n.Start()
 		}
+		c.Master()
 		j.wantTokenUsed()
 		j.startJoin()
 		j.wantJoined()
