@@ -39,7 +39,8 @@ func assessRecoveryKey(s *state.State, now time.Time) readiness.RecoveryKey {
 
 const newRecoveryKey = "gnt-cluster recovery-key new --recovery-recipient KEY"
 
-func adviseNewRecoveryKey(s *state.State) finding.Remedy {
+// AdviseNewRecoveryKey returns the command that replaces the recovery key.
+func AdviseNewRecoveryKey(s *state.State) finding.Remedy {
 	return finding.RunOnNode(s.NameOf(s.Master), newRecoveryKey+" --recovery-key FILE --identity FILE")
 }
 
@@ -57,9 +58,9 @@ func listRecoveryNotices(s *state.State, k readiness.RecoveryKey) finding.List {
 
 func adviseRecording(s *state.State) finding.Remedy {
 	if s.FeatureLevel < state.LevelReadiness {
-		return adviseNewRecoveryKey(s).WithCondition("to replace it when the upgrade is complete")
+		return AdviseNewRecoveryKey(s).WithCondition("to replace it when the upgrade is complete")
 	}
-	return adviseNewRecoveryKey(s).WithCondition("to replace it")
+	return AdviseNewRecoveryKey(s).WithCondition("to replace it")
 }
 
 // describeRevokedRecipients names the owners of the revoked keys, and says whether another key is left.
@@ -74,7 +75,7 @@ func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what str
 	if len(about) == len(k.Recipients) {
 		others, condition = "no other key can", condition+", which needs that private key once more"
 	}
-	return makeNotice("recovery-recipient-revoked", about, what+" can open the recovery key, and "+others, adviseNewRecoveryKey(s).WithCondition(condition))
+	return makeNotice("recovery-recipient-revoked", about, what+" can open the recovery key, and "+others, AdviseNewRecoveryKey(s).WithCondition(condition))
 }
 
 // WarnOfRecoveryKey says whether a change revokes a key that opens the recovery key, at once or by an
@@ -83,7 +84,7 @@ func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
 	k, ending := assessRecoveryKey(after, now), listEndingKeys(before, after)
 	if k.State == readiness.Unknown && len(ending) > 0 {
 		return finding.List{makeNotice(readiness.CodeRecipientsUnknown, nil, "it is unknown whether a key that loses its access can open the recovery key",
-			adviseNewRecoveryKey(after).WithCondition("if it can"))}
+			AdviseNewRecoveryKey(after).WithCondition("if it can"))}
 	}
 	isAffected := false
 	for i, r := range k.Recipients {

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
@@ -55,13 +56,7 @@ func relockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) err
 // warnOfOldCopies says what a removed key still decrypts. owners is accessNote.Person, and again
 // says that a candidate keeps its old data keys.
 func warnOfOldCopies(r *engine.Run, owners string, again bool) {
-	key, about := "the earlier unlock key", []finding.Subject(nil)
-	if owners != state.SharedRecipient {
-		key, about = "the recipient key", finding.About(finding.KindPerson, owners)
-	}
-	const condition = "if somebody may have them"
-	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --all").
-		WithCondition(condition), finding.RunInCluster("gnt-cluster recovery-key new").WithCondition(condition)}
+	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --all").WithCondition("if somebody may have them")}
 	if names := listSecrets(r.State()); names != "" {
 		remedies = append(remedies, replaceSecrets.WithCondition("then, for each of "+names))
 	}
@@ -69,7 +64,13 @@ func warnOfOldCopies(r *engine.Run, owners string, again bool) {
 		remedies = append(remedies, finding.GiveAdvice("repeat that, because until then the key also opens what they store").
 			WithCondition("when all candidates have new data keys"))
 	}
-	r.ReportWarning("old-copies", about, "with "+key+", earlier backups, recovery files and copies of disks can still be decrypted", remedies...)
+
+	key, about := "the recipient key", finding.About(finding.KindPerson, owners)
+	if owners == state.SharedRecipient { // for the key of a person, health.WarnOfRecoveryKey gives this advice
+		key, about = "the earlier unlock key", nil
+		remedies = append(remedies, health.AdviseNewRecoveryKey(r.State()).WithCondition("if it also opens the recovery key"))
+	}
+	r.ReportWarning("old-copies", about, "with "+key+", earlier backups and copies of disks can still be decrypted", remedies...)
 }
 
 // reportNotLocked reports a candidate whose disk does not follow a change of the locks.
