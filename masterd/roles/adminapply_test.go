@@ -96,16 +96,15 @@ func TestTeamRefusals(t *testing.T) {
 	m.wantUnchanged(present)
 	const dana = present + "[admin.dana]\nssh_keys = [K2]\n"
 	for text, says := range map[string]string{
-		present + "[admin.dana]\nssh_keys = [K2, K1]":                                   "admin.dana.ssh_keys[2]: The SSH key " + personKey(1).Fingerprint() + " is also admin.alice.ssh_keys[1]",
-		present + "[admin.Alice]\nssh_keys = [K2]":                                      "admin.Alice: The list also has",
-		present + "[admin.'a b']\nssh_keys = [K2]":                                      `admin."a b": name`,
-		dana + "from = ['node:node9']":                                                  "admin.dana.from: Node 'node9' not known",
-		dana + "from = ['removed-node:node9']":                                          "admin.dana.from: dana may log in only from nodes that are no longer",
-		dana + "on = ['!tag:db']":                                                       "admin.dana.on: ",
-		dana + "on = ['tag:db']\nrecipient = AGE":                                       "admin.dana.recipient: ",
-		strings.Replace(present, "\n", "\nssh_keys = [K2]\n", 1) + "until = 2001-01-01": "the last recipient key",
-		present + "until = 2001-01-01":                                                  "the last SSH key and the last recipient key",
-		"[admin.alice]\nssh_keys = [K1]\non = ['tag:db']":                               "the last SSH key and the last recipient key",
+		present + "[admin.dana]\nssh_keys = [K2, K1]":     "admin.dana.ssh_keys[2]: The SSH key " + personKey(1).Fingerprint() + " is also admin.alice.ssh_keys[1]",
+		present + "[admin.Alice]\nssh_keys = [K2]":        "admin.Alice: The list also has",
+		present + "[admin.'a b']\nssh_keys = [K2]":        `admin."a b": name`,
+		dana + "from = ['node:node9']":                    "admin.dana.from: Node 'node9' not known",
+		dana + "from = ['removed-node:node9']":            "admin.dana.from: dana may log in only from nodes that are no longer",
+		dana + "on = ['!tag:db']":                         "admin.dana.on: ",
+		dana + "on = ['tag:db']\nrecipient = AGE":         "admin.dana.recipient: ",
+		present + "until = 2001-01-01":                    "the last SSH key of",
+		"[admin.alice]\nssh_keys = [K1]\non = ['tag:db']": "the last SSH key of",
 		"[admin.bob]": "--yes-do-it",
 		"[admin.alice]\n[admin.dana]\nssh_keys = [K2]": "admin.alice: alice would have no access left",
 	} {
@@ -117,7 +116,14 @@ func TestTeamRefusals(t *testing.T) {
 	if _, err := m.plan("[admin.bob]", roles.TeamRequest{Force: true}); err != nil {
 		t.Errorf("forced: %v", err)
 	}
+
+	noRecipient := strings.Replace(present, "\n", "\nssh_keys = [K2]\n", 1) + "until = 2001-01-01"
+	if _, err := m.plan(noRecipient, roles.TeamRequest{}); err != nil {
+		t.Errorf("the last recipient key without autolock: got %v, want no refusal", err)
+	}
+
 	m.Do(state.KindLock, state.LockChange{On: new(true)})
+	m.wantRefused(noRecipient, "recipient key")
 	if _, err := m.plan("[admin.bob]", roles.TeamRequest{Force: true}); err == nil || !strings.Contains(err.Error(), "nobody could unlock") {
 		t.Errorf("forced, with autolock: %v", err)
 	}

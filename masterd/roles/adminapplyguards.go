@@ -84,7 +84,7 @@ func (t *teamPlanner) checkResult() error {
 			withHint("Give one to a person in the file, or first make one for a safe: gnt-cluster unlock-key new"))
 	}
 	t.plan.lost = losses.Compare(t.s, after, t.now)
-	if last := t.plan.lost.ListLastKeys(); len(last) > 0 && !t.Force {
+	if last := t.plan.lost.ListGuardedKeys(after.Lock.On); len(last) > 0 && !t.Force {
 		hasLogin := slices.ContainsFunc(after.Admins, func(a state.Admin) bool { return losses.CanLogIn(after, &a, t.now) })
 		return t.placeLoss(!hasLogin,
 			refuse(WrongState, "The file takes away the last %s of the administrators without a scope",

@@ -75,7 +75,7 @@ func TestScopeIsRefused(t *testing.T) {
 		{"scope and a recipient key", roles.AdminRequest{Name: "alice", On: on("tag:db"), Force: true}},
 		{"scope and the permission admin", roles.AdminRequest{Name: "dana", Permission: cluster.PermissionAdmin}},
 		{"scope and the permission write", roles.AdminRequest{Name: "carol", SSH: listKey(5), On: on("tag:db")}},
-		{"last SSH key and the last recipient key of the administrators without a scope", roles.AdminRequest{Name: "alice", On: on("tag:db"), Recipient: new("")}},
+		{"last SSH key of the administrators without a scope", roles.AdminRequest{Name: "alice", On: on("tag:db"), Recipient: new("")}},
 		{"last SSH key of the administrators without a scope", roles.AdminRequest{Name: "alice", RemoveSSH: []string{"all"}}},
 	} {
 		var refused *roles.PrereqError

@@ -56,9 +56,8 @@ func TestPlanAdminRefuses(t *testing.T) {
 		"0.0.0.0/0 is every address":                               {Name: "alice", From: &[]string{"0.0.0.0/0"}},
 		"would have expired already":                               {Name: "alice", Until: &l.Now},
 		"The recipient key of alice cannot be used":                {Name: "alice", Recipient: new("age1x")},
-		"alice has the last SSH key and the last recipient key":    {Name: "alice", Remove: true},
+		"alice has the last SSH key":                               {Name: "alice", Remove: true},
 		"alice has the last SSH key of":                            {Name: "alice", RemoveSSH: []string{"all"}},
-		"alice has the last recipient key of":                      {Name: "alice", Recipient: new("")},
 		"alice would have no access left":                          {Name: "alice", RemoveSSH: []string{"all"}, Recipient: new(""), Force: true},
 	} {
 		var refused *roles.PrereqError

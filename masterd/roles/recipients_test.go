@@ -21,6 +21,11 @@ func TestUselessRecipient(t *testing.T) {
 		t.Errorf("add: got %v", err)
 	}
 	l.Do(state.KindAdmin, state.AdminChange{Name: "carol", Set: &state.Admin{Name: "carol", Recipient: keytest.UselessAge}})
+	if err := plan(roles.AdminRequest{Name: "alice", Recipient: new("")}); err != nil {
+		t.Errorf("remove the one that works, without autolock: got %v, want no refusal", err)
+	}
+
+	l.Do(state.KindLock, state.LockChange{On: new(true)})
 	if err := plan(roles.AdminRequest{Name: "alice", Recipient: new("")}); err == nil || !strings.Contains(err.Error(), "last recipient key") {
 		t.Errorf("remove the one that works: got %v", err)
 	}

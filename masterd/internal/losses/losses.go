@@ -80,12 +80,13 @@ func (c Change) SumKept(person string) (sum Kind) {
 	return sum
 }
 
-// ListLastKeys names the kinds of keys of which the change takes the last, for a message.
-func (c Change) ListLastKeys() (kinds []string) {
+// ListGuardedKeys names the kinds of keys of which the change takes the last, and which only a forced
+// change may take. Without autolock, a cluster works without a recipient key.
+func (c Change) ListGuardedKeys(hasAutolock bool) (kinds []string) {
 	if c.LastLogin {
 		kinds = append(kinds, "SSH key")
 	}
-	if c.LastRecipient {
+	if c.LastRecipient && hasAutolock {
 		kinds = append(kinds, "recipient key")
 	}
 	return kinds

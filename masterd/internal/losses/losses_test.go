@@ -140,7 +140,7 @@ func TestCompareAgreesWithTheMaps(t *testing.T) {
 		if planned := losses.Compare(before, preview, moments[0]); fmt.Sprint(planned) != fmt.Sprint(c) {
 			t.Errorf("the preview loses %+v, the change %+v", planned, c)
 		}
-		if same := losses.Compare(l.S, l.S, moments[0]); same.Revokes() || len(same.ListLastKeys()) > 0 {
+		if same := losses.Compare(l.S, l.S, moments[0]); same.Revokes() || len(same.ListGuardedKeys(true)) > 0 {
 			t.Errorf("no change loses %+v", same)
 		}
 		was, is := listLogins(before), listLogins(l.S)

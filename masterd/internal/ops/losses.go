@@ -56,7 +56,7 @@ func DescribeLastKeys(c losses.Change) (warnings []roles.Message, results []role
 			finding.RunOnNode("", "gnt-cluster admin add NAME --ssh-key FILE").WithCondition("to give access, as root on the master"))
 	}
 	if c.LastRecipient {
-		add(opcode.ResultLastRecipient, "last-recipient", "This change takes the last recipient key: after it, secrets can be encrypted to no administrator",
+		add(opcode.ResultLastRecipient, "last-recipient", "This change takes the last recipient key: after it, backups need --recipient",
 			finding.RunInCluster("gnt-cluster admin add NAME --recipient KEY").WithCondition("to give one"))
 	}
 	return warnings, results

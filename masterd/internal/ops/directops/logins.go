@@ -62,7 +62,7 @@ func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet
 // who waits for the commit gets its code and no job.
 func CheckAdminRemoval(s *state.State, req ops.AdminRequest, now time.Time) error {
 	lost := losses.Compare(s, losses.PreviewPerson(s, req.Name, nil, now), now)
-	if last := lost.ListLastKeys(); len(last) > 0 && !req.Force {
+	if last := lost.ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
 		return cluster.Errorf(cluster.CodeConflict, "%.64s has the last %s of the cluster's administrators", req.Name, strings.Join(last, " and the last ")).
 			WithHint("first give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY")
 	}
