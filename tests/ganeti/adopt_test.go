@@ -33,6 +33,7 @@ func (w *world) adoptWithAdmin(t *testing.T) {
 		wantLogin(t, w.master, "carol", m)
 	}
 	w.wantAdopted(t)
+	w.wantAgreement(t, firstThree, 0)
 }
 
 // wantAdopted checks that Ganeti's keys open nothing, while the person's key does.

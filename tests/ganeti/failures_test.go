@@ -12,6 +12,7 @@ const (
 	addHookDir  = "/etc/ganeti/hooks/node-add-post.d"
 	daemonUtil  = "/usr/lib/ganeti/daemon-util "
 	acceptOlder = "rolekey ganeti sync --accept-older"
+	secondVotes = "rolekey node list --on-master --no-headers -o name -F voter | grep node2"
 )
 
 // TestFailures: Ganeti's commands say what root must do in Rolekey, and that advice works.
@@ -62,6 +63,7 @@ func (w *world) failOverToOlder(t *testing.T) {
 	scenario.WantRefusal(t, w.Node(1), onlyKey+"copy node3")
 	w.wantCandidates(t, "node3 node4")
 	w.wantOutput(t, 0, "rolekey node promote node2.example.com --on-master")
+	w.master.Await(t, secondVotes)
 	w.wantOutput(t, 0, status)
 }
 
@@ -85,15 +87,17 @@ secret = "token"
 
 // repairDeadNode follows "A node fails" of the guide.
 func (w *world) repairDeadNode(t *testing.T) {
-	const offline, promote = "rolekey node modify --offline=yes node2.example.com", "rolekey node promote node2.example.com"
+	const offline, online = "rolekey node modify --offline=yes node2.example.com", "rolekey node modify --offline=no node2.example.com"
 	dead := w.Node(2)
 	Must(t, dead, daemonUtil+"stop-all; systemctl stop rolekey-masterd rolekey-noded")
 	w.wantOutput(t, 0, "gnt-node modify --offline=yes --auto-promote node2", offline)
 	w.wantOutput(t, 0, offline+" --on-master")
 	Must(t, dead, "systemctl start rolekey-noded rolekey-masterd; "+daemonUtil+"start-all")
-	w.wantOutput(t, 0, "gnt-node add --readd node2.example.com", "still offline in Rolekey", promote)
+	w.wantOutput(t, 0, "gnt-node add --readd node2.example.com", "still offline in Rolekey", online)
 	dead.Await(t, "{ "+status+" 2>&1 || true; } | tee /dev/stderr | grep 'demoted or offline in Rolekey'")
-	w.wantOutput(t, 0, promote+" --on-master")
+	w.wantOutput(t, 0, online+" --on-master")
+	w.master.Await(t, secondVotes)
+	w.confirmGrants(t)
 	dead.Await(t, "test -e "+grantDir)
 	w.wantOutput(t, 0, status)
 }

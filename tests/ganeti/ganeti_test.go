@@ -35,13 +35,20 @@ func TestOperations(t *testing.T) {
 	)
 }
 
-// TestRoles: a demotion takes effect however it is made, and whatever is out of order.
+// TestRoles: a demotion takes effect however it is made, and whatever is out of order. Until it does,
+// Ganeti's command and both status commands say so.
 func TestRoles(t *testing.T) {
 	onBothReleases(t, 0,
 		step{"adopt", (*world).adoptWithAdmin},
+		step{"rolling reboot", (*world).rebootInTurn},
+		step{"repaired node", (*world).promoteRepairedNode},
+		step{"node down", (*world).demoteWithNodeDown},
+		step{"voter down", (*world).demoteWithVoterDown},
+		step{"demotion by root", (*world).demoteInRolekey},
+		step{"own key", (*world).demoteWithOwnKey},
+		step{"release and adopt", (*world).releaseAndAdopt},
 		step{"demotion by command", (*world).demoteByCommand},
 		step{"demotion by RAPI", (*world).demoteByRAPI},
-		step{"demotion by root", (*world).demoteInRolekey},
 		step{"stale certificates", (*world).repairStaleCertificates},
 		step{"no majority", (*world).demoteWithoutMajority},
 		step{"failover of Rolekey", (*world).failRolekeyOver},

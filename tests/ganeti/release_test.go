@@ -74,9 +74,15 @@ func (w *world) releaseAndLeave(t *testing.T) {
 	w.wantRefusals(t, w.master, "carol")
 }
 
-// wantReleased checks that Ganeti's keys follow today's roles, and that nothing of the adoption is left.
-func (w *world) wantReleased(t *testing.T) {
+// wantReleased checks that Ganeti's keys follow today's roles, and that nothing of the adoption is left
+// but the keys of these people.
+func (w *world) wantReleased(t *testing.T, people ...string) {
 	t.Helper()
+	exceptPeople := ""
+	for _, name := range people {
+		exceptPeople += " | grep -v -e '^#' -e 'rolekey:person:" + name + "$'"
+	}
+
 	w.wantFlag(t, true)
 	candidates := strings.Fields(Must(t, w.master, "cat /var/lib/ganeti/ssconf_master_candidates"))
 	for _, m := range w.nodes {
@@ -86,7 +92,7 @@ func (w *world) wantReleased(t *testing.T) {
 			w.wantRefusals(t, m, ganetiKey)
 		}
 		Must(t, m, "! find /etc/ganeti /etc/ssh/ssh_config.d -name '*rolekey*' | grep -e hooks -e ganeti.conf && ! systemctl is-active rolekey-ganeti.timer")
-		Must(t, m, "! grep -i rolekey .ssh/authorized_keys")
+		Must(t, m, "! grep -i rolekey .ssh/authorized_keys"+exceptPeople)
 	}
 }
 

@@ -55,10 +55,12 @@ func (w *world) demoteInRolekey(t *testing.T) {
 	held := w.takeAccess(t, w.Node(4), w.Node(2))
 	wantTexts(t, Must(t, w.master, "rolekey node modify --on-master -C no node4 2>&1"), "Ganeti's master")
 	held.wantGone(t)
-	Must(t, w.master, "gnt-node modify -C no node4 && gnt-node modify -C yes node4")
+	w.runWithTimerFirst(t, func() {
+		w.wantOutput(t, 0, "gnt-node modify -C no node4 && gnt-node modify -C yes node4", "node4.example.com is not promoted")
+	})
 	Run(t, w.master, "rolekey ganeti sync")
 	w.wantCandidates(t, "node1 node2 node3")
-	wantTexts(t, Run(t, w.master, "rolekey ganeti status").Stdout, "node4.example.com", "Ganeti's master")
+	w.wantAgreement(t, firstThree, 0, "node4.example.com", "cannot serve as Ganeti's master")
 
 	Must(t, w.master, "rolekey node modify --on-master -C yes node4")
 	w.wantHealth(t)

@@ -29,14 +29,20 @@ type step struct {
 
 const instanceStart = "stat -c %y /run/ganeti/fake-hypervisor/" + Instance
 
-// runSteps starts four nodes and the spares, and runs steps until one fails. After each one, the
+// runSteps starts four nodes and the spares, and runs steps until one aborts. After each one, the
 // instance must have run without a break, and both clusters and the timers must be healthy.
 func runSteps(t *testing.T, system machines.System, spares int, steps ...step) {
 	t.Helper()
 	c := Start(t, Spec{System: system, Nodes: 4, Spares: spares})
 	w := &world{Cluster: c, master: c.Node(1), nodes: slices.Clone(c.Machines[:4]), started: Must(t, c.Node(2), instanceStart)}
 	for _, s := range steps {
-		if !t.Run(s.name, func(t *testing.T) { s.run(w, t); w.wantHealth(t) }) {
+		finished := false
+		passed := t.Run(s.name, func(t *testing.T) {
+			s.run(w, t)
+			finished = true
+			w.wantHealth(t)
+		})
+		if !passed && !finished {
 			return
 		}
 	}
