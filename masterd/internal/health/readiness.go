@@ -57,6 +57,8 @@ func describeSingleVoter(s *state.State) finding.Finding {
 		remedy = finding.RunInCluster("gnt-node add NAME").WithCondition(condition)
 	case len(s.Candidates()) >= enough:
 		remedy = finding.GiveAdvice("make sure that three master candidates run and are unlocked; they then get their votes automatically")
+	case s.Ganeti != nil: // sync would undo a promotion in Rolekey
+		remedy = finding.GiveAdvice("end a drain or hold, or promote a node in Ganeti").WithCondition(condition)
 	}
 	return makeNotice("single-voter", nil, "only one node votes: if it is lost, "+then, remedy)
 }

@@ -172,3 +172,13 @@ func TestKeysOfPeopleAreNoEmergencyKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestSingleVoterBesideGanetiAdvisesAPromotionThere(t *testing.T) {
+	s := &state.State{
+		Ganeti: &state.Ganeti{},
+		Nodes:  map[cluster.NodeID]*state.Node{{1}: {}, {2}: {}, {3}: {}},
+	}
+	if got := fmt.Sprint(describeSingleVoter(s).Remedies); !strings.Contains(got, "promote a node in Ganeti") {
+		t.Errorf("got %s, want a promotion in Ganeti", got)
+	}
+}
