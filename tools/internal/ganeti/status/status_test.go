@@ -298,6 +298,8 @@ func TestReportIsDueByAgeAndAfterAChange(t *testing.T) {
 	w.Config.Serial++
 	expect("after an operation on an instance", 2*time.Minute, false)
 	expect("when it is old", cleanReportAge, true)
+	w.view.Record.Report.Findings = []wire.GanetiFinding{{Code: wire.GanetiUnchecked, Node: ganetitest.NameNode(4), Warning: true}}
+	expect("after an online node was not checked", faultyReportAge, true)
 	w.view.Record.Report.Findings = []wire.GanetiFinding{{Code: wire.GanetiCertsStale}}
 	expect("with an error", 2*time.Minute, true)
 	expect("with an error that verify has just stored", 0, false)

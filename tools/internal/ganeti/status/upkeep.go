@@ -43,8 +43,13 @@ func (u Upkeep) IsDue(cfg ganeti.Config, v rolesync.View, now time.Time) bool {
 	}) {
 		return true
 	}
+
+	// The status repeats that a node was not checked, so that must not long outlast a reboot.
+	needsRecheck := func(f wire.GanetiFinding) bool {
+		return !f.Warning || (f.Code == wire.GanetiUnchecked && Survey{Config: cfg}.isOnline(f.Node))
+	}
 	limit := cleanReportAge
-	if slices.ContainsFunc(v.Record.Report.Findings, func(f wire.GanetiFinding) bool { return !f.Warning }) {
+	if slices.ContainsFunc(v.Record.Report.Findings, needsRecheck) {
 		limit = faultyReportAge
 	}
 	stamp, _ := atomicfile.ReadSmall(u.locateStamp())
