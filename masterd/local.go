@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/pending"
+	"rolekey/internal/probe"
 	"rolekey/internal/readiness"
 	"rolekey/internal/startfiles"
 	"rolekey/rpc"
@@ -34,6 +35,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, startfiles.RewritePath, d.rewriteStartFiles)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalFailover, d.failover)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEvictions, d.evictions)
+	rpc.HandleLocal(top, http.MethodPost, probe.Path, d.serveProbe)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalUnlock, d.sealedKeys)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalUnlock, d.unlock)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEnrollTPM, d.checkEnrollable)

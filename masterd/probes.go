@@ -4,11 +4,16 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/probe"
+	"rolekey/internal/slack"
+	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
 	"rolekey/pki"
@@ -69,15 +74,57 @@ func (c calls) Outsider(s *state.State) (verify.Outsider, error) {
 		return nil, err
 	}
 	shown := pair.TLS()
-	client, err := rpc.NewClient(rpc.ClientConfig{
-		Certificate: func() (*tls.Certificate, error) { return &shown, nil },
-		Roots:       c.self.Roots.Load, View: c.view, Hints: c.d.noded.Hints,
-		LocalAddr: cfg.bindAddress(), Dial: cfg.Dial, Log: c.log, Now: cfg.Now, NoSecrets: true,
-	})
+	client, err := c.connectWith(&shown)
 	if err != nil {
 		return nil, err
 	}
 	return outsider{client}, nil
+}
+
+// connectWith makes a client that always shows the given certificate, for calls without secrets.
+func (m *candidate) connectWith(cert *tls.Certificate) (*rpc.Client, error) {
+	cfg := &m.d.cfg
+	return rpc.NewClient(rpc.ClientConfig{
+		Certificate: func() (*tls.Certificate, error) { return cert, nil },
+		Roots:       m.self.Roots.Load, View: m.view, Hints: m.d.noded.Hints,
+		LocalAddr: cfg.bindAddress(), Dial: cfg.Dial, Log: m.log, Now: cfg.Now, NoSecrets: true,
+	})
+}
+
+// serveProbe makes the call of "noded probe" with the candidate's certificate.
+func (d *Daemon) serveProbe(ctx context.Context, to *probe.Target) (any, error) {
+	m, err := d.awaitStart(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cert, err := d.certificate()
+	if err != nil {
+		return nil, err
+	}
+
+	client, err := m.connectWith(cert)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+
+	ctx, cancel := slack.WithTimeout(ctx, probe.CallLimit)
+	defer cancel()
+	err = client.Call(ctx, rpc.Target{Node: to.Node, Daemon: rpc.Noded}, rpc.MethodState, "", nil, io.Discard)
+	return probe.DescribeCall(*to, probe.Candidate, cert.Certificate[0], err), nil
+}
+
+// awaitStart is like running, but gives a candidate that was just promoted or unlocked time to start.
+func (d *Daemon) awaitStart(ctx context.Context) (*candidate, error) {
+	ctx, cancel := slack.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+
+	for {
+		m, err := d.running()
+		if !errors.Is(err, errStarting) || wake.Pause(ctx, 50*time.Millisecond, nil) != nil {
+			return m, err
+		}
+	}
 }
 
 type outsider struct{ *rpc.Client }

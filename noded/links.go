@@ -91,10 +91,14 @@ func (m *member) serve(ctx context.Context) error {
 
 // connect makes a client that knows other nodes by the view given.
 func (m *member) connect(view func() *candmap.View, hints *news.Hints) (*rpc.Client, error) {
-	return rpc.NewClient(rpc.ClientConfig{
+	return rpc.NewClient(m.makeClientConfig(view, hints))
+}
+
+func (m *member) makeClientConfig(view func() *candmap.View, hints *news.Hints) rpc.ClientConfig {
+	return rpc.ClientConfig{
 		Certificate: m.certs.Caller.TLS, Roots: m.certs.Roots, View: view, Hints: hints.Of, Instance: m.instance.id,
 		LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log, Now: m.cfg.now,
-	})
+	}
 }
 
 // listen opens the RPC port on the given addresses, or on all.

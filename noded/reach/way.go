@@ -6,10 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/noded/internal/noderef"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
@@ -31,7 +31,7 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 	if err := r.mayLogIn(v); err != nil {
 		return w, err
 	}
-	n, err := refNode(v.Roster, ref)
+	n, err := noderef.Find(v.Roster, ref)
 	if err != nil {
 		return w, err
 	}
@@ -112,27 +112,4 @@ func (r *Reach) writeHosts(path string, v *candmap.View) error {
 	}
 	_, err = sshkeys.WriteClientConfig(path, block.Bytes())
 	return err
-}
-
-// refNode finds a node by its name, the first label of its name, an address, or its UUID.
-func refNode(r *candmap.Roster, ref string) (*candmap.RosterNode, error) {
-	if n := r.Find(ref); n != nil {
-		return n, nil
-	}
-	addr, _ := netip.ParseAddr(ref)
-	var found []*candmap.RosterNode
-	nodes := r.Nodes()
-	for i := range nodes {
-		label, _, _ := strings.Cut(string(nodes[i].Name), ".")
-		if label == strings.ToLower(ref) || slices.Contains(nodes[i].Addresses, addr) {
-			found = append(found, &nodes[i])
-		}
-	}
-	switch len(found) {
-	case 0:
-		return nil, cluster.Errorf(cluster.CodeNotFound, "Node '%.64s' not known", ref)
-	case 1:
-		return found[0], nil
-	}
-	return nil, cluster.Errorf(cluster.CodeConflict, "'%.64s' is the name of %d nodes: give the full name", ref, len(found))
 }

@@ -217,7 +217,7 @@ func (t *teller) prepareDemotion(ctx context.Context) (*kit.Loot, []lab.Node, er
 }
 
 func (t *teller) afterDemotion(ctx context.Context, l *kit.Loot, others []lab.Node, run kit.Run, falls map[netip.AddrPort]kit.Fall) {
-	t.claim("node4's open connections were closed, its new ones are refused", func() (string, error) {
+	t.claim("a stolen copy of its certificate is disconnected, then refused", func() (string, error) {
 		if len(falls) != len(others) {
 			return "", fmt.Errorf("only %d of %d nodes were watched to the end", len(falls), len(others))
 		}

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
@@ -75,7 +74,7 @@ func TestTryOnOneHost(t *testing.T) {
 	}
 }
 
-// checkREADME runs the README's transcript, each command in the directory of its node's certificate.
+// checkREADME runs the README's transcript.
 func (r *reader) checkREADME() {
 	const intro = "This is a role change"
 	_, rest, _ := strings.Cut(read(r.T, "../../README.rst"), intro)
@@ -84,8 +83,7 @@ func (r *reader) checkREADME() {
 		r.Fatalf("the README's transcript after %q: %v", intro, err)
 	}
 	for _, s := range steps {
-		certs := filepath.Dir(paths.Layout{Root: filepath.Join(r.getClusterDir(), s.Where)}.IdentityCert())
-		r.checkStep(fmt.Sprintf("(cd %s && devcluster exec %s %s)", safetext.QuoteWordAlways(certs), s.Where, s.Command), s.Output)
+		r.checkStep(fmt.Sprintf("devcluster exec %s %s", s.Where, s.Command), s.Output)
 	}
 }
 
@@ -148,6 +146,9 @@ func (r *reader) checkStep(command, shown string) {
 	want := 0
 	if strings.Contains(shown, "Permission denied") {
 		want = sshFailed
+	}
+	if strings.Contains(shown, "refused the call") {
+		want = 1
 	}
 	if code != want {
 		r.Fatalf("%s: exit code %d, want %d", command, code, want)

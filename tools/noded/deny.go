@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/probe"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
 	"rolekey/tools/internal/output"
@@ -101,7 +102,7 @@ func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
 	}
 }
 
-func printJSON[T rpc.DenyReply | rpc.StatusReply | rpc.JoinReply | leaveReport](w io.Writer, reply T) error {
+func printJSON[T rpc.DenyReply | rpc.StatusReply | rpc.JoinReply | leaveReport | probe.Result](w io.Writer, reply T) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	return enc.Encode(reply)

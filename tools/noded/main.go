@@ -1,6 +1,6 @@
 // Package noded is the program noded: Rolekey's node daemon. Its subcommands are for root
 // of the same machine: they join and leave a cluster, accept a map, deny a person, check the machine,
-// and show the node's state. The package noded at the top of the module does the work.
+// probe another node, and show the node's state. The package noded at the top of the module does the work.
 //
 // Exit codes: 0 done; 1 failed; 3 a denial is not completely in force, or the master does not reach a new node;
 // 5 this machine is in no cluster; 13 not confirmed.
@@ -85,6 +85,9 @@ func run(ctx context.Context, args []string, std streams) int {
 	if err == nil {
 		return 0
 	}
+	if errors.Is(err, errNotAccepted) {
+		return exitFailed
+	}
 	fmt.Fprintln(std.err, "noded:", safetext.Block(err.Error(), "  "))
 	if hint := cluster.HintOf(err); hint != "" {
 		fmt.Fprintln(std.err, "hint:", safetext.Line(hint))
@@ -144,7 +147,7 @@ func rootCommand(std streams) *cobra.Command {
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version") // cobra's makes the program larger
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), denyCommand(&root, std),
-		statusCommand(&root, std), checkCommand(&root, std), authorizedKeysCommand(&root, std))
+		statusCommand(&root, std), checkCommand(&root, std), probeCommand(&root, std), authorizedKeysCommand(&root, std))
 	help.AcceptYes(cmd)
 	help.Install(cmd, refuseCommand)
 	return cmd

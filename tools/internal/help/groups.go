@@ -42,7 +42,7 @@ var groups = []struct{ parent, title, commands string }{
 	{"gnt-job", "Inspecting jobs", "list info watch wait list-fields"},
 	{"gnt-job", "Canceling and deleting jobs", "cancel archive autoarchive"},
 
-	{"noded", "Health", "status check"},
+	{"noded", "Health", "status check probe"},
 	{"noded", "Joining and leaving", "join leave"},
 	{"noded", "Emergencies", "deny trust peers"},
 

@@ -1,4 +1,4 @@
-package reach
+package noderef
 
 import (
 	"testing"
@@ -8,8 +8,8 @@ import (
 	"rolekey/cluster"
 )
 
-// TestRefNode: a node is found by what people call it, unless two are meant.
-func TestRefNode(t *testing.T) {
+// TestFind: a node is found by what people call it, unless two are meant.
+func TestFind(t *testing.T) {
 	twin := ct.RosterNode(3)
 	twin.Name = "node1.example.org"
 	roster, err := candmap.NewRoster([]candmap.RosterNode{ct.RosterNode(1), ct.RosterNode(2), twin}, nil)
@@ -17,12 +17,12 @@ func TestRefNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, ref := range []string{"node2.example.com", "node2", "NODE2", ct.Addr(2).String(), ct.NodeID(2).String()} {
-		if n, err := refNode(roster, ref); err != nil || n.UUID != ct.NodeID(2) {
+		if n, err := Find(roster, ref); err != nil || n.UUID != ct.NodeID(2) {
 			t.Errorf("%s: %v, %v", ref, n, err)
 		}
 	}
 	for ref, want := range map[string]cluster.Code{"node1": cluster.CodeConflict, "node9": cluster.CodeNotFound, "": cluster.CodeNotFound} {
-		if _, err := refNode(roster, ref); cluster.CodeOf(err) != want {
+		if _, err := Find(roster, ref); cluster.CodeOf(err) != want {
 			t.Errorf("%q: %v, want %s", ref, err, want)
 		}
 	}

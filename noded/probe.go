@@ -1,0 +1,72 @@
+package noded
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net/http"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
+	"rolekey/internal/probe"
+	"rolekey/internal/slack"
+	"rolekey/noded/internal/noderef"
+	"rolekey/rpc"
+)
+
+// serveProbe calls a node with the certificate of this node's role. A candidate never falls back to
+// its identity, because the refusal would look like a demotion.
+func (d *Daemon) serveProbe(ctx context.Context, r *probe.Request) (any, error) {
+	m, err := d.serving()
+	if err != nil {
+		return nil, err
+	}
+
+	v := m.view()
+	if v.Map == nil || v.Roster == nil {
+		return nil, cluster.Errorf(cluster.CodeUnavailable, "this node holds no candidate map with its roster")
+	}
+	n, err := noderef.Find(v.Roster, r.Node)
+	if err != nil {
+		return nil, err
+	}
+
+	to := probe.Target{Node: n.UUID, Name: n.Name}
+	if m.candidate(v) {
+		return m.probeAsCandidate(ctx, to)
+	}
+	return m.probeAsMember(ctx, to)
+}
+
+func (m *member) probeAsCandidate(ctx context.Context, to probe.Target) (result probe.Result, err error) {
+	ctx, cancel := slack.WithTimeout(ctx, 2*probe.CallLimit)
+	defer cancel()
+
+	if err := m.masterd.Running(ctx); err != nil {
+		return result, cluster.Errorf(cluster.CodeUnavailable, "a master candidate needs masterd for the call: %v", err).WithHint("%s", cluster.HintOf(err))
+	}
+
+	err = m.callMasterd(ctx, http.MethodPost, probe.Path, to, &result)
+	if err != nil && textform.IsUnknownLocalCall(err) {
+		return result, cluster.Errorf(cluster.CodeUnavailable, "the running masterd is too old for this command").
+			WithHint("restart it with systemctl restart rolekey-masterd")
+	}
+	return result, err
+}
+
+// probeAsMember uses its own client, so that the result names the right certificate during a renewal.
+func (m *member) probeAsMember(ctx context.Context, to probe.Target) (probe.Result, error) {
+	cert, _ := m.certs.Caller.TLS() // never fails
+	cfg := m.makeClientConfig(m.view, m.feed.Hints())
+	cfg.Certificate = func() (*tls.Certificate, error) { return cert, nil }
+	client, err := rpc.NewClient(cfg)
+	if err != nil {
+		return probe.Result{}, err
+	}
+	defer client.Close()
+
+	ctx, cancel := slack.WithTimeout(ctx, probe.CallLimit)
+	defer cancel()
+	err = client.Call(ctx, nodedOf(to.Node), rpc.MethodState, "", nil, io.Discard)
+	return probe.DescribeCall(to, probe.Identity, cert.Certificate[0], err), nil
+}

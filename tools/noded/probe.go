@@ -1,0 +1,67 @@
+package noded
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding/textform"
+	"rolekey/internal/probe"
+	"rolekey/internal/safetext"
+)
+
+// errNotAccepted sets the exit code of a probe whose output has the reason.
+var errNotAccepted = errors.New("the call was not accepted")
+
+func probeCommand(root *string, std streams) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:               "probe NODE",
+		Short:             "Test whether a node accepts a privileged call from this one",
+		Example:           "  noded probe node2",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var result probe.Result
+			err := call(cmd.Context(), *root, http.MethodPost, probe.Path, probe.Request{Node: args[0]}, &result)
+			if err != nil && textform.IsUnknownLocalCall(err) {
+				err = cluster.Errorf(cluster.CodeUnavailable, "the running noded is too old for this command").
+					WithHint("restart it with systemctl restart rolekey-noded")
+			}
+			if err != nil {
+				return fmt.Errorf("probe: %w", err)
+			}
+
+			if err := printProbe(std.out, result, asJSON); err != nil {
+				return err
+			}
+			if result.Outcome != probe.Accepted {
+				return errNotAccepted
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+func printProbe(w io.Writer, r probe.Result, asJSON bool) error {
+	if asJSON {
+		return printJSON(w, r)
+	}
+
+	fmt.Fprintf(w, "Used this node's %s certificate, digest %s\n", r.Certificate, r.Digest)
+	switch r.Outcome {
+	case probe.Accepted:
+		fmt.Fprintf(w, "%s accepted the call\n", r.Name)
+	case probe.Refused:
+		fmt.Fprintf(w, "%s refused the call: %s (%s)\n", r.Name, r.Reason, r.Code)
+	default:
+		fmt.Fprintf(w, "No answer from %s: %s\n", r.Name, r.Reason)
+	}
+	return safetext.Lost(w)
+}
