@@ -49,7 +49,7 @@ func (w *world) openFirewall(f finding.Finding) {
 		w.T.Errorf("%+v", f.Remedies)
 	}
 	w.awaitSuccess(func() error { // status asks no node
-		_, err := w.Must(w.Ctx, 0, w.FindMaster(), "sh", "-c", "gnt-cluster status | grep 'reach port 1811'")
+		_, err := w.Must(w.Ctx, 0, w.FindMaster(), "sh", "-c", "gnt-cluster status | grep 'let port 1811'")
 		return err
 	})
 	w.runShell("node4", 0, "noded check; nft delete table inet wall", "No problems found")

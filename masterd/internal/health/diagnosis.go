@@ -34,8 +34,7 @@ func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	case NothingListens:
 		return []finding.Remedy{restart, readd}
 	case PacketsLost:
-		reconnect := fmt.Sprintf("start or reconnect the machine; it then catches up automatically. If it is running, let the other nodes "+
-			"reach %s through firewalls and NAT; a node that the candidates can never reach is not supported", finding.DescribePorts(n.Ports))
+		reconnect := fmt.Sprintf("start or reconnect the machine; if it runs, let %s through firewalls and NAT", finding.DescribePorts(n.Ports))
 		return []finding.Remedy{finding.GiveAdvice(reconnect), moved, restart.WithCondition("if noded hangs")}
 	case Slow:
 		return []finding.Remedy{

@@ -11,6 +11,7 @@ import (
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
 
@@ -228,14 +229,22 @@ func FindRevokedExpiry(before, after *state.State) (last time.Time) {
 func compareSerials(a, b state.Revoked) int { return slices.Compare(a.Serial[:], b.Serial[:]) }
 
 // warnOfWithheld names the grants that nodes get only after root has confirmed them, because
-// somebody asked for the change over the remote API.
+// somebody asked for the change over the remote API. Root's own job names them for the node that it
+// changes, because it confirms no earlier change.
 func warnOfWithheld(r *engine.Run, before, s *state.State) {
-	if !r.IsRemoteJob() {
-		return
-	}
 	for _, n := range s.SortedNodes() {
 		names, renamed := s.Withheld(n.UUID)
-		if before != nil {
+		if len(names) == 0 && !renamed {
+			continue
+		}
+
+		changesNode := func(op opcode.Request) bool {
+			return op.NodeRef() != "" && !op.TakesRole() && s.Find(op.NodeRef()) == n
+		}
+		if !r.IsRemoteJob() && !r.Job.HasOp(changesNode) {
+			continue
+		}
+		if r.IsRemoteJob() && before != nil {
 			if was, also := before.Withheld(n.UUID); slices.Equal(was, names) && also == renamed {
 				continue
 			}
@@ -247,9 +256,7 @@ func warnOfWithheld(r *engine.Run, before, s *state.State) {
 		if renamed {
 			what = append(what, "its new name and addresses in certificates")
 		}
-		if len(what) > 0 {
-			r.ReportWarning("grants-withheld", finding.AboutNode(n.Name, strings.Join(what, "; ")), "gets this only after root on the master has confirmed it",
-				finding.RunOnNode(s.NameOf(s.Master), "gnt-cluster grants confirm "+string(n.Name)).WithCondition("if the change is intended"))
-		}
+		r.ReportWarning("grants-withheld", finding.AboutNode(n.Name, strings.Join(what, "; ")), "gets this only after root on the master has confirmed it",
+			finding.RunOnNode(s.NameOf(s.Master), "gnt-cluster grants confirm "+string(n.Name)).WithCondition("if the change is intended"))
 	}
 }

@@ -31,15 +31,10 @@ func dryRunCommand(ctx context.Context, r *engine.Run, change roleChange, result
 	return result, err
 }
 
-// dryRunPlan makes those checks of a plan that change nothing, and says what its steps
-// would do.
+// dryRunPlan says what the steps of a plan would do.
 func dryRunPlan(ctx context.Context, r *engine.Run, p roles.Plan, results [][2]string) (json.RawMessage, error) {
 	for _, step := range p.Steps {
 		switch step.Kind {
-		case roles.StepProbe:
-			if err := probeNode(ctx, r, p); err != nil {
-				return nil, err
-			}
 		case roles.StepCommit:
 			if p.Remove {
 				r.LogDryRun(fmt.Sprintf("remove node %s from the cluster", p.Name))

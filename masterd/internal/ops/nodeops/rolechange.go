@@ -42,6 +42,10 @@ func changeRole(
 // runPlan runs the steps of a plan up to its commit. The commit notes the others, and
 // the engine runs them.
 func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage, error) {
+	if err := probeNode(ctx, r, p); err != nil { // first, because the messages announce the change
+		return nil, err
+	}
+
 	r.ReportMessages(p.Messages...)
 	left := engine.Checkpoint{Op: r.Index, Results: listPairs(p.Results)}
 	if n := r.State().Node(p.Node); n != nil {
@@ -75,8 +79,6 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 	for i, step := range p.Steps {
 		var err error
 		switch step.Kind {
-		case roles.StepProbe:
-			err = probeNode(ctx, r, p)
 		case roles.StepKeysCreate:
 			change.keys, change.cert, err = createKeys(ctx, r, p.Node)
 			if err != nil {
@@ -102,6 +104,10 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 
 // probeNode returns an error if a node that will be online does not answer.
 func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
+	if !p.Has(roles.StepProbe) {
+		return nil
+	}
+
 	err := r.Master.Answers(ctx, p.Node)
 	switch {
 	case err == nil:
@@ -113,7 +119,10 @@ func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
 			Hint:  cluster.HintOf(err),
 		}
 	}
-	return p.NoVersion()
+
+	refusal := p.NoVersion()
+	refusal.Hint = "the node does not answer, and stays offline; start its machine and rolekey-noded, then repeat the command"
+	return refusal
 }
 
 // roleChange is a plan, with the results of the checks and steps that precede its commit. These take
