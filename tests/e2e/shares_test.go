@@ -26,7 +26,7 @@ import (
 const shares = 3
 
 // ownCluster matches the tests of the first share. They use other clusters than the large one.
-var ownCluster = regexp.MustCompile(`Machines|^TestFoundAndJoin$|^TestStoryWithRaceDetector$`)
+var ownCluster = regexp.MustCompile(`Machines|^TestFoundAndJoin$|^TestStoryWithRaceDetector$|^TestRoutineCommandsAreBrief$`)
 
 // share is a part of the tests.
 type share struct {

@@ -31,7 +31,7 @@ func TestMasterFailover(t *testing.T) {
 	})
 	for _, args := range [][]string{{"master-failover"}, {"master-failover", "--yes-do-it", "--ignore-offline-nodes"}} {
 		r := m.run(Cluster, args...)
-		if r.code != ExitOK || !strings.Contains(r.out, "Master: node2.lab.test\nPrevious master: node1.lab.test\nMap: 1.8\n") || r.err != "elected\n" {
+		if r.code != ExitOK || !strings.Contains(r.out, "Master: node2.lab.test\nPrevious master: node1.lab.test\nMap: 1.8\n") || r.err != "" {
 			t.Errorf("%v: %+v", args, r)
 		}
 	}
@@ -54,6 +54,7 @@ func TestMasterFailoverIsRefused(t *testing.T) {
 	})
 	m.fail(ExitNoQuorum, "no master has come into office", Cluster, "master-failover")
 	m.fail(ExitNotMaster, "please connect to node 'node1.lab.test'", Cluster, "master-failover", "--to", "node3")
+	m.fail(ExitNotMaster, "if the cluster has --ssh-reach=candidates", Cluster, "master-failover", "--to", "node3")
 	m.fail(ExitFailed, "gnt-cluster evict", Cluster, "master-failover", "--no-voting")
 
 	for _, c := range []struct {

@@ -66,7 +66,8 @@ func NotMasterError(master string) error {
 	}
 	return cluster.Errorf(cluster.CodeNotMaster,
 		"This is not the master node, please connect to node '%s' and rerun the command", master).
-		WithHint("on a workstation, --via HOST finds the master; on a master candidate or with --rapi, --on-master does")
+		WithHint("on a workstation, --via HOST finds the master; " +
+			"--on-master does with --rapi, or on a master candidate if the cluster has --ssh-reach=candidates")
 }
 
 // formerMasterError is the error if the map still names this node as master, but it is

@@ -66,8 +66,9 @@ type Ending struct {
 	DryRun bool
 	Failed bool // an error follows, which replaces the verdict and the exit code
 
-	AsJSON     bool // a script reads the findings in the JSON
-	IsTerminal bool // a person reads the text: see condenseDownNodes
+	AsJSON      bool // a script reads the findings in the JSON
+	IsTerminal  bool // a person reads the text: see condenseDownNodes
+	ChangesNode bool // the job modifies, removes or adds a node: see abridgesFinding
 }
 
 // Line is a line for standard error.

@@ -42,7 +42,16 @@ func (e Ending) formatText(shown, all finding.List, reader finding.Reader) []Lin
 	if e.IsTerminal {
 		shown, isCondensed = e.Job.condenseDownNodes(shown, all)
 	}
-	isCut := e.addFindings(b, shown, reader)
+
+	paragraphs := listParagraphs(shown)
+	for i, p := range paragraphs {
+		if e.abridgesFinding(p.Finding) {
+			paragraphs[i].Finding = abridgeFinding(p.Finding)
+			isCondensed = true
+		}
+	}
+
+	isCut := e.addFindings(b, paragraphs, reader)
 	switch {
 	case isCondensed:
 		e.addReference(b, "all times and remedies", reader)
@@ -77,8 +86,8 @@ func (e Ending) addResult(b *textBuilder, shown, open finding.List) {
 
 // addFindings adds a paragraph for each cause. It reports whether subjects or details of a warning
 // or an error were left out.
-func (e Ending) addFindings(b *textBuilder, shown finding.List, reader finding.Reader) (isCut bool) {
-	for _, p := range listParagraphs(shown) {
+func (e Ending) addFindings(b *textBuilder, paragraphs []paragraph, reader finding.Reader) (isCut bool) {
+	for _, p := range paragraphs {
 		if e.DryRun && isRemainingAccess(p.Finding) {
 			p.Text = "after this change, " + p.Text
 		}

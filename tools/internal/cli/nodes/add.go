@@ -130,6 +130,7 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 	admit := func(e *jobend.Ending) error { return printAdmission(ctx, a, req, e) }
 	if req.Readd {
 		warnOfOwnKey(ctx, a, s, string(req.Name))
+		s.Plain = true
 		return jobrun.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{}, admit)
 	}
 	var e jobend.Ending
@@ -176,6 +177,11 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.
 	if err := a.Client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
 		return err
 	}
+
+	e.ChangesNode = true
+	join := finding.RunOnNode(req.Name, "noded join -").WithCondition("if it was installed again, with the new token")
+	e.Job.ReplaceAdvice("gnt-node add --readd "+string(req.Name), join)
+
 	if m := fetchMap(ctx, a); m != nil && r.Outlook.Candidates > len(m.Candidates) && (a.AsJSON || !joinsStreams(a)) {
 		e.Findings = append(e.Findings, textform.DescribePromotion("Joining will promote ", req.Name, findReach(m)))
 	}

@@ -3,6 +3,7 @@ package nodes
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -50,12 +51,23 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
+// hasLastingAccess reports whether access to a removed machine has no end. Its finding then says how to leave.
+func hasLastingAccess(job jobend.Job, node string) bool {
+	return slices.ContainsFunc(job.Remaining, func(e remaining.Entry) bool {
+		return e.Reason == remaining.RemovedMachine && e.Until == nil && namesNode(node, e.Node)
+	})
+}
+
 // describeRemoval sets the result of a removal. Without a terminal, it is printed only if the job
 // has a summary of remaining access, or leaves something open.
 func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
 	e.Result = "Node " + node + " is removed."
 	e.Quiet = len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
-	e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
+	e.ChangesNode = true
+	if !a.IsInteractive() || !hasLastingAccess(e.Job, node) {
+		e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
+	}
+
 	useTypedName(a, e, node)
 	wasCandidate := len(e.Job.Findings.SelectCode(remaining.CodeReceipt)) > 0
 	if wantsSentence(a) && wasCandidate {

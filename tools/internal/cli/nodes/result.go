@@ -51,6 +51,7 @@ func describeModification(
 ) error {
 	report, err := decodeNodeChange(e.Job, node)
 	e.JSON = roleChanged{ModifyReport: report, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
+	e.ChangesNode = true
 	useTypedName(a, e, node)
 	if a.AsJSON || err != nil {
 		return err

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -62,13 +63,10 @@ func runFailover(ctx context.Context, a *core.App, to string) error {
 	r, err := a.Client.FailOver(ctx, to)
 	stop()
 	if err != nil {
-		return convertToGanetiError(err)
+		return convertToGanetiError(a, err, to)
 	}
 	if a.AsJSON {
 		return a.PrintJSON(r)
-	}
-	for _, s := range r.Steps {
-		a.PrintNote("%s", s)
 	}
 	output.WriteItems(a.Out, []output.Item{
 		{Key: "Master", Value: string(r.Master)},
@@ -79,10 +77,16 @@ func runFailover(ctx context.Context, a *core.App, to string) error {
 }
 
 // convertToGanetiError gives the refusal of a node that is the master already Ganeti's error class.
-func convertToGanetiError(err error) error {
+// Only a pipe gets Ganeti's text.
+func convertToGanetiError(a *core.App, err error, to string) error {
 	var e *cluster.Error
 	if errors.As(err, &e) && e.Code == cluster.CodeConflict && textform.IsAlreadyMaster(e.Message) {
-		return &core.PrereqError{Class: "wrong_input", Text: e.Message}
+		refusal := &core.PrereqError{Class: "wrong_input", Text: e.Message}
+		if a.IsInteractive() {
+			refusal.Text = cmp.Or(to, "This node") + " is already the master"
+			refusal.Hint = "to hand the role to another candidate: gnt-cluster master-failover --to NODE"
+		}
+		return refusal
 	}
 	return err
 }
