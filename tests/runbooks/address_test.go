@@ -13,7 +13,7 @@ import (
 
 // TestChangedAddresses moves all nodes while they are off.
 func TestChangedAddresses(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 3, CandidatePoolSize: 3})
+	w := startManaged(t, lab.Config{Nodes: 3, CandidatePoolSize: 3})
 	nodes, err := w.Nodes(w.Ctx)
 	w.Check(err)
 	for _, n := range nodes {

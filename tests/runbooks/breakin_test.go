@@ -138,8 +138,7 @@ func (in *breakIn) isAccepted(options string) bool {
 	return in.runScript(master.Name, fmt.Sprintf("curl -sk -o /dev/null -w '%%{http_code}' %s https://%s:5080/2/nodes || true", options, master.Address)) == "200"
 }
 
-// canLogIn reports whether a key opens a node. It reads no configuration of ssh, which would add
-// the key of a candidate.
+// canLogIn reports whether a key opens a node.
 func (w *world) canLogIn(key, node string) bool {
 	w.T.Helper()
 	return w.canLogInFrom("node4", key, node)
@@ -147,9 +146,7 @@ func (w *world) canLogIn(key, node string) bool {
 
 func (w *world) canLogInFrom(from, key, node string) bool {
 	w.T.Helper()
-	n := w.FindNode(node)
-	r, err := w.Sh(w.Ctx, from, "ssh", "-b", w.FindNode(from).Address, "-F", "/dev/null", "-o", "BatchMode=yes", "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no",
-		"-o", "UserKnownHostsFile=/dev/null", "-i", key, "-p", fmt.Sprint(n.SSHPort), "-l", n.User, n.Address, "true")
+	r, err := w.Sh(w.Ctx, from, w.buildSSH(from, key, node, "true")...)
 	if err != nil || r.Code != 0 && !strings.Contains(r.Stderr, "Permission denied") {
 		w.T.Fatalf("login to %s: %v: %s", node, err, r.Stderr)
 	}

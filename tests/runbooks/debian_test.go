@@ -4,16 +4,19 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/safetext"
 	"rolekey/internal/testing/suite"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
 )
 
-// prepareWorkstation makes the keys. id_ed25519 is the emergency key.
+// prepareWorkstation makes the keys. ssh offers alice's, except to a machine that has a file in
+// .ssh/outside, which names the emergency key.
 const prepareWorkstation = `set -e
-mkdir -p -m 700 .ssh
-printf 'StrictHostKeyChecking accept-new\nHost master\nHostName node1\n' >.ssh/config
-for key in .ssh/id_ed25519 alice bob carol; do ssh-keygen -q -t ed25519 -N '' -f $key; done
+mkdir -p -m 700 .ssh .ssh/outside
+printf 'Include outside/*\nStrictHostKeyChecking accept-new\nHost master\nHostName node1\n' >.ssh/config
+for key in emergency alice bob carol; do ssh-keygen -q -t ed25519 -N '' -f $key; done
+cp alice .ssh/id_ed25519
 age-keygen -o age.key
 age-keygen -y age.key >age.pub`
 
@@ -29,6 +32,7 @@ ssh node1 gnt-cluster admin add bob --ssh-key bob.pub
 ssh node1 gnt-cluster backup - >cluster.backup
 
 ssh node1 gnt-node add node4.example.com | ssh node4 noded join -
+rm .ssh/outside/*
 ssh node1 gnt-cluster admin add carol --ssh-key carol.pub
 echo only-copy | ssh node1 gnt-cluster secret set pw
 printf '[grant.pw]\nto = ["node:node4.example.com"]\nsecret = "pw"\n' | ssh node1 gnt-cluster grants apply -
@@ -52,7 +56,8 @@ func TestG4AllCandidatesLostOnDebian(t *testing.T) {
 	nodes, admin := set.Machines[:4], set.Machines[4]
 	admin.Must(t, prepareWorkstation)
 	install := func(m *machines.Machine) {
-		m.Write(t, "/root/.ssh/authorized_keys", admin.Must(t, "cat .ssh/id_ed25519.pub"), 0o600)
+		m.Write(t, "/root/.ssh/authorized_keys", admin.Must(t, "cat emergency.pub"), 0o600)
+		admin.Write(t, "/root/.ssh/outside/"+m.Name, "Host "+m.Name+"\nIdentityFile ~/emergency\n", 0o600)
 		m.Install(t, deb)
 	}
 	for _, m := range nodes {
@@ -88,6 +93,8 @@ func followOnMachines(t *testing.T, set *machines.Set, title string) {
 	for _, m := range set.Machines {
 		byPrompt[m.Name] = m
 	}
+	admin := byPrompt["admin"]
+
 	for _, s := range readSteps(t, "Runbook: "+title) {
 		m := byPrompt[s.Where]
 		if s.Repeat {
@@ -99,10 +106,20 @@ func followOnMachines(t *testing.T, set *machines.Set, title string) {
 		} else if s.Command == "gnt-cluster verify" {
 			want = 1 // root has not confirmed the grants of node4, whose secret the backup lacks
 		}
-		r, err := m.Run(t.Context(), "set -o pipefail; exec 2>&1; "+s.Command)
+
+		command := s.Command
+		if m != admin {
+			command = "ssh " + s.Where + " " + safetext.QuoteWordAlways(command)
+		}
+		r, err := admin.Run(t.Context(), "set -o pipefail; exec 2>&1; "+command)
 		t.Logf("%s# %s\n%s", s.Where, s.Command, r.Stdout)
 		if err != nil || r.Code != want {
 			t.Fatalf("exit code %d, want %d: %v", r.Code, want, err)
+		}
+
+		if entering.MatchString(command) {
+			_, receiver, _ := strings.Cut(command, "| ssh ")
+			admin.Must(t, "rm .ssh/outside/"+strings.Fields(receiver)[0])
 		}
 	}
 }

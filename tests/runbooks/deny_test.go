@@ -59,6 +59,7 @@ func (w *world) expect(code int, says, node string, args ...string) kit.Run {
 func TestG4DenyWithoutMajority(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	alice, bob := w.hire("alice"), w.hire("bob")
+	w.useKey(alice)
 	ofAlice, ofBob := w.openSession(alice, "node1"), w.openSession(bob, "node1")
 	for _, n := range []string{"node2", "node3"} {
 		w.Check(w.Kill(w.Ctx, n, lab.Masterd))
@@ -119,7 +120,7 @@ func (w *world) appendKey(n lab.Node, name string) {
 	w.T.Helper()
 	key, err := os.ReadFile(filepath.Join(w.FindNode("node1").Root, "root", name+".pub"))
 	w.Check(err)
-	f, err := os.OpenFile(filepath.Join(n.Root, "root/.ssh/authorized_keys"), os.O_WRONLY|os.O_APPEND, 0)
+	f, err := os.OpenFile(filepath.Join(n.Root, "root/.ssh/authorized_keys"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	w.Check(err)
 	_, err = fmt.Fprintf(f, "%s %s@laptop\n", strings.TrimSpace(string(key)), name)
 	w.Check(err)

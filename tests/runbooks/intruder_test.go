@@ -17,7 +17,7 @@ import (
 // TestBrokenCandidate: an intruder copied the whole disk of a candidate. After the
 // runbook, every node refuses all keys on it, for SSH and RPC.
 func TestBrokenCandidate(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	w.moved = []string{"/var/lib/rolekey", "$ROLEKEY_ROOT/var/lib/rolekey"}
 	in := w.breakIn()
 	broken, err := w.Node(w.Ctx, "node3")
@@ -31,7 +31,10 @@ func TestBrokenCandidate(t *testing.T) {
 	if err := w.LoginWith(w.Ctx, key, broken, others[0]); err != nil {
 		t.Fatalf("the stolen key never opened anything: %v", err)
 	}
-	w.follow("candidate that was broken into", pause{"noded leave", func() { in.shutOut("candidate that was broken into") }})
+	w.follow("candidate that was broken into", pause{"noded join", func() {
+		in.shutOut(w.runbook)
+		w.reinstall("node3")
+	}})
 	w.healthy(4)
 	in.check(false)
 	for _, n := range others {

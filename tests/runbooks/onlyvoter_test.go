@@ -14,9 +14,10 @@ func TestG3HostileMasterOfTwoCandidates(t *testing.T) {
 	w := withRecoveryKey(t, 4, 2)
 	in := w.breakIn()
 	w.switchOffMaster()
-	w.follow("hostile master without other voters", pause{"noded leave", func() {
+	w.follow("hostile master without other voters", pause{"noded join", func() {
 		in.shutOut(w.runbook)
 		w.bootFormerMaster("node2")
+		w.reinstall("node1")
 	}})
 	w.healthy(4)
 	in.check(false)
@@ -38,7 +39,10 @@ func TestG3HostileOnlyCandidate(t *testing.T) {
 	w.runSteps(restore)
 	w.runbook = "hostile master without other voters"
 	_, rest := splitSteps(t, w.runbook, "gnt-node remove")
-	w.runSteps(rest, pause{"noded leave", func() { w.bootFormerMaster("node3") }})
+	w.runSteps(rest, pause{"noded join", func() {
+		w.bootFormerMaster("node3")
+		w.reinstall("node1")
+	}})
 	w.healthy(4)
 }
 

@@ -3,6 +3,7 @@ package runbooks
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
@@ -54,18 +55,28 @@ func (w *world) opens(private string, want bool) {
 }
 
 func TestPeople(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	bob := w.hire("bob")
 	w.opens(bob, true)
 	alice, _ := w.keypair("alice")
+	w.moved = []string{"cluster.example.com", lab.ClusterName}
 	w.follow("people join and leave")
 	w.opens(alice, true)
 	w.opens(bob, false)
+	w.runShell("node1", `cd; test -s "$(grep -om1 '[^/]*[.]known_hosts' *.conf | head -1)"`)
+
+	// alice has the last recipient key, which does not open a recovery key.
+	r := w.expect(0, "backups need --recipient", "node1", "gnt-cluster", "admin", "remove", "alice")
+	if said := r.Stdout + r.Stderr; strings.Contains(said, "recovery-key new") {
+		t.Errorf("got %s, want no advice to replace the recovery key", said)
+	}
+	w.opens(alice, false)
+	w.runShell("node1", "gnt-cluster backup ~/cluster.backup --recipient ~/emergency.pub")
 	w.healthy(4)
 }
 
 func TestStolenKey(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	bob := w.hire("bob")
 	in := w.breakIn()
 	w.appendKey(w.FindNode("node3"), "bob")
@@ -80,7 +91,7 @@ func TestStolenKey(t *testing.T) {
 // TestLockedDisks: after a power loss one administrator unlocks all candidates, with the SSH
 // key by which root's account opens.
 func TestLockedDisks(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	desk, err := w.Node(w.Ctx, "node4")
 	w.Check(err)
 	if desk.User != "root" {
@@ -95,8 +106,7 @@ func TestLockedDisks(t *testing.T) {
 	nodes, err := w.Nodes(w.Ctx)
 	w.Check(err)
 	for _, n := range nodes {
-		w.Check(w.Kill(w.Ctx, n.Name, lab.All))
-		w.Check(os.RemoveAll(filepath.Join(n.Root, "run/rolekey/lock.key"))) // which a reboot forgets
+		w.cutPower(n.Name)
 	}
 	for _, n := range nodes {
 		w.Check(w.Start(w.Ctx, n.Name))

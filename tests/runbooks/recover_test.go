@@ -16,12 +16,10 @@ func TestLostMajority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
 	w.bringKeys("node1", "node2", id)
 	for _, n := range []string{"node1", "node3"} {
-		w.Check(w.Kill(w.Ctx, n, lab.All))
-		w.wipe(n)
-		w.Check(w.Start(w.Ctx, n)) // other machines of these names
+		w.reinstall(n)
 	}
 	w.follow("lost majority")
 	w.healthy(4)
@@ -34,10 +32,8 @@ func TestLostMajority(t *testing.T) {
 
 // TestLostDiskOfAVoter: the machine comes back empty.
 func TestLostDiskOfAVoter(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
-	w.Check(w.Kill(w.Ctx, "node3", lab.All))
-	w.wipe("node3")
-	w.Check(w.Start(w.Ctx, "node3"))
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	w.reinstall("node3")
 	w.follow("lost disk of a voter")
 	w.healthy(4)
 }

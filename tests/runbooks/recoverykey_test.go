@@ -3,6 +3,7 @@ package runbooks
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"filippo.io/age"
@@ -17,7 +18,7 @@ func TestNewRecoveryKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
 	w.bringKeys("node1", "node1", id)
 	next, err := age.GenerateX25519Identity()
 	w.Check(err)
@@ -35,10 +36,19 @@ func TestNewRecoveryKey(t *testing.T) {
 	w.Check(os.WriteFile(filepath.Join(survivor.Root, "root/age.key"), []byte(next.String()+"\n"), 0o600))
 	w.desk = "node2"
 	for _, n := range []string{"node1", "node3"} {
-		w.Check(w.Kill(w.Ctx, n, lab.All))
-		w.wipe(n)
-		w.Check(w.Start(w.Ctx, n))
+		w.reinstall(n)
 	}
 	w.follow("lost majority")
 	w.healthy(4)
+}
+
+// TestReplacedUnlockKey follows the advice about the recovery key.
+func TestReplacedUnlockKey(t *testing.T) {
+	w := withRecoveryKey(t, 1, 1)
+	const advice = "gnt-cluster recovery-key new --recovery-recipient KEY --recovery-key FILE --identity FILE"
+	w.runShell("node1", "gnt-cluster unlock-key new -y")
+	w.expect(0, advice, "node1", "gnt-cluster", "unlock-key", "new", "-y")
+
+	fill := strings.NewReplacer("KEY", "~/emergency.pub", "key FILE", "key ~/recovery.age", "FILE", "~/age.key")
+	w.runShell("node1", fill.Replace(advice)+" --yes-do-it")
 }

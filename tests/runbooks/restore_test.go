@@ -34,7 +34,7 @@ func withRecoveryKey(t *testing.T, nodes, candidates int) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := up(t, lab.Config{Nodes: nodes, CandidatePoolSize: candidates, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
+	w := startManaged(t, lab.Config{Nodes: nodes, CandidatePoolSize: candidates, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
 	w.bringKeys("node1", "node1", id)
 	return w
 }
@@ -55,6 +55,7 @@ func (w *world) makeSpare(node string) {
 	w.T.Helper()
 	w.runShell("node1", "gnt-node remove "+node)
 	w.runShell(node, "noded leave --yes")
+	w.useEmergencyKey(node)
 }
 
 // loseCandidates replaces the machines of nodes 1 to 3 with new ones.
@@ -144,6 +145,7 @@ func TestG4SurvivorFoundLater(t *testing.T) {
 		t.Error("after the review, carol must have access, and bob none")
 	}
 
+	w.useEmergencyKey("node1", "node2", "node3")
 	w.runSteps(readSteps(t, "If you find a survivor later"))
 	w.follow("all candidates lost")
 	w.healthy(4)

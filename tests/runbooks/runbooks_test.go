@@ -14,17 +14,15 @@ import (
 
 // TestLostMaster: the machine of the master dies, and returns with an empty disk.
 func TestLostMaster(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
-	w.Check(w.Kill(w.Ctx, "node1", lab.All))
-	w.wipe("node1")
-	w.Check(w.Start(w.Ctx, "node1")) // another machine of that name
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	w.reinstall("node1")
 	w.follow("lost master")
 	w.healthy(4)
 }
 
 // TestPowerLoss lasts longer than the lease.
 func TestPowerLoss(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, MapLease: 2 * time.Second})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, MapLease: 2 * time.Second})
 	for _, n := range []string{"node1", "node2", "node3", "node4"} {
 		w.Check(w.Kill(w.Ctx, n, lab.All))
 	}
@@ -38,7 +36,7 @@ func TestPowerLoss(t *testing.T) {
 
 // TestRestoredSnapshot restores an old copy of a voter's disk.
 func TestRestoredSnapshot(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	w.Check(w.Stop(w.Ctx, "node3"))
 	restore := w.snapshot("node3")
 	w.Check(w.Start(w.Ctx, "node3"))
@@ -63,14 +61,25 @@ func TestRestoredSnapshot(t *testing.T) {
 
 // TestHostileMaster deposes a healthy master that the administrator no longer trusts.
 func TestHostileMaster(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	w := startManaged(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	in := w.breakIn()
-	w.follow("hostile master", pause{"noded leave", func() { in.shutOut("hostile master") }})
+	w.follow("hostile master", pause{"noded join", func() {
+		in.shutOut(w.runbook)
+		w.reinstall("node1")
+	}})
 	w.healthy(4)
 	in.check(false)
 }
 
-// wipe removes all state of Rolekey from a node, as a new disk would.
+// reinstall replaces a running machine with a new one of that name.
+func (w *world) reinstall(node string) {
+	w.T.Helper()
+	w.cutPower(node)
+	w.wipe(node)
+	w.Check(w.Start(w.Ctx, node))
+}
+
+// wipe removes all state of Rolekey from a node, as a new disk would, and installs the emergency key.
 func (w *world) wipe(node string) {
 	w.T.Helper()
 	n, err := w.Node(w.Ctx, node)
@@ -79,6 +88,9 @@ func (w *world) wipe(node string) {
 		w.Check(emptied(filepath.Join(n.Root, "var/lib/rolekey", dir)))
 	}
 	w.Check(emptied(filepath.Join(n.Root, "root/.ssh")))
+
+	w.appendKey(n, "emergency")
+	w.useEmergencyKey(node)
 }
 
 // emptied removes the content of a folder, but keeps the folder and its owner.

@@ -39,7 +39,8 @@ type world struct {
 	moved []string // the page's addresses, each with the one here
 	desk  string   // the node that stands for the administrator's workstation
 
-	runbook string // the title of the one that the test follows
+	runbook  string    // the title of the one that the test follows
+	operator *operator // nil if it follows none
 }
 
 // incomplete has, for some runbooks, a part of the command that must end with 3, because it cannot
@@ -161,6 +162,10 @@ func splitSteps(t *testing.T, title, text string) (before, rest []kit.Step) {
 // runSteps is follow for a part of a runbook.
 func (w *world) runSteps(steps []kit.Step, pauses ...pause) {
 	w.T.Helper()
+	if w.operator == nil {
+		w.T.Fatal("a runbook needs an operator: call startManaged or useKey")
+	}
+
 	for _, s := range steps {
 		for len(pauses) > 0 && strings.Contains(s.Command, pauses[0].before) {
 			pauses[0].do()
@@ -213,13 +218,13 @@ func (w *world) do(s kit.Step) error {
 	}
 	if m := decrypting.FindStringSubmatch(command); m != nil {
 		var plain string
-		if err := w.run(s, w.desk, m[1], "", &plain); err != nil {
+		if err := w.run(s, "admin", m[1], "", &plain); err != nil {
 			return err
 		}
 		return w.run(s, m[2], unquote(m[3]), plain, nil)
 	}
 	if !strings.HasPrefix(command, "ssh ") && w.desk != "" {
-		return w.run(s, w.desk, command, "", nil)
+		return w.run(s, "admin", command, "", nil)
 	}
 	where, rest, ok := strings.Cut(strings.TrimPrefix(command, "ssh "), " ")
 	if !ok {
@@ -235,7 +240,18 @@ func (w *world) run(s kit.Step, where, command, input string, out *string) error
 	if node == "master" { // the voters may be electing one
 		node = w.findMasterByCommand()
 	}
-	r, err := w.Feed(w.Ctx, node, input, "bash", "-euo", "pipefail", "-c", command)
+
+	args := []string{"bash", "-euo", "pipefail", "-c", command}
+	if node == "admin" {
+		node = w.desk
+	} else if w.operator != nil {
+		args = w.buildLogin(node, command)
+		if entering.MatchString(command) {
+			delete(w.operator.isOutside, node)
+		}
+	}
+
+	r, err := w.Feed(w.Ctx, node, input, args...)
 	if err != nil {
 		return err
 	}
