@@ -124,7 +124,7 @@ func ParsePublicLine(line []byte) (cluster.SSHKey, error) {
 	}
 	pub, _, options, err := sshparse.ParseLine(string(line))
 	if kind, _, _ := strings.Cut(string(line), " "); strings.HasPrefix(kind, "ssh-mldsa") {
-		return cluster.SSHKey{}, fmt.Errorf("parse public key line: Rolekey does not use keys of type %.60q", kind)
+		return cluster.SSHKey{}, fmt.Errorf("parse public key line: Rolekey does not use keys of type %.60q: %w", kind, errors.ErrUnsupported)
 	}
 	if err != nil {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: %w", err)

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/sshkeys"
@@ -68,4 +70,18 @@ func (s *Server) readHostKeys(conf sshkeys.Config) ([]cluster.SSHKey, error) {
 		keys = append(keys, k)
 	}
 	return keys, errors.Join(errs...)
+}
+
+// logOmittedHostKeys logs the error of readHostKeys. A post-quantum key is no fault, because OpenSSH
+// makes one by default.
+func (s *Server) logOmittedHostKeys(err error) {
+	isFault := func(err error) bool { return !errors.Is(err, errors.ErrUnsupported) }
+	joined, ok := err.(interface{ Unwrap() []error })
+
+	switch {
+	case ok && !slices.ContainsFunc(joined.Unwrap(), isFault):
+		s.unsupportedKeyLog.Do(func() { s.cfg.Log.Info("a post-quantum host key is left out", zap.Error(err)) })
+	case err != nil:
+		s.cfg.Log.Warn("some host keys are left out", zap.Error(err))
+	}
 }

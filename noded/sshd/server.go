@@ -38,7 +38,8 @@ type Server struct {
 	seen    *recordedProcess  // the last listener of this run
 	socket  systemd.SSHSocket // see findOwnSocket
 
-	askedForPeople map[string]sshkeys.Config
+	askedForPeople    map[string]sshkeys.Config
+	unsupportedKeyLog sync.Once
 
 	askingAboutAccounts sync.Mutex // is taken before mu
 }

@@ -92,9 +92,8 @@ func (s *Server) ask(ctx context.Context) (*Settings, error) {
 	}
 	// A node cannot join without host keys, but the keys that sshd accepts do not depend
 	// on them.
-	if set.HostKeys, err = s.readHostKeys(set.conf); err != nil {
-		s.cfg.Log.Warn("some host keys are left out", zap.Error(err))
-	}
+	set.HostKeys, err = s.readHostKeys(set.conf)
+	s.logOmittedHostKeys(err)
 	return set, nil
 }
 
