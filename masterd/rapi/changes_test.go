@@ -289,3 +289,13 @@ func TestInspect(t *testing.T) {
 		t.Errorf("a silent node: %+v", e)
 	}
 }
+
+func TestUnquotedRoleGetsAHint(t *testing.T) {
+	const path, quoted = "/2/nodes/node2/role", `"regular"`
+	b := newBench(t, 2)
+
+	if e := b.refuse("PUT", path, "regular", 400); !strings.Contains(e.Hint, "-d '"+quoted+"'") {
+		t.Errorf("got the hint %q, want one with %s", e.Hint, quoted)
+	}
+	b.want("PUT", path, quoted, new(int64))
+}

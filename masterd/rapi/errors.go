@@ -30,6 +30,8 @@ func (e unsureError) Unwrap() error { return e.error }
 
 func badRequest(message string) error { return &statusError{http.StatusBadRequest, message} }
 
+var errNotJSON = &statusError{http.StatusBadRequest, "Unable to parse JSON data"}
+
 var errNotFound = &statusError{http.StatusNotFound, "Not Found"}
 
 // explanations are those of Python's http.server, which Ganeti's server sends.
@@ -67,6 +69,9 @@ func errorBody(err error) wire.Error {
 		body.Code, body.Message, body.Reason = plain.status, plain.message, reasons[plain.status]
 		if plain.status == http.StatusUnsupportedMediaType {
 			body.Hint = "send the body as JSON, with the header Content-Type: application/json"
+		}
+		if plain == errNotJSON {
+			body.Hint = `a JSON string needs double quotes, which the shell must not remove: curl -d '"regular"'`
 		}
 	case errors.As(err, &coded):
 		body.Code, body.Message, body.Reason = coded.Code.HTTPStatus(), coded.Message, coded.Code

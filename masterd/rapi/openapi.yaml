@@ -11,6 +11,9 @@ info:
     master, and others refuse them with reason not_master and the master's URL.
     Paths of Ganeti that are about instances, groups, networks, storage and filters
     answer 501. x-permission is what a caller needs.
+    To retry a change safely, send the headers Rolekey-Request-Id and Rolekey-Repeated,
+    which components/parameters describes. No operation lists them, so that generated
+    methods keep their signatures; set them with your client's option for extra headers.
 servers:
   - url: /
 security:
@@ -1369,6 +1372,17 @@ components:
   securitySchemes:
     password: {type: http, scheme: basic, description: "gnt-cluster rapi-user"}
     certificate: {type: http, scheme: mutual, description: "A TLS client certificate: gnt-cluster admin"}
+  parameters:
+    RequestID:
+      name: Rolekey-Request-Id
+      in: header
+      description: "Unique for a request, and the same in all its attempts. The answer and the audit log have it, too."
+      schema: {type: string, pattern: "^[0-9a-f]{16}$"}
+    Repeated:
+      name: Rolekey-Repeated
+      in: header
+      description: "1 in a retry, absent otherwise. If an attempt with this Rolekey-Request-Id has created a job, the answer is that job's number."
+      schema: {type: string, pattern: "^1$"}
   responses:
     Refusal:
       description: "It is refused, or has failed."
@@ -2747,7 +2761,7 @@ components:
       additionalProperties: false
       required: [mode, uuid, serial_no, nodes, report, recovered]
       properties:
-        mode: {type: string, enum: [full, people-only, ""], description: "empty: no Ganeti is adopted"}
+        mode: {type: string, enum: [full, people-only, ""], x-enum-varnames: [Full, PeopleOnly, Empty], description: "empty: no Ganeti is adopted"}
         uuid: {type: string, description: "of Ganeti's cluster"}
         serial_no: {type: integer, description: "of the newest configuration whose roles are stored"}
         nodes: {type: array, items: {$ref: "#/components/schemas/GanetiNode"}, description: "members that are or were nodes of Ganeti"}

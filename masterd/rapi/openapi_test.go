@@ -15,6 +15,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/openapitest"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
 )
 
 var variable = regexp.MustCompile(`\{(\w+):[^/]*\}`)
@@ -127,5 +129,31 @@ func TestOpenAPIIsServed(t *testing.T) {
 	got := newBench(t, 1).ask("GET", "/2/openapi.yaml", "")
 	if got.status != 200 || got.text != string(rapi.OpenAPI) || got.header.Get("Content-Type") != "application/yaml" || got.header.Get("ETag") == "" {
 		t.Errorf("%d %v", got.status, got.header)
+	}
+}
+
+func TestOpenAPIDescribesRetries(t *testing.T) {
+	c, err := openapitest.New()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	missing := map[string]string{rpc.RequestIDHeader: rpc.NewRequestID(), wire.RepeatedHeader: "1"}
+	for _, p := range c.Doc.Components.Parameters {
+		if p.Value.In == "header" && p.Value.Schema.Value.VisitJSON(missing[p.Value.Name]) == nil {
+			delete(missing, p.Value.Name)
+		}
+	}
+	if len(missing) > 0 {
+		t.Errorf("got no header parameters that allow %v, want one for each", missing)
+	}
+}
+
+// Generators derive a constant's name from its value, unless the document gives one.
+func TestOpenAPINamesEmptyValues(t *testing.T) {
+	for _, line := range regexp.MustCompile(`.*enum: \[[^]]*"".*`).FindAllString(string(rapi.OpenAPI), -1) {
+		if !strings.Contains(line, "x-enum-varnames") {
+			t.Errorf("got %s, want x-enum-varnames in it", line)
+		}
 	}
 }

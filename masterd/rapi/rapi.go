@@ -115,7 +115,7 @@ func decodeBody(r *http.Request, into any) error {
 	case err != nil:
 		return badRequest("Unable to read the request body")
 	case !json.Valid(text):
-		return badRequest("Unable to parse JSON data")
+		return errNotJSON
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
