@@ -177,3 +177,31 @@ func TestThousandNodes(t *testing.T) {
 		t.Errorf("an update of 1,000 rows takes %v of processor time", took)
 	}
 }
+
+func TestLaterRemediesAreFolded(t *testing.T) {
+	s := serve(t, 5)
+	nodes := s.well()
+	nodes[2].Reachable = false
+	s.Confirm(nodes...)
+	b := open(t)
+	b.do(chromedp.Navigate(s.url))
+
+	const text = `(document.querySelector("#problems li")?.innerText ?? "")`
+	b.until("only the first remedy is shown", text+`.includes("systemctl restart") && !`+text+`.includes("gnt-node")`)
+	ask[bool](b, `document.querySelector("#problems summary").click() || true`)
+
+	nodes[2].Problem = "another reason"
+	s.Confirm(nodes...)
+	b.until("the others stay open after an update", text+`.includes("another reason") && `+text+`.includes("gnt-node")`)
+}
+
+func TestEventsSayWhatTheyLack(t *testing.T) {
+	s := serve(t, 3)
+	if err := os.WriteFile(s.AuditLog, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	b := open(t)
+	b.do(chromedp.Navigate(s.url))
+	b.until("other masters are mentioned", `document.querySelector("#audit").innerText.includes("under another master")`)
+}

@@ -45,8 +45,8 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	services := groupServices(h.Services)
 	whole.Services, others = services.countServices(), append(others, groupFindings(services.listFindings())...)
 	public = whole
-	whole.Findings = slices.Concat(times, access, nodes, others)
-	public.Findings = slices.Concat(times, hideHolders(access), hideDetails(nodes), others)
+	whole.Findings = slices.Concat(times, nodes, access, others) // a node's condition is often why access remains
+	public.Findings = slices.Concat(times, hideDetails(nodes), hideHolders(access), others)
 	if ganeti := listGanetiFindings(h); len(ganeti) > 0 {
 		whole.Findings = append(whole.Findings, ganeti...)
 		public.Findings = append(public.Findings, redact.NewFilter(h.State).HideInFindings(ganeti)...)

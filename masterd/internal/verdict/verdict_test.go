@@ -158,3 +158,17 @@ func TestG4HeadlineClaimsOnlyWhatIsKnown(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadNodePrecedesRemainingAccess(t *testing.T) {
+	w := newWorld(t)
+	w.Contacts[statetest.ID(3)] = health.Contact{Failed: true}
+	h := health.Assess(w.Facts)
+	h.Remaining = append(h.Remaining, remaining.Entry{Severity: remaining.Open})
+
+	whole, public := Judge(h)
+	for _, got := range []finding.List{whole.Findings, public.Findings} {
+		if len(got) != 2 || got[0].Code != finding.Code(health.Unreachable) {
+			t.Errorf("got %+v, want the dead node, and then the access", got)
+		}
+	}
+}

@@ -107,12 +107,24 @@ function remedy(text) {
   return text ? make("span", "remedy", "What to do: ", make("code", "", text)) : null;
 }
 
+// showSteps folds the remedies after the first. A command without a heading belongs to the one above.
+function showSteps(f) {
+  const all = f.remedies || [];
+  const show = (list) => list.flatMap((r) => [r.heading && make("span", "remedy", r.heading), r.command && make("code", "command", r.command)]);
+  const second = all.findIndex((r, i) => i > 0 && r.heading);
+  if (second < 0) return show(all);
+
+  const more = make("details", "", make("summary", "", "More advice"), ...show(all.slice(second)));
+  more.dataset.about = f.text;
+  more.open = [...document.querySelectorAll("details[open]")].some((old) => old.dataset.about === f.text);
+  return [...show(all.slice(0, second)), more];
+}
+
 // problem shows a finding as gnt-cluster status does: each command has a line of its own.
 function problem(f) {
   const details = (f.details || []).map((text) => make("span", "why", text));
   const end = f.until ? make("span", "why", "This ends by ", when(f.until), ".") : null;
-  const steps = (f.remedies || []).flatMap((r) => [r.heading && make("span", "remedy", r.heading), r.command && make("code", "command", r.command)]);
-  const li = make("li", "", make("span", "state", f.text), ...details, end, ...steps);
+  const li = make("li", "", make("span", "state", f.text), ...details, end, ...showSteps(f));
   li.dataset.level = f.level === "ok" ? "partial" : f.level; // a notice is no success
   return li;
 }
@@ -328,7 +340,7 @@ function showGrants() {
 function showAudit() {
   if (!data.audit) return fill("audit", null, note("The audit log is shown to users with the permission admin."));
   const list = data.audit.map((e) => [when(e.time), e.text]);
-  fill("audit", data.audit, note(`From the audit log of ${data.self}.`), list.length ? table("audit", ["Time", "What"], list) : null);
+  fill("audit", data.audit, note(`From the audit log of ${data.self}. Changes made under another master are on that node's page.`), list.length ? table("audit", ["Time", "What"], list) : null);
 }
 
 function show() {
