@@ -117,3 +117,13 @@ func TestPackageRefusesVersion(t *testing.T) {
 		}
 	}
 }
+
+// gnt-cluster command and gnt-cluster ssh need the client, on which the server's package need not depend.
+func TestNodePackageRecommendsTheSSHClient(t *testing.T) {
+	got := read(t, "package/rolekey.yaml")
+	for _, client := range []string{"openssh-client", "openssh-clients"} {
+		if want := "recommends:\n      - openssh-server\n      - " + client + "\n"; !strings.Contains(got, want) {
+			t.Errorf("got\n%s\nwant %q in it", got, want)
+		}
+	}
+}

@@ -161,3 +161,18 @@ func TestPurgeCountsNoRevokedKey(t *testing.T) {
 		}
 	}
 }
+
+// The script cannot know of a removal: the node may have been down.
+func TestRemovalAllowsForARemovedNode(t *testing.T) {
+	script := read(t, "package/functions.sh") + `
+data=$1
+node_name() { echo node4; }
+own_keys() { :; }
+key_files() { :; }
+say_how_to_leave`
+
+	got, err := exec.Command("sh", "-c", script, "sh", t.TempDir()).CombinedOutput()
+	if want := "node4. Unless you have removed that node"; err != nil || !strings.Contains(string(got), want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}

@@ -120,7 +120,7 @@ rpm --reinstall --nodeps rolekey.rpm && [ ! -e /proc/$old ]`)
 
 // eraseRPM: the daemons and commands go. The edited configuration and the administrators' keys stay.
 func (s site) eraseRPM() {
-	s.want(s.node, 0, "rpm --erase rolekey", "still the node node2.example.com", "alice")
+	s.want(s.node, 0, "rpm --erase rolekey", "keys of the node node2.example.com", "alice")
 	s.want(s.node, 0, "! pgrep -x 'noded|masterd' && [ ! -L /usr/sbin/gnt-node ] && grep -x '# edited' /etc/rolekey/noded.toml.rpmsave")
 	s.want(s.master, 0, "$ssh -i alice node2.example.com true")
 }

@@ -119,9 +119,9 @@ say_how_to_leave() {
 	[ -n "$name" ] || return 0
 	remove="gnt-node remove"
 	[ ! -e /var/lib/ganeti/ssconf_master_node ] || remove="rolekey node remove" # the other is Ganeti's
-	echo "This machine is still the node $name of its cluster, and keeps its keys. Other nodes trust"
-	echo "them until the node is removed. If this machine is a copy of $name, leave the node in the cluster."
-	echo "If it is $name itself, run on the master:  $remove $name"
+	echo "This machine still has the keys of the node $name. Unless you have removed that node from its"
+	echo "cluster, other nodes trust them. If this machine is a copy of $name, leave the node in the cluster."
+	echo "If it is $name itself, and not yet removed, run on the master:  $remove $name"
 	if [ -e $data/masterd/candidate.pem ]; then
 		echo "It is a master candidate. Its copy of the cluster's state may be the last one."
 	fi

@@ -23,6 +23,7 @@ overrides:
   deb:
     recommends:
       - openssh-server
+      - openssh-client
     suggests:
       - logrotate
     scripts:
@@ -33,6 +34,7 @@ overrides:
   rpm:
     recommends:
       - openssh-server
+      - openssh-clients
       - logrotate
     scripts:
       preinstall: WORK/scripts/pre
