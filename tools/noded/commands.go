@@ -21,6 +21,7 @@ import (
 	"rolekey/internal/pending"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
+	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/tools/internal/daemonsocket"
 	"rolekey/tools/internal/help"
@@ -70,10 +71,12 @@ func joinCommand(root *string, std streams) *cobra.Command {
   noded join -    # then paste the token that gnt-node add printed`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if tokenFile == "" && len(args) == 1 && atTerminal(std.in) {
-				fmt.Fprintln(std.err, "Paste the join token, then press Enter and Ctrl-D.")
+			in := std.in
+			if tokenFile == "" && len(args) == 1 && atTerminal(in) {
+				fmt.Fprintln(std.err, "Paste the join token, then press Enter. If nothing happens, press Ctrl-D to see why.")
+				in = &pasteReader{terminal: in}
 			}
-			token, err := readToken(std.in, tokenFile, args)
+			token, err := readToken(in, tokenFile, args)
 			if err != nil {
 				return err
 			}
@@ -135,6 +138,25 @@ func printLacks(w io.Writer, lacks string) {
 	for l := range strings.SplitSeq(lacks, "\n") {
 		fmt.Fprintf(w, "  %s\n", safetext.Line(l))
 	}
+}
+
+// pasteReader ends after the line that completes a join token, which a mail may have wrapped.
+type pasteReader struct {
+	terminal io.Reader
+	pasted   []byte
+}
+
+// Read implements io.Reader.
+func (r *pasteReader) Read(p []byte) (int, error) {
+	n, err := r.terminal.Read(p)
+	r.pasted = append(r.pasted, p[:n]...)
+
+	isLineEnd := n > 0 && p[n-1] == '\n'
+	if _, invalid := pki.ParseToken(usertext.Word(r.pasted)); invalid == nil && isLineEnd {
+		clear(r.pasted)
+		return n, io.EOF
+	}
+	return n, err
 }
 
 // readToken reads the join token. Its errors do not contain the input, because a

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"rolekey/cluster"
 	"rolekey/pki"
@@ -60,6 +61,19 @@ func TestReadTokenOfAMail(t *testing.T) {
 		got, err := readToken(strings.NewReader(text), "", []string{"-"})
 		if err != nil || got != token {
 			t.Errorf("%s: read %d characters of %d, %v", name, len(got), len(token), err)
+		}
+	}
+}
+
+// What follows the token's last line is left for the next question.
+func TestPastedTokenEndsWithEnter(t *testing.T) {
+	token := tokenFor(t, "node2.example.com")
+	for _, pasted := range []string{token, "> " + token[:40] + "\n\n> " + token[40:]} {
+		typed := strings.NewReader(pasted + "\ny\n")
+
+		got, err := readToken(&pasteReader{terminal: iotest.OneByteReader(typed)}, "", []string{"-"})
+		if err != nil || got != token || typed.Len() != 2 {
+			t.Errorf("got %q, %v, and %d unread bytes; want %q and 2", got, err, typed.Len(), token)
 		}
 	}
 }
