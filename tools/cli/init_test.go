@@ -82,7 +82,7 @@ func TestInitRefusals(t *testing.T) {
 	init := func(more ...string) []string {
 		return append([]string{"init", "lab.test", "--node-name", "node1.lab.test"}, more...)
 	}
-	m.fail(ExitFailed, "Say who can save the cluster", Cluster, init()...)
+	m.fail(ExitFailed, "key that stays with the team", Cluster, init()...)
 	m.fail(ExitFailed, "Say who can save the cluster", Cluster, init("--no-recovery-key", "--recovery-recipient", "age1x")...)
 	m.fail(ExitFailed, "whole seconds", Cluster, init("--no-recovery-key", "--map-lease", "1500ms")...)
 	m.fail(ExitFailed, "policy", Cluster, init("--no-recovery-key", "--map-policy", "lax")...)

@@ -27,7 +27,8 @@ import (
 const awaitMaster = 20 * time.Second
 
 // chooseRecovery is the error of an init without a decision about the recovery key.
-const chooseRecovery = `Say who can save the cluster when a majority of its voters is lost. Your public SSH key will do:
+const chooseRecovery = `Say who can save the cluster when a majority of its voters is lost.
+Name a public key that stays with the team, such as the emergency SSH key:
   --recovery-recipient FILE.pub
 Or give --no-recovery-key; then the cluster is lost in that case.`
 

@@ -70,7 +70,7 @@ func (s *survey) checkCluster() []Problem {
 		return slices.Concat(s.checkSettings(), s.checkMode(), s.checkMembers())
 	case own.hasFacts() && own.statusErr == nil:
 		l.addIf(len(s.want.Recipients) == 0, "Nobody is named who can save the cluster when a majority of its voters is lost",
-			"give --recovery-recipient FILE.pub; your public SSH key will do")
+			"give --recovery-recipient FILE.pub with a key that stays with the team, such as the emergency SSH key")
 	}
 	return l.problems
 }
