@@ -32,9 +32,11 @@ import (
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/clitest"
 )
 
 // The test program is also the relay that the fake ssh starts.
@@ -58,6 +60,9 @@ type site struct {
 	level    atomic.Int32                                                        // the feature level that the nodes report
 	electAt  atomic.Int32                                                        // the search at which node2 becomes the master; 0: none
 }
+
+// noMajority is the master of a site that has had none for ten minutes.
+const noMajority = -1
 
 func newSite(t *testing.T) *site {
 	s := &site{machine: newMachine(t), dir: t.TempDir(), nodes: map[int]*machine{}, cluster: cluster.NewUUID()}
@@ -129,6 +134,10 @@ func (s *site) serveNode(i int) {
 			s.master.Store(2)
 		}
 		switch inOffice := int(s.master.Load()) == i; {
+		case s.master.Load() == noMajority && r.Header.Get(wire.UnconfirmedHeader) != "":
+			w.Header().Set(wire.UnconfirmedHeader, "600")
+		case s.master.Load() == noMajority:
+			refuse(w, wire.Error{Reason: cluster.CodeNoQuorum, Message: "two voters are down", Hint: "start them"})
 		case r.URL.Path == "/2/info":
 			fmt.Fprintf(w, `{"master":%q,"rolekey":{"ready":%t,"feature_level":%d,"candidates":["node1.lab.test","node2.lab.test"]}}`, statetest.Name(i), inOffice, s.level.Load())
 		case r.Method == http.MethodGet:
@@ -332,6 +341,48 @@ func TestOnMasterGivesUpWithoutAMaster(t *testing.T) {
 	apiclient.ElectionLimit = 0
 	s.fail(ExitNoQuorum, "No master in office was reached", Node, jobArgs...)
 	s.nodes[1].fail(ExitNoQuorum, "No master in office was reached", Node, "list", "--on-master")
+}
+
+func TestViaAsksNoPasswordAfterReplacingItsKey(t *testing.T) {
+	_, own := clitest.WriteKeyPair(t)
+	nextFile, other := clitest.WriteKeyPair(t)
+
+	for loginKey, want := range map[string]bool{own.Fingerprint(): true, other.Fingerprint(): false} {
+		s := newSite(t)
+		s.level.Store(int32(cluster.FeatureLevel))
+		s.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
+		s.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{own}}})
+		addKey := `read -r _; read -r greeting; echo "${greeting%?}"',"session_key":"` + loginKey + `"}'; cat`
+		s.replaceLogin(1, `ROLEKEY_ROOT=$(readlink "$2") sh -c "$3" | { `+addKey+`; }; exit`)
+		s.override = func(_ int32, w http.ResponseWriter, _ *http.Request) bool {
+			w.Header().Set("Connection", "close")
+			return false
+		}
+
+		s.want(Cluster, "admin", "modify", "alice", "--ssh-key", nextFile+".pub", "--via=node1.lab.test")
+		first, later, _ := strings.Cut(s.readLogins(), "\n")
+		if strings.Contains(first, "BatchMode") || later == "" || strings.Contains(later, "BatchMode=yes") != want {
+			t.Errorf("got the logins\n%swant batch mode after the first: %t", s.readLogins(), want)
+		}
+	}
+}
+
+func TestViaWithoutAMajority(t *testing.T) {
+	s := newSite(t)
+	s.master.Store(noMajority)
+
+	r := s.run(Cluster, "status", "--via=gone,node1.lab.test")
+	for _, want := range []string{"node1.lab.test says: two voters are down", "tart them"} {
+		if r.code != ExitNoQuorum || !strings.Contains(r.out, want) {
+			t.Errorf("got %+v, want exit code %d and %q", r, ExitNoQuorum, want)
+		}
+	}
+	if got := strings.Count(s.readLogins(), "\n"); got != 2 {
+		t.Errorf("got %d logins, want 2", got)
+	}
+
+	s.electAt.Store(s.searches.Load() + 3) // a change waits, because the voters may be starting
+	s.want(Node, jobArgs...)
 }
 
 func TestOnMasterRefusals(t *testing.T) {

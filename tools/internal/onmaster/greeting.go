@@ -5,10 +5,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/netip"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
@@ -34,6 +36,7 @@ type greeting struct {
 	Problem    string         `json:"problem,omitempty"`     // why the node cannot tell any of this
 	SessionKey string         `json:"session_key,omitempty"` // of this login; releases up to 0.4.0 do not name it
 	Hosts      *wire.SSHHosts `json:"hosts,omitempty"`       // see Relay.ListsHosts
+	Vacancy    *vacancy       `json:"vacancy,omitempty"`     // releases up to 0.6.0 do not report it
 
 	isCandidate bool // by the node's verified map
 }
@@ -48,16 +51,44 @@ func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) 
 		return greeting{}, apiclient.NoClusterError()
 	}
 	g := greeting{Cluster: s.Cluster, Node: s.Node, Name: s.Name, Master: s.Master, Address: s.MasterAddress, isCandidate: apiclient.IsCandidate(s.Role)}
+	if !g.isCandidate {
+		return g, nil
+	}
+
 	var info wire.Info
 	ask := apiclient.Request{Method: http.MethodGet, Path: "/2/info", Out: &info, ID: rpc.NewRequestID()}
-	if g.isCandidate && here.CallOnce(ctx, &ask) == nil {
-		g.Candidates = info.Rolekey.Candidates
-		g.InOffice = info.Rolekey.Ready && s.Master == s.Name
-		if !info.Rolekey.Ready {
-			g.InOffice = isBlockedByClocks(ctx, here)
-		}
+	if err := here.CallOnce(ctx, &ask); err != nil {
+		g.Vacancy = fetchVacancy(ctx, here, err)
+		return g, nil
+	}
+
+	g.Candidates = info.Rolekey.Candidates
+	g.InOffice = info.Rolekey.Ready && s.Master == s.Name
+	if !info.Rolekey.Ready {
+		g.InOffice = isBlockedByClocks(ctx, here)
 	}
 	return g, nil
+}
+
+// vacancy is a candidate's account of why it has no master.
+type vacancy struct {
+	Cause string        `json:"cause"`
+	Hint  string        `json:"hint"`
+	Age   time.Duration `json:"age"` // since it has heard from one; 0: not known
+}
+
+// fetchVacancy returns nil unless err says that this machine's masterd reaches no majority.
+func fetchVacancy(ctx context.Context, here *apiclient.Client, err error) *vacancy {
+	refusal, ok := errors.AsType[*cluster.Error](err)
+	if !ok || refusal.Code != cluster.CodeNoQuorum {
+		return nil
+	}
+
+	v := &vacancy{Cause: refusal.Message, Hint: refusal.Hint}
+	if here.GetOnce(ctx, "/2/info", nil) == nil && here.GetUnconfirmed() != nil {
+		v.Age = here.GetUnconfirmed().Age
+	}
+	return v
 }
 
 // isBlockedByClocks reports whether the voters' clocks leave the cluster without a master. Then this

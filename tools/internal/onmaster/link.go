@@ -5,9 +5,11 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/tools/internal/apiclient"
 )
@@ -17,6 +19,9 @@ var electionPauses = task.Backoff{First: 100 * time.Millisecond, Max: 2 * time.S
 
 // Link finds the master and connects to it. It implements apiclient.Tunnel.
 type Link struct {
+	BatchMode     atomic.Bool // further logins ask for no password
+	CountsVacancy atomic.Bool // the time that a candidate has been without a master counts as waiting
+
 	life   context.Context // of all sessions
 	cancel context.CancelFunc
 	search func(context.Context) (net.Conn, error) // once; a *waitError means to try again
@@ -53,7 +58,7 @@ func (l *Link) Dial(context.Context) (net.Conn, error) {
 		switch {
 		case !ok:
 			return conn, err
-		case time.Now().After(end):
+		case time.Now().After(end), l.CountsVacancy.Load() && waiting.isOverdue():
 			return nil, waiting.explain()
 		case task.Pause(l.life, pause) != nil:
 			return nil, l.life.Err()
@@ -89,6 +94,10 @@ func (l *Link) Close() {
 // visit logs in to a host and returns its greeting. If it is the master, there is a connection, too.
 // The first host that answers decides which cluster is meant, if that is not known.
 func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) {
+	if l.BatchMode.Load() {
+		to.route = append([]string{"-o", "BatchMode=yes"}, to.route...)
+	}
+
 	s, err := startSession(ctx, to.route, l.buildCommand(to.account))
 	if err != nil {
 		return greeting{}, nil, err
@@ -128,15 +137,28 @@ func (l *Link) buildCommand(account string) string {
 }
 
 // waitError is the result of a search that may succeed after an election.
-type waitError struct{ unreached []error }
+type waitError struct {
+	unreached []error
+	witness   greeting // its Vacancy, if any, is the cause
+}
+
+func (w *waitError) isOverdue() bool {
+	return w.witness.Vacancy != nil && w.witness.Vacancy.Age >= apiclient.ElectionLimit
+}
 
 // Error implements error.
 func (w *waitError) Error() string { return w.explain().Error() }
 
 func (w *waitError) explain() error {
+	if v := w.witness.Vacancy; v != nil {
+		const format = "No master in office was reached. %s says: %.2000s"
+		return cluster.Errorf(cluster.CodeNoQuorum, format, w.witness.Name, safetext.Line(v.Cause)).
+			WithHint("%.1000s", safetext.Line(v.Hint))
+	}
+
 	text := "No master in office was reached within " + apiclient.ElectionLimit.String()
 	for _, err := range w.unreached {
-		text += "\n" + err.Error()
+		text += ";\n" + err.Error()
 	}
 	return cluster.Errorf(cluster.CodeNoQuorum, "%s", text).
 		WithHint("a majority of the voters must be up and unlocked to elect one, and its sshd must answer")

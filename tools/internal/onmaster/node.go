@@ -54,7 +54,7 @@ func (n nodeSearch) dialMaster(ctx context.Context, own greeting) (net.Conn, err
 	_, conn, err := n.visit(ctx, login{string(own.Master), root, route})
 	switch {
 	case isPassing(err):
-		return nil, &waitError{[]error{err}}
+		return nil, &waitError{unreached: []error{err}}
 	case err == nil && conn == nil: // this node learns of the next master by its map
 		return nil, &waitError{}
 	}

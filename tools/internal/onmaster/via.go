@@ -53,8 +53,9 @@ func NewVia(via string) (*Link, error) {
 // round is one search.
 type round struct {
 	visited []string
-	passing []error // of hosts that may answer later
-	refusal error   // of the first host that will not
+	passing []error  // of hosts that may answer later
+	refusal error    // of the first host that will not
+	witness greeting // of the last host that has reported a vacancy
 }
 
 // findMaster asks one host after the other, and follows what it says.
@@ -70,8 +71,10 @@ func (v *viaSearch) findMaster(ctx context.Context) (net.Conn, error) {
 		return nil, r.refusal
 	case v.cluster.IsZero(): // no host has ever answered, so nothing tells of an election
 		return nil, errors.Join(r.passing...)
+	case len(v.candidates) > 0: // a candidate has had a majority, so the witness may only be cut off
+		return nil, &waitError{unreached: r.passing}
 	}
-	return nil, &waitError{r.passing}
+	return nil, &waitError{r.passing, r.witness}
 }
 
 // followNames visits a host, then the master that it names, and so on. The error is that of a named
@@ -92,6 +95,9 @@ func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net
 		}
 		if v.recordGreeting(host, g); conn != nil {
 			return conn, nil
+		}
+		if g.Vacancy != nil {
+			r.witness = g
 		}
 		if _, err := netip.ParseAddr(host); err == nil && cluster.CheckAddr(g.Address) == nil && v.aliases[g.Master] == "" && !canResolve(ctx, g.Master) {
 			v.aliases[g.Master] = g.Address.WithZone("").String()

@@ -106,6 +106,20 @@ func (a *App) GetLoginAccount() string {
 	return a.link.GetAccount()
 }
 
+// ForbidLoginPrompts keeps ssh from asking for a password when --via logs in again.
+func (a *App) ForbidLoginPrompts() {
+	if a.link != nil {
+		a.link.BatchMode.Store(true)
+	}
+}
+
+// SkipOverdueElection keeps --via from waiting for a master that has been missing for long.
+func (a *App) SkipOverdueElection() {
+	if a.link != nil {
+		a.link.CountsVacancy.Store(true)
+	}
+}
+
 // closeLink ends the SSH sessions of --on-master.
 func (a *App) closeLink() {
 	if a.link != nil {

@@ -40,6 +40,7 @@ type statusReport struct {
 }
 
 func showStatus(ctx context.Context, a *core.App) error {
+	a.SkipOverdueElection()
 	s, err := fetchStatus(ctx, a)
 	code := chooseStatusExit(s.Level)
 	if err != nil {

@@ -35,6 +35,9 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes
 	for _, p := range people {
 		if slices.ContainsFunc(p.SSH, func(k wire.PersonKey) bool { return slices.Contains(own, k.Fingerprint) && revokes(p.Name, k) }) {
 			s.WarnOfOwnConnection(a)
+			if !s.DryRun {
+				a.ForbidLoginPrompts()
+			}
 			return !s.DryRun
 		}
 	}
