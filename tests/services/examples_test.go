@@ -34,19 +34,14 @@ func TestExamplesHaveValidGrants(t *testing.T) {
 
 // TestPostgreSQLExample follows examples/postgresql as printed.
 func TestPostgreSQLExample(t *testing.T) {
-	own := new(machines)
-	t.Cleanup(func() {
-		if err := own.end(); err != nil {
-			t.Error(err)
-		}
-	})
-	w := start(t, own)
+	const readme = "examples/postgresql/README.rst"
+	w := startOwnCluster(t)
 	w.sh("node2", "systemctl start postgresql@15-main.service")
-	w.followSection("Apply the grants")
-	w.followSection("Configure the server")
-	w.followSection("Connect")
+	w.followSection(readme, "Apply the grants")
+	w.followSection(readme, "Configure the server")
+	w.followSection(readme, "Connect")
 	w.sh("node3", "cp -rL "+grantDir("postgres-client")+" /root/copy")
-	w.followSection("Revoke the client")
+	w.followSection(readme, "Revoke the client")
 	w.gone("node3", "postgres-client")
 	w.sh("node3", "sed -i s,"+grantDir("postgres-client")+",/root/copy, /root/.pg_service.conf")
 	w.WaitUntil("a copy of the certificate is refused", func(ctx context.Context) error {
@@ -58,11 +53,44 @@ func TestPostgreSQLExample(t *testing.T) {
 	})
 }
 
-// followSection installs the files and runs the commands in a section of the example.
-func (w *world) followSection(title string) {
+// TestOnlyCandidatesRecipe follows the recipe as printed.
+func TestOnlyCandidatesRecipe(t *testing.T) {
+	const readme = "examples/nginx/README.rst"
+	w := startOwnCluster(t)
+	w.followSection(readme, "Apply the grants")
+	w.followSection(readme, "Configure the server")
+
+	w.followSection("docs/recipes.rst", "Let only candidates call your program")
+	w.gone("node3", "web-client")
+
+	// The copy lacks the root to which the server rotates after a demotion.
+	const call = "curl --silent --insecure https://node2.example/ --cert "
+	w.WaitUntil("nginx has reloaded, and refuses the copy", func(context.Context) error {
+		if got, want := w.sh("node3", call+"/root/copy/both.pem"), "The SSL certificate error"; !strings.Contains(got, want) {
+			return fmt.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
+	w.sh("node1", call+grantDir("web-client")+"/both.pem --fail")
+}
+
+// startOwnCluster starts a cluster that no other test shares.
+func startOwnCluster(t *testing.T) *world {
+	t.Helper()
+	own := new(machines)
+	t.Cleanup(func() {
+		if err := own.end(); err != nil {
+			t.Error(err)
+		}
+	})
+	return start(t, own)
+}
+
+// followSection installs the files and runs the commands in a section of a page.
+func (w *world) followSection(page, title string) {
 	w.T.Helper()
 	names := strings.NewReplacer(".example.com", ".example")
-	for _, a := range example.ListActions(w.T, "../../examples/postgresql/README.rst", title) {
+	for _, a := range example.ListActions(w.T, "../../"+page, title) {
 		if a.Path != "" {
 			w.write(a.Where, a.Path, names.Replace(a.Text))
 		} else {

@@ -16,7 +16,7 @@ fi
 for unit; do :; done
 unit=${unit%.service}
 case $unit in
-nginx) pid=/run/nginx.pid start=nginx reload="nginx -s reload" ;;
+nginx) pid=/run/nginx.pid start=nginx restart=nginx reload="nginx -s reload" ;;
 postgresql@*)
 	ctl="pg_ctlcluster --skip-systemctl-redirect ${unit#*@}"
 	pid=/run/postgresql/${unit#*@}.pid start="$ctl start" restart="$ctl restart" reload="$ctl reload" ;;
