@@ -416,7 +416,8 @@ func TestProfileWithVia(t *testing.T) {
 	if out := s.want(Cluster, "getmaster"); out != "node1.lab.test\n" {
 		t.Errorf("%q", out)
 	}
-	s.nodes[2].fail(ExitFailed, "a profile that has via", Cluster, "master-failover", "--to", "node2")
+	s.nodes[2].fail(ExitFailed, "Without --to NODE", Cluster, "master-failover")
+	s.nodes[2].fail(ExitFailed, "a profile that has via", Cluster, "destroy", "--yes-do-it")
 	s.nodes[2].fail(ExitFailed, "works only on a node", Cluster, "evict", "--list")
 }
 

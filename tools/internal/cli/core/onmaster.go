@@ -28,7 +28,12 @@ var machineCommands = []string{
 func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 	words := strings.Fields(cmd.CommandPath())
 	aboutMachine := len(words) > 1 && words[0] == "gnt-cluster" && slices.Contains(machineCommands, words[1])
+	isFailover := aboutMachine && words[1] == "master-failover"
+
 	switch asked := a.Remote.OnMaster || a.Remote.Via != ""; {
+	case isFailover && cmd.Flag("to").Value.String() != "": // a request to the master
+	case isFailover && (asked || a.link != nil):
+		return UsageErrorf("Without --to NODE, %s is about the machine where it runs: say which candidate shall be master", cmd.CommandPath())
 	case asked && aboutMachine:
 		return UsageErrorf("%s is about the machine where it runs, so it does not work with --on-master or --via", cmd.CommandPath())
 	case aboutMachine && a.link != nil: // the profile has via

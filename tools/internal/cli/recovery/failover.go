@@ -33,7 +33,7 @@ func NewFailoverCommand(a *core.App) *cobra.Command {
 			return runFailover(cmd.Context(), a, to)
 		},
 	})
-	cmd.Flags().StringVar(&to, "to", "", "hand the role to this master candidate (run it on the master)")
+	cmd.Flags().StringVar(&to, "to", "", "hand the role to this master candidate (on the master, or with --via)")
 	cmd.Flags().BoolVar(&noVoting, "no-voting", false, "refused: Rolekey always needs a majority")
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "accepted as in Ganeti, without effect")
 	cmd.Flags().BoolVar(&ignoreOffline, "ignore-offline-nodes", false, "accepted as in Ganeti, without effect")
