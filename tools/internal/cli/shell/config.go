@@ -37,8 +37,8 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ssh-config [--known-hosts] [--jump NODE] [--user NAME]",
 		Short: "Print an SSH client configuration for all nodes",
-		Example: `  gnt-cluster ssh-config >~/.ssh/cluster.example.com.conf
-  gnt-cluster ssh-config --known-hosts >~/.ssh/cluster.example.com.known_hosts
+		Example: `  gnt-cluster ssh-config --known-hosts >ssh.new && install -m 600 ssh.new ~/.ssh/CLUSTER.known_hosts
+  gnt-cluster ssh-config >ssh.new && install -m 600 ssh.new ~/.ssh/CLUSTER.conf
   gnt-cluster ssh-config --jump node1`,
 		Args: core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -164,11 +164,13 @@ func sshHost(h wire.SSHHost) (sshkeys.Host, error) {
 
 // writeConfig writes the configuration.
 func (c sshConfig) writeConfig(w io.Writer) {
-	again := "gnt-cluster ssh-config"
-	fmt.Fprintf(w, "# How ssh reaches the nodes of cluster %s. Made by these two commands:\n", c.cluster)
-	fmt.Fprintf(w, "#   %s%s >~/.ssh/%s.conf\n", again, c.formatOptions(), c.cluster)
-	fmt.Fprintf(w, "#   %s --known-hosts >%s\n", again, c.knownHosts())
+	// With --via, ssh reads both files, so they are replaced only after the command has succeeded.
+	const refresh = "#   gnt-cluster ssh-config%s >ssh.new && install -m 600 ssh.new %s\n"
+	fmt.Fprintf(w, "# How ssh reaches the nodes of cluster %s. To refresh, run these with --via NODE or a profile:\n", c.cluster)
+	fmt.Fprintf(w, refresh, " --known-hosts", c.knownHosts())
+	fmt.Fprintf(w, refresh, c.formatOptions(), "~/.ssh/"+c.cluster+".conf")
 	fmt.Fprintf(w, "# The first line of ~/.ssh/config includes this file:\n#   Include %s.conf\n", c.cluster)
+
 	short := sshkeys.ShortNames(c.hosts)
 	for _, h := range c.hosts {
 		names := string(h.Name)
