@@ -25,7 +25,7 @@ func (n *newcomer) checkChapter(title string) {
 		laptop.Await(n.T, "! systemctl is-active bob")
 		n.refused("admin", asBob+"true")
 	case "Save the recovery key and a backup":
-		n.fetchDailyBackup()
+		n.doRoutineWork()
 		n.applyTeamFromCI()
 		n.allowSSHBetweenNodes()
 	case "End the trial":
@@ -37,19 +37,27 @@ func (n *newcomer) checkChapter(title string) {
 // A backup that did not reach its file does not.
 func (n *newcomer) fetchDailyBackup() {
 	n.Helper()
+	master := n.at["node1"]
+	master.Must(n.T, "echo value | gnt-cluster secret set new && ! gnt-cluster backup - --recipient emergency.pub >/dev/full")
+	n.want(master.Must(n.T, "gnt-cluster status"), "is older than a secret")
+	n.runCronLine()
+	if out := master.Must(n.T, "gnt-cluster status && gnt-cluster secret remove new"); strings.Contains(out, "NOTICE") {
+		n.Errorf("the cluster is not ready:\n%s", out)
+	}
+}
+
+// runCronLine fetches a backup as cron would, and opens it with the emergency key.
+func (n *newcomer) runCronLine() {
+	n.Helper()
 	line, err := kit.Block(read(n.T, "../../docs/backup.rst"), "Fetch a backup every day", "text")
 	command, isDaily := strings.CutPrefix(strings.TrimSpace(line), "0 3 * * * ")
 	if err != nil || !isDaily || strings.ContainsAny(command, "%\n") {
 		n.Fatalf("%q is no daily line for cron: %v", line, err)
 	}
-	laptop, master := n.at["admin"], n.at["node1"]
-	master.Must(n.T, "echo value | gnt-cluster secret set new && ! gnt-cluster backup - --recipient emergency.pub >/dev/full")
-	n.want(master.Must(n.T, "gnt-cluster status"), "is older than a secret")
-	laptop.Must(n.T, "cp .ssh/emergency.pub . && env -i PATH=/usr/bin:/bin sh -c "+safetext.QuoteWordAlways(command))
-	laptop.Must(n.T, "cp .ssh/emergency open && ssh-keygen -p -f open -N '' -P "+safetext.QuoteWordAlways(password)+" && gnt-cluster backup --verify cluster-*.backup --identity open")
-	if out := master.Must(n.T, "gnt-cluster status && gnt-cluster secret remove new"); strings.Contains(out, "NOTICE") {
-		n.Errorf("the cluster is not ready:\n%s", out)
-	}
+
+	n.typeAtWorkstation(0, "rm -f cluster-*.backup && cp .ssh/emergency.pub . && env -i PATH=/usr/bin:/bin sh -c "+safetext.QuoteWordAlways(command))
+	n.at["admin"].Must(n.T, "cp safe/emergency open && ssh-keygen -p -f open -N '' -P "+safetext.QuoteWordAlways(password)+
+		" && gnt-cluster backup --verify cluster-*.backup --identity open")
 }
 
 // allowSSHBetweenNodes gives the other answer to the guide's first question. Then a node is root on the

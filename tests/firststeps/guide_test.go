@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -29,7 +30,7 @@ var chapters = []string{
 const password = "a long enough password"
 
 // OpenSSH and apt discard what is typed before they ask. So a program gives the passphrase of the
-// emergency key, and the answer to apt waits for the question.
+// emergency key and accepts a host key, and the answer to apt waits for the question.
 const (
 	askpass     = "/usr/local/bin/askpass"
 	withAskpass = "SSH_ASKPASS_REQUIRE=force SSH_ASKPASS=" + askpass + " "
@@ -54,7 +55,7 @@ func testGettingStarted(t *testing.T, system machines.System) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := begin(t, system)
+	n := begin(t, system, "node4")
 	for _, title := range chapters {
 		steps, err := kit.Commands(string(page), title)
 		if err != nil {
@@ -121,16 +122,16 @@ func TestNoChapterIsLeftOut(t *testing.T) {
 
 // begin gives Alice what the guide expects: machines to which she can log in, a package on each,
 // and the public keys of hers and of Bob's.
-func begin(t *testing.T, system machines.System) *newcomer {
+func begin(t *testing.T, system machines.System, spares ...string) *newcomer {
 	pkg, client := machines.Deb(t), machines.ClientDeb(t)
-	s := system.Start(t, "node1", "node2", "node3", "laptop")
+	s := system.Start(t, append([]string{"node1", "node2", "node3", "laptop"}, spares...)...)
 	n := &newcomer{T: t, at: map[string]*machines.Machine{"admin": s.Machines[3]}}
 	laptop := s.Machines[3]
 	laptop.Must(t, `mkdir -p -m 700 .ssh && ssh-keygen -q -t ed25519 -N "" -C alice@laptop -f .ssh/id_ed25519`)
 	laptop.Write(t, "/root/.ssh/config", "StrictHostKeyChecking accept-new\n", 0o600)
-	laptop.Write(t, askpass, "#!/bin/sh\necho "+password+"\n", 0o755)
+	laptop.Write(t, askpass, "#!/bin/sh\ncase $1 in *fingerprint*) echo yes;; *) echo "+password+";; esac\n", 0o755)
 	alice := laptop.Must(t, "cat .ssh/id_ed25519.pub")
-	for _, m := range s.Machines[:3] {
+	for _, m := range slices.Concat(s.Machines[:3], s.Machines[4:]) {
 		n.at[m.Name] = m
 		m.Write(t, "/root/"+filepath.Base(pkg), read(t, pkg), 0o644)
 		m.Write(t, "/root/.ssh/authorized_keys", alice, 0o600)
