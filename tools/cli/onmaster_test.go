@@ -407,6 +407,24 @@ func TestOnMasterRefusals(t *testing.T) {
 	}
 }
 
+func TestFailoverWithVia(t *testing.T) {
+	s := newSite(t)
+	s.override = func(_ int32, w http.ResponseWriter, r *http.Request) bool {
+		var got rpc.FailoverRequest
+		if err := json.NewDecoder(r.Body).Decode(&got); err != nil || r.URL.Path != rpc.LocalFailover || got.To != "node2" {
+			t.Errorf("got %s %+v (%v), want a failover to node2", r.URL, got, err)
+		}
+		_ = json.NewEncoder(w).Encode(rpc.FailoverReply{Master: statetest.Name(2), Previous: statetest.Name(1)})
+		return true
+	}
+
+	s.fail(ExitFailed, "--to", Cluster, "master-failover", "--to=", "--via", "node3.lab.test")
+	s.want(Cluster, "master-failover", "--to", "node2", "--via", "node3.lab.test")
+	if got := s.writes.Load(); got != 1 {
+		t.Errorf("the master got %d requests, want 1", got)
+	}
+}
+
 func TestProfileWithVia(t *testing.T) {
 	s := newSite(t)
 	t.Setenv("XDG_CONFIG_HOME", s.dir+"/config")
