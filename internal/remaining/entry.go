@@ -158,8 +158,8 @@ const (
 	// because they may be the only copy of a secret. After a restore whose map no node confirmed, review the
 	// people and nodes, and dismiss the entry. See docs/backup.rst#access-that-a-recovery-gives-back.
 	Recovered Reason = "recovery"
-	// A node is no master candidate in Ganeti, but keeps that role in Rolekey, because Ganeti's master has an
-	// older configuration than Rolekey has seen. Run "rolekey ganeti sync --accept-older"; see
+	// A node is no master candidate in Ganeti, but keeps that role in Rolekey. Either the voters have no majority
+	// without it, or Ganeti's master has an older configuration than Rolekey has seen. For the latter, see
 	// docs/ganeti.rst#an-older-configuration.
 	DemotionIgnored Reason = "demotion-ignored"
 )

@@ -67,7 +67,7 @@ func (e Entry) AsFinding() finding.Finding {
 		}
 	}
 	if e.Reason == DemotionIgnored {
-		f.Text = "a node keeps its access, because its demotion in Ganeti is ignored"
+		f.Text = "a node keeps its access, because its demotion in Ganeti is not copied"
 	}
 	if e.Reason == LeftRunning {
 		f.Text = "processes that were started with a revoked key are still running"

@@ -54,7 +54,7 @@ func (w *world) failOverToOlder(t *testing.T) {
 
 	const kept = "node1.example.com: it keeps its access"
 	w.wantOutput(t, 0, "gnt-node modify -C no --auto-promote node1", kept, acceptOlder)
-	wantTexts(t, Run(t, w.master, "rolekey cluster remaining --on-master").Stdout, "demotion in Ganeti is ignored", "node1.example.com", acceptOlder)
+	wantTexts(t, Run(t, w.master, "rolekey cluster remaining --on-master").Stdout, "demotion in Ganeti is not copied", "node1.example.com", acceptOlder)
 	w.wantOutput(t, 1, status, kept, acceptOlder)
 	wantFailure(t, w.findRolekeyMaster(t), 1, "rolekey cluster verify", kept, acceptOlder)
 	wantLogin(t, w.Node(1), "copy", w.master)
