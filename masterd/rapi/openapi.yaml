@@ -1273,7 +1273,7 @@ paths:
       x-permission: admin
       parameters:
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
-        - {name: force, in: query, description: "1: also remove the last SSH key or recipient key of the cluster.", schema: {type: integer}}
+        - {name: force, in: query, description: "1: also remove the last SSH key of the cluster, or with autolock its last recipient key.", schema: {type: integer}}
       responses:
         "200":
           description: "Done."
@@ -1303,7 +1303,7 @@ paths:
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
-        - {name: force, in: query, description: "1: also remove the last SSH key or recipient key of the cluster.", schema: {type: integer}}
+        - {name: force, in: query, description: "1: also remove the last SSH key of the cluster, or with autolock its last recipient key.", schema: {type: integer}}
         - {name: unmanaged-too, in: query, description: "1: comment out the lines with the person's revoked SSH keys that Rolekey did not write.", schema: {type: integer}}
         - {name: kill-processes, in: query, description: "1: end the processes that sessions of these keys left running.", schema: {type: integer}}
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
@@ -1324,7 +1324,7 @@ paths:
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
-        - {name: force, in: query, description: "1: also remove the last SSH key or recipient key of the cluster.", schema: {type: integer}}
+        - {name: force, in: query, description: "1: also remove the last SSH key of the cluster, or with autolock its last recipient key.", schema: {type: integer}}
         - {name: unmanaged-too, in: query, description: "1: comment out the lines with the person's revoked SSH keys that Rolekey did not write.", schema: {type: integer}}
         - {name: kill-processes, in: query, description: "1: end the processes that sessions of these keys left running.", schema: {type: integer}}
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
@@ -1352,7 +1352,7 @@ paths:
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
-        - {name: force, in: query, description: "1: also remove the last SSH key or recipient key of the cluster.", schema: {type: integer}}
+        - {name: force, in: query, description: "1: also remove the last SSH key of the cluster, or with autolock its last recipient key.", schema: {type: integer}}
         - {name: unmanaged-too, in: query, description: "1: comment out the lines with revoked SSH keys of people that Rolekey did not write.", schema: {type: integer}}
         - {name: kill-processes, in: query, description: "1: end the processes that sessions of these keys left running.", schema: {type: integer}}
         - {name: ignore-hooks, in: query, description: "For a list that takes access away. 1: no hooks run.", schema: {type: integer}}
