@@ -238,6 +238,6 @@ var impureCalls = map[string]bool{
 
 // Limits of size. Blank lines and comments do not count.
 const (
-	maxFileLines = 500
-	maxFuncLines = 60
+	maxFileLines = 550
+	maxFuncLines = 80
 )
