@@ -31,7 +31,7 @@ type Verdict struct {
 // Doubt returns what stays doubtful after the verdict.
 func (v *Verdict) Doubt() Doubt {
 	switch {
-	case v.Newer > 0 && v.Maps == nil || v.isContradicted():
+	case (v.Newer > 0 && v.Maps == nil) || v.isContradicted():
 		return DoubtAll
 	case !v.Enough:
 		return DoubtChanges
@@ -75,7 +75,7 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 				votes++
 			}
 		}
-		if votes > v.Largest || votes == v.Largest && best != nil && way.head.At().Newer(best.head.At()) {
+		if votes > v.Largest || (votes == v.Largest && best != nil && way.head.At().Newer(best.head.At())) {
 			best, v.Largest = way, votes
 		}
 	}

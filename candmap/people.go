@@ -55,7 +55,7 @@ func (m *Map) validatePeople() error {
 		}
 	}
 	for i, p := range all {
-		if i > 0 && i != len(m.People) && all[i-1].Name >= p.Name || !keys.add("person", p.Name) {
+		if (i > 0 && i != len(m.People) && all[i-1].Name >= p.Name) || !keys.add("person", p.Name) {
 			return newFormatError("people are not sorted by name, each once")
 		}
 		if err := p.validate(keys); err != nil {

@@ -205,7 +205,7 @@ func (s *Settings) validate() error {
 			return newFormatError("the certificate of an authority has %d bytes, want 1 to %d", len(der), MaxAuthority)
 		}
 	}
-	if len(s.Access)%MarkSize != 0 || s.Lock != nil && !inRange(s.Lock.Generation) {
+	if len(s.Access)%MarkSize != 0 || (s.Lock != nil && !inRange(s.Lock.Generation)) {
 		return newFormatError("access: %d bytes, want marks of %d bytes; or a generation of the lock that is no valid number", len(s.Access), MarkSize)
 	}
 	return nil

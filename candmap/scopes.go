@@ -92,7 +92,7 @@ func (m *Map) ListAllPeople() []Person {
 // NeedsFormat4 reports whether the map says anything that format 3 cannot.
 func (m *Map) NeedsFormat4() bool {
 	hasOptions := func(p Person) bool { return len(p.Options) > 0 }
-	return m.MinRSABits != 0 && m.MinRSABits != cluster.DefaultMinRSABits || m.SSHReach == cluster.ReachNone ||
+	return (m.MinRSABits != 0 && m.MinRSABits != cluster.DefaultMinRSABits) || m.SSHReach == cluster.ReachNone ||
 		len(m.ScopeNodes)+len(m.Scopes)+len(m.ScopedPeople) > 0 || len(m.People) > MaxPeople || slices.ContainsFunc(m.People, hasOptions)
 }
 
@@ -130,7 +130,7 @@ func (m *Map) validateScopeNodes() error {
 		return newFormatError("%d scope nodes, the limit is %d", len(m.ScopeNodes), MaxScopeNodes)
 	}
 	for i, id := range m.ScopeNodes {
-		if id.IsZero() || i > 0 && compareNodeIDs(m.ScopeNodes[i-1], id) >= 0 {
+		if id.IsZero() || (i > 0 && compareNodeIDs(m.ScopeNodes[i-1], id) >= 0) {
 			return newFormatError("scope nodes must be set and sorted, without duplicates")
 		}
 	}
@@ -156,7 +156,7 @@ func (m *Map) validateScopes() error {
 	}
 	sets, n := newSeen(), len(m.ScopeNodes)
 	for _, s := range m.Scopes {
-		if len(s) != (n+7)/8 || n%8 != 0 && s[n/8]&(0xff>>(n%8)) != 0 {
+		if len(s) != (n+7)/8 || (n%8 != 0 && s[n/8]&(0xff>>(n%8)) != 0) {
 			return newFormatError("a scope is not a bitmap of %d nodes", n)
 		}
 		if !sets.add("scope", string(s)) {

@@ -133,7 +133,7 @@ func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, err
 
 // explainSameVersion returns the error for another payload of the version in force.
 func (v *Verified) explainSameVersion(m *Map, signed *proof) error {
-	if v.own.checkSignatures(m, signed) || v.by != nil && v.by.checkSignatures(m, signed) {
+	if v.own.checkSignatures(m, signed) || (v.by != nil && v.by.checkSignatures(m, signed)) {
 		return newFork(v.Envelope, signed.Envelope, v.At())
 	}
 	return newUnsignedError(v)
@@ -189,7 +189,7 @@ func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) 
 				err = ferr
 			}
 		case cluster.CodeOf(err) == cluster.CodeTrustExpired: // it explains the later failures
-		case cluster.CodeOf(ferr) != cluster.CodeMapOlder || len(taken) == 0 && err == nil:
+		case cluster.CodeOf(ferr) != cluster.CodeMapOlder || (len(taken) == 0 && err == nil):
 			err = ferr
 		}
 	}

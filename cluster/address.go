@@ -34,7 +34,7 @@ func CheckNetdev(s string) error {
 		return fmt.Errorf("network device %q: want 1 to %d characters, the first a letter or digit", clip(s), maxNetdev)
 	}
 	for _, c := range []byte(s) {
-		ok := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
+		ok := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' || c == '_' || c == '-'
 		if !ok {
 			return fmt.Errorf("network device %q: character %q is not allowed", clip(s), c)
 		}

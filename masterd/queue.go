@@ -245,7 +245,7 @@ func (m *candidate) checkQueue(bodies []json.RawMessage, actor string) error {
 		return nil // whoever demotes the node in Ganeti cannot end a drain here
 	}
 	revokes := state.IsRootRevocation(actor, bodies)
-	byRoot := s.DrainedByRoot || s.FeatureLevel < state.LevelVerbatim && m.drain.isSet(m.office.holder())
+	byRoot := s.DrainedByRoot || (s.FeatureLevel < state.LevelVerbatim && m.drain.isSet(m.office.holder()))
 	if s.QueueDrained && !ops.PassesDrain(bodies) && (byRoot || !revokes) {
 		return cluster.Errorf(cluster.CodeQueueDrained, "Job queue is drained, cannot submit").
 			WithHint("gnt-cluster queue undrain makes it take jobs again")

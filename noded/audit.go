@@ -128,7 +128,7 @@ func (m *member) auditView(ctx context.Context, old, next *candmap.View) {
 	}
 	for _, n := range next.Roster.Nodes() {
 		was := old.Roster.Node(n.UUID)
-		if was == nil || was.Ports.SSH == n.Ports.SSH && slices.EqualFunc(was.HostKeys, n.HostKeys, cluster.SSHKey.Equal) {
+		if was == nil || (was.Ports.SSH == n.Ports.SSH && slices.EqualFunc(was.HostKeys, n.HostKeys, cluster.SSHKey.Equal)) {
 			continue
 		}
 		m.audit.Write(audit.Event{

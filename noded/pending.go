@@ -69,7 +69,7 @@ func (m *member) listAddressWork() []pending.Work {
 	want, got := m.wantAddress(), m.address.Status()
 	act, _ := masterip.Decide(want)
 	holdsWanted := got.Held && got.Address != nil && want.Address != nil && *got.Address == *want.Address
-	if act == masterip.Hold && !holdsWanted || act == masterip.Drop && got.Held {
+	if (act == masterip.Hold && !holdsWanted) || (act == masterip.Drop && got.Held) {
 		return pending.Report(pending.Address, "", got.Problem)
 	}
 	return nil

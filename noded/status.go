@@ -39,7 +39,7 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 		r.ClusterName, r.Denied = readClusterName(m.view()), m.denied.List()
 		r.SSHAccount = m.keyHealth.getAccount()
 		compares := rpc.LocalQuery(ctx, "compare") != "" // it may take a second, and all commands read the status
-		if rpc.LocalQuery(ctx, "clocks") != "" || compares && !m.isClockConfirmed() {
+		if rpc.LocalQuery(ctx, "clocks") != "" || (compares && !m.isClockConfirmed()) {
 			r.Findings = append(r.Findings, m.compareClocks(ctx)...)
 		}
 		if compares {

@@ -196,7 +196,7 @@ func (r Record) allows(remote netip.Addr) bool { return r.Allows(remote.Unmap().
 
 // Allows reports whether the node may have an address.
 func (r Record) Allows(a netip.Addr) bool {
-	return len(r.Addresses) == 0 || a.IsValid() && a == r.Secondary || slices.Contains(r.Addresses, a)
+	return len(r.Addresses) == 0 || (a.IsValid() && a == r.Secondary) || slices.Contains(r.Addresses, a)
 }
 
 func (r Record) used(format string, args ...any) error {

@@ -55,7 +55,7 @@ func (c *conn) enforceLimits(now time.Time) (next time.Duration) {
 		if q.cancel != nil && now.After(q.deadline) {
 			late = append(late, q.cancel)
 		}
-		hangs = hangs || now.After(q.deadline.Add(writeSlack)) || q.body != nil && q.body.isLate(now)
+		hangs = hangs || now.After(q.deadline.Add(writeSlack)) || (q.body != nil && q.body.isLate(now))
 		next = min(next, q.findFirstLimit().Sub(now))
 	}
 	c.mu.Unlock()

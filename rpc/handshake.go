@@ -86,5 +86,5 @@ func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err 
 // whose certificate gives it nothing any more is counted as a stranger.
 func (s *Server) isCountedByNode(p *Peer) bool {
 	now := s.cfg.Now()
-	return p.HasCert && (!p.Identity.Ended(now) || p.Identity.Kind == pki.KindIdentity && !p.Identity.Lapsed(now))
+	return p.HasCert && (!p.Identity.Ended(now) || (p.Identity.Kind == pki.KindIdentity && !p.Identity.Lapsed(now)))
 }

@@ -84,7 +84,7 @@ const (
 // nil if the hook has no such variable of this name.
 func findTagsValidator(hook, name string) func(string) bool {
 	node, ofNode := strings.CutPrefix(name, HookNodeTags)
-	if hook == HookClusterVerify && (name == HookClusterTags || ofNode && formName(node)) {
+	if hook == HookClusterVerify && (name == HookClusterTags || (ofNode && formName(node))) {
 		return formTags
 	}
 	return nil

@@ -201,7 +201,7 @@ func (p *peer) checkServer(l *link, view *candmap.View) error {
 // asked for documents that their signature or hash authenticates.
 func (l *link) checkExpiry(daemon Daemon, m *Method, now time.Time) error {
 	id := &l.server.Identity
-	if !id.Ended(now) || daemon == Noded && !id.Lapsed(now) && (m.Tier == TierOpen || m.Ended) {
+	if !id.Ended(now) || (daemon == Noded && !id.Lapsed(now) && (m.Tier == TierOpen || m.Ended)) {
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeIdentityMismatch, "the server's certificate expired on %s", id.NotAfter.UTC().Format(time.RFC3339)).

@@ -205,7 +205,7 @@ func (m *Method) variable() string {
 // take so long to send its body, that only few of them may be in flight. If a
 // stranger has no such call, its connection may be closed to make room for another.
 func (m *Method) isExpensive(tier Tier) bool {
-	return m.MaxBody > smallBody || m.MaxReply > smallBody || tier == TierOpen && m.MaxBody > 0
+	return m.MaxBody > smallBody || m.MaxReply > smallBody || (tier == TierOpen && m.MaxBody > 0)
 }
 
 // maxReply returns the limit for the size of the answer.

@@ -35,7 +35,7 @@ func (s *slots) acquireSlot(c *conn, g *Grant) (slotKey, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.each[key]
-	if n >= most || key.hasTierLimit() && s.total[key.tier] >= s.limits.LargeCalls {
+	if n >= most || (key.hasTierLimit() && s.total[key.tier] >= s.limits.LargeCalls) {
 		return slotKey{}, false
 	}
 	s.each[key] = n + 1

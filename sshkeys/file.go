@@ -328,7 +328,7 @@ func (f File) makeFolders() error {
 // checkUnchanged returns an error if the file does not have the content that was read.
 func (f File) checkUnchanged(old state) error {
 	h, _, err := f.open()
-	if err != nil || h == nil && old.info == nil {
+	if err != nil || (h == nil && old.info == nil) {
 		return err
 	}
 	if h == nil {

@@ -167,5 +167,5 @@ func parseComment(s string) (cluster.NodeID, bool) {
 // authorized_keys has keys of people.
 func isComment(s string, kind fileKind) bool {
 	_, ok := parseComment(s)
-	return ok || kind == authorizedKeys && PersonOf(s) != ""
+	return ok || (kind == authorizedKeys && PersonOf(s) != "")
 }

@@ -151,7 +151,7 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 		removed, remains = append(removed, gone...), append(remains, left...)
 	}
 	last := len(list) - 1
-	if last < 0 || filepath.Base(list[last].Path) == privateName || !wanted(list[last]) || last == 1 && wanted(list[0]) {
+	if last < 0 || filepath.Base(list[last].Path) == privateName || !wanted(list[last]) || (last == 1 && wanted(list[0])) {
 		return removed, remains
 	}
 	if err := d.promote(list[last], node); err != nil {

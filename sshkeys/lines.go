@@ -133,7 +133,7 @@ func parseCut(raw []byte) (key string, ok bool) {
 		return "", false
 	}
 	f := strings.FieldsFunc(rest, isBlank)
-	if len(f) != 2 && (len(f) != 3 || !strings.HasPrefix(f[2], commentPrefix) && !strings.HasPrefix(commentPrefix, f[2])) {
+	if len(f) != 2 && (len(f) != 3 || (!strings.HasPrefix(f[2], commentPrefix) && !strings.HasPrefix(commentPrefix, f[2]))) {
 		return "", false
 	}
 	blob, err := base64.StdEncoding.Strict().DecodeString(f[1])

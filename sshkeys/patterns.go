@@ -19,7 +19,7 @@ func matchGlob(pattern, text string) bool {
 			}
 			return false
 		}
-		if text == "" || pattern[0] != '?' && pattern[0] != text[0] {
+		if text == "" || (pattern[0] != '?' && pattern[0] != text[0]) {
 			return false
 		}
 	}

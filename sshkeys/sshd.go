@@ -19,7 +19,7 @@ type Version struct{ Major, Minor int }
 
 // AtLeast reports whether v is major.minor or later.
 func (v Version) AtLeast(major, minor int) bool {
-	return v.Major > major || v.Major == major && v.Minor >= minor
+	return v.Major > major || (v.Major == major && v.Minor >= minor)
 }
 
 // String returns "9.2", or "unknown".

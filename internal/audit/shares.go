@@ -29,7 +29,7 @@ var byPeers = map[Act]bool{
 // limited reports whether strangers can cause the event at will. That also applies to
 // every refused or failed request from the network, but never to a successful one.
 func (e *Event) limited() bool {
-	return byPeers[e.Act] || e.outcome() != OK && webserver.Network(e.Remote).IsValid()
+	return byPeers[e.Act] || (e.outcome() != OK && webserver.Network(e.Remote).IsValid())
 }
 
 // shares counts the recent lines that each stranger caused.

@@ -66,7 +66,7 @@ func mergeFindings(members List) Finding {
 
 // isSameStep reports whether two remedies become one in a group.
 func isSameStep(a, b Remedy) bool {
-	return isSameButForNode(a, b) || a.isDismissal() && b.isDismissal() && a.Condition == b.Condition
+	return isSameButForNode(a, b) || (a.isDismissal() && b.isDismissal() && a.Condition == b.Condition)
 }
 
 // mergeRemedies returns the remedies of the first MaxNamed members that have any of their own, each for

@@ -182,7 +182,7 @@ func canonicalName(s string) string {
 func lowerOutsideTemplates(s string) string {
 	inside := false
 	return strings.Map(func(r rune) rune {
-		inside = r == '{' || inside && r != '}'
+		inside = r == '{' || (inside && r != '}')
 		if !inside && 'A' <= r && r <= 'Z' {
 			return r + 'a' - 'A'
 		}

@@ -22,7 +22,7 @@ type edit struct{ was, is *Grant }
 
 // isNarrowing reports whether the grant gets another issuer, or stops trusting an authority.
 func (e edit) isNarrowing() bool {
-	return e.was.Authority() != e.is.Authority() || e.was.AlsoTrust != "" && !e.is.Trusts(e.was.AlsoTrust)
+	return e.was.Authority() != e.is.Authority() || (e.was.AlsoTrust != "" && !e.is.Trusts(e.was.AlsoTrust))
 }
 
 // PlanMove compares the grants of two descriptions for which isHeld is true.
@@ -75,5 +75,5 @@ func (g *Grant) mayPresentTo(o *Grant) bool {
 		return g.Certificate != nil
 	}
 	has := func(g *Grant, use string) bool { return slices.Contains(g.Certificate.Use, use) }
-	return has(g, UseServer) && (g == o || has(o, UseClient)) || has(g, UseClient) && has(o, UseServer)
+	return (has(g, UseServer) && (g == o || has(o, UseClient))) || (has(g, UseClient) && has(o, UseServer))
 }

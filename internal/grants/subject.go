@@ -110,7 +110,7 @@ func (c *Certificate) ResolveNodeSubject(l *List) Subject {
 // name, a part of the subject or a DNS name is too long. It returns nil for other kinds of items.
 func (i *Item) CheckFit(l *List) error {
 	c := i.Certificate
-	if c == nil || !c.HasSubject() && !slices.ContainsFunc(c.Names, isComposedName) {
+	if c == nil || (!c.HasSubject() && !slices.ContainsFunc(c.Names, isComposedName)) {
 		return nil
 	}
 	at, holder := locateGrant(i.Name), "node "+string(l.Name)

@@ -54,7 +54,7 @@ func FormatClaim(id cluster.UUID, node cluster.NodeID) []byte {
 // regular file. The caller must clear the result.
 func ReadFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ELOOP) || err == nil && !info.Mode().IsRegular() {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ELOOP) || (err == nil && !info.Mode().IsRegular()) {
 		return nil, nil
 	}
 	target, err := filepath.EvalSymlinks(path)

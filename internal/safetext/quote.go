@@ -10,7 +10,7 @@ func QuoteWord(s string) string { return QuoteUnlessPlain(s, "/._+:,@%=-") }
 // letters, digits and the given punctuation, which must mean nothing special to a shell.
 func QuoteUnlessPlain(s, punctuation string) string {
 	needsQuotes := func(r rune) bool {
-		isAlphanumeric := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'
+		isAlphanumeric := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9')
 		return !isAlphanumeric && !strings.ContainsRune(punctuation, r)
 	}
 	if s == "" || strings.ContainsFunc(s, needsQuotes) {

@@ -51,7 +51,7 @@ func findField[T any](s *Setting, doc *T) (field reflect.Value, optional, found 
 func Read[T any](s *Setting, doc *T) (v Value, ok bool) {
 	field, optional, found := findField(s, doc)
 	nullable := field.Kind() == reflect.Pointer || field.Kind() == reflect.Interface
-	if !found || field.IsZero() && (optional || nullable) {
+	if !found || (field.IsZero() && (optional || nullable)) {
 		return Value{}, false
 	}
 	if nullable {

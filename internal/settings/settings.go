@@ -166,7 +166,7 @@ func (s *Setting) checkValue(v, least Value) error {
 	switch {
 	case s.Kind == Word && !slices.Contains(s.Words, v.Word):
 		return fmt.Errorf("%s %.40q: want %s", s.Name(), v.Word, strings.Join(s.Words, " or "))
-	case s.Max == Value{} || least.Number <= v.Number && v.Number <= s.Max.Number:
+	case s.Max == Value{} || (least.Number <= v.Number && v.Number <= s.Max.Number):
 		return nil
 	case s.Kind == Days:
 		return fmt.Errorf("%s %s: want %d to %d days", s.Name(), s.Format(v), least.Duration()/day, s.Max.Duration()/day)

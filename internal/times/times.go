@@ -22,7 +22,7 @@ func PickLater(a, b time.Time) time.Time {
 
 // PickEarlierExpiry returns the earlier of two expiry times. Zero means never.
 func PickEarlierExpiry(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a
@@ -30,7 +30,7 @@ func PickEarlierExpiry(a, b time.Time) time.Time {
 
 // PickLaterExpiry returns the later of two expiry times. Zero means never.
 func PickLaterExpiry(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && a.After(b) {
+	if a.IsZero() || (!b.IsZero() && a.After(b)) {
 		return a
 	}
 	return b
@@ -38,7 +38,7 @@ func PickLaterExpiry(a, b time.Time) time.Time {
 
 // PickLaterOptionalExpiry returns the later of two expiry times. nil means never.
 func PickLaterOptionalExpiry(a, b *time.Time) *time.Time {
-	if a == nil || b != nil && a.After(*b) {
+	if a == nil || (b != nil && a.After(*b)) {
 		return a
 	}
 	return b

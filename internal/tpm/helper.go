@@ -55,7 +55,7 @@ func (h Helper) Serve(ctx context.Context, conn net.Conn) error {
 	}
 	defer clear(q.Keys)
 	answers, enrolled := json.NewEncoder(conn), h.isEnrolled()
-	if err := answers.Encode(presence{enrolled}); err != nil || !enrolled && q.Op != opEnroll {
+	if err := answers.Encode(presence{enrolled}); err != nil || (!enrolled && q.Op != opEnroll) {
 		return err
 	}
 	defer cancelOnHangup(conn, cancel)()
@@ -89,7 +89,7 @@ func readRequest(conn io.Reader) (q request, err error) {
 	if json.Unmarshal(line, &q) != nil {
 		return q, errors.New("the request is malformed")
 	}
-	if q.Op == opUnseal || (q.Op == opSeal || q.Op == opEnroll) && lockKeys().Match(q.Keys) {
+	if q.Op == opUnseal || ((q.Op == opSeal || q.Op == opEnroll) && lockKeys().Match(q.Keys)) {
 		return q, nil
 	}
 	return q, errors.New("the request has an unknown operation, or no lock keys")

@@ -96,7 +96,7 @@ func (n *Node) alignEntries(a *raft.AppendEntriesRequest) error {
 	end := a.PrevLogEntry + uint64(len(a.Entries))
 	a.LeaderCommitIndex = min(a.LeaderCommitIndex, end) // raft would count later entries that this leader may not have
 	done := n.findCommitIndex()
-	if end == 0 || a.PrevLogEntry > done || n.history.findTerm(a.PrevLogEntry) == a.PrevLogTerm && (len(a.Entries) == 0 || a.PrevLogEntry == done) {
+	if end == 0 || a.PrevLogEntry > done || (n.history.findTerm(a.PrevLogEntry) == a.PrevLogTerm && (len(a.Entries) == 0 || a.PrevLogEntry == done)) {
 		return nil // a heartbeat, or entries after the committed ones
 	}
 	snap, err := n.findNewestSnapshot()
@@ -194,7 +194,7 @@ func checkMapChain(own, next *state.State, later bool) error {
 	}
 	for _, e := range own.Chain {
 		got, ok := next.Entry(e.Version)
-		if ok && got.Hash != e.Hash || !ok && e.Authority && head.Newer(e.Version) {
+		if (ok && got.Hash != e.Hash) || (!ok && e.Authority && head.Newer(e.Version)) {
 			return fmt.Errorf("%w: it has another map %s", errContradicts, e.Version)
 		}
 	}

@@ -101,7 +101,7 @@ func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 // isLeaderLeaving reports whether a leader is gone, or hands over to the server that asks.
 func (n *Node) isLeaderLeaving(ctx context.Context, leader raft.ServerID, b ballot) bool {
 	s, err := n.askStance(ctx, leader)
-	return err == nil && b.isTransferTarget(s.Heir) || n.hasResigned(leader, s, err)
+	return (err == nil && b.isTransferTarget(s.Heir)) || n.hasResigned(leader, s, err)
 }
 
 // masterStays reports whether the master is there, and does not hand over to the server that

@@ -86,5 +86,5 @@ func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 // heartbeat may bypass the main loop. Any other could overwrite a later term in which this node has
 // voted meanwhile (hashicorp/raft#695).
 func (n *Node) keepsTerm(term uint64) bool {
-	return term < n.Term() || term == n.Term() && n.raft.State() == raft.Follower
+	return term < n.Term() || (term == n.Term() && n.raft.State() == raft.Follower)
 }

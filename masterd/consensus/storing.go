@@ -55,7 +55,7 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 			return map[raft.ServerID]bool{}
 		}
 		for _, id := range ids {
-			if index, ok := n.transport.findMatchIndex(id, term); ok && index >= next || id == n.cfg.ID {
+			if index, ok := n.transport.findMatchIndex(id, term); (ok && index >= next) || id == n.cfg.ID {
 				stored[id] = true
 			}
 		}

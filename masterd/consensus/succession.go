@@ -63,7 +63,7 @@ func (n *Node) Stance() Stance {
 	s := Stance{Term: n.Term(), Leads: n.Leads(), Stuck: n.Disk() != "", Voted: *n.votes.last.Load(), Heir: *n.transferTarget.Load()}
 	lost, _ := n.lost.Load().(raft.ServerID)
 	leader := n.Leader()
-	s.Led = s.Leads || leader != "" && leader != lost || n.isStoringOwnVote()
+	s.Led = s.Leads || (leader != "" && leader != lost) || n.isStoringOwnVote()
 	if at := *n.followed.Load(); s.Leads {
 		s.Follows = Office{s.Term, n.cfg.ID}
 	} else if at.Term == s.Term && at.Leader == leader {
@@ -113,7 +113,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 		if n.measureSilence() >= silence && n.Leader() != "" {
 			n.measureDisk(ctx)
 		}
-		if asks == 0 && n.measureSilence() < silence || !n.isLeaderGone(ctx, leader) {
+		if (asks == 0 && n.measureSilence() < silence) || !n.isLeaderGone(ctx, leader) {
 			n.lost.Store(raft.ServerID(""))
 			continue
 		}

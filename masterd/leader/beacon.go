@@ -91,7 +91,7 @@ func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time
 	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	env, err = collectSignatures(asking, l.requestSignature, listVoters(held.Map), []candmap.Authority{held.Authority()}, env, req)
-	if errors.Is(err, signer.ErrClockOnly) || err != nil && l.hasUnpublished() {
+	if errors.Is(err, signer.ErrClockOnly) || (err != nil && l.hasUnpublished()) {
 		if err := l.confirmClock(ctx, limit, b.Time.Add(time.Since(began))); err != nil {
 			return candmap.Envelope{}, err
 		}

@@ -160,7 +160,7 @@ func (l *Leader) needsSSHRotation(st *state.State) bool {
 		if c.Failures > 0 || c.At.IsZero() {
 			continue
 		}
-		if slices.Contains(behind, n.UUID) || st.FeatureLevel >= state.LevelSSH && l.keyConfirmations.get(n.UUID).hasUnlistedKeys(n) {
+		if slices.Contains(behind, n.UUID) || (st.FeatureLevel >= state.LevelSSH && l.keyConfirmations.get(n.UUID).hasUnlistedKeys(n)) {
 			return true
 		}
 	}

@@ -83,7 +83,7 @@ func (l *Leader) checkNextClocks(ctx context.Context, kind string, body any) err
 		return nil
 	}
 	held, next := l.getPublishedMap(), l.previewMap(kind, body)
-	if next == nil || next.Lease() >= held.Lease() && slices.Equal(listVoters(next), listVoters(held.Map)) {
+	if next == nil || (next.Lease() >= held.Lease() && slices.Equal(listVoters(next), listVoters(held.Map))) {
 		return nil
 	}
 	if s := l.readClocks(ctx, next); s.IsBlocked(l.cfg.Self) {

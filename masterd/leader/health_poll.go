@@ -132,7 +132,7 @@ func (w watched) rateMasterd(now time.Time) health.Masterd {
 	switch {
 	case w.answering:
 		return health.MasterdWorks
-	case w.heard || !w.raftChanged.IsZero() && now.Sub(w.raftChanged) > masterdGrace:
+	case w.heard || (!w.raftChanged.IsZero() && now.Sub(w.raftChanged) > masterdGrace):
 		return health.MasterdSilent
 	}
 	return health.MasterdUnknown

@@ -93,7 +93,7 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 	mayRise := st.FeatureLevel < cluster.FeatureLevel
 	for _, n := range st.SortedNodes() {
 		// An acknowledgement is as old as the last beacon, so it only gives cause to ask.
-		if c := l.push.contacts.getContact(n.UUID); mayRise || !c.At.IsZero() && c.Ack.HoldsLevel != n.HoldsLevel() {
+		if c := l.push.contacts.getContact(n.UUID); mayRise || (!c.At.IsZero() && c.Ack.HoldsLevel != n.HoldsLevel()) {
 			answers = append(answers, levelAnswer{node: n, daemon: rpc.Noded})
 		}
 		if mayRise && n.Flags.MasterCandidate && n.UUID != l.cfg.Self {

@@ -68,9 +68,9 @@ func (l *Leader) replaceForNodes(ctx context.Context) {
 			continue
 		}
 		lead := c.leaseUntil.Add(-held.Lease()).Sub(now)
-		isStuck := lead > harmless || lead > minCorrection && !c.Ack.Fresh
+		isStuck := lead > harmless || (lead > minCorrection && !c.Ack.Fresh)
 		last, wasBelieved := l.believed[n.UUID]
-		isCredible := !wasBelieved || last.helped && time.Since(last.at) >= held.Lease()
+		isCredible := !wasBelieved || (last.helped && time.Since(last.at) >= held.Lease())
 		switch {
 		case isStuck && isCredible:
 			stuck = append(stuck, n.UUID)

@@ -56,7 +56,7 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 func selectWanted(st *state.State, former []*state.Node) []*state.Node {
 	return slices.DeleteFunc(former, func(n *state.Node) bool {
 		if st.Ganeti != nil {
-			return n.Ganeti.Held || !st.Ganeti.Recovered && n.Ganeti.Role != cluster.GanetiCandidate
+			return n.Ganeti.Held || (!st.Ganeti.Recovered && n.Ganeti.Role != cluster.GanetiCandidate)
 		}
 		return len(st.Candidates()) >= st.Params.CandidatePoolSize
 	})

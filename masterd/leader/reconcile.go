@@ -72,10 +72,10 @@ func (l *Leader) updateLagging(ctx context.Context) {
 	for _, n := range st.SortedNodes() {
 		c := l.push.contacts.getContact(n.UUID)
 		waited := l.now().Sub(c.asked).Abs() // the clock may have been set back
-		if !c.isBehind(held.At()) || waited < c.choosePause() || n.Flags.Offline && waited < pushTimeout {
+		if !c.isBehind(held.At()) || waited < c.choosePause() || (n.Flags.Offline && waited < pushTimeout) {
 			continue
 		}
-		if isUp := c.Failures == 0 || c.isSlow(held.At()); isUp && (l.push.isDelivering(n.UUID) || l.admissions.waiting.Load() > 0 && !c.At.IsZero()) {
+		if isUp := c.Failures == 0 || c.isSlow(held.At()); isUp && (l.push.isDelivering(n.UUID) || (l.admissions.waiting.Load() > 0 && !c.At.IsZero())) {
 			continue // a second call would only make a busy node slower
 		}
 		l.push.contacts.noteAttempt(n.UUID, l.now())

@@ -158,7 +158,7 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 		MissedReport: a.ended > a.stored,
 	}
 	code, text := c.explainLag(head)
-	refusesOrLags := code != "" || out.Answers && !out.Enforces
+	refusesOrLags := code != "" || (out.Answers && !out.Enforces)
 	if refusesOrLags {
 		out.Answers, out.Problem = true, text
 	}

@@ -113,7 +113,7 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	if upToDate {
 		return true
 	}
-	probablyDown := c.Failures > 0 || n.Flags.Offline && c.At.IsZero()
+	probablyDown := c.Failures > 0 || (n.Flags.Offline && c.At.IsZero())
 	if probablyDown {
 		var cancel context.CancelFunc
 		ctx, cancel = slack.WithTimeout(ctx, givenUpTimeout)

@@ -207,7 +207,7 @@ func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, 
 		return context.Cause(ctx)
 	}
 	e.last = r
-	if g.equals(e.goal) && !g.key.IsZero() && (r.meets(g) || !r.enrolled && r.err == nil) {
+	if g.equals(e.goal) && !g.key.IsZero() && (r.meets(g) || (!r.enrolled && r.err == nil)) {
 		e.goal.mend = mendNone
 	}
 	return nil

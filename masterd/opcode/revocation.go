@@ -94,7 +94,7 @@ func (r Request) IsRevocation() bool { return r.Revokes || r.asksToRevoke() }
 func (r Request) asksToRevoke() bool {
 	switch r.ID {
 	case ClusterAdmin:
-		return r.Remove || !r.New && r.narrowsPerson()
+		return r.Remove || (!r.New && r.narrowsPerson())
 	case ClusterAdminApply:
 		return r.revokesSubject()
 	case ClusterSetParams:
@@ -102,7 +102,7 @@ func (r Request) asksToRevoke() bool {
 	case TagsDel: // grants and scopes follow the tags of nodes
 		return r.NodeRef() != ""
 	}
-	return r.TakesRole() || r.EndsScopes() && r.Force && !r.RAPI // a node that was in a scope needs both
+	return r.TakesRole() || (r.EndsScopes() && r.Force && !r.RAPI) // a node that was in a scope needs both
 }
 
 // EndsScopes reports whether the operation makes a node master capable, which takes it out of all scopes.
@@ -111,7 +111,7 @@ func (r Request) EndsScopes() bool { return r.ID == NodeSetParams && is(r.Capabl
 func (r Request) narrowsPerson() bool {
 	c := r.Certificate
 	return r.SSH != nil || len(r.RemoveSSH) > 0 || len(r.From) > 0 || r.Until != nil || r.Recipient != nil ||
-		r.Closing != Closing{} || c != nil && (c.CSR != "" || c.Permission != "admin") || r.SetsScope() || r.requiresVerification()
+		r.Closing != Closing{} || (c != nil && (c.CSR != "" || c.Permission != "admin")) || r.SetsScope() || r.requiresVerification()
 }
 
 // SetsScope reports whether the operation limits a person to some nodes.
@@ -142,7 +142,7 @@ func (r Request) SetsAddresses() bool {
 
 // ShutsNodeOut reports whether the operation leaves a node in the cluster, but gives it no more keys.
 func (r Request) ShutsNodeOut() bool {
-	return r.ID == NodeSetParams && is(r.Offline, true) || r.ID == NodeReadd
+	return (r.ID == NodeSetParams && is(r.Offline, true)) || r.ID == NodeReadd
 }
 
 // IsAboutPerson reports whether Name is that of a person whose access changes.
@@ -170,7 +170,7 @@ func (r Request) MayUndo(revocation Request) bool {
 		if r.SetsAddresses() && revocation.SetsAddresses() {
 			return true
 		}
-		online := is(r.Offline, false) || is(r.Drained, true) && (is(revocation.Offline, true) || revocation.ID == NodeReadd)
+		online := is(r.Offline, false) || (is(r.Drained, true) && (is(revocation.Offline, true) || revocation.ID == NodeReadd))
 		return revocation.TakesRole() && (online || is(r.Candidate, true) || is(r.Capable, true) || is(r.Drained, false))
 	}
 	return false

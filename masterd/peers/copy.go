@@ -61,7 +61,7 @@ func (p *Peers) sawMore(voter cluster.NodeID, seen rpc.Seen, at consensus.Positi
 		p.auditTerm(voter, seen.Term)
 		return false
 	}
-	return seen.Term > at.Term || seen.Term == at.Term && seen.Index > max(at.LastIndex, at.SnapshotIndex)
+	return seen.Term > at.Term || (seen.Term == at.Term && seen.Index > max(at.LastIndex, at.SnapshotIndex))
 }
 
 // newestSigned returns the newest of the maps that has a signature by a key of this

@@ -47,7 +47,7 @@ func (b *seenBook) note(l life, s rpc.Seen) {
 	if s.Version.Newer(old.Version) {
 		old.Version = s.Version
 	}
-	if s.Term > old.Term || s.Term == old.Term && s.Index > old.Index {
+	if s.Term > old.Term || (s.Term == old.Term && s.Index > old.Index) {
 		old.Term, old.Index = s.Term, s.Index
 	}
 	b.last[l] = old

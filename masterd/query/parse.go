@@ -287,7 +287,7 @@ func (p *parser) number() (float64, error) {
 // parseNumber parses [-]digits[.digits].
 func parseNumber(s string) (float64, bool) {
 	whole, part, point := strings.Cut(strings.TrimPrefix(s, "-"), ".")
-	if len(s) > maxNumber || !allDigits(whole) || point && !allDigits(part) {
+	if len(s) > maxNumber || !allDigits(whole) || (point && !allDigits(part)) {
 		return 0, false
 	}
 	n, err := strconv.ParseFloat(s, 64)

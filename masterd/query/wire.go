@@ -87,7 +87,7 @@ func (w *wireReader) filter(v any, path string, depth int) (*Filter, error) {
 }
 
 func (w *wireReader) args(op Op, list []any, path string, depth int) (*Filter, error) {
-	if len(list) == 0 || op == OpNot && len(list) != 1 {
+	if len(list) == 0 || (op == OpNot && len(list) != 1) {
 		return nil, &WireError{path, fmt.Sprintf("%s has %d operands", op, len(list))}
 	}
 	args := make([]*Filter, len(list))

@@ -95,7 +95,7 @@ func (e *keyExport) addPerson(a *state.Admin) {
 // exportKey returns the lines of a key, or why it has none. p is the person's entry in the map, if any.
 func (e *keyExport) exportKey(a *state.Admin, p candmap.Person, k cluster.SSHKey) (lines []string, reason string) {
 	switch isListed := slices.ContainsFunc(p.SSH, k.Equal); {
-	case a.Expired(e.now) || !p.Until.IsZero() && !e.now.Before(p.Until):
+	case a.Expired(e.now) || (!p.Until.IsZero() && !e.now.Before(p.Until)):
 		return nil, "the access has expired"
 	case p.Name == "" && a.Scope != nil:
 		return nil, "it opens only the nodes of a scope"

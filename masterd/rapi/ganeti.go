@@ -42,7 +42,7 @@ func (c Caller) isGanetiSync() bool { return c.Actor == state.GanetiSyncActor }
 
 // checkSyncCaller allows the operations that are declared for sync, and the reads of a writer.
 func checkSyncCaller(c Caller, op ops.Info) error {
-	if op.ForGanetiSync || op.ID == "" && c.Permission.Allows(op.Permission) {
+	if op.ForGanetiSync || (op.ID == "" && c.Permission.Allows(op.Permission)) {
 		return nil
 	}
 	return ops.ErrNotForSync

@@ -114,7 +114,7 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 	}
 	repeated := !c.DryRun && r.Header.Get(wire.RepeatedHeader) != "" // the first attempt may have made the change
 	e.Changed = !c.Made || repeated
-	if !c.DryRun && (e.Follow || c.Made && repeated) {
+	if !c.DryRun && (e.Follow || (c.Made && repeated)) {
 		a.followGrants(r, &e.GrantsPlan, e.Revokes)
 	}
 	// After the commit, so that a silent node delays no revocation. The job names such nodes; a dry run has none.

@@ -122,7 +122,7 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now 
 		if g.Missing && item.LacksValue() {
 			g.Problem = "it has no value yet: " + directops.FormatSetCommand(item.Secret, item.File)
 		}
-		g.Outdated = g.Outdated || !g.Value.IsZero() && g.Value != item.Value // a held node follows another list
+		g.Outdated = g.Outdated || (!g.Value.IsZero() && g.Value != item.Value) // a held node follows another list
 		isCurrent := follows && !g.Outdated && g.Problem == "" && n.HeldGrants.IsZero()
 		if err := restarts.CheckDates(s.Grants, item, g.Ends, now); err != nil && isCurrent {
 			g.Problem = err.Error()

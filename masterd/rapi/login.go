@@ -90,7 +90,7 @@ func (l *Logins) byCertificate(s *state.State, r *http.Request) (Caller, error) 
 	if a == nil || now.Before(cert.NotBefore) || now.After(cert.NotAfter) || now.After(a.NotAfter) {
 		return Caller{}, errUnauthorized
 	}
-	if p := s.Admin(a.Name); p != nil && p.Expired(now) || s.IsCertificateSuspended(a.Name, now) {
+	if p := s.Admin(a.Name); (p != nil && p.Expired(now)) || s.IsCertificateSuspended(a.Name, now) {
 		return Caller{}, errUnauthorized
 	}
 	return Caller{Actor: state.FormatCertificateActor(a.Name), Person: a.Name, Permission: a.Permission}, nil

@@ -184,7 +184,7 @@ func predictVoters(s *state.State, joining wire.Admit) wire.VoterOutlook {
 	if capable == nil && old != nil {
 		capable = &old.Flags.MasterCapable
 	}
-	if (old == nil || !old.Flags.MasterCandidate && !old.StaysOut) && (capable == nil || *capable) &&
+	if (old == nil || (!old.Flags.MasterCandidate && !old.StaysOut)) && (capable == nil || *capable) &&
 		!s.IsMarked(joining.Name) && n < s.Params.CandidatePoolSize {
 		n++
 	}

@@ -99,7 +99,7 @@ func listRootNodes(m *candmap.Map) (list []wire.RootEntry) {
 			e.Reason, e.Detail = wire.RootMaster, "master"
 		}
 		e.Detail += ", with --ssh-reach=" + string(m.SSHReach)
-		if len(c.SSH) > 0 && (m.SSHReach == cluster.ReachCandidates || m.SSHReach == cluster.ReachMaster && c.UUID == m.Master) {
+		if len(c.SSH) > 0 && (m.SSHReach == cluster.ReachCandidates || (m.SSHReach == cluster.ReachMaster && c.UUID == m.Master)) {
 			list = append(list, e)
 		}
 	}

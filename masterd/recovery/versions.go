@@ -75,7 +75,7 @@ func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode, m
 	}
 	cert := presented.Load()
 	got.pinned = cert != nil && slices.Contains(n.Server, pki.PinOf(cert))
-	if cert == nil || !got.pinned && !got.isNewer(m) {
+	if cert == nil || (!got.pinned && !got.isNewer(m)) {
 		return answer{node: n, err: errOtherMachine}
 	}
 	return got

@@ -182,7 +182,7 @@ func (t *teamPlanner) warnOfPassedKeys() {
 }
 
 func sharesKey(a, b *state.Admin) bool {
-	return len(WithoutSSHKeys(a.SSH, b.SSH)) < len(a.SSH) || a.Recipient != "" && a.Recipient == b.Recipient
+	return len(WithoutSSHKeys(a.SSH, b.SSH)) < len(a.SSH) || (a.Recipient != "" && a.Recipient == b.Recipient)
 }
 
 func (t *teamPlanner) warnOfSuspended() {

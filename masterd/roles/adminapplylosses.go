@@ -13,8 +13,8 @@ import (
 func (p *TeamPlan) DescribeSubject(s *state.State, m MemberPlan) opcode.Subject {
 	taken, kept := p.lost.SumTaken(m.Name), p.lost.SumKept(m.Name)
 	out := opcode.Subject{Name: m.Name, Removed: m.Next == nil, LosesKeys: taken&losses.Key != 0, Narrowed: kept&losses.Limits != 0}
-	out.LosesNodes = kept&losses.Nodes != 0 || m.Next != nil && len(m.Nodes.Lost) > 0 // also with other keys
-	out.Revokes = taken|kept != 0 || out.Removed || !m.Added && setsLimit(s, &m.Old, m.Next)
+	out.LosesNodes = kept&losses.Nodes != 0 || (m.Next != nil && len(m.Nodes.Lost) > 0) // also with other keys
+	out.Revokes = taken|kept != 0 || out.Removed || (!m.Added && setsLimit(s, &m.Old, m.Next))
 	return out
 }
 
@@ -38,7 +38,7 @@ func (p *TeamPlan) RevokesRecipient(m MemberPlan) bool {
 // modify, that is a revocation even if nobody loses access by it at present.
 func setsLimit(s *state.State, old, next *state.Admin) bool {
 	endsEarlier := !next.Until.IsZero() && (old.Until.IsZero() || next.Until.Before(old.Until))
-	return endsEarlier || next.Scope != nil && !next.Scope.Equal(old.Scope) || len(old.SSH) > 0 && dropsEntries(s.Origins(old), s.Origins(next))
+	return endsEarlier || (next.Scope != nil && !next.Scope.Equal(old.Scope)) || (len(old.SSH) > 0 && dropsEntries(s.Origins(old), s.Origins(next)))
 }
 
 // dropsEntries reports whether a limit lacks an entry of the earlier one. An empty list is no limit.

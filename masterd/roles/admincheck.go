@@ -52,7 +52,7 @@ func replaceNodes(list []string) []string {
 		ref, isNode := strings.CutPrefix(text, state.OriginNode)
 		_, nameErr := cluster.ParseName(ref)
 		_, idErr := cluster.ParseUUID(ref)
-		if isWellFormed := nameErr == nil || idErr == nil; isNode && isWellFormed || isRemovedNode(text) {
+		if isWellFormed := nameErr == nil || idErr == nil; (isNode && isWellFormed) || isRemovedNode(text) {
 			list[i] = state.OriginNode + assumedNode
 		}
 	}

@@ -108,7 +108,7 @@ func (r AdminRequest) checkScopedPowers(s *state.State, a *state.Admin) error {
 
 // checkRepeatedScope refuses to change a scope by adding a person again.
 func (r AdminRequest) checkRepeatedScope(s *state.State, old *state.Admin) error {
-	if r.On == nil || old.Scope == nil && len(old.SSH) == 0 {
+	if r.On == nil || (old.Scope == nil && len(old.SSH) == 0) {
 		return nil
 	}
 	if scope, err := parseScope(s, *r.On, old.Scope); err != nil || scope.Equal(old.Scope) {

@@ -256,7 +256,7 @@ func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time
 	if kinds == "" {
 		return nil
 	}
-	if slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return a.Scope != nil }) || next != nil && next.Scope != nil {
+	if slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return a.Scope != nil }) || (next != nil && next.Scope != nil) {
 		return refuse(WrongState, "%s has the last %s of the administrators without a scope", r.Name, kinds).
 			withHint("First give one to another person, without --on: " +
 				"gnt-cluster admin add NAME --ssh-key FILE --recipient KEY. Or repeat the command with --yes-do-it")

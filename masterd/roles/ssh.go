@@ -47,7 +47,7 @@ func ListedSharedKeys(s *state.State) []cluster.SSHKey {
 // finds them in the last map that listed the node.
 func KnownSharedKeys(s *state.State, id cluster.NodeID) []cluster.SSHKey {
 	listed := ListedSharedKeys(s)
-	if n := s.Node(id); len(listed) == 0 || n != nil && n.Flags.MasterCandidate {
+	if n := s.Node(id); len(listed) == 0 || (n != nil && n.Flags.MasterCandidate) {
 		return nil
 	}
 	for _, e := range slices.Backward(s.Chain) {

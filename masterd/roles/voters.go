@@ -147,7 +147,7 @@ func (v View) wanted() []cluster.NodeID {
 
 // lacksLog reports whether a voter of the map is behind. The others have just caught up to get their votes.
 func (v View) lacksLog(id cluster.NodeID) bool {
-	return id != v.Leader && contains(v.MapVoters, id) && (!v.reachable(id) || v.CaughtUp != nil && !v.CaughtUp(id))
+	return id != v.Leader && contains(v.MapVoters, id) && (!v.reachable(id) || (v.CaughtUp != nil && !v.CaughtUp(id)))
 }
 
 // largestOdd returns the largest odd number up to n and to the limit of voters.

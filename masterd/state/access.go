@@ -110,7 +110,7 @@ func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	if known.has(p.recipient) {
 		a.Recipient = old.Recipient
 	}
-	if listed != nil || a.Recipient != "" || certified && (!a.Until.IsZero() || a.Scope != nil) {
+	if listed != nil || a.Recipient != "" || (certified && (!a.Until.IsZero() || a.Scope != nil)) {
 		d.Admins = append(d.Admins, a)
 	}
 }

@@ -72,7 +72,7 @@ func (s *State) ListLostKinds(admins []Admin, now time.Time) (kinds []string) {
 	}
 	unlocks := func(a Admin) bool { return a.Recipient != "" && !a.Expired(now) }
 	lost := slices.ContainsFunc(s.Admins, unlocks) && !slices.ContainsFunc(after.Admins, unlocks) && s.Lock.Shared == ""
-	if lost || len(s.Recipients()) > 0 && len(after.Recipients()) == 0 {
+	if lost || (len(s.Recipients()) > 0 && len(after.Recipients()) == 0) {
 		kinds = append(kinds, "recipient key")
 	}
 	return kinds

@@ -137,7 +137,7 @@ func (d *draft) removeAdmin(c *AdminChange, known bool) error {
 }
 
 func (d *draft) setAdmin(c *AdminChange, others []Admin) ([]Admin, error) {
-	if c.Set.Name != c.Name || c.Cert != nil && c.Cert.Name != c.Name {
+	if c.Set.Name != c.Name || (c.Cert != nil && c.Cert.Name != c.Name) {
 		return nil, badFormat("administrator %.80q: the change is about two people", c.Name)
 	}
 	if c.Cert != nil {

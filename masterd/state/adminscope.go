@@ -53,7 +53,7 @@ func (c *Scope) checkSelectors() error {
 		return fmt.Errorf("a scope has more than %d tags or %d nodes", MaxScopeTags, MaxNodes)
 	}
 	for i, id := range c.Nodes {
-		if id.IsZero() || i > 0 && CompareID(c.Nodes[i-1], id) >= 0 {
+		if id.IsZero() || (i > 0 && CompareID(c.Nodes[i-1], id) >= 0) {
 			return errors.New("the nodes of a scope are not sorted")
 		}
 	}

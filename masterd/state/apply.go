@@ -178,7 +178,7 @@ func (d *draft) deriveMap(before *State) error {
 		return err
 	}
 	if before.headMap != nil {
-		if same, err := hasSameContent(m, before.headMap); err != nil || same && !d.anew {
+		if same, err := hasSameContent(m, before.headMap); err != nil || (same && !d.anew) {
 			return err
 		}
 		// The time of a map must not decrease because clocks differ slightly. If the

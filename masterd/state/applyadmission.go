@@ -236,6 +236,6 @@ func (s *State) ByIdentity(pin cluster.Digest) (*Node, *Tombstone) {
 // oldest first.
 func (s *State) LiveAdmissions(now time.Time) []pki.Record {
 	return slices.DeleteFunc(s.Admissions.List(), func(r pki.Record) bool {
-		return r.State != pki.RecordOpen && r.State != pki.RecordBound || !now.Before(r.Expires)
+		return (r.State != pki.RecordOpen && r.State != pki.RecordBound) || !now.Before(r.Expires)
 	})
 }

@@ -121,7 +121,7 @@ func (u *JobUpdate) check(j *Job) error {
 	if u.Status != "" && !j.Status.mayBecome(u.Status) {
 		return conflict("job %d cannot go from %s to %.20q", j.ID, j.Status, u.Status)
 	}
-	if u.OpStatus != nil && len(u.OpStatus) != len(j.Ops) || u.OpResult != nil && len(u.OpResult) != len(j.Ops) {
+	if (u.OpStatus != nil && len(u.OpStatus) != len(j.Ops)) || (u.OpResult != nil && len(u.OpResult) != len(j.Ops)) {
 		return badFormat("job %d has %d opcodes; want a status and a result for each", j.ID, len(j.Ops))
 	}
 	for _, s := range u.OpStatus {

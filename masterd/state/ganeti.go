@@ -167,7 +167,7 @@ func (g *Ganeti) check() error {
 func (s *State) checkGanetiRecord() error {
 	for _, n := range s.Nodes {
 		known := n.Ganeti.Role == "" || n.Ganeti.Role == cluster.GanetiRemoved || n.IsInGanetiCluster()
-		if !known || s.Ganeti == nil && n.Ganeti != (GanetiNode{}) {
+		if !known || (s.Ganeti == nil && n.Ganeti != (GanetiNode{})) {
 			return errors.New("a node's role in Ganeti is unknown, or there is no record of Ganeti")
 		}
 		if n.Ganeti.Maintenance && (!n.Ganeti.Held || s.FeatureLevel < levelMaintenance) {

@@ -66,7 +66,7 @@ func (g *Grants) checkValues() error {
 	sum := 0
 	for i, v := range g.Values {
 		content := v.Content.Reveal()
-		if i > 0 && g.Values[i-1].order(&v) >= 0 || v.Kind != ValueSecret && v.Kind != ValueFile || grants.CheckName(v.Name) != nil {
+		if (i > 0 && g.Values[i-1].order(&v) >= 0) || (v.Kind != ValueSecret && v.Kind != ValueFile) || grants.CheckName(v.Name) != nil {
 			return errors.New("the secrets and files are not in order")
 		}
 		if v.Size < 0 || len(content) != grants.SaltSize+v.Size || grants.Commitment(content[:grants.SaltSize], content[grants.SaltSize:]) != v.Digest {

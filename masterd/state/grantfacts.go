@@ -40,7 +40,7 @@ func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 	}
 	from, now := old.facts(), n.facts()
 	another := old.Incarnation != n.Incarnation
-	if another && !byRoot || !n.HeldGrants.IsZero() && (another || level < LevelVerbatim && !from.Within(&now)) {
+	if (another && !byRoot) || (!n.HeldGrants.IsZero() && (another || (level < LevelVerbatim && !from.Within(&now)))) {
 		n.distrust()
 		return
 	}

@@ -82,8 +82,8 @@ func (s *State) deriveGrants(before *State) {
 
 // getsAs reports whether nothing differs that decides what a node gets.
 func (n *Node) getsAs(o *Node) bool {
-	return n == o || n.Incarnation == o.Incarnation && n.Name == o.Name && n.Flags == o.Flags && n.WasCandidate == o.WasCandidate &&
-		n.Ganeti.Role == o.Ganeti.Role && n.Confirmed == o.Confirmed && slices.Equal(n.Addresses, o.Addresses) && slices.Equal(n.Tags, o.Tags)
+	return n == o || (n.Incarnation == o.Incarnation && n.Name == o.Name && n.Flags == o.Flags && n.WasCandidate == o.WasCandidate &&
+		n.Ganeti.Role == o.Ganeti.Role && n.Confirmed == o.Confirmed && slices.Equal(n.Addresses, o.Addresses) && slices.Equal(n.Tags, o.Tags))
 }
 
 func (g *Grants) listFor(n *Node, known grants.Selections) *nodeGrants {

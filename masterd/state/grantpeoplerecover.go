@@ -53,7 +53,7 @@ func (s *State) listRestoredGrants() (out []Returned) {
 // identifyPersonGrant is identify for a grant for people.
 func (s *State) identifyPersonGrant(r *Returned) string {
 	p, named := s.findPersonGrant(r.Name, r.nameGrant())
-	if !named || s.Admin(r.Name) == nil && s.RAPI.AdminNamed(r.Name) == nil {
+	if !named || (s.Admin(r.Name) == nil && s.RAPI.AdminNamed(r.Name) == nil) {
 		return ""
 	}
 	return p.formatValue()

@@ -57,7 +57,7 @@ func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 	var roots []GrantRoot
 	for i, cert := range trusted {
 		at := a.findRoot(cert)
-		if at < 0 || i > 0 && a.Next && at == len(a.Roots)-1 {
+		if at < 0 || (i > 0 && a.Next && at == len(a.Roots)-1) {
 			continue
 		}
 		root := GrantRoot{Cert: cert, Key: a.Roots[at].Key}

@@ -200,7 +200,7 @@ func (n *Node) checkHostKeys() error {
 		return badFormat("node %s: pending host keys", n.Name)
 	}
 	for i, k := range p.Keys {
-		if len(k.Blob) == 0 || len(k.Blob) > maxHostKeyBlob || i > 0 && pki.CompareHostKeys(p.Keys[i-1], k) >= 0 {
+		if len(k.Blob) == 0 || len(k.Blob) > maxHostKeyBlob || (i > 0 && pki.CompareHostKeys(p.Keys[i-1], k) >= 0) {
 			return badFormat("node %s: pending host keys", n.Name)
 		}
 	}

@@ -45,7 +45,7 @@ func (c *NodeChange) followIsolation(d *draft, n *Node) error {
 	switch {
 	case (c.Isolate || c.Unmark) && d.isRemote():
 		return cluster.Errorf(cluster.CodeForbidden, "only root on the master decides whether node %s can be in a scope", n.Name)
-	case c.Isolate && capable || c.Unmark && !capable:
+	case (c.Isolate && capable) || (c.Unmark && !capable):
 		return badFormat("node %s: the change contradicts master_capable=%t", n.Name, capable)
 	case c.Isolate:
 		n.confirmIsolation()

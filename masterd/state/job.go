@@ -51,7 +51,7 @@ func (s JobStatus) Valid() bool {
 }
 
 func (s JobStatus) mayBecome(t JobStatus) bool {
-	return s == t && !s.Ended() || slices.Contains(jobMoves[s], t)
+	return (s == t && !s.Ended()) || slices.Contains(jobMoves[s], t)
 }
 
 // Job is a change in progress, with the data that the next master needs to continue it.

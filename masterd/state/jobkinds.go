@@ -51,7 +51,7 @@ func (j *Job) IsRootChange() bool {
 // IsProtected reports whether only root on the master may cancel or archive the job: root's
 // revocations, and the renewals that complete them.
 func (j *Job) IsProtected() bool {
-	return j.IsRootRevocation() || !IsRemoteActor(j.Actor) && j.HasOp(func(op opcode.Request) bool { return op.AfterRemoval })
+	return j.IsRootRevocation() || (!IsRemoteActor(j.Actor) && j.HasOp(func(op opcode.Request) bool { return op.AfterRemoval }))
 }
 
 // ListWaitingJobs returns the jobs that an actor submitted over the remote API, and that have
@@ -70,7 +70,7 @@ func (s *State) ListWaitingJobs(actor string) (list []*Job) {
 // for root, so the remote API gets none of it.
 func (s *State) mayUseReserve(ops []json.RawMessage) bool {
 	return s.FeatureLevel >= LevelAnswers && len(ops) > 0 && !slices.ContainsFunc(ParseRequests(ops), func(op opcode.Request) bool {
-		return !op.IsRevocation() && !op.AfterRemoval || op.RAPI && s.FeatureLevel < LevelVerbatim
+		return (!op.IsRevocation() && !op.AfterRemoval) || (op.RAPI && s.FeatureLevel < LevelVerbatim)
 	})
 }
 

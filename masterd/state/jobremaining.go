@@ -53,7 +53,7 @@ func (j *Job) ListRemaining() remaining.List {
 
 func (u *JobUpdate) hasUnknownEnd() bool {
 	return slices.ContainsFunc(u.Remaining, func(e remaining.Entry) bool { return e.EndUnknown != "" }) ||
-		u.Unreachable != nil && slices.ContainsFunc(*u.Unreachable, func(n Unreachable) bool { return n.EndUnknown != "" })
+		(u.Unreachable != nil && slices.ContainsFunc(*u.Unreachable, func(n Unreachable) bool { return n.EndUnknown != "" }))
 }
 
 func (u *JobUpdate) level() int {

@@ -31,7 +31,7 @@ func (d *draft) recordEmptyNodes(next *Recovered) {
 // keepsUnknownFiles reports whether a node that gets nothing keeps its files because it is not
 // heard yet.
 func (s *State) keepsUnknownFiles(n *Node) bool {
-	return s.IsUnheard(n.UUID) && (n.KeepsRevoked || s.Recovered.Empty[n.UUID] && !n.Flags.Offline)
+	return s.IsUnheard(n.UUID) && (n.KeepsRevoked || (s.Recovered.Empty[n.UUID] && !n.Flags.Offline))
 }
 
 // mayKeepFiles is false for a node that has deleted its files because it was set offline.
@@ -39,7 +39,7 @@ func (n *Node) mayKeepFiles() bool { return !n.Flags.Offline || n.KeepsRevoked }
 
 // HasUnknownFiles reports whether a node may have files of grants that the state does not know.
 func (s *State) HasUnknownFiles(n *Node) bool {
-	return n.mayKeepFiles() && (!n.HeldGrants.IsZero() || s.Grants != nil && s.IsUnheard(n.UUID))
+	return n.mayKeepFiles() && (!n.HeldGrants.IsZero() || (s.Grants != nil && s.IsUnheard(n.UUID)))
 }
 
 // KeepsRevokedFiles reports whether a node may keep files of grants that it has lost.
@@ -72,7 +72,7 @@ func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 	case !old.Flags.Offline && hasMore(d.GrantsOf(n.UUID), before.GrantsOf(n.UUID)):
 		return false
 	}
-	return n.KeepsRevoked || !old.Flags.Offline && d.mayLoseGrants(before, old, n) && before.hasRestoredGrants(n.UUID)
+	return n.KeepsRevoked || (!old.Flags.Offline && d.mayLoseGrants(before, old, n) && before.hasRestoredGrants(n.UUID))
 }
 
 // mayLoseGrants counts every lost selector, because a grant of a newer map may have it.

@@ -175,7 +175,7 @@ func (r *RAPI) check() error {
 		if err := errors.Join(CheckRAPIName(u.Name), checkPermission(u.Permission)); err != nil {
 			return badFormat("user of the remote API: %v", err)
 		}
-		if n := len(u.Hash.Reveal()); n < 20 || n > MaxRAPIHash || i > 0 && r.Users[i-1].Name >= u.Name {
+		if n := len(u.Hash.Reveal()); n < 20 || n > MaxRAPIHash || (i > 0 && r.Users[i-1].Name >= u.Name) {
 			return badFormat("user %s of the remote API: the hash is missing, or the list is not sorted", u.Name)
 		}
 	}
@@ -184,7 +184,7 @@ func (r *RAPI) check() error {
 		if err := errors.Join(CheckRAPIName(a.Name), checkPermission(a.Permission)); err != nil {
 			return badFormat("administrator: %v", err)
 		}
-		if a.Digest.IsZero() || digests[a.Digest] || !validTime(a.NotAfter) || i > 0 && r.Admins[i-1].Name >= a.Name {
+		if a.Digest.IsZero() || digests[a.Digest] || !validTime(a.NotAfter) || (i > 0 && r.Admins[i-1].Name >= a.Name) {
 			return badFormat("administrator %s: the digest is missing or another's, the expiry is not a valid time, or the list is not sorted", a.Name)
 		}
 		digests[a.Digest] = true

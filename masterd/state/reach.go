@@ -48,7 +48,7 @@ func (r Reach) subtract(o Reach) Reach {
 }
 
 // covers reports whether the set has all nodes of o.
-func (r Reach) covers(o Reach) bool { return !r.Scoped || o.Scoped && o.subtract(r).isEmpty() }
+func (r Reach) covers(o Reach) bool { return !r.Scoped || (o.Scoped && o.subtract(r).isEmpty()) }
 
 func combineBits(a, b Reach, combine func(a, b byte) byte) Reach {
 	bits := make(candmap.NodeSet, max(len(a.Bits), len(b.Bits)))

@@ -297,7 +297,7 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 	d.Master = r.Self
 	d.Shared = nil // the demoted nodes know the key, so the new master makes another one
 	for id, old := range d.Nodes {
-		if id != r.Self && old.Keys == nil && !old.Flags.MasterCandidate || id == r.Self && old.Voter {
+		if (id != r.Self && old.Keys == nil && !old.Flags.MasterCandidate) || (id == r.Self && old.Voter) {
 			continue
 		}
 		n := *old
@@ -315,7 +315,7 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 
 // replace replaces a node with a new machine, or adds the machine as a new node.
 func (d *draft) replace(n Node) error {
-	if old := d.Nodes[n.UUID]; d.IsMarked(n.Name) || old != nil && old.WasScoped {
+	if old := d.Nodes[n.UUID]; d.IsMarked(n.Name) || (old != nil && old.WasScoped) {
 		return conflict("node %s is or was in a scope, so it cannot become the master", n.Name).
 			WithHint("restore the cluster on a machine on which no scoped person was root, under that machine's name")
 	}

@@ -41,7 +41,7 @@ func (d *draft) adoptCAs(r Revival) {
 	switch {
 	case !replaced:
 		d.CA.Old = notEmpty(slices.DeleteFunc(slices.Clone(d.CA.Old), func(der []byte) bool { return !hasCert(trusted, der) }))
-	case r.CA == nil || needsOwn && d.limitFormerCAs() == 1:
+	case r.CA == nil || (needsOwn && d.limitFormerCAs() == 1):
 		d.CA.Old = [][]byte{trusted[0]}
 	default:
 		if needsOwn && !hasCert(trusted, own) {
@@ -52,7 +52,7 @@ func (d *draft) adoptCAs(r Revival) {
 	for _, n := range d.Nodes { // copies, made by adoptNode
 		// Without a node's certificates, the master can finish a renewal only by repeating it.
 		inRenewal := len(d.CA.Old) > 0 || len(n.Server) > 1 || len(n.Identity) > 1
-		if replaced || inRenewal && n.Certs.Server == nil {
+		if replaced || (inRenewal && n.Certs.Server == nil) {
 			n.RenewBefore = d.now
 		}
 	}

@@ -176,7 +176,7 @@ func (s *State) IsSuspended(kind ReturnedKind, name string) bool {
 // IsCertificateSuspended reports whether a suspension refuses the certificate of a person.
 func (s *State) IsCertificateSuspended(name string, now time.Time) bool {
 	return slices.ContainsFunc(s.ListSuspended(HolderPerson, name), func(r Returned) bool {
-		return r.Kind == ReturnedCertificate || r.Kind == ReturnedUntil && !now.Before(r.Until)
+		return r.Kind == ReturnedCertificate || (r.Kind == ReturnedUntil && !now.Before(r.Until))
 	})
 }
 

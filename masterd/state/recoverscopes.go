@@ -25,10 +25,10 @@ func (d *draft) adoptMarks(m *candmap.Map, old map[cluster.NodeID]*Node) {
 	for id, n := range d.Nodes { // copies, made by adoptNode
 		marked, same := m.IsScopeNode(id), old[id] != nil && old[id].Incarnation == n.Incarnation
 		hadPeople := n.mayHaveScopedPeople()
-		n.WasScoped = marked || n.WasScoped && !n.Flags.MasterCapable
+		n.WasScoped = marked || (n.WasScoped && !n.Flags.MasterCapable)
 		n.WasCandidate, n.Isolation = n.WasCandidate && !n.WasScoped, ""
 		switch {
-		case inScope[id] || marked && same:
+		case inScope[id] || (marked && same):
 			n.Isolation = IsolationComplete
 		case hadPeople && !n.WasScoped && n.Keys == nil:
 			n.Isolation = IsolationEnding

@@ -152,7 +152,7 @@ func (s *State) identify(r *Returned) string {
 }
 
 func identifyOfNode(n *Node, kind ReturnedKind) string {
-	if n == nil || kind == ReturnedCandidate && !n.Flags.MasterCandidate && !n.WasCandidate {
+	if n == nil || (kind == ReturnedCandidate && !n.Flags.MasterCandidate && !n.WasCandidate) {
 		return ""
 	}
 	if kind == ReturnedMark { // it lasts when the node is added again

@@ -118,7 +118,7 @@ func (r *Revocations) deriveJobKeys(s *State, changes []adminJob, chain []*candm
 func (r *Revocations) deriveMachines(s *State, chain []*candmap.Map) {
 	for _, t := range s.Removed {
 		i := slices.IndexFunc(chain, func(m *candmap.Map) bool { return !m.Issued.Before(t.Removed) })
-		if n := s.NodeByName(t.Name); i < 0 || s.Nodes[t.UUID] != nil || n != nil && n.CTime.After(t.Removed) {
+		if n := s.NodeByName(t.Name); i < 0 || s.Nodes[t.UUID] != nil || (n != nil && n.CTime.After(t.Removed)) {
 			continue
 		}
 		m := RemovedMachine{Node: t.UUID, Name: t.Name, Version: chain[i].At(), Expiry: computeExpiry(chain[i], t.Removed, s.Params.SSH().Authorize)}

@@ -152,7 +152,7 @@ func (r *Revocations) listRevokedOn(machines []RemovedMachine) (list []string) {
 // isSame reports whether a node that joins is this machine.
 func (m *RemovedMachine) isSame(n *Node) bool {
 	sharesAddress := slices.ContainsFunc(n.Addresses, func(a netip.Addr) bool { return slices.Contains(m.Addresses, a) })
-	return m.Node == n.UUID || m.Name == n.Name && sharesAddress
+	return m.Node == n.UUID || (m.Name == n.Name && sharesAddress)
 }
 
 // addMachine records a removed machine with the keys that it may accept: those of its last map,

@@ -164,7 +164,7 @@ func (r *Revocations) limitKeys() {
 		if surplus[isPerson(k)]--; surplus[isPerson(k)] < 0 {
 			return true
 		}
-		if isPerson(k) || !k.Renewed && !r.isClearedEverywhere(&k) {
+		if isPerson(k) || (!k.Renewed && !r.isClearedEverywhere(&k)) {
 			r.Forgotten++
 		}
 		return false

@@ -129,7 +129,7 @@ func selectLaxer(earlier map[string]cluster.KeyOptions, now *candmap.Person) (la
 
 // demandsMore reports whether sshd refuses a login with the options a that it accepts with b.
 func demandsMore(a, b cluster.KeyOptions) bool {
-	return a.VerifyRequired && !b.VerifyRequired || !a.NoTouchRequired && b.NoTouchRequired
+	return (a.VerifyRequired && !b.VerifyRequired) || (!a.NoTouchRequired && b.NoTouchRequired)
 }
 
 // chooseLaxest returns the options that allow all logins that a or b allows.
@@ -152,5 +152,5 @@ func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 
 // coversPlaces reports whether a allows all logins that b does. An empty list allows all.
 func coversPlaces(a, b []netip.Prefix) bool {
-	return len(a) == 0 || len(b) > 0 && !slices.ContainsFunc(b, func(n netip.Prefix) bool { return !coversNetwork(a, n) })
+	return len(a) == 0 || (len(b) > 0 && !slices.ContainsFunc(b, func(n netip.Prefix) bool { return !coversNetwork(a, n) }))
 }

@@ -149,7 +149,7 @@ func (r *Returned) digestKept() cluster.Digest {
 // IsInForce reports whether access that has returned works. Suspended grants do if the node has
 // other files than the overruled map gave it.
 func (s *State) IsInForce(r *Returned) bool {
-	return !r.IsSuspended() || r.Kind == ReturnedGrants && s.Nodes[r.Node].HeldGrants != r.digestKept()
+	return !r.IsSuspended() || (r.Kind == ReturnedGrants && s.Nodes[r.Node].HeldGrants != r.digestKept())
 }
 
 // suspendLogins suspends SSH keys and applies limits, but leaves somebody who is certain to be

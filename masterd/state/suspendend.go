@@ -96,7 +96,7 @@ func (d *draft) settleReturned() {
 	}
 	next := d.copyRecovered()
 	next.Returned = notEmpty(slices.DeleteFunc(next.Returned, func(r Returned) bool {
-		return d.isSettled(&r) || r.Kind == ReturnedGrants && r.IsSuspended() && d.Nodes[r.Node].HeldGrants.IsZero()
+		return d.isSettled(&r) || (r.Kind == ReturnedGrants && r.IsSuspended() && d.Nodes[r.Node].HeldGrants.IsZero())
 	}))
 	maps.DeleteFunc(next.Unheard, func(id cluster.NodeID, incarnation uint64) bool {
 		return d.Nodes[id] == nil || d.Nodes[id].Incarnation != incarnation

@@ -57,7 +57,7 @@ func (c confirmations) listWaiting(j *state.Job) []Waiting {
 			w.Until, mayTrust = nil, true
 			w.Why = cmp.Or(w.Why, "it does not answer") + "; the end of its trust is not known, because " + safetext.Line(u.EndUnknown)
 		}
-		if !j.Status.Ended() || mayTrust && c.isUnconfirmed(j, u.Node) {
+		if !j.Status.Ended() || (mayTrust && c.isUnconfirmed(j, u.Node)) {
 			out = append(out, w)
 		}
 	}

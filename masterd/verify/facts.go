@@ -93,8 +93,8 @@ const (
 func (c *check) awaitFacts(ctx context.Context) map[cluster.NodeID]rpc.NodeFacts {
 	for try := 1; ; try++ {
 		found, failed := c.askFacts(ctx)
-		if try == factsTries || haveSameFiles(found) && c.isGossipComplete(found) &&
-			!slices.ContainsFunc(slices.Collect(maps.Values(found)), hasDerivedProblem) {
+		if try == factsTries || (haveSameFiles(found) && c.isGossipComplete(found) &&
+			!slices.ContainsFunc(slices.Collect(maps.Values(found)), hasDerivedProblem)) {
 			c.reportFactsErrors(failed)
 			return found
 		}

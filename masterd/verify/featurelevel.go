@@ -58,7 +58,7 @@ func (c *check) reportHolds() {
 	var holders, silent []string
 	for _, n := range c.s.SortedNodes() {
 		v, answered := c.versions[n.UUID]
-		if v.HoldsLevel || n.HoldsLevel() && (!answered || v.Features < cluster.FeatureLevel) {
+		if v.HoldsLevel || (n.HoldsLevel() && (!answered || v.Features < cluster.FeatureLevel)) {
 			holders = append(holders, string(n.Name))
 		}
 		if n.HoldsLevel() && !answered {

@@ -29,7 +29,7 @@ func (c *check) gatherStates(ctx context.Context) {
 		c.refreshState()
 		c.now = c.clock()
 		failed = c.askStates(ctx, failed)
-		if try == settleTries || c.haveNewestMap() && !slices.ContainsFunc(slices.Collect(maps.Values(failed)), isMapStale) {
+		if try == settleTries || (c.haveNewestMap() && !slices.ContainsFunc(slices.Collect(maps.Values(failed)), isMapStale)) {
 			break
 		}
 		if task.Pause(ctx, settlePause) != nil {

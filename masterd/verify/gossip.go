@@ -36,7 +36,7 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 		var missing []string
 		for _, o := range lost[n] {
 			said := slices.Contains(all[:i], o) && slices.Contains(lost[o], n)
-			if alone(n) || !alone(o) && !said {
+			if alone(n) || (!alone(o) && !said) {
 				missing = append(missing, string(o.Name))
 			}
 		}

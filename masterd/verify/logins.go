@@ -51,7 +51,7 @@ func (c *check) planLogins(turn int) (all []*login) {
 	for k := range rounds {
 		for i, to := range nodes {
 			for at, a := range to.Addresses {
-				able := slices.DeleteFunc(slices.Clone(sources), func(n *state.Node) bool { return n == to || at > 0 && !hasFamily(n, a.Is4()) })
+				able := slices.DeleteFunc(slices.Clone(sources), func(n *state.Node) bool { return n == to || (at > 0 && !hasFamily(n, a.Is4())) })
 				if k < len(able) {
 					all = append(all, &login{from: able[(turn+i+k)%len(able)], to: to, address: at})
 				}

@@ -253,7 +253,7 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 	unread := len(a.Authorized) == 0 && (!c.forbidsReach() || len(a.People) == 0) && len(a.BlockProblems) > 0 // these give the reason
 	var want []cluster.SSHKey
 	for _, e := range c.held.Candidates {
-		if c.forbidsReach() || c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master {
+		if c.forbidsReach() || (c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master) {
 			continue
 		}
 		want = append(want, e.SSH...)

@@ -23,7 +23,7 @@ type ownOffer struct {
 func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
 	var barred []cluster.NodeID
 	for _, e := range c.held.Candidates {
-		if c.forbidsReach() || c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master {
+		if c.forbidsReach() || (c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master) {
 			barred = append(barred, e.UUID)
 		}
 	}

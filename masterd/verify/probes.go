@@ -176,7 +176,7 @@ func (c *check) reportProbe(p *peerProbe, old map[cluster.NodeID]bool, refuses b
 	}
 	about := "could not test what node '" + string(p.to.Name) + "' refuses: "
 	switch {
-	case p.skipped == unknownProbe || cluster.CodeOf(p.err) == cluster.CodeNotFound && p.err != nil:
+	case p.skipped == unknownProbe || (cluster.CodeOf(p.err) == cluster.CodeNotFound && p.err != nil):
 		if !old[p.from.UUID] {
 			warn(CodeNodeVersion, unknownProbe.String())
 		}

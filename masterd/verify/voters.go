@@ -93,7 +93,7 @@ func (c *check) awaitVoters(ctx context.Context) roles.View {
 			_, heard := c.answers[id] // do not wait for a node that is down
 			return heard && !c.rejectedByPeers[id] && id != v.Leader && (!v.Reachable(id) || !v.CaughtUp(id))
 		})
-		if try == votingTries || !behind && roles.NextVoters(v).Kind == roles.VoterNone {
+		if try == votingTries || (!behind && roles.NextVoters(v).Kind == roles.VoterNone) {
 			return v
 		}
 		if task.Pause(ctx, votingPause) != nil {

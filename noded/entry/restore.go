@@ -39,7 +39,7 @@ func (i *Installer) Restore(ctx context.Context, r *rpc.RestoreRequest) (reply r
 		return reply, err
 	}
 	commits := len(r.Payload) > 0
-	i.ownsRestore = !resumes || commits && i.ownsRestore
+	i.ownsRestore = !resumes || (commits && i.ownsRestore)
 	if !resumes {
 		err = i.beginRestore(as)
 	}

@@ -80,7 +80,7 @@ func (e *Evictions) Undo(ctx context.Context, ref string) (reply rpc.EvictReply,
 	v := e.cfg.View()
 	i := slices.IndexFunc(e.List(), func(x rpc.Eviction) bool {
 		c := findCandidate(v, ref)
-		return x.Node.String() == ref || matches(x.Name, ref) || c != nil && c.UUID == x.Node
+		return x.Node.String() == ref || matches(x.Name, ref) || (c != nil && c.UUID == x.Node)
 	})
 	if i < 0 {
 		return reply, cluster.Errorf(cluster.CodeNotFound, "'%.64s' is not evicted on this node", ref)

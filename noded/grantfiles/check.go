@@ -153,7 +153,7 @@ func (f folder) strays(names []string) (list []string) {
 	for _, dir := range []string{".", spare} {
 		found, _ := f.list(dir)
 		for _, name := range found {
-			if dir == "." && reserved(name) || has(name) && (dir != "." || !hidden(name)) {
+			if (dir == "." && reserved(name)) || (has(name) && (dir != "." || !hidden(name))) {
 				continue
 			}
 			list = append(list, filepath.Join(dir, name)+" does not belong here")

@@ -215,7 +215,7 @@ func (f folder) settle() error {
 	has := func(name string) bool { return slices.Contains(names, name) }
 	return errors.Join(append(
 		errs, f.keep(spare, has), f.expose(live),
-		f.keep(".", func(name string) bool { return reserved(name) || !hidden(name) && has(name) }),
+		f.keep(".", func(name string) bool { return reserved(name) || (!hidden(name) && has(name)) }),
 	)...)
 }
 

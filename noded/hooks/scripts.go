@@ -40,7 +40,7 @@ func trustedOwners() map[uint32]bool {
 func (h *Runner) find(folder string) []script {
 	dir := filepath.Join(h.dir, folder)
 	entries, err := os.ReadDir(dir) // sorted
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0) {
 		return nil
 	}
 	if err != nil {
@@ -57,7 +57,7 @@ func (h *Runner) find(folder string) []script {
 			continue
 		}
 		info, err := e.Info()
-		if err != nil || info.Mode().IsRegular() && info.Mode().Perm()&0o111 == 0 {
+		if err != nil || (info.Mode().IsRegular() && info.Mode().Perm()&0o111 == 0) {
 			continue // gone meanwhile, or a text beside the scripts
 		}
 		if len(found) == maxScripts {

@@ -62,7 +62,7 @@ func (w *Watch) heard(n *candmap.RosterNode, verdict string, keys []cluster.SSHK
 	w.open = verdict == "pending" || verdict == "waits" || verdict == "rejected"
 	fields := []zap.Field{zap.String("verdict", verdict), zap.String("host_keys", fingerprints(keys))}
 	switch {
-	case w.logged == verdict || !w.open && verdict == "current":
+	case w.logged == verdict || (!w.open && verdict == "current"):
 	case verdict == "rejected":
 		w.cfg.Log.Warn("the administrator has rejected the host keys of this machine's sshd: ssh from other nodes refuses it", fields...)
 	case w.open:

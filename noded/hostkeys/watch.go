@@ -143,7 +143,7 @@ func (w *Watch) look(ctx context.Context) {
 	}
 	port, input := w.port(n.Ports.SSH, own.ports), describeInput(own, n)
 	same := port == n.Ports.SSH && sameKeys(own.keys, n.HostKeys)
-	if same && (!w.open || !n.Flags.MasterCandidate && !n.Flags.Offline && w.said == "") {
+	if same && (!w.open || (!n.Flags.MasterCandidate && !n.Flags.Offline && w.said == "")) {
 		w.logged, w.open = "", false
 		w.progress.Finish(input, nil)
 		return

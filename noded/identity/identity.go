@@ -92,7 +92,7 @@ func (id *Identity) Candidate(v *candmap.View) bool {
 // changed.
 func (id *Identity) Follow(v *candmap.View) (changed bool) {
 	n := id.Entry(v)
-	if n == nil || n.Name == id.Name && slices.Equal(n.Addresses, id.Addresses) {
+	if n == nil || (n.Name == id.Name && slices.Equal(n.Addresses, id.Addresses)) {
 		return false
 	}
 	id.Name, id.Addresses = n.Name, n.Addresses

@@ -23,7 +23,7 @@ func (c *Certificates) checkOrder(incarnation uint64, kinds []string) error {
 		return cluster.Errorf(cluster.CodeConflict, "the request is for incarnation %d of this node, but the node has incarnation %d", incarnation, own)
 	}
 	for i, k := range kinds {
-		if c.pair(k) == nil && k != rpc.CertCandidate || slices.Contains(kinds[:i], k) {
+		if (c.pair(k) == nil && k != rpc.CertCandidate) || slices.Contains(kinds[:i], k) {
 			return cluster.Errorf(cluster.CodeBadFormat, "certificates of kind %.40q are unknown here, or ordered twice", k)
 		}
 	}
@@ -149,7 +149,7 @@ func (c *Certificates) lists(v *candmap.View, id pki.Identity) bool {
 		return false
 	}
 	n := c.cfg.Identity.Entry(v)
-	return id.Kind == pki.KindServer && slices.Contains(n.Server, id.Pin) || id.Kind == pki.KindIdentity && slices.Contains(n.Identity, id.Pin)
+	return (id.Kind == pki.KindServer && slices.Contains(n.Server, id.Pin)) || (id.Kind == pki.KindIdentity && slices.Contains(n.Identity, id.Pin))
 }
 
 func (c *Certificates) installCandidate(ctx context.Context, der []byte) (cluster.Digest, error) {

@@ -66,7 +66,7 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 	for _, p := range serve {
 		served := selectIncoming(links[p.PID], open)
 		ours := selectConnections(served, s.isForThisNode)
-		if len(served) > 0 && len(ours) == 0 || !s.proc.SharesRoot(p) {
+		if (len(served) > 0 && len(ours) == 0) || !s.proc.SharesRoot(p) {
 			s.others[p.ID] = true // it belongs to another node or a container until it ends
 			continue
 		}

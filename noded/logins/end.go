@@ -38,7 +38,7 @@ type verdict struct {
 func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
 	defer s.record.save()
 	defer s.watchUnfinished(v)
-	if len(v.logins) == 0 || revoked.isEmpty() && !s.record.hasDoubts() {
+	if len(v.logins) == 0 || (revoked.isEmpty() && !s.record.hasDoubts()) {
 		return v.dying
 	}
 	now := s.cfg.Admits(ctx)
@@ -65,7 +65,7 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 
 // isKeyUncertain reports whether the key of a login is not known exactly, or the journal may yet name another.
 func (s *Sessions) isKeyUncertain(l *login) bool {
-	return l.id.certainty != exact || s.cfg.Journal != nil && l.logged == nil
+	return l.id.certainty != exact || (s.cfg.Journal != nil && l.logged == nil)
 }
 
 // suspendLogins stops the processes of the logins that are about to be ended, and then lists the
@@ -149,11 +149,11 @@ func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool 
 	case why != byAddress && r.people:
 		p = withPeople
 	}
-	hasSSHDTold := len(l.auth.files) > 0 || l.logged != nil && l.logged.Key != ""
+	hasSSHDTold := len(l.auth.files) > 0 || (l.logged != nil && l.logged.Key != "")
 	if hasSSHDTold || now-l.findStartTime() > p.age {
 		return false
 	}
-	return r.refused == 0 || l.findStartTime() <= r.refused && now-r.refused < p.after
+	return r.refused == 0 || (l.findStartTime() <= r.refused && now-r.refused < p.after)
 }
 
 // judgeLogin returns what a login is ended for.
@@ -225,7 +225,7 @@ func removeFiles(v survey, ending map[*login]verdict) {
 		}
 		interchangeable := l.auth.deriveIdentity().certainty == exact
 		for _, f := range l.auth.possible {
-			if !needed[f] || interchangeable && f == l.auth.assigned {
+			if !needed[f] || (interchangeable && f == l.auth.assigned) {
 				_ = os.Remove(f.path)
 			}
 		}

@@ -86,7 +86,7 @@ func (l *login) agreesWithJournal(f *authFile) bool {
 	if !f.intact || !strings.HasPrefix(f.method, method) {
 		return false
 	}
-	return l.logged.Key == "" || len(f.keys) > 0 && sshkeys.Fingerprint(f.keys[len(f.keys)-1]) == l.logged.Key
+	return l.logged.Key == "" || (len(f.keys) > 0 && sshkeys.Fingerprint(f.keys[len(f.keys)-1]) == l.logged.Key)
 }
 
 func listFingerprints(keys []cluster.SSHKey) (list []string) {

@@ -60,7 +60,7 @@ func (h *hangups) add(session string, from netip.AddrPort) {
 }
 
 func (h *hangups) includes(one systemd.Session) bool {
-	return slices.Contains(h.sessions, one.ID) || one.Unscoped && slices.Contains(h.from, one.From)
+	return slices.Contains(h.sessions, one.ID) || (one.Unscoped && slices.Contains(h.from, one.From))
 }
 
 // leftovers are what sessions have left running, and why the list may be incomplete.
@@ -99,9 +99,9 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 
 // isOpen reports whether a session may still have its connection.
 func (v survey) isOpen(one systemd.Session) bool {
-	return slices.ContainsFunc(one.Processes, v.mayServeOpenLogin) || one.From.IsValid() && slices.ContainsFunc(v.logins, func(l *login) bool {
+	return slices.ContainsFunc(one.Processes, v.mayServeOpenLogin) || (one.From.IsValid() && slices.ContainsFunc(v.logins, func(l *login) bool {
 		return l.conn.Remote == one.From && l.findStartTime() <= one.Began+systemd.MeasureSuspension()
-	})
+	}))
 }
 
 // mayServeOpenLogin reports whether a process serves one of the survey's logins, or a later one.
@@ -178,7 +178,7 @@ func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session
 		return k, false, err
 	}
 	k = knownLogin{Method: e.Method, Session: one.ID, From: e.From, Earliest: one.Began - startSlack, Latest: one.Began + systemd.ScopeDelay}
-	if k.Partial = d.SeveralMethods || e.Method == "publickey" && e.Key == ""; e.Key != "" {
+	if k.Partial = d.SeveralMethods || (e.Method == "publickey" && e.Key == ""); e.Key != "" {
 		k.Keys = []string{e.Key}
 	}
 	if one.OfOtherUsers && !d.isNamed(e.Account) {

@@ -131,7 +131,7 @@ func (s *Sessions) recallIdentity(l *login) identity {
 	id := l.deriveIdentity()
 	k, ok := s.record.findLogin(l.name())
 	switch {
-	case !ok || l.logged != nil && l.logged.Key != "" && !slices.Contains(k.Keys, l.logged.Key):
+	case !ok || (l.logged != nil && l.logged.Key != "" && !slices.Contains(k.Keys, l.logged.Key)):
 		return id
 	case l.auth.own == nil || slices.Equal(id.keys, k.Keys) || l.logged != nil:
 		return identity{exact, k.Keys, k.Method}

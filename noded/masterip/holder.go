@@ -192,7 +192,7 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 		return false, err
 	}
 	here, elsewhere := find(places, m)
-	if elsewhere != nil || here != nil && h.mine == nil {
+	if elsewhere != nil || (here != nil && h.mine == nil) {
 		on := elsewhere
 		if on == nil {
 			on = here

@@ -97,7 +97,7 @@ func (f *Feed) Hints() *Hints { return f.cfg.Hints }
 // is fresh, the master still counts on it, whatever other candidates say.
 func (f *Feed) Removed() bool {
 	v := f.cfg.Keeper.View()
-	return v.Complete() && v.Roster.Node(f.cfg.Self) == nil || f.refused.Load() && !f.cfg.Keeper.Fresh()
+	return (v.Complete() && v.Roster.Node(f.cfg.Self) == nil) || (f.refused.Load() && !f.cfg.Keeper.Fresh())
 }
 
 // warnRemoved logs once that the cluster has removed this node.

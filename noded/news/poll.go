@@ -158,7 +158,7 @@ func (p *poll) findMapBeforeRecovery() *candmap.Map {
 	}
 	for _, env := range slices.Backward(keeper.Chain()) {
 		m, err := candmap.DecodeMap(env.Payload)
-		if err != nil || m.Epoch == first.Epoch && !m.Authority().Equal(first.Authority()) {
+		if err != nil || (m.Epoch == first.Epoch && !m.Authority().Equal(first.Authority())) {
 			return nil
 		}
 		if m.Epoch < first.Epoch {

@@ -16,7 +16,7 @@ var ErrRemoved = errors.New("this node was removed")
 // error in that case. This is the only way in which a node that was removed while it was
 // offline learns of it.
 func (f *Feed) noteRefusal(ctx context.Context, from cluster.NodeID, err error) error {
-	if cluster.CodeOf(err) != cluster.CodeNotInRoster || !f.refused.Load() && !f.confirmRemoval(ctx, from) {
+	if cluster.CodeOf(err) != cluster.CodeNotInRoster || (!f.refused.Load() && !f.confirmRemoval(ctx, from)) {
 		return err
 	}
 	if !f.refused.Swap(true) {
@@ -41,5 +41,5 @@ func (f *Feed) confirmRemoval(ctx context.Context, from cluster.NodeID) bool {
 // map in force as long as its roster is missing, because nobody gives it to a removed node.
 func (f *Feed) mayBeRemovedAt(version cluster.Version) bool {
 	v := f.cfg.Keeper.View()
-	return version.Newer(v.At()) || version == v.At() && !v.Complete() && !f.isCandidate()
+	return version.Newer(v.At()) || (version == v.At() && !v.Complete() && !f.isCandidate())
 }

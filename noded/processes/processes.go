@@ -59,7 +59,7 @@ func (d Dir) List(program string) ([]Process, error) {
 	var list []Process
 	for _, n := range all {
 		stat := d.read(n.PID, "stat") // nothing, if it has ended
-		if len(stat) == 0 || program != "" && programOf(stat) != program {
+		if len(stat) == 0 || (program != "" && programOf(stat) != program) {
 			continue
 		}
 		list = append(list, d.describe(n, stat))

@@ -48,7 +48,7 @@ func ServedBy(title string) (state string, ok bool) {
 // BelongsToSSHD reports whether the process is one of sshd's. A process that has ended has
 // no title.
 func (p Process) BelongsToSSHD() bool {
-	return IsSSHD(p.Title) || p.Title != "" && !p.script && sshdProgram().MatchString(p.program)
+	return IsSSHD(p.Title) || (p.Title != "" && !p.script && sshdProgram().MatchString(p.program))
 }
 
 // isScript reports whether neither the title nor the executed file names sshd, although the kernel does.
@@ -64,7 +64,7 @@ func (d Dir) isScript(p Process) bool {
 // acceptsConnections reports whether the process is a listener of sshd, or a copy that a
 // listener has just made of itself for a connection.
 func (p Process) acceptsConnections() bool {
-	return p.BelongsToSSHD() && (p.catches(syscall.SIGHUP) && p.catches(syscall.SIGCHLD) || strings.Contains(p.Title, "[listener]"))
+	return p.BelongsToSSHD() && ((p.catches(syscall.SIGHUP) && p.catches(syscall.SIGCHLD)) || strings.Contains(p.Title, "[listener]"))
 }
 
 // ServesConnection reports whether sshd started the process for one connection.

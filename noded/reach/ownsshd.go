@@ -49,7 +49,7 @@ func listForbiddenKeys(m *candmap.Map, of []cluster.NodeID) (keys []cluster.SSHK
 
 // readOffers interprets sshd's answers: first to the new key, then to a key of each of owners.
 func readOffers(accepted []bool, err error, owners []cluster.NodeID) *rpc.OwnSSHDResult {
-	if errors.Is(err, sshprobe.ErrNoKeyNeeded) || len(accepted) > 0 && accepted[0] {
+	if errors.Is(err, sshprobe.ErrNoKeyNeeded) || (len(accepted) > 0 && accepted[0]) {
 		return &rpc.OwnSSHDResult{Stranger: rpc.LoginAdmitted}
 	}
 	result := &rpc.OwnSSHDResult{Stranger: rpc.LoginUndecided}

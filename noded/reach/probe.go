@@ -61,7 +61,7 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
-	if len(req.Calls) > rpc.MaxProbeTargets || len(req.Logins) > rpc.MaxProbeTargets || req.OwnSSHD != nil && len(req.OwnSSHD.KeysOf) > rpc.MaxProbeTargets {
+	if len(req.Calls) > rpc.MaxProbeTargets || len(req.Logins) > rpc.MaxProbeTargets || (req.OwnSSHD != nil && len(req.OwnSSHD.KeysOf) > rpc.MaxProbeTargets) {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "at most %d targets in one probe", rpc.MaxProbeTargets)
 	}
 	stranger, err := r.cfg.Stranger()

@@ -98,7 +98,7 @@ func (g guarded) repairMode() (err error) {
 		return err
 	}
 	st, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || !info.IsDir() && (st.Nlink > 1 || !info.Mode().IsRegular()) {
+	if !ok || (!info.IsDir() && (st.Nlink > 1 || !info.Mode().IsRegular())) {
 		return fmt.Errorf("%s is not a regular file with a single link", g.path)
 	}
 	if !g.keepOwner && !slices.Contains(g.owners, int(st.Uid)) {

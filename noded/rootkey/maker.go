@@ -48,7 +48,7 @@ func (m *maker) make(ctx context.Context, spec cluster.SSHKeySpec, node cluster.
 func (m *maker) begin(spec cluster.SSHKeySpec, node cluster.NodeID) <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.done != nil && (m.busy() || m.spec == spec && m.ready != nil) {
+	if m.done != nil && (m.busy() || (m.spec == spec && m.ready != nil)) {
 		return m.done
 	}
 	done := make(chan struct{})
@@ -78,7 +78,7 @@ func (m *maker) busy() bool {
 func (m *maker) result(spec cluster.SSHKeySpec) (d *Draft, ok bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.spec != spec || m.busy() || m.ready == nil && m.err == nil {
+	if m.spec != spec || m.busy() || (m.ready == nil && m.err == nil) {
 		return nil, false, nil
 	}
 	return m.ready, true, m.err

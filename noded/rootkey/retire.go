@@ -27,7 +27,7 @@ func (s *Set) Retire(listed []cluster.SSHKey, node cluster.NodeID, before time.T
 	replaced := len(list) == 2 && list[0].Storage() == list[1].Storage() && slices.ContainsFunc(listed, list[1].Public.Equal)
 	gone := func(k Key) bool {
 		first := string(k.Public.Blob) == string(list[0].Public.Blob)
-		return !slices.ContainsFunc(listed, k.Public.Equal) && (s.listed[string(k.Public.Blob)] || replaced && first || k.Changed.Before(before))
+		return !slices.ContainsFunc(listed, k.Public.Equal) && (s.listed[string(k.Public.Blob)] || (replaced && first) || k.Changed.Before(before))
 	}
 	if !slices.ContainsFunc(list, gone) {
 		return nil, nil

@@ -38,7 +38,7 @@ func (p *pair) checkDates(now time.Time) error {
 func (p *pair) checkFresh(now time.Time, urgent bool) error {
 	issued := p.cert.NotBefore.Add(grants.Backdate)
 	isHalfOver := now.Sub(issued) > p.cert.NotAfter.Sub(now)
-	if !now.Before(services.RenewAt(p.cert)) || isHalfOver && !urgent {
+	if !now.Before(services.RenewAt(p.cert)) || (isHalfOver && !urgent) {
 		return fmt.Errorf("it would have to be renewed too soon: %w", describeDates(p.cert, now))
 	}
 	return nil

@@ -192,7 +192,7 @@ func (f *Follower) rest(ctx context.Context, was Want, latest time.Time, d time.
 		case clock.After(latest):
 			latest = clock
 		}
-		if !now.same(&was) || (now.Master != was.Master || now.Caller != was.Caller) && f.lacks() {
+		if !now.same(&was) || ((now.Master != was.Master || now.Caller != was.Caller) && f.lacks()) {
 			return true, nil
 		}
 		select {

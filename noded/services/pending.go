@@ -8,7 +8,7 @@ func (f *Follower) ListPending() []work.Work {
 	follows := f.status.follows(want.List, want.Trust, true)
 	f.status.mu.Lock()
 	defer f.status.mu.Unlock()
-	if !want.Known || follows && !f.status.busy {
+	if !want.Known || (follows && !f.status.busy) {
 		return nil
 	}
 	return work.Report(work.Grants, "", f.status.trouble)

@@ -89,7 +89,7 @@ func (h *held) ofOtherKind(i *grants.Item) bool {
 // longer, nobody may trust it, so the pair gets the new one even before its own replacement.
 // Files of trust are revised, too, also while the grant waits for its first certificate.
 func (k *known) revise(i *grants.Item, have held) (*change, error) {
-	if have.hasTrustOnly() || i.Trust != "" && len(have.files) > 0 {
+	if have.hasTrustOnly() || (i.Trust != "" && len(have.files) > 0) {
 		return k.makeTrustChange(i)
 	}
 	pair := readPair(have.files)

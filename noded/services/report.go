@@ -82,7 +82,7 @@ func lacking(r rpc.GrantsReport) (lacks []string) {
 		lacks = append(lacks, r.Problem)
 	}
 	for _, u := range r.Units {
-		if u.Manual || u.Restart && u.Pending {
+		if u.Manual || (u.Restart && u.Pending) {
 			continue
 		}
 		lacks = append(lacks, u.Unit+" does not use its new files yet: "+u.Problem)

@@ -59,7 +59,7 @@ func (s *signatures) findIssuer(grant string, text []byte, roots []*x509.Certifi
 	defer s.mu.Unlock()
 	for _, root := range roots {
 		this := signature{cluster.DigestOf(certs[0].Raw), cluster.DigestOf(root.Raw)}
-		if s.byGrant[grant] == this || bytes.Equal(root.SubjectKeyId, certs[0].AuthorityKeyId) && certs[0].CheckSignatureFrom(root) == nil {
+		if s.byGrant[grant] == this || (bytes.Equal(root.SubjectKeyId, certs[0].AuthorityKeyId) && certs[0].CheckSignatureFrom(root) == nil) {
 			s.byGrant[grant] = this
 			return this.root
 		}

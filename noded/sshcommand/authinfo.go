@@ -45,7 +45,7 @@ func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.Node
 		return // the files of keys report an error
 	}
 	last := c.authInfo()
-	if last.answer == set.Answer && last.dropIn == c.hasAuthInfo(set) && (last.retry.IsZero() || c.cfg.Now().Before(last.retry)) || c.postponeReload() {
+	if (last.answer == set.Answer && last.dropIn == c.hasAuthInfo(set) && (last.retry.IsZero() || c.cfg.Now().Before(last.retry))) || c.postponeReload() {
 		return
 	}
 	ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), changeTime)
@@ -95,7 +95,7 @@ func (c *Command) applyAuthInfo(ctx context.Context, set *sshd.Settings) (proble
 	if err == nil {
 		problem, err = c.findHiding(ctx)
 	}
-	if err == nil && (wrote || problem == nil && atomicfile.Exists(c.noteAuthInfo())) {
+	if err == nil && (wrote || (problem == nil && atomicfile.Exists(c.noteAuthInfo()))) {
 		err = c.reload(ctx, set.PidFile())
 	}
 	switch {

@@ -39,7 +39,7 @@ func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.Node
 	}
 	due, asks, proven := !c.cfg.Now().Before(c.retry), c.asks, c.proven
 	c.mu.Unlock()
-	if !due || want && asks && proven {
+	if !due || (want && asks && proven) {
 		return false
 	}
 	ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), changeTime)

@@ -58,7 +58,7 @@ func awaitAnew(pid int, pidFile string, all bool, before []string) {
 	for len(before) > 0 && syscall.Kill(pid, 0) == nil {
 		now := processes.System.ListeningSockets(pid)
 		anew := len(now) > 0 && !slices.ContainsFunc(now, func(link string) bool { return slices.Contains(before, link) })
-		if anew && slices.Contains(sshd.Listeners(pidFile, all), pid) || wake.Pause(ctx, reloadPause, nil) != nil {
+		if (anew && slices.Contains(sshd.Listeners(pidFile, all), pid)) || wake.Pause(ctx, reloadPause, nil) != nil {
 			return
 		}
 	}

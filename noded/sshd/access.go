@@ -18,7 +18,7 @@ func ForbidsReach(v *candmap.View) bool { return v.Map != nil && v.Map.SSHReach 
 func Authorized(m *candmap.Map) []sshkeys.Authorized {
 	var list []sshkeys.Authorized
 	for _, c := range m.Candidates {
-		if len(c.SSH) == 0 || m.SSHReach == cluster.ReachNone || m.SSHReach == cluster.ReachMaster && c.UUID != m.Master {
+		if len(c.SSH) == 0 || m.SSHReach == cluster.ReachNone || (m.SSHReach == cluster.ReachMaster && c.UUID != m.Master) {
 			continue
 		}
 		list = append(list, sshkeys.Authorized{Node: c.UUID, Keys: c.SSH, From: c.From})

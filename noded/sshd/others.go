@@ -40,8 +40,8 @@ func (s *Server) findServer(e Endpoint) *Server {
 	own := s.runningOptions()
 	s.mu.Unlock()
 	addsOption := slices.ContainsFunc(options, func(word string) bool { return !slices.Contains(own, word) })
-	hasOwnOptions := slices.Equal(options, own) || e.isIdle && !addsOption // a unit does not show what its variables add
-	if e.command == "" || file == s.ConfigFile() && hasOwnOptions {
+	hasOwnOptions := slices.Equal(options, own) || (e.isIdle && !addsOption) // a unit does not show what its variables add
+	if e.command == "" || (file == s.ConfigFile() && hasOwnOptions) {
 		return s
 	}
 	s.others.mu.Lock()

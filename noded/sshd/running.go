@@ -68,7 +68,7 @@ func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
 				times = append(times, info.ModTime())
 				continue
 			}
-		} else if !listens || isInContainer(p.PID) || !ownMachine && !strings.Contains(p.Title, s.ConfigFile()) {
+		} else if !listens || isInContainer(p.PID) || (!ownMachine && !strings.Contains(p.Title, s.ConfigFile())) {
 			continue
 		}
 		times = append(times, boot.Add(p.Began))

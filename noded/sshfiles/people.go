@@ -72,7 +72,7 @@ func (f *Files) ListKeysByFile(ctx context.Context, v *candmap.View, t Trust) (l
 		}
 		lists = append(lists, slices.DeleteFunc(slices.Clone(working), func(k cluster.SSHKey) bool {
 			l, ok := lines[sshkeys.Fingerprint(k)]
-			return !ok || !l.Until.IsZero() && !f.cfg.Now().Before(l.Until)
+			return !ok || (!l.Until.IsZero() && !f.cfg.Now().Before(l.Until))
 		}))
 	}
 	return lists, nil

@@ -115,7 +115,7 @@ func (f *Files) describeSources(set *sshd.Settings, found sshd.KeySources) (list
 func isSameFile(a, b string) bool {
 	x, errA := os.Stat(a)
 	y, errB := os.Stat(b)
-	return a == b || errA == nil && errB == nil && os.SameFile(x, y)
+	return a == b || (errA == nil && errB == nil && os.SameFile(x, y))
 }
 
 // isReadFirst reports whether sshd reads a file before the one with the lines of the cluster.

@@ -77,7 +77,7 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 func readAnswers(baits []*Bait, lastRefused bool) (accepted []bool) {
 	for i, b := range baits {
 		hasNext := i+1 < len(baits) && baits[i+1].Offered.Load()
-		if !b.Offered.Load() || !b.taken.Load() && !hasNext && !lastRefused {
+		if !b.Offered.Load() || (!b.taken.Load() && !hasNext && !lastRefused) {
 			break
 		}
 		accepted = append(accepted, b.taken.Load())

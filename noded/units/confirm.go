@@ -62,7 +62,7 @@ func (r *Reloader) listConfirmed(u *unit) (confirmed map[string][]grants.Part) {
 			confirmed = map[string][]grants.Part{}
 		}
 		confirmed[name] = slices.DeleteFunc(slices.Clone(allParts), func(part grants.Part) bool {
-			return g.findLastChange(part) >= started || g.Writing != nil && g.Writing.hasPart(part)
+			return g.findLastChange(part) >= started || (g.Writing != nil && g.Writing.hasPart(part))
 		})
 	}
 	return confirmed

@@ -145,11 +145,11 @@ func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 	isWatched := s.State == unitctl.Active && e.watched != 0 && e.watched < s.Started
 	isInStart := func(at time.Duration) bool { return s.Started < at && at <= max(s.Started, s.Activated)+startTime }
 	e.updateParts(func(r *reading) {
-		if r.Changed < s.Started || s.State == unitctl.Stopped && r.Changed < asked {
+		if r.Changed < s.Started || (s.State == unitctl.Stopped && r.Changed < asked) {
 			r.Changed = 0
 		}
 		if isWatched {
-			r.AtStart = r.AtStart && e.start == s.Started || slices.ContainsFunc(r.opens, isInStart)
+			r.AtStart = (r.AtStart && e.start == s.Started) || slices.ContainsFunc(r.opens, isInStart)
 		}
 	})
 	if isWatched {

@@ -83,7 +83,7 @@ func (r *Reloader) endActivity(u *unit, a *activity) {
 // noteDeath finds out whether a unit has died of a reload or restart, or has run since.
 func (r *Reloader) noteDeath(u *unit) {
 	s := u.status
-	if u.Died != 0 && (s.State == unitctl.Active || s.State == unitctl.Stopped && !s.Failed && s.Started > u.Died) {
+	if u.Died != 0 && (s.State == unitctl.Active || (s.State == unitctl.Stopped && !s.Failed && s.Started > u.Died)) {
 		u.Died = 0
 	}
 	switch age := u.seen - u.Touched; {

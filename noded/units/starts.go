@@ -55,7 +55,7 @@ func (r *Reloader) noteStarts(u *unit) {
 	case s.State == unitctl.Active && (at != u.starts.activated || u.starts.since == 0):
 		u.starts.activated, u.starts.since = at, min(cmp.Or(at, now), now)
 	}
-	switch isOff := s.State == unitctl.Absent || s.State == unitctl.Stopped && !s.Failed; {
+	switch isOff := s.State == unitctl.Absent || (s.State == unitctl.Stopped && !s.Failed); {
 	case isOff && !u.restarting:
 		u.Failing, u.Turn = false, nil
 	case u.measureUptime() >= recoveryTime:

@@ -86,7 +86,7 @@ func (r *Reloader) loadRecords() {
 		}
 	}
 	for name, g := range all.Grants {
-		if g != nil && (g.Unit == "" && !g.Restart || grants.CheckUnit(g.Unit) == nil) {
+		if g != nil && ((g.Unit == "" && !g.Restart) || grants.CheckUnit(g.Unit) == nil) {
 			r.grants[name] = g
 		}
 	}
@@ -232,7 +232,7 @@ func (r *Reloader) saveRecords() error {
 		all.Units[name] = rec
 	}
 	text, err := json.Marshal(all)
-	if err != nil || bytes.Equal(text, r.files.records) || r.files.records == nil && len(all.Grants)+len(all.Units) == 0 {
+	if err != nil || bytes.Equal(text, r.files.records) || (r.files.records == nil && len(all.Grants)+len(all.Units) == 0) {
 		return err
 	}
 	how := atomicfile.Derived(0o600)

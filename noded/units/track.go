@@ -168,7 +168,7 @@ func (r *Reloader) AnnounceChanges(changes ...Change) (finish func(changed ...st
 			if g.Restart {
 				r.markDue(r.ensureUnit(g.Unit))
 			}
-			g.Writing, restarts = &c, restarts || g.Restart && c.Content
+			g.Writing, restarts = &c, restarts || (g.Restart && c.Content)
 		}
 	}
 	if err := r.saveRecords(); err != nil && restarts { // a revocation is not held back
@@ -203,7 +203,7 @@ func (r *Reloader) completeChange(g *grant, c Change, at time.Duration) {
 		r.addChanges(g, c)
 	}
 	if r.needsEvidence(g) && (hadFiles || g.Lost) { // of its first files, the unit has no former content
-		c.CRL = c.CRL || !hadFiles && c.Roots
+		c.CRL = c.CRL || (!hadFiles && c.Roots)
 		g.noteChange(c, at, r.cfg.Now().UTC())
 	}
 }

@@ -140,7 +140,7 @@ func (r *Reloader) ensureUnit(name string) *unit {
 
 // markDue notes the time of the first change that a unit has not loaded.
 func (r *Reloader) markDue(u *unit) {
-	if u.Since.IsZero() || !u.needsReload() && !r.needsRestart(u) {
+	if u.Since.IsZero() || (!u.needsReload() && !r.needsRestart(u)) {
 		u.Since = r.cfg.Now().UTC()
 	}
 }

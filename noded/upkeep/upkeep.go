@@ -178,13 +178,13 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 		news, repairs := u.cfg.News.Wait(), u.cfg.Files.Repairs()
 		v := u.cfg.View()
 		isForced := u.lookNow.Swap(false) || u.followed.Load() == nil
-		checkAll := isForced || !onlyNews && !time.Now().Before(due)
+		checkAll := isForced || (!onlyNews && !time.Now().Before(due))
 		check := checkAll || !onlyNews
 		delay := u.cfg.Files.FindClientDelay(v)
 		if v.Map != nil {
 			err := u.followKeys(ctx, v, check)
 			if delay == 0 || checkAll {
-				checkClient := check && u.haveClientFilesChanged() || checkAll
+				checkClient := (check && u.haveClientFilesChanged()) || checkAll
 				err, delay = errors.Join(err, u.followRoster(ctx, v, checkClient)), 0
 			}
 			isComplete := !calm.hasEvents() && delay == 0

@@ -57,7 +57,7 @@ func (q *Request) matches(c, issuer *x509.Certificate) error {
 	}
 	// Another release may backdate by another time, up to twice as long.
 	life := c.NotAfter.Sub(c.NotBefore)
-	if life > q.Lifetime+2*backdate || life < q.Lifetime && !c.NotAfter.Equal(issuer.NotAfter) {
+	if life > q.Lifetime+2*backdate || (life < q.Lifetime && !c.NotAfter.Equal(issuer.NotAfter)) {
 		return fmt.Errorf("check certificate: it is valid for %s instead of %s", life, q.Lifetime)
 	}
 	return nil

@@ -122,7 +122,7 @@ func (foreignValue) Type() string { return "string" }
 
 // Set implements pflag.Value.
 func (v foreignValue) Set(s string) error {
-	if v.instead == "" || v.fine != "" && s == v.fine {
+	if v.instead == "" || (v.fine != "" && s == v.fine) {
 		return nil
 	}
 	return foreignError(v.instead)

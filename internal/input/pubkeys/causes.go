@@ -169,7 +169,7 @@ func isFolded(lines []line) bool {
 				return false
 			}
 			if isWholeKey(joined) {
-				return parts > 1 || i > 0 && slices.Contains(supportedTypes, lines[0].text)
+				return parts > 1 || (i > 0 && slices.Contains(supportedTypes, lines[0].text))
 			}
 		}
 	}

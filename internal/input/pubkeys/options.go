@@ -50,7 +50,7 @@ func explainOptions(options []string, prefix string) error {
 		name, _, _ := strings.Cut(strings.ToLower(option), "=")
 		effect, known := optionEffects[name]
 		switch {
-		case name == "restrict" || !known && strings.HasPrefix(name, "no-") || strings.HasPrefix(name, "permit"):
+		case name == "restrict" || (!known && strings.HasPrefix(name, "no-")) || strings.HasPrefix(name, "permit"):
 			effect = "limits on terminals and forwarding would not hold"
 		case !known:
 			effect = "other words before the key's type would have no effect"

@@ -59,7 +59,7 @@ func splitKeys(text []byte) (keys []typedKey, err error) {
 				"decrypt with age -d and give the result, or give a file without this line", n)
 		case strings.HasPrefix(word, "AGE-"):
 			keys = append(keys, typedKey{word, n, n})
-		case keyStart().MatchString(line) && strings.HasPrefix(word, "AGE1") || otherStart().MatchString(line):
+		case (keyStart().MatchString(line) && strings.HasPrefix(word, "AGE1")) || otherStart().MatchString(line):
 			return nil, fmt.Errorf("line %d: this is a public key: give the private one", n)
 		case last >= 0 && len(keys[last].cutPrefix()) < secretLength:
 			keys[last].text, keys[last].last = keys[last].text+word, n

@@ -160,7 +160,7 @@ func oneName(e *openpgp.Entity) (best *openpgp.Identity) {
 	for _, name := range slices.Sorted(maps.Keys(e.Identities)) {
 		id := e.Identities[name]
 		sig, err := id.Verify(time.Time{}, nil)
-		if err == nil && (best == nil || isPrimary(sig) && !isPrimary(of) || isPrimary(sig) == isPrimary(of) && sig.CreationTime.After(of.CreationTime)) {
+		if err == nil && (best == nil || (isPrimary(sig) && !isPrimary(of)) || (isPrimary(sig) == isPrimary(of) && sig.CreationTime.After(of.CreationTime))) {
 			best, of = id, sig
 		}
 	}

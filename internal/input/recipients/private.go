@@ -46,7 +46,7 @@ func HoldsKey(data []byte) bool {
 	if HoldsPrivateKey(data) || IsAge(data) || IsPGPMessage(data) {
 		return true
 	}
-	if text, err := usertext.Decode(data); err == nil && pubkeys.ContainsKey(string(text)) || containsText(data, " PUBLIC KEY") {
+	if text, err := usertext.Decode(data); (err == nil && pubkeys.ContainsKey(string(text))) || containsText(data, " PUBLIC KEY") {
 		return true
 	}
 	found, _ := guard(func() (keyList, error) { // OpenPGP in its binary form

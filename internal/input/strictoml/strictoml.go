@@ -42,7 +42,7 @@ func unknownKey(path, text string, key toml.Key) error {
 			}
 			continue
 		}
-		if ok && (here && name == key[len(key)-1] || name == key.String()) {
+		if ok && ((here && name == key[len(key)-1]) || name == key.String()) {
 			return fmt.Errorf("%s:%d: unknown key %q", path, n, key)
 		}
 	}

@@ -115,7 +115,7 @@ func explainValue(s statement, n int, message string) (int, string) {
 	i := min(n-s.line, len(lines)-1)
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(lines[i]) }
 	isInlineTable := regexp.MustCompile(`^[^=]*=\s*\{`).MatchString(lines[0])
-	beginsNext := i > 0 && (matches(`^\s*\[+\s*[A-Za-z]`) || !isInlineTable && matches(`^\s*[\w.-]+\s*=`))
+	beginsNext := i > 0 && (matches(`^\s*\[+\s*[A-Za-z]`) || (!isInlineTable && matches(`^\s*[\w.-]+\s*=`)))
 	switch comma := s.findMissingComma(n); {
 	case beginsNext:
 		return s.line, unclosed

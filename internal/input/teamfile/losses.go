@@ -48,7 +48,7 @@ func (f *File) findTable(m Member, members []Member) *Person {
 	i := slices.IndexFunc(f.People, func(p Person) bool { return p.Name == m.Name })
 	if i < 0 {
 		i = slices.IndexFunc(f.People, func(p Person) bool {
-			sharesKey := len(intersectKeys(m.Keys, p.Keys)) > 0 || m.Recipient != "" && isSameRecipient(m.Recipient, p.Recipient)
+			sharesKey := len(intersectKeys(m.Keys, p.Keys)) > 0 || (m.Recipient != "" && isSameRecipient(m.Recipient, p.Recipient))
 			return sharesKey && !slices.ContainsFunc(members, func(o Member) bool { return o.Name == p.Name })
 		})
 	}

@@ -102,7 +102,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 	p := &prover{assessment: newAssessment(in), Loss: loss, Proof: Proof{name: loss.Name}, unchecked: gaps{}}
 	p.findCredentials()
 	node := in.State.Node(loss.Node)
-	hasLostNothing := node != nil && (node.Flags.MasterCandidate || !p.wasCandidate() && !isOutOfService(node))
+	hasLostNothing := node != nil && (node.Flags.MasterCandidate || (!p.wasCandidate() && !isOutOfService(node)))
 	if hasLostNothing {
 		return p.Proof
 	}

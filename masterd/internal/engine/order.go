@@ -92,7 +92,7 @@ func MustYield(s *state.State, running *state.Job) bool {
 	switch {
 	case first == nil || first.ID == running.ID || running.Status.Ended() || IsCancelPending(running):
 		return false
-	case running.IsRootChange() && (!isReporting(running) && !isRenewal(running) || first.ID < running.ID):
+	case running.IsRootChange() && ((!isReporting(running) && !isRenewal(running)) || first.ID < running.ID):
 		return false
 	case ops.HasTrait(running, ops.Yields):
 		return true

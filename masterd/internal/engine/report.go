@@ -165,7 +165,7 @@ func (r *Run) restoreFindings() {
 // steps, which may then succeed, so their findings are open only if it reports them again.
 func (r *Run) listInterimFindings() (list finding.List) {
 	for _, p := range r.reports {
-		p.Advisory = p.Advisory || p.ofStep && p.op == r.Index
+		p.Advisory = p.Advisory || (p.ofStep && p.op == r.Index)
 		list = append(list, p.Finding)
 	}
 	return list

@@ -198,7 +198,7 @@ func (r *Run) NameNode(id cluster.NodeID) cluster.Name {
 // findStartState returns the state before the first change of a job; nil if that was made before
 // this master took up the job.
 func findStartState(s *state.State, j *state.Job) *state.State {
-	if j.Status != state.JobQueued && j.Status != state.JobWaiting || j.HasCommitted() || ops.HasTrait(j, ops.FollowsChange) {
+	if (j.Status != state.JobQueued && j.Status != state.JobWaiting) || j.HasCommitted() || ops.HasTrait(j, ops.FollowsChange) {
 		return nil
 	}
 	return s

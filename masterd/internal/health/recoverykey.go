@@ -111,7 +111,7 @@ func listEndingKeys(before, after *state.State) map[string]string {
 				continue
 			}
 			lost.SSH = slices.DeleteFunc(lost.SSH, func(k cluster.SSHKey) bool { return slices.ContainsFunc(is.SSH, k.Equal) })
-			if is.Recipient == was.Recipient || is.Name == was.Name && haveSameRecipient(was, is) {
+			if is.Recipient == was.Recipient || (is.Name == was.Name && haveSameRecipient(was, is)) {
 				lost.Recipient = ""
 			}
 		}

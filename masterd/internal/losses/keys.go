@@ -59,7 +59,7 @@ func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kin
 	if endsEarlier(was.Until, is.Until) {
 		kind |= Time
 	}
-	if had, has := was.Options.Find(k), is.Options.Find(k); has.VerifyRequired && !had.VerifyRequired || had.NoTouchRequired && !has.NoTouchRequired {
+	if had, has := was.Options.Find(k), is.Options.Find(k); (has.VerifyRequired && !had.VerifyRequired) || (had.NoTouchRequired && !has.NoTouchRequired) {
 		kind |= Options
 	}
 	return kind

@@ -53,7 +53,7 @@ func Compare(before, after *state.State, now time.Time) Change {
 	return Change{
 		Losses:        slices.Concat(compareKeys(before, after, now), compareOthers(before, after)),
 		LastLogin:     CanAnybodyLogIn(before, now) && !CanAnybodyLogIn(after, now),
-		LastRecipient: len(before.Recipients()) > 0 && len(after.Recipients()) == 0 || !canUnlock(after, now) && canUnlock(before, now),
+		LastRecipient: (len(before.Recipients()) > 0 && len(after.Recipients()) == 0) || (!canUnlock(after, now) && canUnlock(before, now)),
 	}
 }
 
@@ -122,7 +122,7 @@ func compareOthers(before, after *state.State) (list []Loss) {
 		}
 		switch had, has := before.RAPI.AdminNamed(name), after.RAPI.AdminNamed(name); {
 		case had == nil:
-		case has == nil || has.Digest != had.Digest || isShortened || was == nil && is != nil && !is.Until.IsZero():
+		case has == nil || has.Digest != had.Digest || isShortened || (was == nil && is != nil && !is.Until.IsZero()):
 			list = append(list, Loss{Kind: Certificate, Person: name})
 		case !has.Permission.Allows(had.Permission):
 			list = append(list, Loss{Kind: Permission, Person: name})

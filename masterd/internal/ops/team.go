@@ -101,7 +101,7 @@ const teamReserve = 64 << 10
 func checkTeamCommand(s *state.State, change state.AdminsChange, p roles.TeamPlan, now time.Time) error {
 	c, err := state.Propose(s, state.KindAdmins, change, state.Meta{Time: now})
 	encoded, _ := state.EncodeCommand(c) // Propose has tried that
-	if len(encoded) > state.MaxCommand-teamReserve || cluster.CodeOf(err) == cluster.CodeTooLarge && sizeOfRecipients(p) > teamReserve {
+	if len(encoded) > state.MaxCommand-teamReserve || (cluster.CodeOf(err) == cluster.CodeTooLarge && sizeOfRecipients(p) > teamReserve) {
 		return cluster.Errorf(cluster.CodeTooLarge,
 			"the change does not fit into one entry of the log; the recipient keys of the people who change have %d bytes",
 			sizeOfRecipients(p)).
@@ -139,7 +139,7 @@ func describeTeamPlan(s *state.State, p roles.TeamPlan) wire.TeamPlan {
 		Warnings: []string{}, Notes: []string{}, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{},
 	}
 	for _, m := range p.People {
-		if out.Rekeys = out.Rekeys || s.Lock.On && m.LostRecipient(); !m.Renamed {
+		if out.Rekeys = out.Rekeys || (s.Lock.On && m.LostRecipient()); !m.Renamed {
 			out.People = append(out.People, describeTeamChange(m))
 		}
 	}
@@ -172,7 +172,7 @@ func describeTeamChange(m roles.MemberPlan) wire.TeamChange {
 // access has something that they close.
 func (r *TeamRequest) AddOpenSubjects(list remaining.List) {
 	for _, e := range list {
-		closes := r.UnmanagedToo && e.Reason == remaining.UnmanagedLine || r.KillProcesses && e.Reason == remaining.LeftRunning
+		closes := (r.UnmanagedToo && e.Reason == remaining.UnmanagedLine) || (r.KillProcesses && e.Reason == remaining.LeftRunning)
 		if !closes || e.Holder.Kind != remaining.Person {
 			continue
 		}

@@ -110,8 +110,8 @@ func (s Service) HasStartedWith(part grants.Part) bool {
 // IsConfirmed reports whether there is evidence that the service uses a part.
 func (s Service) IsConfirmed(g *state.Grants, part grants.Part) bool {
 	return s.HasStartedWith(part) ||
-		part == grants.PartCertificate && s.JudgePresented() == PresentsCurrent ||
-		part == grants.PartRoots && s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsCurrent
+		(part == grants.PartCertificate && s.JudgePresented() == PresentsCurrent) ||
+		(part == grants.PartRoots && s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsCurrent)
 }
 
 // ListParts returns the parts of a grant that its service must confirm. The revocation list is not

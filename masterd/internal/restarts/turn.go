@@ -120,7 +120,7 @@ func (s Situation) listObstacles() (nodes []cluster.NodeID) {
 	for _, n := range s.State.SortedNodes() {
 		status := s.Seen[n.UUID]
 		unfinished := n.UUID == turn.Node && status.Restart && status.Since == turn.Due
-		if s.isOffline(n.UUID) || s.isMember(n.UUID) && (status.State != rpc.ServiceActive || unfinished) {
+		if s.isOffline(n.UUID) || (s.isMember(n.UUID) && (status.State != rpc.ServiceActive || unfinished)) {
 			nodes = append(nodes, n.UUID)
 		}
 	}

@@ -105,7 +105,7 @@ func (c *course) isReady() bool {
 	switch {
 	case c.isUnpublished(), c.in.Order.Loading[c.Name]:
 		return false
-	case c.phase != grants.PhaseDrop && (c.isExpiring() || c.isOrdered() && c.in.Order.Now):
+	case c.phase != grants.PhaseDrop && (c.isExpiring() || (c.isOrdered() && c.in.Order.Now)):
 		return true
 	case c.phase == grants.PhaseIssue && c.isFormerUnused():
 		return true
@@ -117,7 +117,7 @@ func (c *course) isReady() bool {
 // waits for root as long as that root itself is valid.
 func (c *course) isFormerUnused() bool {
 	return c.haveFormerRootsEnded() ||
-		c.haveFormerCertificatesEnded() && c.in.State.Grants.Config.ResolveRenewMode(c.Name) == grants.RenewAutomatic
+		(c.haveFormerCertificatesEnded() && c.in.State.Grants.Config.ResolveRenewMode(c.Name) == grants.RenewAutomatic)
 }
 
 // listAwaited returns the services that the phase waits for, by node and grant.
@@ -146,7 +146,7 @@ func (c *course) listSkipped() (list []grants.Awaited) {
 func (c *course) listDelaying() (nodes []cluster.NodeID) {
 	othersRestart := slices.ContainsFunc(c.open, func(s service) bool { return s.needsTurn() && !c.hasLostRole(s.node) })
 	for _, s := range c.open {
-		excused := c.isUnpublished() || s.progress == unprovable || s.needsTurn() && othersRestart
+		excused := c.isUnpublished() || s.progress == unprovable || (s.needsTurn() && othersRestart)
 		if c.hasLostRole(s.node) && !excused {
 			nodes = append(nodes, s.node.UUID)
 		}

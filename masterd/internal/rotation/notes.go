@@ -9,7 +9,7 @@ import (
 
 // WantsRoot reports whether even the newest root of an authority must be replaced.
 func WantsRoot(a *state.GrantAuthority, now time.Time) bool {
-	return a.Known || a.Rotation != nil && a.Rotation.Requested || isOld(a.NewestRoot(), now)
+	return a.Known || (a.Rotation != nil && a.Rotation.Requested) || isOld(a.NewestRoot(), now)
 }
 
 // FollowNotes returns the rotations that the state does not record: those below
@@ -20,7 +20,7 @@ func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.
 	for _, a := range ListAuthorities(s) {
 		note, noted := notes[a.Name]
 		switch {
-		case a.Rotation != nil || !noted && len(a.Roots) == 1 && !WantsRoot(&a, s.LimitDate(now)) && s.Grants.Held.IsZero():
+		case a.Rotation != nil || (!noted && len(a.Roots) == 1 && !WantsRoot(&a, s.LimitDate(now)) && s.Grants.Held.IsZero()):
 			continue
 		case !noted:
 			note = deriveNote(s, &a, now)
@@ -48,7 +48,7 @@ func addLosses(note state.GrantRotation, s *state.State, a *state.GrantAuthority
 	made := listMade(a)
 	lost := slices.DeleteFunc(s.ListLostRoles(), func(l state.LostRole) bool {
 		isNoted := slices.ContainsFunc(note.Lost, func(n state.LostRole) bool { return n.Node == l.Node && n.Time.Equal(l.Time) })
-		return isNoted || len(made) > 0 && l.Time.Before(made[0])
+		return isNoted || (len(made) > 0 && l.Time.Before(made[0]))
 	})
 	if len(lost) > 0 {
 		return note.WithLoss(lost)

@@ -16,7 +16,7 @@ import (
 // services off: root decides when.
 func planRecovered(in *Input) Plan {
 	g, p := in.State.Grants, Plan{Ask: ListHolders(in.State)}
-	hopeless := in.isShared() || in.Newest != nil && !g.CanAdopt(in.Newest)
+	hopeless := in.isShared() || (in.Newest != nil && !g.CanAdopt(in.Newest))
 	harmless := true
 	mayAnswer := func(id cluster.NodeID) bool { return !in.Answers[id].Silent || in.Answers[id].Missed > 0 }
 	areAllSilent := len(p.Ask) > 0 && !slices.ContainsFunc(p.Ask, mayAnswer)
@@ -68,6 +68,6 @@ func isUnused(r *rpc.GrantsReport, grant string, now time.Time) bool {
 		return true
 	}
 	return slices.ContainsFunc(r.Grants, func(g rpc.GrantReport) bool {
-		return g.Name == grant && (g.Missing || !g.Ends.IsZero() && !now.Before(g.Ends))
+		return g.Name == grant && (g.Missing || (!g.Ends.IsZero() && !now.Before(g.Ends)))
 	})
 }

@@ -125,7 +125,7 @@ func (b *background) yieldsToJobs() bool {
 	}
 	for j := range b.c.State().ActiveJobs() {
 		takesRole := slices.ContainsFunc(j.Ops, func(op json.RawMessage) bool { return opcode.ParseRequest(op).TakesRole() })
-		if time.Since(b.deferred) < jobPatience || takesRole && j.HasCommitted() {
+		if time.Since(b.deferred) < jobPatience || (takesRole && j.HasCommitted()) {
 			return true
 		}
 	}

@@ -126,5 +126,5 @@ func areClocksKnown(f finding.Finding, h *health.Assessment) bool {
 func isOver(f finding.Finding, now time.Time, removed []string) bool {
 	nodes := f.ListNames(finding.KindNode)
 	isMember := func(node string) bool { return !slices.Contains(removed, node) }
-	return f.Until != nil && f.Until.Before(now) || len(nodes) > 0 && f.Omitted == 0 && !slices.ContainsFunc(nodes, isMember)
+	return (f.Until != nil && f.Until.Before(now)) || (len(nodes) > 0 && f.Omitted == 0 && !slices.ContainsFunc(nodes, isMember))
 }

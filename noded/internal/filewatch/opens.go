@@ -27,7 +27,7 @@ type openWatch struct {
 // SetFolders replaces the watched folders, each of which has a name. It follows symbolic links, and
 // leaves out missing folders.
 func (o *Opens) SetFolders(paths map[string]string) (err error) {
-	if o.closed || o.watches == nil && len(paths) == 0 {
+	if o.closed || (o.watches == nil && len(paths) == 0) {
 		return nil
 	}
 	if o.watches == nil {

@@ -123,7 +123,7 @@ var nssPunctuation = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCo
 func (p *privileges) isDirectory(service string) bool {
 	if service == "sss" { // RHEL and Ubuntu name it even if sssd has no configuration
 		snippets, err := os.ReadDir(p.at.In("/etc/sssd/conf.d"))
-		return p.mayExist("/etc/sssd/sssd.conf") || len(snippets) > 0 || err != nil && !isMissing(err)
+		return p.mayExist("/etc/sssd/sssd.conf") || len(snippets) > 0 || (err != nil && !isMissing(err))
 	}
 	return !slices.Contains([]string{"files", "systemd", "compat"}, service) // readTable judges compat
 }
@@ -162,7 +162,7 @@ func (p *privileges) listAccounts(root sshkeys.Account) []account {
 	var first, others []account
 	for _, local := range p.local {
 		switch a := p.describeAccount(local); {
-		case a.Name == root.Name || a.UID == root.UID && a.Home == root.Home:
+		case a.Name == root.Name || (a.UID == root.UID && a.Home == root.Home):
 		case a.isAdmin:
 			first = append(first, a)
 		default:

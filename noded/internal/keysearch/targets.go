@@ -106,7 +106,7 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 		return nil, err
 	}
 	for _, l := range sockets { // any user can take the port of an sshd that listens for IPv6 only
-		reached := l.Local == at || l.Local.Port() == at.Port() && l.Local.Addr() == netip.IPv4Unspecified()
+		reached := l.Local == at || (l.Local.Port() == at.Port() && l.Local.Addr() == netip.IPv4Unspecified())
 		if reached && l.UID != 0 && int(l.UID) != os.Geteuid() {
 			return nil, syscall.ECONNREFUSED
 		}

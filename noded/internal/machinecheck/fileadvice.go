@@ -74,7 +74,7 @@ func listUnsafeFolders(f sshkeys.File) (words []string) {
 	for dir := filepath.Dir(f.Path); ; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil {
 			st, _ := info.Sys().(*syscall.Stat_t)
-			if info.Mode().Perm()&0o022 != 0 || st != nil && st.Uid != 0 && int(st.Uid) != f.Account.UID {
+			if info.Mode().Perm()&0o022 != 0 || (st != nil && st.Uid != 0 && int(st.Uid) != f.Account.UID) {
 				words = append(words, safetext.QuoteWord(dir))
 			}
 		}

@@ -83,7 +83,7 @@ func (t *socketTable) belongsTo(s socket, daemon string) bool {
 		return false
 	}
 	has, err := hasSocket(int(t.masterd.Pid), s)
-	return has || err != nil && s.UID == t.masterd.Uid
+	return has || (err != nil && s.UID == t.masterd.Uid)
 }
 
 func hasSocket(pid int, s socket) (bool, error) {

@@ -67,7 +67,7 @@ func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusa
 		return giveAdvice("add a plain file, such as .ssh/authorized_keys, to the end of that setting").addStep(m.restartSSHD())
 	case refusal.Code == fault.UnusedFile:
 		return runHere(`sed -i --follow-symlinks '/^\s*authorized_keys\s*=/d' `+safetext.QuoteWord(m.Paths.NodedConfig()), restartNoded)
-	case s.file != "" && (s.name == "AllowUsers" || s.name == "AllowGroups" && a.GID == 0):
+	case s.file != "" && (s.name == "AllowUsers" || (s.name == "AllowGroups" && a.GID == 0)):
 		return runHere(fmt.Sprintf("sed -i --follow-symlinks '%da %s %s' %s", s.line, s.name, a.Name, safetext.QuoteWord(s.file)), m.restartSSHD())
 	case known && s.file != "" && s.followsMatch():
 		return runHere(fmt.Sprintf("sed -i --follow-symlinks '%dc %s %s' %s", s.line, s.name, value, safetext.QuoteWord(s.file)), m.restartSSHD())

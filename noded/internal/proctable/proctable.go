@@ -124,7 +124,7 @@ func (t *Table) ListAll(look Look) (*List, error) {
 		if e != nil && (e.ID != id || !e.IsOld) {
 			e = nil
 		}
-		if e == nil || !look.IsCurrent(e.read, e.IsBystander) || !e.IsBystander && !serving[id.PID] && e.BelongsToSSHD() {
+		if e == nil || !look.IsCurrent(e.read, e.IsBystander) || (!e.IsBystander && !serving[id.PID] && e.BelongsToSSHD()) {
 			e = t.readEntry(id, e, now)
 		}
 		if e != nil {

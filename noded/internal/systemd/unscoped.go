@@ -42,7 +42,7 @@ func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []
 	for _, p := range h.listSuspects(found, listed, uid) {
 		user, exists := h.proc.User(p.PID)
 		isOurs, inUnit := user == 0 || user == uid, found.facts[p.PID].inUnit
-		if !exists || !inUnit && (!isOurs || h.isInContainer(p)) {
+		if !exists || (!inUnit && (!isOurs || h.isInContainer(p))) {
 			continue
 		}
 		lineage := found.listLineage(p)
@@ -60,7 +60,7 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 	isRelative, isSuspect := map[int]bool{}, map[int]bool{}
 	for _, e := range found.Entries {
 		f := found.facts[e.PID]
-		if e.PID == 1 || !f.inUnit && found.isCleared(e) || listed[e.PID] || ownUnit().MatchString(f.group) || isInOtherSlice(f.group, uid) {
+		if e.PID == 1 || (!f.inUnit && found.isCleared(e)) || listed[e.PID] || ownUnit().MatchString(f.group) || isInOtherSlice(f.group, uid) {
 			continue
 		}
 		lineage := found.listLineage(e.Process)

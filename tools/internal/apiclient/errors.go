@@ -251,7 +251,7 @@ func (c *Client) explainUnreachable(err error) error {
 	why := cluster.Errorf(cluster.CodeUnavailable, "no answer from %s: %v", cmp.Or(c.base, "the master daemon"), err)
 	var dialing *net.OpError
 	dialed := !errors.As(err, &dialing) || dialing.Op != "dial"
-	if c.answered.Load() || wasNeverSent(err) || dialed && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
+	if c.answered.Load() || wasNeverSent(err) || (dialed && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))) {
 		return &retryableError{why, SilenceLimit, dialed}
 	}
 	return why

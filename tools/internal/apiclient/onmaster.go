@@ -74,7 +74,7 @@ func (c *Client) checkRequestSendable(path string, in any) error {
 }
 
 // isAway reports whether this machine may belong to another cluster than the one that is called.
-func (c *Client) isAway() bool { return c.remote || c.tunnel != nil && c.here == nil }
+func (c *Client) isAway() bool { return c.remote || (c.tunnel != nil && c.here == nil) }
 
 // dialMasterd connects to the socket of masterd: through the tunnel, or on this machine.
 func (c *Client) dialMasterd(ctx context.Context) (net.Conn, error) {

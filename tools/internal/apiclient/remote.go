@@ -69,7 +69,7 @@ func ReadProfile(name string) (*Server, error) {
 // NewRemote makes a client of RAPI over the network.
 func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 	u, err := url.Parse(r.URL)
-	if err != nil || u.Scheme != "https" || u.Host == "" || u.Path != "" && u.Path != "/" || u.User != nil {
+	if err != nil || u.Scheme != "https" || u.Host == "" || (u.Path != "" && u.Path != "/") || u.User != nil {
 		return nil, usageErrorf("--rapi %.256s: want https://NAME:5080", r.URL)
 	}
 	if u.Port() == "" {

@@ -54,7 +54,7 @@ func reflowParagraphs(text string) (out string) {
 		switch line = strings.TrimRight(line, " \n"); {
 		case strings.HasPrefix(line, "- "):
 			out, open, indent = out+wrapText("", open, indent), line, 2
-		case line == "" || line[0] == ' ' && indent == 0:
+		case line == "" || (line[0] == ' ' && indent == 0):
 			out, open, indent = out+wrapText("", open, indent)+line+"\n", "", 0
 		default:
 			open += " " + line

@@ -99,7 +99,7 @@ func (e Ending) addFindings(b *textBuilder, paragraphs []paragraph, reader findi
 		b.addLines(isNotice && !limitsResult, lines...)
 
 		mayHideProblems := !isNotice && p.late == nil
-		isCut = isCut || mayHideProblems && exceedsDisplay(p.Finding)
+		isCut = isCut || (mayHideProblems && exceedsDisplay(p.Finding))
 	}
 	return isCut
 }

@@ -54,7 +54,7 @@ func (r Relay) openMasterd(ctx context.Context) (greeting, net.Conn) {
 	if err != nil {
 		return greeting{Problem: err.Error()}, nil
 	}
-	if !g.InOffice || !r.Cluster.IsZero() && g.Cluster != r.Cluster {
+	if !g.InOffice || (!r.Cluster.IsZero() && g.Cluster != r.Cluster) {
 		g.InOffice = false
 		return g, nil
 	}

@@ -82,7 +82,7 @@ func (p Proc) listTerminals(pid int) (list []string) {
 	entries, _ := os.ReadDir(p.path(pid, "fd")) // the process may have ended
 	for _, e := range entries {
 		target, err := os.Readlink(p.path(pid, "fd/"+e.Name()))
-		if err == nil && (strings.HasPrefix(target, "/dev/pts/") && target != "/dev/pts/ptmx" || strings.HasPrefix(target, "/dev/tty")) {
+		if err == nil && ((strings.HasPrefix(target, "/dev/pts/") && target != "/dev/pts/ptmx") || strings.HasPrefix(target, "/dev/tty")) {
 			list = append(list, target)
 		}
 	}

@@ -92,20 +92,20 @@ func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
 func hasRecipientExpired(before, after *state.State, name string, now time.Time) bool {
 	was, is := before.Admin(name), after.Admin(name)
 	had, has := before.RAPI.AdminNamed(name), after.RAPI.AdminNamed(name)
-	isSameCert := had == has || had != nil && has != nil && had.Changed.Equal(has.Changed) && had.Digest == has.Digest
+	isSameCert := had == has || (had != nil && has != nil && had.Changed.Equal(has.Changed) && had.Digest == has.Digest)
 	return was != nil && is != nil && was.Expired(now) && was.Recipient != "" && is.Recipient == "" && isSameCert
 }
 
 // setsLimits reports whether the operation binds access to places or to a time.
 func (op *adminRequest) setsLimits() bool {
-	return op.Until != nil || op.From != nil && len(*op.From) > 0
+	return op.Until != nil || (op.From != nil && len(*op.From) > 0)
 }
 
 // narrowsAccess reports whether the operation limits the access that a person had, or repeats that.
 func (op *adminRequest) narrowsAccess() bool {
 	was := op.former
 	extends := op.From == nil && op.Until != nil && !was.Ends.IsZero() && op.Until.Truncate(time.Second).After(was.Ends)
-	return was.Narrowed || !op.New && op.setsLimits() && !extends
+	return was.Narrowed || (!op.New && op.setsLimits() && !extends)
 }
 
 func (op *adminRequest) closesAccess() bool { return op.Closing != opcode.Closing{} }

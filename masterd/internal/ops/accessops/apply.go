@@ -66,7 +66,7 @@ func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
 			losers = append(losers, m.Name)
 		}
 	}
-	if len(losers) > 0 || relocks && r.State().Lock.On {
+	if len(losers) > 0 || (relocks && r.State().Lock.On) {
 		left.AddStep(stepRelock)
 	}
 	left.AddNote(accessNote{Person: safetext.JoinNames(losers, maxPeopleNamed)})

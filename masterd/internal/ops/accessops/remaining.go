@@ -67,7 +67,7 @@ func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
 
 // isInEffect reports whether an operation has succeeded, or has failed after its commit.
 func isInEffect(r *engine.Run, op int) bool {
-	hasRun := r.Update.OpStatus[op] == state.JobSuccess || op == r.Index && r.HasCommitted()
+	hasRun := r.Update.OpStatus[op] == state.JobSuccess || (op == r.Index && r.HasCommitted())
 	return hasRun && !opcode.ParseOptions(r.Job.Ops[op]).DryRun
 }
 

@@ -78,7 +78,7 @@ func isNarrowed(s *state.State, name string) bool {
 // addsWithLess reports whether an operation adds a person with limits that earlier maps did not have.
 func addsWithLess(s *state.State, r opcode.Request) bool {
 	hasLostNodes := func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(r.Name) }
-	return r.New && ((r.SSH != nil || len(r.From) > 0) && isNarrowed(s, r.Name) || r.SetsScope() && slices.ContainsFunc(s.Revocations.Partial, hasLostNodes))
+	return r.New && (((r.SSH != nil || len(r.From) > 0) && isNarrowed(s, r.Name)) || (r.SetsScope() && slices.ContainsFunc(s.Revocations.Partial, hasLostNodes)))
 }
 
 // repeatsOptions reports whether an operation gives a key whose options demand more than in an
@@ -124,7 +124,7 @@ func matchNode(name cluster.Name) func(remaining.Entry) bool {
 	reasons := []remaining.Reason{remaining.RemovedMachine, remaining.Offline, remaining.OldLock}
 	return func(e remaining.Entry) bool {
 		had := e.Holder == remaining.Holder{Kind: remaining.Node, Name: string(name)} || e.Holder == remaining.SharedSSHKey
-		return had && e.Reason != remaining.Unknown || e.Node == name && slices.Contains(reasons, e.Reason)
+		return (had && e.Reason != remaining.Unknown) || (e.Node == name && slices.Contains(reasons, e.Reason))
 	}
 }
 
@@ -136,8 +136,8 @@ func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 		return &selection{covers: matchNode(name)}
 	}
 	covers := func(e remaining.Entry) bool {
-		ofNode := e.Holder.Kind == remaining.Node && e.Holder.Name != string(e.Node) || e.Holder == remaining.SharedSSHKey
-		return ofNode && e.Reason != remaining.OnlyExpires || opensDisk(e)
+		ofNode := (e.Holder.Kind == remaining.Node && e.Holder.Name != string(e.Node)) || e.Holder == remaining.SharedSSHKey
+		return (ofNode && e.Reason != remaining.OnlyExpires) || opensDisk(e)
 	}
 	return &selection{covers: covers, awaits: func(e remaining.Entry) bool { return op.ClusterCertificate && opensDisk(e) }, fresh: true}
 }

@@ -72,7 +72,7 @@ func findProofs(chain []state.ChainEntry, keys []string) map[string][][]byte {
 	var later *candmap.Map
 	for _, e := range slices.Backward(chain) {
 		m, err := candmap.DecodeMap(e.Payload)
-		if err != nil || later != nil && later.Previous != e.Hash {
+		if err != nil || (later != nil && later.Previous != e.Hash) {
 			break
 		}
 		payloads, later = append([][]byte{e.Payload}, payloads...), m

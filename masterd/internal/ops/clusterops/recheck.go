@@ -52,7 +52,7 @@ func (c recheck) explainFailure(f *verify.Finding) string {
 	before, after := c.before[findTopic(f)], c.after[findTopic(f)]
 	isNew := func(cause string) bool { return !slices.Contains(before, cause) }
 	mayHide := func(e *verify.Finding) bool {
-		return e.Name == f.Name || f.Node.IsZero() && e.Code == verify.CodeNodeRPC
+		return e.Name == f.Name || (f.Node.IsZero() && e.Code == verify.CodeNodeRPC)
 	}
 	switch {
 	case slices.Contains(after, f.AsFinding().Text):

@@ -146,7 +146,7 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 			}
 		} else {
 			m.done[key] = do(ctx)
-			hasActed = hasActed || m.done[key] == nil && !needsJob(f.Repair)
+			hasActed = hasActed || (m.done[key] == nil && !needsJob(f.Repair))
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

@@ -57,6 +57,6 @@ func limitFindings(list []state.GanetiFinding) []state.GanetiFinding {
 func TakesGrants(s *state.State, roles wire.GanetiRoles, repeated bool) bool {
 	return s.Grants != nil && slices.ContainsFunc(s.SortedNodes(), func(n *state.Node) bool {
 		isListed := slices.Contains(roles.Candidates, n.Name) || slices.Contains(roles.Regular, n.Name)
-		return !isListed && (n.IsInGanetiCluster() && len(s.GrantsOf(n.UUID).Items) > 0 || repeated && n.Ganeti.Role == cluster.GanetiRemoved)
+		return !isListed && ((n.IsInGanetiCluster() && len(s.GrantsOf(n.UUID).Items) > 0) || (repeated && n.Ganeti.Role == cluster.GanetiRemoved))
 	})
 }

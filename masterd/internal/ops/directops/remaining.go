@@ -19,7 +19,7 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 	for _, r := range s.ListReturned() {
 		c := state.ReturnedConfirm{Holder: r.Kind.Holder(), Name: s.NameHolder(&r)}
 		name := strings.TrimPrefix(ref, string(c.Holder)+":")
-		matches := name == c.Name || c.Holder == state.HolderNode && s.Find(name) == s.Node(r.Node)
+		matches := name == c.Name || (c.Holder == state.HolderNode && s.Find(name) == s.Node(r.Node))
 		if matches && !slices.Contains(found, c) {
 			found, words = append(found, c), append(words, string(c.Holder)+":"+c.Name)
 		}

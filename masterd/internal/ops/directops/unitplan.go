@@ -42,7 +42,7 @@ func listTouchedItems(s, next *state.State, n *state.Node) (items []*grants.Item
 		was := lost[i.Name]
 		delete(lost, i.Name)
 		if was == nil || was.Reload != i.Reload || was.Restart != i.Restart || !i.HasSameContent(gets, was, had) ||
-			i.Reload != "" && (was.Group != i.Group || slices.ContainsFunc(i.ListAuthorities(), hasNewList)) {
+			(i.Reload != "" && (was.Group != i.Group || slices.ContainsFunc(i.ListAuthorities(), hasNewList))) {
 			items = append(items, i)
 		}
 	}

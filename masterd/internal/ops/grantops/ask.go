@@ -105,7 +105,7 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 		} else {
 			why = []string{"it does not have the newest map yet"}
 		}
-		if (failed || g.full && g.AreOthersWaiting()) && time.Since(began) >= ServicesFailed || task.Pause(ctx, pause) != nil {
+		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= ServicesFailed) || task.Pause(ctx, pause) != nil {
 			return report, why, false
 		}
 	}

@@ -35,7 +35,7 @@ func listNodesBehind(before, after *state.State) (nodes []*state.Node) {
 			continue
 		}
 		was, is := MakeSettleRequest(before, n.UUID), MakeSettleRequest(after, n.UUID)
-		if was.List != is.List || was.Trust != is.Trust && !is.List.IsZero() {
+		if was.List != is.List || (was.Trust != is.Trust && !is.List.IsZero()) {
 			nodes = append(nodes, n)
 		}
 	}

@@ -43,7 +43,7 @@ func planAllowedChange(ctx context.Context, r *engine.Run, s *state.State, req r
 		return p, err
 	}
 	refused := checkScopedAccess(ctx, r, p.Node)
-	if refused == nil || req.MasterCandidate != nil && *req.MasterCandidate {
+	if refused == nil || (req.MasterCandidate != nil && *req.MasterCandidate) {
 		return p, refused
 	}
 	req.NoPromotion = true

@@ -98,7 +98,7 @@ func (n *renewal) noteRotation(s *state.State, op ops.RenewRequest) {
 func (n *renewal) listOldAuthorities(s *state.State) (names []string) {
 	isOld := func(root state.GrantRoot) bool { return slices.Contains(n.Services, cluster.DigestOf(root.Cert)) }
 	for _, a := range rotation.ListAuthorities(s) {
-		if n.Rotation.coversAuthority(a.Name) && (isOld(*a.NewestRoot()) || n.Rotation.Now && slices.ContainsFunc(a.Roots, isOld)) {
+		if n.Rotation.coversAuthority(a.Name) && (isOld(*a.NewestRoot()) || (n.Rotation.Now && slices.ContainsFunc(a.Roots, isOld))) {
 			names = append(names, a.Name)
 		}
 	}
@@ -169,7 +169,7 @@ func replaceAuthorities(ctx context.Context, r *engine.Run, d *rotator.Driver, n
 	if err := r.FlushLog(ctx); err != nil {
 		return err
 	}
-	if s := r.State(); s.FeatureLevel < state.LevelServices || s.Grants != nil && !s.Grants.Held.IsZero() {
+	if s := r.State(); s.FeatureLevel < state.LevelServices || (s.Grants != nil && !s.Grants.Held.IsZero()) {
 		names = []string{""}
 	}
 	for _, name := range names {
@@ -226,7 +226,7 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 			moved, fewest = time.Now(), n
 		}
 		stalled := !p.Pending && err == nil && (!p.Failed || time.Since(busy) >= grantops.ServicesFailed)
-		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseLimit || r.AreOthersWaiting() && time.Since(began) >= grantops.ServicesFailed {
+		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseLimit || (r.AreOthersWaiting() && time.Since(began) >= grantops.ServicesFailed) {
 			return waiting, context.Cause(ctx)
 		}
 		if err := task.Pause(ctx, pause); err != nil {

@@ -126,7 +126,7 @@ func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 	}
 	for _, name := range old {
 		if config := &in.State.Grants.Config; config.Renew[name] == grants.RenewManual ||
-			!n.Rotation.Vouched && config.ResolveRenewMode(name) == grants.RenewManual {
+			(!n.Rotation.Vouched && config.ResolveRenewMode(name) == grants.RenewManual) {
 			r.LogDryRun(fmt.Sprintf("publish the next root of authority %s, which is renewed manually, and stop", name))
 		}
 	}

@@ -344,7 +344,7 @@ func (g *certRotation) listDueKinds(s *state.State, n *state.Node) []string {
 	now := g.Now()
 	return slices.DeleteFunc(ListCertKinds(n), func(kind string) bool {
 		der := selectCert(n, kind)
-		due := isCertDue(s, n, kind, since, now) || g.postdated && isPostdated(der, now)
+		due := isCertDue(s, n, kind, since, now) || (g.postdated && isPostdated(der, now))
 		return !due || g.issued[cluster.DigestOf(der)]
 	})
 }

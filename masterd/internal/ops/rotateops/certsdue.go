@@ -173,12 +173,12 @@ func CertsDue(s *state.State, now time.Time, reachable func(cluster.NodeID) bool
 	needed := false
 	for _, n := range s.Nodes {
 		if !n.Flags.Offline && reachable(n.UUID) && (len(listPendingCerts(n)) > 0 || !n.RenewBefore.IsZero() ||
-			n.Keys != nil && n.Keys.RenewSigning || deep && len(listKindsDue(s, n, n.RenewBefore, now)) > 0) {
+			(n.Keys != nil && n.Keys.RenewSigning) || (deep && len(listKindsDue(s, n, n.RenewBefore, now)) > 0)) {
 			return true
 		}
-		needed = needed || deep && len(s.CA.Old) > 0 && needsFormer(s, n, now)
+		needed = needed || (deep && len(s.CA.Old) > 0 && needsFormer(s, n, now))
 	}
-	return s.CA.Next != nil || deep && len(s.CA.Old) > 0 && !needed
+	return s.CA.Next != nil || (deep && len(s.CA.Old) > 0 && !needed)
 }
 
 // CADue reports whether the authority must be replaced. That is at two thirds of its

@@ -65,7 +65,7 @@ func (i *issuer) issueCert(n *state.Node, req rpc.CertRequest) (state.NodeCerts,
 	}
 	// The key may be listed already if the node was about to renew by itself.
 	owner, known := i.pins[csr.Pin]
-	if known && (owner != n.UUID || !slices.Contains(pins, csr.Pin)) || csr.Pin == used {
+	if (known && (owner != n.UUID || !slices.Contains(pins, csr.Pin))) || csr.Pin == used {
 		return state.NodeCerts{}, fmt.Errorf("it asks for a %s certificate for a key that is in use", req.Kind)
 	}
 	i.pins[csr.Pin] = n.UUID

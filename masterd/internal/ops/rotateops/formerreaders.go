@@ -115,7 +115,7 @@ func findMapBefore(s *state.State, at time.Time) cluster.Version {
 // normal node has no credential that the record of revocations would list.
 func listSetOffline(s *state.State, job *state.Job, since time.Time) (nodes []*state.Node) {
 	for _, j := range s.Jobs {
-		if j.ID <= job.ID || !j.HasCommitted() || !j.End.IsZero() && j.End.Before(since) {
+		if j.ID <= job.ID || !j.HasCommitted() || (!j.End.IsZero() && j.End.Before(since)) {
 			continue
 		}
 		for _, op := range state.ParseRequests(j.Ops) {

@@ -122,7 +122,7 @@ func awaitNode(ctx context.Context, r *engine.Run, node cluster.NodeID, has func
 		if err != nil && !engine.IsNotReady(err) {
 			why = "unreachable"
 		}
-		return why != "" || err == nil && has(s), nil
+		return why != "" || (err == nil && has(s)), nil
 	})
 	if err != nil {
 		return "has not followed yet"

@@ -77,7 +77,7 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 		left.Renew.Node = n.UUID
 	}
 	for _, p := range renewParts {
-		if !p.asked(op) || p.kind == StepRenewAuthorities && !HasAuthorities(s) {
+		if !p.asked(op) || (p.kind == StepRenewAuthorities && !HasAuthorities(s)) {
 			continue
 		}
 		if err := p.checkRenewable(s, left.Renew.Node); err != nil {

@@ -40,7 +40,7 @@ func completeArguments(a *core.App, cmd *cobra.Command) {
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		for i, word := range words {
-			if fetch := sources[strings.Trim(word, "[.]")]; fetch != nil && (i == len(args) || i < len(args) && strings.Contains(word, "...")) {
+			if fetch := sources[strings.Trim(word, "[.]")]; fetch != nil && (i == len(args) || (i < len(args) && strings.Contains(word, "..."))) {
 				return FromCluster(a, fetch)(cmd, args, typed)
 			}
 		}

@@ -41,5 +41,5 @@ func (a *App) printAdvice(err error) {
 func MayLackMaster(err error) bool {
 	code := cluster.CodeOf(err)
 	return slices.Contains([]cluster.Code{cluster.CodeNoQuorum, cluster.CodeNotMaster, cluster.CodeUnavailable, cluster.CodeLocked}, code) ||
-		FindExitCode(err) == ExitNoQuorum || IsUnanswered(err) && !errors.As(err, new(*apiclient.TunnelError))
+		FindExitCode(err) == ExitNoQuorum || (IsUnanswered(err) && !errors.As(err, new(*apiclient.TunnelError)))
 }

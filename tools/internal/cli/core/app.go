@@ -46,7 +46,7 @@ func (a *App) AddJSONFlag(cmd *cobra.Command) *cobra.Command {
 // preferUpgrade replaces the error of a daemon that cannot serve, if state of a newer release is
 // the cause.
 func (a *App) preferUpgrade(ctx context.Context, err error) error {
-	if code := cluster.CodeOf(err); a.Client == nil || code != cluster.CodeUnavailable && code != cluster.CodeNoMap {
+	if code := cluster.CodeOf(err); a.Client == nil || (code != cluster.CodeUnavailable && code != cluster.CodeNoMap) {
 		return err
 	}
 	return cmp.Or(a.Client.CheckRelease(ctx), err)

@@ -71,7 +71,7 @@ func (v Word) Set(s string) error {
 // checkWord returns an error if the word is none of those that the flag can have.
 func (v Word) checkWord() error {
 	words := strings.Split(v.Words, "|")
-	if slices.Contains(words, *v.To) || *v.To == "" && v.Empty {
+	if slices.Contains(words, *v.To) || (*v.To == "" && v.Empty) {
 		return nil
 	}
 	last := len(words) - 1

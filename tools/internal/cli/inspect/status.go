@@ -166,7 +166,7 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 		f.Remedies = []finding.Remedy{finding.GiveAdvice(refusal.Hint)}
 	}
 	list := finding.List{f}
-	if refusal.Code == cluster.CodeNotMaster && (own.Problem != "" || own.Master != "" && !own.Fresh) {
+	if refusal.Code == cluster.CodeNotMaster && (own.Problem != "" || (own.Master != "" && !own.Fresh)) {
 		list = finding.List{describeOwnProblem(own), f}
 	}
 	list = append(list, a.Client.CompareClocks(ctx)...)

@@ -125,7 +125,7 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	}
 	given := cmd.Flags().Changed
 	switch asked := f.Any() || f.all || f.certFile != ""; {
-	case modes > 1 || modes == 1 && (asked || f.Step || f.Now || f.Authority != ""):
+	case modes > 1 || (modes == 1 && (asked || f.Step || f.Now || f.Authority != "")):
 		return core.UsageErrorf("--status, --abort and --resume are for an existing renewal: give only one of them, and no other option")
 	case modes == 1:
 		return nil

@@ -107,7 +107,7 @@ func (l *Options[T]) PrintRows(a *core.App, rows []T) error {
 	if len(unknown) > 0 {
 		err = explainUnknown(unknown, l.Table.Names())
 	}
-	if err != nil && (a.AsJSON || len(unknown) == len(columns) && output.IsTerminal(a.Out)) {
+	if err != nil && (a.AsJSON || (len(unknown) == len(columns) && output.IsTerminal(a.Out))) {
 		return err
 	}
 	return errors.Join(core.PrintColumns(a, l.format, columns, rows), err)

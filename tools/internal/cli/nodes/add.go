@@ -240,7 +240,7 @@ func checkKnown(ctx context.Context, a *core.App, req *wire.Admit) error {
 // adviseOnMember says what to do instead of adding a member. It names --readd, which revokes the
 // keys of the node, only if the node is not known to run.
 func adviseOnMember(n wire.Node) string {
-	if n.RoleName == cluster.RoleMaster || n.Reachable && !n.Offline {
+	if n.RoleName == cluster.RoleMaster || (n.Reachable && !n.Offline) {
 		return fmt.Sprintf("it runs; gnt-node info %s shows its state. Another machine needs another name", n.Name)
 	}
 	return fmt.Sprintf("gnt-node info %s shows its state. Only if its machine was installed again or has lost its disk, "+

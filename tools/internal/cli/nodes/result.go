@@ -142,7 +142,7 @@ func useTypedName(a *core.App, e *jobend.Ending, node string) {
 			continue
 		}
 		name := f.Subjects[0].Name
-		if f.Code == remaining.CodeSummary || f.Code == textform.CodePromotion && namesNode(node, cluster.Name(name)) {
+		if f.Code == remaining.CodeSummary || (f.Code == textform.CodePromotion && namesNode(node, cluster.Name(name))) {
 			e.Job.Findings[i].Text = strings.Replace(f.Text, " "+name+":", " "+node+":", 1)
 		}
 	}

@@ -57,7 +57,7 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 		Short:   short,
 		Example: "  " + example + "rack:b7 dmz\n  " + example + "--from tags.txt",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) < of.named || len(args) == of.named && from == "" {
+			if len(args) < of.named || (len(args) == of.named && from == "") {
 				return core.ExplainMisuse(cmd, args, "An argument is missing")
 			}
 			return nil

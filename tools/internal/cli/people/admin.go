@@ -191,7 +191,7 @@ func keepPermission(ctx context.Context, a *core.App, name string, f *accessFlag
 	p, err := fetchPerson(ctx, a, name)
 	if err == nil && p.Permission != nil {
 		set.Permission = *p.Permission
-	} else if f.isScope() || len(f.on) == 0 && len(p.On) > 0 {
+	} else if f.isScope() || (len(f.on) == 0 && len(p.On) > 0) {
 		set.Permission = cluster.PermissionRead
 	}
 	return err

@@ -127,7 +127,7 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 		if isCutOff {
 			a.Deniable = nil
 		}
-		if mayStillRun := isCutOff || out.Job != 0 && core.MayLackMaster(err); mayStillRun {
+		if mayStillRun := isCutOff || (out.Job != 0 && core.MayLackMaster(err)); mayStillRun {
 			return reportTeamError(a, TeamRefused{}, err)
 		}
 		if !textform.IsTeamOutdated(err.Error()) || f.version != "" || plans == maxTeamPlans {

@@ -217,5 +217,5 @@ func readRecipient(a *core.App, text string) (*string, error) {
 // mayNarrowSSH reports whether the flags of admin modify can take SSH access away.
 func (f *accessFlags) mayNarrowSSH() bool {
 	return len(f.keys)+len(f.removeKeys) > 0 || f.isScope() ||
-		len(f.from) > 0 && f.from[0] != "anywhere" || f.until != "" && f.until != "never"
+		(len(f.from) > 0 && f.from[0] != "anywhere") || (f.until != "" && f.until != "never")
 }

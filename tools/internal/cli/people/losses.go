@@ -168,7 +168,7 @@ func formatAdminCommand(a *core.App, words []string) string {
 var lossFilters = []func(teamfile.Loss) bool{
 	func(teamfile.Loss) bool { return true },
 	func(l teamfile.Loss) bool {
-		return !l.IsListed || l.After != nil && len(l.After.Keys) > 0 && l.After.Recipient == l.Before.Recipient && slices.Equal(l.After.On, l.Before.On)
+		return !l.IsListed || (l.After != nil && len(l.After.Keys) > 0 && l.After.Recipient == l.Before.Recipient && slices.Equal(l.After.On, l.Before.On))
 	},
 	func(l teamfile.Loss) bool { return !l.IsListed },
 }
@@ -198,7 +198,7 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 			return out, nil
 		}
 		refused, ok := errors.AsType[*cluster.Error](err)
-		if !ok || refused.Code != cluster.CodeConflict && refused.Code != cluster.CodeBadFormat {
+		if !ok || (refused.Code != cluster.CodeConflict && refused.Code != cluster.CodeBadFormat) {
 			return out, err
 		}
 		refusal = cmp.Or(refusal, refused)

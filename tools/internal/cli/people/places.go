@@ -40,7 +40,7 @@ func confirmTeamPlaces(ctx context.Context, a *core.App, f *accessFlags, people 
 	return confirmLogins(ctx, a, f, func([]wire.Person) (next []wire.Person) {
 		for _, p := range people {
 			isScoped := len(p.On) > 0 && !slices.Equal(p.On, []string{state.ScopeAll})
-			if len(p.Keys) == 0 || isScoped || !p.Until.IsZero() && !p.Until.After(a.Now()) {
+			if len(p.Keys) == 0 || isScoped || (!p.Until.IsZero() && !p.Until.After(a.Now())) {
 				continue
 			}
 			person := wire.Person{Name: p.Name, From: p.From}
@@ -88,7 +88,7 @@ func findExcludedConnection(ctx context.Context, a *core.App, present, next []wi
 	for _, p := range next {
 		i := slices.IndexFunc(present, func(was wire.Person) bool { return was.Name == p.Name })
 		if places[p.Name] = resolvePlaces(ctx, a, p.From); len(p.From) == 0 || slices.Contains(p.From, "anywhere") ||
-			i >= 0 && keepsPlaces(resolvePlaces(ctx, a, present[i].From), places[p.Name]) {
+			(i >= 0 && keepsPlaces(resolvePlaces(ctx, a, present[i].From), places[p.Name])) {
 			return "", addr
 		}
 	}

@@ -45,7 +45,7 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 					return err
 				}
 			}
-			if given := cmd.Flags().Changed; given("recipient") && (verify || sealedKey) || given("identity") && !verify {
+			if given := cmd.Flags().Changed; (given("recipient") && (verify || sealedKey)) || (given("identity") && !verify) {
 				a.PrintWarning("Ignored: --recipient is for a new backup, and --identity for --verify.")
 			}
 			switch {

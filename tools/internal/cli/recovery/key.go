@@ -174,7 +174,7 @@ func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysReque
 		if err == nil {
 			break
 		}
-		if code := cluster.CodeOf(err); try == offers || code != cluster.CodeConflict && code != cluster.CodeBadSignature {
+		if code := cluster.CodeOf(err); try == offers || (code != cluster.CodeConflict && code != cluster.CodeBadSignature) {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func printRotation(a *core.App, r grants.Rotation) {
 func checkRotations(list []wire.AuthorityStatus) error {
 	var names []string
 	for _, s := range list {
-		if s.Overdue || s.Rotation != nil && s.Rotation.Recovered {
+		if s.Overdue || (s.Rotation != nil && s.Rotation.Recovered) {
 			names = append(names, s.Name)
 		}
 	}

@@ -79,7 +79,7 @@ func (s *survey) checkSoftware(n node) []Problem {
 func canPin(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
-	return err == nil && (major > leastSSHMajor || major == leastSSHMajor && minor >= leastSSHMinor)
+	return err == nil && (major > leastSSHMajor || (major == leastSSHMajor && minor >= leastSSHMinor))
 }
 
 // checkIdentity checks that the machine is the node for which Ganeti takes it, and can prove that.

@@ -13,7 +13,7 @@ import (
 
 func (s *survey) isCandidate(name cluster.Name) bool {
 	member, _ := s.findMember(name)
-	return member.MasterCandidate || !s.hasCluster() && name == s.self
+	return member.MasterCandidate || (!s.hasCluster() && name == s.self)
 }
 
 func (s *survey) describeRoles() string {

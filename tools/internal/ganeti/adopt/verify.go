@@ -83,7 +83,7 @@ func (s *survey) fetchVerifyReport(ctx context.Context) (report verifyReport, er
 	if err != nil {
 		return report, err
 	}
-	if json.Unmarshal([]byte(result.Stdout), &report) != nil || !report.OK && len(report.Errors) == 0 {
+	if json.Unmarshal([]byte(result.Stdout), &report) != nil || (!report.OK && len(report.Errors) == 0) {
 		return verifyReport{}, explainExit(result, args)
 	}
 	return report, nil

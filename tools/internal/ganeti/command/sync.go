@@ -144,7 +144,7 @@ func (s *syncRun) runUpkeep(ctx context.Context, cfg ganeti.Config) error {
 	if err != nil {
 		return err
 	}
-	if v, err := s.node.Observe(ctx); err != nil || s.timer && !u.IsDue(cfg, v, time.Now()) {
+	if v, err := s.node.Observe(ctx); err != nil || (s.timer && !u.IsDue(cfg, v, time.Now())) {
 		return err
 	}
 	setUp, open, err := u.Run(ctx)
@@ -185,7 +185,7 @@ func (s *syncRun) previewMove(p rolesync.Plan) {
 // explainFailure returns the error of a pass. If the configuration was read, a demotion may be open.
 func (s *syncRun) explainFailure(ctx context.Context, cfg ganeti.Config, err error) error {
 	code := cluster.CodeOf(err)
-	if ctx.Err() != nil || code == cluster.CodeNoMap || cfg.UUID == "" && !errors.Is(err, rolesync.ErrBusy) {
+	if ctx.Err() != nil || code == cluster.CodeNoMap || (cfg.UUID == "" && !errors.Is(err, rolesync.ErrBusy)) {
 		return err
 	}
 	s.open = append([]string{

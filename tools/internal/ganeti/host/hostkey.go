@@ -43,7 +43,7 @@ func (l *Local) checkHostKey(ctx context.Context, line string) error {
 	if shown.Load() {
 		return nil
 	}
-	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok && e.What == textform.LoginHostKey || errors.Is(err, errOtherHostKey) {
+	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); (ok && e.What == textform.LoginHostKey) || errors.Is(err, errOtherHostKey) {
 		return errOtherHostKey
 	}
 	return err

@@ -43,7 +43,7 @@ func readOpenSSHVersion(ctx context.Context) string {
 // checkPinSupport refuses an ssh without KnownHostsCommand, for which the pins would be a syntax error.
 func checkPinSupport(version string) error {
 	var major, minor int
-	if _, err := fmt.Sscanf(version, "%d.%d", &major, &minor); err != nil || major < 8 || major == 8 && minor < 5 {
+	if _, err := fmt.Sscanf(version, "%d.%d", &major, &minor); err != nil || major < 8 || (major == 8 && minor < 5) {
 		return fmt.Errorf("pinned host keys need the ssh of OpenSSH 8.5 or later, and this machine has %q", version)
 	}
 	return nil

@@ -81,7 +81,7 @@ func (r Result) ListAdvice(cfg ganeti.Config, facts map[cluster.Name]ganeti.Fact
 	for _, k := range r.Keys {
 		lines = append(lines, fmt.Sprintf("  %s %s", k.Fingerprint, describePlaces(k.Opens)))
 	}
-	if keysBy == ganeti.ManagedByGaneti || keysBy == "" && len(r.Keys) == 0 {
+	if keysBy == ganeti.ManagedByGaneti || (keysBy == "" && len(r.Keys) == 0) {
 		return lines
 	}
 	if slices.ContainsFunc(cfg.Nodes, func(n ganeti.Node) bool { return len(facts[n.Name].Retired) > 0 }) {

@@ -167,7 +167,7 @@ func (r *run) cleanMachine(ctx context.Context, m ganeti.Machine, f ganeti.Facts
 	if err := m.Uninstall(ctx); err != nil {
 		return err
 	}
-	if err := m.OfferOwnKey(ctx, false); err != nil || !f.KeepsRecord || !r.keysReturned && !f.Record.IsStored() {
+	if err := m.OfferOwnKey(ctx, false); err != nil || !f.KeepsRecord || (!r.keysReturned && !f.Record.IsStored()) {
 		return err
 	}
 	return m.ClearRecord(ctx)

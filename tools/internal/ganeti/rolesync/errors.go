@@ -28,7 +28,7 @@ func callWithin(ctx context.Context, limit time.Duration, call func(context.Cont
 func isUnreached(err error) bool {
 	code := cluster.CodeOf(err)
 	return errors.As(err, new(*apiclient.TunnelError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
-		err != nil && (code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeNotMaster)
+		(err != nil && (code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeNotMaster))
 }
 
 // LoginAdvice is the advice for a node whose ssh does not reach Rolekey's master.

@@ -74,7 +74,7 @@ func (n Node) CopiesRoles(ctx context.Context) bool {
 // mayBeMaster reports whether the node that ssconf names may be asked for the roles. The ssconf of a node
 // that was away can name a former master, which has been demoted and could answer with any serial number.
 func mayBeMaster(name cluster.Name, v View, own ganeti.Config) bool {
-	return v.FindRecord(name).Role == cluster.GanetiCandidate || own.Master == name && CheckConfig(own, v.Record) == ""
+	return v.FindRecord(name).Role == cluster.GanetiCandidate || (own.Master == name && CheckConfig(own, v.Record) == "")
 }
 
 // Observe asks this node's masterd, and the master if that cannot answer.

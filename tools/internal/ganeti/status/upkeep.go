@@ -98,7 +98,7 @@ func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.
 func (u Upkeep) setUpNodes(ctx context.Context, s Survey) (setUp []cluster.Name, open []rolesync.Issue, err error) {
 	mode := s.View.Record.Mode
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool { return !s.LacksSetup(n) })
-	if len(lacking) == 0 || mode == cluster.GanetiFull && s.Config.ModifySSHSetup {
+	if len(lacking) == 0 || (mode == cluster.GanetiFull && s.Config.ModifySSHSetup) {
 		return nil, nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*inspectLimit)
