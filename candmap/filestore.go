@@ -205,7 +205,8 @@ func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]
 		}
 	}
 	opts := atomicfile.Derived(0o600)
-	if opts.Sync = sync; sync {
+	opts.Sync = sync
+	if sync {
 		if err := s.syncDocs(docs); err != nil {
 			return err
 		}
@@ -222,7 +223,8 @@ func (s *FileStore) syncDocs(docs map[cluster.Digest][]byte) error {
 	unsynced := slices.DeleteFunc(slices.Collect(maps.Keys(docs)), func(d cluster.Digest) bool { return s.docs[d] })
 	errs := task.Map(unsynced, atOnce, func(d cluster.Digest) error { return atomicfile.SyncFile(s.docPath(d)) })
 	for i, d := range unsynced {
-		if s.docs[d] = true; errs[i] != nil {
+		s.docs[d] = true
+		if errs[i] != nil {
 			delete(s.docs, d)
 		}
 	}

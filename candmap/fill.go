@@ -72,7 +72,8 @@ func (k *Keeper) read(links []Link) (envs []Envelope, whole bool) {
 			k.cfg.Log.Warn("map of the chain cannot be read", zap.Stringer("version", l.At))
 			continue
 		}
-		if size += len(env.Payload); len(envs) == MaxChain-1 || (len(envs) > 0 && size > maxAnswer) {
+		size += len(env.Payload)
+		if len(envs) == MaxChain-1 || (len(envs) > 0 && size > maxAnswer) {
 			return envs, false
 		}
 		envs = append(envs, env)

@@ -42,7 +42,8 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 		return nil
 	}
 	later := k.noteNewer(next.Map, err)
-	if missing = k.stageDocs(want, find); len(missing) == 0 && !later {
+	missing = k.stageDocs(want, find)
+	if len(missing) == 0 && !later {
 		k.cfg.Log.Error("roster named by the map is not valid", zap.Error(err))
 	}
 	return missing

@@ -59,7 +59,8 @@ func (m OptionsByKey) With(k SSHKey, o KeyOptions) OptionsByKey {
 	}
 	next := OptionsByKey{}
 	maps.Copy(next, m)
-	if next[k.Fingerprint()] = o; o == (KeyOptions{}) {
+	next[k.Fingerprint()] = o
+	if o == (KeyOptions{}) {
 		delete(next, k.Fingerprint())
 	}
 	if len(next) == 0 {

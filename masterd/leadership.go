@@ -138,7 +138,8 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 		to, _ := s.FindSuccessor()
 		if n := m.node.State().Node(to); n != nil {
 			id := consensus.ServerID(to, n.Incarnation)
-			if err = consensus.ErrNotStored; m.node.Storing(giving, []raft.ServerID{id})[id] {
+			err = consensus.ErrNotStored
+			if m.node.Storing(giving, []raft.ServerID{id})[id] {
 				err = m.node.Transfer(giving, id)
 			}
 		}

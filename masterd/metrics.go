@@ -132,7 +132,8 @@ func (d *Daemon) collect(add monitor.Add) {
 	l := m.office.holder()
 	add(metricMaster, monitor.Bool(l != nil))
 	st, err := m.known()
-	if add(metricConfirmed, monitor.Bool(err == nil)); err != nil {
+	add(metricConfirmed, monitor.Bool(err == nil))
+	if err != nil {
 		return
 	}
 	collectState(add, st)

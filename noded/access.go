@@ -67,7 +67,8 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 	search := c.search.Begin(ctx, basis, q.Again || len(q.Keys) > 0, func(ctx context.Context) rpc.KeySearch {
 		hasOtherSource := true
 		// That check finds the other sshd, whose key files the search must read.
-		if _ = wake.Pause(ctx, time.Until(deadline)-minSearchTime, rootKeys.Done()); rootKeys.HasEnded() {
+		_ = wake.Pause(ctx, time.Until(deadline)-minSearchTime, rootKeys.Done())
+		if rootKeys.HasEnded() {
 			root, err := rootKeys.Await(deadline)
 			hasOtherSource = root.OtherKeys || err != nil
 		}
@@ -83,7 +84,8 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 		out.Logins = rpc.LoginsReport{Connections: []rpc.SSHConnection{}, Problems: []string{"SSH sessions were not checked: " + err.Error()}}
 	}
 	found, err := search.Await(deadline)
-	if out.Search = &found; err != nil {
+	out.Search = &found
+	if err != nil {
 		out.Search = keysearch.DescribeUnfinished(c.found.Load(), err)
 	}
 	m.accounts.AddSources(&out.RootKeys)

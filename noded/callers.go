@@ -59,7 +59,8 @@ func (c *callers) listRecent(within time.Duration) (list []rpc.Instance) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, o := range c.recent {
-		if o.AgeMS = time.Since(o.at).Milliseconds(); time.Since(o.at) < within {
+		o.AgeMS = time.Since(o.at).Milliseconds()
+		if time.Since(o.at) < within {
 			list = append(list, o.Instance)
 		}
 	}

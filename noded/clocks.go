@@ -70,7 +70,8 @@ func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []c
 		r := clocks.MakeReading(n.Name, h.Time, m.cfg.now(), time.Since(began))
 		mu.Lock()
 		defer mu.Unlock()
-		if readings = append(readings, r); r.CountAgreeing(readings, clocks.MinAllowance) == majority {
+		readings = append(readings, r)
+		if r.CountAgreeing(readings, clocks.MinAllowance) == majority {
 			limit.Reset(min(clockGrace+time.Since(began), clockLimit-time.Since(began)))
 		}
 	})

@@ -191,7 +191,8 @@ func (c *Config) sshd() sshd.Config {
 
 // world fills in this machine.
 func (c *Config) world() {
-	if c.simulated = c.Listen != nil; !c.simulated {
+	c.simulated = c.Listen != nil
+	if !c.simulated {
 		c.Listen = rpc.Listen
 	}
 	if c.ListenLocal == nil {

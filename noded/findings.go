@@ -22,7 +22,8 @@ func describeErrors(code finding.Code, texts ...string) (list finding.List) {
 func formatProblems(list finding.List) []string {
 	lines := make([]string, len(list))
 	for i, f := range list {
-		if lines[i] = f.Text; len(f.Remedies) > 0 {
+		lines[i] = f.Text
+		if len(f.Remedies) > 0 {
 			lines[i] += "; " + textform.FormatRemedies(f.Remedies)
 		}
 	}

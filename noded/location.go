@@ -170,7 +170,8 @@ func (m *member) followSelf(ctx context.Context) error {
 			m.log.Warn("hints that are of no use any more stay", zap.Error(err))
 		}
 		if text := m.unheard(); text != told {
-			if told = text; text != "" {
+			told = text
+			if text != "" {
 				m.log.Warn(text)
 			}
 		}

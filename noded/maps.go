@@ -110,7 +110,8 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 	for _, d := range m.denied.List() {
 		r.Denied = append(r.Denied, d.Name)
 	}
-	if r.KeysProblem = m.keyHealth.recallProblem(); probe {
+	r.KeysProblem = m.keyHealth.recallProblem()
+	if probe {
 		r.KeysProblem = m.findKeyProblem(ctx)
 	}
 	r.Readiness = m.reportReadiness()

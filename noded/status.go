@@ -51,7 +51,8 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 
 // readCheckedStatus is readStatus with a key file that noded cannot write among the problems.
 func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply, found finding.List, err error) {
-	if s, err = d.readStatus(ctx); s.Problem != "" {
+	s, err = d.readStatus(ctx)
+	if s.Problem != "" {
 		found = describeErrors("node-problem", s.Problem)
 	}
 	m := d.runningMember()

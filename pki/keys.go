@@ -130,7 +130,8 @@ func parseCerts(text []byte, limit int) ([]*x509.Certificate, error) {
 	var certs []*x509.Certificate
 	for rest := bytes.TrimSpace(text); len(rest) > 0; rest = bytes.TrimSpace(rest) {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil || block.Type != pemCert {
+		block, rest = pem.Decode(rest)
+		if block == nil || block.Type != pemCert {
 			return nil, errors.New("parse certificate: want PEM blocks CERTIFICATE only")
 		}
 		cert, err := ParseCertDER(block.Bytes)

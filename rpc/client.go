@@ -202,7 +202,8 @@ func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req,
 	if err != nil {
 		return fmt.Errorf("call %s: %w", m.Name, err)
 	}
-	if out.instance = c.cfg.Instance; m.Mutating {
+	out.instance = c.cfg.Instance
+	if m.Mutating {
 		out.stamp = c.chooseStamp(ctx)
 	}
 	err = c.send(ctx, to, out)

@@ -47,7 +47,8 @@ func (s *Server) inspectAll(now time.Time) time.Duration {
 func (c *conn) enforceLimits(now time.Time) (next time.Duration) {
 	var late []context.CancelCauseFunc
 	c.mu.Lock()
-	if next = c.srv.limits.Idle; c.calls == 0 {
+	next = c.srv.limits.Idle
+	if c.calls == 0 {
 		next -= now.Sub(c.idleSince)
 	}
 	hangs := next < 0

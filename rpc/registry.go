@@ -67,7 +67,8 @@ func (r *registry) add(c *conn) (victim *conn, ok bool) {
 	case r.networks[c.net] >= l.StrangersPerIP:
 		return r.oldestIdle(func(o *conn) bool { return o.net == c.net }), false
 	case r.strangers.Len() >= l.Strangers || len(r.conns) >= l.Conns:
-		if victim = r.oldestIdle(func(o *conn) bool { return !o.favoured }); victim == nil && c.favoured {
+		victim = r.oldestIdle(func(o *conn) bool { return !o.favoured })
+		if victim == nil && c.favoured {
 			victim = r.oldestIdle(func(*conn) bool { return true })
 		}
 		return victim, false
@@ -139,7 +140,8 @@ func (r *registry) closeAll() {
 func (r *registry) forgetStranger(c *conn) {
 	r.strangers.Remove(c.stranger)
 	c.stranger = nil
-	if r.networks[c.net]--; r.networks[c.net] == 0 {
+	r.networks[c.net]--
+	if r.networks[c.net] == 0 {
 		delete(r.networks, c.net)
 	}
 }

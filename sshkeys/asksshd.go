@@ -103,7 +103,8 @@ func makeRunDir(path string) error {
 func extractErrorText(log []byte) string {
 	var list []string
 	for line := range strings.Lines(string(log)) {
-		if line = strings.TrimSpace(line); line != "" && !debugLine().MatchString(line) {
+		line = strings.TrimSpace(line)
+		if line != "" && !debugLine().MatchString(line) {
 			list = append(list, line)
 		}
 	}

@@ -50,7 +50,8 @@ func prefixLines(content []byte, numbers []int) (out []byte) {
 	}
 	n := 0
 	for l := range bytes.Lines(content) {
-		if n++; chosen[n] {
+		n++
+		if chosen[n] {
 			out = append(out, DisabledPrefix...)
 		}
 		out = append(out, l...)

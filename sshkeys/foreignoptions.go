@@ -24,7 +24,8 @@ func refusesLogin(options []string) bool {
 		switch strings.ToLower(name) {
 		case "command":
 			command := strings.ReplaceAll(strings.TrimSuffix(strings.TrimPrefix(value, `"`), `"`), `\"`, `"`)
-			if forced = refusal.MatchString(command); !forced {
+			forced = refusal.MatchString(command)
+			if !forced {
 				return false
 			}
 		case "restrict", "no-port-forwarding":

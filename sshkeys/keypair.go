@@ -55,7 +55,8 @@ func (d KeyDir) Ensure(node cluster.NodeID) (key cluster.SSHKey, created bool, e
 		return cluster.SSHKey{}, false, fmt.Errorf("make ssh key: %w", err)
 	}
 	signer, err := d.signer()
-	if created = errors.Is(err, ErrNoKey) || errors.Is(err, errUnusable); created {
+	created = errors.Is(err, ErrNoKey) || errors.Is(err, errUnusable)
+	if created {
 		signer, err = d.generate(node)
 	}
 	if err != nil {

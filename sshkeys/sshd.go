@@ -134,7 +134,8 @@ func (c Config) AllAuthorizedKeys(a Account) ([]string, error) {
 		if !filepath.IsAbs(path) {
 			return nil, fmt.Errorf("find authorized_keys: home %q of %s is not absolute", a.Home, a.Name)
 		}
-		if path = filepath.Clean(path); !slices.Contains(all, path) {
+		path = filepath.Clean(path)
+		if !slices.Contains(all, path) {
 			all = append(all, path)
 		}
 	}
@@ -151,7 +152,8 @@ func expandTokens(text string, a Account) (string, error) {
 			out.WriteByte(text[i])
 			continue
 		}
-		if i++; i == len(text) {
+		i++
+		if i == len(text) {
 			return "", fmt.Errorf("path %q ends in %%", text)
 		}
 		switch text[i] {

@@ -33,7 +33,8 @@ func selectOptions(cmdline, letters string) (args []string) {
 	words := strings.Fields(text)
 	for i := 1; i < len(words); i++ {
 		word, isOption := strings.CutPrefix(words[i], "-")
-		if word = strings.TrimLeft(word, sshdSwitches); !isOption || word == "" || !strings.Contains(letters, word[:1]) {
+		word = strings.TrimLeft(word, sshdSwitches)
+		if !isOption || word == "" || !strings.Contains(letters, word[:1]) {
 			continue
 		}
 		option, value := "-"+word[:1], word[1:]
@@ -62,7 +63,8 @@ func (c *Config) readArgs(args []string, matched map[string][]string) {
 		} else if args[i] != "-p" {
 			continue
 		}
-		if key = normalizeKeyword(key); matched[key] == nil {
+		key = normalizeKeyword(key)
+		if matched[key] == nil {
 			c.from.lines[key] = append([]string{onCommandLine}, c.from.lines[key]...)
 		}
 	}

@@ -56,7 +56,8 @@ func (i *instance) joinMissing(now time.Time) (others int) {
 		if tries == joinsAtOnce {
 			break
 		}
-		if i.joins.spreadFirst(node.UUID, now, others+1-len(missing)); i.joins.due(node.UUID, now) {
+		i.joins.spreadFirst(node.UUID, now, others+1-len(missing))
+		if i.joins.due(node.UUID, now) {
 			tries++
 			i.work.Go(func() { i.join(node) })
 		}

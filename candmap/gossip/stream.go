@@ -33,7 +33,8 @@ type stream struct {
 func (s *stream) Read(p []byte) (int, error) {
 	s.once.Do(func() {
 		msg, err := s.receive()
-		if s.err = err; err == nil {
+		s.err = err
+		if err == nil {
 			s.msg, s.err = msg, io.EOF
 		} else if isSuspicious(err) {
 			s.t.g.count.streams.Add(1)
@@ -122,7 +123,8 @@ func (t *transport) forget(s *stream) {
 		return
 	}
 	t.sum--
-	if t.from[s.peer]--; t.from[s.peer] == 0 {
+	t.from[s.peer]--
+	if t.from[s.peer] == 0 {
 		delete(t.from, s.peer)
 	}
 }

@@ -62,7 +62,8 @@ func (m Margins) AddReading(node cluster.NodeID, r Reading) {
 		return
 	}
 	own := m.Common
-	if own.Lag = max(own.Lag, r.Error-r.Offset); own.Doubt == "" {
+	own.Lag = max(own.Lag, r.Error-r.Offset)
+	if own.Doubt == "" {
 		own.Doubt = "the node's clock was " + FormatOffset(r.Offset) + " the master's at its last answer"
 	}
 	m.behind[node] = own

@@ -24,7 +24,8 @@ func (l List) Shorten(limit int) List {
 	var kept, omitted List
 	room := limit - summaryRoom
 	for _, f := range l.GroupByCause() {
-		if f = f.limitSubjects(); measureJSON(List{f}) > room/4 { // leave room for other causes
+		f = f.limitSubjects()
+		if measureJSON(List{f}) > room/4 { // leave room for other causes
 			f = f.limitRemedies()
 		}
 		if size := measureJSON(List{f}); size <= room {

@@ -141,7 +141,8 @@ func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
 	previous := ""
 	for len(remedies) > 0 {
 		var remedy Remedy
-		if remedy, remedies = JoinNodes(remedies, keptSubjects); remedy.Node != "" && remedy.Node == r.Node {
+		remedy, remedies = JoinNodes(remedies, keptSubjects)
+		if remedy.Node != "" && remedy.Node == r.Node {
 			remedy.Node = "this node"
 		}
 		step := Step{formatHeading(remedy), r.FormatCommand(remedy)}

@@ -23,7 +23,8 @@ func (m *mistake) Error() string { return written(m.key...) + ": " + m.text }
 func written(key ...string) string {
 	parts := make([]string, len(key))
 	for i, k := range key {
-		if parts[i] = k; k == "" || len(k) > MaxNameLength || strange(k, letters+digits+"-_") != "" {
+		parts[i] = k
+		if k == "" || len(k) > MaxNameLength || strange(k, letters+digits+"-_") != "" {
 			parts[i] = fmt.Sprintf("%.80q", k)
 		}
 	}

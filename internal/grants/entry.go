@@ -75,7 +75,8 @@ func (e *grantTable) set(key string, value any) error {
 			return errors.New(`want a text in quotes: "…"`)
 		}
 	case *[]string:
-		if *to = texts(value); len(*to) == 0 {
+		*to = texts(value)
+		if len(*to) == 0 {
 			return errors.New(`want a list of quoted strings: ["…"]`)
 		}
 	default:

@@ -25,7 +25,8 @@ func likelySelector(wrong string) string {
 		kind, name = "", wrong
 	}
 	word, isTag := kind, cluster.CheckTag(name) == nil
-	if kind = nearest(kind, "tag", "node", "role"); isTag && (kind == "tag" || kind == "node") {
+	kind = nearest(kind, "tag", "node", "role")
+	if isTag && (kind == "tag" || kind == "node") {
 		return "did you mean " + kind + ":" + name + "?"
 	}
 	if slices.Contains(personWords, strings.ToLower(word)) && checkPerson(name) == nil {

@@ -31,7 +31,8 @@ func PlanMove(before, after *Config, isHeld func(*Grant) bool) (m Move) {
 	for i := range before.Grants {
 		e := edit{&before.Grants[i], after.Grant(before.Grants[i].Name)}
 		if e.is != nil && e.was.Authority() != "" && e.is.Authority() != "" && isHeld(e.is) {
-			if edits = append(edits, e); m.From == "" && e.was.Authority() != e.is.Authority() {
+			edits = append(edits, e)
+			if m.From == "" && e.was.Authority() != e.is.Authority() {
 				m.From, m.To = e.was.Authority(), e.is.Authority()
 			}
 		}

@@ -101,7 +101,8 @@ func (f *file) add(doc *strictoml.Document, key []string) error {
 		return wrong(key, "a name with dots needs quotes: [%s.%.80q]", table, strings.Join(key[1:], "."))
 	}
 	if table == keyAuthority {
-		if f.authorities[name] = true; len(key) > 2 {
+		f.authorities[name] = true
+		if len(key) > 2 {
 			return f.setRenew(key[:3], doc.Value(key[:3]...))
 		}
 		return nil

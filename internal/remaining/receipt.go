@@ -67,7 +67,8 @@ func formatPlaces(subjects []finding.Subject) string {
 		nodes[s.Detail] = append(nodes[s.Detail], s.Name)
 	}
 	for i, detail := range places {
-		if places[i] = safetext.JoinItems(slices.Compact(nodes[detail]), finding.MaxNamed, ", "); detail != "" {
+		places[i] = safetext.JoinItems(slices.Compact(nodes[detail]), finding.MaxNamed, ", ")
+		if detail != "" {
 			places[i] = detail + " on " + places[i]
 		}
 	}

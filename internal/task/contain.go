@@ -28,7 +28,8 @@ func findPanic() string {
 	frames := runtime.CallersFrames(calls[:runtime.Callers(skipped, calls[:])])
 	for more := true; more && len(places) < named; {
 		var f runtime.Frame
-		if f, more = frames.Next(); !strings.HasPrefix(f.Function, "runtime.") {
+		f, more = frames.Next()
+		if !strings.HasPrefix(f.Function, "runtime.") {
 			places = append(places, fmt.Sprintf("%s/%s:%d", path.Base(path.Dir(f.File)), path.Base(f.File), f.Line))
 		}
 	}

@@ -95,7 +95,8 @@ func (f *Fanout) Go(fn func()) {
 
 // Wait waits for all work, and then repeats the first panic.
 func (f *Fanout) Wait() {
-	if f.wg.Wait(); f.failed != nil {
+	f.wg.Wait()
+	if f.failed != nil {
 		panic(f.failed)
 	}
 }

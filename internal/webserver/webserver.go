@@ -146,7 +146,8 @@ func (b *bound) give(p netip.Prefix) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.all--
-	if b.peers[p]--; b.peers[p] == 0 {
+	b.peers[p]--
+	if b.peers[p] == 0 {
 		delete(b.peers, p)
 	}
 }

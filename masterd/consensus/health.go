@@ -33,7 +33,8 @@ type health struct {
 func (h *health) beginWrite() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.waiting++; h.waiting == 1 {
+	h.waiting++
+	if h.waiting == 1 {
 		h.since = time.Now()
 	}
 }

@@ -136,7 +136,8 @@ func checkEntries(m *raft.AppendEntriesRequest) error {
 		if err := checkEntry(e); err != nil {
 			return fmt.Errorf("entry %d: %w", i, err)
 		}
-		if index++; index == 0 || e.Index != index || e.Term < term {
+		index++
+		if index == 0 || e.Index != index || e.Term < term {
 			return fmt.Errorf("entry %d of term %d in the place of entry %d after term %d", e.Index, e.Term, index, term)
 		}
 		term = e.Term

@@ -96,7 +96,8 @@ func (p *pace) take(node cluster.NodeID, now time.Time) bool {
 		for len(times) > 0 && now.Sub(times[0]).Abs() >= claimsPeriod {
 			times = times[1:]
 		}
-		if p.taken[id] = times; len(times) == 0 {
+		p.taken[id] = times
+		if len(times) == 0 {
 			delete(p.taken, id)
 		}
 	}

@@ -47,7 +47,8 @@ func (c committed) buildEvent() (audit.Event, bool) {
 	case state.LockChange:
 		e.Before, e.After = ops.DiffFields(c.before.Lock, c.after.Lock)
 	case state.AuthoritiesChange:
-		if e.Op += " " + b.Step; b.Only != nil {
+		e.Op += " " + b.Step
+		if b.Only != nil {
 			e.Target = b.Only.Name
 		}
 	case state.RestartTurnChange:
@@ -85,7 +86,8 @@ func (c committed) describeNodeChange(e *audit.Event) {
 	if id.IsZero() {
 		return
 	}
-	if e.Target = string(c.before.NameOf(id)); e.Target == "" {
+	e.Target = string(c.before.NameOf(id))
+	if e.Target == "" {
 		e.Target = string(c.after.NameOf(id))
 	}
 	e.Before, e.After = ops.DiffFields(describeNode(c.before, id), describeNode(c.after, id))

@@ -50,7 +50,8 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		if n.Flags.MasterCandidate && l.cfg.Raft.RefusesLog(l.findServerID(id)) {
 			out.Masterd = health.MasterdRefusing
 		}
-		if out.Code = c.code; id == l.cfg.Self {
+		out.Code = c.code
+		if id == l.cfg.Self {
 			out.Disk = l.cfg.Raft.Disk()
 		}
 		out.Silence, out.Unlocking = c.silence, st.Lock.On && seen.isUnlocking(now)

@@ -107,7 +107,8 @@ func (l *Leader) updateWatched(n *state.Node, seen watched, now time.Time) watch
 	if c.enforcesMap() && c.Ack.Version.Newer(seen.enforced) {
 		seen.enforced = c.Ack.Version
 	}
-	if seen = l.observeMasterd(n, seen, now); c.Ack.MasterdLocked {
+	seen = l.observeMasterd(n, seen, now)
+	if c.Ack.MasterdLocked {
 		seen.locked = now
 	}
 	if d := l.findRecheckReason(n, &c, seen.rateMasterd(now)); d != seen.reason {

@@ -39,7 +39,8 @@ func (l *Leader) followLevel(ctx context.Context) error {
 		answers := l.askLevels(ctx, st)
 		l.recordHolds(ctx, answers)
 		pause := levelPause
-		if st = l.cfg.Raft.State(); len(st.LevelHolders()) > 0 {
+		st = l.cfg.Raft.State()
+		if len(st.LevelHolders()) > 0 {
 			pause = max(pause, time.Duration(len(st.Nodes))*heldPause)
 		}
 		switch level, holder := findAllowedLevel(st, answers); {

@@ -65,7 +65,8 @@ func (l *Leader) prepareLoss(kind string, body any) any {
 	if err := l.moveVote(premise.Node, spare); err != nil {
 		l.cfg.Log.Warn("a vote has not moved before the loss of a role", zap.Error(err))
 	}
-	if premise.MapVoters = l.cfg.Raft.State().Voters(); slices.Contains(premise.MapVoters, premise.Node) {
+	premise.MapVoters = l.cfg.Raft.State().Voters()
+	if slices.Contains(premise.MapVoters, premise.Node) {
 		return body
 	}
 	switch c := body.(type) {

@@ -62,7 +62,8 @@ func (u *unrecorded) lacksProof(claim rpc.OverruledClaim) bool {
 func (u *unrecorded) noteHeard(id cluster.NodeID, hash cluster.Digest, o *state.Overruled) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.heard[id] = hash; o != nil && (o.Roster != nil || u.proven[hash] == nil) {
+	u.heard[id] = hash
+	if o != nil && (o.Roster != nil || u.proven[hash] == nil) {
 		u.proven[hash] = o
 	}
 }

@@ -24,7 +24,8 @@ const promotionPause = time.Minute
 func (l *Leader) promoteAgain(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	knew, nodes := l.listOverruled(st), st.Again()
-	if nodes = selectWanted(st, nodes); len(nodes) == 0 || st.Lock.On {
+	nodes = selectWanted(st, nodes)
+	if len(nodes) == 0 || st.Lock.On {
 		return
 	}
 	for range st.ActiveJobs() {

@@ -230,7 +230,8 @@ func (p *pusher) countDelivery(n cluster.NodeID, change int) {
 	if p.delivering == nil {
 		p.delivering = map[cluster.NodeID]int{}
 	}
-	if p.delivering[n] += change; p.delivering[n] == 0 {
+	p.delivering[n] += change
+	if p.delivering[n] == 0 {
 		delete(p.delivering, n)
 	}
 }

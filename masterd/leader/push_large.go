@@ -57,7 +57,8 @@ func (c *deltaCache) findDelta(env candmap.Envelope, held cluster.Digest) *rpc.M
 	if !ok {
 		base, ok = c.findMap(c.previous())
 	}
-	if c.deltas[key] = nil; ok {
+	c.deltas[key] = nil
+	if ok {
 		c.deltas[key] = rpc.MakeMapDelta(base, env)
 	}
 	return c.deltas[key]

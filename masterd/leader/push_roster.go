@@ -66,7 +66,8 @@ func limitDocs(docs [][]byte) [][]byte {
 	const most = 4 << 20
 	size := 0
 	for i, doc := range docs {
-		if size += len(doc); size > most && i > 0 {
+		size += len(doc)
+		if size > most && i > 0 {
 			return docs[:i]
 		}
 	}

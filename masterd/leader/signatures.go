@@ -80,7 +80,8 @@ func collectSignatures(
 			failed = append(failed, fmt.Errorf("voter %s: %w", a.Item, a.Err))
 			continue
 		}
-		if env = candmap.Merge(env, good...); hasQuorum(env, authorities) {
+		env = candmap.Merge(env, good...)
+		if hasQuorum(env, authorities) {
 			return env, nil
 		}
 	}

@@ -58,7 +58,8 @@ func (e *Enrollment) awaitChange(ctx context.Context, stamp string, pause time.D
 		case <-e.due:
 			return nil
 		case <-tick:
-			if pause -= watchEvery; pause <= 0 || e.stampFile() != stamp {
+			pause -= watchEvery
+			if pause <= 0 || e.stampFile() != stamp {
 				return nil
 			}
 		}

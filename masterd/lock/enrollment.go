@@ -229,7 +229,8 @@ func (e *Enrollment) Enroll(ctx context.Context) error {
 		defer cancel()
 		text := formatKeys(g.ctx, g.listKeys())
 		defer clear(text)
-		if failed = tpm.Enroll(ctx, e.cfg.Paths, text); failed != nil {
+		failed = tpm.Enroll(ctx, e.cfg.Paths, text)
+		if failed != nil {
 			return last
 		}
 		return reading{at: time.Now(), enrolled: true, keys: g.listKeys()}

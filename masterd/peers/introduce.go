@@ -99,7 +99,8 @@ func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 		if err := i.client.Call(ctx, to, rpc.MethodMapPut, "", rpc.MapDelivery{Maps: i.keeper.Since(at), Docs: upTo(docs, introduceBytes)}, &ack); err != nil {
 			return err
 		}
-		if at = ack.Version; !view.At().Newer(at) && len(ack.Missing) == 0 {
+		at = ack.Version
+		if !view.At().Newer(at) && len(ack.Missing) == 0 {
 			if len(docs) > 0 {
 				i.log.Info("a node that did not recognise this one holds its map now", zap.Stringer("node", node), zap.Stringer("version", at))
 			}

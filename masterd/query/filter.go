@@ -89,7 +89,8 @@ func Glob(field, pattern string) (*Filter, error) { return match(field, globRege
 type regexps int
 
 func (n *regexps) match(field, pattern string) (*Filter, error) {
-	if *n += regexps(len(pattern)); *n > maxRegexp {
+	*n += regexps(len(pattern))
+	if *n > maxRegexp {
 		return nil, fmt.Errorf("the regular expressions are over %d bytes long", maxRegexp)
 	}
 	return match(field, pattern)

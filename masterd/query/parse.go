@@ -33,7 +33,8 @@ func Parse(text string) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.skip(); p.pos < len(p.text) {
+	p.skip()
+	if p.pos < len(p.text) {
 		return nil, p.fail("want and, or, or the end")
 	}
 	return f, nil
@@ -62,7 +63,8 @@ func (p *parser) skip() {
 
 // peek skips blanks and returns the next byte, or 0 at the end.
 func (p *parser) peek() byte {
-	if p.skip(); p.pos == len(p.text) {
+	p.skip()
+	if p.pos == len(p.text) {
 		return 0
 	}
 	return p.text[p.pos]
@@ -115,7 +117,8 @@ func (p *parser) chain(keyword string, op Op, part func() (*Filter, error)) (*Fi
 }
 
 func (p *parser) unit() (*Filter, error) {
-	if p.depth++; p.depth > MaxDepth {
+	p.depth++
+	if p.depth > MaxDepth {
 		return nil, p.fail("the filter is nested over %d levels deep", MaxDepth)
 	}
 	defer func() { p.depth-- }()
@@ -320,7 +323,8 @@ func (p *parser) regexp(field string, negated bool) (*Filter, error) {
 			break
 		}
 		if c == '\\' && p.pos+1 < len(p.text) {
-			if p.pos++; p.text[p.pos] != mark {
+			p.pos++
+			if p.text[p.pos] != mark {
 				b.WriteByte(c)
 			}
 			c = p.text[p.pos]

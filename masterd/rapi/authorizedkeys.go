@@ -86,7 +86,8 @@ func (e *keyExport) addPerson(a *state.Admin) {
 	}
 	for _, k := range a.SSH {
 		lines, reason := e.exportKey(a, p, k)
-		if e.out.Lines = append(e.out.Lines, lines...); reason != "" {
+		e.out.Lines = append(e.out.Lines, lines...)
+		if reason != "" {
 			e.out.LeftOut = append(e.out.LeftOut, wire.OmittedKey{Name: a.Name, Fingerprint: k.Fingerprint(), Reason: reason})
 		}
 	}

@@ -42,7 +42,8 @@ func (p prepared) writeAnswer(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("ETag", p.etag)
 	w.Header().Set("Cache-Control", "no-cache")
 	for _, tag := range strings.Split(r.Header.Get("If-None-Match"), ",") {
-		if tag = strings.TrimSpace(tag); tag == p.etag || tag == "*" {
+		tag = strings.TrimSpace(tag)
+		if tag == p.etag || tag == "*" {
 			w.WriteHeader(http.StatusNotModified)
 			return
 		}

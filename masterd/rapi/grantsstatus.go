@@ -160,7 +160,8 @@ func addUnit(g wire.GrantState, s *state.State, service restarts.Service) wire.G
 			g.Unconfirmed = strings.TrimPrefix(g.Unconfirmed+"; "+f.Text, "; ")
 			continue
 		}
-		if g.Problem = strings.TrimPrefix(g.Problem+"; "+f.Text, "; "); g.Status == wire.GrantOK {
+		g.Problem = strings.TrimPrefix(g.Problem+"; "+f.Text, "; ")
+		if g.Status == wire.GrantOK {
 			g.Status = wire.GrantProblem
 		}
 	}

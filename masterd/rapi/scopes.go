@@ -39,7 +39,8 @@ func describeMapScopes(s *state.State, m *candmap.Map) *wire.MapScopes {
 	slices.Sort(out.Nodes)
 	for i, p := range m.ScopedPeople {
 		set := &out.Sets[p.Scope]
-		if set.People++; set.People == 1 {
+		set.People++
+		if set.People == 1 {
 			set.Nodes = len(m.ListNodesOf(&m.ScopedPeople[i]))
 		}
 	}

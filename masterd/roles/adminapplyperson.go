@@ -68,12 +68,14 @@ func (t *teamPlanner) normalizeTable(p, present teamfile.Person) (teamfile.Perso
 		p.From = nil
 	}
 	if len(p.On) > 0 {
-		if p.On = t.resolveRemoved(p.Name, p.On, present.On); len(p.On) == 0 {
+		p.On = t.resolveRemoved(p.Name, p.On, present.On)
+		if len(p.On) == 0 {
 			p.On = []string{state.ScopeNone}
 		}
 	}
 	if len(p.From) > 0 {
-		if p.From = t.resolveRemoved(p.Name, p.From, present.From); len(p.From) == 0 {
+		p.From = t.resolveRemoved(p.Name, p.From, present.From)
+		if len(p.From) == 0 {
 			return p, placeError(teamfile.Place{Name: p.Name, Field: teamfile.FieldFrom}, refuseRemovedOrigins(p.Name))
 		}
 	}
@@ -146,7 +148,8 @@ func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, err
 		next.Comments = nil
 	}
 	if !isSameSet(p.From, present.From) {
-		if r.From = new(slices.DeleteFunc(slices.Clone(p.From), isRemovedNode)); len(*r.From) == 0 && len(p.From) > 0 {
+		r.From = new(slices.DeleteFunc(slices.Clone(p.From), isRemovedNode))
+		if len(*r.From) == 0 && len(p.From) > 0 {
 			return nil, refuseRemovedOrigins(p.Name)
 		}
 	}
@@ -190,13 +193,15 @@ func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 		{teamfile.FieldFrom, len(p.From), func(n int) { part.From = p.From[:n] }},
 		{teamfile.FieldOn, len(p.On), func(n int) { part.On = p.On[:n] }},
 	} {
-		if field.fill(field.items); !hasError() {
+		field.fill(field.items)
+		if !hasError() {
 			continue
 		}
 		at := teamfile.Place{Name: p.Name, Field: field.name}
 		isNumbered := field.items > 1 || field.name == teamfile.FieldKeys
 		for n := 1; isNumbered && at.Item == 0 && n <= min(field.items, maxSearchedItems); n++ {
-			if field.fill(n); hasError() {
+			field.fill(n)
+			if hasError() {
 				at.Item = n
 			}
 		}

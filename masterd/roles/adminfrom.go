@@ -60,7 +60,8 @@ func (r AdminRequest) keepFrom(s *state.State, a *state.Admin) error {
 		return refuse(WrongState, "%s may log in only from nodes that are no longer in the cluster", r.Name).
 			withHint("Say where from: gnt-cluster admin modify %s --from PLACE", r.Name).withFileHint(otherPlaceHint)
 	}
-	if a.FromNodes = kept; len(kept) == 0 {
+	a.FromNodes = kept
+	if len(kept) == 0 {
 		a.FromNodes = nil
 	}
 	return nil

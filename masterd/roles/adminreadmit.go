@@ -21,8 +21,10 @@ func (t *teamPlanner) checkReadmitted() error {
 		if cause == nil {
 			continue
 		}
-		if needed = append(needed, m.Name); !slices.Contains(t.Readmit, m.Name) {
-			if options = append(options, "--readmit "+m.Name); first == nil {
+		needed = append(needed, m.Name)
+		if !slices.Contains(t.Readmit, m.Name) {
+			options = append(options, "--readmit "+m.Name)
+			if first == nil {
 				first = placeError(at, cause)
 			}
 		}
@@ -55,7 +57,8 @@ func (t *teamPlanner) listEndedKeys() endedKeys {
 	}
 	for _, k := range r.Recipients {
 		text := "was taken from " + k.Holder.Name + " on " + k.Time.Format(time.DateOnly)
-		if e.recipients[k.Key] = text; k.Key.IsZero() {
+		e.recipients[k.Key] = text
+		if k.Key.IsZero() {
 			e.unknown[k.Holder.Name] = text
 		}
 	}

@@ -234,7 +234,8 @@ func (r AdminRequest) recipient(a *state.Admin, now time.Time) error {
 	if err != nil {
 		return refuse(WrongInput, "The recipient key of %s cannot be used: %v", r.Name, err)
 	}
-	if a.Recipient = key.Text; len(key.Text) > state.MaxRecipient {
+	a.Recipient = key.Text
+	if len(key.Text) > state.MaxRecipient {
 		return refuse(WrongInput, "The recipient key of %s has %d bytes, the limit is %d", r.Name, len(key.Text), state.MaxRecipient).
 			withHint("gpg --export --export-options export-minimal --armor NAME leaves out the signatures of others")
 	}

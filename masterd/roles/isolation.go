@@ -36,7 +36,8 @@ func (m *modification) planIsolation(p *Plan) {
 		return
 	}
 	p.Isolate = is(m.req.MasterCapable, false) && m.n.Isolation != state.IsolationComplete
-	if p.Unmark = m.unmarks(); p.Unmark {
+	p.Unmark = m.unmarks()
+	if p.Unmark {
 		p.Messages = append(p.Messages, makeWarning("was-scoped", finding.AboutNode(m.n.Name, ""), DescribeMark))
 	}
 }

@@ -71,7 +71,8 @@ func roomForOne(s *state.State, except ...cluster.NodeID) bool {
 // the master promotes them separately, or an administrator must check them first.
 func PlanPool(s *state.State, except ...cluster.NodeID) (candidates []cluster.NodeID, want int) {
 	p := Pool(s, except...)
-	if want = p.Should - p.Now; want <= 0 {
+	want = p.Should - p.Now
+	if want <= 0 {
 		return nil, 0
 	}
 	var late []cluster.NodeID

@@ -33,7 +33,8 @@ func (c *NodeChange) apply(d *draft) error {
 	if err := n.checkCandidateCert(); err != nil {
 		return err
 	}
-	if set(&n.StaysOut, c.StaysOut); n.Flags.MasterCandidate {
+	set(&n.StaysOut, c.StaysOut)
+	if n.Flags.MasterCandidate {
 		n.StaysOut = false
 	}
 	n.WasCandidate = n.WasCandidate && !n.StaysOut

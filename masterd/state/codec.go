@@ -62,7 +62,8 @@ func checkDepth(b []byte) error {
 			quoted = !quoted
 		case quoted:
 		case c == '{' || c == '[':
-			if depth++; depth > maxDepth {
+			depth++
+			if depth > maxDepth {
 				return fmt.Errorf("nested deeper than %d", maxDepth)
 			}
 		case c == '}' || c == ']':

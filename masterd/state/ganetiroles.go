@@ -68,7 +68,8 @@ func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) 
 		if roles[name] != "" {
 			return nil, badFormat("node %s is listed twice", name)
 		}
-		if roles[name] = cluster.GanetiRegular; i < len(c.Candidates) {
+		roles[name] = cluster.GanetiRegular
+		if i < len(c.Candidates) {
 			roles[name] = cluster.GanetiCandidate
 		}
 	}

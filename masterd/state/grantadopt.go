@@ -35,7 +35,8 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 		if d.rosterGrants(n) == r.Grants && (d.Grants == nil || !r.Flags.Offline) {
 			continue // of an offline node, the roster does not tell what it may get
 		}
-		if n.HeldGrants = r.Grants; r.Grants.IsZero() {
+		n.HeldGrants = r.Grants
+		if r.Grants.IsZero() {
 			n.distrust()
 		}
 		d.FeatureLevel = max(d.FeatureLevel, LevelGrants)
@@ -45,7 +46,8 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	}
 	d.FeatureLevel = max(d.FeatureLevel, LevelGrants)
 	d.ownGrants()
-	if d.Grants.Held = trust; trust.IsZero() { // the authorities were removed, and must not return
+	d.Grants.Held = trust
+	if trust.IsZero() { // the authorities were removed, and must not return
 		d.Grants.Config.Grants = slices.DeleteFunc(slices.Clone(d.Grants.Config.Grants), func(g grants.Grant) bool { return g.Authority() != "" })
 		d.Grants.Config.Authorities, d.Grants.Config.Renew, d.Grants.Authorities, d.Grants.catalog = nil, nil, nil, nil
 	}

@@ -49,7 +49,8 @@ func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 		next = *n.Confirmed
 	}
 	next = next.Changed(&from, &now, byRoot)
-	if n.Confirmed = &next; next.Equal(&now) {
+	n.Confirmed = &next
+	if next.Equal(&now) {
 		n.Confirmed = nil
 	}
 }

@@ -132,7 +132,8 @@ func (d *draft) followPeople() error {
 		if !c.Revoked.IsZero() || d.mayHold(c) {
 			continue
 		}
-		if c.Revoked = d.now; !c.IsAssumed() {
+		c.Revoked = d.now
+		if !c.IsAssumed() {
 			lost[c.Authority] = append(lost[c.Authority], Revoked{c.Serial, c.Until, c.Keep})
 		}
 	}

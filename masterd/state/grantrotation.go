@@ -194,7 +194,8 @@ func (d *draft) recordExposure(lost ...LostRole) {
 	}
 	for i := range d.Grants.Authorities {
 		a := &d.Grants.Authorities[i]
-		if a.Known = true; d.FeatureLevel < LevelServices {
+		a.Known = true
+		if d.FeatureLevel < LevelServices {
 			continue
 		}
 		next := GrantRotation{Since: d.now}

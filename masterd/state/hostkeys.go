@@ -88,7 +88,8 @@ func (s *State) JudgeHostKeys(c *HostKeysClaim) (HostKeysVerdict, error) {
 			WithHint("the node's clock was set back, or an old statement was sent again")
 	}
 	ports := n.Ports
-	if ports.SSH = c.Port; !ports.Valid() {
+	ports.SSH = c.Port
+	if !ports.Valid() {
 		return "", badFormat("host keys of node %s: port %d of its sshd is another daemon's", n.Name, c.Port)
 	}
 	if err := s.foreignHostKey(n, c.Keys); err != nil {

@@ -108,7 +108,8 @@ func (d *draft) checkRename(n *Node, former cluster.Name) error {
 // admitIsolation gives an admitted node the mark of its name, and root's confirmation of its flag.
 // The machine must report again that it has no candidate's state. old is nil for a new node.
 func (d *draft) admitIsolation(n, old *Node, confirmed bool) {
-	if n.WasScoped = d.IsMarked(n.Name); n.WasScoped {
+	n.WasScoped = d.IsMarked(n.Name)
+	if n.WasScoped {
 		n.Flags.MasterCapable = false
 	}
 	if old == nil {
@@ -150,7 +151,8 @@ func (s *State) trimTombstones(list []Tombstone) []Tombstone {
 		} else if len(s.Revocations.RootKeys[t.UUID].Files) > 0 {
 			room = &withKeys
 		}
-		if *room--; *room >= 0 {
+		*room--
+		if *room >= 0 {
 			kept = append(kept, t)
 		}
 	}

@@ -31,7 +31,8 @@ func (c JobSubmit) fitted(s *State, person string) JobSubmit {
 		c.Summary[i] = s.Summary(text)
 	}
 	c.Revokes = s.mayUseReserve(c.Ops)
-	if c.Person = ""; s.FeatureLevel >= LevelVerbatim {
+	c.Person = ""
+	if s.FeatureLevel >= LevelVerbatim {
 		c.Person = safetext.CutToValidUTF8(person, MaxActor)
 	}
 	return c

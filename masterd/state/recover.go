@@ -324,7 +324,8 @@ func (d *draft) replace(n Node) error {
 	if old := d.Nodes[n.UUID]; old != nil {
 		n.CTime, n.Serial, n.Tags = old.CTime, old.Serial+1, old.Tags
 		n.Flags.VMCapable, n.Ganeti.Role = old.Flags.VMCapable, old.Ganeti.Role
-		if n.Confirmed = old.Confirmed; !old.HeldGrants.IsZero() {
+		n.Confirmed = old.Confirmed
+		if !old.HeldGrants.IsZero() {
 			n.distrust()
 		}
 	}

@@ -260,7 +260,8 @@ func (s *State) AdviseOnReturned(r *Returned) (revoke, confirm string) {
 	name := safetext.QuoteWord(s.NameHolder(r))
 	confirm = fmt.Sprintf("gnt-cluster suspended confirm %s:%s", r.Kind.Holder(), name)
 	if !s.HasRecoveryRecord() {
-		if confirm = "run noded trust --yes HASH on every node"; r.Kind.IsPersonal() {
+		confirm = "run noded trust --yes HASH on every node"
+		if r.Kind.IsPersonal() {
 			confirm = "change it, or remove it and add it again"
 		}
 	}

@@ -41,7 +41,8 @@ func (a *Admin) ListFingerprints() (list []string) {
 }
 
 func (d *draft) setRecoveryRecipients(fingerprints []string) error {
-	if d.RecoveryRecipients = (RecoveryRecipients{}); len(fingerprints) == 0 {
+	d.RecoveryRecipients = (RecoveryRecipients{})
+	if len(fingerprints) == 0 {
 		return nil
 	}
 	isBad := func(text string) bool { return text == "" || len(text) > maxRecipientFingerprint }

@@ -124,7 +124,8 @@ func (d *draft) storeRootKeys(proved map[cluster.NodeID]remaining.RootKeys) erro
 			delete(all, id)
 		}
 	}
-	if d.Revocations.RootKeys = all; len(all) == 0 {
+	d.Revocations.RootKeys = all
+	if len(all) == 0 {
 		d.Revocations.RootKeys = nil // as after decoding
 	}
 	d.Removed = d.trimTombstones(d.Removed)

@@ -62,7 +62,8 @@ func (s *State) listAdminJobs() (list []adminJob) {
 			if opcode.ID(raw) != opcode.ClusterAdmin || json.Unmarshal(raw, &op) != nil || op.DryRun {
 				continue
 			}
-			if op.results = readResults(j, i); len(op.results) > 0 {
+			op.results = readResults(j, i)
+			if len(op.results) > 0 {
 				list = append(list, op)
 			}
 		}

@@ -114,7 +114,8 @@ func (r *Revocations) takeBackMachine(n *Node) {
 		return
 	}
 	c := r.FindClearance(n.UUID)
-	if c.Except = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Except, open)))); len(c.Except) > MaxExceptions {
+	c.Except = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Except, open))))
+	if len(c.Except) > MaxExceptions {
 		c = Clearance{}
 	}
 	r.Cleared = append(slices.Clip(r.Cleared), ClearedNodes{c, []cluster.NodeID{n.UUID}})
@@ -190,7 +191,8 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 	}
 	slices.Sort(m.Keys)
 	// Under ssh_reach=none the machine may accept no key, but findMarkedMachine needs its addresses.
-	if m.Keys = slices.Compact(m.Keys); len(m.Keys) > 0 || held.SSHReach == cluster.ReachNone {
+	m.Keys = slices.Compact(m.Keys)
+	if len(m.Keys) > 0 || held.SSHReach == cluster.ReachNone {
 		r.Machines = append(slices.Clip(r.Machines), m)
 		r.limitMachines(removed)
 	}

@@ -99,7 +99,8 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 		if old != nil && old.Ends.Equal(k.Ends) && (k.Ends.IsZero() || old.Holder == k.Holder) {
 			continue
 		}
-		if given[k.Fingerprint] = true; !k.Ends.IsZero() {
+		given[k.Fingerprint] = true
+		if !k.Ends.IsZero() {
 			changed = append(changed, scheduleEnd(*k, old, next, expiry))
 		}
 	}
@@ -161,7 +162,8 @@ func (r *Revocations) limitKeys() {
 		return
 	}
 	r.Keys = selectRecords(r.Keys, func(k RevokedKey) bool {
-		if surplus[isPerson(k)]--; surplus[isPerson(k)] < 0 {
+		surplus[isPerson(k)]--
+		if surplus[isPerson(k)] < 0 {
 			return true
 		}
 		if isPerson(k) || (!k.Renewed && !r.isClearedEverywhere(&k)) {

@@ -41,7 +41,8 @@ func (d *draft) forgetFormerRoots(a *GrantAuthority) {
 	var kept []LostGrant
 	for _, g := range d.Revocations.Grants {
 		isUnknown := len(g.Roots) == 0
-		if g.Roots = dropRecords(g.Roots, isFormer); isUnknown || len(g.Roots) > 0 {
+		g.Roots = dropRecords(g.Roots, isFormer)
+		if isUnknown || len(g.Roots) > 0 {
 			kept = append(kept, g)
 		}
 	}

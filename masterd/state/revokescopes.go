@@ -151,7 +151,8 @@ func (r *Revocations) limitPartial() {
 	byKey, waiting := map[string][]*RevokedKey{}, r.indexUncleared()
 	for i := range r.Partial {
 		k := &r.Partial[i]
-		if byKey[k.Fingerprint] = append(byKey[k.Fingerprint], k); len(byKey[k.Fingerprint]) > maxPartialOfKey {
+		byKey[k.Fingerprint] = append(byKey[k.Fingerprint], k)
+		if len(byKey[k.Fingerprint]) > maxPartialOfKey {
 			byKey[k.Fingerprint] = mergePartial(byKey[k.Fingerprint], waiting)
 		}
 	}

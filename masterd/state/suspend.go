@@ -134,7 +134,8 @@ func (d *draft) holdGrants(r *Returned) {
 	if !n.HeldGrants.IsZero() {
 		return
 	}
-	if n.HeldGrants = d.rosterGrants(&n); d.IsUnheard(r.Node) {
+	n.HeldGrants = d.rosterGrants(&n)
+	if d.IsUnheard(r.Node) {
 		n.HeldGrants = r.digestKept()
 	}
 	d.putNode(&n)
@@ -194,7 +195,8 @@ func (s *State) applySuspensions(p candmap.Person) (_ candmap.Person, ok bool) {
 		case r.Kind == ReturnedOptions:
 			p.Options = r.restrictOptions(&p)
 		case r.Kind == ReturnedFrom:
-			if p.From = intersectNetworks(p.From, r.From); len(p.From) == 0 {
+			p.From = intersectNetworks(p.From, r.From)
+			if len(p.From) == 0 {
 				return p, false
 			}
 		}

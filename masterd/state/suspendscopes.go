@@ -104,7 +104,8 @@ func (s *State) isScoped(a *Admin) bool {
 // ResolveNodes returns the sorted nodes that the SSH keys of a person open, without those that a
 // suspension takes away. If scoped is false, they open all nodes.
 func (s *State) ResolveNodes(a *Admin) (nodes []cluster.NodeID, scoped bool) {
-	if scoped = a.Scope != nil; scoped {
+	scoped = a.Scope != nil
+	if scoped {
 		nodes = s.ResolveScope(a.Scope)
 	}
 	for _, r := range s.ListSuspended(HolderPerson, a.Name) {

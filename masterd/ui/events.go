@@ -33,7 +33,8 @@ func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Ev
 		}
 		line.Change = line.describeChange()
 		e := line.Event
-		if e.Text = line.composeSentence(s, self); e.Text == "" {
+		e.Text = line.composeSentence(s, self)
+		if e.Text == "" {
 			continue
 		}
 		e.Act = string(line.Act)

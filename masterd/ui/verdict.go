@@ -68,7 +68,8 @@ func describeVerify(v *verdict.Verify) *Verify {
 		return nil
 	}
 	out := &Verify{Job: v.Job, Time: v.Time, OK: v.OK, Summary: v.Summary, Findings: listProblems(v.Open)}
-	if out.More = len(v.Open) - len(out.Findings); len(out.Findings) > 0 {
+	out.More = len(v.Open) - len(out.Findings)
+	if len(out.Findings) > 0 {
 		out.Worst, out.Remedy = out.Findings[0].Text, out.Findings[0].Remedy
 	}
 	return out

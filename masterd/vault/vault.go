@@ -111,7 +111,8 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 		return err
 	}
 	if next != nil && next.Equal(signing) { // its retirement was interrupted
-		if next, err = nil, atomicfile.Remove(v.at.NextSigningKey()); err != nil {
+		next, err = nil, atomicfile.Remove(v.at.NextSigningKey())
+		if err != nil {
 			return fmt.Errorf("read signing key: %w", err)
 		}
 	}

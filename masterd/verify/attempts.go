@@ -50,7 +50,8 @@ func (c *check) planSSH(a *attempts, turn int) {
 	a.offers = c.planOwnOffers(turn)
 	switch {
 	case !c.forbidsReach():
-		if a.logins = c.planLogins(turn); c.opts.FailingLogins {
+		a.logins = c.planLogins(turn)
+		if c.opts.FailingLogins {
 			c.chooseLoginProbes(a, turn)
 		}
 	case c.opts.FailingLogins: // each failed login counts against the address at sshd, so one is enough

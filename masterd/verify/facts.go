@@ -158,7 +158,8 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 			failed[r.Item.UUID] = r.Err
 			continue
 		}
-		if found[r.Item.UUID] = r.Value; r.Value.NoHooks {
+		found[r.Item.UUID] = r.Value
+		if r.Value.NoHooks {
 			c.idle.Add(r.Item.UUID)
 		}
 	}

@@ -97,7 +97,8 @@ func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	f.typed = new(f.makeRow().AsFinding())
 	f.setRemedies(RepairNone, c.listDefaultRemedies(code, name)...)
 	about := strings.TrimSpace(severity + " " + kind + " " + name)
-	if c.counts[about]++; c.counts[about] > maxFindings {
+	c.counts[about]++
+	if c.counts[about] > maxFindings {
 		return f
 	}
 	if n := c.s.NodeByName(cluster.Name(name)); n != nil && kind == "node" {

@@ -29,7 +29,8 @@ func (c *check) writeLine(text string) {
 
 func (c *check) writePending() {
 	f := c.pending
-	if c.pending = nil; f == nil {
+	c.pending = nil
+	if f == nil {
 		return
 	}
 	if !c.admitLine(fmt.Sprint(f.typed.Severity, f.typed.Code, f.typed.Text)) {
@@ -75,7 +76,8 @@ func (c *check) reportNotice(text string, people ...string) {
 
 // reportNodeNotice records a notice that many nodes may share.
 func (c *check) reportNodeNotice(n *state.Node, text, detail string) {
-	if c.counts["NOTICE node "+string(n.Name)]++; c.counts["NOTICE node "+string(n.Name)] > maxFindings {
+	c.counts["NOTICE node "+string(n.Name)]++
+	if c.counts["NOTICE node "+string(n.Name)] > maxFindings {
 		return
 	}
 	f := makeNotice(text)

@@ -84,7 +84,8 @@ func (c *check) reportOwnOffers(all []*ownOffer) {
 		case c.noLogin[n.UUID]: // that is already reported
 			continue
 		}
-		if unasked = append(unasked, string(o.node.Name)); len(unasked) == 1 {
+		unasked = append(unasked, string(o.node.Name))
+		if len(unasked) == 1 {
 			why = string(o.node.Name) + ": " + sanitizeText(o.result.Error)
 		}
 	}

@@ -61,7 +61,8 @@ func (c *check) findKeys(ctx context.Context) *strayKeys {
 	nodes, s, now := c.listAnswering(), c.s, c.clock()
 	k.all.Go(func() {
 		k.scopes = listScopes(s.HeadMap())
-		if k.people = listPeopleKeys(s.HeadMap(), k.scopes, now); len(k.people) == 0 {
+		k.people = listPeopleKeys(s.HeadMap(), k.scopes, now)
+		if len(k.people) == 0 {
 			return
 		}
 		task.ForEach(nodes, task.Unlimited, func(_ int, n *state.Node) {

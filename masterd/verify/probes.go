@@ -142,7 +142,8 @@ func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
 	defer cancel()
 	began := time.Now()
 	req := rpc.ProbeRequest{Calls: []cluster.NodeID{p.to.UUID}, Logins: []cluster.NodeID{}}
-	if p.login = p.login && !c.silentSSHD.hasNode(p.to.UUID); p.login { // skip an sshd that does not answer
+	p.login = p.login && !c.silentSSHD.hasNode(p.to.UUID)
+	if p.login { // skip an sshd that does not answer
 		req.Logins = append(req.Logins, p.to.UUID)
 	}
 	p.reply, p.err = c.ask.Probe(ctx, p.from.UUID, req)

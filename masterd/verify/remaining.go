@@ -23,7 +23,8 @@ func (c *check) gatherWithRemaining(ctx context.Context) {
 	before := c.s.Head().Hash
 	background.Go(func() { c.remaining = c.ask.RefreshRemaining(ctx) })
 	c.runEach(func() { c.gatherStates(ctx) })
-	if background.Wait(); c.s.Head().Hash != before {
+	background.Wait()
+	if c.s.Head().Hash != before {
 		c.remaining = c.ask.RefreshRemaining(ctx)
 	}
 }

@@ -63,7 +63,8 @@ func (c *check) reportOmitted() {
 	omitted := false
 	for _, about := range slices.Sorted(maps.Keys(c.counts)) {
 		if n := c.counts[about] - maxFindings; n > 0 {
-			if omitted = true; c.admitLine(text) {
+			omitted = true
+			if c.admitLine(text) {
 				c.writeRemark(strconv.Itoa(n) + " more of '" + about + "' are not shown.")
 			}
 		}

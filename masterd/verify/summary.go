@@ -14,7 +14,8 @@ func (c *check) writeSummary() {
 	var all finding.List
 	var errs []*Finding
 	for _, f := range c.findings {
-		if all = append(all, f.AsFinding()); f.Error() {
+		all = append(all, f.AsFinding())
+		if f.Error() {
 			errs = append(errs, f)
 		}
 	}

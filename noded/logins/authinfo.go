@@ -84,7 +84,8 @@ func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out 
 			continue
 		}
 		name := s.authVariable(p.PID)
-		if unanimous = unanimous && name != ""; name != "" {
+		unanimous = unanimous && name != ""
+		if name != "" {
 			out.files = union(out.files, []string{name})
 		}
 		if oldest == 0 || p.Began < oldest {

@@ -88,7 +88,8 @@ func (s *Sessions) recordLogin(l *login) {
 	k, _ := s.record.findLogin(l.name())
 	k.Keys, k.Method = l.id.keys, l.id.method
 	if l.logged != nil && l.logged.Key != "" {
-		if k.Logged = true; l.logged.Certified {
+		k.Logged = true
+		if l.logged.Certified {
 			k.Certified = l.logged.Key
 		}
 	}

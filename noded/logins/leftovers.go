@@ -178,7 +178,8 @@ func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session
 		return k, false, err
 	}
 	k = knownLogin{Method: e.Method, Session: one.ID, From: e.From, Earliest: one.Began - startSlack, Latest: one.Began + systemd.ScopeDelay}
-	if k.Partial = d.SeveralMethods || (e.Method == "publickey" && e.Key == ""); e.Key != "" {
+	k.Partial = d.SeveralMethods || (e.Method == "publickey" && e.Key == "")
+	if e.Key != "" {
 		k.Keys = []string{e.Key}
 	}
 	if one.OfOtherUsers && !d.isNamed(e.Account) {
@@ -238,7 +239,8 @@ func (s *Sessions) stopLeftovers(ctx context.Context, uid int, list []rpc.Leftov
 	}
 	for _, l := range list {
 		gone := !slices.Contains(ids, l.Session)
-		if s.auditKill(ctx, l, gone); gone {
+		s.auditKill(ctx, l, gone)
+		if gone {
 			ended = append(ended, l)
 		}
 	}

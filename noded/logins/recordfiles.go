@@ -48,7 +48,8 @@ func (r *record) load() {
 		return
 	}
 	stored, found := r.readFile(r.path)
-	if r.found = found; stored.Boot == r.data.Boot {
+	r.found = found
+	if stored.Boot == r.data.Boot {
 		r.data.Audited = stored.Audited
 		maps.Copy(r.data.Doubts, stored.Doubts)
 		maps.Copy(r.data.Logins, stored.Logins)

@@ -45,7 +45,8 @@ func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v surve
 	s.surveyed = nil
 	s.forgetClosed(all)
 	v.logins = slices.DeleteFunc(slices.Clone(all), s.isDying)
-	if v.dying = len(all) - len(v.logins); len(v.logins) == 0 {
+	v.dying = len(all) - len(v.logins)
+	if len(v.logins) == 0 {
 		return v, nil
 	}
 	v.others = s.findOtherLogins(v, all)
@@ -106,7 +107,8 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 
 	s.findPossibleFiles(all, v.sshd.UID, listed)
 	for _, l := range v.logins {
-		if l.id = s.recallIdentity(l); l.isIdentified() {
+		l.id = s.recallIdentity(l)
+		if l.isIdentified() {
 			s.recordLogin(l)
 		}
 	}

@@ -130,7 +130,8 @@ func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, befor
 			if err != nil {
 				return nil, err
 			}
-			if after = m.At(); !before.Newer(after) {
+			after = m.At()
+			if !before.Newer(after) {
 				return maps, nil
 			}
 			maps = append(maps[max(0, len(maps)+1-candmap.MaxChain):], env)

@@ -108,7 +108,8 @@ func (q *mapSearch) askNodes(ctx context.Context, nodes []candmap.RosterNode) (*
 func (q *mapSearch) askOne(ctx context.Context, n candmap.RosterNode) answer {
 	a := answer{from: n.Name}
 	for _, since := range []cluster.Version{q.known.At(), {}} {
-		if q.searchNode(ctx, n.UUID, since, &a); a.err != nil || a.offered {
+		q.searchNode(ctx, n.UUID, since, &a)
+		if a.err != nil || a.offered {
 			break
 		}
 	}
@@ -123,7 +124,8 @@ func (q *mapSearch) searchNode(ctx context.Context, node cluster.NodeID, since c
 			return
 		}
 		for _, env := range got.Maps {
-			if a.offered = env.Hash() == q.hash; a.offered {
+			a.offered = env.Hash() == q.hash
+			if a.offered {
 				a.find, a.err = q.verifyMap(ctx, node, env)
 				if a.find != nil {
 					a.find.beacon, a.find.from = got.Beacon, a.from

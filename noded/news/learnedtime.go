@@ -70,7 +70,8 @@ func (f *Feed) askVotersForTime(ctx context.Context) {
 		if answer.Err != nil {
 			continue
 		}
-		if origins = append(origins, answer.Value); len(origins) < majority {
+		origins = append(origins, answer.Value)
+		if len(origins) < majority {
 			continue
 		}
 		slices.SortFunc(origins, time.Time.Compare)

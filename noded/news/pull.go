@@ -60,7 +60,8 @@ func (f *Feed) pullMissing(ctx context.Context) error {
 // chooseIdleTime returns how long a node can wait that lacks nothing. If too few others answered after
 // it was away, it asks again.
 func (f *Feed) chooseIdleTime(ctx context.Context) time.Duration {
-	if f.settleDoubt(ctx, nil); f.cfg.Keeper.Doubt() != candmap.Sure {
+	f.settleDoubt(ctx, nil)
+	if f.cfg.Keeper.Doubt() != candmap.Sure {
 		return pullMost
 	}
 	return pullIdle

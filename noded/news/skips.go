@@ -90,7 +90,8 @@ func (f *Feed) findSuccessor(of cluster.Version) []candmap.Envelope {
 			return nil
 		}
 		var isKept bool
-		if env, isKept = f.cfg.Keeper.FindMap(m.Previous); !isKept {
+		env, isKept = f.cfg.Keeper.FindMap(m.Previous)
+		if !isKept {
 			return nil
 		}
 	}

@@ -80,7 +80,8 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 		known := slices.ContainsFunc(list, func(m Process) bool { return m.PID == p.Parent && m.ServesConnection() })
 		for _, link := range d.Sockets(p.PID) {
 			c, ok := sockets[link]
-			if known = known || ok; serves {
+			known = known || ok
+			if serves {
 				s.authenticated[link] = s.authenticated[link] || authenticated
 			} else if c.Listens {
 				s.ports[c.Local.Port()] = true

@@ -88,7 +88,8 @@ func walk(dir string, depth int, left *int, f func(path string)) {
 		return
 	}
 	for _, e := range entries {
-		if *left--; *left < 0 {
+		*left--
+		if *left < 0 {
 			return
 		}
 		path := filepath.Join(dir, e.Name())

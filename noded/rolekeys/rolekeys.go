@@ -220,7 +220,8 @@ func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey
 		k.Look() // a part of the files may have been written
 		return err
 	}
-	if keys.Recipient = recipient; key != nil {
+	keys.Recipient = recipient
+	if key != nil {
 		keys.SSH = []cluster.SSHKey{*key}
 	}
 	k.cfg.Changed()

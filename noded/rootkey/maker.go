@@ -57,7 +57,8 @@ func (m *maker) begin(spec cluster.SSHKeySpec, node cluster.NodeID) <-chan struc
 		text, key, err := sshkeys.Generate(spec, sshkeys.Comment(node))
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.err = err; err == nil {
+		m.err = err
+		if err == nil {
 			m.ready = &Draft{text, key}
 		}
 		close(done)

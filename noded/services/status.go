@@ -55,7 +55,8 @@ func (s *status) follow(k *known, want Want, gone bool) {
 		if want.List != s.list {
 			s.outdate()
 		}
-		if s.known, s.full = k, false; gone {
+		s.known, s.full = k, false
+		if gone {
 			s.list, s.trust, s.sure = want.List, want.Trust, true
 		}
 	})
@@ -140,7 +141,8 @@ func (s *status) report(r rpc.GrantReport) {
 func (s *status) ended(err error) (news bool) {
 	s.change(func() {
 		was := s.trouble
-		if s.trouble = ""; err != nil { // two steps may say the same
+		s.trouble = ""
+		if err != nil { // two steps may say the same
 			s.trouble = strings.Join(slices.Compact(strings.Split(err.Error(), "\n")), "\n")
 		}
 		news, s.full = s.trouble != was, err == nil && s.sure

@@ -81,7 +81,8 @@ func (f *Follower) complete(ctx context.Context, want Want, k *known, disk map[s
 		return err
 	}
 	again := k.plan(disk, values, f.cfg.Now())
-	if p.values = again.values; len(again.absent) > 0 {
+	p.values = again.values
+	if len(again.absent) > 0 {
 		return errors.New("the master did not send all secrets and files")
 	}
 	return nil

@@ -69,7 +69,8 @@ func (f *Files) writeView(check bool) error {
 	}
 	err := f.dir.Change(f.wrote, texts)
 	f.progress.Finish(f.shown, err)
-	if f.wrote = nil; err == nil {
+	f.wrote = nil
+	if err == nil {
 		f.wrote = texts
 	}
 	return err

@@ -27,7 +27,8 @@ func (c *Command) selectLogins(v *candmap.View, node cluster.NodeID) (f processe
 		return f
 	}
 	if n := v.Roster.Node(node); n != nil {
-		if f.Port = n.Ports.SSH; !c.ownMachine() {
+		f.Port = n.Ports.SSH
+		if !c.ownMachine() {
 			f.Local = n.Addresses
 		}
 	}

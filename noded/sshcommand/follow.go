@@ -97,7 +97,8 @@ func (c *Command) beginAttempt(ctx context.Context, v *candmap.View, node cluste
 	c.mu.Unlock()
 	if asks || installed { // sshd may have got a command by its options meanwhile
 		if err := c.checkForeign(ctx, set); errors.Is(err, errForeignCommand) {
-			if installed = false; asks {
+			installed = false
+			if asks {
 				c.returnToFile(err)
 				return nil
 			}

@@ -92,7 +92,8 @@ func (c *Command) proveFrom(ctx context.Context, set *sshd.Settings, at netip.Ad
 		if offered {
 			refusals++
 		}
-		if conclusive = err == nil || refusals == proveRefusals; conclusive || try == proveTries {
+		conclusive = err == nil || refusals == proveRefusals
+		if conclusive || try == proveTries {
 			return conclusive, err
 		}
 		if wake.Pause(ctx, wait, nil) != nil {

@@ -109,7 +109,8 @@ func describeProcess(pid int, command string) (list []Endpoint) {
 func describeSocket(unit systemd.SSHSocket, address string) Endpoint {
 	e := Endpoint{Name: address, Persistent: !unit.Accepts, command: unit.Command}
 	e.isIdle, e.isIncomplete = unit.IsStandard() && !unit.Accepts, unit.LacksValue
-	if e.Address, _ = netip.ParseAddrPort(address); strings.HasPrefix(address, "/") {
+	e.Address, _ = netip.ParseAddrPort(address)
+	if strings.HasPrefix(address, "/") {
 		e.Path = address
 	}
 	return e

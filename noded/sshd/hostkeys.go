@@ -21,7 +21,8 @@ func (s *Server) Shown(ctx context.Context) (port uint16, keys []cluster.SSHKey,
 	if err != nil {
 		return s.cfg.Port, nil, err
 	}
-	if port = s.cfg.Port; set.Port != 0 && !s.cfg.FixedPort {
+	port = s.cfg.Port
+	if set.Port != 0 && !s.cfg.FixedPort {
 		port = set.Port
 	}
 	if len(set.HostKeys) == 0 {
@@ -37,7 +38,8 @@ func (s *Server) HostKeys(ctx context.Context) (keys []cluster.SSHKey, ports []u
 	if err != nil {
 		return nil, nil, err
 	}
-	if ports = set.conf.Port; s.cfg.FixedPort {
+	ports = set.conf.Port
+	if s.cfg.FixedPort {
 		ports = []uint16{s.cfg.Port}
 	}
 	keys, err = s.readHostKeys(set.conf)

@@ -45,7 +45,8 @@ func (s *Server) runningOptions() []string {
 	}
 	var pidFile string
 	if s.found != nil {
-		if pidFile = s.found.PidFile(); pidFile == "" && s.found.Told() { // no listener could ever correct the record
+		pidFile = s.found.PidFile()
+		if pidFile == "" && s.found.Told() { // no listener could ever correct the record
 			s.seen = &recordedProcess{}
 		}
 	} else if last := s.recallListener(); last != nil {

@@ -95,7 +95,8 @@ func (s *Server) inferRecord() (r record) {
 		return r
 	}
 	if a, err := s.describeUser(u); err == nil {
-		if r.Account = recordedAccount(a); len(places) == 0 {
+		r.Account = recordedAccount(a)
+		if len(places) == 0 {
 			r.Files = slices.DeleteFunc(listDefaultFiles(a), lacksBlock)
 		}
 	}
@@ -134,7 +135,8 @@ func (s *Server) RecordSettings(set *Settings) {
 		r.Files = append(r.Files, f.Path)
 	}
 	s.mu.Lock()
-	if r.Listener = s.recallRecord().Listener; s.problem == nil {
+	r.Listener = s.recallRecord().Listener
+	if s.problem == nil {
 		r.Listener = s.recallListener()
 	}
 	s.mu.Unlock()

@@ -89,7 +89,8 @@ func (s *Server) findLastChange(set *Settings) (last time.Time) {
 	paths := []string{s.programPath()}
 	for _, pattern := range s.configFiles(set) {
 		found := sshkeys.ExpandPattern(pattern)
-		if paths = append(paths, found...); len(found) == 0 || sshkeys.IsPattern(pattern) {
+		paths = append(paths, found...)
+		if len(found) == 0 || sshkeys.IsPattern(pattern) {
 			paths = append(paths, sshkeys.ExpandPattern(filepath.Dir(pattern))...) // a file may have been deleted
 		}
 	}

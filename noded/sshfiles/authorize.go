@@ -99,7 +99,8 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	}
 	f.recordBlock(set, v.At())
 	list := sshd.Authorized(v.Map.Map)
-	if f.said.asks = f.cfg.Command.Replaces(v, set); f.said.asks {
+	f.said.asks = f.cfg.Command.Replaces(v, set)
+	if f.said.asks {
 		list = nil // sshd gets the nodes' keys from noded at each login
 	}
 	holders := f.listHolders(set)

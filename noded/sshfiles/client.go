@@ -96,7 +96,8 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 	report, err := f.asWriter(set.KnownHosts).Apply(block)
 	f.noteClient(set.KnownHosts.Path, string(block.Bytes()), report.Changed, err)
 	err = errors.Join(fromErr, blockErr, err, f.writeDropIn(from))
-	if f.client.from = nil; err == nil {
+	f.client.from = nil
+	if err == nil {
 		f.client.from = &from
 	}
 	return err

@@ -37,7 +37,8 @@ func (f *Files) listForeignKeys(path string, owner sshkeys.Owner, text []byte) [
 		last.own == next.own && (last.zone == nil || reflect.DeepEqual(last.zone, findZone())) {
 		return last.keys
 	}
-	if delete(c.files, path); c.files == nil || len(c.files) >= maxFiles {
+	delete(c.files, path)
+	if c.files == nil || len(c.files) >= maxFiles {
 		c.files = map[string]*foreignKeys{}
 	}
 	next.keys = owner.ListForeignKeys(text, time.UTC)

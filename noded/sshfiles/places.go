@@ -40,7 +40,8 @@ func (f *Files) openPlaces() *keyPlaces {
 			zap.Error(fmt.Errorf("read the list of files with keys of the cluster: %w", err)))
 	}
 	for l := range strings.Lines(string(text)) {
-		if l = strings.TrimSuffix(l, "\n"); filepath.IsAbs(l) {
+		l = strings.TrimSuffix(l, "\n")
+		if filepath.IsAbs(l) {
 			p.paths = append(p.paths, l)
 		}
 	}

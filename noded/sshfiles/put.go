@@ -39,7 +39,8 @@ func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Bl
 
 	var superseded, done []string
 	accepted, err := p.writeTargets()
-	if f.keys.accepted = accepted; accepted {
+	f.keys.accepted = accepted
+	if accepted {
 		superseded = f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)
 	}
 	for _, path := range earlier {

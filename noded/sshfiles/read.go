@@ -81,7 +81,8 @@ func (f *Files) recallSettings(ctx context.Context) (*sshd.Settings, error) {
 	if err == nil {
 		return set, nil
 	}
-	if set = f.guessSettings(ctx); set == nil {
+	set = f.guessSettings(ctx)
+	if set == nil {
 		return nil, err
 	}
 	return set, nil

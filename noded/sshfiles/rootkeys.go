@@ -53,7 +53,8 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 		text, err := readKeys(s.file.Path)
 		out.Problems = appendProblem(out.Problems, err)
 		for l := range f.listUnmanaged(s, text) {
-			if all++; all <= rpc.MaxRootKeys || f.history().HasKey(l.Key) {
+			all++
+			if all <= rpc.MaxRootKeys || f.history().HasKey(l.Key) {
 				out.Keys = append(out.Keys, l.RootKey)
 			}
 			if isAuthorityLine := !s.authority && !l.Refuses && slices.Contains(l.Options, "cert-authority"); isAuthorityLine {
@@ -161,7 +162,8 @@ func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 // clipOptions returns each name once, and no more than a line can have that sshd accepts.
 func clipOptions(names []string) (list []string) {
 	for _, name := range names {
-		if name = safetext.CutToValidUTF8(name, longOption); len(list) < manyOptions && !slices.Contains(list, name) {
+		name = safetext.CutToValidUTF8(name, longOption)
+		if len(list) < manyOptions && !slices.Contains(list, name) {
 			list = append(list, name)
 		}
 	}

@@ -74,7 +74,8 @@ func (b backlog) findLoaded() (first Validity, ok bool) {
 		if c.Replaced.NotAfter.IsZero() || seen[c.Grant] {
 			continue
 		}
-		if seen[c.Grant] = true; !ok || c.Replaced.NotAfter.Before(first.NotAfter) {
+		seen[c.Grant] = true
+		if !ok || c.Replaced.NotAfter.Before(first.NotAfter) {
 			first, ok = c.Replaced, true
 		}
 	}

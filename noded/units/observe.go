@@ -108,8 +108,10 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 	mark := func() { u.Touched, u.survived, u.watch.next = r.readClock(), false, time.Now().Add(firstPause) }
 	r.update(func() {
 		u.acting++
-		if watched = u.status.State != unitctl.Unknown; watched {
-			if u.process = 0; k == kindReload && !u.restarting {
+		watched = u.status.State != unitctl.Unknown
+		if watched {
+			u.process = 0
+			if k == kindReload && !u.restarting {
 				u.process = u.status.Started
 			}
 			mark()
@@ -117,7 +119,8 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 		}
 	})
 	defer r.update(func() {
-		if u.acting--; watched && u.Touched != 0 {
+		u.acting--
+		if watched && u.Touched != 0 {
 			mark()
 		}
 	})

@@ -47,7 +47,8 @@ func (r *Reloader) watchGrants() {
 		r.cfg.Log.Warn("The files of grants cannot be watched, so an ignored reload holds no rotation", zap.Error(err))
 	}
 	for name, g := range all {
-		if g.watched = cmp.Or(g.watched, r.readClock()); !r.opens.IsWatching(name) {
+		g.watched = cmp.Or(g.watched, r.readClock())
+		if !r.opens.IsWatching(name) {
 			g.watched = 0
 		}
 	}

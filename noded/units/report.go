@@ -110,7 +110,8 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 		}
 		report.Died, report.StaleCRL = u.Died != 0, u.Backlog.listGrants(kindCRL)
 		report.Unopened, report.Confirmed = r.listUnopened(u), r.listConfirmed(u)
-		if report.Failure = r.findFailure(u); report.Failure != "" {
+		report.Failure = r.findFailure(u)
+		if report.Failure != "" {
 			s.State, s.Failed = unitctl.Stopped, true
 		}
 	}

@@ -30,7 +30,8 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	r.update(func() {
 		// If a report has not listed the unit meanwhile, the master has passed the turn on.
 		u.restarting = ok && u.loads == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < turnLife
-		if ok, began = u.restarting, u.seen; ok {
+		ok, began = u.restarting, u.seen
+		if ok {
 			u.Turn = &openTurn{Began: r.readClock()}
 		}
 	})
@@ -39,7 +40,8 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	}
 	err := r.restartUnit(ctx, u, before, began)
 	r.update(func() {
-		if u.restarting, u.turn = false, (turnWait{}); err != nil && ctx.Err() == nil {
+		u.restarting, u.turn = false, (turnWait{})
+		if err != nil && ctx.Err() == nil {
 			r.failRestart(u, err)
 		}
 	})

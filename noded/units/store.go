@@ -143,12 +143,14 @@ func (r *Reloader) moveTimes(to time.Duration) {
 		if u.Turn != nil {
 			u.Turn.Began = r.readClock()
 		}
-		if u.Touched = 0; u.Died != 0 {
+		u.Touched = 0
+		if u.Died != 0 {
 			u.Died = max(to, 1)
 		}
 	}
 	for _, g := range r.grants {
-		if g.Revised = min(g.Revised, to); g.Changed != noFiles {
+		g.Revised = min(g.Revised, to)
+		if g.Changed != noFiles {
 			g.Changed, g.Older = to, nil
 		}
 		g.moveChanges(to)
@@ -226,7 +228,8 @@ func (r *Reloader) saveRecords() error {
 	all, deaths := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Units: map[string]record{}}, 0
 	for name, u := range r.units {
 		rec := u.record
-		if rec.Held = u.held > 0; rec.Died != 0 {
+		rec.Held = u.held > 0
+		if rec.Died != 0 {
 			deaths++
 		}
 		all.Units[name] = rec

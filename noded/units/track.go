@@ -91,7 +91,8 @@ func (r *Reloader) trackGrant(next Grant) {
 		delete(r.former, next.Name)
 		r.grants[next.Name] = g
 	}
-	if g.Check = next.Check; next.Unit != "" {
+	g.Check = next.Check
+	if next.Unit != "" {
 		r.ensureUnit(next.Unit)
 	}
 	if next.HasFiles && g.Changed == noFiles {

@@ -192,7 +192,8 @@ func (r *Reloader) Hold(units ...string) (release func(changed bool), err error)
 func (r *Reloader) releaseUnits(units []string, changed bool) {
 	for _, name := range units {
 		u := r.units[name]
-		if u.held--; changed {
+		u.held--
+		if changed {
 			u.addReload(r.readClock())
 		}
 	}

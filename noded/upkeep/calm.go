@@ -63,7 +63,8 @@ func (c *calm) hasEvents() bool { return !c.first.IsZero() }
 
 func (c *calm) noteEvent() {
 	c.noticed()
-	if c.last = time.Now(); c.first.IsZero() {
+	c.last = time.Now()
+	if c.first.IsZero() {
 		c.first = c.last
 	}
 }

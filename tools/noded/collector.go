@@ -18,7 +18,8 @@ const (
 // the value that GOGC has at the call.
 func adaptGCPercent(last int) {
 	live, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, defaultGCPercent
-	if metrics.Read(live); live[0].Value.Uint64() > largeHeap {
+	metrics.Read(live)
+	if live[0].Value.Uint64() > largeHeap {
 		percent = largeHeapGCPercent
 	}
 	if percent != last {

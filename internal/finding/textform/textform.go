@@ -109,7 +109,8 @@ func ParseBlockProblem(problem string) fault.Fault {
 	text, remedy, _ := strings.Cut(problem, NodeRemedyPrefix)
 	keyType, bits, _ := strings.Cut(strings.TrimPrefix(remedy, "gnt-cluster modify --ssh-key-type="), " --ssh-key-bits=")
 	f := fault.Fault{Code: fault.LoginRefused, Text: text, KeyType: keyType}
-	if f.KeyBits, _ = strconv.Atoi(bits); remedy == "" || f.FormatKeyChange() != remedy {
+	f.KeyBits, _ = strconv.Atoi(bits)
+	if remedy == "" || f.FormatKeyChange() != remedy {
 		f = fault.Fault{Code: fault.LoginRefused, Text: problem}
 	}
 	if strings.Contains(text, "MaxSessions") {

@@ -40,7 +40,8 @@ func (decrypt SealedKey) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 // FindSealedKey returns the OpenPGP message in the header of a file of age, which may be armored.
 func FindSealedKey(file io.Reader) (message []byte, err error) {
 	in := bufio.NewReader(file)
-	if file = in; isArmored(in) {
+	file = in
+	if isArmored(in) {
 		file = armor.NewReader(in)
 	}
 	_, err = age.Decrypt(file, SealedKey(func(found []byte) ([]byte, error) {

@@ -52,7 +52,8 @@ type statement struct {
 func findStatement(text string, n int) statement {
 	start, depth, line := 0, 0, 1
 	for at, token := range scanTokens(text + "\n") {
-		if depth += countDepth(token); token == "\n" && depth <= 0 {
+		depth += countDepth(token)
+		if token == "\n" && depth <= 0 {
 			if line >= n {
 				return statement{text[start:at], findLine(text, start), false}
 			}
@@ -71,7 +72,8 @@ func (s statement) findMissingComma(n int) int {
 		if line == n && isString {
 			return previous
 		}
-		if line += strings.Count(token, "\n"); isString {
+		line += strings.Count(token, "\n")
+		if isString {
 			previous = line
 		} else if token != "\n" {
 			previous = 0
@@ -88,11 +90,13 @@ func findItem(text string, n int) int {
 			continue
 		}
 		if isNext {
-			if n--; n == 0 {
+			n--
+			if n == 0 {
 				return at
 			}
 		}
-		if depth += countDepth(token); depth == 0 && token == "]" {
+		depth += countDepth(token)
+		if depth == 0 && token == "]" {
 			break
 		}
 		isNext = depth == 1 && (token == "[" || token == ",")

@@ -55,7 +55,8 @@ func (l nodeList) intersectScopes(m Member, wanted []string) (on []string) {
 	if len(wanted) == 0 || slices.Contains(wanted, allNodes) {
 		return m.On
 	}
-	if wanted = l.resolveSelectors(wanted); len(m.On) == 0 {
+	wanted = l.resolveSelectors(wanted)
+	if len(m.On) == 0 {
 		on = wanted
 	}
 	for _, entry := range m.On {

@@ -86,7 +86,8 @@ func (f *File) readPeople() error {
 		if len(key) < 2 || key[0] != table {
 			continue
 		}
-		if unread[key[1]] = unread[key[1]] || err != nil; !seen[key[1]] {
+		unread[key[1]] = unread[key[1]] || err != nil
+		if !seen[key[1]] {
 			seen[key[1]], f.People = true, append(f.People, Person{Name: key[1]})
 		}
 	}

@@ -69,7 +69,8 @@ func (f *File) readList(at Place) ([]string, error) {
 	items, ok := raw.([]any)
 	list := make([]string, len(items))
 	for i := 0; ok && i < len(items); i++ {
-		if list[i], ok = items[i].(string); len(items) > 1 {
+		list[i], ok = items[i].(string)
+		if len(items) > 1 {
 			at.Item = i + 1
 		}
 	}

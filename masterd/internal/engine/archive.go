@@ -25,7 +25,8 @@ func Archivable(s *state.State, now time.Time) (ids []int64) {
 			continue
 		}
 		size += measureJob(j)
-		if kept++; (size > keepBytes && kept > 1) || (kept > keepAnyway && now.Sub(j.End) > keepFor) {
+		kept++
+		if (size > keepBytes && kept > 1) || (kept > keepAnyway && now.Sub(j.End) > keepFor) {
 			ids = append(ids, j.ID)
 		}
 	}

@@ -49,7 +49,8 @@ func (p report) listResults() (kind string, values []string) {
 	if p.result[0] != "" {
 		return p.result[0], p.result[1:]
 	}
-	if values = p.ListNames(finding.KindNode); len(values) == 0 {
+	values = p.ListNames(finding.KindNode)
+	if len(values) == 0 {
 		values = []string{WholeCluster}
 	}
 	return opcode.ResultIncomplete, values

@@ -71,7 +71,8 @@ func keepNewestLines(log []state.LogLine) []state.LogLine {
 // more than room.
 func FindTail[T any](list []T, most, room int, size func(T) int) int {
 	for i, entry := range slices.Backward(list) {
-		if room -= size(entry); room < 0 || len(list)-i > most {
+		room -= size(entry)
+		if room < 0 || len(list)-i > most {
 			return i + 1
 		}
 	}

@@ -47,7 +47,8 @@ func (r *Run) awaitSlowNodes(ctx context.Context) {
 
 // awaitInQueue waits for slow nodes. It stops and returns false as soon as another job waits.
 func (r *Runner) awaitInQueue(ctx context.Context, run *Run) (complete bool) {
-	if run.finished = time.Now(); len(run.listAwaited()) == 0 {
+	run.finished = time.Now()
+	if len(run.listAwaited()) == 0 {
 		return true
 	}
 	ctx, stop := r.watchState(ctx, errJobWaits, func(s *state.State) bool { return len(listQueue(s)) > 1 })

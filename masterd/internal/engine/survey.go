@@ -69,7 +69,8 @@ func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 	for i := range run.reports {
 		run.reports[i].ofStep = false
 	}
-	if run.Update.Step = new(stepSurvey); !run.IsCanceling() || !run.HasCommitted() { // a cancellation may have come too late
+	run.Update.Step = new(stepSurvey)
+	if !run.IsCanceling() || !run.HasCommitted() { // a cancellation may have come too late
 		run.Update.Status = state.JobRunning
 	}
 	r.mu.Lock()
@@ -89,7 +90,8 @@ func (r *Runner) finishSurveys(ctx context.Context) error {
 	for {
 		changed, active := r.master.Watch(), map[int64]bool{}
 		for j := range r.master.State().ActiveJobs() {
-			if active[j.ID] = hasLeftQueue(j); active[j.ID] && !begun[j.ID] {
+			active[j.ID] = hasLeftQueue(j)
+			if active[j.ID] && !begun[j.ID] {
 				all.Go(func() {
 					if err := task.Contain(func() error { return r.finishSurvey(ctx, j, turn) }); err != nil {
 						fail(err)
@@ -97,7 +99,8 @@ func (r *Runner) finishSurveys(ctx context.Context) error {
 				})
 			}
 		}
-		if begun = active; AwaitChannel(ctx, changed) != nil {
+		begun = active
+		if AwaitChannel(ctx, changed) != nil {
 			return context.Cause(ctx)
 		}
 	}

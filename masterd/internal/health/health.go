@@ -112,7 +112,8 @@ type Node struct {
 func Assess(f Facts) *Assessment {
 	a := &Assessment{Facts: f, byID: make(map[cluster.NodeID]int, len(f.State.Nodes))}
 	a.Level = PickWorse(f.rateOffice(), RateRemaining(f.Remaining...))
-	if a.Returned = len(f.State.ListReturned()); a.Returned > 0 {
+	a.Returned = len(f.State.ListReturned())
+	if a.Returned > 0 {
 		a.Level = finding.Error
 	}
 	for _, r := range f.Rotations {

@@ -39,7 +39,8 @@ func PreviewPerson(s *state.State, name string, next *state.Admin, now time.Time
 func PreviewNode(s *state.State, id cluster.NodeID, next *state.Node) *state.State {
 	with := *s
 	with.Nodes = maps.Clone(s.Nodes)
-	if with.Nodes[id] = next; next == nil {
+	with.Nodes[id] = next
+	if next == nil {
 		delete(with.Nodes, id)
 	}
 	return &with

@@ -61,7 +61,8 @@ var (
 	adoptionRecord = record[state.GanetiChange]{
 		kind: state.KindGaneti,
 		describe: func(e *audit.Event, c Commit, b state.GanetiChange) {
-			if e.Target = b.UUID; b.UUID == "" && c.Before.Ganeti != nil {
+			e.Target = b.UUID
+			if b.UUID == "" && c.Before.Ganeti != nil {
 				e.Target = c.Before.Ganeti.UUID
 			}
 			e.Before, e.After = DiffFields(state.GanetiChange{Mode: c.Before.GanetiMode()}, state.GanetiChange{Mode: c.After.GanetiMode()})

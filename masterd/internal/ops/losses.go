@@ -25,7 +25,8 @@ func previewAdmin(s *state.State, r AdminRequest, now time.Time) *state.State {
 	next := losses.PreviewPerson(s, r.Name, p.Next, now)
 	next.RAPI.Admins = slices.Clone(next.RAPI.Admins)
 	if c := next.RAPI.AdminNamed(r.Name); c != nil && r.Certificate != nil {
-		if c.Permission = r.Certificate.Permission; len(r.Certificate.CSR) > 0 {
+		c.Permission = r.Certificate.Permission
+		if len(r.Certificate.CSR) > 0 {
 			c.Digest = cluster.Digest{} // only the job issues the next one
 		}
 	}

@@ -139,7 +139,8 @@ func describeTeamPlan(s *state.State, p roles.TeamPlan) wire.TeamPlan {
 		Warnings: []string{}, Notes: []string{}, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{},
 	}
 	for _, m := range p.People {
-		if out.Rekeys = out.Rekeys || (s.Lock.On && m.LostRecipient()); !m.Renamed {
+		out.Rekeys = out.Rekeys || (s.Lock.On && m.LostRecipient())
+		if !m.Renamed {
 			out.People = append(out.People, describeTeamChange(m))
 		}
 	}

@@ -57,7 +57,8 @@ func dropAssumedNodes(s *state.State, c state.AdminsChange, assumed *state.State
 	}
 	for i := range c.Set {
 		a := &c.Set[i]
-		if a.FromNodes = keepReal(a.FromNodes); a.Scope != nil {
+		a.FromNodes = keepReal(a.FromNodes)
+		if a.Scope != nil {
 			scope := *a.Scope
 			scope.Nodes = keepReal(scope.Nodes)
 			a.Scope = &scope

@@ -51,7 +51,8 @@ func (f Filter) HideInJob(j *state.Job) *state.Job {
 		}
 	}
 	for i, u := range out.Unreachable {
-		if out.Unreachable[i].Answer = f.HideInLine(u.Answer); changesPerson(j) {
+		out.Unreachable[i].Answer = f.HideInLine(u.Answer)
+		if changesPerson(j) {
 			out.Unreachable[i].SSHUntil = nil // it may be the person's --until
 		}
 	}

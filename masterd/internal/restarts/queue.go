@@ -54,7 +54,8 @@ func (q *Queue) NoteRequest(turn state.RestartTurn, node cluster.NodeID, urgent 
 		q.holder, q.first = turn.Node, time.Time{}
 	}
 	if urgent && node != turn.Node {
-		if q.last = now; q.first.IsZero() {
+		q.last = now
+		if q.first.IsZero() {
 			q.first = now
 		}
 	}

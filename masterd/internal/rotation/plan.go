@@ -26,7 +26,8 @@ func MakePlan(in Input) Plan {
 		return p
 	}
 	for _, c := range courses {
-		if p.Change = c.planStep(); p.Change != nil {
+		p.Change = c.planStep()
+		if p.Change != nil {
 			break
 		}
 	}

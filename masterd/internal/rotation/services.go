@@ -115,7 +115,8 @@ func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
 		s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster grants edit").WithCondition("to correct grant " + s.Grant)}
 		return s.withProgress(failed, "it cannot get a certificate: "+quoteNode(barred.Error()))
 	}
-	if s = judgeUnit(s, r); s.progress == failed {
+	s = judgeUnit(s, r)
+	if s.progress == failed {
 		return s
 	}
 	return judgeFiles(s, r, c.isUnpublished())
@@ -274,7 +275,8 @@ func ListUnprovable(in Input, authority string) (list []grants.Awaited) {
 		if report == nil {
 			report = new(rpc.GrantsReport)
 		}
-		if s = judgeUnit(s, report); s.Grant != "" && s.progress == unprovable {
+		s = judgeUnit(s, report)
+		if s.Grant != "" && s.progress == unprovable {
 			list = append(list, s.Awaited)
 		}
 	}

@@ -35,7 +35,8 @@ func (d *delays) follow(in *rotation.Input) {
 	}
 	next := map[cluster.NodeID]delay{}
 	for id, lost := range listLastLosses(in) {
-		if next[id] = d.nodes[id]; !next[id].lost.Equal(lost) {
+		next[id] = d.nodes[id]
+		if !next[id].lost.Equal(lost) {
 			next[id] = delay{lost: lost, sum: max(0, d.began.Sub(lost))}
 		}
 	}

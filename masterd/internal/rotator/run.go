@@ -134,7 +134,8 @@ func (b *background) yieldsToJobs() bool {
 
 func (b *background) logTrouble(ctx context.Context, err error) {
 	was := b.trouble
-	if b.trouble = ""; err != nil {
+	b.trouble = ""
+	if err != nil {
 		b.trouble = err.Error()
 	}
 	if b.trouble != was && err != nil && ctx.Err() == nil {

@@ -105,7 +105,8 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 		o := &next.services[at]
 		seen := restarts.Service{Node: n, Item: o.Item, Report: r}
 		hasFiles := next.files == filesVersion{r.List, r.Trust} && seen.HasFiles()
-		if o.Evidence = seen.JudgeEvidence(s.Grants); o.Evidence == grants.EvidenceConfirmed && !hasFiles {
+		o.Evidence = seen.JudgeEvidence(s.Grants)
+		if o.Evidence == grants.EvidenceConfirmed && !hasFiles {
 			o.Evidence = grants.EvidenceUnconfirmed
 		}
 		o.Refuted = seen.IsRefuted(s.Grants, o.Refuted)

@@ -52,7 +52,8 @@ func (d *Driver) Advance(ctx context.Context, order rotation.Order, commit Commi
 func (d *Driver) takeStep(ctx context.Context, order rotation.Order, commit Commit) (p rotation.Plan, err error) {
 	err = d.withTurn(ctx, func(in rotation.Input) error {
 		in.Order = order
-		if p = d.makePlan(in); p.Change == nil {
+		p = d.makePlan(in)
+		if p.Change == nil {
 			return nil
 		}
 		record, _ := in.FindRotation(in.State.Grants.Authority(p.Change.Authorities[0]))
@@ -94,7 +95,8 @@ func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) e
 				d.putNote(a.Name, new(record))
 			}
 		}
-		if change.Fresh = change.Authorities; len(change.Fresh) == 0 {
+		change.Fresh = change.Authorities
+		if len(change.Fresh) == 0 {
 			return nil
 		}
 		return d.carryOut(ctx, &in, change, record, commit)
@@ -185,7 +187,8 @@ func (d *Driver) putNote(authority string, note *state.GrantRotation) {
 	defer d.mu.Unlock()
 	next := map[string]state.GrantRotation{}
 	maps.Copy(next, d.notes)
-	if delete(next, authority); note != nil {
+	delete(next, authority)
+	if note != nil {
 		next[authority] = *note
 	}
 	d.notes = next

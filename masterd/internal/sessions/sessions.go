@@ -116,7 +116,8 @@ func (o ownerIndex) describeConnection(node cluster.Name, c rpc.SSHConnection) w
 
 // limitTime returns a time in UTC, or the zero time if JSON could not hold it.
 func limitTime(t time.Time) time.Time {
-	if t = t.UTC(); t.Year() < 1 || t.Year() > 9999 {
+	t = t.UTC()
+	if t.Year() < 1 || t.Year() > 9999 {
 		return time.Time{}
 	}
 	return t

@@ -110,7 +110,8 @@ func (d *Denials) Add(name string, keys []cluster.SSHKey, now time.Time) (change
 			prints, next[i].Since, changed = append(prints, p), now, true
 		}
 	}
-	if next[i].Keys = prints; countKeys(next) > maxKeys {
+	next[i].Keys = prints
+	if countKeys(next) > maxKeys {
 		return false, cluster.Errorf(cluster.CodeTooLarge, "this node cannot deny more than %d keys", maxKeys).
 			WithHint("end the denials of people who were removed: noded deny --undo NAME")
 	}

@@ -16,7 +16,8 @@ func ListEarlierKeys(own *candmap.Verified, payloads [][]byte) (keys []cluster.S
 	want, linked := own.Previous, false
 	for _, payload := range slices.Backward(payloads) {
 		digest := cluster.DigestOf(payload)
-		if linked = digest == want || digest == own.Hash; digest != want {
+		linked = digest == want || digest == own.Hash
+		if digest != want {
 			continue // it may be newer than own
 		}
 		m, err := candmap.DecodeMap(payload)

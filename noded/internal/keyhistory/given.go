@@ -32,7 +32,8 @@ func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
 func (h *History) noteHolders(m *candmap.Map) {
 	isCandidate, givesKeys := map[cluster.NodeID]bool{}, m.SSHReach != cluster.ReachNone
 	for _, c := range m.Candidates {
-		if isCandidate[c.UUID] = true; givesKeys {
+		isCandidate[c.UUID] = true
+		if givesKeys {
 			h.noteGiven(c.SSH, m.At())
 		}
 		for _, k := range c.SSH {
@@ -86,7 +87,8 @@ func limitPublicKeys(list []record) []record {
 		}
 		u, limit := used[r.Origin], publicBudgets[r.Origin]
 		u = budget{u.bytes + len(r.Public.Blob) + holderBytes*len(r.Holders), u.keys + 1}
-		if used[r.Origin] = u; u.bytes > limit.bytes || u.keys > limit.keys {
+		used[r.Origin] = u
+		if u.bytes > limit.bytes || u.keys > limit.keys {
 			list[i] = record{Key: r.Key, Origin: r.Origin, Listed: r.Listed}
 		}
 	}

@@ -104,7 +104,8 @@ func (h *History) dropSurplus() {
 	}
 	counts := map[origin]int{}
 	for _, r := range h.sortRecords() {
-		if counts[r.Origin]++; counts[r.Origin] > limits[r.Origin] {
+		counts[r.Origin]++
+		if counts[r.Origin] > limits[r.Origin] {
 			delete(h.records, r.Key)
 		}
 	}

@@ -213,14 +213,16 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 	var due []account
 	for _, a := range accounts {
 		c, ok := s.contents[a.Name]
-		if next[a.Name] = c; outdated || !ok || c.err != nil {
+		next[a.Name] = c
+		if outdated || !ok || c.err != nil {
 			due = append(due, a)
 		}
 	}
 	begin := func(a account) awaitFunc[content] { return s.beginAccount(ctx, q, a, lost) }
 	for i, await := range task.Map(due, accountsAtOnce, begin) {
 		c, err := await(ctx)
-		if c.err = err; err != nil {
+		c.err = err
+		if err != nil {
 			c.addEarlier(next[due[i].Name])
 		}
 		next[due[i].Name] = c

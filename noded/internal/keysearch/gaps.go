@@ -69,7 +69,8 @@ func FormatNotes(gaps []unchecked.Check) (notes []string) {
 // last search has found, which may be nil.
 func DescribeUnfinished(last *rpc.KeySearch, why error) *rpc.KeySearch {
 	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []unchecked.Check{describeUnasked("", why), describeUnread("", why), unlistedConnections}}
-	if out.Notes = FormatNotes(out.Unchecked); last != nil {
+	out.Notes = FormatNotes(out.Unchecked)
+	if last != nil {
 		out.Accounts = last.Accounts
 		for _, o := range last.Offers {
 			out.Offers = append(out.Offers, rpc.KeyOffer{Key: o.Key, AcceptedBy: o.AcceptedBy})

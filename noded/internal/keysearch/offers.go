@@ -165,7 +165,8 @@ func (o *Offers) collectAnswers(round int, await func() outcome) (out outcome) {
 			o.answers[a.Key] = answer{a, round}
 		}
 	}
-	if o.offered = time.Now(); round == o.rounds || (len(o.gaps) == 0 && o.lacksRefusal(round)) {
+	o.offered = time.Now()
+	if round == o.rounds || (len(o.gaps) == 0 && o.lacksRefusal(round)) {
 		o.gaps = out.gaps
 	}
 	return out

@@ -140,7 +140,8 @@ func (p *privileges) describeAccount(a sshkeys.Account) account {
 	out := account{Account: a}
 	words := []string{a.Name, "#" + strconv.Itoa(a.UID)}
 	for _, id := range append([]string{strconv.Itoa(a.GID)}, p.memberOf[a.Name]...) {
-		if words = append(words, "%#"+id); p.groupNames[id] != "" {
+		words = append(words, "%#"+id)
+		if p.groupNames[id] != "" {
 			out.groups, words = append(out.groups, p.groupNames[id]), append(words, "%"+p.groupNames[id])
 		}
 	}

@@ -88,7 +88,8 @@ func (t target) runExchange(ctx context.Context, keys []cluster.SSHKey) *exchang
 			e.err = errNoAnswerYet
 		}
 	}()
-	if e.awaitReply(ctx); connections.Load() != 1 {
+	e.awaitReply(ctx)
+	if connections.Load() != 1 {
 		e.closeConnections()
 	}
 	return e

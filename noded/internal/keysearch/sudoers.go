@@ -78,7 +78,8 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 	text, _ := p.readFile(path)
 	for line := range strings.SplitSeq(strings.ReplaceAll(text, "\\\n", " "), "\n") {
 		directive, name, _ := strings.Cut(strings.Join(strings.Fields(line), " "), " ")
-		if name = strings.Trim(name, `"`); !filepath.IsAbs(name) {
+		name = strings.Trim(name, `"`)
+		if !filepath.IsAbs(name) {
 			name = filepath.Join(filepath.Dir(path), name)
 		}
 		switch directive {

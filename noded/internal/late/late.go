@@ -48,7 +48,8 @@ func (c *Check[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, chec
 			close(r.done)
 			return r
 		}
-		if c.late = nil; last.basis == basis && !mustBeFresh && time.Since(last.began) < maxAge {
+		c.late = nil
+		if last.basis == basis && !mustBeFresh && time.Since(last.began) < maxAge {
 			return last
 		}
 	}
@@ -76,7 +77,8 @@ func (r *Run[B, T]) HasEnded() bool {
 
 // Await returns the result, or ErrLate after a deadline.
 func (r *Run[B, T]) Await(deadline time.Time) (value T, err error) {
-	if _ = wake.Pause(context.Background(), time.Until(deadline), r.done); r.HasEnded() {
+	_ = wake.Pause(context.Background(), time.Until(deadline), r.done)
+	if r.HasEnded() {
 		return r.value, r.err
 	}
 	r.check.mu.Lock()

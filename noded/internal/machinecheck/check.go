@@ -79,7 +79,8 @@ func RefuseEntry(ctx context.Context, m Machine) error {
 		if f.Severity != rpc.CheckFatal {
 			continue
 		}
-		if texts = append(texts, f.Text); !slices.Contains(hints, f.Remedy) {
+		texts = append(texts, f.Text)
+		if !slices.Contains(hints, f.Remedy) {
 			hints = append(hints, f.Remedy)
 		}
 	}
@@ -103,7 +104,8 @@ type result struct {
 // addFinding reports a fault, and derives the released form. people are those whom it names.
 func (r *result) addFinding(severity rpc.CheckSeverity, text string, cure remedies, people ...string) {
 	row := rpc.CheckFinding{Check: r.name, Severity: severity, Text: text, Remedy: cure.formatLine()}
-	if r.noted = true; slices.Contains(r.reply.Findings, row) {
+	r.noted = true
+	if slices.Contains(r.reply.Findings, row) {
 		return
 	}
 	f := finding.Finding{

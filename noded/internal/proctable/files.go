@@ -31,7 +31,8 @@ func ReadFile(dir processes.Dir, pid int, name string) (text []byte, _ error) {
 		if err != nil {
 			return text, &fs.PathError{Op: "read", Path: path, Err: err}
 		}
-		if text = append(text, buf[:n]...); n < len(buf) {
+		text = append(text, buf[:n]...)
+		if n < len(buf) {
 			return text, nil
 		}
 	}

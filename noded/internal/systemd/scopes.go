@@ -47,7 +47,8 @@ func (h *Host) groupByScope(look proctable.Look) (scopes, error) {
 	now := processes.SinceBoot()
 	for _, e := range list.Entries {
 		f := h.updateFacts(e, known[e.PID], look, now)
-		if found.facts[e.PID] = f; f.session == "" && f.pane == (pane{}) {
+		found.facts[e.PID] = f
+		if f.session == "" && f.pane == (pane{}) {
 			continue
 		}
 		switch p := h.describeEntry(e); {

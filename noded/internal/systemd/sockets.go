@@ -96,7 +96,8 @@ func parseSockets(text string) (list []SSHSocket) {
 		}
 		name := strings.TrimSuffix(s.Unit, ".socket")
 		triggered, _, _ := strings.Cut(values["Triggers"], " ")
-		if s.service = cmp.Or(triggered, name+".service"); s.Accepts { // systemctl shows a template only as an instance
+		s.service = cmp.Or(triggered, name+".service")
+		if s.Accepts { // systemctl shows a template only as an instance
 			name, _, _ = strings.Cut(name, "@")
 			s.service = name + "@rolekey.service"
 		}

@@ -47,7 +47,8 @@ func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []
 		}
 		lineage := found.listLineage(p)
 		connection, err := h.findConnection(found, lineage)
-		if hidden = cmp.Or(hidden, err); connection != "" || inUnit {
+		hidden = cmp.Or(hidden, err)
+		if connection != "" || inUnit {
 			list = addUnscoped(list, describeUnscoped(connection, lineage), isOurs)
 		}
 	}
@@ -154,7 +155,8 @@ func describeUnscoped(connection string, lineage []processes.Process) Session {
 // addUnscoped merges a session into the list.
 func addUnscoped(list []Session, s Session, isOurs bool) []Session {
 	i := slices.IndexFunc(list, func(o Session) bool { return o.ID == s.ID })
-	if s.OfOtherUsers = !isOurs; i < 0 {
+	s.OfOtherUsers = !isOurs
+	if i < 0 {
 		return append(list, s)
 	}
 	o := &list[i]

@@ -22,7 +22,8 @@ func (c *Client) discoverCandidates(ctx context.Context) {
 	c.candidates = []string{c.base}
 	r := Request{Method: http.MethodGet, Path: "/2/query/node?fields=pip,master_candidate"}
 	var got wire.QueryAnswer
-	if r.Out = &got; c.send(ctx, &r) != nil {
+	r.Out = &got
+	if c.send(ctx, &r) != nil {
 		return // use only this candidate
 	}
 	for _, row := range got.Data {

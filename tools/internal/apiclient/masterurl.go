@@ -23,7 +23,8 @@ func (c *Client) locateMaster(ctx context.Context) error {
 		c.leaveServer()
 		return MarkRetryable(cluster.Errorf(cluster.CodeNoQuorum, "No master in office was reached within %s\n%v", ElectionLimit, err), ElectionLimit)
 	})
-	if c.located.Store(err == nil); err != nil {
+	c.located.Store(err == nil)
+	if err != nil {
 		return &TunnelError{err}
 	}
 	return nil

@@ -42,7 +42,8 @@ func (r Record) IsStored() bool { return r.Format != 0 }
 // MakeSuccessor returns a copy that is newer than r, whatever the clock says.
 func (r Record) MakeSuccessor(cfg Config, now time.Time) Record {
 	r.Format, r.UUID, r.Dismissed = RecordFormat, cfg.UUID, slices.Clone(r.Dismissed)
-	if r.Changed = r.Changed.Add(time.Second); now.After(r.Changed) {
+	r.Changed = r.Changed.Add(time.Second)
+	if now.After(r.Changed) {
 		r.Changed = now.UTC()
 	}
 	return r

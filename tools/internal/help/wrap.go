@@ -73,7 +73,8 @@ var shellPiece = sync.OnceValue(func() *regexp.Regexp {
 // that they can still be pasted into a shell.
 func FormatExamples(cmd *cobra.Command) (text string) {
 	for line := range strings.Lines(cmd.Example) {
-		if line = strings.TrimSuffix(line, "\n"); measureText(line) <= Width {
+		line = strings.TrimSuffix(line, "\n")
+		if measureText(line) <= Width {
 			text += line + "\n"
 			continue
 		}

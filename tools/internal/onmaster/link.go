@@ -118,7 +118,8 @@ func (l *Link) checkGreeting(host string, g greeting) error {
 	if g.Problem != "" || g.Cluster.IsZero() {
 		return cluster.Errorf(cluster.CodeUnavailable, "%s cannot tell who is the master: %.300s", host, g.Problem)
 	}
-	if l.cluster = cmp.Or(l.cluster, g.Cluster); g.Cluster != l.cluster {
+	l.cluster = cmp.Or(l.cluster, g.Cluster)
+	if g.Cluster != l.cluster {
 		return cluster.Errorf(cluster.CodeNotMaster, "%s belongs to cluster %s, not to %s", host, g.Cluster, l.cluster)
 	}
 	return nil

@@ -74,7 +74,8 @@ func (r Relay) passRequests(in io.Reader, masterd net.Conn) {
 		if err != nil {
 			return
 		}
-		if r.nameCaller(q.Header); q.Write(masterd) != nil {
+		r.nameCaller(q.Header)
+		if q.Write(masterd) != nil {
 			return
 		}
 	}

@@ -93,7 +93,8 @@ func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net
 			r.refusal = cmp.Or(r.refusal, err)
 			return nil, nil
 		}
-		if v.recordGreeting(host, g); conn != nil {
+		v.recordGreeting(host, g)
+		if conn != nil {
 			return conn, nil
 		}
 		if g.Vacancy != nil {

@@ -91,7 +91,8 @@ func adaptItems(w io.Writer, items []Item) []Item {
 			for j := range v {
 				values[j] = adapt(v[j])
 			}
-			if adapted[i].Value = values; len(v) == 0 {
+			adapted[i].Value = values
+			if len(v) == 0 {
 				adapted[i].Value = "none"
 			}
 		}

@@ -72,7 +72,8 @@ func (p Proc) findAttached(server int, client string, nesting int) string {
 			keys = append(keys, p.find(pid, nesting))
 		}
 	}
-	if keys = slices.Compact(keys); len(keys) != 1 {
+	keys = slices.Compact(keys)
+	if len(keys) != 1 {
 		return ""
 	}
 	return keys[0]

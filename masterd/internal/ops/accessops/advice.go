@@ -67,7 +67,8 @@ func warnOfKeySources(r *engine.Run) {
 	for _, name := range r.Master.ListKeySources() {
 		nodes = append(nodes, string(name))
 	}
-	if slices.Sort(nodes); len(nodes) > 0 {
+	slices.Sort(nodes)
+	if len(nodes) > 0 {
 		r.ReportWarning("other-key-sources", finding.About(finding.KindNode, nodes...),
 			"sshd also accepts keys that Rolekey cannot see, so revoke the person there, too",
 			finding.RunInCluster("gnt-cluster admin found").WithCondition("to see the settings"))

@@ -62,7 +62,8 @@ func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
 	var losers []string
 	relocks := false
 	for _, m := range p.People {
-		if relocks = relocks || m.LostRecipient() || m.GotRecipient(); p.RevokesRecipient(m) {
+		relocks = relocks || m.LostRecipient() || m.GotRecipient()
+		if p.RevokesRecipient(m) {
 			losers = append(losers, m.Name)
 		}
 	}
@@ -111,7 +112,8 @@ func followTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *s
 	var keyed []keyedPerson
 	for _, subject := range req.Subjects {
 		op := describeSubject(req, subject)
-		if op.former.planned = next; subject.LosesKeys || subject.LosesNodes || subject.Open || leftNodes(next, subject) {
+		op.former.planned = next
+		if subject.LosesKeys || subject.LosesNodes || subject.Open || leftNodes(next, subject) {
 			results := closeAccess(ctx, r, op, lost[subject.Name])
 			items = append(items, slices.DeleteFunc(results, func(item [2]string) bool { return item[0] == opcode.ResultOption }))
 		}

@@ -101,7 +101,8 @@ func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error 
 	var names []string
 	var credentials []rpc.TPMState
 	for _, a := range answers {
-		if credentials = append(credentials, a.Value.TPM); a.Err != nil {
+		credentials = append(credentials, a.Value.TPM)
+		if a.Err != nil {
 			missed[a.Item.UUID], names = a.Err, append(names, string(a.Item.Name))
 		}
 	}

@@ -64,7 +64,8 @@ func (k ProofKey) MakeProof(s *state.State, now time.Time) wire.LockProof {
 		if err == nil {
 			sealed, err = recipients.Encrypt([]recipients.Recipient{key}, plain)
 		}
-		if m.Sealed = string(sealed); err != nil {
+		m.Sealed = string(sealed)
+		if err != nil {
 			m.Problem = err.Error()
 		}
 		out.Messages = append(out.Messages, m)

@@ -118,7 +118,8 @@ func checkReloads(ctx context.Context, askUnits AskUnits, node cluster.NodeID, l
 	}
 	for part := range slices.Chunk(units, rpc.MaxAskedUnits) {
 		report, err := askUnits(ctx, node, strings.Join(part, " "))
-		if c.silent = err != nil; c.silent {
+		c.silent = err != nil
+		if c.silent {
 			break
 		}
 		for _, unit := range part {

@@ -64,7 +64,8 @@ func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 		return o
 	})
 	for i, o := range outcomes {
-		if g.reports[asked[i].UUID] = o.report; !o.ok {
+		g.reports[asked[i].UUID] = o.report
+		if !o.ok {
 			g.missed[asked[i].UUID] = o.why
 		}
 	}
@@ -99,7 +100,8 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 		failed := false
 		if err == nil {
 			report = &reply
-			if why, failed = listProblems(want, FindList(s, n.UUID), reply); len(why) == 0 {
+			why, failed = listProblems(want, FindList(s, n.UUID), reply)
+			if len(why) == 0 {
 				return report, nil, true
 			}
 		} else {
@@ -137,7 +139,8 @@ func FindList(s *state.State, id cluster.NodeID) *grants.List {
 func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsReport) (why []string, failed bool) {
 	failed = true
 	add := func(text, problem string) {
-		if failed = failed && problem != ""; problem != "" {
+		failed = failed && problem != ""
+		if problem != "" {
 			text += ": " + problem
 		}
 		why = append(why, strings.ReplaceAll(text, "\n", "; "))

@@ -128,7 +128,8 @@ func adviseManual(r *engine.Run, config *grants.Config, rotations []grants.Rotat
 		if config.ResolveRenewMode(w.Authority) == grants.RenewManual {
 			continue
 		}
-		if names = append(names, w.Authority); config.Renew[w.Authority] == "" {
+		names = append(names, w.Authority)
+		if config.Renew[w.Authority] == "" {
 			severity = finding.Warning
 		}
 	}

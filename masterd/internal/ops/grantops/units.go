@@ -65,7 +65,8 @@ func (g *servicesWait) reportFailed(s *state.State, n *state.Node, report *rpc.G
 	named := map[string]bool{}
 	for _, i := range s.GrantsOf(n.UUID).Items {
 		for _, f := range (restarts.Service{Node: n, Item: i, Report: report}).ListFindings(s.Grants).SelectCode(restarts.CodeFailed) {
-			if f.Severity, f.Advisory = finding.Warning, true; !named[i.Unit()] {
+			f.Severity, f.Advisory = finding.Warning, true
+			if !named[i.Unit()] {
 				g.Report(f)
 			}
 			named[i.Unit()] = true
@@ -106,7 +107,8 @@ func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
 
 // reportServices reports a finding about services, if there are any. No job waits for them.
 func reportServices(r *engine.Run, services []string, f finding.Finding) {
-	if slices.Sort(services); len(services) > 0 {
+	slices.Sort(services)
+	if len(services) > 0 {
 		f.Subjects, f.Advisory = finding.About(restarts.KindService, slices.Compact(services)...), true
 		r.Report(f)
 	}

@@ -35,7 +35,8 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	if n.Isolation == state.IsolationConfirmed || n.Isolation == state.IsolationComplete {
 		err = settleIsolation(ctx, r, n, destroyState)
 	}
-	if n = r.State().Node(n.UUID); n == nil || ctx.Err() != nil {
+	n = r.State().Node(n.UUID)
+	if n == nil || ctx.Err() != nil {
 		return
 	}
 	if n.Isolation == state.IsolationConfirmed {
@@ -51,7 +52,8 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 // no access there.
 func endIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	err := settleIsolation(ctx, r, n, confirmMap)
-	if n = r.State().Node(n.UUID); n == nil || ctx.Err() != nil {
+	n = r.State().Node(n.UUID)
+	if n == nil || ctx.Err() != nil {
 		return
 	}
 	if n.Isolation == state.IsolationEnding {

@@ -90,7 +90,8 @@ func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []st
 		r.LogDryRun(fmt.Sprintf("change the tags of %s: add [%s], remove [%s]", nameObject(n), strings.Join(add, " "), strings.Join(del, " ")))
 		if n != nil {
 			next := r.SimulateCommand(command(nil))
-			if logTaggedAccess(r, next, n.UUID, add); len(del) > 0 {
+			logTaggedAccess(r, next, n.UUID, add)
+			if len(del) > 0 {
 				previewLostKeys(ctx, r, next, n)
 			}
 		}

@@ -102,7 +102,8 @@ func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.N
 	var missed []string
 	followed = map[cluster.NodeID]bool{}
 	for i, why := range task.Map(online, task.Unlimited, func(n *state.Node) string { return awaitNode(bounded, r, n.UUID, has) }) {
-		if followed[online[i].UUID] = why == ""; why != "" {
+		followed[online[i].UUID] = why == ""
+		if why != "" {
 			missed = append(missed, fmt.Sprintf("%s %s", online[i].Name, why))
 		}
 	}

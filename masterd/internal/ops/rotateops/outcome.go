@@ -26,7 +26,8 @@ func (n *renewal) logRenewed(r *engine.Run, what, counted string, nodes []*state
 	done, all := 0, 0
 	for _, node := range nodes {
 		if n.coversNode(node.UUID) {
-			if all++; isRenewed(node) {
+			all++
+			if isRenewed(node) {
 				done++
 			}
 		}

@@ -45,7 +45,8 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 	for {
 		if spread.Done == spread.All {
 			floor, stop := context.WithTimeout(limit, OverlapFloor)
-			if clients = g.listUnsettled(limit, at, clients, true); len(clients) == 0 {
+			clients = g.listUnsettled(limit, at, clients, true)
+			if len(clients) == 0 {
 				<-floor.Done()
 			}
 			stop()

@@ -53,7 +53,8 @@ func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
 	nodes, _ := a.FetchNodes(ctx, nil) // the refusal matters more
 	var names []string
 	for _, n := range nodes {
-		if names = append(names, string(n.Name)); strings.Contains(string(n.Name), ".") {
+		names = append(names, string(n.Name))
+		if strings.Contains(string(n.Name), ".") {
 			names = append(names, strings.Split(string(n.Name), ".")[0])
 		}
 	}

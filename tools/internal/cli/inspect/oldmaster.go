@@ -91,7 +91,8 @@ func (p *oldPage) listFindings() finding.List {
 	problems, list := p.Problems, finding.List{}
 	if p.Verify != nil && p.Verify.OK {
 		for _, problem := range p.Verify.Findings {
-			if problem.Text += " (last verify)"; problem.Level == finding.Warning {
+			problem.Text += " (last verify)"
+			if problem.Level == finding.Warning {
 				problems = append(problems, problem)
 			}
 		}

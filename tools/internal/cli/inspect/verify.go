@@ -52,7 +52,8 @@ func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
 	if found == nil {
 		found = textform.ParseVerifyLog(r.Lines)
 	}
-	if r.result = found.SelectCode(textform.CodeVerifySummary); len(r.result) == 0 { // the list is shortened
+	r.result = found.SelectCode(textform.CodeVerifySummary)
+	if len(r.result) == 0 { // the list is shortened
 		r.result = textform.ParseVerifyLog(r.Lines).SelectCode(textform.CodeVerifySummary)
 	}
 	r.Findings = slices.DeleteFunc(found.GroupByCause(), func(f finding.Finding) bool { return f.Code == textform.CodeVerifySummary })

@@ -56,7 +56,8 @@ func readPEM(path string) (chain, key []byte, err error) {
 	var certs, keys bytes.Buffer
 	for {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			return certs.Bytes(), keys.Bytes(), nil
 		}
 		into := &certs

@@ -180,7 +180,8 @@ func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 
 func readCode(in io.Reader) (string, error) {
 	line, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
-	if line = strings.TrimSpace(line); line == "" {
+	line = strings.TrimSpace(line)
+	if line == "" {
 		return "", &core.ExitError{Code: core.ExitDeclined, Text: "No code was given; nothing was changed."}
 	}
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -109,7 +109,8 @@ func omitUnmanagedSSHKeys(ctx context.Context, a *core.App, f *renewFlags) error
 	if err := a.Client.Get(ctx, "/2/info", &info); err != nil {
 		return err
 	}
-	if f.SSHKeys = info.ModifySSHSetup; !f.SSHKeys {
+	f.SSHKeys = info.ModifySSHSetup
+	if !f.SSHKeys {
 		a.PrintWarning("The cluster does not manage SSH keys, so root's keys are not replaced.")
 	}
 	return nil

@@ -53,7 +53,8 @@ func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 func decideHostKeys(a *core.App, cmd *cobra.Command, s jobrun.Submission, node string, d wire.HostKeysDecision) error {
 	return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(node, "/host-keys"), d, func(e *jobend.Ending) error {
 		out, err := decodeNodeChange(e.Job, node)
-		if e.JSON = out; !a.AsJSON {
+		e.JSON = out
+		if !a.AsJSON {
 			for _, c := range out.Changes {
 				a.PrintData(" - %s -> %s", c[0], c[1])
 			}

@@ -28,7 +28,8 @@ func NewRenameCommand(a *core.App) *cobra.Command {
 			return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"),
 				wire.NodeRename{NewName: string(to)}, func(e *jobend.Ending) error {
 					out, err := decodeNodeChange(e.Job, args[0])
-					if e.JSON = out; !a.AsJSON && len(out.Changes) > 0 {
+					e.JSON = out
+					if !a.AsJSON && len(out.Changes) > 0 {
 						a.PrintData("%s node %s to %s", s.ChooseWording("Renamed", "Would rename"), args[0], to)
 					}
 					return err

@@ -92,7 +92,8 @@ func checkRoomForUsers(existing []wire.User, users []rapiusers.Line) ([]string, 
 		names = append(names, u.Name)
 	}
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > rapiusers.MaxUsers {
+	names = slices.Compact(names)
+	if len(names) > rapiusers.MaxUsers {
 		return nil, core.UsageErrorf("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), rapiusers.MaxUsers)
 	}
 	return names, nil
@@ -155,7 +156,8 @@ func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
 			}
 			return err
 		})
-		if progress.ClearStatus(); err != nil {
+		progress.ClearStatus()
+		if err != nil {
 			undoImport(ctx, a, users[:i], u, err)
 			return fmt.Errorf("line %d: %w", u.line, err)
 		}
@@ -187,7 +189,8 @@ func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed 
 	hasMaster := !core.MayLackMaster(cause)
 	for _, u := range stored {
 		if u.isNew && hasMaster {
-			if hasMaster = jobrun.ChangeLogin(ctx, a, http.MethodDelete, u.path, nil) == nil; hasMaster {
+			hasMaster = jobrun.ChangeLogin(ctx, a, http.MethodDelete, u.path, nil) == nil
+			if hasMaster {
 				continue
 			}
 		}

@@ -87,7 +87,8 @@ func findExcludedConnection(ctx context.Context, a *core.App, present, next []wi
 	places := map[string][]netip.Prefix{}
 	for _, p := range next {
 		i := slices.IndexFunc(present, func(was wire.Person) bool { return was.Name == p.Name })
-		if places[p.Name] = resolvePlaces(ctx, a, p.From); len(p.From) == 0 || slices.Contains(p.From, "anywhere") ||
+		places[p.Name] = resolvePlaces(ctx, a, p.From)
+		if len(p.From) == 0 || slices.Contains(p.From, "anywhere") ||
 			(i >= 0 && keepsPlaces(resolvePlaces(ctx, a, present[i].From), places[p.Name])) {
 			return "", addr
 		}

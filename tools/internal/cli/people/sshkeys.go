@@ -54,7 +54,8 @@ func loadSSHKeys(a *core.App, arg string) (keys []pubkeys.Key, source string, er
 		return nil, "", fmt.Errorf("read SSH keys: %w", err)
 	}
 	defer clear(in.Data) // it may be a private key
-	if source = usertext.NameFile(in.Path); source == "" {
+	source = usertext.NameFile(in.Path)
+	if source == "" {
 		source = "The argument"
 	}
 	keys, err = pubkeys.Parse(in.Data)

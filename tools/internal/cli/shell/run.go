@@ -129,7 +129,8 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 		d.output = said // without the output of login and sshd before it
 		return d
 	}
-	if d.output = strings.ReplaceAll(out.Kept.String(), "\r\n", "\n"); d.err == nil && d.code != sshNoExitCode {
+	d.output = strings.ReplaceAll(out.Kept.String(), "\r\n", "\n")
+	if d.err == nil && d.code != sshNoExitCode {
 		d.code, d.err = max(d.code, 1), errNotRun
 	}
 	if why := explainBarredLogin(refusal); why != "" && d.err == nil {
@@ -178,7 +179,8 @@ func runSSHTasks(ctx context.Context, a *core.App, work []sshTask, atOnce int, r
 	}
 	next()
 	defer func() {
-		if stop(); isBarred {
+		stop()
+		if isBarred {
 			a.PrintWarning("%s", barredAdvice)
 		}
 	}()

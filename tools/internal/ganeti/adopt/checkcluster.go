@@ -26,7 +26,8 @@ func (s *survey) hasPersonKey() bool {
 	nodes, count := s.selectNodes(node.hasFacts), map[string]int{}
 	for _, n := range nodes {
 		for _, key := range s.keys.ListEmergencyKeys(n.facts) {
-			if count[key]++; count[key] == len(nodes) {
+			count[key]++
+			if count[key] == len(nodes) {
 				return true
 			}
 		}

@@ -56,7 +56,8 @@ func (r *run) proveLogins(ctx context.Context) error {
 	attempt := 0
 	err := task.Retry(ctx, r.Backoff, func() (bool, error) {
 		attempt++
-		if failures = r.attemptProof(ctx, attempt); len(failures) == 0 {
+		failures = r.attemptProof(ctx, attempt)
+		if len(failures) == 0 {
 			return true, nil
 		}
 		return attempt == maxAttempts, r.checkUnchanged(ctx)

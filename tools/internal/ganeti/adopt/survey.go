@@ -96,7 +96,8 @@ func (a *Adopter) inspectNode(ctx context.Context, of ganeti.Node, m ganeti.Mach
 	}
 	n.versionErr = a.CheckVersion(n.facts.GanetiVersion)
 	text, err := runRolekey(ctx, m, nil, "noded", "status", "--json")
-	if n.statusErr = err; err == nil {
+	n.statusErr = err
+	if err == nil {
 		if err := json.Unmarshal([]byte(text), &n.status); err != nil {
 			n.statusErr = fmt.Errorf("read the answer of noded status: %w", err)
 		}

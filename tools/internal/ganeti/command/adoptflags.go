@@ -42,7 +42,8 @@ func (f *adoptFlags) addFlags(cmd *cobra.Command) {
 
 // readOptions reads all keys, so that a wrong one is refused before anything changes.
 func (f *adoptFlags) readOptions(stdin io.Reader, now time.Time) (opts adopt.Options, err error) {
-	if opts.Mode = cluster.GanetiFull; f.peopleOnly {
+	opts.Mode = cluster.GanetiFull
+	if f.peopleOnly {
 		opts.Mode = cluster.GanetiPeopleOnly
 	}
 	if !f.force && !f.dryRun && slices.ContainsFunc(slices.Concat(f.recipients, f.sshKeys), namesStdin) {

@@ -26,7 +26,8 @@ var originTexts = map[ganeti.KeyOrigin]string{
 func (a *app) showAdoptionPlan(p adopt.Plan, asks, dryRun bool) {
 	w := a.out
 	if a.asJSON {
-		if w = a.err; !asks {
+		w = a.err
+		if !asks {
 			return
 		}
 	}

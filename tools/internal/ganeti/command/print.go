@@ -54,7 +54,8 @@ func (a *app) requireConfirmation(question string) error {
 	if err != nil {
 		fmt.Fprintln(a.err)
 	}
-	if line = strings.ToLower(strings.TrimSpace(line)); line == "y" || line == "yes" {
+	line = strings.ToLower(strings.TrimSpace(line))
+	if line == "y" || line == "yes" {
 		return nil
 	}
 	return &exitError{cli.ExitDeclined, "Declined; nothing was changed."}

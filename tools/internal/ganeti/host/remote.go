@@ -41,7 +41,8 @@ func NewRemote(name cluster.Name, node ganeti.Node, opts SSHOptions) *Remote {
 func Connect(cfg ganeti.Config, local ganeti.Machine, self cluster.Name, opts SSHOptions) map[cluster.Name]ganeti.Machine {
 	machines := map[cluster.Name]ganeti.Machine{}
 	for _, n := range cfg.Nodes {
-		if machines[n.Name] = local; n.Name != self {
+		machines[n.Name] = local
+		if n.Name != self {
 			machines[n.Name] = NewRemote(cfg.Name, n, opts)
 		}
 	}

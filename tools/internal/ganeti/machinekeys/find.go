@@ -131,7 +131,8 @@ func (s *search) matchLines(keys []Key) (unlisted []cluster.SSHKey) {
 			if !slices.ContainsFunc(k.identities, func(id ganeti.Identity) bool { return id.IsAdmittedBy(line) }) {
 				continue
 			}
-			if isListed = true; !slices.Contains(retired, line) {
+			isListed = true
+			if !slices.Contains(retired, line) {
 				s.files[k.Fingerprint] = append(s.files[k.Fingerprint], line.File)
 			}
 		}
@@ -151,7 +152,8 @@ func (s *search) askSSHD(ctx context.Context, m ganeti.Machine, keys []cluster.S
 		s.unknown = []string{"its noded does not run, is older than this one, or cannot read sshd's configuration"}
 		return
 	}
-	if s.unknown = slices.Clone(s.facts.KeyFiles.Problems); len(keys) == 0 {
+	s.unknown = slices.Clone(s.facts.KeyFiles.Problems)
+	if len(keys) == 0 {
 		return
 	}
 	answers, err := m.AskSSHD(ctx, keys)

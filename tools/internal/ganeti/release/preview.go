@@ -12,7 +12,8 @@ import (
 // printPlan says what a run would do.
 func (r *run) printPlan(ctx context.Context) error {
 	if r.needsKeys() {
-		if r.printManager(); !r.returnsToSite() {
+		r.printManager()
+		if !r.returnsToSite() {
 			r.printKeyPlan()
 		} else if err := r.previewSite(ctx); err != nil {
 			return err

@@ -25,10 +25,12 @@ func (r *run) returnKeysToSite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.addFailedLogins(failed); !slices.Equal(cfg.Nodes, r.cfg.Nodes) {
+	r.addFailedLogins(failed)
+	if !slices.Equal(cfg.Nodes, r.cfg.Nodes) {
 		r.addOpen("", "", "Ganeti's nodes or roles have changed during the proof")
 	}
-	if r.keysReturned = len(r.open) == 0; r.keysReturned {
+	r.keysReturned = len(r.open) == 0
+	if r.keysReturned {
 		r.Print("Proved %d logins with the site's keys alone; Ganeti's modify_ssh_setup stays false", len(failed)*len(r.listReached()))
 	} else {
 		r.Print("Rolekey's keys and pins stay until all logins work without them")

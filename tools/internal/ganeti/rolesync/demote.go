@@ -81,7 +81,8 @@ func (r *run) moveMaster(ctx context.Context) (failure string) {
 			r.MovedTo = to
 			return "was elected again"
 		}
-		if failure = fmt.Sprintf("%s did not take over: %s", to, Describe(err)); ctx.Err() != nil {
+		failure = fmt.Sprintf("%s did not take over: %s", to, Describe(err))
+		if ctx.Err() != nil {
 			break
 		}
 	}

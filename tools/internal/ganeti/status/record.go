@@ -48,7 +48,8 @@ func (s Survey) planRecord(dismissed []string) ganeti.Record {
 	stored := ganeti.FindRecord(s.Config, s.Facts)
 	next := stored.MakeSuccessor(s.Config, time.Now())
 	next.Dismissed = slices.Compact(slices.Sorted(slices.Values(append(next.Dismissed, dismissed...))))
-	if next.MachineKeys = s.MachineKeys.IndexByHolder(); len(s.Failures)+len(s.MachineKeys.Unknown) > 0 && len(stored.MachineKeys) > 0 {
+	next.MachineKeys = s.MachineKeys.IndexByHolder()
+	if len(s.Failures)+len(s.MachineKeys.Unknown) > 0 && len(stored.MachineKeys) > 0 {
 		next.MachineKeys = maps.Clone(stored.MachineKeys)
 		maps.Copy(next.MachineKeys, s.MachineKeys.IndexByHolder())
 	}

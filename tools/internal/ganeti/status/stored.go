@@ -16,7 +16,8 @@ func (r Report) ListRecords() []wire.GanetiFinding {
 			Text: f.Text, Remedy: textform.FormatRemedies(f.Remedies),
 		}
 		for _, node := range f.Subjects { // at most one
-			if record.Node = cluster.Name(node.Name); node.Detail != "" {
+			record.Node = cluster.Name(node.Name)
+			if node.Detail != "" {
 				record.Text += ": " + node.Detail
 			}
 		}
