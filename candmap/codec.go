@@ -174,7 +174,9 @@ func decodeCanonical[T any](b []byte, maxBytes, maxItems int, encode func(*T) ([
 // checkJSONLimits limits the nesting and the number of values before the decoder allocates memory
 // for them. It need not recognise invalid JSON, which fails in the decoder.
 func checkJSONLimits(b []byte, maxItems int) error {
-	depth, items, quoted := 0, 1, false
+	depth := 0
+	items := 1
+	quoted := false
 	for i := 0; i < len(b); i++ {
 		switch c := b[i]; {
 		case quoted && c == '\\':

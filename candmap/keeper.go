@@ -133,7 +133,9 @@ func (k *Keeper) load() error {
 	k.completeRoster(view, nil) // records the missing documents
 	k.view.Store(view)
 	// done.applied stays nil: derived files are rebuilt at every start.
-	k.done.current, k.done.roster, k.announced = m, view.Roster, view
+	k.done.current = m
+	k.done.roster = view.Roster
+	k.announced = view
 	return nil
 }
 

@@ -46,7 +46,9 @@ func (l Lease) Heard(t time.Time, c Clocks) Lease {
 		l.origin = origin
 	}
 	if !l.heard || t.After(l.last) {
-		l.last, l.heard, l.arrived = t, true, c.Boot
+		l.last = t
+		l.heard = true
+		l.arrived = c.Boot
 	}
 	return l
 }

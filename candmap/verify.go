@@ -181,7 +181,9 @@ func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) 
 		next, ferr := FollowAged(held, env, expired(held))
 		switch {
 		case ferr == nil:
-			taken, held, err = append(taken, next), next, nil
+			taken = append(taken, next)
+			held = next
+			err = nil
 		case errors.As(ferr, &fork):
 			return taken, ferr
 		case errors.Is(ferr, ErrKnown): // errors of the maps before it do not matter

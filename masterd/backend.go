@@ -105,7 +105,9 @@ func statusOf(node cluster.NodeID, c leader.Contact, m clocks.Margin, now time.T
 	s := rapi.NodeStatus{Node: node, Reachable: c.Failures == 0 && !c.At.IsZero(), Problem: c.Err}
 	if !c.At.IsZero() {
 		s.Version, s.Hash = c.Ack.Version, c.Ack.Hash
-		s.Age, s.Resources, s.Locked = now.Sub(c.At), c.Ack.Resources, c.Ack.MasterdLocked
+		s.Age = now.Sub(c.At)
+		s.Resources = c.Ack.Resources
+		s.Locked = c.Ack.MasterdLocked
 		s.LeaseUntil, s.SSHUntil, s.EndUnknown = m.StateEnd(c.Ack.LeaseUntil), m.StateEnd(c.Ack.SSHUntil), m.Doubt
 		s.Fresh = c.Ack.Fresh && now.Before(c.Ack.LeaseUntil)
 	}

@@ -56,7 +56,9 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 	}
 	subject := d.describeMachine()
 	if id != nil { // a node that cannot start, for example because its port is taken
-		subject.Cluster, subject.Node, subject.Ports = id.Cluster, id.Node, id.Ports
+		subject.Cluster = id.Cluster
+		subject.Node = id.Node
+		subject.Ports = id.Ports
 	}
 	if !r.NoSSHSetup {
 		subject.SSH = d.describeSSH(d.guessAddress())
@@ -131,7 +133,9 @@ func (m *machine) guessAddress() netip.Addr {
 // describeNode describes this machine by the settings of its cluster.
 func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinecheck.Machine {
 	subject := m.describeMachine()
-	subject.Cluster, subject.Node, subject.Ports = m.id.Cluster, m.id.Node, m.id.Ports
+	subject.Cluster = m.id.Cluster
+	subject.Node = m.id.Node
+	subject.Ports = m.id.Ports
 	if sshd.Managed(v) {
 		_, _ = m.sshd.CurrentFor(ctx, v, m.id.Node) // the checks report an error
 		subject.SSH = m.describeSSH(m.id.Addresses[0])

@@ -38,7 +38,9 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 	if err := m.mayRecover(before, held, reply.Nodes); err != nil {
 		return nil, err
 	}
-	reply.From, reply.FromHash, reply.Recovery = held.At(), held.Map.Hash, held.Map.Recovery
+	reply.From = held.At()
+	reply.FromHash = held.Map.Hash
+	reply.Recovery = held.Map.Recovery
 	made, err := d.masterd.Revive(ctx, rpc.ReviveRequest{View: m.localView(held, nil), RecoverRequest: *r})
 	if err != nil {
 		return nil, err

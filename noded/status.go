@@ -72,7 +72,9 @@ func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply,
 // readStatus returns the membership of this node, and its problems.
 func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 	d.mu.Lock()
-	m, problem, phase := d.member, d.problem, d.phase
+	m := d.member
+	problem := d.problem
+	phase := d.phase
 	d.mu.Unlock()
 	var s rpc.LocalStatusReply
 	if problem != nil {
@@ -83,7 +85,10 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 	case err != nil:
 		return s, err
 	case id != nil:
-		s.State, s.Cluster, s.Node, s.Name = "member", id.Cluster, id.Node, id.Name
+		s.State = "member"
+		s.Cluster = id.Cluster
+		s.Node = id.Node
+		s.Name = id.Name
 	case phase != "":
 		s.State = phase
 	default:

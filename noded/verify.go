@@ -28,7 +28,9 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 		SSHSetup: sshd.Managed(v), SSHUntil: m.sshUntil(), Overruled: m.overruled.Get(), ProbesOwnSSHD: true,
 	}
 	if v.Map != nil {
-		s.Hash, s.LeaseSeconds, s.Policy = v.Map.Hash, v.Map.LeaseSeconds, v.Map.Policy
+		s.Hash = v.Map.Hash
+		s.LeaseSeconds = v.Map.LeaseSeconds
+		s.Policy = v.Map.Policy
 		s.LeaseUntil = m.keeper.Lease().Until(v.Map.Lease())
 	}
 	if v.Roster != nil {
@@ -71,7 +73,9 @@ func (m *member) stateOfKeys(ctx context.Context, s *rpc.NodeState) {
 		files, lookErr := m.masterd.Present()
 		held.Present = len(files) > 0 || lookErr != nil
 	}
-	s.MasterKeys, s.Client, s.MasterdLocked = held.Present, held.Client, held.Locked
+	s.MasterKeys = held.Present
+	s.Client = held.Client
+	s.MasterdLocked = held.Locked
 	s.MasterdNeedsUpgrade, s.MasterdDamage = held.NeedsUpgrade, held.Damage
 	candidate := m.candidate(m.keeper.View())
 	if !candidate {

@@ -25,7 +25,9 @@ func (a *MapAck) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &wire); err != nil {
 		return err
 	}
-	a.Problems, a.Enforced, a.Faults = wire.Problems.value, wire.Enforced.value, wire.Faults.value
+	a.Problems = wire.Problems.value
+	a.Enforced = wire.Enforced.value
+	a.Faults = wire.Faults.value
 	if wire.Problems.present && !wire.Enforced.present && !wire.Faults.present {
 		a.Enforced, a.Faults = true, parseFaults(a.Problems, textform.ParseAckProblem)
 	}

@@ -24,7 +24,9 @@ func (c *conn) verify(cs tls.ConnectionState) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.peer, c.strange, c.shown = peer, strange, true
+	c.peer = peer
+	c.strange = strange
+	c.shown = true
 	// The view is read after the registration and under mu. So whoever changes the
 	// map later finds this connection with this grant, and whoever changed it
 	// earlier changed the view that is read here.

@@ -248,7 +248,10 @@ func (f File) write(old state, data []byte, kind fileKind) error {
 	if old.info == nil {
 		makeFolders := f.makeFolders
 		if kind == authorizedKeys && f.isKeptByRoot() {
-			o.Mode, o.UID, o.GID, makeFolders = 0o644, 0, 0, f.makePublicFolder
+			o.Mode = 0o644
+			o.UID = 0
+			o.GID = 0
+			makeFolders = f.makePublicFolder
 		}
 		if err := makeFolders(); err != nil {
 			return err

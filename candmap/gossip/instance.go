@@ -77,7 +77,9 @@ func (i *instance) config() *memberlist.Config {
 	// Nothing here is worth compressing, and the decompressor is attack surface.
 	c.EnableCompression = false
 	c.Keyring = i.ring
-	c.Delegate, c.Events, c.Alive = d, d, d
+	c.Delegate = d
+	c.Events = d
+	c.Alive = d
 	c.DNSConfigPath = "" // never read: only addresses are joined
 	c.Logger = i.transport.log
 	return c

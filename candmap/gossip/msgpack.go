@@ -72,7 +72,9 @@ func readValue(b []byte) (v value, rest []byte, ok bool) {
 		v.number, rest, ok = readNumber(b, 1<<(c&3))
 		return v, rest, ok && (c < 0xd0 || b[0] < 0x80)
 	case c >= 0xa0 && c < 0xc0:
-		size, rest, ok = uint64(c&0x1f), b, true
+		size = uint64(c & 0x1f)
+		rest = b
+		ok = true
 	case c == 0xda:
 		size, rest, ok = readNumber(b, 2)
 	}

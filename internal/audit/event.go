@@ -141,11 +141,16 @@ func (e *Event) outcome() Outcome {
 func (l *line) encode() []byte {
 	b, err := json.Marshal(l)
 	if err == nil && len(b) >= MaxLine {
-		l.Before, l.After, l.Cut = nil, nil, true
+		l.Before = nil
+		l.After = nil
+		l.Cut = true
 		b, err = json.Marshal(l)
 	}
 	if err != nil { // a time of another era
-		l.Time, l.Before, l.After, l.Cut = time.Time{}, nil, nil, true
+		l.Time = time.Time{}
+		l.Before = nil
+		l.After = nil
+		l.Cut = true
 		b, _ = json.Marshal(l)
 	}
 	return append(b, '\n')

@@ -85,8 +85,13 @@ func (w *writer) round(ending bool) bool {
 // time one about omitted events.
 func (w *writer) take(ending bool) {
 	w.mu.Lock()
-	reopen, lost, left := w.reopen, w.untold, int64(0)
-	w.rest, w.lines, w.reopen, w.untold = w.lines, nil, false, 0
+	reopen := w.reopen
+	lost := w.untold
+	left := int64(0)
+	w.rest = w.lines
+	w.lines = nil
+	w.reopen = false
+	w.untold = 0
 	if due, any := w.shares.due(); any && (due == 0 || ending) {
 		left, w.shares.left = w.shares.left, 0
 	}

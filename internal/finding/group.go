@@ -51,7 +51,10 @@ func (f Finding) rankUrgency() int {
 
 func mergeFindings(members List) Finding {
 	group := members[0]
-	group.Subjects, group.People, group.Remedies, group.Omitted = nil, nil, nil, 0
+	group.Subjects = nil
+	group.People = nil
+	group.Remedies = nil
+	group.Omitted = 0
 	for _, f := range members {
 		group.Subjects = append(group.Subjects, f.Subjects...)
 		group.People = append(group.People, f.People...)

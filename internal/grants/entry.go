@@ -102,7 +102,10 @@ func texts(value any) (out []string) {
 func (e *grantTable) grant(name string) (*Grant, error) {
 	at := locateGrant(name)
 	g := &Grant{Name: name, To: unique(e.to, canonicalSelector), Secret: e.secret, File: e.file, Group: e.group, Reload: e.reload}
-	g.Restart, g.Trust, g.AlsoTrust, g.Check = e.restart, e.trust, e.alsoTrust, e.check
+	g.Restart = e.restart
+	g.Trust = e.trust
+	g.AlsoTrust = e.alsoTrust
+	g.Check = e.check
 	if slices.Contains(e.keys, keyTemplates) {
 		if e.file == "" {
 			return nil, wrong(at(keyTemplates), "this key needs a file")
@@ -129,9 +132,13 @@ func (e *grantTable) grant(name string) (*Grant, error) {
 // describeCertificate returns the certificate of the table, with the default lifetime.
 func (e *grantTable) describeCertificate(forPeople bool) *Certificate {
 	c := &Certificate{Authority: e.certificate, PKCS12: e.pkcs12, CommonName: e.commonName, Organizations: unique(e.organizations, nil)}
-	use, names, lifetime := []string{UseClient, UseServer}, []string{TemplateName, TemplateAddresses}, DefaultLifetime
+	use := []string{UseClient, UseServer}
+	names := []string{TemplateName, TemplateAddresses}
+	lifetime := DefaultLifetime
 	if forPeople {
-		use, names, lifetime = []string{UseClient}, nil, DefaultPersonLifetime
+		use = []string{UseClient}
+		names = nil
+		lifetime = DefaultPersonLifetime
 		c.CommonName = cmp.Or(c.CommonName, TemplateName)
 	}
 	if len(e.use) > 0 {

@@ -107,7 +107,10 @@ func (i *Item) named(l *List) string {
 // as long as its authorities do not change.
 func (i *Item) HasSameContent(l *List, former *Item, formerList *List) bool {
 	reduce := func(i Item) cluster.Digest {
-		i.Group, i.Reload, i.Restart, i.Check = "", "", "", ""
+		i.Group = ""
+		i.Reload = ""
+		i.Restart = ""
+		i.Check = ""
 		return i.Sealed().digest
 	}
 	return (i.digest == former.digest || reduce(*i) == reduce(*former)) && i.named(l) == former.named(formerList)

@@ -96,7 +96,9 @@ type Progress[T comparable] struct {
 func (p *Progress[T]) Finish(input T, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.input, p.done, p.err = input, err == nil, err
+	p.input = input
+	p.done = err == nil
+	p.err = err
 }
 
 // Reopen notes that the work must be done again, although the input is the same.

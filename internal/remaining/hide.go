@@ -20,8 +20,14 @@ func (l List) HidePeople() List {
 		} else if e.Reason != RemovedMachine { // its entry says whose keys it accepts
 			continue
 		}
-		e.Keys, e.Brief, e.Detail, e.Remedy = nil, nil, string(e.Reason), "on the master: gnt-cluster remaining"
-		e.Nodes, e.People, e.Causes, e.CauseDetails = nil, nil, nil, nil
+		e.Keys = nil
+		e.Brief = nil
+		e.Detail = string(e.Reason)
+		e.Remedy = "on the master: gnt-cluster remaining"
+		e.Nodes = nil
+		e.People = nil
+		e.Causes = nil
+		e.CauseDetails = nil
 		e.Remedies = []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details, with the permission admin")}
 		out[i] = e
 	}

@@ -96,7 +96,10 @@ func runProgram(ctx context.Context, stdin []byte, name string, args ...string) 
 	var out, complaints bytes.Buffer
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Env = append(os.Environ(), "SYSTEMD_LOG_TARGET=console", "SYSTEMD_COLORS=0")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(stdin), &out, &complaints, time.Second
+	cmd.Stdin = bytes.NewReader(stdin)
+	cmd.Stdout = &out
+	cmd.Stderr = &complaints
+	cmd.WaitDelay = time.Second
 	if err := cmd.Run(); err != nil {
 		clear(out.Bytes())
 		said := strings.TrimSpace(complaints.String())

@@ -54,7 +54,9 @@ func makeParams(r rpc.InitRequest) state.Params {
 	for _, s := range settings.ListIn(settings.InInit) {
 		settings.WriteSparse(s, &p, settings.ReadOrDefault(s, &r))
 	}
-	p.SSHKeyType, p.SSHKeyStorage, p.MasterAddress = ssh.KeyType, ssh.Storage, r.MasterAddress
+	p.SSHKeyType = ssh.KeyType
+	p.SSHKeyStorage = ssh.Storage
+	p.MasterAddress = r.MasterAddress
 	return p
 }
 

@@ -148,7 +148,9 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 		a.VMCapable = *rec.VMCapable
 	}
 	if n != nil && rec.State == pki.RecordBound {
-		a.Incarnation, a.ServerCert, a.IdentityCert = n.Incarnation, n.Certs.Server, n.Certs.Identity
+		a.Incarnation = n.Incarnation
+		a.ServerCert = n.Certs.Server
+		a.IdentityCert = n.Certs.Identity
 		return a, nil
 	}
 	return a, s.issueBoth(st, &a, server, identity)

@@ -217,7 +217,9 @@ func (s *Server) sign(node cluster.NodeID, o *order) ([][]byte, Issued, error) {
 // signLines signs what it can. The certificate of a grant that fails is empty, so the node's other
 // services get theirs. If all fail, it returns the first error.
 func (o *order) signLines(st *state.State, n *state.Node) ([][]byte, Issued, error) {
-	roots, issued, ders := map[string]*services.Root{}, Issued{}, make([][]byte, len(o.lines))
+	roots := map[string]*services.Root{}
+	issued := Issued{}
+	ders := make([][]byte, len(o.lines))
 	var failed error
 	for at, l := range o.lines {
 		failed = cmp.Or(failed, task.Contain(func() (err error) {

@@ -216,7 +216,9 @@ func (r *contactTable) resetFailures(id cluster.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.nodes[id]
-	c.Failures, c.slow, c.Err = 0, 0, ""
+	c.Failures = 0
+	c.slow = 0
+	c.Err = ""
 	r.nodes[id] = c
 }
 
@@ -226,7 +228,11 @@ func (r *contactTable) noteUnknownVoters(id cluster.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.nodes[id]
-	c.Failures, c.slow, c.Err, c.asked, c.Ack.Version = 0, 0, "", time.Time{}, cluster.Version{}
+	c.Failures = 0
+	c.slow = 0
+	c.Err = ""
+	c.asked = time.Time{}
+	c.Ack.Version = cluster.Version{}
 	r.nodes[id] = c
 }
 

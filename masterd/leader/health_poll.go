@@ -119,12 +119,16 @@ func (l *Leader) updateWatched(n *state.Node, seen watched, now time.Time) watch
 
 func (l *Leader) observeMasterd(n *state.Node, seen watched, now time.Time) watched {
 	if !n.Flags.MasterCandidate {
-		seen.answering, seen.heard, seen.raftChanged = false, false, time.Time{}
+		seen.answering = false
+		seen.heard = false
+		seen.raftChanged = time.Time{}
 		return seen
 	}
 	answering := n.UUID == l.cfg.Self || l.cfg.Raft.IsAnswering(l.findServerID(n.UUID))
 	if answering != seen.answering || seen.raftChanged.IsZero() {
-		seen.answering, seen.heard, seen.raftChanged = answering, seen.heard || answering, now
+		seen.answering = answering
+		seen.heard = seen.heard || answering
+		seen.raftChanged = now
 	}
 	return seen
 }

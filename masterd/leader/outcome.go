@@ -60,7 +60,9 @@ func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 	}
 	if len(o.missed) > 0 {
 		s.Allowance, s.HasConfirmed = w.l.FindMargins().Common.Allowance, w.hasConfirmed
-		s.Slow, s.IsWorthWaiting, s.AwaitNode = w.l.findSlow(o), w.l.isWorthWaiting, w.l.awaitSlowNode
+		s.Slow = w.l.findSlow(o)
+		s.IsWorthWaiting = w.l.isWorthWaiting
+		s.AwaitNode = w.l.awaitSlowNode
 	}
 	s.NotAskingNodes = listNotAsking(w.State(), o.acks)
 	s.Faults = map[cluster.Name]fault.List{}

@@ -77,7 +77,9 @@ func (o overruled) blocksPromotion(id cluster.NodeID) bool {
 // describeOverruled returns one line for each overruled map that was held by a node which has
 // confirmed a change. The log of the job shows them.
 func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []string {
-	names, what, order := map[cluster.Digest][]string{}, map[cluster.Digest]*rpc.Overruled{}, []cluster.Digest{}
+	names := map[cluster.Digest][]string{}
+	what := map[cluster.Digest]*rpc.Overruled{}
+	order := []cluster.Digest{}
 	for _, n := range st.SortedNodes() {
 		o := acks[n.UUID].Overruled
 		if o == nil {

@@ -38,7 +38,10 @@ func (a *accessAnswers) noteRequest(head cluster.Version, now time.Time) {
 		a.pause = 0
 	}
 	a.pause = task.Backoff{First: minAccessPause, Max: maxRetryPause}.Next(a.pause)
-	a.number, a.busy, a.asked, a.head = a.number+1, a.busy+1, now, head
+	a.number++
+	a.busy++
+	a.asked = now
+	a.head = head
 }
 
 // beginRetries makes the master ask a node again soon, although it has paused for long. The caller holds mu.

@@ -194,7 +194,9 @@ func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	e.mu.Lock()
-	g, last, urgent := e.goal, e.last, e.urgent
+	g := e.goal
+	last := e.last
+	urgent := e.urgent
 	e.interrupt = cancel
 	e.mu.Unlock()
 	if urgent {

@@ -88,7 +88,9 @@ func (l *nodeList) getAnswer(a *api, s *state.State) (prepared, error) {
 	}
 	ready, err := prepareAnswer(list)
 	if err == nil {
-		l.of, l.seen, l.ready = s, seen, ready
+		l.of = s
+		l.seen = seen
+		l.ready = ready
 	}
 	return ready, err
 }

@@ -66,7 +66,9 @@ func errorBody(err error) wire.Error {
 	var plain *statusError
 	switch {
 	case errors.As(err, &plain):
-		body.Code, body.Message, body.Reason = plain.status, plain.message, reasons[plain.status]
+		body.Code = plain.status
+		body.Message = plain.message
+		body.Reason = reasons[plain.status]
 		if plain.status == http.StatusUnsupportedMediaType {
 			body.Hint = "send the body as JSON, with the header Content-Type: application/json"
 		}

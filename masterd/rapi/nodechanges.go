@@ -99,7 +99,9 @@ func (a *api) setRole(r *http.Request) (any, error) {
 	case role == cluster.RoleOffline:
 		m.Offline = &on
 	default:
-		m.MasterCandidate, m.Drained, m.Offline = &off, &off, &off
+		m.MasterCandidate = &off
+		m.Drained = &off
+		m.Offline = &off
 	}
 	req := ops.NodeModifyRequest{NodeModify: m, RoleRegular: role == cluster.RoleRegular}
 	return a.submitModification(r, req)

@@ -85,7 +85,9 @@ func explainRootPerson(e *wire.RootEntry, match state.ScopeMatch, expired bool) 
 			match.Selector, match.Excluded.Describe())
 		e.Remedy = match.Excluded.FormatRemedy(match.Node.Name)
 	case expired:
-		e.Reason, e.Detail, e.Remedy = wire.RootExpired, "the access has expired", "gnt-cluster admin modify "+e.Name+" --until TIME"
+		e.Reason = wire.RootExpired
+		e.Detail = "the access has expired"
+		e.Remedy = "gnt-cluster admin modify " + e.Name + " --until TIME"
 	default:
 		e.Reason, e.Detail = wire.RootUnlisted, "the keys are suspended since a recovery, or may be used only from removed nodes"
 	}

@@ -196,7 +196,9 @@ func (d *draft) deriveMap(before *State) error {
 	if err != nil {
 		return err
 	}
-	d.next, d.nextRoster, d.payload = m, roster, payload
+	d.next = m
+	d.nextRoster = roster
+	d.payload = payload
 	return nil
 }
 

@@ -32,7 +32,9 @@ func (c *AdmissionCreate) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
-	d.Admissions, d.res.Superseded, d.res.Node = table, superseded, r.Node
+	d.Admissions = table
+	d.res.Superseded = superseded
+	d.res.Node = r.Node
 	return nil
 }
 
@@ -131,7 +133,9 @@ func (c *NodeAdmit) apply(d *draft) error {
 	if r.Node != c.Node {
 		return conflict("admission record %s is for node %s, not for %s", r.ID, r.Node, c.Node)
 	}
-	d.Admissions, d.res.Node, d.remote = table, r.Node, r.Remote
+	d.Admissions = table
+	d.res.Node = r.Node
+	d.remote = r.Remote
 	old := d.Nodes[r.Node]
 	if before.State == pki.RecordBound {
 		if old == nil || !slices.Contains(old.Identity, c.Identity) {
@@ -181,8 +185,13 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 		if old.Voter {
 			return conflict("node %s votes: set it offline before it is added again", old.Name)
 		}
-		n.CTime, n.Serial, n.Tags, n.StaysOut = old.CTime, old.Serial+1, old.Tags, old.StaysOut
-		n.Confirmed, n.HeldGrants, n.Ganeti = old.Confirmed, old.HeldGrants, old.Ganeti
+		n.CTime = old.CTime
+		n.Serial = old.Serial + 1
+		n.Tags = old.Tags
+		n.StaysOut = old.StaysOut
+		n.Confirmed = old.Confirmed
+		n.HeldGrants = old.HeldGrants
+		n.Ganeti = old.Ganeti
 		if !r.Remote {
 			n.Ganeti.setHold(false, true) // root's readd ends a maintenance
 		}

@@ -19,8 +19,12 @@ func (g *genesisWire) apply(d *draft) error {
 		return badFormat("genesis: cluster UUID and name must be set: %v", err)
 	}
 	n := g.Node
-	n.CTime, n.MTime, n.Serial = d.now, d.now, 1
-	n.Incarnation, n.Voter, n.Joined = 1, true, true
+	n.CTime = d.now
+	n.MTime = d.now
+	n.Serial = 1
+	n.Incarnation = 1
+	n.Voter = true
+	n.Joined = true
 	n.Flags = cluster.Flags{MasterCandidate: true, MasterCapable: true, VMCapable: n.Flags.VMCapable}
 	n.Tags = []string{}
 	if err := n.checkCandidateCert(); err != nil {
@@ -28,7 +32,9 @@ func (g *genesisWire) apply(d *draft) error {
 	}
 	d.Cluster = g.Cluster
 	d.Cluster.Created = d.now
-	d.Params, d.Recovery, d.FeatureLevel = g.Params, g.Recovery, max(g.FeatureLevel, 1)
+	d.Params = g.Params
+	d.Recovery = g.Recovery
+	d.FeatureLevel = max(g.FeatureLevel, 1)
 	d.CA = CA{Cert: g.CA.Cert, Key: cluster.NewSecret(g.CAKey)}
 	d.Gossip = cluster.NewSecret(g.GossipKey)
 	d.Master = n.UUID
@@ -42,7 +48,9 @@ func (c *SetMaster) apply(d *draft) error {
 	if n == nil || !n.listed() {
 		return conflict("node %s is not a master candidate, so it cannot become master", c.Node)
 	}
-	d.Master, d.mapped, d.anew = c.Node, true, c.Anew
+	d.Master = c.Node
+	d.mapped = true
+	d.anew = c.Anew
 	d.res.Node = c.Node
 	return nil
 }

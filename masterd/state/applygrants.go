@@ -79,7 +79,10 @@ func (c *grantsWire) apply(d *draft) error {
 	d.ownGrants()
 	g := d.Grants
 	d.moveGrants(&c.Config)
-	g.Text, g.Config, g.catalog, d.mapped = c.Text, c.Config, nil, true
+	g.Text = c.Text
+	g.Config = c.Config
+	g.catalog = nil
+	d.mapped = true
 	g.Renewals = dropRecords(g.Renewals, func(r GrantRenewal) bool { return g.Config.Grant(r.Grant) == nil })
 	if err := g.followAuthorities(c.New, d.now); err != nil {
 		return err
@@ -313,7 +316,9 @@ func (c *GrantsConfirm) apply(d *draft) error {
 			return cluster.Errorf(cluster.CodeNotFound, "node %s is not in the cluster", id)
 		}
 		next := *n
-		next.Confirmed, next.HeldGrants, next.KeepsRevoked = nil, cluster.Digest{}, false
+		next.Confirmed = nil
+		next.HeldGrants = cluster.Digest{}
+		next.KeepsRevoked = false
 		d.putNode(&next)
 	}
 	d.confirmGrants(c.Nodes)

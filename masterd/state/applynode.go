@@ -22,7 +22,9 @@ func (c *NodeChange) apply(d *draft) error {
 		if n.UUID == d.Master {
 			return conflict("The master role can be changed only via master-failover")
 		}
-		n.Keys, n.Certs.Candidate, n.Voter = nil, nil, false
+		n.Keys = nil
+		n.Certs.Candidate = nil
+		n.Voter = false
 	}
 	if c.Keys != nil {
 		keys := *c.Keys

@@ -112,7 +112,10 @@ func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) er
 			return err
 		}
 		if c.Step == AuthoritiesReplace {
-			a.Roots, a.Next, a.Known, a.Revoked = []GrantRoot{root}, false, false, nil
+			a.Roots = []GrantRoot{root}
+			a.Next = false
+			a.Known = false
+			a.Revoked = nil
 			a.clearRequest()
 			break
 		}

@@ -66,7 +66,10 @@ func (s *State) deriveSettings() *candmap.Settings {
 // encodeContent encodes a map without its position in the chain, for comparison.
 func encodeContent(m *candmap.Map) ([]byte, error) {
 	c := *m
-	c.Epoch, c.Version, c.Previous, c.Issued = 1, 1, cluster.Digest{}, minTime
+	c.Epoch = 1
+	c.Version = 1
+	c.Previous = cluster.Digest{}
+	c.Issued = minTime
 	return c.Encode()
 }
 

@@ -40,7 +40,9 @@ func (s *State) rosterGrants(n *Node) cluster.Digest {
 // item returns a grant as nodes receive it.
 func (g *Grants) item(c *grants.Grant) *grants.Item {
 	item := &grants.Item{Name: c.Name, Group: c.Group, Reload: c.Reload, Certificate: c.Certificate, Secret: c.Secret, File: c.File, Verbatim: c.Verbatim}
-	item.Restart, item.Trust, item.ShortName = c.Restart, c.Trust, c.ShortName
+	item.Restart = c.Restart
+	item.Trust = c.Trust
+	item.ShortName = c.ShortName
 	item.AlsoTrust, item.Check = c.AlsoTrust, c.Check
 	if c.Certificate != nil {
 		item.Renewal = g.CountRenewals(c.Name)

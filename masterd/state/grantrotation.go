@@ -34,7 +34,9 @@ type LostRole struct {
 
 // WithRequest returns the rotation after an order to renew the authority.
 func (r GrantRotation) WithRequest(order GrantRotation) GrantRotation {
-	r.Requested, r.Vouched, r.Exposed = true, order.Vouched, r.Exposed || order.Exposed
+	r.Requested = true
+	r.Vouched = order.Vouched
+	r.Exposed = r.Exposed || order.Exposed
 	return r
 }
 

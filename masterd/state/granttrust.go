@@ -66,7 +66,9 @@ func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 		}
 		roots = append(roots, root)
 	}
-	a.Roots, a.Next, a.Known = roots, false, true
+	a.Roots = roots
+	a.Next = false
+	a.Known = true
 }
 
 // adoptRevoked adds the certificates that the nodes know to be revoked.
@@ -79,5 +81,7 @@ func (a *GrantAuthority) adoptRevoked(theirs grants.Revocations, until time.Time
 		}
 	}
 	slices.SortFunc(all, bySerial)
-	a.Revoked, a.Number, a.LastRevoked = all, max(a.Number, theirs.Number), time.Time{}
+	a.Revoked = all
+	a.Number = max(a.Number, theirs.Number)
+	a.LastRevoked = time.Time{}
 }

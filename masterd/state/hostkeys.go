@@ -153,7 +153,9 @@ func (c *HostKeysClaim) apply(d *draft) error {
 	n.HostKeysIssued = c.Issued
 	switch verdict {
 	case HostKeysAccepted:
-		n.HostKeys, n.Ports.SSH, n.PendingHostKeys = c.Keys, c.Port, nil
+		n.HostKeys = c.Keys
+		n.Ports.SSH = c.Port
+		n.PendingHostKeys = nil
 	case HostKeysPending:
 		n.PendingHostKeys = &PendingHostKeys{Keys: c.Keys, Port: c.Port, Since: d.now}
 	default:
@@ -184,7 +186,9 @@ func (c *HostKeysDecision) apply(d *draft) error {
 	if err := d.foreignHostKey(n, p.Keys); err != nil {
 		return err
 	}
-	n.HostKeys, n.Ports.SSH, n.PendingHostKeys = p.Keys, p.Port, nil
+	n.HostKeys = p.Keys
+	n.Ports.SSH = p.Port
+	n.PendingHostKeys = nil
 	return d.linkJob(c.Job)
 }
 

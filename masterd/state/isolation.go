@@ -142,7 +142,9 @@ func (d *draft) unmarkTombstones(name cluster.Name) {
 // trimTombstones drops the oldest tombstones beyond the limits. Marked ones, and those of machines with
 // keys of root, have limits of their own, so that other removals do not displace them.
 func (s *State) trimTombstones(list []Tombstone) []Tombstone {
-	marked, withKeys, others := MaxNodes, maxMachines, MaxRemoved
+	marked := MaxNodes
+	withKeys := maxMachines
+	others := MaxRemoved
 	kept := make([]Tombstone, 0, len(list))
 	for _, t := range slices.Backward(list) {
 		room := &others

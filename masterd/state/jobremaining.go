@@ -111,7 +111,9 @@ func shortenRemaining(list remaining.List, limit int) remaining.List {
 
 // orderByTurns returns the indexes of the first entry of each node, then of the second, and so on.
 func orderByTurns(list remaining.List) []int {
-	order, turn, seen := make([]int, len(list)), make([]int, len(list)), map[string]int{}
+	order := make([]int, len(list))
+	turn := make([]int, len(list))
+	seen := map[string]int{}
 	for i, e := range list {
 		order[i], turn[i] = i, seen[string(e.Node)]
 		seen[string(e.Node)]++

@@ -135,7 +135,10 @@ func (s *State) measureFullMap() int {
 // dropScopesAndDates gives a map a size that does not depend on who has a scope or an expiry. The
 // result serves only to be measured.
 func dropScopesAndDates(m *candmap.Map) {
-	m.People, m.ScopedPeople, m.Scopes, m.MinRSABits = m.ListAllPeople(), nil, nil, cmp.Or(m.MinRSABits, cluster.DefaultMinRSABits)
+	m.People = m.ListAllPeople()
+	m.ScopedPeople = nil
+	m.Scopes = nil
+	m.MinRSABits = cmp.Or(m.MinRSABits, cluster.DefaultMinRSABits)
 	slices.SortFunc(m.People, func(a, b candmap.Person) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range m.People {
 		m.People[i].Until = time.Time{}

@@ -103,7 +103,9 @@ func (p Params) MovesMaster() cluster.FailoverBy {
 func (p Params) SSH() cluster.SSHSettings {
 	s := cluster.SSHSettings{KeyMode: p.SSHKeyMode, KeyType: p.SSHKeyType, KeyBits: p.SSHKeyBits, Storage: p.SSHKeyStorage, Authorize: p.SSHAuthorize}
 	d := cluster.DefaultSSHSettings
-	s.KeyType, s.Storage, s.Authorize = cmp.Or(s.KeyType, d.KeyType), cmp.Or(s.Storage, d.Storage), cmp.Or(s.Authorize, d.Authorize)
+	s.KeyType = cmp.Or(s.KeyType, d.KeyType)
+	s.Storage = cmp.Or(s.Storage, d.Storage)
+	s.Authorize = cmp.Or(s.Authorize, d.Authorize)
 	return s
 }
 

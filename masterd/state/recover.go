@@ -79,7 +79,9 @@ func Recover(s *State, r Revival) (*State, error) {
 		return nil, fmt.Errorf("recover state: %w", err)
 	}
 	d.Chain = extend(d.Chain, newEntry(m, payload, newest, r.Term))
-	d.headMap, d.roster, d.MasterTerm = m, roster, r.Term
+	d.headMap = m
+	d.roster = roster
+	d.MasterTerm = r.Term
 	d.recordRevocations(s)
 	return d.State, nil
 }
@@ -206,7 +208,11 @@ func (d *draft) adoptSSH(m *candmap.Map, set *cluster.SSHSettings) {
 		return
 	}
 	p := &d.Params
-	p.SSHKeyMode, p.SSHKeyType, p.SSHKeyBits, p.SSHKeyStorage, p.SSHAuthorize = set.KeyMode, set.KeyType, set.KeyBits, set.Storage, set.Authorize
+	p.SSHKeyMode = set.KeyMode
+	p.SSHKeyType = set.KeyType
+	p.SSHKeyBits = set.KeyBits
+	p.SSHKeyStorage = set.Storage
+	p.SSHAuthorize = set.Authorize
 	d.FeatureLevel = max(d.FeatureLevel, LevelSSH)
 }
 
@@ -231,8 +237,15 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 			n.HostKeysIssued, n.PendingHostKeys = time.Time{}, nil
 		}
 	}
-	n.UUID, n.Incarnation, n.Name, n.Addresses, n.Ports = r.UUID, r.Incarnation, r.Name, r.Addresses, r.Ports
-	n.Flags, n.HostKeys, n.Server, n.Identity = r.Flags, r.HostKeys, r.Server, r.Identity
+	n.UUID = r.UUID
+	n.Incarnation = r.Incarnation
+	n.Name = r.Name
+	n.Addresses = r.Addresses
+	n.Ports = r.Ports
+	n.Flags = r.Flags
+	n.HostKeys = r.HostKeys
+	n.Server = r.Server
+	n.Identity = r.Identity
 	n.WasCandidate = n.WasCandidate && r.Flags.Offline
 	n.MTime, n.Serial = d.now, n.Serial+1
 	n.Keys, n.Voter = nil, false
@@ -263,7 +276,9 @@ func (d *draft) revokeOpen() {
 func (d *draft) endJobs() {
 	for old := range d.ActiveJobs() {
 		j := *old
-		j.Status, j.Error, j.End = JobError, ErrorInterrupted, d.now
+		j.Status = JobError
+		j.Error = ErrorInterrupted
+		j.End = d.now
 		j.OpStatus = slices.Clone(j.OpStatus)
 		for i, s := range j.OpStatus {
 			if !s.Ended() {
@@ -304,7 +319,9 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 		n.MTime, n.Serial = d.now, n.Serial+1
 		n.Voter = id == r.Self
 		if id != r.Self {
-			n.Keys, n.Certs.Candidate, n.Flags.MasterCandidate = nil, nil, false
+			n.Keys = nil
+			n.Certs.Candidate = nil
+			n.Flags.MasterCandidate = false
 			n.WasCandidate = d.FeatureLevel >= LevelSettings && n.Flags.MasterCapable
 		}
 		d.Nodes[id] = &n
@@ -320,17 +337,27 @@ func (d *draft) replace(n Node) error {
 			WithHint("restore the cluster on a machine on which no scoped person was root, under that machine's name")
 	}
 	want := d.nextIncarnation(n.UUID)
-	n.CTime, n.MTime, n.Serial, n.Tags = d.now, d.now, 1, []string{}
+	n.CTime = d.now
+	n.MTime = d.now
+	n.Serial = 1
+	n.Tags = []string{}
 	if old := d.Nodes[n.UUID]; old != nil {
-		n.CTime, n.Serial, n.Tags = old.CTime, old.Serial+1, old.Tags
+		n.CTime = old.CTime
+		n.Serial = old.Serial + 1
+		n.Tags = old.Tags
 		n.Flags.VMCapable, n.Ganeti.Role = old.Flags.VMCapable, old.Ganeti.Role
 		n.Confirmed = old.Confirmed
 		if !old.HeldGrants.IsZero() {
 			n.distrust()
 		}
 	}
-	n.Flags.MasterCandidate, n.Flags.MasterCapable, n.Flags.Drained, n.Flags.Offline = true, true, false, false
-	n.Joined, n.Voter, n.WasCandidate = true, true, false
+	n.Flags.MasterCandidate = true
+	n.Flags.MasterCapable = true
+	n.Flags.Drained = false
+	n.Flags.Offline = false
+	n.Joined = true
+	n.Voter = true
+	n.WasCandidate = false
 	if n.Incarnation != want {
 		return conflict("node %s: incarnation %d, want %d", n.Name, n.Incarnation, want)
 	}

@@ -76,7 +76,9 @@ func (c *caWire) apply(d *draft) error {
 			return conflict("there is no next CA")
 		}
 		ca.Old = append([][]byte{ca.Cert}, ca.Old...)
-		ca.Cert, ca.Key, ca.Next = ca.Next.Cert, ca.Next.Key, nil
+		ca.Cert = ca.Next.Cert
+		ca.Key = ca.Next.Key
+		ca.Next = nil
 	case CARetire:
 		if len(ca.Old) == 0 {
 			return conflict("there is no former CA")

@@ -120,7 +120,9 @@ func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 
 // scheduleEnd makes the record of a key to which a map gives an end. old is nil for a new key.
 func scheduleEnd(k listedKey, old *listedKey, next *candmap.Map, e Expiry) RevokedKey {
-	k.Version, k.Time, k.Expires = next.At(), next.Issued, next.Issued
+	k.Version = next.At()
+	k.Time = next.Issued
+	k.Expires = next.Issued
 	if old != nil {
 		k.Expires = times.PickEarlierExpiry(e.SelectTime(&k), old.Ends)
 	}

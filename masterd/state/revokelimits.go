@@ -47,7 +47,9 @@ func (p *NarrowedPerson) LosesPlaces(present []netip.Prefix) bool {
 // followLimits is followKeyLimits below LevelKeyLimits. It compares people by name, so it misses
 // keys that change their holder. Replicas of 0.3.0 compute the same, so its result must not change.
 func (r *Revocations) followLimits(step *mapStep) {
-	earlier, had, lost := map[string]NarrowedPerson{}, map[string]*candmap.Person{}, map[string]Reach{}
+	earlier := map[string]NarrowedPerson{}
+	had := map[string]*candmap.Person{}
+	lost := map[string]Reach{}
 	for _, p := range r.Narrowed {
 		earlier[p.Name] = p
 	}

@@ -53,7 +53,9 @@ func (c *OverruledReport) apply(d *draft) error {
 // copyRecovered makes Recovered a copy that may be changed.
 func (d *draft) copyRecovered() *Recovered {
 	r := *d.Recovered
-	r.Carried, r.Returned, r.Unheard = slices.Clone(r.Carried), slices.Clone(r.Returned), maps.Clone(r.Unheard)
+	r.Carried = slices.Clone(r.Carried)
+	r.Returned = slices.Clone(r.Returned)
+	r.Unheard = maps.Clone(r.Unheard)
 	d.Recovered = &r
 	return &r
 }

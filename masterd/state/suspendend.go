@@ -102,7 +102,9 @@ func (d *draft) settleReturned() {
 		return d.Nodes[id] == nil || d.Nodes[id].Incarnation != incarnation
 	})
 	if len(next.Unheard) == 0 {
-		next.Unheard, next.Empty, next.Carried = nil, nil, nil
+		next.Unheard = nil
+		next.Empty = nil
+		next.Carried = nil
 	}
 	for i := range next.Carried {
 		r := &next.Carried[i]

@@ -184,7 +184,9 @@ func (d *draft) takeOverMarks(found []Returned) {
 			continue
 		}
 		n := *old
-		n.WasScoped, n.WasCandidate, n.Flags.MasterCapable = true, false, false
+		n.WasScoped = true
+		n.WasCandidate = false
+		n.Flags.MasterCapable = false
 		if n.Isolation == IsolationEnding {
 			n.Isolation = ""
 		}

@@ -11,7 +11,9 @@ import (
 // text that can name a person, their keys or their dates.
 func (s *Status) ForReaders() *Status {
 	out := *s
-	out.People, out.Audit, out.Connections = nil, nil, nil
+	out.People = nil
+	out.Audit = nil
+	out.Connections = nil
 	out.Nodes = censorEach(s.Nodes, func(n *Node) { n.Problem = "" })
 	out.Jobs = censorEach(s.Jobs, s.censorJob)
 	out.Remaining = censorEach(s.Remaining, func(r *Remaining) {

@@ -116,7 +116,10 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 			return fmt.Errorf("read signing key: %w", err)
 		}
 	}
-	v.ring, v.signing, v.other, v.client = ring, signing, next, client
+	v.ring = ring
+	v.signing = signing
+	v.other = next
+	v.client = client
 	return nil
 }
 
@@ -266,7 +269,10 @@ func (v *Vault) Destroy() rpc.KeyDestroyReply {
 func (v *Vault) destroyLocked() rpc.KeyDestroyReply {
 	clear(v.signing)
 	clear(v.other)
-	v.ring, v.signing, v.other, v.client = nil, nil, nil, nil
+	v.ring = nil
+	v.signing = nil
+	v.other = nil
+	v.client = nil
 	forgotten := v.lock.Forget()
 	var names []string
 	for _, p := range v.at.CandidateFiles() {

@@ -132,7 +132,9 @@ func (f *Finding) groupUnder(text string) *Finding { return f.setCause(text, f.T
 // joinCause makes the finding a part of another, which explains it. Its row stays.
 func (f *Finding) joinCause(cause *Finding) {
 	f.setCause(cause.typed.Text, "")
-	f.typed.Code, f.typed.Severity, f.typed.Remedies = cause.typed.Code, cause.typed.Severity, cause.typed.Remedies
+	f.typed.Code = cause.typed.Code
+	f.typed.Severity = cause.typed.Severity
+	f.typed.Remedies = cause.typed.Remedies
 }
 
 // adoptFinding takes code, words and remedies from a finding that other displays show, too.

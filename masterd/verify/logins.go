@@ -160,7 +160,9 @@ func (c *check) makeLoginAttempts(ctx context.Context, all []*login) []attempt {
 			kind: authorized, from: l.from.UUID, to: l.to.UUID,
 			run: func() verdict { return c.tryLogin(ctx, l) },
 			skip: func(why skipReason) {
-				l.problem, l.obstacle, l.skipped = why.String(), fault.Unreachable, true
+				l.problem = why.String()
+				l.obstacle = fault.Unreachable
+				l.skipped = true
 				if why == sourceGone {
 					l.err = cluster.Errorf(cluster.CodeUnavailable, "%s", why)
 				}

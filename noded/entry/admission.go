@@ -222,7 +222,9 @@ func (w *welcome) follow(t pki.TokenFields) error {
 	if err != nil && !errors.Is(err, candmap.ErrKnown) {
 		return err
 	}
-	w.pinned, w.chain, w.newest = w.reply.Maps[at], taken, newest
+	w.pinned = w.reply.Maps[at]
+	w.chain = taken
+	w.newest = newest
 	return nil
 }
 

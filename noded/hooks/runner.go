@@ -121,7 +121,11 @@ func (h *Runner) one(
 		return fmt.Sprintf("not run: the scripts before it took all of %s", h.phase), nil
 	}
 	cmd := exec.Command(path)
-	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = env, "/", out, out, drainDelay
+	cmd.Env = env
+	cmd.Dir = "/"
+	cmd.Stdout = out
+	cmd.Stderr = out
+	cmd.WaitDelay = drainDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a process group of its own, and no terminal
 	var failed error
 	if err := effect(func() error { failed = cmd.Start(); return nil }); err != nil {

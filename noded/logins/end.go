@@ -186,7 +186,9 @@ func (r revocation) hasAddress(a netip.Addr) bool {
 // isStillAccepted reports whether trusted information says that sshd would accept the login again.
 // A certificate is accepted because of its authority, which no map revokes, unless it has a node's key.
 func (l *login) isStillAccepted(now Access) bool {
-	trusted, keys, certified := l.known.Logged, l.known.Keys, []string{l.known.Certified}
+	trusted := l.known.Logged
+	keys := l.known.Keys
+	certified := []string{l.known.Certified}
 	if !trusted && l.auth.trusted && l.agreesWithJournal(l.auth.own) {
 		trusted, keys, certified = true, listFingerprints(l.auth.keys), l.auth.own.certified
 	}
@@ -194,7 +196,9 @@ func (l *login) isStillAccepted(now Access) bool {
 	// No program names the file of an idle connection. Its identity may be from the record, and the file gone.
 	if !trusted && l.isIdentified() && len(l.auth.files) == 0 {
 		file := cmp.Or(l.auth.assigned, &authFile{})
-		trusted, keys, certified = len(l.id.keys) > 0 || file.plain, l.id.keys, file.certified
+		trusted = len(l.id.keys) > 0 || file.plain
+		keys = l.id.keys
+		certified = file.certified
 	}
 
 	return trusted && !slices.ContainsFunc(keys, func(key string) bool {

@@ -113,7 +113,9 @@ func (r *record) writeChanges() {
 	defer r.mu.Unlock()
 	for err := error(nil); r.unsaved && err == nil; {
 		data := r.data
-		data.Doubts, data.Logins, r.unsaved = maps.Clone(data.Doubts), maps.Clone(data.Logins), false
+		data.Doubts = maps.Clone(data.Doubts)
+		data.Logins = maps.Clone(data.Logins)
+		r.unsaved = false
 		r.mu.Unlock()
 		// In this order, a crash in between does not lose the details that 0.5.0 wrote.
 		err = errors.Join(r.writeDetails(data), r.writeWithoutDetails(data))
@@ -144,7 +146,9 @@ func (r *record) writeWithoutDetails(data recordFile) error {
 	file := data
 	file.Logins = make(map[string]knownLogin, len(data.Logins))
 	for name, k := range data.Logins {
-		k.Logged, k.Certified, k.From = false, "", netip.AddrPort{}
+		k.Logged = false
+		k.Certified = ""
+		k.From = netip.AddrPort{}
 		file.Logins[name] = k
 	}
 	text, err := json.Marshal(file)

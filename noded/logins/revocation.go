@@ -35,7 +35,9 @@ func (r revocation) equal(o revocation) bool {
 }
 
 func (r revocation) clone() revocation {
-	r.From, r.Keys, r.Limits = slices.Clone(r.From), slices.Clone(r.Keys), maps.Clone(r.Limits)
+	r.From = slices.Clone(r.From)
+	r.Keys = slices.Clone(r.Keys)
+	r.Limits = maps.Clone(r.Limits)
 	return r
 }
 

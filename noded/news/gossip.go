@@ -59,7 +59,9 @@ func (f *Feed) openGossip() error {
 	if f.gossip, err = gossip.New(c); err != nil {
 		return err
 	}
-	f.ring.path, f.ring.gossip, f.ring.wanted = f.cfg.KeyFile, f.gossip, f.wantedKeys
+	f.ring.path = f.cfg.KeyFile
+	f.ring.gossip = f.gossip
+	f.ring.wanted = f.wantedKeys
 	f.ring.held.Store(&keys)
 	if len(keys) > 1 {
 		return f.gossip.Rekey(keys[0], keys[1:]...)

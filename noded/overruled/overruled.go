@@ -181,5 +181,7 @@ func (l *Record) Accept(hash cluster.Digest) {
 		l.cfg.Log.Warn("what a recovery overruled is reported again after a restart", zap.Error(err))
 	}
 	l.before.Store(nil)
-	l.read, l.told, l.unsaved = true, nil, false
+	l.read = true
+	l.told = nil
+	l.unsaved = false
 }

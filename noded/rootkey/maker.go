@@ -52,7 +52,10 @@ func (m *maker) begin(spec cluster.SSHKeySpec, node cluster.NodeID) <-chan struc
 		return m.done
 	}
 	done := make(chan struct{})
-	m.spec, m.done, m.ready, m.err = spec, done, nil, nil
+	m.spec = spec
+	m.done = done
+	m.ready = nil
+	m.err = nil
 	m.running.Go(func() {
 		text, key, err := sshkeys.Generate(spec, sshkeys.Comment(node))
 		m.mu.Lock()

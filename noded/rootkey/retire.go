@@ -76,7 +76,9 @@ func (s *Set) Destroy() (removed []string, problems []error) {
 	if len(s.memory) > 0 {
 		removed = append(removed, inMemoryName)
 	}
-	s.memory, s.listed, s.known = nil, map[string]bool{}, nil
+	s.memory = nil
+	s.listed = map[string]bool{}
+	s.known = nil
 	s.made.forget()
 	return removed, problems
 }

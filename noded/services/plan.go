@@ -249,7 +249,9 @@ func valueFile(i *grants.Item) string {
 func (k *known) madeOf(i *grants.Item) made {
 	m := made{Reload: i.Reload, Value: i.Value, Renewal: i.Renewal}
 	if i.HasTemplates() {
-		m.Name, m.Addresses, m.ShortName = k.List.Name, k.List.Addresses, i.ShortName
+		m.Name = k.List.Name
+		m.Addresses = k.List.Addresses
+		m.ShortName = i.ShortName
 	}
 	return m
 }

@@ -57,7 +57,9 @@ func (s *status) follow(k *known, want Want, gone bool) {
 		}
 		s.known, s.full = k, false
 		if gone {
-			s.list, s.trust, s.sure = want.List, want.Trust, true
+			s.list = want.List
+			s.trust = want.Trust
+			s.sure = true
 		}
 	})
 }
@@ -74,7 +76,9 @@ func (s *status) outdate() {
 func (s *status) plan(p *plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.urgent, s.renews, s.reports = p.urgent, p.renews, p.reports
+	s.urgent = p.urgent
+	s.renews = p.renews
+	s.reports = p.reports
 	maps.Copy(s.made, p.right)
 	for name, r := range s.failed {
 		s.blame(name, r)
@@ -85,7 +89,11 @@ func (s *status) plan(p *plan) {
 func (s *status) lose(want Want) {
 	s.change(func() {
 		s.known, s.list, s.trust, s.sure = nil, cluster.Digest{}, want.Trust, want.List.IsZero()
-		s.full, s.urgent, s.renews, s.reports, s.made = s.sure, false, time.Time{}, nil, map[string]made{}
+		s.full = s.sure
+		s.urgent = false
+		s.renews = time.Time{}
+		s.reports = nil
+		s.made = map[string]made{}
 	})
 }
 

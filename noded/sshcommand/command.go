@@ -152,7 +152,10 @@ func (c *Command) settle(asks, proven bool, problem error) {
 	if asks != c.asks {
 		c.cfg.Log.Info("sshd takes the cluster's keys from another source", zap.Bool("asks noded", asks))
 	}
-	c.loaded, c.asks, c.proven, c.problem = true, asks, proven, problem
+	c.loaded = true
+	c.asks = asks
+	c.proven = proven
+	c.problem = problem
 }
 
 // addressOf returns where other nodes reach this node's sshd.

@@ -37,7 +37,9 @@ func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.Node
 		c.want, c.problem = want, nil
 		c.startOver()
 	}
-	due, asks, proven := !c.cfg.Now().Before(c.retry), c.asks, c.proven
+	due := !c.cfg.Now().Before(c.retry)
+	asks := c.asks
+	proven := c.proven
 	c.mu.Unlock()
 	if !due || (want && asks && proven) {
 		return false
@@ -66,7 +68,9 @@ func (c *Command) disable(ctx context.Context) {
 // attempt.
 func (c *Command) enable(ctx context.Context, v *candmap.View, node cluster.NodeID) {
 	c.mu.Lock()
-	t, round, deadline := c.trial, c.round, time.Now()
+	t := c.trial
+	round := c.round
+	deadline := time.Now()
 	if !c.asks && c.retry.IsZero() {
 		deadline = deadline.Add(slack.Add(switchWait))
 	}
@@ -161,5 +165,8 @@ func (c *Command) backOff() {
 // startOver makes the next attempt due, whatever earlier ones found. c.mu is held.
 func (c *Command) startOver() {
 	c.round++
-	c.proven, c.installed, c.retry, c.pause = false, false, time.Time{}, 0
+	c.proven = false
+	c.installed = false
+	c.retry = time.Time{}
+	c.pause = 0
 }

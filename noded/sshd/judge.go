@@ -65,7 +65,9 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p peer, who sshkeys.Visitor, ends []netip.AddrPort) (verdict, error) {
 	v := verdict{peer: p}
 	for _, from := range likeFirst(p.from, ends) {
-		who.From, who.Host, who.Keys = from, "", p.keys
+		who.From = from
+		who.Host = ""
+		who.Keys = p.keys
 		if set.conf.UseDNS() {
 			who.Host = p.name
 		}

@@ -82,7 +82,9 @@ func (s *Server) CurrentFor(ctx context.Context, v *candmap.View, node cluster.N
 func (s *Server) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.old, s.judged, s.look = true, false, true
+	s.old = true
+	s.judged = false
+	s.look = true
 }
 
 // Problem says why sshd does not tell its configuration at present, or returns "".
@@ -99,7 +101,9 @@ func (s *Server) expect(p peers) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !reflect.DeepEqual(p, s.peers) {
-		s.peers, s.judged, s.look = p, false, true
+		s.peers = p
+		s.judged = false
+		s.look = true
 	}
 }
 
@@ -138,7 +142,9 @@ func (s *Server) update(ctx context.Context) error {
 func (s *Server) read(ctx context.Context) error {
 	for range 3 {
 		stamp := s.newStamp() // before the answer, so that a later change is seen
-		s.version, s.asked, s.askedForPeople = nil, map[string]Question{}, map[string]sshkeys.Config{}
+		s.version = nil
+		s.asked = map[string]Question{}
+		s.askedForPeople = map[string]sshkeys.Config{}
 		next, err := s.ask(ctx)
 		if err != nil {
 			return err
@@ -150,7 +156,9 @@ func (s *Server) read(ctx context.Context) error {
 		s.answers++
 		next.Answer = s.answers
 		next.Stamp, _, _ = strings.Cut(stamp, optionsSeparator)
-		s.found, s.stamp, s.judged = next, stamp, false
+		s.found = next
+		s.stamp = stamp
+		s.judged = false
 		s.socket = s.findOwnSocket(ctx)
 		if s.newStamp() == stamp { // the answer named no further files to watch
 			break

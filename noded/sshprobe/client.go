@@ -59,7 +59,9 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 		if len(said) > 0 && ctx.Err() != nil { // no answer that could be kept
 			return []string{"root's ssh did not print its configuration in time: the machine is busy, or a 'Match exec' hangs"}
 		}
-		p.stamp, p.at, p.said = stamp, now, said
+		p.stamp = stamp
+		p.at = now
+		p.said = said
 	}
 	return p.said
 }

@@ -77,7 +77,10 @@ func (e *evidence) noteChange(c Change, at time.Duration, now time.Time) {
 			if r.Changed == 0 || r.Opened {
 				r.Since = now
 			}
-			r.Changed, r.Opened, r.reloaded, r.until = at, false, 0, 0
+			r.Changed = at
+			r.Opened = false
+			r.reloaded = 0
+			r.until = 0
 		})
 	}
 }
@@ -129,7 +132,9 @@ func (e *evidence) matchOpens() (found bool) {
 		}
 		for _, at := range opens {
 			if r.from < at && at <= r.until {
-				r.Opened, r.opened, found = true, max(r.opened, at), true
+				r.Opened = true
+				r.opened = max(r.opened, at)
+				found = true
 			}
 		}
 	})

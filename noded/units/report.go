@@ -117,6 +117,8 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 	}
 	report.NoProcess = s.State == unitctl.Active && s.NoProcess
 	report.State, report.CannotReload = rpc.ServiceState(s.State), s.CannotReload
-	report.Failed, report.StartLimit, report.Watched = s.Failed, s.StartLimit, r.cfg.Locate != nil
+	report.Failed = s.Failed
+	report.StartLimit = s.StartLimit
+	report.Watched = r.cfg.Locate != nil
 	return report
 }

@@ -111,7 +111,9 @@ func parseStatus(block string) unitctl.Status {
 	case strings.Contains(p["SubState"], "auto-restart"):
 		s.State, s.Failed = unitctl.Stopped, true
 	case active == "activating", active == "deactivating":
-		s.State, s.Busy, s.Stopping = unitctl.Starting, true, active == "deactivating"
+		s.State = unitctl.Starting
+		s.Busy = true
+		s.Stopping = active == "deactivating"
 	case active != "inactive" && active != "failed":
 		s.State = unitctl.Unknown
 	case s.Busy: // its start waits for other units
@@ -143,7 +145,10 @@ func (c systemctl) runCommand(ctx context.Context, args []string, units ...strin
 	out, complaint := &head{left: maxOutput * len(units)}, &head{left: maxOutput}
 	cmd := exec.CommandContext(ctx, program, slices.Concat(args, units)...)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", out, complaint, time.Second
+	cmd.Dir = "/"
+	cmd.Stdout = out
+	cmd.Stderr = complaint
+	cmd.WaitDelay = time.Second
 	switch err := cmd.Run(); {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it has ended; a process that it started has not
 		return out.String(), nil

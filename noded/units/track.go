@@ -85,7 +85,9 @@ func (r *Reloader) trackGrant(next Grant) {
 	if !known {
 		g = &grant{Changed: noFiles}
 		if old := r.former[next.Name]; old != nil && old.Unit == next.Unit {
-			g.Unit, g.Lost, g.Parts = old.Unit, true, old.Parts
+			g.Unit = old.Unit
+			g.Lost = true
+			g.Parts = old.Parts
 			g.updateParts(func(p *reading) { *p = reading{AtStart: p.AtStart} })
 		}
 		delete(r.former, next.Name)
@@ -105,7 +107,9 @@ func (r *Reloader) trackGrant(next Grant) {
 		return
 	}
 	r.releaseGrant(next.Name, g)
-	g.Unit, g.Restart, g.evidence = next.Unit, next.Restart, evidence{}
+	g.Unit = next.Unit
+	g.Restart = next.Restart
+	g.evidence = evidence{}
 	switch {
 	case !next.HasFiles:
 		g.Changed = noFiles

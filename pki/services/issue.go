@@ -37,7 +37,9 @@ type Request struct {
 func RequestFor(l *grants.List, i *grants.Item) Request {
 	dns, ips := i.Certificate.Resolve(l)
 	q := newRequest(i.Certificate, i.Certificate.ResolveNodeSubject(l))
-	q.Name, q.DNS, q.Addresses = l.Name, dns, ips
+	q.Name = l.Name
+	q.DNS = dns
+	q.Addresses = ips
 	return q
 }
 

@@ -50,7 +50,9 @@ type statement struct {
 
 // findStatement returns the statement that includes line n. The text before that line must be valid.
 func findStatement(text string, n int) statement {
-	start, depth, line := 0, 0, 1
+	start := 0
+	depth := 0
+	line := 1
 	for at, token := range scanTokens(text + "\n") {
 		depth += countDepth(token)
 		if token == "\n" && depth <= 0 {

@@ -76,7 +76,9 @@ func Parse(path string, text []byte) (*File, error) {
 // readPeople reads all tables that it can, and returns the first error of each.
 func (f *File) readPeople() error {
 	var errs []error
-	seen, unread, told := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	seen := map[string]bool{}
+	unread := map[string]bool{}
+	told := map[string]bool{}
 	for _, key := range f.doc.Keys {
 		err := f.checkKey(key)
 		owner := toml.Key(key[:min(len(key), 2)]).String()

@@ -72,7 +72,9 @@ func (m *member) addLeftover(
 	if reason == remaining.Unidentified {
 		session += ", whose key is not known,"
 	}
-	f.severity, f.cause, f.remedies = remaining.Waiting, cause, remedies
+	f.severity = remaining.Waiting
+	f.cause = cause
+	f.remedies = remedies
 	f.detail = fmt.Sprintf("session %s has left processes running: %s", session, describeProcesses(l.Processes))
 	if l.MayHavePanes() {
 		f.detail += "; panes of its tmux may be a colleague's"

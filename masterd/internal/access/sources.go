@@ -52,7 +52,9 @@ func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) 
 
 func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string) exposure {
 	f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
-	f.severity, f.nodes, f.cause = remaining.Waiting, nodes, cause
+	f.severity = remaining.Waiting
+	f.nodes = nodes
+	f.cause = cause
 	f.brief = new("sshd has an AuthorizedKeysCommand, TrustedUserCAKeys, a cert-authority line " +
 		"or an unknown configuration, whose keys Rolekey cannot see")
 	f.detail = "on " + safetext.JoinItems(nodes, maxNames, ", ") + ", " + *f.brief

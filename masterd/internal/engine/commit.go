@@ -31,7 +31,9 @@ func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (js
 	}
 	build := func() (string, any) {
 		u := r.BuildUpdate()
-		u.Status, u.Step, u.Data = state.JobRunning, new(StepCommitted), left.stored
+		u.Status = state.JobRunning
+		u.Step = new(StepCommitted)
+		u.Data = left.stored
 		return command(&u)
 	}
 	r.WarnOfCommand(build)

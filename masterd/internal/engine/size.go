@@ -95,7 +95,9 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 			rest.GrantsUntil = u.GrantsUntil
 		}
 	}
-	rest.Code, rest.Answer, rest.EndUnknown = "", "", ""
+	rest.Code = ""
+	rest.Answer = ""
+	rest.EndUnknown = ""
 	rest.Node = fmt.Sprintf("%d more nodes", len(list)-at)
 	return append(slices.Clone(list[:at]), rest)
 }
@@ -112,6 +114,10 @@ func MeasureJSON[T any](v T) int {
 // stripNode returns what the steps after a commit need to know of a node. A whole node may
 // not fit into the job: it may have thousands of tags.
 func stripNode(n state.Node) state.Node {
-	n.Tags, n.HostKeys, n.PendingHostKeys, n.Certs, n.Confirmed = nil, nil, nil, state.Certs{}, nil
+	n.Tags = nil
+	n.HostKeys = nil
+	n.PendingHostKeys = nil
+	n.Certs = state.Certs{}
+	n.Confirmed = nil
 	return n
 }

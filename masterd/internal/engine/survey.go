@@ -116,7 +116,9 @@ func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struc
 	}
 	r.mu.Lock()
 	if earlier := r.left[j.ID]; earlier != nil {
-		run.LastSpread, run.hasSkippedWork, run.finished = earlier.LastSpread, earlier.hasSkippedWork, earlier.finished
+		run.LastSpread = earlier.LastSpread
+		run.hasSkippedWork = earlier.hasSkippedWork
+		run.finished = earlier.finished
 	}
 	delete(r.left, j.ID)
 	r.mu.Unlock()

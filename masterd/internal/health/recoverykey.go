@@ -30,7 +30,9 @@ func assessRecoveryKey(s *state.State, now time.Time) readiness.RecoveryKey {
 	for _, to := range recorded {
 		r := readiness.Recipient{Fingerprint: to.Fingerprint, Person: owners[to.Fingerprint]}
 		if r.Person == "" && to.Person != "" {
-			r.Person, r.Revoked, k.State = to.Person, true, readiness.Outdated
+			r.Person = to.Person
+			r.Revoked = true
+			k.State = readiness.Outdated
 		}
 		k.Recipients = append(k.Recipients, r)
 	}
@@ -89,7 +91,9 @@ func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
 	isAffected := false
 	for i, r := range k.Recipients {
 		if person, ok := ending[r.Fingerprint]; ok {
-			k.Recipients[i].Person, k.Recipients[i].Revoked, isAffected = person, true, true
+			k.Recipients[i].Person = person
+			k.Recipients[i].Revoked = true
+			isAffected = true
 		}
 	}
 	if !isAffected {

@@ -160,7 +160,9 @@ func describeTeamChange(m roles.MemberPlan) wire.TeamChange {
 	case m.Next == nil:
 		c.Action = wire.TeamRemove
 	case m.Rename != nil:
-		c.Action, c.RenamedFrom, p = wire.TeamRename, m.Rename.Old.Name, m.Rename
+		c.Action = wire.TeamRename
+		c.RenamedFrom = m.Rename.Old.Name
+		p = m.Rename
 	case m.Added:
 		c.Action = wire.TeamAdd
 	}

@@ -68,11 +68,15 @@ func (b *background) runRound(ctx context.Context) time.Duration {
 	p := b.planStep(in)
 	if len(p.Rotations) == 0 {
 		b.forgetAnswers()
-		b.deferred, b.trouble, b.loading = time.Time{}, "", nil
+		b.deferred = time.Time{}
+		b.trouble = ""
+		b.loading = nil
 		return idlePause
 	}
 	if head := in.State.Head().Version; head != b.head {
-		b.head, b.changed, b.nextAsk = head, time.Now(), time.Time{}
+		b.head = head
+		b.changed = time.Now()
+		b.nextAsk = time.Time{}
 	}
 	if p.Change == nil && !time.Now().Before(b.nextAsk) {
 		b.askNodes(ctx, p.Ask)

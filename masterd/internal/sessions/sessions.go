@@ -104,7 +104,9 @@ func (o ownerIndex) describeConnection(node cluster.Name, c rpc.SSHConnection) w
 	case fingerprintForm().MatchString(c.Key):
 		out.Key, out.Method = c.Key, "publickey"
 		if owner, ok := o.findOwner(c.Key, from.Addr()); ok {
-			out.Kind, out.Name, out.Revoked = owner.kind, owner.name, owner.revoked
+			out.Kind = owner.kind
+			out.Name = owner.name
+			out.Revoked = owner.revoked
 		}
 	case methodForm().MatchString(c.Method):
 		out.Method = c.Method

@@ -107,7 +107,9 @@ func (d *Denials) Add(name string, keys []cluster.SSHKey, now time.Time) (change
 	prints := slices.Clone(next[i].Keys)
 	for _, k := range keys {
 		if p := sshkeys.Fingerprint(k); !slices.Contains(prints, p) {
-			prints, next[i].Since, changed = append(prints, p), now, true
+			prints = append(prints, p)
+			next[i].Since = now
+			changed = true
 		}
 	}
 	next[i].Keys = prints

@@ -21,7 +21,9 @@ const holderBytes = 40
 func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
 	for _, k := range keys {
 		if r := h.records[cluster.DigestOf(k.Blob)]; !r.Given.Newer(at) {
-			r.Given, r.Public, r.Exposed = at, &k, false
+			r.Given = at
+			r.Public = &k
+			r.Exposed = false
 			h.records[r.Key] = r
 		}
 	}

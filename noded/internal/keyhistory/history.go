@@ -92,7 +92,9 @@ func (h *History) addKeys(keys []cluster.SSHKey, from origin, at cluster.Version
 			continue
 		}
 		h.unsaved = h.unsaved || old.Origin != from
-		old.Key, old.Origin, old.Listed = digest, from, at
+		old.Key = digest
+		old.Origin = from
+		old.Listed = at
 		h.records[digest] = old
 	}
 }

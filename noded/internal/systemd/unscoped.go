@@ -160,7 +160,9 @@ func addUnscoped(list []Session, s Session, isOurs bool) []Session {
 		return append(list, s)
 	}
 	o := &list[i]
-	o.Processes, o.Began, o.OfOtherUsers = append(o.Processes, s.Processes...), min(o.Began, s.Began), o.OfOtherUsers && s.OfOtherUsers
+	o.Processes = append(o.Processes, s.Processes...)
+	o.Began = min(o.Began, s.Began)
+	o.OfOtherUsers = o.OfOtherUsers && s.OfOtherUsers
 	return list
 }
 

@@ -121,7 +121,9 @@ func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, 
 	if c.remote {
 		var done wire.FailoverDone
 		err = c.Call(ctx, http.MethodPost, "/2/failover", wire.Failover{To: to}, &done)
-		r.Master, r.Previous, r.Steps = done.Master, done.Previous, done.Steps
+		r.Master = done.Master
+		r.Previous = done.Previous
+		r.Steps = done.Steps
 		r.Version = cluster.Version{Epoch: done.MapEpoch, Version: done.MapVersion}
 		return r, err
 	}

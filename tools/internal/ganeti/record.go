@@ -41,7 +41,9 @@ func (r Record) IsStored() bool { return r.Format != 0 }
 
 // MakeSuccessor returns a copy that is newer than r, whatever the clock says.
 func (r Record) MakeSuccessor(cfg Config, now time.Time) Record {
-	r.Format, r.UUID, r.Dismissed = RecordFormat, cfg.UUID, slices.Clone(r.Dismissed)
+	r.Format = RecordFormat
+	r.UUID = cfg.UUID
+	r.Dismissed = slices.Clone(r.Dismissed)
 	r.Changed = r.Changed.Add(time.Second)
 	if now.After(r.Changed) {
 		r.Changed = now.UTC()

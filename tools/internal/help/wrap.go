@@ -53,9 +53,13 @@ func reflowParagraphs(text string) (out string) {
 	for line := range strings.Lines(strings.Trim(strings.ReplaceAll(text, "\t", "  "), "\n")) {
 		switch line = strings.TrimRight(line, " \n"); {
 		case strings.HasPrefix(line, "- "):
-			out, open, indent = out+wrapText("", open, indent), line, 2
+			out = out + wrapText("", open, indent)
+			open = line
+			indent = 2
 		case line == "" || (line[0] == ' ' && indent == 0):
-			out, open, indent = out+wrapText("", open, indent)+line+"\n", "", 0
+			out = out + wrapText("", open, indent) + line + "\n"
+			open = ""
+			indent = 0
 		default:
 			open += " " + line
 		}

@@ -48,7 +48,10 @@ func startSession(ctx context.Context, route []string, command string) (*session
 	s := &session{Conn: ours}
 	ctx, s.stop = context.WithCancel(ctx)
 	s.ssh = exec.CommandContext(ctx, "ssh", slices.Concat(fixedOptions, route, []string{command})...)
-	s.ssh.Stdin, s.ssh.Stdout, s.ssh.Stderr, s.ssh.WaitDelay = theirs, theirs, &s.complaint, exitLimit
+	s.ssh.Stdin = theirs
+	s.ssh.Stdout = theirs
+	s.ssh.Stderr = &s.complaint
+	s.ssh.WaitDelay = exitLimit
 	s.ssh.Cancel = func() error { return s.ssh.Process.Signal(syscall.SIGTERM) }
 	s.wait = sync.OnceValue(s.ssh.Wait)
 	if err := s.ssh.Start(); err != nil {

@@ -31,7 +31,9 @@ func indexCauses(r verify.Report) map[topic][]string {
 
 // verifyAgain verifies without output, and without the optional logins, whose findings have no repair.
 func verifyAgain(ctx context.Context, r *engine.Run, op wire.Verify, first verify.Report) (recheck, error) {
-	op.Repair, op.AllPairs, op.FailingLogins = false, false, false
+	op.Repair = false
+	op.AllPairs = false
+	op.FailingLogins = false
 	body, err := json.Marshal(op)
 	if err != nil {
 		return recheck{}, err

@@ -182,7 +182,9 @@ func (m *repairer) reportRepair(f *verify.Finding) bool {
 	case err != nil:
 		failure = fmt.Sprintf("not repaired: %s: %v", what, err)
 	case needsJob(f.Repair):
-		level, failure, m.hasQueued = textform.VerifyNotice, "not repaired yet: "+what, true
+		level = textform.VerifyNotice
+		failure = "not repaired yet: " + what
+		m.hasQueued = true
 		defer m.reportRest(f)
 	default:
 		failure = m.second.explainFailure(f)

@@ -55,7 +55,9 @@ func planReadd(s *state.State, n *state.Node) roles.Plan {
 		},
 		Results: []roles.Flag{{Name: "master_candidate"}, {Name: "offline", Value: true}},
 	}
-	p.NewFlags.MasterCandidate, p.NewFlags.Drained, p.NewFlags.Offline = false, false, true
+	p.NewFlags.MasterCandidate = false
+	p.NewFlags.Drained = false
+	p.NewFlags.Offline = true
 	p.Messages = []roles.Message{{Text: fmt.Sprintf("Node %s is set offline until it has joined again", n.Name)}}
 	return p
 }

@@ -145,7 +145,10 @@ func (c roleChange) makeCommand(u *state.JobUpdate) (string, any) {
 		return state.KindNodeRemove, body
 	}
 	body := c.plan.Change(c.voters)
-	body.Keys, body.Candidate, body.Job, body.Premise = c.keys, c.cert, u, c.precondition
+	body.Keys = c.keys
+	body.Candidate = c.cert
+	body.Job = u
+	body.Premise = c.precondition
 	return state.KindNodeChange, body
 }
 

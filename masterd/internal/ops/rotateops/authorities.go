@@ -215,7 +215,10 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 			return nil, err
 		}
 		if p.Change != nil && err == nil {
-			moved, busy, pause, fewest = time.Now(), time.Now(), engine.FollowBackoff.First, math.MaxInt
+			moved = time.Now()
+			busy = time.Now()
+			pause = engine.FollowBackoff.First
+			fewest = math.MaxInt
 			continue
 		}
 		if p.Pending || err != nil {

@@ -144,12 +144,16 @@ func findFirstKeyTime(s *state.State, j *state.Job, left *checkpoint) time.Time 
 
 // reportKnownKeys reports somebody who may know new keys, with the command that replaces them.
 func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command string) {
-	about, result, loss := finding.AboutNode(h.Name, ""), h.Name, "has lost its SSH access"
+	about := finding.AboutNode(h.Name, "")
+	result := h.Name
+	loss := "has lost its SSH access"
 	switch {
 	case h.Kind == remaining.Person:
 		about, result, loss = finding.About(finding.KindPerson, h.Name), textform.FormatIncompletePerson(h.Name), "access was revoked"
 	case h.Kind != remaining.Node:
-		about, result, loss = nil, engine.WholeCluster, "The shared SSH key has lost its reach"
+		about = nil
+		result = engine.WholeCluster
+		loss = "The shared SSH key has lost its reach"
 	case i&asCandidate != 0:
 		loss = "has lost its role"
 	case i&asOfflineNode != 0:

@@ -193,7 +193,9 @@ func describeOwnProblem(own rpc.LocalStatusReply) finding.Finding {
 		Remedies: []finding.Remedy{finding.RunOnNode("", "noded status").WithCondition("to see more")},
 	}
 	if !own.Fresh {
-		f.Code, f.Severity, f.Text = "stale", finding.Error, "does not trust its map"
+		f.Code = "stale"
+		f.Severity = finding.Error
+		f.Text = "does not trust its map"
 	}
 	return f
 }

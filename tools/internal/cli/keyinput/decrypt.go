@@ -210,7 +210,10 @@ func DecryptWithGPG(ctx context.Context, message []byte) ([]byte, error) {
 	var out bytes.Buffer
 	var problem core.LimitedBuffer
 	cmd := exec.CommandContext(ctx, "gpg", "--quiet", "--max-output", strconv.Itoa(recipients.MaxIdentity), "--decrypt")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(message), &out, &problem, core.ProcessWait
+	cmd.Stdin = bytes.NewReader(message)
+	cmd.Stdout = &out
+	cmd.Stderr = &problem
+	cmd.WaitDelay = core.ProcessWait
 	if tty := findTerminal(); tty != "" && os.Getenv("GPG_TTY") == "" {
 		cmd.Env = append(os.Environ(), "GPG_TTY="+tty) // gpg has only pipes, and could not ask for a passphrase
 	}

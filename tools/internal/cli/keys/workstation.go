@@ -112,7 +112,10 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (strin
 	for _, account := range accounts {
 		var out, problem core.LimitedBuffer
 		cmd := exec.CommandContext(ctx, "ssh", "-T", "--", account+"@"+node, onmaster.FormatAsRoot(account, command))
-		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(stdin), &out, &problem, core.ProcessWait
+		cmd.Stdin = bytes.NewReader(stdin)
+		cmd.Stdout = &out
+		cmd.Stderr = &problem
+		cmd.WaitDelay = core.ProcessWait
 		err := cmd.Run()
 		if err == nil {
 			return out.Kept.String(), nil

@@ -213,7 +213,9 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Su
 	if err != nil {
 		return err
 	}
-	out.Incomplete, out.Canceled, out.LastKeys = done.Incomplete, done.Canceled, done.LastKeys
+	out.Incomplete = done.Incomplete
+	out.Canceled = done.Canceled
+	out.LastKeys = done.LastKeys
 	out.Unreachable, out.Remaining = append(out.Unreachable, job.Unreachable...), append(out.Remaining, job.Remaining...)
 	out.Results = slices.DeleteFunc(done.Changes, func(c [2]string) bool { return c[0] == opcode.ResultPeopleChanged })
 	describeTeam(a, e, out, s)

@@ -125,7 +125,9 @@ func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, acti
 	if !a.AsJSON && out.Certificate != "" {
 		fmt.Fprint(a.Out, out.Certificate, out.CA)
 	}
-	changes, credentials, isRemoval := out.Changes, "", action == wire.TeamRemove && !s.DryRun
+	changes := out.Changes
+	credentials := ""
+	isRemoval := action == wire.TeamRemove && !s.DryRun
 	if isRemoval {
 		credentials, changes = summarizeRemoval(changes)
 	}
@@ -139,7 +141,9 @@ func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, acti
 	case a.AsJSON:
 		e.Result = lines[0]
 	case isRemoval || out.Certificate != "":
-		e.Result, e.Details, e.Quiet = lines[0], lines[1:], !isRemoval
+		e.Result = lines[0]
+		e.Details = lines[1:]
+		e.Quiet = !isRemoval
 	default:
 		for _, line := range lines {
 			a.PrintData("%s", line)

@@ -101,7 +101,9 @@ func hasEnded(until, now time.Time) bool { return !until.IsZero() && !until.Afte
 
 // describeLoss returns the access that a person loses, and the arguments of gnt-cluster admin that take only that.
 func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string) {
-	was, is, remove := l.Before, l.After, []string{"remove", l.Before.Name}
+	was := l.Before
+	is := l.After
+	remove := []string{"remove", l.Before.Name}
 	switch {
 	case !l.IsListed:
 		return "all access", remove

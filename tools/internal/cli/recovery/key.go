@@ -144,7 +144,9 @@ func signedRecovery(ctx context.Context, a *core.App, next rpc.RecoveryKeysReque
 		req.Recipients = next.Recipients
 	}
 	sigs, err := signRecovery(offer.Payload, offer.Former, old)
-	req.Payload, req.Issued, req.Signatures = offer.Payload, offer.Issued, sigs
+	req.Payload = offer.Payload
+	req.Issued = offer.Issued
+	req.Signatures = sigs
 	return req, err
 }
 

@@ -114,7 +114,9 @@ func awaitMasterRole(ctx context.Context, a *core.App, plan, r rpc.RecoverReply)
 	if err := clusterwide.AwaitReady(ctx, a); err != nil {
 		return err
 	}
-	plan.Node, plan.Version, plan.Restore = r.Node, r.Version, &restoreplan.Report{}
+	plan.Node = r.Node
+	plan.Version = r.Version
+	plan.Restore = &restoreplan.Report{}
 	late := awaitFollowers(ctx, a, plan)
 	if len(late) == 0 {
 		return printRecovered(a, "The cluster works again", r)

@@ -197,7 +197,9 @@ func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, e
 	}
 	req.Cluster, req.SSHSetup = b.Header.Cluster, b.State.Params.SSHSetup
 	req.NoSSHReach = b.State.Params.SSHReach == cluster.ReachNone
-	req.IgnoreNewer, req.IgnoreRunningMaster, req.NoRecovery = f.ignoreNewer, f.ignoreMaster, f.noRecovery
+	req.IgnoreNewer = f.ignoreNewer
+	req.IgnoreRunningMaster = f.ignoreMaster
+	req.NoRecovery = f.noRecovery
 	var roster *candmap.Roster
 	if f.maps != "" {
 		if req.Maps, roster, err = readMaps(f.maps); err != nil {

@@ -119,7 +119,9 @@ func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wir
 	}
 	return jobrun.FollowJob(ctx, a, s, plan.Job, func(e *jobend.Ending) error {
 		out.Unreachable = append(out.Unreachable, e.Job.Unreachable...)
-		e.JSON, e.Printed, e.Job.OnlyServices = out, warnings, true
+		e.JSON = out
+		e.Printed = warnings
+		e.Job.OnlyServices = true
 		return nil
 	})
 }

@@ -112,7 +112,10 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	begins := newAnswer()
 	args, refusal := buildSSHArgs(ctx, w)
 	cmd := exec.CommandContext(ctx, ssh, append(args, begins.buildCommand()+"\n"+w.command)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = w.stdin, &out, &out, core.ProcessWait
+	cmd.Stdin = w.stdin
+	cmd.Stdout = &out
+	cmd.Stderr = &out
+	cmd.WaitDelay = core.ProcessWait
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	err := cmd.Run()
 	var exit *exec.ExitError

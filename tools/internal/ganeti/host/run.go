@@ -52,7 +52,9 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 // captureOutput runs a command. An exit code other than 0 is not an error.
 func captureOutput(ctx context.Context, cmd *exec.Cmd, input []byte) (ganeti.Result, error) {
 	var stdout, stderr boundedBuffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), &stdout, &stderr
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	err, name := cmd.Run(), filepath.Base(cmd.Path)
 	switch {
 	case err != nil && ctx.Err() != nil:

@@ -71,7 +71,9 @@ func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.
 // collectKeys takes the keys of a node from the record if the node does not tell them, or cannot
 // prove them again.
 func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys []Key) {
-	record, held, byFingerprint := ganeti.FindRecord(cfg, facts), map[cluster.Name][]ganeti.Identity{}, map[string]Key{}
+	record := ganeti.FindRecord(cfg, facts)
+	held := map[cluster.Name][]ganeti.Identity{}
+	byFingerprint := map[string]Key{}
 	maps.Copy(held, record.MachineKeys)
 	for _, n := range cfg.Nodes {
 		if f := facts[n.Name]; f.KeepsRecord {

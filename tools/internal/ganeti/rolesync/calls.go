@@ -59,7 +59,9 @@ func readView(get func(path string, out any) error) (v View, err error) {
 	if err == nil {
 		err = get("/2/nodes?bulk=1", &nodes)
 	}
-	v.Master, v.MayPromote, v.FeatureLevel = info.Master, info.Rolekey.RAPIMayPromote, info.Rolekey.FeatureLevel
+	v.Master = info.Master
+	v.MayPromote = info.Rolekey.RAPIMayPromote
+	v.FeatureLevel = info.Rolekey.FeatureLevel
 	for _, n := range nodes {
 		v.Members = append(v.Members, Member{
 			Name: n.Name, Joined: n.Joined, Candidate: n.MasterCandidate, Voter: n.Voter, MasterCapable: n.MasterCapable,
