@@ -12,7 +12,13 @@ import (
 // not conflict.
 func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[cluster.Digest][]byte, parts map[cluster.Digest][]RosterNode) (*Roster, error) {
 	r := &Roster{
-		nodes: nodes, index: index, settings: ri.Settings, hash: cluster.DigestOf(index), docs: docs, buckets: ri.Buckets, parts: parts,
+		nodes:      nodes,
+		index:      index,
+		settings:   ri.Settings,
+		hash:       cluster.DigestOf(index),
+		docs:       docs,
+		buckets:    ri.Buckets,
+		parts:      parts,
 		byName:     make(map[cluster.Name]*RosterNode, len(nodes)),
 		byIdentity: make(map[cluster.Digest]*RosterNode, len(nodes)),
 		byServer:   make(map[cluster.Digest]*RosterNode, len(nodes)),

@@ -43,7 +43,12 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 	}
 	held := m.keeper.View().Map
 	token, err := pki.NewToken(pki.TokenFields{
-		Cluster: held.Cluster, Record: rec.ID, Name: rec.Name, Candidates: doors(held), MapPin: anchor(m.node.State(), held), Seed: seed,
+		Cluster:    held.Cluster,
+		Record:     rec.ID,
+		Name:       rec.Name,
+		Candidates: doors(held),
+		MapPin:     anchor(m.node.State(), held),
+		Seed:       seed,
 	})
 	return rapi.AdmitResult{Token: token, Record: rec}, err
 }
@@ -51,7 +56,8 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 // mayAdmit asks the administrator's hooks.
 func mayAdmit(ctx context.Context, l *leader.Leader, spec rapi.AdmitSpec) error {
 	flags := cluster.Flags{
-		MasterCapable: spec.MasterCapable == nil || *spec.MasterCapable, VMCapable: spec.VMCapable == nil || *spec.VMCapable,
+		MasterCapable: spec.MasterCapable == nil || *spec.MasterCapable,
+		VMCapable:     spec.VMCapable == nil || *spec.VMCapable,
 	}
 	addresses, _ := spec.Apply(spec.Addresses, cluster.Ports{})
 	return l.MayAdmit(ctx, spec.Name, addresses, flags)
@@ -131,6 +137,9 @@ func (m *candidate) auditAdmission(q *rpc.Request, request json.RawMessage, err 
 	}
 	_ = json.Unmarshal(request, &body) // it may have been refused because it is malformed
 	m.d.audit.Write(audit.Event{
-		Act: audit.AdmissionRefused, Caller: q.Caller(), Target: body.Name, Before: audit.Values{"record": body.Record},
+		Act:    audit.AdmissionRefused,
+		Caller: q.Caller(),
+		Target: body.Name,
+		Before: audit.Values{"record": body.Record},
 	}.Of(err))
 }

@@ -101,9 +101,17 @@ func (d *Daemon) backupNow() (*backup.Backup, bool, error) {
 			WithHint("run the command on the master, or again in a moment")
 	}
 	b := &backup.Backup{State: st, Maps: append(m.keeper.Chain(), view.Map.Envelope), Header: backup.Header{
-		Cluster: st.Cluster.UUID, Name: st.Cluster.Name, Created: d.cfg.Now().UTC(), Node: m.self.Name(),
-		Index: stats.AppliedIndex, Term: stats.Term, Version: view.At(), Hash: view.Map.Hash,
-		Nodes: len(st.Nodes), FeatureLevel: st.FeatureLevel, Software: buildinfo.Version(),
+		Cluster:      st.Cluster.UUID,
+		Name:         st.Cluster.Name,
+		Created:      d.cfg.Now().UTC(),
+		Node:         m.self.Name(),
+		Index:        stats.AppliedIndex,
+		Term:         stats.Term,
+		Version:      view.At(),
+		Hash:         view.Map.Hash,
+		Nodes:        len(st.Nodes),
+		FeatureLevel: st.FeatureLevel,
+		Software:     buildinfo.Version(),
 	}}
 	return b, unsure == nil && m.keeper.Fresh(), nil
 }

@@ -73,8 +73,15 @@ func newCandidate(ctx context.Context, d *Daemon, self *standing.Node) (*candida
 func (m *candidate) connect() (err error) {
 	d := m.d
 	cfg := rpc.ClientConfig{
-		Certificate: d.certificate, Roots: m.self.Roots.Load, View: m.view, Hints: d.noded.Hints,
-		LocalAddr: d.cfg.bindAddress(), Dial: d.cfg.Dial, Log: m.log, Now: d.cfg.Now, OnBehind: calls{m}.deliverHeldMap,
+		Certificate: d.certificate,
+		Roots:       m.self.Roots.Load,
+		View:        m.view,
+		Hints:       d.noded.Hints,
+		LocalAddr:   d.cfg.bindAddress(),
+		Dial:        d.cfg.Dial,
+		Log:         m.log,
+		Now:         d.cfg.Now,
+		OnBehind:    calls{m}.deliverHeldMap,
 	}
 	if m.client, err = rpc.NewClient(cfg); err != nil {
 		return err
@@ -83,7 +90,14 @@ func (m *candidate) connect() (err error) {
 		return err
 	}
 	m.peers = peers.New(peers.Config{
-		Self: m.self.UUID, Keeper: m.keeper, Client: m.client, Lane: m.lane, Evicted: d.noded.Evicted, Signers: d.vault.Signers, Audit: d.audit, Log: m.log,
+		Self:    m.self.UUID,
+		Keeper:  m.keeper,
+		Client:  m.client,
+		Lane:    m.lane,
+		Evicted: d.noded.Evicted,
+		Signers: d.vault.Signers,
+		Audit:   d.audit,
+		Log:     m.log,
 	})
 	return nil
 }
@@ -114,9 +128,16 @@ func (m *candidate) openRaft(ctx context.Context) error {
 	}
 	d := m.d
 	m.node, err = consensus.Open(ctx, consensus.Config{
-		ID: consensus.ServerID(m.self.UUID, m.self.Incarnation), Logs: m.store, Stable: m.store, Snapshots: m.snaps,
-		Sender: m.peers, Hooks: m.peers.Hooks(), Logger: d.logger("raft"), Fatal: d.stopRaft, Timing: d.cfg.Timing,
-		Held: m.keeper.View().Map.Hash,
+		ID:        consensus.ServerID(m.self.UUID, m.self.Incarnation),
+		Logs:      m.store,
+		Stable:    m.store,
+		Snapshots: m.snaps,
+		Sender:    m.peers,
+		Hooks:     m.peers.Hooks(),
+		Logger:    d.logger("raft"),
+		Fatal:     d.stopRaft,
+		Timing:    d.cfg.Timing,
+		Held:      m.keeper.View().Map.Hash,
 	})
 	if err != nil {
 		return err
@@ -125,7 +146,12 @@ func (m *candidate) openRaft(ctx context.Context) error {
 	m.node.VouchTerm(max(term, 1))
 	m.peers.Joined(m.node)
 	m.signer, err = signer.New(signer.Config{
-		Raft: m.node, Self: m.self.UUID, Keys: d.vault.Signers, Store: m.store, Now: d.cfg.Now, Evicted: d.noded.Evicts,
+		Raft:    m.node,
+		Self:    m.self.UUID,
+		Keys:    d.vault.Signers,
+		Store:   m.store,
+		Now:     d.cfg.Now,
+		Evicted: d.noded.Evicts,
 	})
 	return err
 }
@@ -162,8 +188,17 @@ func (m *candidate) serve(ctx context.Context) error {
 		return err
 	}
 	m.server, err = rpc.NewServer(rpc.ServerConfig{
-		Listeners: listeners, Certificate: m.d.certificate, Roots: m.self.Roots.Load, View: m.keeper.View, Fresh: m.keeper.Fresh, Evicted: m.d.noded.Evicts,
-		Log: m.log, Node: m.self.Name, Refused: rpc.AuditTo(m.d.audit), Now: m.d.cfg.Now, Left: m.node.Left,
+		Listeners:   listeners,
+		Certificate: m.d.certificate,
+		Roots:       m.self.Roots.Load,
+		View:        m.keeper.View,
+		Fresh:       m.keeper.Fresh,
+		Evicted:     m.d.noded.Evicts,
+		Log:         m.log,
+		Node:        m.self.Name,
+		Refused:     rpc.AuditTo(m.d.audit),
+		Now:         m.d.cfg.Now,
+		Left:        m.node.Left,
 	})
 	if err != nil {
 		return err

@@ -54,7 +54,12 @@ func (m ownCert) Used() []byte {
 
 func (m ownCert) request(der []byte) *rpc.LocalKeysRequest {
 	return &rpc.LocalKeysRequest{
-		Cluster: m.self.Cluster, Node: m.self.UUID, Incarnation: m.self.Incarnation, Name: m.self.Name(), Certificate: der, Next: der == nil,
+		Cluster:     m.self.Cluster,
+		Node:        m.self.UUID,
+		Incarnation: m.self.Incarnation,
+		Name:        m.self.Name(),
+		Certificate: der,
+		Next:        der == nil,
 	}
 }
 

@@ -65,8 +65,11 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 	m.log.Info("master failover", zap.String("to", string(f.reply.Master)), zap.String("from", string(f.reply.Previous)),
 		zap.Stringer("version", f.reply.Version), zap.Strings("steps", f.reply.Steps), zap.Duration("took", time.Since(began)), zap.Error(err))
 	d.audit.Write(audit.Event{
-		Act: ops.MasterFailover.Act, Caller: audit.CallerOf(ctx), Target: string(f.reply.Master),
-		Before: audit.Values{"master": string(f.reply.Previous)}, Version: f.reply.Version,
+		Act:     ops.MasterFailover.Act,
+		Caller:  audit.CallerOf(ctx),
+		Target:  string(f.reply.Master),
+		Before:  audit.Values{"master": string(f.reply.Previous)},
+		Version: f.reply.Version,
 	}.Of(err))
 	if errors.Is(err, context.DeadlineExceeded) && cluster.CodeOf(err) == cluster.CodeInternal {
 		err = cluster.Errorf(cluster.CodeNoQuorum, "the failover was not complete within %s", limit).

@@ -59,7 +59,12 @@ func callOf(q *rpc.Request) (keyserver.Call, error) {
 		return keyserver.Call{}, err
 	}
 	return keyserver.Call{
-		Remote: remote.Addr().Unmap(), Request: q.ID, Exporter: exporter, Node: q.Grant.Node, Pin: q.Peer().Pin, Ended: q.Grant.Ended,
+		Remote:   remote.Addr().Unmap(),
+		Request:  q.ID,
+		Exporter: exporter,
+		Node:     q.Grant.Node,
+		Pin:      q.Peer().Pin,
+		Ended:    q.Grant.Ended,
 	}, nil
 }
 

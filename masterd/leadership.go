@@ -97,8 +97,16 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 // lead starts the leader's work. The caller must wait for its end, which the channel tells.
 func (m *candidate) lead(term context.Context) <-chan error {
 	l := leader.New(leader.Config{
-		Raft: m.node, Self: m.self.UUID, Keeper: m.keeper, Nodes: calls{m}, Access: calls{m}, Own: ownCert{m}, Evicted: m.d.noded.Evicts,
-		Now: m.d.cfg.Now, Audit: m.d.audit, Log: m.log.Named("leader"),
+		Raft:    m.node,
+		Self:    m.self.UUID,
+		Keeper:  m.keeper,
+		Nodes:   calls{m},
+		Access:  calls{m},
+		Own:     ownCert{m},
+		Evicted: m.d.noded.Evicts,
+		Now:     m.d.cfg.Now,
+		Audit:   m.d.audit,
+		Log:     m.log.Named("leader"),
 	})
 	m.office.enter(l)
 	done := make(chan error, 1)

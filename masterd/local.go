@@ -124,8 +124,11 @@ func (d *Daemon) endCandidate(ctx context.Context) error {
 
 func (d *Daemon) keysState(ctx context.Context, _ *struct{}) (any, error) {
 	reply := rpc.LocalKeysReply{
-		Present: d.vault.Present(), Locked: d.locked(), Starting: d.starting(),
-		NeedsUpgrade: d.needsUpgrade(), Damage: d.describeDamage(),
+		Present:      d.vault.Present(),
+		Locked:       d.locked(),
+		Starting:     d.starting(),
+		NeedsUpgrade: d.needsUpgrade(),
+		Damage:       d.describeDamage(),
 	}
 	if c := d.vault.Certificate(); c != nil {
 		reply.Client = append(reply.Client, cluster.DigestOf(c.Certificate[0]))

@@ -60,15 +60,24 @@ type Daemon struct {
 func New(cfg Config) *Daemon {
 	cfg = cfg.withDefaults()
 	d := &Daemon{
-		cfg: cfg, log: cfg.Log,
-		changed: make(chan struct{}, 1), using: make(chan struct{}, 1), fatalErr: make(chan error, 1),
+		cfg:      cfg,
+		log:      cfg.Log,
+		changed:  make(chan struct{}, 1),
+		using:    make(chan struct{}, 1),
+		fatalErr: make(chan error, 1),
 	}
 	locks := cfg.lock()
 	d.tpm = lock.NewEnrollment(locks, d.noteUnsealed)
 	locks.Enrollment = d.tpm
 	d.vault = vault.NewWith(locks)
 	d.recovery = recovery.New(recovery.Config{
-		Paths: cfg.Paths, Vault: d.vault, Now: cfg.Now, Crash: cfg.Crash, Log: d.log, LocalAddr: cfg.bindAddress(), Dial: cfg.Dial,
+		Paths:     cfg.Paths,
+		Vault:     d.vault,
+		Now:       cfg.Now,
+		Crash:     cfg.Crash,
+		Log:       d.log,
+		LocalAddr: cfg.bindAddress(),
+		Dial:      cfg.Dial,
 	})
 	d.noded = standing.NewFollower(standing.Config{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
 	d.audit = audit.New(audit.Config{Path: cfg.Paths.MasterdAudit(), Daemon: "masterd", Now: cfg.Now, Log: d.log.Named("audit")}).

@@ -76,8 +76,13 @@ var metricDescs = []monitor.Desc{
 // newMonitor makes the server of metrics and health pages.
 func (d *Daemon) newMonitor() (*monitor.Server, error) {
 	return monitor.New(monitor.Config{
-		Addr: d.cfg.MetricsAddress, Clients: d.cfg.metricsClients,
-		Common: d.common, Descs: metricDescs, Collect: d.collect, Ready: d.ready, Log: d.log.Named("monitor"),
+		Addr:    d.cfg.MetricsAddress,
+		Clients: d.cfg.metricsClients,
+		Common:  d.common,
+		Descs:   metricDescs,
+		Collect: d.collect,
+		Ready:   d.ready,
+		Log:     d.log.Named("monitor"),
 	})
 }
 

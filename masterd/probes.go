@@ -86,8 +86,14 @@ func (m *candidate) connectWith(cert *tls.Certificate) (*rpc.Client, error) {
 	cfg := &m.d.cfg
 	return rpc.NewClient(rpc.ClientConfig{
 		Certificate: func() (*tls.Certificate, error) { return cert, nil },
-		Roots:       m.self.Roots.Load, View: m.view, Hints: m.d.noded.Hints,
-		LocalAddr: cfg.bindAddress(), Dial: cfg.Dial, Log: m.log, Now: cfg.Now, NoSecrets: true,
+		Roots:       m.self.Roots.Load,
+		View:        m.view,
+		Hints:       m.d.noded.Hints,
+		LocalAddr:   cfg.bindAddress(),
+		Dial:        cfg.Dial,
+		Log:         m.log,
+		Now:         cfg.Now,
+		NoSecrets:   true,
 	})
 }
 

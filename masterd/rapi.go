@@ -15,8 +15,16 @@ func (m *candidate) serveRAPI(ctx context.Context) error {
 	cfg := &m.d.cfg
 	logins := rapi.NewLogins(m.forLogins, cfg.Now)
 	return rapiserver.Run(ctx, rapiserver.Config{
-		Handler: rapi.NewRemote(m.d, cfg.Now, logins.Identify, m.d.audit.Write), Self: m.self, Raft: m.node, Known: m.forCertificate(),
-		Addresses: cfg.Addresses, Listen: cfg.listen, ListenAway: cfg.ListenAway, Now: cfg.Now, IsClockAgreed: m.IsClockAgreed, Log: m.log,
+		Handler:       rapi.NewRemote(m.d, cfg.Now, logins.Identify, m.d.audit.Write),
+		Self:          m.self,
+		Raft:          m.node,
+		Known:         m.forCertificate(),
+		Addresses:     cfg.Addresses,
+		Listen:        cfg.listen,
+		ListenAway:    cfg.ListenAway,
+		Now:           cfg.Now,
+		IsClockAgreed: m.IsClockAgreed,
+		Log:           m.log,
 	})
 }
 

@@ -10,8 +10,11 @@ import (
 func (m *member) openAddress() error {
 	var err error
 	m.address, err = masterip.New(masterip.Config{
-		Kernel: m.cfg.Kernel, File: m.file(addressNote), Look: m.wantAddress, Log: m.log.Named("address"),
-		Tell: m.auditAddress,
+		Kernel: m.cfg.Kernel,
+		File:   m.file(addressNote),
+		Look:   m.wantAddress,
+		Log:    m.log.Named("address"),
+		Tell:   m.auditAddress,
 	})
 	return err
 }
@@ -47,7 +50,10 @@ func (m *member) wantAddress() masterip.Want {
 func (m *member) stateOfAddress(s *rpc.NodeState) {
 	if got := m.address.Status(); got.Address != nil {
 		s.MasterAddress = &rpc.AddressState{
-			Address: got.Address.Address.String(), Netdev: got.Address.Netdev, Held: got.Held, Problem: got.Problem,
+			Address: got.Address.Address.String(),
+			Netdev:  got.Address.Netdev,
+			Held:    got.Held,
+			Problem: got.Problem,
 		}
 	}
 }

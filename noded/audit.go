@@ -92,8 +92,10 @@ func (m *member) auditServed(s rpc.Served) {
 
 func (m *member) auditFork(f *candmap.ForkError) {
 	m.audit.Write(audit.Event{
-		Act: audit.MapFork, Code: cluster.CodeMapFork,
-		Before: audit.Values{"hash": f.Held.Hash().String()}, After: audit.Values{"hash": f.Other.Hash().String()},
+		Act:    audit.MapFork,
+		Code:   cluster.CodeMapFork,
+		Before: audit.Values{"hash": f.Held.Hash().String()},
+		After:  audit.Values{"hash": f.Other.Hash().String()},
 	})
 }
 
@@ -132,8 +134,11 @@ func (m *member) auditView(ctx context.Context, old, next *candmap.View) {
 			continue
 		}
 		m.audit.Write(audit.Event{
-			Act: audit.HostKeysChanged, Caller: audit.CallerOf(ctx), Target: string(n.Name),
-			Before: hostValues(was), After: hostValues(&n),
+			Act:    audit.HostKeysChanged,
+			Caller: audit.CallerOf(ctx),
+			Target: string(n.Name),
+			Before: hostValues(was),
+			After:  hostValues(&n),
 		})
 	}
 }

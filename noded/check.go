@@ -116,8 +116,11 @@ func (m *machine) describeMachine() machinecheck.Machine {
 
 func (m *machine) describeSSH(address netip.Addr) *machinecheck.SSH {
 	return &machinecheck.SSH{
-		Server: m.sshd, ConfigFile: cmp.Or(m.cfg.SSH.SSHDConfig, m.cfg.Paths.SSHDConfig()), NamedKeyFile: m.cfg.SSH.AuthorizedKeys != "",
-		Address: address, CheckSessions: m.command.CheckAuthInfo,
+		Server:        m.sshd,
+		ConfigFile:    cmp.Or(m.cfg.SSH.SSHDConfig, m.cfg.Paths.SSHDConfig()),
+		NamedKeyFile:  m.cfg.SSH.AuthorizedKeys != "",
+		Address:       address,
+		CheckSessions: m.command.CheckAuthInfo,
 	}
 }
 
@@ -169,7 +172,9 @@ func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 	for _, u := range reply.Unchecked {
 		if u.Reason != machinecheck.UnknownKeyFiles { // the node's state reports that
 			reply.Findings = append(reply.Findings, rpc.CheckFinding{
-				Check: u.Check, Severity: rpc.CheckWarning, Text: "the check " + string(u.Check) + " is incomplete: " + u.Reason,
+				Check:    u.Check,
+				Severity: rpc.CheckWarning,
+				Text:     "the check " + string(u.Check) + " is incomplete: " + u.Reason,
 			})
 		}
 	}

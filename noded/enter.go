@@ -17,12 +17,27 @@ import (
 
 func (d *Daemon) newInstaller() *entry.Installer {
 	return entry.New(entry.Config{
-		Paths: d.cfg.Paths, Addresses: d.cfg.Addresses, Ports: d.cfg.Ports, Now: d.cfg.now,
-		Clocks: d.cfg.clocks(), Log: d.log, Audit: d.audit, Masterd: d.masterd,
+		Paths:     d.cfg.Paths,
+		Addresses: d.cfg.Addresses,
+		Ports:     d.cfg.Ports,
+		Now:       d.cfg.now,
+		Clocks:    d.cfg.clocks(),
+		Log:       d.log,
+		Audit:     d.audit,
+		Masterd:   d.masterd,
 		World: entry.World{
-			Listen: d.cfg.Listen, Dial: d.cfg.Dial, Addresses: d.cfg.machine, Source: entry.Source, SSHD: d.sshd.Shown, RootKey: d.firstKey,
+			Listen:    d.cfg.Listen,
+			Dial:      d.cfg.Dial,
+			Addresses: d.cfg.machine,
+			Source:    entry.Source,
+			SSHD:      d.sshd.Shown,
+			RootKey:   d.firstKey,
 		},
-		Start: d.startUp, Member: d.insteadOfAnew, Check: d.checkEntry, Step: d.step, DestroyKeys: d.destroyRoleKeys,
+		Start:       d.startUp,
+		Member:      d.insteadOfAnew,
+		Check:       d.checkEntry,
+		Step:        d.step,
+		DestroyKeys: d.destroyRoleKeys,
 	})
 }
 

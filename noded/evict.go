@@ -9,7 +9,13 @@ import (
 
 func (m *member) openEvictions() (err error) {
 	m.evicted, err = evict.Open(evict.Config{
-		Dir: m.cfg.Paths.NodeDir(), Self: m.id, View: m.view, Enforce: m.enforceEvictions, Step: m.step, Now: m.cfg.now, Log: m.log,
+		Dir:     m.cfg.Paths.NodeDir(),
+		Self:    m.id,
+		View:    m.view,
+		Enforce: m.enforceEvictions,
+		Step:    m.step,
+		Now:     m.cfg.now,
+		Log:     m.log,
 	})
 	return err
 }

@@ -40,15 +40,30 @@ func (m *member) prepareGrants() {
 		m.log.Warn("the files of services are not in order", zap.Error(err))
 	}
 	m.reloads, err = units.Open(units.Config{
-		File: m.file(unitsFile), Reload: m.cfg.ReloadUnit, Log: m.log, Now: m.cfg.now,
-		Manager: m.cfg.Units, AskTurn: m.askRestartTurn, Place: m.findPlace, Locate: files.LocateCurrent,
+		File:    m.file(unitsFile),
+		Reload:  m.cfg.ReloadUnit,
+		Log:     m.log,
+		Now:     m.cfg.now,
+		Manager: m.cfg.Units,
+		AskTurn: m.askRestartTurn,
+		Place:   m.findPlace,
+		Locate:  files.LocateCurrent,
 	})
 	if err != nil {
 		m.log.Warn("the units to reload are not noted", zap.Error(err))
 	}
 	m.grants = services.New(services.Config{
-		Self: services.Self{Node: m.id.Node, Incarnation: m.id.Incarnation}, Files: files, Units: m.reloads, Master: grantMaster{m},
-		Note: m.file(grantsFile), Want: m.wantGrants, News: &m.news, Now: m.cfg.now, Log: m.log, Audit: m.audit, Tracker: m.reloads,
+		Self:    services.Self{Node: m.id.Node, Incarnation: m.id.Incarnation},
+		Files:   files,
+		Units:   m.reloads,
+		Master:  grantMaster{m},
+		Note:    m.file(grantsFile),
+		Want:    m.wantGrants,
+		News:    &m.news,
+		Now:     m.cfg.now,
+		Log:     m.log,
+		Audit:   m.audit,
+		Tracker: m.reloads,
 	})
 }
 

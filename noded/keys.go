@@ -14,8 +14,15 @@ import (
 
 func (m *member) openCertificates() (err error) {
 	m.certs, err = identity.Open(identity.Config{
-		Paths: m.cfg.Paths, Identity: m.id, View: m.view, News: &m.news,
-		Now: m.cfg.now, Log: m.log, Audit: m.audit, Ask: m.askCertificate, Candidate: m.role.Renew,
+		Paths:     m.cfg.Paths,
+		Identity:  m.id,
+		View:      m.view,
+		News:      &m.news,
+		Now:       m.cfg.now,
+		Log:       m.log,
+		Audit:     m.audit,
+		Ask:       m.askCertificate,
+		Candidate: m.role.Renew,
 	})
 	return err
 }
@@ -36,18 +43,33 @@ func (m *member) askCertificate(ctx context.Context, req rpc.CertificateRequest)
 
 func (m *member) newRoleKeys() *rolekeys.Keys {
 	return rolekeys.New(rolekeys.Config{
-		Identity: m.id, View: m.view, Fresh: func() bool { return m.keeper.Fresh() },
-		SSH: m.keys, Masterd: keyGuard{m.masterd, m}, Tell: m.tellMasterd, Certificate: m.cfg.Paths.CandidateCert(),
-		Now: m.cfg.now, FileTime: m.cfg.FileTime, Log: m.log, Audit: m.auditKeys,
-		Changed: m.news.Ring, // the configuration of ssh names the keys
+		Identity:    m.id,
+		View:        m.view,
+		Fresh:       func() bool { return m.keeper.Fresh() },
+		SSH:         m.keys,
+		Masterd:     keyGuard{m.masterd, m},
+		Tell:        m.tellMasterd,
+		Certificate: m.cfg.Paths.CandidateCert(),
+		Now:         m.cfg.now,
+		FileTime:    m.cfg.FileTime,
+		Log:         m.log,
+		Audit:       m.auditKeys,
+		Changed:     m.news.Ring, // the configuration of ssh names the keys
 	})
 }
 
 // newHosts returns what tells the master about changes of this machine's sshd.
 func (m *member) newHosts() *hostkeys.Watch {
 	return hostkeys.New(hostkeys.Config{
-		ID: m.id, File: m.file(hostsFile), SSHD: m.sshd, View: m.view, Key: m.certs.Caller.Key,
-		Tell: m.tellHosts, Shows: m.cfg.ShowsHostKeys, Now: m.cfg.now, Log: m.log,
+		ID:    m.id,
+		File:  m.file(hostsFile),
+		SSHD:  m.sshd,
+		View:  m.view,
+		Key:   m.certs.Caller.Key,
+		Tell:  m.tellHosts,
+		Shows: m.cfg.ShowsHostKeys,
+		Now:   m.cfg.now,
+		Log:   m.log,
 	})
 }
 

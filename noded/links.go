@@ -83,8 +83,19 @@ func (m *member) serve(ctx context.Context) error {
 		return err
 	}
 	m.server, err = rpc.NewServer(rpc.ServerConfig{
-		Listeners: listeners, Certificate: m.certs.Server.TLS, Roots: m.certs.Roots, View: m.view, Fresh: m.keeper.Fresh, Evicted: m.evicted.Has,
-		Terms: m.terms, Log: m.log, Node: m.name, Refused: rpc.AuditTo(m.audit), Served: m.auditServed, Called: m.callers.noteCall, Now: m.cfg.now,
+		Listeners:   listeners,
+		Certificate: m.certs.Server.TLS,
+		Roots:       m.certs.Roots,
+		View:        m.view,
+		Fresh:       m.keeper.Fresh,
+		Evicted:     m.evicted.Has,
+		Terms:       m.terms,
+		Log:         m.log,
+		Node:        m.name,
+		Refused:     rpc.AuditTo(m.audit),
+		Served:      m.auditServed,
+		Called:      m.callers.noteCall,
+		Now:         m.cfg.now,
 	})
 	return err
 }
@@ -96,8 +107,15 @@ func (m *member) connect(view func() *candmap.View, hints *news.Hints) (*rpc.Cli
 
 func (m *member) makeClientConfig(view func() *candmap.View, hints *news.Hints) rpc.ClientConfig {
 	return rpc.ClientConfig{
-		Certificate: m.certs.Caller.TLS, Roots: m.certs.Roots, View: view, Hints: hints.Of, Instance: m.instance.id,
-		LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log, Now: m.cfg.now,
+		Certificate: m.certs.Caller.TLS,
+		Roots:       m.certs.Roots,
+		View:        view,
+		Hints:       hints.Of,
+		Instance:    m.instance.id,
+		LocalAddr:   m.cfg.bindAddress(),
+		Dial:        m.cfg.Dial,
+		Log:         m.log,
+		Now:         m.cfg.now,
 	}
 }
 

@@ -70,8 +70,10 @@ func (m *member) compareWithRoster(ctx context.Context) finding.List {
 	list := m.guessMove(ctx)
 	if ports := m.listOtherSSHPorts(ctx); len(ports) > 0 {
 		list = append(list, finding.Finding{
-			Code: "ssh-port", Severity: finding.Warning, Advisory: true,
-			Text: fmt.Sprintf("sshd listens at port %d, and the cluster lists another one", ports[0]),
+			Code:     "ssh-port",
+			Severity: finding.Warning,
+			Advisory: true,
+			Text:     fmt.Sprintf("sshd listens at port %d, and the cluster lists another one", ports[0]),
 			Remedies: []finding.Remedy{
 				finding.RunInCluster(fmt.Sprintf("gnt-node modify --node-parameters ssh_port=%d %s", ports[0], m.name())).
 					WithCondition("unless a router forwards that port, on the master"),

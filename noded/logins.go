@@ -20,8 +20,13 @@ const loginsFile = "logins.json"
 func (m *member) newSessions() *logins.Sessions {
 	cfg := logins.Config{
 		RefreshSSHD: m.refreshSSHD,
-		SSHD:        m.watched, File: m.file(sweepFile), Step: m.step, Log: m.log, Audit: m.audit,
-		Record: m.file(loginsFile), FindOwner: func(key string) logins.Owner { return findKeyOwner(m.view(), key) },
+		SSHD:        m.watched,
+		File:        m.file(sweepFile),
+		Step:        m.step,
+		Log:         m.log,
+		Audit:       m.audit,
+		Record:      m.file(loginsFile),
+		FindOwner:   func(key string) logins.Owner { return findKeyOwner(m.view(), key) },
 		Admits: func(ctx context.Context) logins.Access {
 			v := m.keeper.View()
 			ours, foreign := m.ssh.Admitted(ctx, v)
@@ -62,8 +67,12 @@ func (m *member) watched(ctx context.Context) (logins.SSHD, error) {
 	}
 	tells, _ := m.command.Tells()
 	return logins.SSHD{
-		Account: set.Account.Name, UID: set.Account.UID, Port: port, Tells: tells,
-		SeveralMethods: m.sshd.DemandsSeveralMethods(), Quiet: set.IsQuiet(),
+		Account:        set.Account.Name,
+		UID:            set.Account.UID,
+		Port:           port,
+		Tells:          tells,
+		SeveralMethods: m.sshd.DemandsSeveralMethods(),
+		Quiet:          set.IsQuiet(),
 	}, nil
 }
 

@@ -34,8 +34,15 @@ func newMachine(cfg *Config) *machine {
 	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: localmasterd.New(cfg.Paths, cfg.DialLocal)}
 	m.instance = instance{cluster.NewUUID(), time.Now()}
 	m.command = sshcommand.New(sshcommand.Config{
-		SSHD: m.sshd, Paths: cfg.Paths, Program: cfg.Program, From: cfg.bindAddress(), DialSSH: cfg.DialSSH,
-		Reload: cfg.ReloadSSHD, Now: cfg.now, Log: m.log, Step: m.step,
+		SSHD:    m.sshd,
+		Paths:   cfg.Paths,
+		Program: cfg.Program,
+		From:    cfg.bindAddress(),
+		DialSSH: cfg.DialSSH,
+		Reload:  cfg.ReloadSSHD,
+		Now:     cfg.now,
+		Log:     m.log,
+		Step:    m.step,
 	})
 	m.keys = rootkey.New(rootkey.Config{Dir: cfg.Paths.SSHDir(), Now: cfg.now, FileTime: cfg.FileTime, Step: m.step})
 	return m
@@ -59,8 +66,16 @@ func (m *machine) sshFiles(id identity.Identity, log *audit.Log) *sshfiles.Files
 
 func (m *machine) configureSSHFiles(id identity.Identity, log *audit.Log) sshfiles.Config {
 	return sshfiles.Config{
-		Cluster: id.Cluster, Node: id.Node, SSHD: m.sshd, Command: m.command, Paths: m.cfg.Paths, Addresses: m.cfg.Addresses,
-		Identities: m.keys.Identities, Audit: log, Log: m.log, Now: m.cfg.now,
+		Cluster:    id.Cluster,
+		Node:       id.Node,
+		SSHD:       m.sshd,
+		Command:    m.command,
+		Paths:      m.cfg.Paths,
+		Addresses:  m.cfg.Addresses,
+		Identities: m.keys.Identities,
+		Audit:      log,
+		Log:        m.log,
+		Now:        m.cfg.now,
 	}
 }
 

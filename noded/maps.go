@@ -72,9 +72,18 @@ func (m *member) putBeacon(ctx context.Context, q *rpc.Request) (any, error) {
 // ack adds to the keeper's acknowledgement when trust ends.
 func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	r := rpc.MapAck{
-		Node: m.id.Node, Version: a.Version, Hash: a.Hash, Durable: a.Durable, Fresh: a.Fresh,
-		SSHUntil: m.sshUntil(), SSHMissing: m.role.SSHMissing(), Overruled: m.overruled.Get(), Missing: a.Missing, Enforced: a.Enforced,
-		PeopleUntil: m.ssh.PeopleUntil(), HoldsLevel: m.holdsLevel(),
+		Node:        m.id.Node,
+		Version:     a.Version,
+		Hash:        a.Hash,
+		Durable:     a.Durable,
+		Fresh:       a.Fresh,
+		SSHUntil:    m.sshUntil(),
+		SSHMissing:  m.role.SSHMissing(),
+		Overruled:   m.overruled.Get(),
+		Missing:     a.Missing,
+		Enforced:    a.Enforced,
+		PeopleUntil: m.ssh.PeopleUntil(),
+		HoldsLevel:  m.holdsLevel(),
 	}
 	if v := m.awaitsMasterd.Load(); v != nil {
 		r.OnlyMasterdLags = !a.Enforced && v.At() == a.Version

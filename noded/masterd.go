@@ -24,9 +24,17 @@ const viewPoll = 25 * time.Second
 // means none. The roster and the chain are of use only as far as it lacks them.
 func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	r := rpc.LocalViewReply{
-		Cluster: m.id.Cluster, Node: m.id.Node, Incarnation: m.id.Incarnation, Addresses: m.id.Addresses, Ports: m.id.Ports,
-		CA: m.certs.Roots().Certificates()[0].Raw, Fresh: m.keeper.Fresh(), LastHeard: m.keeper.Lease().Last(),
-		Term: m.terms.Highest().Term, Serial: m.serial.Load(), Evicted: m.evicted.List(),
+		Cluster:     m.id.Cluster,
+		Node:        m.id.Node,
+		Incarnation: m.id.Incarnation,
+		Addresses:   m.id.Addresses,
+		Ports:       m.id.Ports,
+		CA:          m.certs.Roots().Certificates()[0].Raw,
+		Fresh:       m.keeper.Fresh(),
+		LastHeard:   m.keeper.Lease().Last(),
+		Term:        m.terms.Highest().Term,
+		Serial:      m.serial.Load(),
+		Evicted:     m.evicted.List(),
 	}
 	r.Hints, r.Origin = m.listHints(), m.keeper.Lease().Origin()
 	if all := m.certs.Roots().Certificates(); len(all) > 1 {

@@ -115,8 +115,15 @@ func (m *member) prepare() {
 	m.prepareGrants()
 	m.logins = m.newSessions()
 	m.upkeep = upkeep.New(upkeep.Config{
-		Files: m.ssh, Sessions: m.logins, View: m.view, Trust: m.trust, Until: m.sessionsUntil,
-		News: &m.news, Unwatched: m.cfg.Unwatched, Now: m.cfg.now, Log: m.log,
+		Files:     m.ssh,
+		Sessions:  m.logins,
+		View:      m.view,
+		Trust:     m.trust,
+		Until:     m.sessionsUntil,
+		News:      &m.news,
+		Unwatched: m.cfg.Unwatched,
+		Now:       m.cfg.now,
+		Log:       m.log,
 	})
 }
 
@@ -127,9 +134,15 @@ func (m *member) openKeeper() error {
 	}
 	m.store = store
 	m.keeper, err = candmap.NewKeeper(candmap.KeeperConfig{
-		Cluster: m.id.Cluster, Store: store, Clocks: m.cfg.clocks(), Effects: m, Log: m.log.Named("map"),
-		Provides: m.candidate, Polls: true, OnChange: func(v *candmap.View) { m.changed(); m.announced.Store(v) },
-		OnStale: func(stale bool) { m.auditStale(stale); m.changed() },
+		Cluster:  m.id.Cluster,
+		Store:    store,
+		Clocks:   m.cfg.clocks(),
+		Effects:  m,
+		Log:      m.log.Named("map"),
+		Provides: m.candidate,
+		Polls:    true,
+		OnChange: func(v *candmap.View) { m.changed(); m.announced.Store(v) },
+		OnStale:  func(stale bool) { m.auditStale(stale); m.changed() },
 		OnFork: func(f *candmap.ForkError) {
 			m.auditFork(f)
 			m.log.Error("attack: two signed maps of one version", zap.Error(f))
@@ -140,7 +153,11 @@ func (m *member) openKeeper() error {
 	}
 	m.announced.Store(m.view()) // every loop begins with it
 	m.overruled = overruled.New(overruled.Config{
-		File: m.file(overruledFile), Keeper: m.keeper, Store: store, Audit: m.audit, Log: m.log,
+		File:   m.file(overruledFile),
+		Keeper: m.keeper,
+		Store:  store,
+		Audit:  m.audit,
+		Log:    m.log,
 	})
 	return nil
 }
@@ -172,13 +189,21 @@ func (m *member) newFeed(hints *news.Hints) (*news.Feed, error) {
 		own = n.Addresses[0]
 	}
 	return news.New(news.Config{
-		Cluster: m.id.Cluster, Self: m.id.Node, Keeper: m.keeper, Store: m.store, Client: m.client, Hints: hints, Clocks: m.cfg.clocks(),
+		Cluster: m.id.Cluster,
+		Self:    m.id.Node,
+		Keeper:  m.keeper,
+		Store:   m.store,
+		Client:  m.client,
+		Hints:   hints,
+		Clocks:  m.cfg.clocks(),
 		Connect: func(known *candmap.View) (news.Client, error) {
 			return m.connect(func() *candmap.View { return known }, hints)
 		},
 		KeyFile: m.file(gossipFile),
 		Gossip:  gossip.Config{BindAddr: m.cfg.bindAddress(), AdvertiseAddr: own, Port: m.id.Ports.Gossip, Network: m.cfg.Gossip},
-		Changes: &m.news, Changed: m.changed, Log: m.log,
+		Changes: &m.news,
+		Changed: m.changed,
+		Log:     m.log,
 	})
 }
 

@@ -46,9 +46,14 @@ var metricDescs = []monitor.Desc{
 // newMonitor makes the endpoint for those who watch this daemon.
 func (d *Daemon) newMonitor() (*monitor.Server, error) {
 	return monitor.New(monitor.Config{
-		Addr: d.cfg.MetricsAddress, Clients: d.cfg.metricsClients,
-		Common: d.common, Descs: metricDescs, Collect: d.collect, Ready: d.ready, Fault: d.findKeyProblem,
-		Log: d.log.Named("monitor"),
+		Addr:    d.cfg.MetricsAddress,
+		Clients: d.cfg.metricsClients,
+		Common:  d.common,
+		Descs:   metricDescs,
+		Collect: d.collect,
+		Ready:   d.ready,
+		Fault:   d.findKeyProblem,
+		Log:     d.log.Named("monitor"),
 	})
 }
 

@@ -10,12 +10,27 @@ import (
 
 func (m *member) newReach(hints *news.Hints) *reach.Reach {
 	return reach.New(reach.Config{
-		Paths: m.cfg.Paths, Self: m.id, Addresses: m.cfg.Addresses, From: m.cfg.bindAddress(), View: m.view, SSHD: m.sshd, Keys: m.keys,
-		Listed: m.role.Listed, Client: m.client, DialSSH: m.cfg.DialSSH, Now: m.cfg.now,
+		Paths:     m.cfg.Paths,
+		Self:      m.id,
+		Addresses: m.cfg.Addresses,
+		From:      m.cfg.bindAddress(),
+		View:      m.view,
+		SSHD:      m.sshd,
+		Keys:      m.keys,
+		Listed:    m.role.Listed,
+		Client:    m.client,
+		DialSSH:   m.cfg.DialSSH,
+		Now:       m.cfg.now,
 		Stranger: func() (*rpc.Client, error) {
 			return rpc.NewClient(rpc.ClientConfig{
-				Roots: m.certs.Roots, View: m.view, Hints: hints.Of, LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log,
-				Now: m.cfg.now, NoSecrets: true,
+				Roots:     m.certs.Roots,
+				View:      m.view,
+				Hints:     hints.Of,
+				LocalAddr: m.cfg.bindAddress(),
+				Dial:      m.cfg.Dial,
+				Log:       m.log,
+				Now:       m.cfg.now,
+				NoSecrets: true,
 			})
 		},
 	})

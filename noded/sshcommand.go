@@ -87,7 +87,8 @@ func (m *member) asked() (asks bool, problems fault.List) {
 	if v := m.keeper.View(); v.Map != nil && len(v.Map.ListPeopleOn(m.id.Node)) > 0 {
 		if _, err := m.command.Tells(); err != nil && !fault.HasCode(err, fault.JournalOnly) {
 			problems = append(problems, fault.Fault{
-				Code: fault.SSHDSetup, Text: "the sessions of people who lose their access cannot be recognised: " + err.Error(),
+				Code: fault.SSHDSetup,
+				Text: "the sessions of people who lose their access cannot be recognised: " + err.Error(),
 			})
 		}
 	}

@@ -22,10 +22,19 @@ import (
 func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	v := m.keeper.View()
 	s := rpc.NodeState{
-		Node: m.id.Node, Name: m.name(), Software: buildinfo.Version(), Time: m.cfg.now().UTC(),
-		Version: v.At(), Fresh: m.keeper.Fresh(), Forks: m.keeper.Forks(), TooFewAnswers: m.keeper.Doubt() != candmap.Sure,
-		Refusals: m.server.Refusals(),
-		SSHSetup: sshd.Managed(v), SSHUntil: m.sshUntil(), Overruled: m.overruled.Get(), ProbesOwnSSHD: true,
+		Node:          m.id.Node,
+		Name:          m.name(),
+		Software:      buildinfo.Version(),
+		Time:          m.cfg.now().UTC(),
+		Version:       v.At(),
+		Fresh:         m.keeper.Fresh(),
+		Forks:         m.keeper.Forks(),
+		TooFewAnswers: m.keeper.Doubt() != candmap.Sure,
+		Refusals:      m.server.Refusals(),
+		SSHSetup:      sshd.Managed(v),
+		SSHUntil:      m.sshUntil(),
+		Overruled:     m.overruled.Get(),
+		ProbesOwnSSHD: true,
 	}
 	if v.Map != nil {
 		s.Hash = v.Map.Hash

@@ -19,8 +19,11 @@ func (m *machine) holdsLevel() bool { return atomicfile.Exists(m.cfg.Paths.HoldF
 
 func (m *member) serveVersion(_ context.Context, q *rpc.Request) (any, error) {
 	v := rpc.VersionReply{
-		Software: buildinfo.Version(), Features: cluster.FeatureLevel, Daemon: "noded",
-		HoldsLevel: m.holdsLevel(), NeedsUpgrade: m.keeper.NeedsUpgrade() != nil,
+		Software:     buildinfo.Version(),
+		Features:     cluster.FeatureLevel,
+		Daemon:       "noded",
+		HoldsLevel:   m.holdsLevel(),
+		NeedsUpgrade: m.keeper.NeedsUpgrade() != nil,
 	}
 	if q.Grant.Tier > rpc.TierOpen {
 		v.Instance = m.instance.id

@@ -47,9 +47,14 @@ func Identify(cert *x509.Certificate) (Identity, error) {
 		return Identity{}, fmt.Errorf("identify certificate: %w", err)
 	}
 	return Identity{
-		Node: node, Kind: kind, Name: name, Addresses: addrs,
-		NotBefore: cert.NotBefore, NotAfter: cert.NotAfter,
-		Digest: DigestOf(cert), Pin: PinOf(cert),
+		Node:      node,
+		Kind:      kind,
+		Name:      name,
+		Addresses: addrs,
+		NotBefore: cert.NotBefore,
+		NotAfter:  cert.NotAfter,
+		Digest:    DigestOf(cert),
+		Pin:       PinOf(cert),
 	}, nil
 }
 

@@ -93,9 +93,17 @@ func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 	}
 	created := now.UTC().Truncate(time.Second)
 	r := Record{
-		ID: cluster.NewUUID(), Name: spec.Name, Addresses: slices.Clone(spec.Addresses), PublicKey: pub,
-		Created: created, Expires: created.Add(ttl), State: RecordOpen, Node: spec.Node, Actor: spec.Actor,
-		Wishes: spec.Wishes, Tags: slices.Clone(spec.Tags),
+		ID:        cluster.NewUUID(),
+		Name:      spec.Name,
+		Addresses: slices.Clone(spec.Addresses),
+		PublicKey: pub,
+		Created:   created,
+		Expires:   created.Add(ttl),
+		State:     RecordOpen,
+		Node:      spec.Node,
+		Actor:     spec.Actor,
+		Wishes:    spec.Wishes,
+		Tags:      slices.Clone(spec.Tags),
 	}
 	if r.Node.IsZero() {
 		r.Node = cluster.NewUUID()

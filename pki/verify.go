@@ -121,7 +121,9 @@ func VerifyPast(roots *Roots, certs []*x509.Certificate, now time.Time, allowed 
 		at = id.NotAfter
 	}
 	_, err = dropStartDate(certs[0]).Verify(x509.VerifyOptions{
-		Roots: roots.pool, CurrentTime: at, KeyUsages: kinds[id.Kind].usages,
+		Roots:       roots.pool,
+		CurrentTime: at,
+		KeyUsages:   kinds[id.Kind].usages,
 	})
 	if err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", cluster.Errorf(cluster.CodeNoCertificate, "verify certificate of node %s", id.Node), err)

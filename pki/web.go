@@ -65,10 +65,14 @@ func (ca *CA) IssueAdmin(name string, key crypto.PublicKey, now time.Time, life 
 		end = ca.Cert.NotAfter
 	}
 	return ca.sign(&x509.Certificate{
-		SerialNumber: newSerial(), Subject: pkix.Name{Organization: []string{organization}, CommonName: name},
-		URIs:      []*url.URL{{Scheme: "rolekey", Opaque: kindAdmin}},
-		NotBefore: now.Add(-backdate), NotAfter: end,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, BasicConstraintsValid: true,
+		SerialNumber:          newSerial(),
+		Subject:               pkix.Name{Organization: []string{organization}, CommonName: name},
+		URIs:                  []*url.URL{{Scheme: "rolekey", Opaque: kindAdmin}},
+		NotBefore:             now.Add(-backdate),
+		NotAfter:              end,
+		KeyUsage:              x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		BasicConstraintsValid: true,
 	}, key)
 }
 

@@ -79,7 +79,9 @@ func (a *auditor) countRefusal(reason cluster.Code, key auditKey, now time.Time)
 func AuditTo(log *audit.Log) func(Refusal) {
 	return func(r Refusal) {
 		log.Write(audit.Event{
-			Act: audit.RPCRefused, Op: r.Method, Count: r.Suppressed,
+			Act:    audit.RPCRefused,
+			Op:     r.Method,
+			Count:  r.Suppressed,
 			Caller: audit.Caller{PeerNode: r.PeerNode, PeerDigest: r.PeerDigest, Remote: r.Remote, RequestID: r.RequestID},
 		}.Of(&cluster.Error{Code: r.Reason}))
 	}

@@ -33,7 +33,9 @@ func newTransport() *http.Transport {
 		MaxResponseHeaderBytes: 64 << 10,
 		Protocols:              new(http.Protocols),
 		HTTP2: &http.HTTP2Config{
-			SendPingTimeout: 15 * time.Second, PingTimeout: 5 * time.Second, WriteByteTimeout: 30 * time.Second,
+			SendPingTimeout:  15 * time.Second,
+			PingTimeout:      5 * time.Second,
+			WriteByteTimeout: 30 * time.Second,
 		},
 	}
 	t.Protocols.SetHTTP2(true)

@@ -87,9 +87,12 @@ func (o *outgoing) isRepeatable() bool { return o.stream == nil }
 
 func (o *outgoing) request(ctx context.Context, host string) *http.Request {
 	r := &http.Request{
-		Method: o.method.Verb, Host: host,
-		URL:   &url.URL{Scheme: "https", Host: host, Path: o.path, RawQuery: o.query},
-		Proto: "HTTP/2.0", ProtoMajor: 2, Header: http.Header{RequestIDHeader: {o.id}},
+		Method:     o.method.Verb,
+		Host:       host,
+		URL:        &url.URL{Scheme: "https", Host: host, Path: o.path, RawQuery: o.query},
+		Proto:      "HTTP/2.0",
+		ProtoMajor: 2,
+		Header:     http.Header{RequestIDHeader: {o.id}},
 	}
 	switch {
 	case o.stream != nil:

@@ -23,9 +23,19 @@ type Limits struct {
 // DefaultLimits are what zero fields mean. A master has one connection to each
 // daemon, and raft one more.
 var DefaultLimits = Limits{
-	Conns: 2048, ConnsPerPeer: 64, Strangers: 1024, StrangersPerIP: 64, Streams: 128,
-	HeaderBytes: 16 << 10, Handshake: 5 * time.Second, Body: 30 * time.Second, Idle: 3 * time.Minute, Drain: 5 * time.Second,
-	LargeBody: 4 << 20, LargeCalls: 32, LargeCallsEach: 8,
+	Conns:          2048,
+	ConnsPerPeer:   64,
+	Strangers:      1024,
+	StrangersPerIP: 64,
+	Streams:        128,
+	HeaderBytes:    16 << 10,
+	Handshake:      5 * time.Second,
+	Body:           30 * time.Second,
+	Idle:           3 * time.Minute,
+	Drain:          5 * time.Second,
+	LargeBody:      4 << 20,
+	LargeCalls:     32,
+	LargeCallsEach: 8,
 }
 
 func (l Limits) withDefaults() Limits {

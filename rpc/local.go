@@ -73,8 +73,11 @@ type InitRequest struct {
 func (r InitRequest) SSHSettings() cluster.SSHSettings {
 	d := cluster.DefaultSSHSettings
 	return cluster.SSHSettings{
-		KeyMode: cmp.Or(r.SSHKeyMode, d.KeyMode), KeyType: cmp.Or(r.SSHKeyType, d.KeyType), KeyBits: r.SSHKeyBits,
-		Storage: cmp.Or(r.SSHKeyStorage, d.Storage), Authorize: cmp.Or(r.SSHAuthorize, d.Authorize),
+		KeyMode:   cmp.Or(r.SSHKeyMode, d.KeyMode),
+		KeyType:   cmp.Or(r.SSHKeyType, d.KeyType),
+		KeyBits:   r.SSHKeyBits,
+		Storage:   cmp.Or(r.SSHKeyStorage, d.Storage),
+		Authorize: cmp.Or(r.SSHAuthorize, d.Authorize),
 	}
 }
 

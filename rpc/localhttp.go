@@ -96,8 +96,10 @@ func ServeLocal(ctx context.Context, l net.Listener, h http.Handler, also ...uin
 	calls := &callGate{next: h}
 	server := &http.Server{
 		Handler:           calls,
-		ReadHeaderTimeout: localHeader, IdleTimeout: localIdle, MaxHeaderBytes: smallBody,
-		BaseContext: func(net.Listener) context.Context { return ctx },
+		ReadHeaderTimeout: localHeader,
+		IdleTimeout:       localIdle,
+		MaxHeaderBytes:    smallBody,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, uidKey{}, c.(*localConn).uid)
 		},
@@ -238,7 +240,9 @@ func NewLocalClient(dial func(ctx context.Context) (net.Conn, error), users ...u
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return dialLocal(ctx, dial, users)
 		},
-		DisableCompression: true, MaxIdleConns: 4, IdleConnTimeout: localIdle / 2,
+		DisableCompression: true,
+		MaxIdleConns:       4,
+		IdleConnTimeout:    localIdle / 2,
 	}}}
 }
 

@@ -70,39 +70,82 @@ var (
 	MethodHealth    = Method{Name: "health", Verb: http.MethodGet, Path: "/v1/health", Stale: true, Timeout: quickCall}
 	MethodMapPut    = Method{Name: "map-put", Verb: http.MethodPut, Path: "/v1/map", Stale: true, Delivers: true, MaxBody: deliveryBody, Timeout: slowCall}
 	MethodBeaconPut = Method{
-		Name: "beacon-put", Verb: http.MethodPut, Path: "/v1/beacon",
-		Stale: true, Delivers: true, MaxBody: beaconBody, Timeout: quickCall,
+		Name:     "beacon-put",
+		Verb:     http.MethodPut,
+		Path:     "/v1/beacon",
+		Stale:    true,
+		Delivers: true,
+		MaxBody:  beaconBody,
+		Timeout:  quickCall,
 	}
 	MethodMapGet = Method{
-		Name: "map-get", Verb: http.MethodGet, Path: "/v1/map", Query: "from", Tier: TierMember,
-		Stale: true, Ended: true, MaxReply: deliveryBody, Timeout: slowCall,
+		Name:     "map-get",
+		Verb:     http.MethodGet,
+		Path:     "/v1/map",
+		Query:    "from",
+		Tier:     TierMember,
+		Stale:    true,
+		Ended:    true,
+		MaxReply: deliveryBody,
+		Timeout:  slowCall,
 	}
 	MethodRosterGet = Method{
-		Name: "roster-get", Verb: http.MethodGet, Path: "/v1/roster/{hash}", Tier: TierMember,
-		Stale: true, Ended: true, MaxReply: 2 * candmap.MaxBucket, Timeout: slowCall,
+		Name:     "roster-get",
+		Verb:     http.MethodGet,
+		Path:     "/v1/roster/{hash}",
+		Tier:     TierMember,
+		Stale:    true,
+		Ended:    true,
+		MaxReply: 2 * candmap.MaxBucket,
+		Timeout:  slowCall,
 	}
 	MethodState     = Method{Name: "state", Verb: http.MethodGet, Path: "/v1/state", Tier: TierCandidate, MaxReply: 4 << 20, Timeout: slowCall}
 	MethodFacts     = Method{Name: "facts", Verb: http.MethodPost, Path: "/v1/facts", Tier: TierMaster, MaxBody: 1 << 20, MaxReply: 4 << 20, Timeout: slowCall}
 	MethodKeyCreate = Method{
-		Name: "key-create", Verb: http.MethodPost, Path: "/v1/key/create",
-		Tier: TierMaster, Mutating: true, MaxBody: 1 << 20, Timeout: slowCall,
+		Name:     "key-create",
+		Verb:     http.MethodPost,
+		Path:     "/v1/key/create",
+		Tier:     TierMaster,
+		Mutating: true,
+		MaxBody:  1 << 20,
+		Timeout:  slowCall,
 	}
 	MethodKeyDestroy = Method{
-		Name: "key-destroy", Verb: http.MethodPost, Path: "/v1/key/destroy",
-		Tier: TierMaster, Mutating: true, MaxBody: smallBody, Timeout: slowCall,
+		Name:     "key-destroy",
+		Verb:     http.MethodPost,
+		Path:     "/v1/key/destroy",
+		Tier:     TierMaster,
+		Mutating: true,
+		MaxBody:  smallBody,
+		Timeout:  slowCall,
 	}
 	MethodRepair = Method{
-		Name: "repair", Verb: http.MethodPost, Path: "/v1/repair",
-		Tier: TierMaster, Mutating: true, MaxBody: smallBody, Timeout: slowCall,
+		Name:     "repair",
+		Verb:     http.MethodPost,
+		Path:     "/v1/repair",
+		Tier:     TierMaster,
+		Mutating: true,
+		MaxBody:  smallBody,
+		Timeout:  slowCall,
 	}
 	MethodHooks = Method{Name: "hooks", Verb: http.MethodPost, Path: "/v1/hooks", Tier: TierMaster, Mutating: true, MaxBody: 1 << 20, Timeout: slowCall}
 	MethodProbe = Method{
-		Name: "probe", Verb: http.MethodPost, Path: "/v1/probe", Tier: TierMaster,
-		MaxBody: smallBody, MaxReply: smallBody, Timeout: slowCall,
+		Name:     "probe",
+		Verb:     http.MethodPost,
+		Path:     "/v1/probe",
+		Tier:     TierMaster,
+		MaxBody:  smallBody,
+		MaxReply: smallBody,
+		Timeout:  slowCall,
 	}
 	MethodSSHProbe = Method{
-		Name: "ssh-probe", Verb: http.MethodPost, Path: "/v1/ssh/probe",
-		Tier: TierMaster, MaxBody: 8 << 20, MaxReply: 4 << 20, Timeout: raftCall,
+		Name:     "ssh-probe",
+		Verb:     http.MethodPost,
+		Path:     "/v1/ssh/probe",
+		Tier:     TierMaster,
+		MaxBody:  8 << 20,
+		MaxReply: 4 << 20,
+		Timeout:  raftCall,
 	}
 	MethodSSHSettle = Method{Name: "ssh-settle", Verb: http.MethodPost, Path: "/v1/ssh/settle", Tier: TierMaster, MaxBody: smallBody, Timeout: quickCall}
 	MethodRootKeys  = Method{Name: "root-keys", Verb: http.MethodGet, Path: "/v1/ssh/root-keys", Tier: TierMaster, MaxReply: 4 << 20, Timeout: slowCall}
@@ -111,66 +154,128 @@ var (
 // The methods of noded that renew certificates.
 var (
 	MethodCertPrepare = Method{
-		Name: "certificate-prepare", Verb: http.MethodPost, Path: "/v1/certificate/prepare",
-		Tier: TierMaster, Mutating: true, MaxBody: smallBody, Timeout: slowCall,
+		Name:     "certificate-prepare",
+		Verb:     http.MethodPost,
+		Path:     "/v1/certificate/prepare",
+		Tier:     TierMaster,
+		Mutating: true,
+		MaxBody:  smallBody,
+		Timeout:  slowCall,
 	}
 	MethodCertInstall = Method{
-		Name: "certificate-install", Verb: http.MethodPost, Path: "/v1/certificate/install",
-		Tier: TierMaster, Mutating: true, MaxBody: smallBody, Timeout: slowCall,
+		Name:     "certificate-install",
+		Verb:     http.MethodPost,
+		Path:     "/v1/certificate/install",
+		Tier:     TierMaster,
+		Mutating: true,
+		MaxBody:  smallBody,
+		Timeout:  slowCall,
 	}
 )
 
 // The methods of noded that find and close remaining access.
 var (
 	MethodAccess = Method{
-		Name: "access", Verb: http.MethodGet, Path: "/v1/access", Query: "search",
-		Tier: TierMaster, MaxReply: 8 << 20, Timeout: slowCall,
+		Name:     "access",
+		Verb:     http.MethodGet,
+		Path:     "/v1/access",
+		Query:    "search",
+		Tier:     TierMaster,
+		MaxReply: 8 << 20,
+		Timeout:  slowCall,
 	}
 	MethodMachineKeys = Method{
-		Name: "machine-keys", Verb: http.MethodGet, Path: "/v1/access/machine-keys",
-		Tier: TierMaster, MaxReply: smallBody, Timeout: quickCall,
+		Name:     "machine-keys",
+		Verb:     http.MethodGet,
+		Path:     "/v1/access/machine-keys",
+		Tier:     TierMaster,
+		MaxReply: smallBody,
+		Timeout:  quickCall,
 	}
 	MethodDisableLines = Method{
-		Name: "disable-lines", Verb: http.MethodPost, Path: "/v1/access/disable-lines",
-		Tier: TierMaster, Mutating: true, MaxBody: deliveryBody, MaxReply: 4 << 20, Timeout: slowCall,
+		Name:     "disable-lines",
+		Verb:     http.MethodPost,
+		Path:     "/v1/access/disable-lines",
+		Tier:     TierMaster,
+		Mutating: true,
+		MaxBody:  deliveryBody,
+		MaxReply: 4 << 20,
+		Timeout:  slowCall,
 	}
 	MethodKillLeftovers = Method{
-		Name: "kill-leftovers", Verb: http.MethodPost, Path: "/v1/access/kill-leftovers",
-		Tier: TierMaster, Mutating: true, MaxBody: smallBody, MaxReply: 4 << 20, Timeout: slowCall,
+		Name:     "kill-leftovers",
+		Verb:     http.MethodPost,
+		Path:     "/v1/access/kill-leftovers",
+		Tier:     TierMaster,
+		Mutating: true,
+		MaxBody:  smallBody,
+		MaxReply: 4 << 20,
+		Timeout:  slowCall,
 	}
 )
 
 // MethodGrantsSettle asks noded whether its services have what the map says.
 var MethodGrantsSettle = Method{
-	Name: "grants-settle", Verb: http.MethodPost, Path: "/v1/grants/settle",
-	Tier: TierMaster, MaxBody: smallBody, MaxReply: 4 << 20, Timeout: slowCall,
+	Name:     "grants-settle",
+	Verb:     http.MethodPost,
+	Path:     "/v1/grants/settle",
+	Tier:     TierMaster,
+	MaxBody:  smallBody,
+	MaxReply: 4 << 20,
+	Timeout:  slowCall,
 }
 
 // The methods of masterd.
 var (
 	MethodAdmit       = Method{Name: "admit", Verb: http.MethodPost, Path: "/v1/admit", MaxBody: smallBody, MaxReply: 128 << 20, Timeout: slowCall}
 	MethodCertificate = Method{
-		Name: "certificate", Verb: http.MethodPost, Path: "/v1/certificate",
-		Tier: TierMember, Ended: true, MaxBody: smallBody, Timeout: slowCall,
+		Name:    "certificate",
+		Verb:    http.MethodPost,
+		Path:    "/v1/certificate",
+		Tier:    TierMember,
+		Ended:   true,
+		MaxBody: smallBody,
+		Timeout: slowCall,
 	}
 	MethodSign = Method{Name: "sign", Verb: http.MethodPost, Path: "/v1/sign", Tier: TierCandidate, Stale: true, MaxBody: smallBody, Timeout: quickCall}
 	MethodRaft = Method{
-		Name: "raft", Verb: http.MethodPost, Path: "/v1/raft/{message}", Tier: TierCandidate,
-		Stale: true, MaxBody: raftBody, MaxReply: 1 << 20, Timeout: raftCall,
+		Name:     "raft",
+		Verb:     http.MethodPost,
+		Path:     "/v1/raft/{message}",
+		Tier:     TierCandidate,
+		Stale:    true,
+		MaxBody:  raftBody,
+		MaxReply: 1 << 20,
+		Timeout:  raftCall,
 	}
 	MethodHostKeys = Method{Name: "host-keys", Verb: http.MethodPost, Path: "/v1/hostkeys", Tier: TierMember, MaxBody: smallBody, Timeout: slowCall}
 	MethodLock     = Method{Name: "lock", Verb: http.MethodPost, Path: "/v1/lock", Tier: TierMaster, MaxBody: smallBody, Timeout: slowCall}
 	MethodGrants   = Method{
-		Name: "grants", Verb: http.MethodPost, Path: "/v1/grants", Tier: TierMember,
-		MaxBody: 1 << 20, MaxReply: 64 << 20, Timeout: slowCall,
+		Name:     "grants",
+		Verb:     http.MethodPost,
+		Path:     "/v1/grants",
+		Tier:     TierMember,
+		MaxBody:  1 << 20,
+		MaxReply: 64 << 20,
+		Timeout:  slowCall,
 	}
 	MethodRestartTurn = Method{
-		Name: "restart-turn", Verb: http.MethodPost, Path: "/v1/grants/restart-turn",
-		Tier: TierMember, MaxBody: smallBody, MaxReply: smallBody, Timeout: slowCall,
+		Name:     "restart-turn",
+		Verb:     http.MethodPost,
+		Path:     "/v1/grants/restart-turn",
+		Tier:     TierMember,
+		MaxBody:  smallBody,
+		MaxReply: smallBody,
+		Timeout:  slowCall,
 	}
 	MethodGrantCerts = Method{
-		Name: "grant-certificates", Verb: http.MethodPost, Path: "/v1/grants/certificates",
-		Tier: TierMember, MaxBody: 4 << 20, MaxReply: 16 << 20, Timeout: slowCall,
+		Name:     "grant-certificates",
+		Verb:     http.MethodPost,
+		Path:     "/v1/grants/certificates",
+		Tier:     TierMember,
+		MaxBody:  4 << 20,
+		MaxReply: 16 << 20,
+		Timeout:  slowCall,
 	}
 	MethodSeen = Method{Name: "seen", Verb: http.MethodGet, Path: "/v1/seen", Query: "node", Tier: TierCandidate, Stale: true, Timeout: quickCall}
 )

@@ -68,7 +68,11 @@ type OverruledProof struct {
 var (
 	MethodOverruled      = Method{Name: "overruled", Verb: http.MethodGet, Path: "/v1/overruled", Tier: TierMaster, Timeout: quickCall}
 	MethodOverruledProof = Method{
-		Name: "overruled-proof", Verb: http.MethodGet, Path: "/v1/overruled/proof",
-		Tier: TierMaster, MaxReply: deliveryBody, Timeout: slowCall,
+		Name:     "overruled-proof",
+		Verb:     http.MethodGet,
+		Path:     "/v1/overruled/proof",
+		Tier:     TierMaster,
+		MaxReply: deliveryBody,
+		Timeout:  slowCall,
 	}
 )

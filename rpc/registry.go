@@ -32,8 +32,10 @@ type countKey struct {
 
 func newRegistry(l *Limits) *registry {
 	r := &registry{
-		limits: l, conns: map[*conn]struct{}{},
-		networks: map[netip.Addr]int{}, peers: map[countKey]int{},
+		limits:   l,
+		conns:    map[*conn]struct{}{},
+		networks: map[netip.Addr]int{},
+		peers:    map[countKey]int{},
 	}
 	r.empty.L = &r.mu
 	return r

@@ -170,7 +170,11 @@ func (s *Server) canServe(m *Method) bool {
 func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Request) {
 	c := r.Context().Value(connKey{}).(*conn)
 	q := &Request{
-		ID: RequestID(r.Header), HTTP: r, method: m, srv: s, conn: c,
+		ID:       RequestID(r.Header),
+		HTTP:     r,
+		method:   m,
+		srv:      s,
+		conn:     c,
 		deadline: time.Now().Add(slack.Add(m.Timeout)),
 	}
 	if !c.beginCall(q) {
@@ -341,8 +345,11 @@ func (s *Server) refuse(w http.ResponseWriter, q *Request, err error) {
 	}
 	if !q.IsAbandoned(err) {
 		s.audit(q.conn, Refusal{
-			Reason: body.Code, PeerDigest: q.conn.peer.Digest, PeerNode: q.conn.peer.Identity.Node,
-			Method: q.method.Name, RequestID: q.ID,
+			Reason:     body.Code,
+			PeerDigest: q.conn.peer.Digest,
+			PeerNode:   q.conn.peer.Identity.Node,
+			Method:     q.method.Name,
+			RequestID:  q.ID,
 		})
 	}
 	s.partingHeader(w, q)
@@ -372,8 +379,11 @@ func (s *Server) refuseUnknownPath(w http.ResponseWriter, r *http.Request, statu
 	e := *cluster.Errorf(cluster.CodeNotFound, "this server has no such call")
 	e.Node, e.RequestID = string(s.cfg.Node()), RequestID(r.Header)
 	s.audit(c, Refusal{
-		Reason: e.Code, PeerDigest: c.peer.Digest, PeerNode: c.peer.Identity.Node,
-		Method: "unknown", RequestID: e.RequestID,
+		Reason:     e.Code,
+		PeerDigest: c.peer.Digest,
+		PeerNode:   c.peer.Identity.Node,
+		Method:     "unknown",
+		RequestID:  e.RequestID,
 	})
 	writeRefusal(w, status, refusalBody{Error: e})
 }

@@ -56,9 +56,16 @@ func (o Owner) ListForeignKeys(content []byte, zone *time.Location) (found []For
 				found = make([]ForeignKey, 0, min(len(lines)-i, len(content)/shortestKey))
 			}
 			found = append(found, ForeignKey{
-				Line: i + 1, Key: e.key, Comment: strings.Clone(e.comment), Options: e.listOptionNames(), Refuses: refusesLogin(e.options),
-				AboveBlock: i < block, InBlock: 0 <= begin && begin < i && i < end,
-				Expires: e.findExpiry(cmp.Or(zone, time.Local)), Unrestricted: e.isUnrestricted(), From: e.listFromAddresses(),
+				Line:         i + 1,
+				Key:          e.key,
+				Comment:      strings.Clone(e.comment),
+				Options:      e.listOptionNames(),
+				Refuses:      refusesLogin(e.options),
+				AboveBlock:   i < block,
+				InBlock:      0 <= begin && begin < i && i < end,
+				Expires:      e.findExpiry(cmp.Or(zone, time.Local)),
+				Unrestricted: e.isUnrestricted(),
+				From:         e.listFromAddresses(),
 			})
 		}
 	}

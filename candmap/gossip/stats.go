@@ -33,10 +33,23 @@ type counters struct {
 
 func (c *counters) stats() Stats {
 	return Stats{
-		Received: c.received.Load(), News: c.news.Load(), Duplicates: c.duplicates.Load(), Old: c.old.Load(),
-		Malformed: c.malformed.Load(), Unproven: c.unproven.Load(), Rumours: c.rumours.Load(), Forked: c.forked.Load(), NoMap: c.noMap.Load(),
-		Dropped: c.dropped.Load(), TooLarge: c.tooLarge.Load(), Queued: c.queued.Load(), Refused: c.refused.Load(),
-		Strangers: c.strangers.Load(), Streams: c.streams.Load(), Packets: c.packets.Load(), Lines: c.lines.Load(),
+		Received:   c.received.Load(),
+		News:       c.news.Load(),
+		Duplicates: c.duplicates.Load(),
+		Old:        c.old.Load(),
+		Malformed:  c.malformed.Load(),
+		Unproven:   c.unproven.Load(),
+		Rumours:    c.rumours.Load(),
+		Forked:     c.forked.Load(),
+		NoMap:      c.noMap.Load(),
+		Dropped:    c.dropped.Load(),
+		TooLarge:   c.tooLarge.Load(),
+		Queued:     c.queued.Load(),
+		Refused:    c.refused.Load(),
+		Strangers:  c.strangers.Load(),
+		Streams:    c.streams.Load(),
+		Packets:    c.packets.Load(),
+		Lines:      c.lines.Load(),
 	}
 }
 

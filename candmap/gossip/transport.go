@@ -57,10 +57,19 @@ func listen(g *Gossip, at netip.AddrPort, ring *memberlist.Keyring) (*transport,
 		return nil, errors.Join(err, streams.Close())
 	}
 	t := &transport{
-		g: g, ring: ring, memory: semaphore.NewWeighted(allStreams), at: at, streams: streams, packets: packets,
-		timers: rate.NewLimiter(timersPerSec, timersAtOnce), log: log.New(newLogWriter(g), "", 0),
-		packetCh: make(chan *memberlist.Packet), streamCh: make(chan net.Conn), lost: make(chan struct{}),
-		open: map[*stream]struct{}{}, from: map[netip.Addr]int{},
+		g:        g,
+		ring:     ring,
+		memory:   semaphore.NewWeighted(allStreams),
+		at:       at,
+		streams:  streams,
+		packets:  packets,
+		timers:   rate.NewLimiter(timersPerSec, timersAtOnce),
+		log:      log.New(newLogWriter(g), "", 0),
+		packetCh: make(chan *memberlist.Packet),
+		streamCh: make(chan net.Conn),
+		lost:     make(chan struct{}),
+		open:     map[*stream]struct{}{},
+		from:     map[netip.Addr]int{},
 	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	return t, nil

@@ -63,8 +63,9 @@ func New(cfg Config) *Log {
 		cfg.open = openFile
 	}
 	return &Log{
-		queue: &queue{cfg: cfg, wake: make(chan struct{}, 1), shares: newShares()},
-		node:  func() string { return "" }, version: func() cluster.Version { return cluster.Version{} },
+		queue:   &queue{cfg: cfg, wake: make(chan struct{}, 1), shares: newShares()},
+		node:    func() string { return "" },
+		version: func() cluster.Version { return cluster.Version{} },
 	}
 }
 

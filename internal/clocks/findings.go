@@ -44,7 +44,8 @@ func ListFindings(readings []Reading, allowance time.Duration, now time.Time) (l
 // expired too long ago for a renewal. If that clock is wrong, the node refuses all others for the same reason.
 func ReportLapse(node cluster.Name, now, expiry time.Time) finding.Finding {
 	return finding.Finding{
-		Code: CodeDiffer, Severity: finding.Error,
+		Code:     CodeDiffer,
+		Severity: finding.Error,
 		Text: "the clock of " + string(node) + " shows " + FormatTime(now) + ", long after the end of its certificate at " + FormatTime(expiry) +
 			", and no other clock can be read from there",
 		Remedies: []finding.Remedy{AdviseStep(node).WithCondition("if that date is wrong, before anything else")},
@@ -64,7 +65,9 @@ var consoleRemedy = finding.GiveAdvice("log in at the console, or with your emer
 
 func (c Comparison) blameClock(r Reading, now time.Time) finding.Finding {
 	f := finding.Finding{
-		Code: CodeWrong, Severity: finding.Error, Text: "the clock differs from most others",
+		Code:     CodeWrong,
+		Severity: finding.Error,
+		Text:     "the clock differs from most others",
 		Subjects: finding.AboutNode(r.Node, "it "+c.DescribeWrong(r, now)),
 		Remedies: []finding.Remedy{AdviseStep(r.Node)},
 	}
@@ -76,7 +79,9 @@ func (c Comparison) blameClock(r Reading, now time.Time) finding.Finding {
 
 func (c Comparison) reportDifference(now time.Time) finding.Finding {
 	f := finding.Finding{
-		Code: CodeDiffer, Severity: finding.Error, Text: undecided + c.DescribeTimes(now),
+		Code:     CodeDiffer,
+		Severity: finding.Error,
+		Text:     undecided + c.DescribeTimes(now),
 		Remedies: []finding.Remedy{finding.GiveAdvice("compare these times with a clock that you trust, and run chronyc makestep on each node that is wrong")},
 	}
 	if c.Readings[len(c.Readings)-1].Offset-c.Readings[0].Offset > MaxAllowance {

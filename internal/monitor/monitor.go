@@ -84,7 +84,9 @@ func handler(list ...prometheus.Collector) (http.Handler, error) {
 		}
 	}
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
-		DisableCompression: true, MaxRequestsInFlight: maxScrapes, ErrorHandling: promhttp.HTTPErrorOnError,
+		DisableCompression:  true,
+		MaxRequestsInFlight: maxScrapes,
+		ErrorHandling:       promhttp.HTTPErrorOnError,
 	}), nil
 }
 
@@ -148,8 +150,13 @@ func (s *Server) serve(ctx context.Context) error {
 	}
 	quiet, _ := zap.NewStdLogAt(s.cfg.Log, zap.DebugLevel) // fails only for unknown levels
 	server := &http.Server{
-		Handler: s.Handler(), MaxHeaderBytes: headerBytes, ErrorLog: quiet,
-		ReadHeaderTimeout: readLimit, ReadTimeout: readLimit, WriteTimeout: writeLimit, IdleTimeout: idleLimit,
+		Handler:           s.Handler(),
+		MaxHeaderBytes:    headerBytes,
+		ErrorLog:          quiet,
+		ReadHeaderTimeout: readLimit,
+		ReadTimeout:       readLimit,
+		WriteTimeout:      writeLimit,
+		IdleTimeout:       idleLimit,
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(newBounded(l, maxConns)) }()

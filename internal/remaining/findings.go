@@ -41,9 +41,14 @@ var reasonPhrases = map[Reason]string{
 // AsFinding returns the entry as a finding. Its code is "remaining-" and the reason.
 func (e Entry) AsFinding() finding.Finding {
 	f := finding.Finding{
-		Code: finding.Code("remaining-" + e.Reason), Severity: finding.Warning, Advisory: e.Severity == Listed,
-		Subjects: e.listSubjects(), People: e.People, Until: e.Until, Remedies: slices.Clone(e.Remedies),
-		Text: cmp.Or(credentialNames[e.Credential], "a revoked "+string(e.Credential)) + " may still work" + reasonPhrases[e.Reason],
+		Code:     finding.Code("remaining-" + e.Reason),
+		Severity: finding.Warning,
+		Advisory: e.Severity == Listed,
+		Subjects: e.listSubjects(),
+		People:   e.People,
+		Until:    e.Until,
+		Remedies: slices.Clone(e.Remedies),
+		Text:     cmp.Or(credentialNames[e.Credential], "a revoked "+string(e.Credential)) + " may still work" + reasonPhrases[e.Reason],
 	}
 	if e.isAboutMachine() {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]

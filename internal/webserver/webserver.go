@@ -52,14 +52,23 @@ func Serve(ctx context.Context, cfg Config) error {
 	quiet, _ := zap.NewStdLogAt(cfg.Log, zap.DebugLevel) // fails only for unknown levels
 	calls := &calls{next: cfg.Handler}
 	server := &http.Server{
-		Handler: calls, ErrorLog: quiet, MaxHeaderBytes: headerBytes,
-		ReadHeaderTimeout: headerTime, ReadTimeout: readTime, WriteTimeout: writeTime, IdleTimeout: idleTime,
-		BaseContext: func(net.Listener) context.Context { return ctx },
+		Handler:           calls,
+		ErrorLog:          quiet,
+		MaxHeaderBytes:    headerBytes,
+		ReadHeaderTimeout: headerTime,
+		ReadTimeout:       readTime,
+		WriteTimeout:      writeTime,
+		IdleTimeout:       idleTime,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: streams, MaxReceiveBufferPerConnection: unread, MaxReceiveBufferPerStream: unread,
+			MaxConcurrentStreams:          streams,
+			MaxReceiveBufferPerConnection: unread,
+			MaxReceiveBufferPerStream:     unread,
 		},
 		TLSConfig: &tls.Config{
-			MinVersion: tls.VersionTLS12, GetCertificate: cfg.Certificate, ClientAuth: tls.RequestClientCert,
+			MinVersion:             tls.VersionTLS12,
+			GetCertificate:         cfg.Certificate,
+			ClientAuth:             tls.RequestClientCert,
 			SessionTicketsDisabled: true,
 		},
 	}

@@ -138,8 +138,11 @@ func replyOf(v *vault.Vault, first *state.State) (rpc.BootstrapReply, error) {
 	}
 	n := first.Node(m.Master)
 	return rpc.BootstrapReply{
-		CA: first.CA.Cert, Server: n.Certs.Server, Identity: n.Certs.Identity, Gossip: first.Gossip.Reveal(),
-		Map:  candmap.MapEnvelope(e.Payload, sig),
-		Docs: first.Roster().DocList(),
+		CA:       first.CA.Cert,
+		Server:   n.Certs.Server,
+		Identity: n.Certs.Identity,
+		Gossip:   first.Gossip.Reveal(),
+		Map:      candmap.MapEnvelope(e.Payload, sig),
+		Docs:     first.Roster().DocList(),
 	}, nil
 }

@@ -19,9 +19,14 @@ const gossipKeySize = 32
 // it.
 func FirstNode(ca *pki.CA, r *rpc.BootstrapRequest, keys rpc.CandidateKeys) (state.Node, error) {
 	n := state.Node{
-		UUID: r.Node, Incarnation: 1, Name: r.Init.Node, Addresses: r.Init.Addresses, Ports: r.Ports, HostKeys: r.HostKeys,
-		Flags: cluster.Flags{MasterCandidate: true, MasterCapable: true, VMCapable: true},
-		Keys:  &state.CandidateKeys{Signing: keys.Signing, SSH: r.SSH},
+		UUID:        r.Node,
+		Incarnation: 1,
+		Name:        r.Init.Node,
+		Addresses:   r.Init.Addresses,
+		Ports:       r.Ports,
+		HostKeys:    r.HostKeys,
+		Flags:       cluster.Flags{MasterCandidate: true, MasterCapable: true, VMCapable: true},
+		Keys:        &state.CandidateKeys{Signing: keys.Signing, SSH: r.SSH},
 	}
 	issue := func(kind pki.Kind, csr []byte) ([]byte, cluster.Digest, error) {
 		c, err := pki.ParseCSR(csr)
@@ -68,9 +73,14 @@ func firstState(ca *pki.CA, r *rpc.BootstrapRequest, node state.Node) (*state.St
 	gossip := make([]byte, gossipKeySize)
 	_, _ = rand.Read(gossip) // never fails since Go 1.24
 	body := state.Genesis{
-		Cluster: state.Cluster{UUID: r.Cluster, Name: r.Init.Cluster, FirstLevel: cluster.FeatureLevel}, Params: makeParams(r.Init),
-		CA: state.CA{Cert: ca.Cert.Raw, Key: caKey}, Gossip: cluster.NewSecret(gossip), Recovery: r.Recovery, Node: node,
-		FeatureLevel: cluster.FeatureLevel, Recipients: recipients.ListFingerprints(r.Init.RecoveryRecipient...),
+		Cluster:      state.Cluster{UUID: r.Cluster, Name: r.Init.Cluster, FirstLevel: cluster.FeatureLevel},
+		Params:       makeParams(r.Init),
+		CA:           state.CA{Cert: ca.Cert.Raw, Key: caKey},
+		Gossip:       cluster.NewSecret(gossip),
+		Recovery:     r.Recovery,
+		Node:         node,
+		FeatureLevel: cluster.FeatureLevel,
+		Recipients:   recipients.ListFingerprints(r.Init.RecoveryRecipient...),
 	}
 	cmd, err := state.Propose(state.New(), state.KindGenesis, body, state.Meta{Time: candmap.Stamp(r.Now), Actor: "gnt-cluster init"})
 	if err != nil {

@@ -33,8 +33,11 @@ func (n *Node) AnnounceCommit(ctx context.Context) {
 func (n *Node) buildAnnouncement() *raft.AppendEntriesRequest {
 	index, self := n.fsm.applied.Load(), n.transport.EncodePeer(n.cfg.ID, "")
 	return &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self},
-		Term:      n.Term(), PrevLogEntry: index, PrevLogTerm: n.history.findTerm(index), LeaderCommitIndex: index,
+		RPCHeader:         raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self},
+		Term:              n.Term(),
+		PrevLogEntry:      index,
+		PrevLogTerm:       n.history.findTerm(index),
+		LeaderCommitIndex: index,
 	}
 }
 

@@ -29,7 +29,11 @@ func (n *Node) AskLeader(ctx context.Context, leader raft.ServerID) error {
 	}
 	last, term := n.lastEntry()
 	ask := raft.RequestVoteRequest{
-		RPCHeader: n.buildHeader(), Term: n.Term() + 1, LastLogIndex: last, LastLogTerm: term, LeadershipTransfer: true,
+		RPCHeader:          n.buildHeader(),
+		Term:               n.Term() + 1,
+		LastLogIndex:       last,
+		LastLogTerm:        term,
+		LeadershipTransfer: true,
 	}
 	ended := make(chan error, 1)
 	go func() { // ends with the call, which has a time limit

@@ -76,8 +76,12 @@ func decodeMeta(b []byte, id string) (*raft.SnapshotMeta, error) {
 	d := decoder{b: b}
 	d.expectFormat(metaFormat)
 	m := &raft.SnapshotMeta{
-		Version: raft.SnapshotVersionMax, ID: id,
-		Index: d.readUint64(), Term: d.readUint64(), ConfigurationIndex: d.readUint64(), Size: int64(d.readUint64()),
+		Version:            raft.SnapshotVersionMax,
+		ID:                 id,
+		Index:              d.readUint64(),
+		Term:               d.readUint64(),
+		ConfigurationIndex: d.readUint64(),
+		Size:               int64(d.readUint64()),
 	}
 	n := d.readUint32()
 	if n > maxServers || m.Size < 0 {
@@ -86,7 +90,8 @@ func decodeMeta(b []byte, id string) (*raft.SnapshotMeta, error) {
 	for i := uint32(0); i < n && d.err == nil; i++ {
 		s := raft.Server{
 			Suffrage: raft.ServerSuffrage(d.readUint8()),
-			ID:       raft.ServerID(d.readField()), Address: raft.ServerAddress(d.readField()),
+			ID:       raft.ServerID(d.readField()),
+			Address:  raft.ServerAddress(d.readField()),
 		}
 		if s.Suffrage > raft.Staging {
 			d.markFailed()

@@ -60,8 +60,9 @@ func (n *Node) adoptTerm(ctx context.Context, id raft.ServerID, own, said uint64
 	}
 	n.cfg.Logger.Info("raft: a voter is in a later term, and this leader follows it there", "server", id, "term", said)
 	raise := raft.RequestVoteRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)},
-		Term:      said, LeadershipTransfer: true,
+		RPCHeader:          raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)},
+		Term:               said,
+		LeadershipTransfer: true,
 	}
 	if _, err := n.transport.Handle(ctx, &Message{from: id, name: MessageRequestVote, cmd: &raise}); err != nil {
 		n.cfg.Logger.Warn("raft: the term was not raised", "error", err)

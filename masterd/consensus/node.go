@@ -122,10 +122,16 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	life, stop := context.WithCancel(context.Background())
 	n := &Node{
-		cfg: cfg, transport: NewTransport(cfg.ID, cfg.Sender), fsm: newFSM(cfg.Fatal),
-		stop: stop, proposing: semaphore.NewWeighted(outstanding), left: make(chan cluster.NodeID, 8),
-		elections: semaphore.NewWeighted(allElections), commits: make(chan struct{}, 1),
-		began: time.Now(), before: loadLeader(cfg.Stable),
+		cfg:       cfg,
+		transport: NewTransport(cfg.ID, cfg.Sender),
+		fsm:       newFSM(cfg.Fatal),
+		stop:      stop,
+		proposing: semaphore.NewWeighted(outstanding),
+		left:      make(chan cluster.NodeID, 8),
+		elections: semaphore.NewWeighted(allElections),
+		commits:   make(chan struct{}, 1),
+		began:     time.Now(),
+		before:    loadLeader(cfg.Stable),
 	}
 	n.votes = newVoteStore(n.newRetryingStore(life))
 	n.votes.stored = n.noteVoteWrite

@@ -32,8 +32,12 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64,
 	}
 	id := snapshotName{term, index, s.nextMillis()}.formatID()
 	k := &sink{store: s, temp: atomicfile.TempName(s.buildPath(id)), meta: raft.SnapshotMeta{
-		Version: version, ID: id, Index: index, Term: term,
-		Configuration: configuration.Clone(), ConfigurationIndex: configurationIndex,
+		Version:            version,
+		ID:                 id,
+		Index:              index,
+		Term:               term,
+		Configuration:      configuration.Clone(),
+		ConfigurationIndex: configurationIndex,
 	}, key: s.activeKey()}
 	if err := k.beginFile(); err != nil {
 		return nil, fmt.Errorf("create snapshot %s: %w", id, err)

@@ -20,8 +20,12 @@ var States = []string{"follower", "candidate", "leader", "shutdown"}
 // Stats returns the current state of raft.
 func (n *Node) Stats() Stats {
 	s := Stats{
-		State: strings.ToLower(n.raft.State().String()), Term: n.Term(), LastIndex: n.LastIndex(),
-		CommitIndex: n.raft.CommitIndex(), AppliedIndex: n.raft.AppliedIndex(), Leader: n.Leader() != "",
+		State:        strings.ToLower(n.raft.State().String()),
+		Term:         n.Term(),
+		LastIndex:    n.LastIndex(),
+		CommitIndex:  n.raft.CommitIndex(),
+		AppliedIndex: n.raft.AppliedIndex(),
+		Leader:       n.Leader() != "",
 	}
 	servers, _ := n.Servers() // a read from memory, which does not fail
 	for _, server := range servers {

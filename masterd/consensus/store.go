@@ -181,7 +181,11 @@ func openDB(path string, timeout time.Duration) (db *bolt.DB, err error) {
 	}
 	err = containDamage(func() (err error) {
 		db, err = bolt.Open(path, 0o600, &bolt.Options{
-			Timeout: timeout, FreelistType: bolt.FreelistMapType, InitialMmapSize: mapSize, NoStatistics: true, OpenFile: openFile,
+			Timeout:         timeout,
+			FreelistType:    bolt.FreelistMapType,
+			InitialMmapSize: mapSize,
+			NoStatistics:    true,
+			OpenFile:        openFile,
 		})
 		opened = nil
 		return err

@@ -108,9 +108,16 @@ var (
 func NewTransport(local raft.ServerID, sender Sender) *Transport {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Transport{
-		local: local, sender: sender, inbox: make(chan raft.RPC), match: map[raft.ServerID]confirmation{},
-		news: make(chan struct{}), failing: map[raft.ServerID]time.Time{},
-		answered: map[raft.ServerID]time.Time{}, refusing: map[raft.ServerID]bool{}, ctx: ctx, close: cancel,
+		local:    local,
+		sender:   sender,
+		inbox:    make(chan raft.RPC),
+		match:    map[raft.ServerID]confirmation{},
+		news:     make(chan struct{}),
+		failing:  map[raft.ServerID]time.Time{},
+		answered: map[raft.ServerID]time.Time{},
+		refusing: map[raft.ServerID]bool{},
+		ctx:      ctx,
+		close:    cancel,
 	}
 }
 

@@ -180,7 +180,10 @@ func one(ctx context.Context, ask Asker, n *state.Node, req rpc.HooksRequest, id
 	var out Report
 	for _, r := range reply.Results[:min(len(reply.Results), maxScripts)] {
 		out = append(out, Result{Node: n.Name, HookResult: rpc.HookResult{
-			Script: plain(r.Script, maxReason), Status: r.Status, Reason: plain(r.Reason, maxReason), Output: plain(r.Output, maxOutput),
+			Script: plain(r.Script, maxReason),
+			Status: r.Status,
+			Reason: plain(r.Reason, maxReason),
+			Output: plain(r.Output, maxOutput),
 		}})
 	}
 	return out

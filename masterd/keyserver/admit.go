@@ -104,8 +104,11 @@ func (s *Server) checkProof(call Call, body rpc.AdmitBody, req rpc.AdmitRequest)
 		return err
 	}
 	claim := pki.Claim{
-		Cluster: st.Cluster.UUID, Record: body.Record, Name: body.Name,
-		Request: cluster.DigestOf(req.Request), Exporter: call.Exporter,
+		Cluster:  st.Cluster.UUID,
+		Record:   body.Record,
+		Name:     body.Name,
+		Request:  cluster.DigestOf(req.Request),
+		Exporter: call.Exporter,
 	}
 	return pki.CheckProof(rec.PublicKey, claim, req.Proof)
 }
@@ -133,8 +136,16 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 		return state.NodeAdmit{}, err
 	}
 	a := state.NodeAdmit{
-		Record: body.Record, Remote: call.Remote, Node: rec.Node, Incarnation: st.NextIncarnation(rec.Node),
-		Name: body.Name, HostKeys: body.HostKeys, Server: server.Pin, Identity: identity.Pin, MasterCapable: true, VMCapable: true,
+		Record:        body.Record,
+		Remote:        call.Remote,
+		Node:          rec.Node,
+		Incarnation:   st.NextIncarnation(rec.Node),
+		Name:          body.Name,
+		HostKeys:      body.HostKeys,
+		Server:        server.Pin,
+		Identity:      identity.Pin,
+		MasterCapable: true,
+		VMCapable:     true,
 	}
 	a.Addresses, a.Ports = rec.Apply(body.Addresses, body.Ports)
 	n := st.Node(rec.Node)

@@ -202,8 +202,11 @@ func (l *Leader) issueOwnCert(ctx context.Context, csr pki.CSR) ([]byte, error) 
 		return nil, err
 	}
 	change := state.NodeCerts{
-		Node: n.UUID, Kind: state.CertCandidate, Cert: der, Pins: []cluster.Digest{cluster.DigestOf(l.cfg.Own.Used()), cluster.DigestOf(der)},
-		Was: n.Pins(state.CertCandidate),
+		Node: n.UUID,
+		Kind: state.CertCandidate,
+		Cert: der,
+		Pins: []cluster.Digest{cluster.DigestOf(l.cfg.Own.Used()), cluster.DigestOf(der)},
+		Was:  n.Pins(state.CertCandidate),
 	}
 	_, _, err = l.Change(ctx, state.KindNodeCerts, change, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
 	return der, err

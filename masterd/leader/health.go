@@ -119,11 +119,19 @@ func (l *Leader) NoteOwnBackup(note *readiness.BackupNote) {
 
 func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 	c := health.Contact{
-		Version: ack.Version, Fresh: ack.Fresh && now.Before(ack.LeaseUntil), Locked: ack.MasterdLocked, NoSSHKey: ack.SSHMissing,
-		Applying: len(ack.Missing) > 0 || ack.Faults.HasCode(fault.Unfinished), Overruled: ack.Overruled != nil,
-		Unwritable: sanitizeText(ack.KeysProblem), Denied: sanitizeText(strings.Join(ack.Denied, ", ")),
-		Refusal: describeFirst(ack.Faults.SelectCode(fault.SSHDRefuses)), Unstored: describeFirst(ack.Faults.SelectUnsaved()),
-		Readiness: ack.Readiness, HasFork: ack.Forks > 0, TooFewAnswers: ack.TooFewAnswers,
+		Version:       ack.Version,
+		Fresh:         ack.Fresh && now.Before(ack.LeaseUntil),
+		Locked:        ack.MasterdLocked,
+		NoSSHKey:      ack.SSHMissing,
+		Applying:      len(ack.Missing) > 0 || ack.Faults.HasCode(fault.Unfinished),
+		Overruled:     ack.Overruled != nil,
+		Unwritable:    sanitizeText(ack.KeysProblem),
+		Denied:        sanitizeText(strings.Join(ack.Denied, ", ")),
+		Refusal:       describeFirst(ack.Faults.SelectCode(fault.SSHDRefuses)),
+		Unstored:      describeFirst(ack.Faults.SelectUnsaved()),
+		Readiness:     ack.Readiness,
+		HasFork:       ack.Forks > 0,
+		TooFewAnswers: ack.TooFewAnswers,
 	}
 	if isForCandidate := ack.Resources != nil; isForCandidate {
 		c.Release = cmp.Or(sanitizeText(ack.Software), "0.4.0 or older")

@@ -150,11 +150,18 @@ func (l *Leader) observeAccess() access.Input {
 func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 	c, a := l.push.contacts.getContact(n.UUID), l.access.getAnswers(n)
 	out := access.Node{
-		Ack: c.Ack, Heard: c.At, FreshAt: c.freshAt, Silence: c.silence,
-		Enforces: !c.At.IsZero() && c.enforcesKeys(c.Ack.Version),
-		Answers:  !c.At.IsZero() && c.Failures == 0,
-		Report:   a.report, ReportError: a.reportError,
-		Generation: a.generation, Erased: a.erased, Services: a.services, Features: a.features,
+		Ack:          c.Ack,
+		Heard:        c.At,
+		FreshAt:      c.freshAt,
+		Silence:      c.silence,
+		Enforces:     !c.At.IsZero() && c.enforcesKeys(c.Ack.Version),
+		Answers:      !c.At.IsZero() && c.Failures == 0,
+		Report:       a.report,
+		ReportError:  a.reportError,
+		Generation:   a.generation,
+		Erased:       a.erased,
+		Services:     a.services,
+		Features:     a.features,
 		MissedReport: a.ended > a.stored,
 	}
 	code, text := c.explainLag(head)

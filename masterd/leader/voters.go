@@ -26,8 +26,9 @@ import (
 func (l *Leader) viewVoters() roles.View {
 	st := l.cfg.Raft.State()
 	v := roles.View{
-		Leader: l.cfg.Self, MapVoters: st.Voters(),
-		CaughtUp: func(id cluster.NodeID) bool { return l.cfg.Raft.CaughtUp(l.findServerID(id)) },
+		Leader:    l.cfg.Self,
+		MapVoters: st.Voters(),
+		CaughtUp:  func(id cluster.NodeID) bool { return l.cfg.Raft.CaughtUp(l.findServerID(id)) },
 		Reachable: func(id cluster.NodeID) bool {
 			c := l.push.contacts.getContact(id)
 			return !l.isEvicted(id) && c.Failures < givenUpAfter && !c.Ack.MasterdLocked && !l.cfg.Raft.Stuck(l.findServerID(id))

@@ -73,8 +73,16 @@ func readMessage(from raft.ServerID, name string, body io.Reader) (*consensus.Me
 // Hooks returns what raft asks and tells about the other servers.
 func (p *Peers) Hooks() consensus.Hooks {
 	return consensus.Hooks{
-		MayDepose: p.mayDepose, Confirmed: p.confirmed, TermRefused: p.termRefused, Contradicted: p.contradicted, Map: p.signedHead,
-		Rules: p.rules, Voters: p.voters, Master: p.master, Late: p.late, Ask: p.stance,
+		MayDepose:    p.mayDepose,
+		Confirmed:    p.confirmed,
+		TermRefused:  p.termRefused,
+		Contradicted: p.contradicted,
+		Map:          p.signedHead,
+		Rules:        p.rules,
+		Voters:       p.voters,
+		Master:       p.master,
+		Late:         p.late,
+		Ask:          p.stance,
 	}
 }
 
@@ -174,8 +182,13 @@ func (p *Peers) stance(ctx context.Context, id raft.ServerID) (consensus.Stance,
 	}
 	leads := seen.Leads == nil || *seen.Leads
 	return consensus.Stance{
-		Term: seen.Now, Leads: leads, Led: leads || seen.Led, Stuck: seen.Disk != "",
-		Follows: told(seen.Follows), Voted: told(seen.Voted), Heir: told(seen.Heir),
+		Term:    seen.Now,
+		Leads:   leads,
+		Led:     leads || seen.Led,
+		Stuck:   seen.Disk != "",
+		Follows: told(seen.Follows),
+		Voted:   told(seen.Voted),
+		Heir:    told(seen.Heir),
 	}, err
 }
 

@@ -53,7 +53,10 @@ func optionalText(text *string) Cell {
 // jobTime returns the field of a time that may not be set yet.
 func jobTime(name, title, doc string, moment func(job) *wire.Time) Field[job] {
 	return Field[job]{
-		Name: name, Title: title, Kind: KindTime, Doc: doc,
+		Name:  name,
+		Title: title,
+		Kind:  KindTime,
+		Doc:   doc,
 		Cell: func(j job) Cell {
 			t := moment(j)
 			if t == nil {

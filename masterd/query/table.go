@@ -33,8 +33,11 @@ func (t *Table[T]) Find(name string) (Field[T], bool) {
 		return t.Fields[i], true
 	}
 	return Field[T]{
-		Name: name, Title: name, Kind: KindOther, Doc: "Unknown field",
-		Cell: func(T) Cell { return Cell{Status: StatusUnknown} },
+		Name:  name,
+		Title: name,
+		Kind:  KindOther,
+		Doc:   "Unknown field",
+		Cell:  func(T) Cell { return Cell{Status: StatusUnknown} },
 	}, false
 }
 
@@ -79,7 +82,10 @@ func always[T any](value func(T) any) func(T) Cell {
 // never returns a field of Ganeti for which Rolekey has no values.
 func never[T any](name, title string, kind Kind, doc string) Field[T] {
 	return Field[T]{
-		Name: name, Title: title, Kind: kind, Doc: doc + " (Rolekey has none)",
-		Cell: func(T) Cell { return Cell{Status: StatusUnavailable} },
+		Name:  name,
+		Title: title,
+		Kind:  kind,
+		Doc:   doc + " (Rolekey has none)",
+		Cell:  func(T) Cell { return Cell{Status: StatusUnavailable} },
 	}
 }

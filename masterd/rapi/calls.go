@@ -48,15 +48,24 @@ func (a *api) commitArchive(r *http.Request, s *state.State, req wire.Archive) (
 func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (any, error) {
 	plan := directops.PlanAdmission(s, req)
 	res, err := a.b.Admit(r.Context(), AdmitSpec{
-		Name: plan.Name, Addresses: plan.Addresses, TTL: plan.TTL, Node: plan.Node, Tags: plan.Tags, Wishes: plan.Wishes,
-		Actor: nameActor(r), Request: requestID(r), Remote: !getCaller(r).Local,
+		Name:      plan.Name,
+		Addresses: plan.Addresses,
+		TTL:       plan.TTL,
+		Node:      plan.Node,
+		Tags:      plan.Tags,
+		Wishes:    plan.Wishes,
+		Actor:     nameActor(r),
+		Request:   requestID(r),
+		Remote:    !getCaller(r).Local,
 	})
 	if err != nil {
 		return nil, a.explainLostLeadership(err)
 	}
 	return wire.Admitted{
-		Token: res.Token.Encode(), Admission: admissionObject(res.Record),
-		Outlook: predictVoters(s, req), WasScoped: s.IsMarked(req.Name),
+		Token:     res.Token.Encode(),
+		Admission: admissionObject(res.Record),
+		Outlook:   predictVoters(s, req),
+		WasScoped: s.IsMarked(req.Name),
 	}, nil
 }
 
@@ -70,7 +79,10 @@ func (a *api) handOverMaster(r *http.Request, _ *state.State, req wire.Failover)
 		return nil, err
 	}
 	return wire.FailoverDone{
-		Master: done.Master, Previous: done.Previous, MapEpoch: done.Version.Epoch, MapVersion: done.Version.Version,
-		Steps: append([]string{}, done.Steps...),
+		Master:     done.Master,
+		Previous:   done.Previous,
+		MapEpoch:   done.Version.Epoch,
+		MapVersion: done.Version.Version,
+		Steps:      append([]string{}, done.Steps...),
 	}, nil
 }

@@ -21,9 +21,16 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 	}
 	c, head := a.mapNodeStatus()[n.UUID], s.Head().Version
 	d := wire.NodeDetails{
-		Certificates: describeCertificates(n), Client: []cluster.Digest{}, HostKeys: listFingerprints(n.HostKeys), SSHKeys: []string{},
-		HeadEpoch: head.Epoch, HeadVersion: head.Version, RPCUntil: omitZeroTime(c.LeaseUntil),
-		SSHUntil: omitZeroTime(c.SSHUntil), EndUnknown: c.EndUnknown, Pending: []string{},
+		Certificates: describeCertificates(n),
+		Client:       []cluster.Digest{},
+		HostKeys:     listFingerprints(n.HostKeys),
+		SSHKeys:      []string{},
+		HeadEpoch:    head.Epoch,
+		HeadVersion:  head.Version,
+		RPCUntil:     omitZeroTime(c.LeaseUntil),
+		SSHUntil:     omitZeroTime(c.SSHUntil),
+		EndUnknown:   c.EndUnknown,
+		Pending:      []string{},
 	}
 	if n.Keys != nil {
 		d.Client, d.Signing, d.SSHKeys = n.Keys.Client, n.Keys.Signing, listFingerprints(n.Keys.SSH)
@@ -79,8 +86,14 @@ func describeCertificates(n *state.Node) []wire.NodeCertificate {
 			continue
 		}
 		out = append(out, wire.NodeCertificate{
-			Kind: c.kind, Digest: id.Digest, Pins: append([]cluster.Digest{}, c.pins...), Name: id.Name, Addresses: id.Addresses,
-			NotBefore: id.NotBefore.UTC(), NotAfter: id.NotAfter.UTC(), RenewAt: id.RenewAt().UTC(),
+			Kind:      c.kind,
+			Digest:    id.Digest,
+			Pins:      append([]cluster.Digest{}, c.pins...),
+			Name:      id.Name,
+			Addresses: id.Addresses,
+			NotBefore: id.NotBefore.UTC(),
+			NotAfter:  id.NotAfter.UTC(),
+			RenewAt:   id.RenewAt().UTC(),
 		})
 	}
 	return out

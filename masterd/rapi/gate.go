@@ -103,7 +103,9 @@ func requestID(r *http.Request) string {
 // exist.
 func (g *gate) auditRequest(r *http.Request, id string, err error) {
 	e := audit.Event{
-		Act: audit.RAPICalled, Op: r.Method, Target: r.URL.Path,
+		Act:    audit.RAPICalled,
+		Op:     r.Method,
+		Target: r.URL.Path,
 		Caller: describeCaller(r, id),
 	}.Of(err)
 	var plain *statusError

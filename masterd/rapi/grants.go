@@ -48,7 +48,11 @@ func (a *api) getGrants(*http.Request) (any, error) {
 	}
 	for _, v := range s.Grants.Values {
 		out.Values = append(out.Values, wire.GrantValue{
-			Kind: v.Kind, Name: v.Name, Size: v.Size, Changed: v.Changed, UsedBy: directops.ListValueUsers(s, v.Kind, v.Name),
+			Kind:    v.Kind,
+			Name:    v.Name,
+			Size:    v.Size,
+			Changed: v.Changed,
+			UsedBy:  directops.ListValueUsers(s, v.Kind, v.Name),
 		})
 	}
 	return out, nil

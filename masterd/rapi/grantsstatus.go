@@ -62,8 +62,11 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 
 func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *state.Node, now time.Time) wire.NodeGrants {
 	out := wire.NodeGrants{
-		Node: string(n.Name), Ends: omitZeroTime(lastEnd(n)), Held: !n.HeldGrants.IsZero(),
-		Grants: []wire.GrantState{}, Reloads: []wire.GrantReload{},
+		Node:    string(n.Name),
+		Ends:    omitZeroTime(lastEnd(n)),
+		Held:    !n.HeldGrants.IsZero(),
+		Grants:  []wire.GrantState{},
+		Reloads: []wire.GrantReload{},
 	}
 	out.Suspended = s.IsSuspended(state.ReturnedGrants, out.Node)
 	report, err := from.GrantsReport(ctx, n.UUID)
@@ -83,7 +86,13 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 	}
 	for _, u := range report.Units {
 		out.Reloads = append(out.Reloads, wire.GrantReload{
-			Unit: u.Unit, Since: u.Since, Problem: u.Problem, Manual: u.Manual, Pending: restarts.IsPending(u), Restart: u.Restart, Blocked: u.Blocked,
+			Unit:    u.Unit,
+			Since:   u.Since,
+			Problem: u.Problem,
+			Manual:  u.Manual,
+			Pending: restarts.IsPending(u),
+			Restart: u.Restart,
+			Blocked: u.Blocked,
 		})
 	}
 	out.Grants = append(out.Grants, compareGrants(s, n, &report, now)...)

@@ -79,9 +79,16 @@ func jobHead(j *state.Job) wire.JobHead {
 		status[i] = string(s)
 	}
 	out := wire.JobHead{
-		ID: j.ID, Ops: j.Ops, Status: string(j.Status), Summary: j.Summary, OpStatus: status,
-		ReceivedTS: wire.TimeOf(j.Received), StartTS: wire.TimeOf(j.Start), EndTS: wire.TimeOf(j.End),
-		Actor: j.Actor, RequestID: j.RequestID,
+		ID:         j.ID,
+		Ops:        j.Ops,
+		Status:     string(j.Status),
+		Summary:    j.Summary,
+		OpStatus:   status,
+		ReceivedTS: wire.TimeOf(j.Received),
+		StartTS:    wire.TimeOf(j.Start),
+		EndTS:      wire.TimeOf(j.End),
+		Actor:      j.Actor,
+		RequestID:  j.RequestID,
 	}
 	if j.Person != "" {
 		out.Person = &j.Person
@@ -94,8 +101,12 @@ func jobHead(j *state.Job) wire.JobHead {
 
 func jobObject(j *state.Job) wire.Job {
 	out := wire.Job{
-		JobHead: jobHead(j), OpLog: [][]wire.LogEntry{}, OpResult: j.OpResult, Progress: []wire.Progress{},
-		Unreachable: []wire.Unreachable{}, Remaining: j.ListRemaining(),
+		JobHead:     jobHead(j),
+		OpLog:       [][]wire.LogEntry{},
+		OpResult:    j.OpResult,
+		Progress:    []wire.Progress{},
+		Unreachable: []wire.Unreachable{},
+		Remaining:   j.ListRemaining(),
 	}
 	out.Findings, _ = j.ListFindings()
 	for _, op := range j.Log {

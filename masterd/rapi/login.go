@@ -52,8 +52,11 @@ type debt struct {
 // NewLogins makes the logins of a candidate.
 func NewLogins(state func() (*state.State, error), now func() time.Time) *Logins {
 	l := &Logins{
-		state: state, now: now, slots: make(chan struct{}, checksAtOnce),
-		known: map[[32]byte]time.Time{}, failed: map[netip.Prefix]*debt{},
+		state:  state,
+		now:    now,
+		slots:  make(chan struct{}, checksAtOnce),
+		known:  map[[32]byte]time.Time{},
+		failed: map[netip.Prefix]*debt{},
 	}
 	_, _ = rand.Read(l.secret[:]) // never fails since Go 1.24
 	// It is made at the first login, to keep a promotion short.

@@ -24,13 +24,23 @@ func (a *api) getInfo(*http.Request) (any, error) {
 		return nil, err
 	}
 	info := wire.Info{
-		SoftwareVersion: buildinfo.Version(), VCSVersion: "(rolekey) version " + buildinfo.Version(),
-		Architecture: describeArchitecture(), Name: s.Cluster.Name, UUID: s.Cluster.UUID,
-		EnabledHV: []string{}, NDParams: map[string]any{"ssh_port": cluster.DefaultPorts.SSH},
-		Tags: append([]string{}, s.Cluster.Tags...), UIDPool: []int{}, ReservedLVs: []string{},
-		HiddenOS: []string{}, BlacklistedOS: []string{}, DiskTemplates: []string{}, Compression: []string{},
-		CTime: convertToSeconds(s.Cluster.Created), IPVersion: 4,
-		Rolekey: a.rolekeyInfo(s),
+		SoftwareVersion: buildinfo.Version(),
+		VCSVersion:      "(rolekey) version " + buildinfo.Version(),
+		Architecture:    describeArchitecture(),
+		Name:            s.Cluster.Name,
+		UUID:            s.Cluster.UUID,
+		EnabledHV:       []string{},
+		NDParams:        map[string]any{"ssh_port": cluster.DefaultPorts.SSH},
+		Tags:            append([]string{}, s.Cluster.Tags...),
+		UIDPool:         []int{},
+		ReservedLVs:     []string{},
+		HiddenOS:        []string{},
+		BlacklistedOS:   []string{},
+		DiskTemplates:   []string{},
+		Compression:     []string{},
+		CTime:           convertToSeconds(s.Cluster.Created),
+		IPVersion:       4,
+		Rolekey:         a.rolekeyInfo(s),
 	}
 	writeSettings(&info, s.Params)
 	if m := s.HeadMap(); m != nil {
@@ -52,12 +62,21 @@ func (a *api) rolekeyInfo(s *state.State) wire.RolekeyInfo {
 		candidates = append(candidates, n.UUID)
 	}
 	return wire.RolekeyInfo{
-		Self: a.b.Self(), Ready: a.b.Ready() == nil,
-		MapEpoch: head.Version.Epoch, MapVersion: head.Version.Version, MapHash: head.Hash,
-		FeatureLevel: s.FeatureLevel, LevelHeldBy: s.LevelHolders(), RecoveryKeys: len(s.Recovery.Keys), Nodes: len(s.Nodes),
-		Candidates: listNodeNames(s, candidates), Voters: listNodeNames(s, s.Voters()),
-		QueueDrained: s.QueueDrained, Autolock: s.Lock.On, Locked: listNodeNames(s, a.listLockedNodes()),
-		Ganeti: s.GanetiMode(),
+		Self:         a.b.Self(),
+		Ready:        a.b.Ready() == nil,
+		MapEpoch:     head.Version.Epoch,
+		MapVersion:   head.Version.Version,
+		MapHash:      head.Hash,
+		FeatureLevel: s.FeatureLevel,
+		LevelHeldBy:  s.LevelHolders(),
+		RecoveryKeys: len(s.Recovery.Keys),
+		Nodes:        len(s.Nodes),
+		Candidates:   listNodeNames(s, candidates),
+		Voters:       listNodeNames(s, s.Voters()),
+		QueueDrained: s.QueueDrained,
+		Autolock:     s.Lock.On,
+		Locked:       listNodeNames(s, a.listLockedNodes()),
+		Ganeti:       s.GanetiMode(),
 	}
 }
 
@@ -97,12 +116,23 @@ func (a *api) getMap(*http.Request) (any, error) {
 		return nil, cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster")
 	}
 	out := wire.Map{
-		Cluster: m.Cluster, ClusterName: s.Cluster.Name, Epoch: m.Epoch, Version: m.Version, Hash: s.Head().Hash,
-		Previous: m.Previous, Roster: m.Roster, Issued: m.Issued,
-		LeaseSeconds: m.LeaseSeconds, SSHLease: m.SSHLeaseSeconds, Policy: m.Policy, SSHReach: m.SSHReach,
-		Candidates: []wire.MapCandidate{}, Nodes: []wire.MapNode{},
-		Recovery:   wire.MapRecovery{Threshold: m.Recovery.Threshold, Keys: [][]byte{}},
-		MinRSABits: m.MinRSABits, Scopes: describeMapScopes(s, m),
+		Cluster:      m.Cluster,
+		ClusterName:  s.Cluster.Name,
+		Epoch:        m.Epoch,
+		Version:      m.Version,
+		Hash:         s.Head().Hash,
+		Previous:     m.Previous,
+		Roster:       m.Roster,
+		Issued:       m.Issued,
+		LeaseSeconds: m.LeaseSeconds,
+		SSHLease:     m.SSHLeaseSeconds,
+		Policy:       m.Policy,
+		SSHReach:     m.SSHReach,
+		Candidates:   []wire.MapCandidate{},
+		Nodes:        []wire.MapNode{},
+		Recovery:     wire.MapRecovery{Threshold: m.Recovery.Threshold, Keys: [][]byte{}},
+		MinRSABits:   m.MinRSABits,
+		Scopes:       describeMapScopes(s, m),
 	}
 	if !m.Master.IsZero() {
 		out.Master = &m.Master
@@ -141,15 +171,29 @@ func candidateObject(c *candmap.Candidate) wire.MapCandidate {
 		ssh = append(ssh, publicLine(k))
 	}
 	return wire.MapCandidate{
-		UUID: c.UUID, Name: c.Name, Address: c.Addresses[0], Voter: c.Voter, Client: c.Client, Signing: c.Signing, SSH: ssh,
+		UUID:    c.UUID,
+		Name:    c.Name,
+		Address: c.Addresses[0],
+		Voter:   c.Voter,
+		Client:  c.Client,
+		Signing: c.Signing,
+		SSH:     ssh,
 	}
 }
 
 func mapNode(s *state.State, n *state.Node, c NodeStatus) wire.MapNode {
 	out := wire.MapNode{
-		UUID: n.UUID, Name: n.Name, Role: s.Role(n.UUID), Epoch: c.Version.Epoch, Version: c.Version.Version,
-		Fresh: c.Fresh, Reachable: c.Reachable, RPCUntil: omitZeroTime(c.LeaseUntil), SSHUntil: omitZeroTime(c.SSHUntil), EndUnknown: c.EndUnknown,
-		Problem: c.Problem,
+		UUID:       n.UUID,
+		Name:       n.Name,
+		Role:       s.Role(n.UUID),
+		Epoch:      c.Version.Epoch,
+		Version:    c.Version.Version,
+		Fresh:      c.Fresh,
+		Reachable:  c.Reachable,
+		RPCUntil:   omitZeroTime(c.LeaseUntil),
+		SSHUntil:   omitZeroTime(c.SSHUntil),
+		EndUnknown: c.EndUnknown,
+		Problem:    c.Problem,
 	}
 	if !c.Version.IsZero() {
 		age := math.Round(c.Age.Seconds()*1000) / 1000
@@ -168,9 +212,19 @@ func omitZeroTime(t time.Time) *time.Time {
 
 func admissionObject(r pki.Record) wire.Admission {
 	return wire.Admission{
-		ID: r.ID, Name: r.Name, Node: r.Node, Addresses: append([]netip.Addr{}, r.Addresses...), State: string(r.State),
-		Created: r.Created, Expires: r.Expires, Actor: r.Actor,
-		MasterCapable: r.MasterCapable, VMCapable: r.VMCapable, SecondaryIP: r.Secondary, SSHPort: r.SSHPort, Tags: r.Tags,
+		ID:            r.ID,
+		Name:          r.Name,
+		Node:          r.Node,
+		Addresses:     append([]netip.Addr{}, r.Addresses...),
+		State:         string(r.State),
+		Created:       r.Created,
+		Expires:       r.Expires,
+		Actor:         r.Actor,
+		MasterCapable: r.MasterCapable,
+		VMCapable:     r.VMCapable,
+		SecondaryIP:   r.Secondary,
+		SSHPort:       r.SSHPort,
+		Tags:          r.Tags,
 	}
 }
 
@@ -189,7 +243,10 @@ func predictVoters(s *state.State, joining wire.Admit) wire.VoterOutlook {
 		n++
 	}
 	return wire.VoterOutlook{
-		Candidates: n, Voters: listNodeNames(s, s.Voters()), Recovery: len(s.Recovery.Keys) > 0,
-		LeaseSeconds: s.Params.LeaseSeconds, Policy: s.Params.Policy,
+		Candidates:   n,
+		Voters:       listNodeNames(s, s.Voters()),
+		Recovery:     len(s.Recovery.Keys) > 0,
+		LeaseSeconds: s.Params.LeaseSeconds,
+		Policy:       s.Params.Policy,
 	}
 }

@@ -64,8 +64,12 @@ func listRootPeople(s *state.State, n *state.Node, now time.Time) []wire.RootEnt
 		if selected && len(a.SSH) > 0 {
 			isAdmitted := func(p candmap.Person) bool { return p.Name == a.Name && (p.Until.IsZero() || now.Before(p.Until)) }
 			e := wire.RootEntry{
-				Name: a.Name, Kind: wire.RootPerson, Root: slices.ContainsFunc(admitted, isAdmitted),
-				Selector: match.Selector, From: s.Origins(a), Until: omitZeroTime(a.Until),
+				Name:     a.Name,
+				Kind:     wire.RootPerson,
+				Root:     slices.ContainsFunc(admitted, isAdmitted),
+				Selector: match.Selector,
+				From:     s.Origins(a),
+				Until:    omitZeroTime(a.Until),
 			}
 			explainRootPerson(&e, match, a.Expired(now))
 			list = append(list, e)

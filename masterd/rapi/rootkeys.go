@@ -32,8 +32,11 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 	}
 	records := s.ListRevocations()
 	f := nodeKeys{s: s, revoked: ops.IndexRevokedKeys(&records, a.now()), out: wire.FoundKeys{
-		Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{},
-		Administrators: s.AdminNames(), Removed: ops.ListRemovedPeople(s, &records),
+		Keys:           []wire.FoundKey{},
+		Problems:       []wire.KeysProblem{},
+		Offline:        []cluster.Name{},
+		Administrators: s.AdminNames(),
+		Removed:        ops.ListRemovedPeople(s, &records),
 	}}
 	if machines, ok := a.b.(rapibackend.MachineKeyFinder); ok {
 		if f.machines, err = machines.FindMachineKeys(r.Context()); err != nil {
@@ -85,8 +88,13 @@ func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err erro
 			f.out.Keys = append(f.out.Keys, f.describeKey(k.Key))
 		}
 		line := wire.FoundLine{
-			Node: node, File: k.File, Line: k.Line, Comment: k.Comment,
-			Options: append([]string{}, k.Options...), Refuses: k.Refuses, First: k.First,
+			Node:    node,
+			File:    k.File,
+			Line:    k.Line,
+			Comment: k.Comment,
+			Options: append([]string{}, k.Options...),
+			Refuses: k.Refuses,
+			First:   k.First,
 		}
 		f.out.Keys[i].Lines = append(f.out.Keys[i].Lines, line)
 	}

@@ -22,8 +22,15 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 		v, ready = public, ready.HidePeople()
 	}
 	out := wire.Status{
-		Level: v.Level, Headline: v.Headline, Findings: v.Findings, Readiness: &ready, Services: v.Services,
-		Cluster: s.Cluster.Name, Master: h.Master, Nodes: len(h.Nodes), Healthy: len(h.ListNodes(health.Healthy)),
+		Level:     v.Level,
+		Headline:  v.Headline,
+		Findings:  v.Findings,
+		Readiness: &ready,
+		Services:  v.Services,
+		Cluster:   s.Cluster.Name,
+		Master:    h.Master,
+		Nodes:     len(h.Nodes),
+		Healthy:   len(h.ListNodes(health.Healthy)),
 	}
 	for id := range s.Nodes {
 		if s.Role(id).Candidate() {

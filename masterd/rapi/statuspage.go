@@ -101,8 +101,14 @@ func (p *pageSource) collectFacts() (*ui.Facts, error) {
 	}
 	h := p.findAssessor().AssessHealth(s)
 	f := &ui.Facts{
-		State: s, Self: p.b.Self(), Leads: h.Leads, Master: h.Master, Now: p.now(),
-		Health: h, Contacts: map[cluster.NodeID]ui.Contact{}, Audit: p.readAuditTail(),
+		State:       s,
+		Self:        p.b.Self(),
+		Leads:       h.Leads,
+		Master:      h.Master,
+		Now:         p.now(),
+		Health:      h,
+		Contacts:    map[cluster.NodeID]ui.Contact{},
+		Audit:       p.readAuditTail(),
 		Connections: p.listConnections(s),
 	}
 	for _, n := range p.b.Nodes() {

@@ -30,8 +30,12 @@ func (a *api) listSuspended(*http.Request) (any, error) {
 
 func describeReturned(s *state.State, r *state.Returned) wire.ReturnedAccess {
 	out := wire.ReturnedAccess{
-		Holder: string(r.Kind.Holder()), Name: s.NameHolder(r), Kind: string(r.Kind),
-		Suspended: r.IsSuspended(), Map: r.Map, Detail: s.DescribeReturned(r),
+		Holder:    string(r.Kind.Holder()),
+		Name:      s.NameHolder(r),
+		Kind:      string(r.Kind),
+		Suspended: r.IsSuspended(),
+		Map:       r.Map,
+		Detail:    s.DescribeReturned(r),
 	}
 	out.Revoke, out.Confirm = s.AdviseOnReturned(r)
 	return out

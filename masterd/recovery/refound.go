@@ -141,8 +141,14 @@ func (a *archive) issueCertificates(r *rpc.RefoundRequest, keys rpc.CandidateKey
 		return nil, err
 	}
 	a.node, err = bootstrap.FirstNode(ca, &rpc.BootstrapRequest{
-		Node: r.Node, Init: rpc.InitRequest{Node: r.Name, Addresses: r.Addresses}, Ports: r.Ports,
-		Server: r.ServerCSR, Identity: r.NodeCSR, HostKeys: r.HostKeys, SSH: r.SSH, Now: a.chooseIssueTime(r.Now),
+		Node:     r.Node,
+		Init:     rpc.InitRequest{Node: r.Name, Addresses: r.Addresses},
+		Ports:    r.Ports,
+		Server:   r.ServerCSR,
+		Identity: r.NodeCSR,
+		HostKeys: r.HostKeys,
+		SSH:      r.SSH,
+		Now:      a.chooseIssueTime(r.Now),
 	}, keys)
 	a.node.Incarnation = r.Incarnation
 	return ca, err
@@ -168,8 +174,15 @@ func (a *archive) chooseIssueTime(now time.Time) time.Time {
 func (a *archive) compute(issued time.Time, version uint64) (*state.State, error) {
 	node := a.node
 	r := state.Revival{
-		Self: node.UUID, Roster: a.roster, CA: a.newCA, Issued: issued, Version: version,
-		Term: consensus.AfterTerm(a.Header.Term), Replace: &node, Old: true, Gossip: a.gossip,
+		Self:    node.UUID,
+		Roster:  a.roster,
+		CA:      a.newCA,
+		Issued:  issued,
+		Version: version,
+		Term:    consensus.AfterTerm(a.Header.Term),
+		Replace: &node,
+		Old:     true,
+		Gossip:  a.gossip,
 	}
 	for _, env := range a.maps {
 		r.Maps = append(r.Maps, env.Payload)
@@ -214,7 +227,11 @@ func (a *archive) authorized(env candmap.Envelope, without bool) error {
 func (a *archive) reply(next *state.State, done *rpc.MapDelivery) rpc.RefoundReply {
 	r := rpc.RefoundReply{
 		ReviveReply: rpc.ReviveReply{Payload: next.Head().Payload, Revived: changes(a.State, a.newest, a.roster, next), Committed: done},
-		From:        a.newest.At(), FromHash: a.newest.Hash, Recovery: a.newest.Recovery, Nodes: a.listAnswers(), Restore: a.makeReport(next),
+		From:        a.newest.At(),
+		FromHash:    a.newest.Hash,
+		Recovery:    a.newest.Recovery,
+		Nodes:       a.listAnswers(),
+		Restore:     a.makeReport(next),
 	}
 	if done == nil {
 		return r

@@ -16,9 +16,15 @@ import (
 // makeReport describes the restored state.
 func (a *archive) makeReport(next *state.State) *restoreplan.Report {
 	r := &restoreplan.Report{
-		Backup: a.Header.Created, Confirmed: a.selectNames(answer.confirms), Newer: a.selectNames(answer.isNewer),
-		People: comparePeople(a.State, next), Nodes: compareNodes(a.State, next), ReplacedKeys: a.listReplacedKeys(),
-		NotFollowing: map[cluster.Name]string{}, Warnings: []string{}, Refusals: []restoreplan.Refusal{},
+		Backup:       a.Header.Created,
+		Confirmed:    a.selectNames(answer.confirms),
+		Newer:        a.selectNames(answer.isNewer),
+		People:       comparePeople(a.State, next),
+		Nodes:        compareNodes(a.State, next),
+		ReplacedKeys: a.listReplacedKeys(),
+		NotFollowing: map[cluster.Name]string{},
+		Warnings:     []string{},
+		Refusals:     []restoreplan.Refusal{},
 	}
 	if a.unusedMaps != nil {
 		r.Warnings = append(r.Warnings, "The given maps after "+a.newest.At().String()+" are not used, so their removals are undone: "+a.unusedMaps.Error())
@@ -56,8 +62,13 @@ func (a *archive) listAnswers() (list []rpc.RecoverNode) {
 	for _, n := range a.answers {
 		c := a.newest.Candidate(n.node.UUID)
 		list = append(list, rpc.RecoverNode{
-			Name: n.node.Name, UUID: n.node.UUID, Role: n.node.Flags.Role(a.newest.Master == n.node.UUID).String(),
-			Voter: c != nil && c.Voter, Version: n.Version, Hash: n.Hash, Problem: n.describeProblem(a.newest),
+			Name:    n.node.Name,
+			UUID:    n.node.UUID,
+			Role:    n.node.Flags.Role(a.newest.Master == n.node.UUID).String(),
+			Voter:   c != nil && c.Voter,
+			Version: n.Version,
+			Hash:    n.Hash,
+			Problem: n.describeProblem(a.newest),
 		})
 	}
 	slices.SortFunc(list, func(x, y rpc.RecoverNode) int { return cmp.Compare(x.Name, y.Name) })
@@ -93,8 +104,11 @@ func comparePeople(old, next *state.State) []restoreplan.Person {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		was, is := cmp.Or(old.Admin(name), &state.Admin{}), cmp.Or(next.Admin(name), &state.Admin{})
 		p := restoreplan.Person{
-			Name: name, Access: append([]string{}, has[name]...), Lost: lost[name],
-			NewKeys: subtractKeys(is.SSH, was.SSH), RemovedKeys: subtractKeys(was.SSH, is.SSH),
+			Name:        name,
+			Access:      append([]string{}, has[name]...),
+			Lost:        lost[name],
+			NewKeys:     subtractKeys(is.SSH, was.SSH),
+			RemovedKeys: subtractKeys(was.SSH, is.SSH),
 		}
 		sameLimits := is.Scope.Equal(was.Scope) && is.Until.Equal(was.Until)
 		switch {

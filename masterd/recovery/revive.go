@@ -185,8 +185,14 @@ func (b *basis) checkKeys() error {
 // compute is a computeFunc, so nothing in it may be random.
 func (b *basis) compute(issued time.Time, version uint64) (*state.State, error) {
 	return state.Recover(b.own, state.Revival{
-		Self: b.view.Node, Maps: b.maps, Roster: b.roster, CA: b.newCA, Gossip: b.vault.GossipAfter(b.maps),
-		Issued: issued, Version: version, Term: consensus.AfterTerm(b.at.Term),
+		Self:    b.view.Node,
+		Maps:    b.maps,
+		Roster:  b.roster,
+		CA:      b.newCA,
+		Gossip:  b.vault.GossipAfter(b.maps),
+		Issued:  issued,
+		Version: version,
+		Term:    consensus.AfterTerm(b.at.Term),
 	})
 }
 

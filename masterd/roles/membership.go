@@ -16,8 +16,15 @@ func PlanRemove(s *state.State, ref string) (Plan, error) {
 		return Plan{}, refuse(WrongInput, "Node is the master node, failover to another node is required")
 	}
 	p := Plan{
-		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, OldRole: s.Role(n.UUID), NewRole: cluster.RoleRegular,
-		NewFlags: n.Flags, Remove: true, Results: []Flag{}, Messages: append(originNotices(s, n), listGanetiRemovalWarnings(s, n)...),
+		Node:     n.UUID,
+		Name:     n.Name,
+		OldFlags: n.Flags,
+		OldRole:  s.Role(n.UUID),
+		NewRole:  cluster.RoleRegular,
+		NewFlags: n.Flags,
+		Remove:   true,
+		Results:  []Flag{},
+		Messages: append(originNotices(s, n), listGanetiRemovalWarnings(s, n)...),
 	}
 	p.NewFlags.MasterCandidate = false
 	p.setSteps(true)
@@ -32,8 +39,13 @@ func PlanJoin(s *state.State, id cluster.NodeID) (Plan, error) {
 		return Plan{}, refuse(UnknownEntity, "Node '%s' not known", id)
 	}
 	p := Plan{
-		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: n.Flags,
-		OldRole: s.Role(id), NewRole: s.Role(id), Results: []Flag{},
+		Node:     n.UUID,
+		Name:     n.Name,
+		OldFlags: n.Flags,
+		NewFlags: n.Flags,
+		OldRole:  s.Role(id),
+		NewRole:  s.Role(id),
+		Results:  []Flag{},
 	}
 	if n.Flags.MasterCandidate || !eligible(n) || !roomForOne(s, id) {
 		return p, nil
@@ -49,8 +61,13 @@ func PlanPromote(s *state.State, id cluster.NodeID) (Plan, error) {
 		return Plan{}, refuse(UnknownEntity, "Node '%s' not known", id)
 	}
 	p := Plan{
-		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: n.Flags,
-		OldRole: s.Role(id), NewRole: s.Role(id), Results: []Flag{},
+		Node:     n.UUID,
+		Name:     n.Name,
+		OldFlags: n.Flags,
+		NewFlags: n.Flags,
+		OldRole:  s.Role(id),
+		NewRole:  s.Role(id),
+		Results:  []Flag{},
 	}
 	if n.Flags.MasterCandidate || !eligible(n) {
 		return p, nil

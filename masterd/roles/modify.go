@@ -254,7 +254,11 @@ func (m *modification) buildPlan() (Plan, error) {
 	n := m.n
 	isMaster := n.UUID == m.s.Master
 	p := Plan{
-		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: m.computeFlags(), Messages: m.messages,
+		Node:     n.UUID,
+		Name:     n.Name,
+		OldFlags: n.Flags,
+		NewFlags: m.computeFlags(),
+		Messages: m.messages,
 	}
 	p.OldRole, p.NewRole = p.OldFlags.Role(isMaster), p.NewFlags.Role(isMaster)
 	p.Results = listResults(m.req, p.OldFlags, p.NewFlags)

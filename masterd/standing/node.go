@@ -33,13 +33,22 @@ type Node struct {
 
 func (f *Follower) newNode(ctx context.Context, v *rpc.LocalViewReply) (*Node, error) {
 	n := &Node{
-		Cluster: v.Cluster, UUID: v.Node, Incarnation: v.Incarnation, Addresses: v.Addresses, Ports: v.Ports, Roots: new(atomic.Pointer[pki.Roots]),
+		Cluster:     v.Cluster,
+		UUID:        v.Node,
+		Incarnation: v.Incarnation,
+		Addresses:   v.Addresses,
+		Ports:       v.Ports,
+		Roots:       new(atomic.Pointer[pki.Roots]),
 	}
 	if _, err := n.updateRoots(v); err != nil {
 		return nil, fmt.Errorf("read the node's membership: %w", err)
 	}
 	k, err := candmap.NewKeeper(candmap.KeeperConfig{
-		Cluster: v.Cluster, Store: candmap.NewMemStore(), Clocks: f.Clocks, Effects: f.Daemon, Log: f.Log.Named("map"),
+		Cluster: v.Cluster,
+		Store:   candmap.NewMemStore(),
+		Clocks:  f.Clocks,
+		Effects: f.Daemon,
+		Log:     f.Log.Named("map"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the node's membership: %w", err)

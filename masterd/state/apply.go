@@ -46,9 +46,12 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 		return Command{}, cluster.Errorf(cluster.CodeBadFormat, "propose %s: %v", kind, err)
 	}
 	c := Command{
-		V: commandFormat, Kind: kind, Time: candmap.Stamp(meta.Time),
+		V:         commandFormat,
+		Kind:      kind,
+		Time:      candmap.Stamp(meta.Time),
 		Actor:     safetext.CutToValidUTF8(meta.Actor, MaxActor),
-		RequestID: safetext.CutToValidUTF8(meta.RequestID, MaxRequestID), Body: raw,
+		RequestID: safetext.CutToValidUTF8(meta.RequestID, MaxRequestID),
+		Body:      raw,
 	}
 	if s.FeatureLevel >= clocks.Level {
 		c.Running = meta.Running

@@ -166,11 +166,20 @@ func (c *NodeAdmit) checkAddresses(r pki.Record) error {
 // admit adds the node. If the node is admitted again, it replaces the former incarnation.
 func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 	n := &Node{
-		UUID: c.Node, Incarnation: c.Incarnation, Name: c.Name, Addresses: c.Addresses, Ports: c.Ports,
-		Flags:    cluster.Flags{MasterCapable: c.MasterCapable, VMCapable: c.VMCapable},
-		HostKeys: c.HostKeys, Server: []cluster.Digest{c.Server}, Identity: []cluster.Digest{c.Identity},
-		Certs: Certs{Server: c.ServerCert, Identity: c.IdentityCert},
-		CTime: d.now, MTime: d.now, Serial: 1, Tags: []string{},
+		UUID:        c.Node,
+		Incarnation: c.Incarnation,
+		Name:        c.Name,
+		Addresses:   c.Addresses,
+		Ports:       c.Ports,
+		Flags:       cluster.Flags{MasterCapable: c.MasterCapable, VMCapable: c.VMCapable},
+		HostKeys:    c.HostKeys,
+		Server:      []cluster.Digest{c.Server},
+		Identity:    []cluster.Digest{c.Identity},
+		Certs:       Certs{Server: c.ServerCert, Identity: c.IdentityCert},
+		CTime:       d.now,
+		MTime:       d.now,
+		Serial:      1,
+		Tags:        []string{},
 	}
 	if want := d.nextIncarnation(c.Node); c.Incarnation != want {
 		return conflict("node %s: incarnation %d, want %d", c.Name, c.Incarnation, want)

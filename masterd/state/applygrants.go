@@ -199,7 +199,10 @@ func (g *Grants) put(c *grantValueWire, now time.Time) error {
 		return cluster.Errorf(cluster.CodeTooLarge, "all secrets and files would have %d bytes, the limit is %d", all+size, grants.MaxValues)
 	}
 	g.Values = append(g.Values, GrantValue{
-		Kind: c.Kind, Name: c.Name, Size: size, Changed: now,
+		Kind:    c.Kind,
+		Name:    c.Name,
+		Size:    size,
+		Changed: now,
 		Digest:  grants.Commitment(c.Content[:grants.SaltSize], c.Content[grants.SaltSize:]),
 		Content: cluster.NewSecret(c.Content),
 	})

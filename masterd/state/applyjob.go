@@ -24,12 +24,21 @@ func (c *JobSubmit) apply(d *draft) error {
 		return queueFull(active)
 	}
 	j := &Job{
-		ID: d.NextJob, Status: JobQueued, Ops: c.Ops, Summary: c.Summary,
-		OpStatus: slices.Repeat([]JobStatus{JobQueued}, len(c.Ops)),
-		OpResult: slices.Repeat([]json.RawMessage{null}, len(c.Ops)),
-		Log:      slices.Repeat([][]LogEntry{{}}, len(c.Ops)),
-		Received: d.now, Actor: d.actor, Person: c.Person, RequestID: d.requestID, Step: c.Step, Data: c.Data,
-		Progress: []Progress{}, Unreachable: []Unreachable{},
+		ID:          d.NextJob,
+		Status:      JobQueued,
+		Ops:         c.Ops,
+		Summary:     c.Summary,
+		OpStatus:    slices.Repeat([]JobStatus{JobQueued}, len(c.Ops)),
+		OpResult:    slices.Repeat([]json.RawMessage{null}, len(c.Ops)),
+		Log:         slices.Repeat([][]LogEntry{{}}, len(c.Ops)),
+		Received:    d.now,
+		Actor:       d.actor,
+		Person:      c.Person,
+		RequestID:   d.requestID,
+		Step:        c.Step,
+		Data:        c.Data,
+		Progress:    []Progress{},
+		Unreachable: []Unreachable{},
 	}
 	if d.FeatureLevel >= LevelFindings {
 		j.Findings = finding.List{}

@@ -31,9 +31,14 @@ func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 	}
 	head := s.Head()
 	m := &candmap.Map{
-		Cluster: s.Cluster.UUID, Epoch: max(head.Version.Epoch, 1), Version: head.Version.Version + 1,
-		Previous: head.Hash, Issued: candmap.Stamp(issued),
-		Master: s.Master, Roster: roster.Hash(), Recovery: s.Recovery,
+		Cluster:  s.Cluster.UUID,
+		Epoch:    max(head.Version.Epoch, 1),
+		Version:  head.Version.Version + 1,
+		Previous: head.Hash,
+		Issued:   candmap.Stamp(issued),
+		Master:   s.Master,
+		Roster:   roster.Hash(),
+		Recovery: s.Recovery,
 	}
 	for _, n := range s.Candidates() {
 		m.Candidates = append(m.Candidates, n.candidate())

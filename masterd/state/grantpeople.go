@@ -134,8 +134,14 @@ func (e *Entitlement) PlanCertificate(now time.Time) PersonCertificate {
 		until = e.Ends
 	}
 	return PersonCertificate{
-		Person: e.Person, Grant: e.Grant.Name, Authority: e.Authority.Name,
-		Root: cluster.DigestOf(e.Authority.Roots[0].Cert), Login: e.Login, Terms: e.DigestTerms(), Issued: issued, Until: until,
+		Person:    e.Person,
+		Grant:     e.Grant.Name,
+		Authority: e.Authority.Name,
+		Root:      cluster.DigestOf(e.Authority.Roots[0].Cert),
+		Login:     e.Login,
+		Terms:     e.DigestTerms(),
+		Issued:    issued,
+		Until:     until,
 	}
 }
 

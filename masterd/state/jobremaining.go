@@ -129,8 +129,14 @@ func rankSeverity(e remaining.Entry) int {
 // summarizeRemaining returns an entry that stands for others, of which worst is the most severe.
 func summarizeRemaining(worst remaining.Entry, detail string) remaining.Entry {
 	return remaining.Entry{
-		ID: "more", Holder: worst.Holder, Credential: worst.Credential, Node: worst.Node, Reason: remaining.Unknown, Severity: worst.Severity,
-		Detail: detail, Remedy: "see the whole list with gnt-cluster verify",
+		ID:         "more",
+		Holder:     worst.Holder,
+		Credential: worst.Credential,
+		Node:       worst.Node,
+		Reason:     remaining.Unknown,
+		Severity:   worst.Severity,
+		Detail:     detail,
+		Remedy:     "see the whole list with gnt-cluster verify",
 	}
 }
 

@@ -95,16 +95,30 @@ func (n *Node) from() []netip.Prefix {
 
 func (n *Node) candidate() candmap.Candidate {
 	return candmap.Candidate{
-		UUID: n.UUID, Incarnation: n.Incarnation, Name: n.Name, Addresses: n.Addresses,
-		MasterdPort: n.Ports.Masterd, Voter: n.Voter,
-		Client: n.Keys.Client, Signing: n.Keys.Signing, SSH: n.Keys.SSH, From: n.from(),
+		UUID:        n.UUID,
+		Incarnation: n.Incarnation,
+		Name:        n.Name,
+		Addresses:   n.Addresses,
+		MasterdPort: n.Ports.Masterd,
+		Voter:       n.Voter,
+		Client:      n.Keys.Client,
+		Signing:     n.Keys.Signing,
+		SSH:         n.Keys.SSH,
+		From:        n.from(),
 	}
 }
 
 func (n *Node) rosterNode() candmap.RosterNode {
 	return candmap.RosterNode{
-		UUID: n.UUID, Incarnation: n.Incarnation, Name: n.Name, Addresses: n.Addresses, Ports: n.Ports,
-		Flags: n.Flags, HostKeys: n.HostKeys, Server: n.Server, Identity: n.Identity,
+		UUID:        n.UUID,
+		Incarnation: n.Incarnation,
+		Name:        n.Name,
+		Addresses:   n.Addresses,
+		Ports:       n.Ports,
+		Flags:       n.Flags,
+		HostKeys:    n.HostKeys,
+		Server:      n.Server,
+		Identity:    n.Identity,
 	}
 }
 

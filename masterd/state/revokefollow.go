@@ -286,7 +286,11 @@ func (d *draft) noteLostGrant(node cluster.Name, grant string, serials []Revoked
 		last.Keep = joinKeeps(last.Keep, r.Keep)
 	}
 	d.lostGrants[node] = LostGrant{
-		Holder: describeNode(node), Grants: []string{grant}, Expires: last.Until, Keep: last.Keep, Roots: roots,
+		Holder:  describeNode(node),
+		Grants:  []string{grant},
+		Expires: last.Until,
+		Keep:    last.Keep,
+		Roots:   roots,
 	}.merge(d.lostGrants[node])
 }
 

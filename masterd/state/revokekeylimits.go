@@ -60,7 +60,11 @@ func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPer
 		// The record of a revoked key has no places, so a node may accept the key from anywhere.
 		if key := k.Fingerprint; k.Holder.Kind == remaining.Person && step.hadIndex[key] == nil && step.hasIndex[key] != nil {
 			index[key] = append(index[key], NarrowedPerson{
-				Version: k.Version, Options: map[string]cluster.KeyOptions{key: k.Options}, Readmitted: true, Expires: k.Expires, Reach: k.Reach,
+				Version:    k.Version,
+				Options:    map[string]cluster.KeyOptions{key: k.Options},
+				Readmitted: true,
+				Expires:    k.Expires,
+				Reach:      k.Reach,
 			})
 		}
 	}
@@ -70,8 +74,11 @@ func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPer
 // describeListedAccess returns what the previous map allows a key of a person.
 func (step *mapStep) describeListedAccess(p *candmap.Person, k cluster.SSHKey) NarrowedPerson {
 	return NarrowedPerson{
-		Version: step.next.At(), Was: notEmpty(slices.Clone(p.From)), Options: map[string]cluster.KeyOptions{k.Fingerprint(): p.Options.Find(k)},
-		Expires: times.PickEarlierExpiry(step.expiry.People, p.Until), Reach: step.hadReach[p.Name],
+		Version: step.next.At(),
+		Was:     notEmpty(slices.Clone(p.From)),
+		Options: map[string]cluster.KeyOptions{k.Fingerprint(): p.Options.Find(k)},
+		Expires: times.PickEarlierExpiry(step.expiry.People, p.Until),
+		Reach:   step.hadReach[p.Name],
 	}
 }
 

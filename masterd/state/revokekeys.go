@@ -27,8 +27,12 @@ func listKeys(m *candmap.Map, reach mapReach) (list []*listedKey, index map[stri
 	for _, p := range m.ListAllPeople() {
 		for _, k := range p.SSH {
 			add(listedKey{
-				Holder: describePerson(p.Name), Credential: remaining.SSHKey, Fingerprint: k.Fingerprint(),
-				Ends: p.Until, Options: p.Options.Find(k), Reach: reach[p.Name],
+				Holder:      describePerson(p.Name),
+				Credential:  remaining.SSHKey,
+				Fingerprint: k.Fingerprint(),
+				Ends:        p.Until,
+				Options:     p.Options.Find(k),
+				Reach:       reach[p.Name],
 			})
 		}
 	}

@@ -98,8 +98,12 @@ type Tombstone struct {
 // New returns the state before the first command, without a cluster.
 func New() *State {
 	return &State{
-		Nodes: map[cluster.NodeID]*Node{}, Jobs: map[int64]*Job{}, NextJob: 1, Admissions: pki.Table{},
-		Removed: []Tombstone{}, Chain: []ChainEntry{},
+		Nodes:      map[cluster.NodeID]*Node{},
+		Jobs:       map[int64]*Job{},
+		NextJob:    1,
+		Admissions: pki.Table{},
+		Removed:    []Tombstone{},
+		Chain:      []ChainEntry{},
 	}
 }
 

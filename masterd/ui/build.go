@@ -44,8 +44,16 @@ type Facts struct {
 func Build(f *Facts) *Status {
 	s, h := f.State, f.assessHealth()
 	out := &Status{
-		Now: f.Now.UTC(), Cluster: s.Cluster.Name, Self: f.Self, Leads: f.Leads, Others: []Place{},
-		Nodes: []Node{}, People: people(s, f.Now), Grants: grantsOf(s), Jobs: listJobs(h), Audit: listEvents(f.Audit, s, f.Self),
+		Now:         f.Now.UTC(),
+		Cluster:     s.Cluster.Name,
+		Self:        f.Self,
+		Leads:       f.Leads,
+		Others:      []Place{},
+		Nodes:       []Node{},
+		People:      people(s, f.Now),
+		Grants:      grantsOf(s),
+		Jobs:        listJobs(h),
+		Audit:       listEvents(f.Audit, s, f.Self),
 		Connections: f.Connections,
 	}
 	out.Remaining, out.MoreRemaining = listRemaining(h)
@@ -87,7 +95,13 @@ func (f *Facts) assessHealth() *health.Assessment {
 	contacts := map[cluster.NodeID]health.Contact{}
 	for id, c := range f.Contacts {
 		contacts[id] = health.Contact{
-			Failed: !c.Reachable, Error: c.Problem, Version: c.Version, Enforced: c.Version, Fresh: c.Fresh, Locked: c.Locked, Masterd: health.MasterdWorks,
+			Failed:   !c.Reachable,
+			Error:    c.Problem,
+			Version:  c.Version,
+			Enforced: c.Version,
+			Fresh:    c.Fresh,
+			Locked:   c.Locked,
+			Masterd:  health.MasterdWorks,
 		}
 	}
 	return health.Assess(health.Facts{State: f.State, Now: f.Now, Master: f.Master, Leads: f.Leads, Contacts: contacts})
@@ -136,8 +150,14 @@ func listRemaining(h *health.Assessment) (out []Remaining, more int) {
 	slices.SortStableFunc(entries, func(a, b remaining.Entry) int { return health.RateRemaining(b).Rank() - health.RateRemaining(a).Rank() })
 	for _, e := range entries {
 		out = append(out, Remaining{
-			Level: levels[health.RateRemaining(e)], Holder: e.Holder, Credential: e.Credential, Node: e.Node, Reason: e.Reason,
-			Detail: safetext.Line(e.AppendDoubt(e.Detail)), Until: e.Until, Remedy: safetext.Line(e.Remedy),
+			Level:      levels[health.RateRemaining(e)],
+			Holder:     e.Holder,
+			Credential: e.Credential,
+			Node:       e.Node,
+			Reason:     e.Reason,
+			Detail:     safetext.Line(e.AppendDoubt(e.Detail)),
+			Until:      e.Until,
+			Remedy:     safetext.Line(e.Remedy),
 		})
 	}
 	return out[:min(len(out), mostRemaining)], max(0, len(out)-mostRemaining)

@@ -38,7 +38,9 @@ func (s *Status) showVerdict(v verdict.Verdict) {
 	}
 	if rest := v.Findings[len(s.Findings):]; len(rest) > 0 {
 		s.Findings = append(s.Findings, showFinding(finding.Finding{
-			Severity: rest.FindWorst(), Text: fmt.Sprintf("and %d more", len(rest)), Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster status")},
+			Severity: rest.FindWorst(),
+			Text:     fmt.Sprintf("and %d more", len(rest)),
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster status")},
 		}))
 	}
 }

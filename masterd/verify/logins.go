@@ -157,8 +157,10 @@ func (c *check) makeLoginAttempts(ctx context.Context, all []*login) []attempt {
 	list := make([]attempt, 0, len(all))
 	for _, l := range all {
 		list = append(list, attempt{
-			kind: authorized, from: l.from.UUID, to: l.to.UUID,
-			run: func() verdict { return c.tryLogin(ctx, l) },
+			kind: authorized,
+			from: l.from.UUID,
+			to:   l.to.UUID,
+			run:  func() verdict { return c.tryLogin(ctx, l) },
 			skip: func(why skipReason) {
 				l.problem = why.String()
 				l.obstacle = fault.Unreachable

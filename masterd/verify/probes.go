@@ -106,7 +106,9 @@ func (c *check) makeProbeAttempts(ctx context.Context, all []*peerProbe) []attem
 	list := make([]attempt, 0, len(all))
 	for _, p := range all {
 		list = append(list, attempt{
-			kind: unauthorized, from: p.from.UUID, to: p.to.UUID,
+			kind: unauthorized,
+			from: p.from.UUID,
+			to:   p.to.UUID,
 			run:  func() verdict { return c.runProbe(ctx, p) },
 			skip: func(why skipReason) { p.skipped = why },
 		})

@@ -55,8 +55,13 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 		return nil, err
 	}
 	a.body = rpc.AdmitBody{
-		Record: t.Record, Name: t.Name, Addresses: addrs,
-		Server: a.server.DER, Identity: a.caller.DER, Software: buildinfo.Version(), Features: cluster.FeatureLevel,
+		Record:    t.Record,
+		Name:      t.Name,
+		Addresses: addrs,
+		Server:    a.server.DER,
+		Identity:  a.caller.DER,
+		Software:  buildinfo.Version(),
+		Features:  cluster.FeatureLevel,
 	}
 	a.body.HostKeys, a.body.Ports, a.needHostKeys = i.sshd(ctx)
 	from := addrs[0]

@@ -191,8 +191,13 @@ func (i *Installer) found(ctx context.Context, f founding, r *rpc.InitRequest) (
 	}
 	reply.Version, reply.Hash = verified.At(), verified.Hash
 	return reply, made.Map, i.install(ctx, i.initDir(), installation{
-		id:  identity.Identity{Cluster: f.Cluster, Node: f.Node, Incarnation: 1, Name: f.Init.Node, Addresses: f.Init.Addresses, Ports: boot.Ports},
-		cas: [][]byte{made.CA}, server: made.Server, caller: made.Identity, gossip: made.Gossip, first: made.Map, docs: made.Docs,
+		id:     identity.Identity{Cluster: f.Cluster, Node: f.Node, Incarnation: 1, Name: f.Init.Node, Addresses: f.Init.Addresses, Ports: boot.Ports},
+		cas:    [][]byte{made.CA},
+		server: made.Server,
+		caller: made.Identity,
+		gossip: made.Gossip,
+		first:  made.Map,
+		docs:   made.Docs,
 	})
 }
 

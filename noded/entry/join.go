@@ -116,11 +116,22 @@ func (i *Installer) join(ctx context.Context, t pki.TokenFields, addrs []netip.A
 func (w *welcome) installation(t pki.TokenFields, addrs []netip.Addr, ports cluster.Ports) installation {
 	return installation{
 		id: identity.Identity{
-			Cluster: t.Cluster, Node: w.reply.Node, Incarnation: w.self.Incarnation, Name: t.Name,
-			Addresses: addrs, Ports: ports, Record: t.Record,
+			Cluster:     t.Cluster,
+			Node:        w.reply.Node,
+			Incarnation: w.self.Incarnation,
+			Name:        t.Name,
+			Addresses:   addrs,
+			Ports:       ports,
+			Record:      t.Record,
 		},
-		cas: w.cas, server: w.reply.Server, caller: w.reply.Identity, gossip: w.reply.Gossip,
-		first: w.pinned, chain: w.chain, docs: w.reply.Docs, contact: true,
+		cas:     w.cas,
+		server:  w.reply.Server,
+		caller:  w.reply.Identity,
+		gossip:  w.reply.Gossip,
+		first:   w.pinned,
+		chain:   w.chain,
+		docs:    w.reply.Docs,
+		contact: true,
 	}
 }
 

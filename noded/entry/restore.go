@@ -155,8 +155,18 @@ func describeRestore(r *rpc.RestoreRequest, made rpc.RefoundReply) (rpc.RecoverR
 		return rpc.RecoverReply{}, err
 	}
 	return rpc.RecoverReply{
-		Cluster: r.Cluster, Node: r.Name, From: made.From, FromHash: made.FromHash, Version: next.At(), Hash: cluster.DigestOf(made.Payload),
-		Payload: made.Payload, Recovery: made.Recovery, Nodes: made.Nodes, Revived: made.Revived, Problems: []string{}, Restore: made.Restore,
+		Cluster:  r.Cluster,
+		Node:     r.Name,
+		From:     made.From,
+		FromHash: made.FromHash,
+		Version:  next.At(),
+		Hash:     cluster.DigestOf(made.Payload),
+		Payload:  made.Payload,
+		Recovery: made.Recovery,
+		Nodes:    made.Nodes,
+		Revived:  made.Revived,
+		Problems: []string{},
+		Restore:  made.Restore,
 	}, nil
 }
 
@@ -175,9 +185,14 @@ func (i *Installer) restore(ctx context.Context, as restoring, r *rpc.RestoreReq
 	}
 	first := made.Committed.Maps[0]
 	err = i.install(context.WithoutCancel(ctx), i.restoreDir(), installation{
-		id:  identity.Identity{Cluster: as.Cluster, Node: as.Node, Incarnation: as.Incarnation, Name: as.Name, Addresses: req.Addresses, Ports: req.Ports},
-		cas: [][]byte{made.CA}, server: made.Server, caller: made.Identity, gossip: made.Gossip,
-		first: first, older: made.Chain, docs: made.Committed.Docs,
+		id:     identity.Identity{Cluster: as.Cluster, Node: as.Node, Incarnation: as.Incarnation, Name: as.Name, Addresses: req.Addresses, Ports: req.Ports},
+		cas:    [][]byte{made.CA},
+		server: made.Server,
+		caller: made.Identity,
+		gossip: made.Gossip,
+		first:  first,
+		older:  made.Chain,
+		docs:   made.Committed.Docs,
 	})
 	if err != nil {
 		return reply, err

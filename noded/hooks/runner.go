@@ -34,8 +34,13 @@ const maxCalls = 4
 // New returns a runner for the scripts in this machine's hooks folder.
 func New(at paths.Layout, log *audit.Log) *Runner {
 	return &Runner{
-		audit: log, dir: at.HooksDir(), above: []string{at.ConfigDir()}, turns: make(chan struct{}, maxCalls),
-		script: rpc.HookScriptLimit, phase: rpc.HookPhaseLimit, owners: trustedOwners(),
+		audit:  log,
+		dir:    at.HooksDir(),
+		above:  []string{at.ConfigDir()},
+		turns:  make(chan struct{}, maxCalls),
+		script: rpc.HookScriptLimit,
+		phase:  rpc.HookPhaseLimit,
+		owners: trustedOwners(),
 	}
 }
 
@@ -52,7 +57,12 @@ func (h *Runner) Serve(ctx context.Context, q *rpc.Request) (any, error) {
 	reply, err := h.run(ctx, req, func(start func() error) error { return rpc.Effect(ctx, start) })
 	for _, r := range reply.Results {
 		h.audit.Write(audit.Event{
-			Act: audit.HookRun, Outcome: outcomes[r.Status], Caller: q.Caller(), Op: req.Hook + " " + req.Phase, Target: r.Script, Version: q.Stamp.Version,
+			Act:     audit.HookRun,
+			Outcome: outcomes[r.Status],
+			Caller:  q.Caller(),
+			Op:      req.Hook + " " + req.Phase,
+			Target:  r.Script,
+			Version: q.Stamp.Version,
 		})
 	}
 	return reply, err

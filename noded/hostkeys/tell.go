@@ -37,7 +37,12 @@ func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port
 	}
 	w.issued = now
 	statement, err := pki.SignHosts(w.cfg.Key(), pki.Hosts{
-		Cluster: w.cfg.ID.Cluster, Node: n.UUID, Incarnation: w.cfg.ID.Incarnation, Issued: now, Port: port, Keys: own.keys,
+		Cluster:     w.cfg.ID.Cluster,
+		Node:        n.UUID,
+		Incarnation: w.cfg.ID.Incarnation,
+		Issued:      now,
+		Port:        port,
+		Keys:        own.keys,
 	})
 	if err != nil {
 		return err

@@ -104,8 +104,11 @@ func (c *Certificates) use(p *Pair, kind string, cert *x509.Certificate, old, id
 		return err
 	}
 	c.cfg.Audit.Write(audit.Event{
-		Act: audit.CertificateRenewed, Op: kind, Target: c.name(),
-		Before: audit.Values{"not_after": old.NotAfter.Format(time.RFC3339)}, After: audit.Values{"not_after": id.NotAfter.Format(time.RFC3339)},
+		Act:    audit.CertificateRenewed,
+		Op:     kind,
+		Target: c.name(),
+		Before: audit.Values{"not_after": old.NotAfter.Format(time.RFC3339)},
+		After:  audit.Values{"not_after": id.NotAfter.Format(time.RFC3339)},
 	})
 	c.cfg.Log.Info("certificate renewed", zap.String("kind", kind), zap.Time("not_after", id.NotAfter))
 	c.cfg.News.Ring()

@@ -80,8 +80,12 @@ func (s *Sessions) auditLogin(e systemd.Login) {
 		return
 	}
 	event := audit.Event{
-		Act: audit.SSHLogin, Caller: audit.Caller{Person: owner.Person, Remote: formatRemote(e.From)},
-		Op: e.Method, Target: fmt.Sprintf("pid %d", e.PID), Count: omitted, Time: e.Time,
+		Act:    audit.SSHLogin,
+		Caller: audit.Caller{Person: owner.Person, Remote: formatRemote(e.From)},
+		Op:     e.Method,
+		Target: fmt.Sprintf("pid %d", e.PID),
+		Count:  omitted,
+		Time:   e.Time,
 	}
 	if e.Key != "" {
 		event.After = audit.Values{"key": e.Key}
@@ -111,8 +115,11 @@ func (s *Sessions) findOwner(key string) (owner Owner) {
 func (s *Sessions) auditEnd(l *login, v verdict) {
 	for _, p := range l.serves {
 		e := audit.Event{
-			Act: audit.SessionsEnded, Caller: audit.Caller{Remote: formatRemote(l.conn.Remote)}, Op: string(v.cause),
-			Target: fmt.Sprintf("pid %d", p.PID), Before: audit.Values{"process": p.Title},
+			Act:    audit.SessionsEnded,
+			Caller: audit.Caller{Remote: formatRemote(l.conn.Remote)},
+			Op:     string(v.cause),
+			Target: fmt.Sprintf("pid %d", p.PID),
+			Before: audit.Values{"process": p.Title},
 		}
 		switch keys := l.listCertainKeys(); {
 		case v.cause == byDoubt:

@@ -273,7 +273,9 @@ func (s *Sessions) auditKill(ctx context.Context, l rpc.Leftover, gone bool) {
 		names = append(names, fmt.Sprintf("%s[%d]", p.Name, p.PID))
 	}
 	e := audit.Event{
-		Act: audit.ProcessesEnded, Caller: audit.CallerOf(ctx), Target: "session " + l.Session,
+		Act:    audit.ProcessesEnded,
+		Caller: audit.CallerOf(ctx),
+		Target: "session " + l.Session,
 		Before: audit.Values{"key": l.Key, "processes": strings.Join(names, ",")},
 	}
 	e.Person = s.findOwner(l.Key).Person

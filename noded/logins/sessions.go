@@ -132,9 +132,16 @@ func New(cfg Config) *Sessions {
 
 func newSessions(cfg Config) *Sessions {
 	s := &Sessions{
-		cfg: cfg, proc: processes.System, root: "/",
-		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), loggedIn: make(chan struct{}, 1),
-		endedByKey: map[string]int{}, ended: map[string]bool{}, former: owners{}, quotas: loginQuotas{},
+		cfg:         cfg,
+		proc:        processes.System,
+		root:        "/",
+		turn:        make(chan struct{}, 1),
+		wake:        make(chan struct{}, 1),
+		loggedIn:    make(chan struct{}, 1),
+		endedByKey:  map[string]int{},
+		ended:       map[string]bool{},
+		former:      owners{},
+		quotas:      loginQuotas{},
 		record:      record{path: cfg.Record, log: cfg.Log},
 		logged:      loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
 		backlog:     make(chan struct{}),

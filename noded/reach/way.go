@@ -47,7 +47,10 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 		address = a
 	}
 	w = rpc.SSHWay{
-		Name: n.Name, Address: address, Port: n.Ports.SSH, User: set.Account.Name,
+		Name:       n.Name,
+		Address:    address,
+		Port:       n.Ports.SSH,
+		User:       set.Account.Name,
 		KnownHosts: filepath.Join(r.cfg.Paths.NodeDir(), hostsFile),
 	}
 	if b := sshfiles.SourcesOf(r.cfg.Addresses, v.Roster, r.cfg.Self.Node).To(w.Address); b.IsValid() {

@@ -147,7 +147,9 @@ func (f *Follower) renewed(c change) {
 	f.status.report(r)
 	ends := r.Ends.UTC().Format(time.RFC3339)
 	f.cfg.Audit.Write(audit.Event{
-		Act: audit.GrantReceived, Target: c.item.Name, After: audit.Values{"serial": r.Serial, "not_after": ends},
+		Act:    audit.GrantReceived,
+		Target: c.item.Name,
+		After:  audit.Values{"serial": r.Serial, "not_after": ends},
 	})
 	f.cfg.Log.Info("a service has a new certificate", zap.String("grant", c.item.Name), zap.String("not_after", ends))
 }

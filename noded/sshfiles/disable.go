@@ -194,7 +194,9 @@ func (d *disabling) auditLines(ctx context.Context, lines []rpc.DisabledLine, fa
 	for _, l := range lines {
 		if l.Skipped == "" {
 			d.cfg.Audit.Write(audit.Event{
-				Act: audit.KeyLineDisabled, Caller: audit.CallerOf(ctx), Target: l.File,
+				Act:    audit.KeyLineDisabled,
+				Caller: audit.CallerOf(ctx),
+				Target: l.File,
 				Before: audit.Values{"line": strconv.Itoa(l.Line), "key": sshkeys.Fingerprint(l.Key), "comment": l.Comment},
 			}.Of(failure))
 		}

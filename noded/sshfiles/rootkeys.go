@@ -140,9 +140,14 @@ func (f *Files) listUnmanaged(s keySource, text []byte) iter.Seq[unmanagedLine] 
 
 func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 	out := rpc.RootKey{
-		Key: k.Key, File: s.file.Path, Line: k.Line,
-		Comment: safetext.CutToValidUTF8(k.Comment, longComment), Options: clipOptions(k.Options),
-		Refuses: k.Refuses, First: k.AboveBlock || s.first, Skipped: s.fixed,
+		Key:     k.Key,
+		File:    s.file.Path,
+		Line:    k.Line,
+		Comment: safetext.CutToValidUTF8(k.Comment, longComment),
+		Options: clipOptions(k.Options),
+		Refuses: k.Refuses,
+		First:   k.AboveBlock || s.first,
+		Skipped: s.fixed,
 	}
 	if k.Expires.UTC().Year() < farFuture.Year() { // JSON has no form for some later times
 		out.Expires = k.Expires.UTC()

@@ -42,8 +42,10 @@ func (n Network) Offer(ctx context.Context, t rpc.SSHTarget, user string, signer
 
 func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.ClientConfig {
 	return &ssh.ClientConfig{
-		Config: listTransportAlgorithms(),
-		User:   user, Auth: []ssh.AuthMethod{auth}, HostKeyAlgorithms: algorithms(t.Keys),
+		Config:            listTransportAlgorithms(),
+		User:              user,
+		Auth:              []ssh.AuthMethod{auth},
+		HostKeyAlgorithms: algorithms(t.Keys),
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			for _, k := range t.Keys {
 				if bytes.Equal(key.Marshal(), k.Blob) {

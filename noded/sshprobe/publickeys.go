@@ -60,7 +60,9 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	conn, _, _, err := ssh.NewClientConn(raw, "", &ssh.ClientConfig{
-		Config: listTransportAlgorithms(), User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(signers...)},
+		Config:          listTransportAlgorithms(),
+		User:            user,
+		Auth:            []ssh.AuthMethod{ssh.PublicKeys(signers...)},
 		HostKeyCallback: ssh.InsecureIgnoreHostKey(),
 	})
 	switch {

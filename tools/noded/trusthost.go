@@ -36,8 +36,9 @@ func rightNode(token, given string, std streams) error {
 		}
 	}
 	return &cluster.Error{
-		Code: cluster.CodeConflict, Message: reason,
-		Hint: fmt.Sprintf("use the token for this machine; or, to make this machine %s, add --node-name %s to the command", name, name),
+		Code:    cluster.CodeConflict,
+		Message: reason,
+		Hint:    fmt.Sprintf("use the token for this machine; or, to make this machine %s, add --node-name %s to the command", name, name),
 	}
 }
 

@@ -28,8 +28,11 @@ func DescribePromotion(verb string, node cluster.Name, reach cluster.SSHReach) f
 		powers = "it may call every node and become the master; only the master may log in to other nodes"
 	}
 	return finding.Finding{
-		Code: CodePromotion, Severity: finding.OK, Advisory: true, Subjects: finding.AboutNode(node, ""),
-		Text: verb + string(node) + ": " + powers,
+		Code:     CodePromotion,
+		Severity: finding.OK,
+		Advisory: true,
+		Subjects: finding.AboutNode(node, ""),
+		Text:     verb + string(node) + ": " + powers,
 	}
 }
 

@@ -91,7 +91,11 @@ func IsCondition(code finding.Code) bool { return Condition(code).rank() >= 0 }
 func (c Condition) makeFinding(n *state.Node, detail string) finding.Finding {
 	d := c.Describe()
 	return finding.Finding{
-		Code: finding.Code(c), Severity: d.Level, Subjects: finding.AboutNode(n.Name, detail), Text: d.Text, Remedies: c.ListRemedies(n),
+		Code:     finding.Code(c),
+		Severity: d.Level,
+		Subjects: finding.AboutNode(n.Name, detail),
+		Text:     d.Text,
+		Remedies: c.ListRemedies(n),
 	}
 }
 

@@ -13,7 +13,10 @@ import (
 // nodes that answer. Status and verify both show it. It has no part in the level of health.
 func AssessReadiness(s *state.State, nodes map[cluster.NodeID]readiness.Node, now time.Time) readiness.Report {
 	r := readiness.Report{
-		Backup: assessBackup(s, nodes), EmergencyKey: assessEmergencyKey(s, nodes, now), Voters: len(s.Voters()), RecoveryKey: assessRecoveryKey(s, now),
+		Backup:       assessBackup(s, nodes),
+		EmergencyKey: assessEmergencyKey(s, nodes, now),
+		Voters:       len(s.Voters()),
+		RecoveryKey:  assessRecoveryKey(s, now),
 	}
 	r.Notices = append(finding.List{}, listBackupNotices(s, r.Backup)...)
 	if k := r.EmergencyKey; k != nil {

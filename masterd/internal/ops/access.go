@@ -25,8 +25,11 @@ var errLoginsForbidden = forbid("users, administrators and the certificate of th
 // ClusterAdmin changes the access of a person, or removes all of it.
 var ClusterAdmin = declare(Job[AdminRequest]{
 	Info: Info{
-		ID: opcode.ClusterAdmin, Needs: Needs{state.LevelPeople, cluster.PermissionAdmin}, Forbidden: errLoginsForbidden,
-		Revokes: opcode.Request.IsRevocation, Traits: InForce | OnlyReportsAfterCommit,
+		ID:        opcode.ClusterAdmin,
+		Needs:     Needs{state.LevelPeople, cluster.PermissionAdmin},
+		Forbidden: errLoginsForbidden,
+		Revokes:   opcode.Request.IsRevocation,
+		Traits:    InForce | OnlyReportsAfterCommit,
 	},
 	Preview: previewAdmin,
 	About:   func(r AdminRequest) string { return r.Name },
@@ -39,9 +42,20 @@ var ClusterAdmin = declare(Job[AdminRequest]{
 // ToAdminRequest returns the request for the planner of roles.
 func (r AdminRequest) ToAdminRequest() roles.AdminRequest {
 	out := roles.AdminRequest{
-		Name: r.Name, New: r.New, Remove: r.Remove, Force: r.Force,
-		SSH: r.SSH, AddSSH: r.AddSSH, RemoveSSH: r.RemoveSSH, Comments: r.Comments,
-		From: r.From, Until: r.Until, NoEnd: r.NoEnd, Recipient: r.Recipient, On: r.On, Options: r.Options,
+		Name:      r.Name,
+		New:       r.New,
+		Remove:    r.Remove,
+		Force:     r.Force,
+		SSH:       r.SSH,
+		AddSSH:    r.AddSSH,
+		RemoveSSH: r.RemoveSSH,
+		Comments:  r.Comments,
+		From:      r.From,
+		Until:     r.Until,
+		NoEnd:     r.NoEnd,
+		Recipient: r.Recipient,
+		On:        r.On,
+		Options:   r.Options,
 	}
 	if r.Certificate != nil {
 		out.Permission = r.Certificate.Permission
@@ -63,7 +77,8 @@ var RepeatLock = LockRequest{On: new(true), repeated: true}
 // ClusterLock locks or unlocks the data of the candidates, or replaces the cluster's own unlock key.
 var ClusterLock = declare(Job[LockRequest]{
 	Info: Info{
-		ID: opcode.ClusterLock, Needs: Needs{state.LevelPeople, cluster.PermissionAdmin},
+		ID:        opcode.ClusterLock,
+		Needs:     Needs{state.LevelPeople, cluster.PermissionAdmin},
 		Forbidden: forbid("the locks of master candidates are not changed over the remote API", "gnt-cluster modify --autolock, gnt-cluster unlock-key new"),
 	},
 	About: func(r LockRequest) string {

@@ -60,8 +60,12 @@ var QueueDrain = declareCall(Call[wire.Queue]{
 // has ended.
 var JobCancel = declareCall(Call[int64]{
 	Info: Info{
-		ID: "JOB_CANCEL", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true,
-		ForGanetiSync: true, Kind: state.KindJobUpdate, Act: audit.JobCanceled,
+		ID:            "JOB_CANCEL",
+		Needs:         Needs{1, cluster.PermissionWrite},
+		OverRAPI:      true,
+		ForGanetiSync: true,
+		Kind:          state.KindJobUpdate,
+		Act:           audit.JobCanceled,
 	},
 	CheckSync:   checkSyncCancellation,
 	CheckRemote: func(s *state.State, id int64) error { return checkUnprotected(s, "cancel", id) },

@@ -22,8 +22,11 @@ func describeMasterHook[R any](hook string) func(*state.State, R, *state.Node) h
 // may set.
 var ClusterSetParams = declare(Job[wire.ClusterModify]{
 	Info: Info{
-		ID: opcode.ClusterSetParams, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true,
-		Revokes: opcode.Request.IsRevocation, Traits: InForce,
+		ID:       opcode.ClusterSetParams,
+		Needs:    Needs{state.LevelSettings, cluster.PermissionWrite},
+		OverRAPI: true,
+		Revokes:  opcode.Request.IsRevocation,
+		Traits:   InForce,
 	},
 	Raise: func(m wire.ClusterModify) Needs { return Needs{Level: settings.FindLevel(&m)} },
 	Hook:  describeMasterHook[wire.ClusterModify](rpc.HookClusterModify),

@@ -83,7 +83,8 @@ var (
 
 // RemainingDismiss takes entries off the list of remaining access.
 var RemainingDismiss = declareCommand(dismissalRecord, Info{
-	ID: "REMAINING_DISMISS", Needs: Needs{state.LevelRAPI, cluster.PermissionAdmin},
+	ID:        "REMAINING_DISMISS",
+	Needs:     Needs{state.LevelRAPI, cluster.PermissionAdmin},
 	Forbidden: forbid("remaining access is not dismissed over the remote API", "gnt-cluster remaining dismiss ID"),
 })
 
@@ -91,7 +92,8 @@ var RemainingDismiss = declareCommand(dismissalRecord, Info{
 // secrets and certificates for any node.
 func describeGrantsChange(id string, level int) Info {
 	return Info{
-		ID: id, Needs: Needs{level, cluster.PermissionAdmin},
+		ID:        id,
+		Needs:     Needs{level, cluster.PermissionAdmin},
 		Forbidden: forbid("grants, secrets and files are not changed over the remote API", "gnt-cluster grants, gnt-cluster secret, gnt-cluster file"),
 	}
 }
@@ -109,5 +111,7 @@ var (
 // PersonCertIssue records a certificate that a person fetches. The grant decides who may, so the
 // lowest permission is enough.
 var PersonCertIssue = declareCommand(personCertRecord, Info{
-	ID: "PERSON_CERT_ISSUE", Needs: Needs{state.LevelServices, cluster.PermissionRead}, OverRAPI: true,
+	ID:       "PERSON_CERT_ISSUE",
+	Needs:    Needs{state.LevelServices, cluster.PermissionRead},
+	OverRAPI: true,
 })

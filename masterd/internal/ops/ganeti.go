@@ -13,8 +13,10 @@ import (
 // describeGanetiChange declares a change of the record of Ganeti, which no network user may make.
 func describeGanetiChange(id string, forSync bool) Info {
 	return Info{
-		ID: id, Needs: Needs{state.LevelGaneti, cluster.PermissionAdmin}, ForGanetiSync: forSync,
-		Forbidden: forbid("the record of Ganeti is not changed over the remote API", "rolekey ganeti"),
+		ID:            id,
+		Needs:         Needs{state.LevelGaneti, cluster.PermissionAdmin},
+		ForGanetiSync: forSync,
+		Forbidden:     forbid("the record of Ganeti is not changed over the remote API", "rolekey ganeti"),
 	}
 }
 

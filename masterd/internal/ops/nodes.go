@@ -35,9 +35,13 @@ type NodeModifyRequest struct {
 // Package nodeops carries it out.
 var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Info: Info{
-		ID: opcode.NodeSetParams, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, ForGanetiSync: true,
-		Revokes: opcode.Request.IsRevocation, Traits: InForce,
-		Denied: cluster.Errorf(cluster.CodeForbidden, "changing where a node is needs the permission admin"),
+		ID:            opcode.NodeSetParams,
+		Needs:         Needs{1, cluster.PermissionWrite},
+		OverRAPI:      true,
+		ForGanetiSync: true,
+		Revokes:       opcode.Request.IsRevocation,
+		Traits:        InForce,
+		Denied:        cluster.Errorf(cluster.CodeForbidden, "changing where a node is needs the permission admin"),
 	},
 	Raise: func(r NodeModifyRequest) Needs {
 		// A new address or port redirects root's ssh on every node, so it needs a higher permission.
@@ -54,9 +58,15 @@ var NodeSetParams = declare(Job[NodeModifyRequest]{
 // ToModify returns the request for the planner of roles.
 func (r NodeModifyRequest) ToModify(o opcode.Options) roles.Modify {
 	return roles.Modify{
-		Node: r.Node, MasterCandidate: r.MasterCandidate, Drained: r.Drained, Offline: r.Offline,
-		MasterCapable: r.MasterCapable, VMCapable: r.VMCapable,
-		AutoPromote: r.AutoPromote, Force: r.Force, RAPI: o.RAPI,
+		Node:            r.Node,
+		MasterCandidate: r.MasterCandidate,
+		Drained:         r.Drained,
+		Offline:         r.Offline,
+		MasterCapable:   r.MasterCapable,
+		VMCapable:       r.VMCapable,
+		AutoPromote:     r.AutoPromote,
+		Force:           r.Force,
+		RAPI:            o.RAPI,
 	}
 }
 
@@ -86,8 +96,10 @@ type NodeRenameRequest struct {
 // NodeRename gives a node another name.
 var NodeRename = declare(Job[NodeRenameRequest]{
 	Info: Info{
-		ID: opcode.NodeRename, Needs: Needs{state.LevelSettings, cluster.PermissionAdmin}, OverRAPI: true,
-		Traits: InForce,
+		ID:       opcode.NodeRename,
+		Needs:    Needs{state.LevelSettings, cluster.PermissionAdmin},
+		OverRAPI: true,
+		Traits:   InForce,
 	},
 	About: NodeRenameRequest.nameNode,
 	Hook: func(s *state.State, r NodeRenameRequest, n *state.Node) hooks.Op {
@@ -112,8 +124,11 @@ var NodeAdd = declare(Job[NodeRequest]{
 // NodeReadd takes the role of a node away before it joins again.
 var NodeReadd = declare(Job[NodeRequest]{
 	Info: Info{
-		ID: opcode.NodeReadd, Needs: Needs{state.LevelSettings, cluster.PermissionAdmin}, OverRAPI: true,
-		Revokes: opcode.Request.TakesRole, Traits: InForce | CompletesLater,
+		ID:       opcode.NodeReadd,
+		Needs:    Needs{state.LevelSettings, cluster.PermissionAdmin},
+		OverRAPI: true,
+		Revokes:  opcode.Request.TakesRole,
+		Traits:   InForce | CompletesLater,
 	},
 	About: NodeRequest.nameNode,
 	Hook:  describeAddHook,
@@ -134,8 +149,11 @@ type NodeRemoveRequest struct {
 // NodeRemove removes a node from the cluster.
 var NodeRemove = declare(Job[NodeRemoveRequest]{
 	Info: Info{
-		ID: opcode.NodeRemove, Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true,
-		Revokes: opcode.Request.TakesRole, Traits: InForce,
+		ID:       opcode.NodeRemove,
+		Needs:    Needs{1, cluster.PermissionAdmin},
+		OverRAPI: true,
+		Revokes:  opcode.Request.TakesRole,
+		Traits:   InForce,
 	},
 	About: NodeRemoveRequest.nameNode,
 	Hook: func(s *state.State, _ NodeRemoveRequest, n *state.Node) hooks.Op {
@@ -176,8 +194,10 @@ const (
 // TagsSet adds tags to a node or to the cluster.
 var TagsSet = declare(Job[wire.Tags]{
 	Info: Info{
-		ID: opcode.TagsSet, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true,
-		Traits: ServicesFollow,
+		ID:       opcode.TagsSet,
+		Needs:    Needs{state.LevelSettings, cluster.PermissionWrite},
+		OverRAPI: true,
+		Traits:   ServicesFollow,
 	},
 	About: nameTagged,
 })
@@ -185,8 +205,11 @@ var TagsSet = declare(Job[wire.Tags]{
 // TagsDel removes tags. For a node that is a revocation, because grants and scopes follow its tags.
 var TagsDel = declare(Job[wire.Tags]{
 	Info: Info{
-		ID: opcode.TagsDel, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true,
-		Revokes: opcode.Request.IsRevocation, Traits: ServicesFollow,
+		ID:       opcode.TagsDel,
+		Needs:    Needs{state.LevelSettings, cluster.PermissionWrite},
+		OverRAPI: true,
+		Revokes:  opcode.Request.IsRevocation,
+		Traits:   ServicesFollow,
 	},
 	About: nameTagged,
 })

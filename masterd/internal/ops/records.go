@@ -91,8 +91,10 @@ var (
 			cert := b.Certificate
 			e.Target = cert.Person
 			e.After = audit.Values{
-				"grant": cert.Grant, "authority": cert.Authority,
-				"serial": cert.Serial.String(), "not_after": cert.Until.Format(time.RFC3339),
+				"grant":     cert.Grant,
+				"authority": cert.Authority,
+				"serial":    cert.Serial.String(),
+				"not_after": cert.Until.Format(time.RFC3339),
 			}
 		},
 	}
@@ -102,14 +104,16 @@ var (
 	archiveRecord = record[state.JobArchive]{kind: state.KindJobArchive}
 
 	admissionRecord = record[state.AdmissionCreate]{
-		kind: state.KindAdmissionCreate, act: audit.AdmissionCreated,
+		kind: state.KindAdmissionCreate,
+		act:  audit.AdmissionCreated,
 		describe: func(e *audit.Event, _ Commit, b state.AdmissionCreate) {
 			e.Target, e.After = string(b.Record.Name), audit.Values{"record": b.Record.ID.String()}
 		},
 	}
 
 	revokedAdmissionRecord = record[state.AdmissionRevoke]{
-		kind: state.KindAdmissionRevoke, act: audit.AdmissionRevoked,
+		kind: state.KindAdmissionRevoke,
+		act:  audit.AdmissionRevoked,
 		describe: func(e *audit.Event, _ Commit, b state.AdmissionRevoke) {
 			e.Target = b.ID.String()
 		},

@@ -23,8 +23,10 @@ const maxAbout = 200
 // administrator may ask for it over the network, too.
 var ClusterRenewCrypto = declare(Job[RenewRequest]{
 	Info: Info{
-		ID: opcode.ClusterRenewCrypto, Needs: Needs{state.LevelSSH, cluster.PermissionAdmin}, OverRAPI: true,
-		Traits: InForce | RollsBack,
+		ID:       opcode.ClusterRenewCrypto,
+		Needs:    Needs{state.LevelSSH, cluster.PermissionAdmin},
+		OverRAPI: true,
+		Traits:   InForce | RollsBack,
 	},
 	About: func(r RenewRequest) string {
 		switch {

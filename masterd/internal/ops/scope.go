@@ -18,13 +18,20 @@ func DescribePresentScope(s *state.State, a *state.Admin, now time.Time) wire.Sc
 // DescribeScope converts what the planner says of a person's nodes. Each list has at most limit entries.
 func DescribeScope(c roles.NodeAccess, limit int) wire.Scope {
 	out := wire.Scope{
-		NodeCount: c.After, Nodes: append([]cluster.Name{}, c.Nodes[:min(len(c.Nodes), limit)]...),
-		ExcludedCount: len(c.Excluded), Excluded: []wire.ExcludedNode{},
-		GrantCount: len(c.Grants), Grants: append([]string{}, c.Grants[:min(len(c.Grants), limit)]...),
+		NodeCount:     c.After,
+		Nodes:         append([]cluster.Name{}, c.Nodes[:min(len(c.Nodes), limit)]...),
+		ExcludedCount: len(c.Excluded),
+		Excluded:      []wire.ExcludedNode{},
+		GrantCount:    len(c.Grants),
+		Grants:        append([]string{}, c.Grants[:min(len(c.Grants), limit)]...),
 	}
 	for _, n := range c.Excluded[:min(len(c.Excluded), limit)] {
 		out.Excluded = append(out.Excluded, wire.ExcludedNode{
-			Node: n.Name, Selector: n.Selector, Reason: string(n.Reason), Detail: n.Reason.Describe(), Remedy: n.Reason.FormatRemedy(n.Name),
+			Node:     n.Name,
+			Selector: n.Selector,
+			Reason:   string(n.Reason),
+			Detail:   n.Reason.Describe(),
+			Remedy:   n.Reason.FormatRemedy(n.Name),
 		})
 	}
 	return out

@@ -28,8 +28,11 @@ type TeamRequest struct {
 // ClusterAdminApply replaces the list of administrators.
 var ClusterAdminApply = declare(Job[TeamRequest]{
 	Info: Info{
-		ID: opcode.ClusterAdminApply, Needs: Needs{state.LevelScopes, cluster.PermissionAdmin}, Forbidden: errLoginsForbidden,
-		Revokes: opcode.Request.IsRevocation, Traits: InForce | OnlyReportsAfterCommit,
+		ID:        opcode.ClusterAdminApply,
+		Needs:     Needs{state.LevelScopes, cluster.PermissionAdmin},
+		Forbidden: errLoginsForbidden,
+		Revokes:   opcode.Request.IsRevocation,
+		Traits:    InForce | OnlyReportsAfterCommit,
 	},
 	Hook: describeMasterHook[TeamRequest](rpc.HookClusterModify),
 })
@@ -135,8 +138,13 @@ func buildTeamRequest(s *state.State, body wire.TeamApply, p roles.TeamPlan, for
 
 func describeTeamPlan(s *state.State, p roles.TeamPlan) wire.TeamPlan {
 	out := wire.TeamPlan{
-		Changed: len(p.People) > 0, Version: s.AdminsVersion(), People: []wire.TeamChange{},
-		Warnings: []string{}, Notes: []string{}, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{},
+		Changed:     len(p.People) > 0,
+		Version:     s.AdminsVersion(),
+		People:      []wire.TeamChange{},
+		Warnings:    []string{},
+		Notes:       []string{},
+		Unreachable: []wire.Unreachable{},
+		Remaining:   remaining.List{},
 	}
 	for _, m := range p.People {
 		out.Rekeys = out.Rekeys || (s.Lock.On && m.LostRecipient())

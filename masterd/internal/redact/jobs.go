@@ -17,8 +17,17 @@ var nodeResults = []string{opcode.ResultIncomplete, opcode.ResultNotLocked}
 // HideInHead returns what a list of jobs may show of one. The result has no logs and no results.
 func (f Filter) HideInHead(j *state.Job) *state.Job {
 	out := &state.Job{
-		ID: j.ID, Status: j.Status, Ops: j.Ops, Summary: j.Summary, OpStatus: j.OpStatus, Received: j.Received, Start: j.Start, End: j.End,
-		Actor: j.Actor, RequestID: j.RequestID, Error: f.HideInLine(j.Error),
+		ID:        j.ID,
+		Status:    j.Status,
+		Ops:       j.Ops,
+		Summary:   j.Summary,
+		OpStatus:  j.OpStatus,
+		Received:  j.Received,
+		Start:     j.Start,
+		End:       j.End,
+		Actor:     j.Actor,
+		RequestID: j.RequestID,
+		Error:     f.HideInLine(j.Error),
 	}
 	if changesPerson(j) {
 		out.Ops = slices.Repeat([]json.RawMessage{adminOp}, len(j.Ops))

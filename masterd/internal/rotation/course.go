@@ -177,8 +177,15 @@ func (c *course) listUnsettled() (nodes []cluster.NodeID) {
 func (c *course) describe(alone bool) grants.Rotation {
 	command, restart := c.chooseCommand(alone)
 	return grants.Rotation{
-		Authority: c.Name, Phase: c.phase, Since: c.record.Since, Exposed: c.record.Exposed,
-		NeedsStep: c.needsStep(), Awaited: c.listAwaited(), Command: command, Restart: restart, Repairs: c.listRepairs(),
+		Authority: c.Name,
+		Phase:     c.phase,
+		Since:     c.record.Since,
+		Exposed:   c.record.Exposed,
+		NeedsStep: c.needsStep(),
+		Awaited:   c.listAwaited(),
+		Command:   command,
+		Restart:   restart,
+		Repairs:   c.listRepairs(),
 	}
 }
 

@@ -44,8 +44,13 @@ func planRecovered(in *Input) Plan {
 func describeRecovered(in *Input, a *state.GrantAuthority) grants.Rotation {
 	record, _ := in.FindRotation(a)
 	r := grants.Rotation{
-		Authority: a.Name, Phase: grants.PhaseTrust, Since: record.Since, Exposed: true, Recovered: true,
-		Awaited: []grants.Awaited{}, Command: commandNow,
+		Authority: a.Name,
+		Phase:     grants.PhaseTrust,
+		Since:     record.Since,
+		Exposed:   true,
+		Recovered: true,
+		Awaited:   []grants.Awaited{},
+		Command:   commandNow,
 	}
 	for _, s := range listServices(in.State, a.Name) {
 		switch report := in.Answers[s.node.UUID].Report; {

@@ -55,7 +55,10 @@ var _ rotation.Lister = (*Driver)(nil)
 func New(c Cluster) *Driver {
 	return &Driver{
 		IsReachable: func(cluster.NodeID, error) bool { return false },
-		c:           c, turn: make(chan struct{}, 1), answers: map[cluster.NodeID]rotation.Answer{}, observed: map[cluster.NodeID]observation{},
+		c:           c,
+		turn:        make(chan struct{}, 1),
+		answers:     map[cluster.NodeID]rotation.Answer{},
+		observed:    map[cluster.NodeID]observation{},
 	}
 }
 
@@ -74,8 +77,12 @@ func (d *Driver) observe() rotation.Input {
 func (d *Driver) makeInput(s *state.State) rotation.Input {
 	now := d.c.Now()
 	return rotation.Input{
-		State: s, Answers: maps.Clone(d.answers), Refuted: d.listRefuted(),
-		Notes: rotation.FollowNotes(d.notes, s, now), Newest: d.newest, Now: now,
+		State:   s,
+		Answers: maps.Clone(d.answers),
+		Refuted: d.listRefuted(),
+		Notes:   rotation.FollowNotes(d.notes, s, now),
+		Newest:  d.newest,
+		Now:     now,
 	}
 }
 

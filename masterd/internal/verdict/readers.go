@@ -22,7 +22,10 @@ func hideDetails(list finding.List) (hidden finding.List) {
 func hideHolders(list finding.List) (hidden finding.List) {
 	for _, f := range list {
 		hidden = append(hidden, finding.Finding{
-			Code: f.Code, Severity: f.Severity, Subjects: finding.About(finding.KindNode, f.ListNames(finding.KindNode)...), Text: f.Text,
+			Code:     f.Code,
+			Severity: f.Severity,
+			Subjects: finding.About(finding.KindNode, f.ListNames(finding.KindNode)...),
+			Text:     f.Text,
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("to see more, with the permission admin")},
 		})
 	}

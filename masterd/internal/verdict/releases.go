@@ -15,7 +15,9 @@ func compareReleases(h *health.Assessment) (list finding.List) {
 		areBothKnown := own != "" && c.Release != "" && !c.Failed && !n.Has(health.Offline)
 		if areBothKnown && c.Release != own {
 			list = append(list, finding.Finding{
-				Code: codeMixedReleases, Severity: finding.OK, Subjects: finding.AboutNode(n.Name, c.Release),
+				Code:     codeMixedReleases,
+				Severity: finding.OK,
+				Subjects: finding.AboutNode(n.Name, c.Release),
 				Text:     "runs another release than the master, which has " + own,
 				Remedies: []finding.Remedy{finding.GiveAdvice("finish the upgrade by installing the same release on all nodes")},
 			})

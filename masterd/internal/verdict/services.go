@@ -32,8 +32,10 @@ func groupServices(list []restarts.Observed) serviceNames {
 
 func (n serviceNames) countServices() grants.ServiceCounts {
 	return grants.ServiceCounts{
-		Confirmed: len(n[grants.EvidenceConfirmed]), Unconfirmed: len(n[grants.EvidenceUnconfirmed]),
-		Stopped: len(n[grants.EvidenceStopped]), Failed: len(n[grants.EvidenceFailed]),
+		Confirmed:   len(n[grants.EvidenceConfirmed]),
+		Unconfirmed: len(n[grants.EvidenceUnconfirmed]),
+		Stopped:     len(n[grants.EvidenceStopped]),
+		Failed:      len(n[grants.EvidenceFailed]),
 	}
 }
 
@@ -42,7 +44,10 @@ func (n serviceNames) listFindings() (list finding.List) {
 	add := func(e grants.Evidence, code finding.Code, severity finding.Severity, text string) {
 		if len(n[e]) > 0 {
 			list = append(list, finding.Finding{
-				Code: code, Severity: severity, Subjects: finding.About(restarts.KindService, n[e]...), Text: text,
+				Code:     code,
+				Severity: severity,
+				Subjects: finding.About(restarts.KindService, n[e]...),
+				Text:     text,
 				Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")},
 			})
 		}

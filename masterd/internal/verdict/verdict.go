@@ -114,13 +114,18 @@ func listConditions(h *health.Assessment) (list finding.List) {
 func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List) {
 	if h.Returned > 0 {
 		list = append(list, finding.Finding{
-			Code: health.CodeReturned, Severity: finding.Error, Text: "a recovery gave back access that had been revoked; root must confirm or remove it",
+			Code:     health.CodeReturned,
+			Severity: finding.Error,
+			Text:     "a recovery gave back access that had been revoked; root must confirm or remove it",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to list it")},
 		})
 	}
 	if next != nil && next.At.Before(h.Now) {
 		list = append(list, finding.Finding{
-			Code: codeExpired, Severity: finding.Error, Subjects: finding.AboutNode(next.Node, ""), Text: "its certificates for services have expired",
+			Code:     codeExpired,
+			Severity: finding.Error,
+			Subjects: finding.AboutNode(next.Node, ""),
+			Text:     "its certificates for services have expired",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to find the cause")},
 		})
 	}

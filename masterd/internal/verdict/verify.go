@@ -62,7 +62,9 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	}
 	if !v.OK && found.FindWorst() != finding.Error {
 		found = append(found, finding.Finding{
-			Code: codeVerifyFailed, Severity: finding.Error, Text: "there were errors, which may be resolved by now",
+			Code:     codeVerifyFailed,
+			Severity: finding.Error,
+			Text:     "there were errors, which may be resolved by now",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").
 				WithCondition("to check again"), finding.RunInCluster(showJob).WithCondition("to read them")},
 		})

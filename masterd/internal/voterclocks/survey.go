@@ -48,7 +48,9 @@ type Survey struct {
 // be the same. It returns as soon as enough of them agree with the clock of master.
 func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, next *candmap.Map) Survey {
 	s := Survey{
-		state: r.State, now: r.Now(), groups: [][]cluster.NodeID{listVoters(held), listVoters(next)},
+		state:     r.State,
+		now:       r.Now(),
+		groups:    [][]cluster.NodeID{listVoters(held), listVoters(next)},
 		allowance: clocks.FindAllowance(r.State.FeatureLevel, next.Lease()),
 		readings:  map[cluster.NodeID]clocks.Reading{r.Self: {Node: r.State.NameOf(r.Self)}},
 	}

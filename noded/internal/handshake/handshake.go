@@ -38,7 +38,8 @@ func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
 		return r, fmt.Errorf("%s is no address of this machine", t.Address.Addr())
 	}
 	dialer := tls.Dialer{Config: &tls.Config{
-		ServerName: t.Name, MinVersion: tls.VersionTLS12,
+		ServerName:         t.Name,
+		MinVersion:         tls.VersionTLS12,
 		InsecureSkipVerify: true, // the certificate is reported, not trusted
 		VerifyConnection: func(s tls.ConnectionState) error {
 			r.Certificate = s.PeerCertificates[0]

@@ -53,8 +53,12 @@ var checks = []check{
 // Run runs the named checks, or all of them if none is named.
 func Run(ctx context.Context, m *Machine, names ...rpc.CheckName) rpc.CheckReply {
 	reply := rpc.CheckReply{
-		Member: m.isMember(), Passed: []rpc.CheckName{}, Findings: []rpc.CheckFinding{},
-		Unchecked: []rpc.CheckOmission{}, Skipped: []rpc.CheckOmission{}, Report: finding.List{},
+		Member:    m.isMember(),
+		Passed:    []rpc.CheckName{},
+		Findings:  []rpc.CheckFinding{},
+		Unchecked: []rpc.CheckOmission{},
+		Skipped:   []rpc.CheckOmission{},
+		Report:    finding.List{},
 	}
 	for _, c := range checks {
 		if len(names) > 0 && !slices.Contains(names, c.name) {
@@ -109,8 +113,12 @@ func (r *result) addFinding(severity rpc.CheckSeverity, text string, cure remedi
 		return
 	}
 	f := finding.Finding{
-		Code: finding.Code("check-" + r.name), Severity: finding.Error, Subjects: finding.About("check", r.name),
-		Text: text, People: people, Remedies: cure,
+		Code:     finding.Code("check-" + r.name),
+		Severity: finding.Error,
+		Subjects: finding.About("check", r.name),
+		Text:     text,
+		People:   people,
+		Remedies: cure,
 	}
 	switch severity {
 	case rpc.CheckWarning:

@@ -45,8 +45,15 @@ func parseMounts(text string) (list mounts) {
 			continue
 		}
 		list = append(list, mount{
-			id: own[0], parent: own[1], device: own[2], root: unescapeField(own[3]), point: unescapeField(own[4]),
-			kind: fs[0], source: unescapeField(fs[1]), readOnly: strings.HasPrefix(own[5], "ro"), options: strings.Split(fs[2], ","),
+			id:       own[0],
+			parent:   own[1],
+			device:   own[2],
+			root:     unescapeField(own[3]),
+			point:    unescapeField(own[4]),
+			kind:     fs[0],
+			source:   unescapeField(fs[1]),
+			readOnly: strings.HasPrefix(own[5], "ro"),
+			options:  strings.Split(fs[2], ","),
 		})
 	}
 	return list

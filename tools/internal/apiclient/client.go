@@ -74,8 +74,9 @@ func New(at paths.Layout) *Client {
 
 func (c *Client) newSocketTransport() *http.Transport {
 	return &http.Transport{
-		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dialMasterd(ctx) },
-		DisableCompression: true, MaxIdleConnsPerHost: 1,
+		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dialMasterd(ctx) },
+		DisableCompression:  true,
+		MaxIdleConnsPerHost: 1,
 	}
 }
 

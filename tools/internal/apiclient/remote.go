@@ -89,7 +89,9 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, RootCAs: roots},
 		DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 		TLSHandshakeTimeout: 20 * time.Second, // the kernel accepts connections for a frozen masterd, too
-		DisableCompression:  true, MaxIdleConnsPerHost: 1, ForceAttemptHTTP2: true,
+		DisableCompression:  true,
+		MaxIdleConnsPerHost: 1,
+		ForceAttemptHTTP2:   true,
 	}
 	return c, nil
 }

@@ -57,8 +57,11 @@ func DescribeFailure(err error) rpc.CheckReply {
 		reason += ": " + hint
 	}
 	return rpc.CheckReply{
-		Passed: []rpc.CheckName{}, Findings: []rpc.CheckFinding{}, Skipped: []rpc.CheckOmission{},
-		Unchecked: []rpc.CheckOmission{{Check: "all", Reason: reason}}, Report: finding.List{},
+		Passed:    []rpc.CheckName{},
+		Findings:  []rpc.CheckFinding{},
+		Skipped:   []rpc.CheckOmission{},
+		Unchecked: []rpc.CheckOmission{{Check: "all", Reason: reason}},
+		Report:    finding.List{},
 	}
 }
 

@@ -68,26 +68,33 @@ func BuildTree() *cobra.Command { return rootCommand(new(int)) }
 func addPrograms(cmd *cobra.Command, code *int) {
 	for _, p := range programs {
 		cmd.AddCommand(&cobra.Command{
-			Use: p.word, Short: p.short,
+			Use:                p.word,
+			Short:              p.short,
 			DisableFlagParsing: true, // the program reads them
 			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, ExpandNames) },
 		})
 	}
 	for _, s := range shortForms {
 		cmd.AddCommand(&cobra.Command{
-			Use: s.word, Short: s.short, DisableFlagParsing: true,
+			Use:                s.word,
+			Short:              s.short,
+			DisableFlagParsing: true,
 			Run: func(_ *cobra.Command, args []string) {
 				*code = commands(cli.Cluster)(insertWord(s.word, args), ExpandNames)
 			},
 		})
 	}
 	cmd.AddCommand(&cobra.Command{ // it has no name of its own, and its texts name Ganeti's programs
-		Use: "ganeti", Short: command.Summary, DisableFlagParsing: true,
-		Run: func(_ *cobra.Command, args []string) { *code = command.Main(args) },
+		Use:                "ganeti",
+		Short:              command.Summary,
+		DisableFlagParsing: true,
+		Run:                func(_ *cobra.Command, args []string) { *code = command.Main(args) },
 	})
 	cmd.AddCommand(&cobra.Command{
-		Use: cli.RelayCommand, Hidden: true, DisableFlagParsing: true,
-		Run: func(_ *cobra.Command, args []string) { *code = cli.Relay(args) },
+		Use:                cli.RelayCommand,
+		Hidden:             true,
+		DisableFlagParsing: true,
+		Run:                func(_ *cobra.Command, args []string) { *code = cli.Relay(args) },
 	})
 }
 

@@ -108,8 +108,14 @@ func (f configFile) convertCluster() (Config, error) {
 	}
 	hostKeys, err := c.listHostKeys()
 	return Config{
-		UUID: c.UUID, Name: name, Serial: *f.Serial, ModifySSHSetup: *c.ModifySSHSetup,
-		SSHKeyType: c.KeyType, SSHKeyBits: c.KeyBits, HostKeys: hostKeys, CandidateCerts: c.CandidateCerts,
+		UUID:           c.UUID,
+		Name:           name,
+		Serial:         *f.Serial,
+		ModifySSHSetup: *c.ModifySSHSetup,
+		SSHKeyType:     c.KeyType,
+		SSHKeyBits:     c.KeyBits,
+		HostKeys:       hostKeys,
+		CandidateCerts: c.CandidateCerts,
 	}, err
 }
 
@@ -167,9 +173,15 @@ func (f configFile) convertNode(id string, e nodeEntry) (Node, error) {
 		return Node{}, fmt.Errorf("a flag of %s is missing", name)
 	}
 	return Node{
-		UUID: id, Name: name, Address: primary, Secondary: secondary,
-		SSHPort:   cmp.Or(e.Node.SSHPort, f.Groups[e.Group].Node.SSHPort, f.Cluster.Node.SSHPort, defaultSSHPort),
-		Candidate: *e.Candidate, MasterCapable: *e.MasterCapable, Offline: *e.Offline, Drained: *e.Drained,
+		UUID:          id,
+		Name:          name,
+		Address:       primary,
+		Secondary:     secondary,
+		SSHPort:       cmp.Or(e.Node.SSHPort, f.Groups[e.Group].Node.SSHPort, f.Cluster.Node.SSHPort, defaultSSHPort),
+		Candidate:     *e.Candidate,
+		MasterCapable: *e.MasterCapable,
+		Offline:       *e.Offline,
+		Drained:       *e.Drained,
 	}, nil
 }
 

@@ -80,8 +80,11 @@ func (j *Job) listUnconfirmed() (list finding.List) {
 			remedies[u.Node] = []finding.Remedy{AdviseGrantsStatus()}
 		}
 		list = append(list, finding.Finding{
-			Code: CodeUnconfirmed, Severity: finding.Warning, Subjects: finding.AboutNode(u.Node, j.describeTrust(u)),
-			Text: "the change is not confirmed", Remedies: remedies[u.Node],
+			Code:     CodeUnconfirmed,
+			Severity: finding.Warning,
+			Subjects: finding.AboutNode(u.Node, j.describeTrust(u)),
+			Text:     "the change is not confirmed",
+			Remedies: remedies[u.Node],
 		})
 	}
 	return list
@@ -115,8 +118,10 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 	for _, value := range j.ListIncomplete() {
 		subject, omitted := textform.ParseIncomplete(value)
 		f := finding.Finding{
-			Code: "incomplete", Severity: finding.Warning, Omitted: omitted,
-			Text: "a part of the change is not done",
+			Code:     "incomplete",
+			Severity: finding.Warning,
+			Omitted:  omitted,
+			Text:     "a part of the change is not done",
 		}
 		if subject.Name != "" {
 			f.Subjects = []finding.Subject{subject}
@@ -131,13 +136,17 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 	}
 	for _, node := range j.SelectResults(opcode.ResultNotLocked) {
 		list = append(list, finding.Finding{
-			Code: "not-locked", Severity: finding.Warning, Subjects: finding.AboutNode(node, ""),
-			Text: "the disk does not follow yet; it does when the node is back",
+			Code:     "not-locked",
+			Severity: finding.Warning,
+			Subjects: finding.AboutNode(node, ""),
+			Text:     "the disk does not follow yet; it does when the node is back",
 		})
 	}
 	for _, text := range j.ListWaiting() {
 		list = append(list, finding.Finding{
-			Code: "rotation-waits", Severity: finding.Warning, Text: "the renewal is not finished: " + text,
+			Code:     "rotation-waits",
+			Severity: finding.Warning,
+			Text:     "the renewal is not finished: " + text,
 		})
 	}
 	return list

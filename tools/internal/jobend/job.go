@@ -59,8 +59,14 @@ func (j *Job) DecodeFields(values []json.RawMessage) error {
 // ConvertJob returns a job that was fetched as a whole.
 func ConvertJob(w wire.Job) Job {
 	j := Job{
-		ID: w.ID, Status: w.Status, Result: w.OpResult, Progress: w.Progress, Unreachable: w.Unreachable,
-		Err: w.Error, Remaining: w.Remaining, Findings: w.Findings,
+		ID:          w.ID,
+		Status:      w.Status,
+		Result:      w.OpResult,
+		Progress:    w.Progress,
+		Unreachable: w.Unreachable,
+		Err:         w.Error,
+		Remaining:   w.Remaining,
+		Findings:    w.Findings,
 	}
 	for _, op := range w.OpLog {
 		for _, l := range op {

@@ -52,8 +52,11 @@ func warnOfAdmissions(r *engine.Run, person string) {
 	for _, a := range slices.SortedFunc(maps.Values(r.State().Admissions), func(a, b pki.Record) int { return a.Created.Compare(b.Created) }) {
 		if a.Person == person && a.State == pki.RecordOpen && r.Now().Before(a.Expires) {
 			r.Report(finding.Finding{
-				Code: "admission-open", Subjects: []finding.Subject{{Kind: finding.KindPerson, Name: person, Detail: "for " + string(a.Name)}},
-				Text: "a machine can still join with a join token that the person has made", Until: new(a.Expires), Advisory: true,
+				Code:     "admission-open",
+				Subjects: []finding.Subject{{Kind: finding.KindPerson, Name: person, Detail: "for " + string(a.Name)}},
+				Text:     "a machine can still join with a join token that the person has made",
+				Until:    new(a.Expires),
+				Advisory: true,
 				Remedies: []finding.Remedy{finding.RunInCluster("gnt-node tokens revoke " + a.ID.String())},
 			})
 		}

@@ -101,7 +101,9 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 	}
 	if len(missed) > 0 {
 		r.Report(finding.Finding{
-			Code: "option-incomplete", Subjects: open, Text: "--" + c.option + " is not complete",
+			Code:     "option-incomplete",
+			Subjects: open,
+			Text:     "--" + c.option + " is not complete",
 			Remedies: []finding.Remedy{
 				finding.GiveAdvice("repeat the command, because the cluster does not repeat --" + c.option + " automatically").
 					WithCondition("when these nodes are reachable and healthy"),

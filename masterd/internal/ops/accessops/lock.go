@@ -87,8 +87,10 @@ func explainMissedLock(err error) string {
 func awaitUnlocked(ctx context.Context, r *engine.Run) error {
 	for id, err := range awaitAllLocks(ctx, r) {
 		r.Report(finding.Finding{
-			Code: "still-locked", Subjects: finding.AboutNode(r.NameNode(id), err.Error()),
-			Text: "still locks its data", Remedies: adviseUnlock(r.NameNode(id), err),
+			Code:     "still-locked",
+			Subjects: finding.AboutNode(r.NameNode(id), err.Error()),
+			Text:     "still locks its data",
+			Remedies: adviseUnlock(r.NameNode(id), err),
 		})
 	}
 	r.Log(" - INFO: The disks of master candidates are readable: whoever steals one has the keys of the cluster")

@@ -78,8 +78,9 @@ func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysR
 	inScope := r.State().IsInScope(p.Admin, a.Node)
 	if p.narrowed && inScope && errors.Is(a.Err, engine.ErrOffline) {
 		r.Report(finding.Finding{
-			Code: "limits-offline", Subjects: append(finding.AboutNode(a.Node.Name, ""), finding.About(finding.KindPerson, p.Name)...),
-			Text: "the new limits may not hold on an offline node until it is back",
+			Code:     "limits-offline",
+			Subjects: append(finding.AboutNode(a.Node.Name, ""), finding.About(finding.KindPerson, p.Name)...),
+			Text:     "the new limits may not hold on an offline node until it is back",
 		})
 	}
 	for _, k := range a.Reply.Keys {
@@ -93,8 +94,11 @@ func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysR
 		}
 		place := fmt.Sprintf("the key %s is in line %d of %.200q, which Rolekey did not write", sshkeys.Fingerprint(k.Key), k.Line, k.File)
 		r.Report(finding.Finding{
-			Code: "other-line", Subjects: append(finding.AboutNode(a.Node.Name, place), finding.About(finding.KindPerson, p.Name)...),
-			Text: cmp.Or(text, "the new limits may not hold"), Advisory: !open, Remedies: []finding.Remedy{finding.GiveAdvice(advice)},
+			Code:     "other-line",
+			Subjects: append(finding.AboutNode(a.Node.Name, place), finding.About(finding.KindPerson, p.Name)...),
+			Text:     cmp.Or(text, "the new limits may not hold"),
+			Advisory: !open,
+			Remedies: []finding.Remedy{finding.GiveAdvice(advice)},
 		})
 	}
 }

@@ -76,7 +76,10 @@ func warnOfOldCopies(r *engine.Run, owners string, again bool) {
 // reportNotLocked reports a candidate whose disk does not follow a change of the locks.
 func reportNotLocked(r *engine.Run, n *state.Node, text string, why error, remedies ...finding.Remedy) {
 	r.ReportWithResult(finding.Finding{
-		Code: "not-locked", Subjects: finding.AboutNode(n.Name, explainMissedLock(why)), Text: text, Remedies: append(adviseUnlock(n.Name, why), remedies...),
+		Code:     "not-locked",
+		Subjects: finding.AboutNode(n.Name, explainMissedLock(why)),
+		Text:     text,
+		Remedies: append(adviseUnlock(n.Name, why), remedies...),
 	}, opcode.ResultNotLocked, string(n.Name))
 }
 

@@ -29,8 +29,10 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 	warn := func(kind, fingerprint string, was wire.Revocation) {
 		detail := fmt.Sprintf("the %s key %s was revoked from %s at %s", kind, fingerprint, describeHolder(was.Holder), was.Time.UTC().Format(time.RFC3339))
 		f := finding.Finding{
-			Code: "revoked-key-returns", Subjects: []finding.Subject{{Kind: finding.KindPerson, Name: p.Next.Name, Detail: detail}},
-			Text: "whoever has a revoked key gets this access", Advisory: true,
+			Code:     "revoked-key-returns",
+			Subjects: []finding.Subject{{Kind: finding.KindPerson, Name: p.Next.Name, Detail: detail}},
+			Text:     "whoever has a revoked key gets this access",
+			Advisory: true,
 		}
 		if was.Holder.Kind == remaining.Person {
 			f.People = []string{was.Holder.Name}

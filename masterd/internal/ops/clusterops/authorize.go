@@ -29,7 +29,9 @@ func checkAuthorizeCommand(ctx context.Context, r *engine.Run) {
 	s := awaitTrials(ctx, r, r.LastSpread)
 	for _, name := range s.NotAskingNodes {
 		r.Report(finding.Finding{
-			Code: "sshd-not-asking", Subjects: finding.AboutNode(name, s.Faults[name].JoinTexts()), Text: "sshd does not ask noded",
+			Code:     "sshd-not-asking",
+			Subjects: finding.AboutNode(name, s.Faults[name].JoinTexts()),
+			Text:     "sshd does not ask noded",
 			Remedies: []finding.Remedy{finding.RunOnNode(name, "noded check")},
 		})
 	}

@@ -36,7 +36,11 @@ func shortenFinding(f wire.GanetiFinding) state.GanetiFinding {
 		remedy = showAllFindings
 	}
 	return state.GanetiFinding{
-		Code: string(f.Code), Warning: f.Warning, Node: f.Node, Text: safetext.Shorten(safetext.Line(f.Text), state.MaxGanetiText), Remedy: remedy,
+		Code:    string(f.Code),
+		Warning: f.Warning,
+		Node:    f.Node,
+		Text:    safetext.Shorten(safetext.Line(f.Text), state.MaxGanetiText),
+		Remedy:  remedy,
 	}
 }
 
@@ -47,8 +51,10 @@ func limitFindings(list []state.GanetiFinding) []state.GanetiFinding {
 	}
 	const kept = state.MaxGanetiFindings - 1
 	return append(list[:kept], state.GanetiFinding{
-		Code: string(wire.GanetiUnchecked), Warning: list[kept].Warning,
-		Text: fmt.Sprintf("%d more findings are not stored", len(list)-kept), Remedy: showAllFindings,
+		Code:    string(wire.GanetiUnchecked),
+		Warning: list[kept].Warning,
+		Text:    fmt.Sprintf("%d more findings are not stored", len(list)-kept),
+		Remedy:  showAllFindings,
 	})
 }
 

@@ -172,8 +172,10 @@ func compareGrants(before, after *state.State) wire.GrantsPlan {
 		}
 		added, changed, removed := grants.Diff(had, gets)
 		p := wire.GrantsNodePlan{
-			Node: string(n.Name), Added: append([]string{}, added...),
-			Changed: append([]string{}, changed...), Removed: append([]string{}, removed...),
+			Node:    string(n.Name),
+			Added:   append([]string{}, added...),
+			Changed: append([]string{}, changed...),
+			Removed: append([]string{}, removed...),
 		}
 		if len(p.Added)+len(p.Changed)+len(p.Removed) > 0 {
 			plan.Nodes = append(plan.Nodes, p)

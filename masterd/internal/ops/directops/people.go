@@ -24,7 +24,12 @@ func PlanPersonCertificate(e *state.Entitlement, csr pki.CSR, now time.Time) (op
 		return ops.Command{}, wire.PersonCertificate{}, err
 	}
 	return ops.PersonCertIssue.MakeCommand(state.PersonIssue{Certificate: record}), wire.PersonCertificate{
-		Person: record.Person, Grant: record.Grant, Serial: record.Serial.String(), NotAfter: record.Until, Certificate: der, Roots: ListRoots(e.Authority),
+		Person:      record.Person,
+		Grant:       record.Grant,
+		Serial:      record.Serial.String(),
+		NotAfter:    record.Until,
+		Certificate: der,
+		Roots:       ListRoots(e.Authority),
 	}, nil
 }
 

@@ -135,7 +135,10 @@ func adviseManual(r *engine.Run, config *grants.Config, rotations []grants.Rotat
 	}
 	if len(names) > 0 {
 		r.Report(finding.Finding{
-			Code: "outside-clients", Severity: severity, Subjects: finding.About(finding.KindAuthority, names...), Advisory: true,
+			Code:     "outside-clients",
+			Severity: severity,
+			Subjects: finding.About(finding.KindAuthority, names...),
+			Advisory: true,
 			Text:     "the rotation waits for no client outside the cluster",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster grants edit").WithCondition(`an authority with such clients needs renew = "manual"`)},
 		})

@@ -85,9 +85,10 @@ func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 	}
 	r.RecordLateServices(list)
 	r.Report(finding.Finding{
-		Code:  "revocations-held",
-		Text:  "since the recovery, no revocation reaches the services, so they accept the revoked certificates",
-		Until: &until, Advisory: true,
+		Code:     "revocations-held",
+		Text:     "since the recovery, no revocation reaches the services, so they accept the revoked certificates",
+		Until:    &until,
+		Advisory: true,
 		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --new-service-authorities --now").
 			WithCondition("to replace the authorities, which interrupts the services")},
 	})
@@ -124,8 +125,11 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 		if n.Flags.Offline {
 			if open && until != nil {
 				g.Report(finding.Finding{
-					Code: "certificates-kept", Subjects: finding.AboutNode(n.Name, ""), Until: until, Advisory: true,
-					Text: "is offline and has not confirmed that its services lost their certificates",
+					Code:     "certificates-kept",
+					Subjects: finding.AboutNode(n.Name, ""),
+					Until:    until,
+					Advisory: true,
+					Text:     "is offline and has not confirmed that its services lost their certificates",
 				})
 			}
 			continue
@@ -195,8 +199,11 @@ func (g *servicesWait) warnOfAccepting(before *state.State) {
 	}
 	slices.Sort(names)
 	g.Report(finding.Finding{
-		Code: "revoked-accepted", Subjects: finding.About(finding.KindNode, names...), Until: &until, Advisory: true,
-		Text: "until they follow, services on these nodes accept the revoked certificates",
+		Code:     "revoked-accepted",
+		Subjects: finding.About(finding.KindNode, names...),
+		Until:    &until,
+		Advisory: true,
+		Text:     "until they follow, services on these nodes accept the revoked certificates",
 	})
 }
 

@@ -44,16 +44,21 @@ func (g *servicesWait) reportUnits(revoked bool) {
 	}
 	status := []finding.Remedy{finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")}
 	reportServices(g.Run, dead, finding.Finding{
-		Code: "service-dead", Severity: finding.Error,
-		Text: "ended at the last reload or restart, and not running", Remedies: status,
+		Code:     "service-dead",
+		Severity: finding.Error,
+		Text:     "ended at the last reload or restart, and not running",
+		Remedies: status,
 	})
 	reportServices(g.Run, waiting, finding.Finding{
-		Code: "restart-waits", Severity: finding.Busy,
-		Text: "will restart in turn, and use the former files until then", Remedies: status,
+		Code:     "restart-waits",
+		Severity: finding.Busy,
+		Text:     "will restart in turn, and use the former files until then",
+		Remedies: status,
 	})
 	if revoked {
 		reportServices(g.Run, stale, finding.Finding{
-			Code: "restart-needed", Text: "a revocation restarts nothing, so these services may accept revoked certificates until you restart them",
+			Code:     "restart-needed",
+			Text:     "a revocation restarts nothing, so these services may accept revoked certificates until you restart them",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details")},
 		})
 	}
@@ -91,7 +96,8 @@ func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
 	}
 	edit := finding.RunInCluster("gnt-cluster grants edit")
 	reportServices(r, stopped, finding.Finding{
-		Code: restarts.CodeStopped, Text: "stopped, so the rotation reloads and restarts nothing there",
+		Code:     restarts.CodeStopped,
+		Text:     "stopped, so the rotation reloads and restarts nothing there",
 		Remedies: []finding.Remedy{edit.WithCondition("if another unit runs the service, to name that one")},
 	})
 	reportServices(r, unconfirmed, finding.Finding{

@@ -41,7 +41,9 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	}
 	if n.Isolation == state.IsolationConfirmed {
 		r.Report(finding.Finding{
-			Code: "isolation-pending", Subjects: finding.AboutNode(n.Name, fmt.Sprint(err)), Text: "cannot be in a scope yet, and the master tries again",
+			Code:     "isolation-pending",
+			Subjects: finding.AboutNode(n.Name, fmt.Sprint(err)),
+			Text:     "cannot be in a scope yet, and the master tries again",
 			Advisory: len(r.State().ListScopedAccess(n)) == 0,
 		})
 	}
@@ -74,8 +76,9 @@ func promoteUnmarked(ctx context.Context, r *engine.Run, n *state.Node) {
 
 func warnOfEnding(r *engine.Run, n *state.Node, why error) {
 	r.Report(finding.Finding{
-		Code: "scoped-sessions", Subjects: finding.AboutNode(n.Name, fmt.Sprint(why)),
-		Text: "cannot be a master candidate until it confirms that the sessions of scoped people have ended",
+		Code:     "scoped-sessions",
+		Subjects: finding.AboutNode(n.Name, fmt.Sprint(why)),
+		Text:     "cannot be a master candidate until it confirms that the sessions of scoped people have ended",
 	})
 }
 

@@ -78,8 +78,10 @@ func planEndOfMaintenance(
 		p.Steps = append(p.Steps, roles.Step{Kind: roles.StepPool, Node: p.Node})
 	}
 	p.Messages = append(p.Messages, roles.Message{Finding: &finding.Finding{
-		Code: "regular-promotes", Advisory: true, Subjects: finding.AboutNode(p.Name, ""),
-		Text: `as in Ganeti, the role "regular" promotes a drained or offline node if the candidate pool has room`,
+		Code:     "regular-promotes",
+		Advisory: true,
+		Subjects: finding.AboutNode(p.Name, ""),
+		Text:     `as in Ganeti, the role "regular" promotes a drained or offline node if the candidate pool has room`,
 		Remedies: []finding.Remedy{
 			finding.GiveAdvice("set master_candidate, drained and offline to false with POST /2/nodes/NODE/modify").
 				WithCondition("to prevent that"),

@@ -105,7 +105,8 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	}
 	if known := max(keys.Features, 1); known < s.FeatureLevel {
 		return nil, nil, &roles.PrereqError{
-			Class: roles.Environment, Hint: "upgrade rolekey on that node first",
+			Class: roles.Environment,
+			Hint:  "upgrade rolekey on that node first",
 			Msg: fmt.Sprintf("Node %s cannot be a master candidate: its masterd knows feature level %d, "+
 				"and the cluster is at level %d", n.Name, known, s.FeatureLevel),
 		}
@@ -125,8 +126,12 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 		return nil, nil, err
 	}
 	der, err := ca.Issue(pki.Request{
-		Kind: pki.KindCandidate, Node: id, Name: n.Name, Addresses: n.Addresses,
-		PublicKey: csr.PublicKey, Previous: n.Certs.Identity,
+		Kind:      pki.KindCandidate,
+		Node:      id,
+		Name:      n.Name,
+		Addresses: n.Addresses,
+		PublicKey: csr.PublicKey,
+		Previous:  n.Certs.Identity,
 	}, r.Now())
 	if err != nil {
 		return nil, nil, err

@@ -48,7 +48,12 @@ func resumeReadd(r *engine.Run, left *engine.Checkpoint) error {
 
 func planReadd(s *state.State, n *state.Node) roles.Plan {
 	p := roles.Plan{
-		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: n.Flags, OldRole: s.Role(n.UUID), NewRole: cluster.RoleOffline,
+		Node:     n.UUID,
+		Name:     n.Name,
+		OldFlags: n.Flags,
+		NewFlags: n.Flags,
+		OldRole:  s.Role(n.UUID),
+		NewRole:  cluster.RoleOffline,
 		Steps: []roles.Step{
 			{Kind: roles.StepCommit, Node: n.UUID},
 			{Kind: roles.StepKeysDestroy, Node: n.UUID},
@@ -77,7 +82,12 @@ func rekeyNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.Raw
 		return json.Marshal([][2]string{}) // its role has changed meanwhile
 	}
 	p := roles.Plan{
-		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: n.Flags, OldRole: s.Role(n.UUID), NewRole: cluster.RoleRegular,
+		Node:     n.UUID,
+		Name:     n.Name,
+		OldFlags: n.Flags,
+		NewFlags: n.Flags,
+		OldRole:  s.Role(n.UUID),
+		NewRole:  cluster.RoleRegular,
 		Steps: []roles.Step{
 			{Kind: roles.StepCommit, Node: n.UUID},
 			{Kind: roles.StepKeysDestroy, Node: n.UUID},

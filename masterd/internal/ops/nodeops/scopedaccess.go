@@ -74,7 +74,9 @@ const codeNotPromoted finding.Code = "not-promoted"
 
 func describeNotPromoted(node cluster.Name, why error) finding.Finding {
 	return finding.Finding{
-		Code: codeNotPromoted, Subjects: finding.AboutNode(node, why.Error()), Text: "was not promoted",
+		Code:     codeNotPromoted,
+		Subjects: finding.AboutNode(node, why.Error()),
+		Text:     "was not promoted",
 		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("to see what is open there")},
 	}
 }

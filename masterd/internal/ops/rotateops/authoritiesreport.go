@@ -171,7 +171,9 @@ func describeWaiting(w grants.Rotation) finding.Finding {
 		remedy.Condition = "when all services and clients have loaded their new files"
 	}
 	return finding.Finding{
-		Code: "rotation-waits", Subjects: []finding.Subject{{Kind: finding.KindAuthority, Name: w.Authority, Detail: w.DescribeWait()}},
-		Text: text, Remedies: append(slices.Clone(w.Repairs), remedy),
+		Code:     "rotation-waits",
+		Subjects: []finding.Subject{{Kind: finding.KindAuthority, Name: w.Authority, Detail: w.DescribeWait()}},
+		Text:     text,
+		Remedies: append(slices.Clone(w.Repairs), remedy),
 	}
 }

@@ -324,8 +324,10 @@ func (g *certRotation) reportResult(order *renewal, what string) {
 			until = "it is set online"
 		}
 		g.Report(finding.Finding{
-			Code: "old-certificates", Subjects: finding.AboutNode(n.Name, why), Advisory: n.Flags.Offline,
-			Text: fmt.Sprintf("keeps its old certificates until %s, within %d days", until, RenewLimit/(24*time.Hour)),
+			Code:     "old-certificates",
+			Subjects: finding.AboutNode(n.Name, why),
+			Advisory: n.Flags.Offline,
+			Text:     fmt.Sprintf("keeps its old certificates until %s, within %d days", until, RenewLimit/(24*time.Hour)),
 		})
 	}
 	order.logRenewed(g.Run, what, countsNodes, s.SortedNodes(), func(n *state.Node) bool {

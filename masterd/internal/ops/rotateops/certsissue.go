@@ -70,7 +70,12 @@ func (i *issuer) issueCert(n *state.Node, req rpc.CertRequest) (state.NodeCerts,
 	}
 	i.pins[csr.Pin] = n.UUID
 	der, err := i.ca.Issue(pki.Request{
-		Kind: certKinds[req.Kind], Node: n.UUID, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey, Previous: selectCert(n, req.Kind),
+		Kind:      certKinds[req.Kind],
+		Node:      n.UUID,
+		Name:      n.Name,
+		Addresses: n.Addresses,
+		PublicKey: csr.PublicKey,
+		Previous:  selectCert(n, req.Kind),
 	}, i.at)
 	if err != nil {
 		return state.NodeCerts{}, err

@@ -160,7 +160,9 @@ func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command str
 		loss = "was set offline"
 	}
 	r.ReportWithResult(finding.Finding{
-		Code: "keys-known", Subjects: about, Text: loss + " during this renewal, and new keys may be known",
+		Code:     "keys-known",
+		Subjects: about,
+		Text:     loss + " during this renewal, and new keys may be known",
 		Remedies: []finding.Remedy{finding.RunInCluster(command).WithCondition("repeat the renewal")},
 	}, opcode.ResultIncomplete, result)
 }

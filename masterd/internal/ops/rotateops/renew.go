@@ -61,8 +61,9 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 	s := r.State()
 	if s.FeatureLevel < state.LevelRenew {
 		return nil, &roles.PrereqError{
-			Class: roles.WrongState, Msg: fmt.Sprintf("Renewing keys needs feature level %d, and the cluster is at level %d", state.LevelRenew, s.FeatureLevel),
-			Hint: "Upgrade rolekey on all nodes; gnt-cluster info shows the level",
+			Class: roles.WrongState,
+			Msg:   fmt.Sprintf("Renewing keys needs feature level %d, and the cluster is at level %d", state.LevelRenew, s.FeatureLevel),
+			Hint:  "Upgrade rolekey on all nodes; gnt-cluster info shows the level",
 		}
 	}
 	if err := checkRotation(op, s); err != nil {

@@ -79,8 +79,9 @@ func replaceSigning(ctx context.Context, r *engine.Run, left *checkpoint, marked
 		for _, n := range r.State().SortedNodes() {
 			if err, ok := missed[n.UUID]; ok {
 				r.Report(finding.Finding{
-					Code: "old-signing-key", Subjects: finding.AboutNode(n.Name, fmt.Sprint(err)),
-					Text: "keeps its old signing key until it answers and the master has replaced it",
+					Code:     "old-signing-key",
+					Subjects: finding.AboutNode(n.Name, fmt.Sprint(err)),
+					Text:     "keeps its old signing key until it answers and the master has replaced it",
 				})
 			}
 		}

@@ -45,8 +45,11 @@ func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
 		return nil
 	}
 	g := &SSHRotation{
-		Run: r, left: left, old: append(left.listRetired(s), listKnownShared(r, left)...),
-		fresh: map[cluster.NodeID]cluster.SSHKey{}, missed: map[cluster.NodeID]error{},
+		Run:    r,
+		left:   left,
+		old:    append(left.listRetired(s), listKnownShared(r, left)...),
+		fresh:  map[cluster.NodeID]cluster.SSHKey{},
+		missed: map[cluster.NodeID]error{},
 	}
 	if s.Params.SSHSetup {
 		if err := g.prepareKeys(ctx); err != nil {
@@ -311,13 +314,15 @@ func (g *SSHRotation) reportResult() {
 		case err == nil:
 		case g.shared != nil || len(n.Keys.SSH) == 0:
 			g.Report(finding.Finding{
-				Code: "no-ssh-key", Subjects: finding.AboutNode(n.Name, err.Error()),
-				Text: "has no SSH key until it answers and the master has given it the new one",
+				Code:     "no-ssh-key",
+				Subjects: finding.AboutNode(n.Name, err.Error()),
+				Text:     "has no SSH key until it answers and the master has given it the new one",
 			})
 		default:
 			g.Report(finding.Finding{
-				Code: "old-ssh-key", Subjects: finding.AboutNode(n.Name, err.Error()),
-				Text: "keeps its old SSH key until it answers and the master has given it a new one",
+				Code:     "old-ssh-key",
+				Subjects: finding.AboutNode(n.Name, err.Error()),
+				Text:     "keeps its old SSH key until it answers and the master has given it a new one",
 			})
 		}
 	}

@@ -32,8 +32,9 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 				return apiclient.NotMasterError(string(i.Master))
 			case i.Rolekey.Ganeti != "":
 				return &core.PrereqError{
-					Class: "wrong_state", Text: "This cluster runs beside Ganeti, which depends on it.",
-					Hint: "release Ganeti first: rolekey ganeti release",
+					Class: "wrong_state",
+					Text:  "This cluster runs beside Ganeti, which depends on it.",
+					Hint:  "release Ganeti first: rolekey ganeti release",
 				}
 			case i.Rolekey.Nodes > 1:
 				form := "There are still %d node(s) in this cluster." // Ganeti's

@@ -60,8 +60,12 @@ func fetchOldStatus(ctx context.Context, a *core.App) (s wire.Status, err error)
 
 func (p *oldPage) convertToStatus() wire.Status {
 	s := wire.Status{
-		Level: finding.Severity(p.Level), Headline: p.Headline, Findings: p.listFindings(),
-		Cluster: p.Cluster, Master: p.Master.Name, Nodes: len(p.Nodes),
+		Level:    finding.Severity(p.Level),
+		Headline: p.Headline,
+		Findings: p.listFindings(),
+		Cluster:  p.Cluster,
+		Master:   p.Master.Name,
+		Nodes:    len(p.Nodes),
 	}
 	if p.Level == "partial" {
 		s.Level = finding.Unknown
@@ -102,7 +106,9 @@ func (p *oldPage) listFindings() finding.List {
 	}
 	for _, problem := range problems {
 		list = append(list, finding.Finding{
-			Code: "reported-by-old-master", Severity: problem.Level, Text: strings.TrimRight(problem.Text+" "+problem.Detail, ". "),
+			Code:     "reported-by-old-master",
+			Severity: problem.Level,
+			Text:     strings.TrimRight(problem.Text+" "+problem.Detail, ". "),
 			Remedies: []finding.Remedy{finding.GiveAdvice(cmp.Or(problem.Remedy, "gnt-cluster verify says more"))},
 		})
 	}

@@ -189,7 +189,10 @@ func describeOtherNode(ctx context.Context, a *core.App, f finding.Finding, own 
 
 func describeOwnProblem(own rpc.LocalStatusReply) finding.Finding {
 	f := finding.Finding{
-		Code: "local-problem", Severity: finding.Warning, Subjects: finding.AboutNode(own.Name, own.Problem), Text: "its noded reports a problem",
+		Code:     "local-problem",
+		Severity: finding.Warning,
+		Subjects: finding.AboutNode(own.Name, own.Problem),
+		Text:     "its noded reports a problem",
 		Remedies: []finding.Remedy{finding.RunOnNode("", "noded status").WithCondition("to see more")},
 	}
 	if !own.Fresh {

@@ -49,8 +49,20 @@ type logLine struct {
 // BuildReport converts a job of the remote API.
 func BuildReport(j wire.Job) Report {
 	r := Report{
-		ID: j.ID, Status: j.Status, Summary: j.Summary, Ops: j.Ops, Progress: j.Progress, Unreachable: j.Unreachable, Remaining: j.Remaining,
-		Error: j.Error, OpStatus: j.OpStatus, OpResult: j.OpResult, Log: []logLine{}, Actor: j.Actor, Person: j.Person, RequestID: j.RequestID,
+		ID:          j.ID,
+		Status:      j.Status,
+		Summary:     j.Summary,
+		Ops:         j.Ops,
+		Progress:    j.Progress,
+		Unreachable: j.Unreachable,
+		Remaining:   j.Remaining,
+		Error:       j.Error,
+		OpStatus:    j.OpStatus,
+		OpResult:    j.OpResult,
+		Log:         []logLine{},
+		Actor:       j.Actor,
+		Person:      j.Person,
+		RequestID:   j.RequestID,
 	}
 	job := jobend.ConvertJob(j)
 	r.Findings = job.ListFindings()

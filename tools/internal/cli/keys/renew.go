@@ -147,8 +147,13 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	}
 	if f.all {
 		f.Renew = wire.Renew{
-			ClusterCertificate: true, SigningKeys: true, GossipKey: true, SSHKeys: true,
-			RAPICertificate: f.certFile == "", Authorities: true, Now: f.Now,
+			ClusterCertificate: true,
+			SigningKeys:        true,
+			GossipKey:          true,
+			SSHKeys:            true,
+			RAPICertificate:    f.certFile == "",
+			Authorities:        true,
+			Now:                f.Now,
 		}
 	}
 	if !f.SSHKeys && (given("ssh-key-type") || given("ssh-key-bits")) {

@@ -47,7 +47,8 @@ func (l *Options[T]) selectColumns(defaults []string) (columns []output.Column[T
 			unknown = append(unknown, name)
 		}
 		columns = append(columns, output.Column[T]{
-			Name: f.Name, Title: f.Title,
+			Name:  f.Name,
+			Title: f.Title,
 			Value: func(row T) any { return f.Cell(row).Value },
 			Text:  func(row T) string { return l.formatField(f, row) },
 		})

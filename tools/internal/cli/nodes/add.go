@@ -259,8 +259,9 @@ func checkStyle(ctx context.Context, a *core.App, name cluster.Name) error {
 	}
 	_, domain, _ := strings.Cut(string(nodes[0].Name), ".")
 	return &core.PrereqError{
-		Class: "wrong_input", Text: fmt.Sprintf("The nodes of this cluster have full names, such as %s, and %s is a short one", nodes[0].Name, name),
-		Hint: fmt.Sprintf("gnt-node add %s.%s", name, domain),
+		Class: "wrong_input",
+		Text:  fmt.Sprintf("The nodes of this cluster have full names, such as %s, and %s is a short one", nodes[0].Name, name),
+		Hint:  fmt.Sprintf("gnt-node add %s.%s", name, domain),
 	}
 }
 

@@ -26,7 +26,9 @@ var nodeObject = []string{
 // NewListNodesCommand returns the command list.
 func NewListNodesCommand(a *core.App) *cobra.Command {
 	l := &listing.Options[wire.Node]{
-		Table: query.Nodes, Object: nodeObject, Defaults: []string{"name", "role", "address", "voter", "map_version"},
+		Table:    query.Nodes,
+		Object:   nodeObject,
+		Defaults: []string{"name", "role", "address", "voter", "map_version"},
 	}
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "list [NODE...]",

@@ -92,7 +92,11 @@ func modifyNode(
 // takesRole reports whether m would take the role of a candidate.
 func takesRole(m wire.NodeModify) bool {
 	return opcode.Request{
-		ID: opcode.NodeSetParams, Candidate: m.MasterCandidate, Capable: m.MasterCapable, Drained: m.Drained, Offline: m.Offline,
+		ID:        opcode.NodeSetParams,
+		Candidate: m.MasterCandidate,
+		Capable:   m.MasterCapable,
+		Drained:   m.Drained,
+		Offline:   m.Offline,
 	}.TakesRole()
 }
 

@@ -239,8 +239,10 @@ func removeCertificate(ctx context.Context, a *core.App, name string, f *accessF
 	if err == nil && a.AsJSON {
 		return a.End(ctx, jobend.Ending{
 			JSON: accessChanged{
-				Name: name, Changes: [][2]string{{"certificate", "none"}},
-				Unreachable: []wire.Unreachable{}, Remaining: remaining.List{},
+				Name:        name,
+				Changes:     [][2]string{{"certificate", "none"}},
+				Unreachable: []wire.Unreachable{},
+				Remaining:   remaining.List{},
 			},
 		})
 	}

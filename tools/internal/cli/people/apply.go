@@ -201,8 +201,10 @@ func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 		a.PrintData("JobID: %d", out.Job)
 	}
 	return a.End(ctx, jobend.Ending{
-		JSON: out, Findings: convertKeptAccess(out.NotRevoked, s), Printed: jobend.ConvertWarnings(out.Warnings...),
-		Verdict: "The job does not take all access that the file takes away.",
+		JSON:     out,
+		Findings: convertKeptAccess(out.NotRevoked, s),
+		Printed:  jobend.ConvertWarnings(out.Warnings...),
+		Verdict:  "The job does not take all access that the file takes away.",
 	})
 }
 

@@ -78,7 +78,9 @@ func (f *accessFlags) listIgnoredOptions(job jobend.Job) (list finding.List) {
 	for _, option := range f.listClosing() {
 		if !slices.Contains(job.SelectResults(opcode.ResultOption), option) {
 			list = append(list, finding.Finding{
-				Code: "option-ignored", Severity: finding.Warning, Text: "the master runs a release without --" + option + ", and has ignored it",
+				Code:     "option-ignored",
+				Severity: finding.Warning,
+				Text:     "the master runs a release without --" + option + ", and has ignored it",
 				Remedies: []finding.Remedy{finding.GiveAdvice("upgrade rolekey there, and repeat the command")},
 			})
 		}
@@ -88,8 +90,13 @@ func (f *accessFlags) listIgnoredOptions(job jobend.Job) (list finding.List) {
 
 func decodeAccessChange(job jobend.Job, name string) (accessChanged, error) {
 	out := accessChanged{
-		Job: job.ID, Name: name, Changes: [][2]string{}, Unreachable: job.Unreachable, Incomplete: job.ListIncomplete(), Remaining: job.Remaining,
-		LastKeys: jobrun.DecodeLastKeys(job),
+		Job:         job.ID,
+		Name:        name,
+		Changes:     [][2]string{},
+		Unreachable: job.Unreachable,
+		Incomplete:  job.ListIncomplete(),
+		Remaining:   job.Remaining,
+		LastKeys:    jobrun.DecodeLastKeys(job),
 	}
 	list, err := job.DecodeChanges()
 	for _, c := range list {
@@ -179,7 +186,10 @@ func summarizeAccess(e *jobend.Ending, removed []string, s jobrun.Submission) {
 	case len(removed)+len(list.SelectCode(remaining.CodeNotChecked)) == 0:
 	case e.Job.Remaining == nil:
 		e.Findings = append(e.Findings, finding.Finding{
-			Code: "access-unlisted", Severity: finding.Warning, Advisory: true, Text: "the master runs a release that does not list remaining access",
+			Code:     "access-unlisted",
+			Severity: finding.Warning,
+			Advisory: true,
+			Text:     "the master runs a release that does not list remaining access",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify")},
 		})
 	case e.Findings.LeavesOpen() || list.LeavesOpen():

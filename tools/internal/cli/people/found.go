@@ -202,14 +202,19 @@ func commentOf(k wire.FoundKey) (comment string) {
 func listUnaskedNodes(r wire.FoundKeys) (list finding.List) {
 	for _, p := range r.Problems {
 		list = append(list, finding.Finding{
-			Code: "keys-unknown", Severity: finding.Unknown,
-			Subjects: finding.AboutNode(p.Node, p.Problem), Text: "keys may be missing",
+			Code:     "keys-unknown",
+			Severity: finding.Unknown,
+			Subjects: finding.AboutNode(p.Node, p.Problem),
+			Text:     "keys may be missing",
 		})
 	}
 	for _, node := range r.Offline {
 		list = append(list, finding.Finding{
-			Code: "node-offline", Severity: finding.Unknown, Subjects: finding.AboutNode(node, ""),
-			Text: "left out, because offline", Advisory: true,
+			Code:     "node-offline",
+			Severity: finding.Unknown,
+			Subjects: finding.AboutNode(node, ""),
+			Text:     "left out, because offline",
+			Advisory: true,
 		})
 	}
 	return list

@@ -213,7 +213,10 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 func convertKeptAccess(kept []keptAccess, s jobrun.Submission) (list finding.List) {
 	for _, k := range kept {
 		list = append(list, finding.Finding{
-			Code: "access-kept", Severity: finding.Warning, People: []string{k.Name}, Advisory: s.DryRun,
+			Code:     "access-kept",
+			Severity: finding.Warning,
+			People:   []string{k.Name},
+			Advisory: s.DryRun,
 			Text:     k.Name + " still has what the file takes away: " + k.Access,
 			Remedies: []finding.Remedy{{Condition: "if the file is right", Command: k.Command}},
 		})

@@ -47,8 +47,10 @@ func printSessions(a *core.App, list wire.Sessions) error {
 func listMissingSessions(problems []wire.SessionsProblem) (list finding.List) {
 	for _, p := range problems {
 		list = append(list, finding.Finding{
-			Code: "sessions-unknown", Severity: finding.Unknown,
-			Subjects: finding.AboutNode(p.Node, p.Problem), Text: "connections may be missing",
+			Code:     "sessions-unknown",
+			Severity: finding.Unknown,
+			Subjects: finding.AboutNode(p.Node, p.Problem),
+			Text:     "connections may be missing",
 		})
 	}
 	return list

@@ -39,19 +39,25 @@ func listSuspended(ctx context.Context, a *core.App) error {
 	e := jobend.Ending{JSON: got, Verdict: "Revocations may have been lost in the recovery."}
 	for _, entry := range got.Entries {
 		e.Printed = append(e.Printed, finding.Finding{
-			Code: "returned-access", Severity: finding.Warning, Text: "access that a recovery gave back awaits a decision",
+			Code:     "returned-access",
+			Severity: finding.Warning,
+			Text:     "access that a recovery gave back awaits a decision",
 			Subjects: []finding.Subject{{Kind: finding.Kind(entry.Holder), Name: entry.Name, Detail: entry.Detail}},
 		})
 	}
 	for _, node := range got.Unheard {
 		e.Findings = append(e.Findings, finding.Finding{
-			Code: "node-unheard", Severity: finding.Unknown,
-			Subjects: finding.AboutNode(node, ""), Text: "not heard since the recovery",
+			Code:     "node-unheard",
+			Severity: finding.Unknown,
+			Subjects: finding.AboutNode(node, ""),
+			Text:     "not heard since the recovery",
 		})
 	}
 	if !got.Recorded {
 		e.Findings = append(e.Findings, finding.Finding{
-			Code: "recovery-unrecorded", Severity: finding.Warning, Advisory: true,
+			Code:     "recovery-unrecorded",
+			Severity: finding.Warning,
+			Advisory: true,
 			Text:     "the last recovery took place below feature level 7, so nothing is suspended",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to see what came back")},
 		})

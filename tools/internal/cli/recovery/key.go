@@ -183,8 +183,10 @@ func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysReque
 	e := jobend.Ending{JSON: done, Result: fmt.Sprintf("Map %s contains the new recovery key.", done.Version)}
 	for _, node := range done.Missed {
 		e.Findings = append(e.Findings, finding.Finding{
-			Code: jobend.CodeUnconfirmed, Severity: finding.Warning,
-			Subjects: finding.AboutNode(node, "it does not answer"), Text: "the old recovery key is still accepted",
+			Code:     jobend.CodeUnconfirmed,
+			Severity: finding.Warning,
+			Subjects: finding.AboutNode(node, "it does not answer"),
+			Text:     "the old recovery key is still accepted",
 			Remedies: []finding.Remedy{finding.GiveAdvice("keep the old key until gnt-cluster map shows the new map on all nodes")},
 		})
 	}

@@ -129,7 +129,9 @@ func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wir
 // describeMissingJob returns the finding for a change that no job brings to the nodes.
 func describeMissingJob() finding.Finding {
 	return finding.Finding{
-		Code: "not-awaited", Severity: finding.Unknown, Text: "no job checks that the nodes get the change",
+		Code:     "not-awaited",
+		Severity: finding.Unknown,
+		Text:     "no job checks that the nodes get the change",
 		Remedies: []finding.Remedy{jobend.AdviseGrantsStatus()},
 	}
 }

@@ -63,8 +63,11 @@ func listPersonRows(people []wire.PersonGrant) (rows []grantRow) {
 			status = "fetched"
 		}
 		rows = append(rows, grantRow{
-			node: grants.ToAdmin + p.Person, grant: p.Grant, status: status,
-			ends: n.ends, problem: strings.Join(n.listDoubts(p), "; "),
+			node:    grants.ToAdmin + p.Person,
+			grant:   p.Grant,
+			status:  status,
+			ends:    n.ends,
+			problem: strings.Join(n.listDoubts(p), "; "),
 		})
 	}
 	return rows

@@ -25,12 +25,14 @@ type valueKind struct {
 }
 
 var secretValue = valueKind{
-	word: "secret", short: "Manage the secrets that grants give to nodes",
+	word:    "secret",
+	short:   "Manage the secrets that grants give to nodes",
 	example: "  gnt-cluster secret set app-token <token.txt\n  openssl rand -hex 32 | gnt-cluster secret set app-token",
 }
 
 var fileValue = valueKind{
-	word: "file", short: "Manage the files that grants give to nodes",
+	word:    "file",
+	short:   "Manage the files that grants give to nodes",
 	example: "  gnt-cluster file set allowed-hosts hosts.txt\n  gnt-cluster file set allowed-hosts <hosts.txt",
 }
 

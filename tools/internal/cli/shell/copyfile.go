@@ -146,8 +146,9 @@ func openCopy(at paths.Layout, path string) (*copyFile, error) {
 	for _, own := range []string{paths.Layout{}.StateDir(), at.StateDir()} {
 		if isInside(own, real) || isInside(own, path) {
 			return nil, &core.PrereqError{
-				Class: "wrong_input", Text: fmt.Sprintf("File %s is this node's own state: keys and certificates are never copied", path),
-				Hint: "a node that lacks a key gets a new one automatically; see gnt-cluster verify",
+				Class: "wrong_input",
+				Text:  fmt.Sprintf("File %s is this node's own state: keys and certificates are never copied", path),
+				Hint:  "a node that lacks a key gets a new one automatically; see gnt-cluster verify",
 			}
 		}
 	}

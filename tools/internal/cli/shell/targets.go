@@ -134,7 +134,8 @@ func matchTag(all []wire.Node, tag string) (sure, unsure []wire.Node, err error)
 	case len(unsure) > 0:
 		return nil, nil, &core.PrereqError{
 			Class: "wrong_state",
-			Text:  "Root has confirmed the tag '" + tag + "' of no node, such as " + string(unsure[0].Name), Hint: confirmTagHint,
+			Text:  "Root has confirmed the tag '" + tag + "' of no node, such as " + string(unsure[0].Name),
+			Hint:  confirmTagHint,
 		}
 	}
 	return nil, nil, &core.PrereqError{Class: "unknown_entity", Text: "No node has the tag '" + tag + "'", Hint: "gnt-node list -o name,tags lists the tags"}

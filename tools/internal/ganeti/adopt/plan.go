@@ -85,9 +85,14 @@ func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
 	}
 	found := s.findMachineKeys(ctx)
 	p := Plan{
-		Warnings: s.listWarnings(found), MachineKeys: found.Keys,
-		Mode: a.Mode, Cluster: s.chooseName(), Problems: append([]Problem{}, slices.Concat(s.listProblems(), s.checkCandidateCount())...),
-		Notes: s.listNotes(), Nodes: []NodePlan{}, Steps: []string{},
+		Warnings:    s.listWarnings(found),
+		MachineKeys: found.Keys,
+		Mode:        a.Mode,
+		Cluster:     s.chooseName(),
+		Problems:    append([]Problem{}, slices.Concat(s.listProblems(), s.checkCandidateCount())...),
+		Notes:       s.listNotes(),
+		Nodes:       []NodePlan{},
+		Steps:       []string{},
 	}
 	for _, n := range s.selectNodes(node.hasFacts) {
 		p.Nodes = append(p.Nodes, s.planNode(n))

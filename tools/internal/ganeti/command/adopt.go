@@ -55,7 +55,10 @@ func (a *app) newAdopter(opts adopt.Options) (*adopt.Adopter, error) {
 		return nil, adopt.RefuseOtherMaster(master)
 	}
 	return &adopt.Adopter{
-		Options: opts, Self: self, Local: local, Master: adopt.DialedMaster{SSH: ssh},
+		Options:      opts,
+		Self:         self,
+		Local:        local,
+		Master:       adopt.DialedMaster{SSH: ssh},
 		Connect:      func(cfg ganeti.Config) map[cluster.Name]ganeti.Machine { return host.Connect(cfg, local, self, ssh) },
 		CheckVersion: host.CheckVersion,
 		Announce:     a.announceStep,

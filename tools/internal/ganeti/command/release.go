@@ -72,7 +72,11 @@ func (a *app) runRelease(ctx context.Context, opts release.Options, login host.S
 	closeConn := func() {}
 	defer func() { closeConn() }()
 	open, err := release.Run(ctx, release.Env{
-		Self: self, Local: local, Lock: local.Lock, Confirm: a.requireConfirmation, Print: a.printData,
+		Self:    self,
+		Local:   local,
+		Lock:    local.Lock,
+		Confirm: a.requireConfirmation,
+		Print:   a.printData,
 		Connect: func(cfg ganeti.Config) map[cluster.Name]ganeti.Machine { return host.Connect(cfg, local, self, login) },
 		Dial: func(cfg ganeti.Config) release.Cluster {
 			conn := rolesync.Dial(cfg, login, rolesync.AsRoot)

@@ -11,7 +11,10 @@ func init() { subcommands = append(subcommands, (*app).newServeCallCommand) }
 
 func (a *app) newServeCallCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "serve-call", Short: "Answer one call of rolekey ganeti on another node", Hidden: true, Args: refuseArgs,
+		Use:    "serve-call",
+		Short:  "Answer one call of rolekey ganeti on another node",
+		Hidden: true,
+		Args:   refuseArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return host.ServeCall(cmd.Context(), host.NewLocal(a.layout), a.in, safetext.Raw(a.out))
 		},

@@ -78,8 +78,14 @@ func (a *app) checkStatus(ctx context.Context) (status.Report, error) {
 
 func (a *app) printStatus(r status.Report, self cluster.Name) error {
 	out := statusReport{
-		OK: r.Findings.FindWorst() == finding.OK, Mode: r.View.Record.Mode, GanetiMaster: r.Config.Master, RolekeyMaster: r.View.Master,
-		Serial: r.Config.Serial, Nodes: r.ListRoles(), Findings: r.ListRecords(), MachineKeys: r.MachineKeys.Keys,
+		OK:            r.Findings.FindWorst() == finding.OK,
+		Mode:          r.View.Record.Mode,
+		GanetiMaster:  r.Config.Master,
+		RolekeyMaster: r.View.Master,
+		Serial:        r.Config.Serial,
+		Nodes:         r.ListRoles(),
+		Findings:      r.ListRecords(),
+		MachineKeys:   r.MachineKeys.Keys,
 		UncheckedKeys: r.MachineKeys.Unproved,
 	}
 	if !a.asJSON {

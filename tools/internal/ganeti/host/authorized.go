@@ -75,8 +75,12 @@ func describeLine(key cluster.SSHKey, options []string, comment, file string) ga
 		file = target
 	}
 	return ganeti.KeyLine{
-		Fingerprint: key.Fingerprint(), Type: key.Type, HasOptions: len(options) > 0, IsAuthority: slices.Contains(options, "cert-authority"),
-		Comment: safetext.CutToValidUTF8(comment, maxComment), File: file,
+		Fingerprint: key.Fingerprint(),
+		Type:        key.Type,
+		HasOptions:  len(options) > 0,
+		IsAuthority: slices.Contains(options, "cert-authority"),
+		Comment:     safetext.CutToValidUTF8(comment, maxComment),
+		File:        file,
 	}
 }
 

@@ -24,9 +24,14 @@ import (
 // Inspect implements ganeti.Machine. On a machine that is not a node of Ganeti, the names are empty.
 func (l *Local) Inspect(ctx context.Context) (ganeti.Facts, error) {
 	f := ganeti.Facts{
-		RolekeyVersion: buildinfo.Version(), OpenSSHVersion: readOpenSSHVersion(ctx), HostKey: l.readHostKey(),
-		OwnKeys: l.listOwnKeys(), Installed: l.ReadInstalled(), OffersOwnKey: atomicfile.Exists(l.layout.In(offerFile)),
-		KeepsRecord: true, KeyFiles: l.askKeyFiles(ctx),
+		RolekeyVersion: buildinfo.Version(),
+		OpenSSHVersion: readOpenSSHVersion(ctx),
+		HostKey:        l.readHostKey(),
+		OwnKeys:        l.listOwnKeys(),
+		Installed:      l.ReadInstalled(),
+		OffersOwnKey:   atomicfile.Exists(l.layout.In(offerFile)),
+		KeepsRecord:    true,
+		KeyFiles:       l.askKeyFiles(ctx),
 	}
 	f.Defects = l.listDefects(ctx, f.Installed)
 	err := errors.Join(l.inspectGaneti(&f), l.inspectKeys(&f), l.inspectKnownHosts(&f), l.inspectNoded(ctx, &f), context.Cause(ctx))

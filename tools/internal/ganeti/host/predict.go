@@ -31,7 +31,8 @@ func (l *Local) PredictPins(ctx context.Context) (obstacles []ganeti.Obstacle, e
 	if key := l.readHostKey(); key != "" {
 		if err := l.checkHostKey(ctx, key); err != nil {
 			obstacles = append(obstacles, ganeti.Obstacle{
-				Text: "its sshd does not present the host key " + ownHostKey + ": " + err.Error(), Uncertain: !errors.Is(err, errOtherHostKey),
+				Text:      "its sshd does not present the host key " + ownHostKey + ": " + err.Error(),
+				Uncertain: !errors.Is(err, errOtherHostKey),
 				Remedy: "add 'HostKey " + strings.TrimSuffix(ownHostKey, ".pub") +
 					"' to sshd_config or its template, allow ssh-ed25519 in HostKeyAlgorithms, and reload sshd",
 			})

@@ -54,7 +54,9 @@ func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 		if !k.Dismissed {
 			list = append(list, finding.Finding{
 				Code:     finding.Code(wire.GanetiKeyAuthorized),
-				Severity: finding.Warning, Text: k.Describe(), Remedies: []finding.Remedy{
+				Severity: finding.Warning,
+				Text:     k.Describe(),
+				Remedies: []finding.Remedy{
 					finding.RunOnNode(master, "rolekey ganeti adopt").
 						WithCondition("to prove that Ganeti works without the key, and to see which lines can go"),
 					finding.RunOnNode(master, "rolekey ganeti dismiss "+safetext.QuoteWord(k.Fingerprint)).WithCondition("if the key is meant to stay"),
@@ -64,8 +66,11 @@ func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Unknown)) {
 		list = append(list, finding.Finding{
-			Code: finding.Code(wire.GanetiUnchecked), Severity: finding.Warning, Subjects: finding.AboutNode(name, r.Unknown[name]),
-			Text: "it is not known whether the keys of other nodes open it", Remedies: []finding.Remedy{finding.RunOnNode(name, "rolekey noded check")},
+			Code:     finding.Code(wire.GanetiUnchecked),
+			Severity: finding.Warning,
+			Subjects: finding.AboutNode(name, r.Unknown[name]),
+			Text:     "it is not known whether the keys of other nodes open it",
+			Remedies: []finding.Remedy{finding.RunOnNode(name, "rolekey noded check")},
 		})
 	}
 	return list

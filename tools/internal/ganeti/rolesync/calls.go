@@ -64,9 +64,16 @@ func readView(get func(path string, out any) error) (v View, err error) {
 	v.FeatureLevel = info.Rolekey.FeatureLevel
 	for _, n := range nodes {
 		v.Members = append(v.Members, Member{
-			Name: n.Name, Joined: n.Joined, Candidate: n.MasterCandidate, Voter: n.Voter, MasterCapable: n.MasterCapable,
-			Reachable: n.Reachable, Locked: n.Locked, Offline: n.Offline, Drained: n.Drained,
-			MasterdDown: n.Health == "masterd-down",
+			Name:          n.Name,
+			Joined:        n.Joined,
+			Candidate:     n.MasterCandidate,
+			Voter:         n.Voter,
+			MasterCapable: n.MasterCapable,
+			Reachable:     n.Reachable,
+			Locked:        n.Locked,
+			Offline:       n.Offline,
+			Drained:       n.Drained,
+			MasterdDown:   n.Health == "masterd-down",
 		})
 	}
 	return v, err
@@ -76,7 +83,10 @@ func readView(get func(path string, out any) error) (v View, err error) {
 func listActiveJobs(ctx context.Context, c *apiclient.Client) (ids []int64, err error) {
 	var answer wire.QueryAnswer
 	err = c.CallOnce(ctx, &apiclient.Request{
-		Method: http.MethodPut, Path: "/2/query/job", Out: &answer, ID: rpc.NewRequestID(),
+		Method: http.MethodPut,
+		Path:   "/2/query/job",
+		Out:    &answer,
+		ID:     rpc.NewRequestID(),
 		In: wire.Query{
 			Fields:  []string{"id", "actor"},
 			QFilter: json.RawMessage(`["|", ["=", "status", "queued"], ["=", "status", "waiting"], ["=", "status", "running"]]`),

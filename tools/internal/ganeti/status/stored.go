@@ -12,8 +12,10 @@ func (r Report) ListRecords() []wire.GanetiFinding {
 	records := []wire.GanetiFinding{}
 	for _, f := range r.Findings {
 		record := wire.GanetiFinding{
-			Code: wire.GanetiCode(f.Code), Warning: f.Severity != finding.Error,
-			Text: f.Text, Remedy: textform.FormatRemedies(f.Remedies),
+			Code:    wire.GanetiCode(f.Code),
+			Warning: f.Severity != finding.Error,
+			Text:    f.Text,
+			Remedy:  textform.FormatRemedies(f.Remedies),
 		}
 		for _, node := range f.Subjects { // at most one
 			record.Node = cluster.Name(node.Name)

@@ -42,8 +42,9 @@ func NewSource(opts host.SSHOptions, observe func(context.Context) (rolesync.Vie
 		ReadConfig: func(ctx context.Context) (ganeti.Config, error) {
 			return rolesync.FetchConfig(ctx, local, self, master, opts)
 		},
-		Connect: func(cfg ganeti.Config) map[cluster.Name]ganeti.Machine { return host.Connect(cfg, local, self, opts) },
-		Observe: observe, SettleTime: settleTime,
+		Connect:    func(cfg ganeti.Config) map[cluster.Name]ganeti.Machine { return host.Connect(cfg, local, self, opts) },
+		Observe:    observe,
+		SettleTime: settleTime,
 	}, err
 }
 
