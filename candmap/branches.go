@@ -58,6 +58,7 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 		}
 	}
 	v.Enough = v.Answers >= PollQuorum(p.Others)
+
 	holders = slices.DeleteFunc(holders, func(b *branch) bool { return !b.head.At().Newer(held.At()) })
 	ways := p.listBranches(held)
 	for _, b := range holders {
@@ -67,6 +68,7 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 			v.Strange++
 		}
 	}
+
 	var best *branch
 	for _, way := range ways {
 		votes := 0
@@ -79,6 +81,7 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 			best, v.Largest = way, votes
 		}
 	}
+
 	if 2*v.Largest > v.Newer && !v.isContradicted() {
 		v.Maps = best.maps
 	}

@@ -94,19 +94,23 @@ func (c *chain) save() error {
 			errs = append(errs, fmt.Errorf("save map %s: %w", l.At, err))
 			continue
 		}
+
 		c.mu.Lock()
 		delete(c.unsaved, l.At)
 		c.mu.Unlock()
 	}
+
 	for _, l := range c.listSurplus() {
 		if err := c.store.DropLink(l); err != nil {
 			errs = append(errs, fmt.Errorf("drop map %s: %w", l.At, err))
 			continue
 		}
+
 		c.mu.Lock()
 		c.links = slices.DeleteFunc(c.links, func(o Link) bool { return o == l })
 		c.mu.Unlock()
 	}
+
 	return errors.Join(errs...)
 }
 

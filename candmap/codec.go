@@ -191,6 +191,7 @@ func checkJSONLimits(b []byte, maxItems int) error {
 		case c == ',' || c == ':':
 			items++
 		}
+
 		if depth > MaxDepth {
 			return newFormatError("nested deeper than %d", MaxDepth)
 		}
@@ -198,6 +199,7 @@ func checkJSONLimits(b []byte, maxItems int) error {
 			return cluster.Errorf(cluster.CodeTooLarge, "more than %d values", maxItems)
 		}
 	}
+
 	return nil
 }
 

@@ -92,6 +92,7 @@ func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	if held == nil {
 		return k.newNoMapError()
 	}
+
 	if len(envs) > 0 {
 		k.checkSkips(envs[0])
 	}
@@ -99,15 +100,18 @@ func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	if err != nil || len(walk) == 0 {
 		return wrapCode("fill chain", err)
 	}
+
 	anchor, err := k.findAnchor(held, walk[len(walk)-1])
 	if err != nil {
 		return wrapCode("fill chain", err)
 	}
+
 	for _, v := range walk {
 		if known, ok := k.chain.find(v.At()); ok && known.Hash != v.Hash {
 			return cluster.Errorf(cluster.CodeMapFork, "fill chain: the given map %s differs from the one that this node holds, %s", v.At(), known.Hash.Short())
 		}
 	}
+
 	walk = append(walk, anchor)
 	for i, v := range slices.Backward(walk) { // so that an interruption leaves no gap
 		link := Link{At: v.At(), Hash: v.Hash, Authority: i == 0 || v.ChangesAuthority(walk[i-1])}

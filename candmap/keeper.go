@@ -79,6 +79,7 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	if cfg.Store == nil || cfg.Clocks == nil {
 		return nil, errors.New("make keeper: a store and clocks are required")
 	}
+
 	if cfg.Effects == nil {
 		cfg.Effects = noEffects{}
 	}
@@ -91,11 +92,13 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}
+
 	k := &Keeper{cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), disk: make(chan struct{}, 1), later: make(chan struct{}, 1)}
 	k.chain.store = cfg.Store
 	k.done.problems = map[fault.Code]string{}
 	k.view.Store(&View{})
 	k.lease.Store(&Lease{})
+
 	if err := k.load(); err != nil {
 		return nil, fmt.Errorf("make keeper: %w", err)
 	}
@@ -108,12 +111,14 @@ func (k *Keeper) load() error {
 	if err != nil {
 		return fmt.Errorf("load map: %w", err)
 	}
+
 	k.chain.load(saved.Links)
 	k.forks.Store(int64(saved.Forks))
 	k.restoreLease(saved.Last, time.Time{})
 	if saved.Current == nil {
 		return nil
 	}
+
 	m, err := k.reverify(saved.Current)
 	if err != nil && isFromNewerRelease(saved.Current) {
 		k.noteNewer(nil, newer.Errorf("the map on disk"))
@@ -124,6 +129,7 @@ func (k *Keeper) load() error {
 		k.cfg.Log.Error("map on disk is damaged", zap.Error(err))
 		return nil
 	}
+
 	k.restoreLease(saved.Last, m.Issued)
 	m.by = k.chain.basisOf(m.At())
 	view := &View{Map: m, Roster: k.loadRoster(m, m.Roster)}
@@ -132,6 +138,7 @@ func (k *Keeper) load() error {
 	}
 	k.completeRoster(view, nil) // records the missing documents
 	k.view.Store(view)
+
 	// done.applied stays nil: derived files are rebuilt at every start.
 	k.done.current = m
 	k.done.roster = view.Roster

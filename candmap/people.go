@@ -41,6 +41,7 @@ func (m *Map) validatePeople() error {
 		}
 		return nil
 	}
+
 	if d := m.PeopleLease(); d < MinPeopleLease || d > MaxPeopleLease {
 		return newFormatError("people lease of %s, want %s to %s", d, MinPeopleLease, MaxPeopleLease)
 	}
@@ -48,12 +49,14 @@ func (m *Map) validatePeople() error {
 	if len(all) > MaxAllPeople {
 		return newFormatError("%d people, the limit is %d", len(all), MaxAllPeople)
 	}
+
 	keys := newSeen()
 	for i := range m.Candidates {
 		for _, k := range m.Candidates[i].SSH {
 			keys.add("ssh", string(k.Blob))
 		}
 	}
+
 	for i, p := range all {
 		if (i > 0 && i != len(m.People) && all[i-1].Name >= p.Name) || !keys.add("person", p.Name) {
 			return newFormatError("people are not sorted by name, each once")
@@ -79,6 +82,7 @@ func (p *Person) validate(keys seen) error {
 			return err
 		}
 	}
+
 	if len(p.SSH) < 1 || len(p.SSH) > MaxPersonKeys {
 		return newFormatError("%d SSH keys, want 1 to %d", len(p.SSH), MaxPersonKeys)
 	}
@@ -93,6 +97,7 @@ func (p *Person) validate(keys seen) error {
 			return newFormatError("a key of type %s has the options of a security key", k.Type)
 		}
 	}
+
 	if len(p.Options.Select(p.SSH)) != len(p.Options) {
 		return newFormatError("options that are empty, or of a key that is not listed")
 	}

@@ -23,6 +23,7 @@ func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 		i := FindBucket(n.UUID)
 		buckets[i] = append(buckets[i], n)
 	}
+
 	ri := RosterIndex{Count: len(nodes), Settings: settings}
 	docs, parts := map[cluster.Digest][]byte{}, map[cluster.Digest][]RosterNode{}
 	for i, b := range buckets {
@@ -35,11 +36,13 @@ func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 		}
 		ri.Buckets[i], docs[d], parts[d] = d, doc, b
 	}
+
 	index, err := ri.encode()
 	if err != nil {
 		return nil, wrapCode("make roster index", err)
 	}
 	docs[cluster.DigestOf(index)] = index
+
 	next, err := newRoster(nodes, &ri, index, docs, parts)
 	return next, wrapCode("make roster", err)
 }
@@ -107,6 +110,7 @@ func assembleRoster(before *Roster, want cluster.Digest, doc func(cluster.Digest
 	if err != nil {
 		return nil, err
 	}
+
 	docs := map[cluster.Digest][]byte{want: index}
 	parts := map[cluster.Digest][]RosterNode{}
 	var nodes []RosterNode
@@ -114,6 +118,7 @@ func assembleRoster(before *Roster, want cluster.Digest, doc func(cluster.Digest
 		if d.IsZero() {
 			continue
 		}
+
 		part, b, err := before.loadBucket(d, doc)
 		if err != nil {
 			return nil, err
@@ -121,9 +126,11 @@ func assembleRoster(before *Roster, want cluster.Digest, doc func(cluster.Digest
 		if err := checkBucket(part, i); err != nil {
 			return nil, wrapCode("assemble roster", err)
 		}
+
 		nodes = append(nodes, part...)
 		docs[d], parts[d] = b, part
 	}
+
 	if len(nodes) != ri.Count {
 		return nil, newFormatError("assemble roster: %d nodes, the index says %d", len(nodes), ri.Count)
 	}

@@ -101,6 +101,7 @@ func (r *Roster) applyChange(doc []byte, want cluster.Digest) (*Roster, error) {
 	if err != nil {
 		return nil, wrapCode("read the change of the roster", err)
 	}
+
 	for _, p := range w.Pins {
 		n := r.Node(p.UUID)
 		if n == nil {
@@ -108,6 +109,7 @@ func (r *Roster) applyChange(doc []byte, want cluster.Digest) (*Roster, error) {
 		}
 		w.Nodes = append(w.Nodes, p.applyTo(*n))
 	}
+
 	out := make(map[cluster.NodeID]bool, len(w.Gone)+len(w.Nodes))
 	for _, id := range w.Gone {
 		out[id] = true
@@ -116,6 +118,7 @@ func (r *Roster) applyChange(doc []byte, want cluster.Digest) (*Roster, error) {
 		out[n.UUID] = true
 	}
 	kept := slices.DeleteFunc(slices.Clone(r.nodes), func(n RosterNode) bool { return out[n.UUID] })
+
 	settings := r.settings
 	if w.Settings != nil {
 		settings = w.Settings

@@ -26,10 +26,12 @@ func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[clust
 	if len(nodes) == 0 {
 		return nil, newFormatError("no nodes")
 	}
+
 	taken := make(map[netip.Addr]struct{}, len(nodes))
 	if s := ri.Settings; s != nil && s.Address != nil {
 		taken[s.Address.Address.Addr()] = struct{}{} // no node may have this address
 	}
+
 	for i := range nodes {
 		if i > 0 && nodes[i-1].UUID == nodes[i].UUID {
 			return nil, newFormatError("node %s is listed twice", nodes[i].UUID)
@@ -48,18 +50,21 @@ func (r *Roster) add(n *RosterNode, taken map[netip.Addr]struct{}) error {
 		return newFormatError("name %s is listed twice", n.Name)
 	}
 	r.byName[n.Name] = n
+
 	for _, a := range n.Addresses {
 		if _, twice := taken[a]; twice {
 			return newFormatError("address %s is listed twice", a)
 		}
 		taken[a] = struct{}{}
 	}
+
 	for _, d := range n.Server {
 		if r.byServer[d] != nil || r.byIdentity[d] != nil {
 			return newFormatError("server pin %s is listed twice", d.Short())
 		}
 		r.byServer[d] = n
 	}
+
 	for _, d := range n.Identity {
 		if r.byServer[d] != nil || r.byIdentity[d] != nil {
 			return newFormatError("identity pin %s is listed twice", d.Short())
@@ -90,6 +95,7 @@ func (n *RosterNode) check() error {
 	case len(n.HostKeys) > MaxHostKeys:
 		return newFormatError("%d host keys, the limit is %d", len(n.HostKeys), MaxHostKeys)
 	}
+
 	for i, k := range n.HostKeys {
 		if err := validSSHKey(k, sshTypes); err != nil {
 			return err
@@ -98,6 +104,7 @@ func (n *RosterNode) check() error {
 			return newFormatError("a host key is listed twice")
 		}
 	}
+
 	seen := newSeen()
 	if err := seen.checkMember(n.Name, n.Addresses); err != nil {
 		return err

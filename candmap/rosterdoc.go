@@ -197,6 +197,7 @@ func (s *Settings) validate() error {
 			return newFormatError("%v", err)
 		}
 	}
+
 	if len(s.CA) > MaxAuthorities || len(s.Gossip) > MaxGossipKeys {
 		return newFormatError("%d authorities and %d gossip keys, the limits are %d and %d", len(s.CA), len(s.Gossip), MaxAuthorities, MaxGossipKeys)
 	}
@@ -205,6 +206,7 @@ func (s *Settings) validate() error {
 			return newFormatError("the certificate of an authority has %d bytes, want 1 to %d", len(der), MaxAuthority)
 		}
 	}
+
 	if len(s.Access)%MarkSize != 0 || (s.Lock != nil && !inRange(s.Lock.Generation)) {
 		return newFormatError("access: %d bytes, want marks of %d bytes; or a generation of the lock that is no valid number", len(s.Access), MarkSize)
 	}
@@ -222,6 +224,7 @@ func ParseRosterIndex(b []byte, want cluster.Digest) (*RosterIndex, error) {
 		copy(ri.Buckets[:], buckets)
 		return ri.encode()
 	}
+
 	var err error
 	if isDocType(b, RosterIndexType) {
 		err = parseHashed(b, want, RosterIndexType, MaxRosterIndex, maxIndexItems, func(w *wireIndex) ([]byte, error) {

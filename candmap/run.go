@@ -43,6 +43,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 func (k *Keeper) watchLease(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	first, was := true, false
 	for {
 		select {
@@ -51,6 +52,7 @@ func (k *Keeper) watchLease(ctx context.Context) {
 		case <-timer.C:
 		case <-k.wake:
 		}
+
 		left := k.Left()
 		if stale := left == 0; first || stale != was {
 			first, was = false, stale
@@ -59,6 +61,7 @@ func (k *Keeper) watchLease(ctx context.Context) {
 				k.cfg.OnStale(stale)
 			}
 		}
+
 		if left == 0 {
 			left = maxNap
 		}

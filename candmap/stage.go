@@ -18,6 +18,7 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 	if next.Complete() {
 		return nil
 	}
+
 	want, given := next.Map.Roster, map[cluster.Digest][]byte{}
 	var change []byte
 	for _, d := range docs[:min(len(docs), RosterBuckets+1)] {
@@ -26,6 +27,7 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 		}
 		given[cluster.DigestOf(d)] = d
 	}
+
 	find := func(d cluster.Digest) []byte {
 		if b := given[d]; b != nil {
 			return b
@@ -35,12 +37,14 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 		}
 		return next.Roster.Docs()[d]
 	}
+
 	r, err := k.cfg.Assemble(next.Roster, want, change, find)
 	if err == nil {
 		next.Roster = r
 		k.staged = nil
 		return nil
 	}
+
 	later := k.noteNewer(next.Map, err)
 	missing = k.stageDocs(want, find)
 	if len(missing) == 0 && !later {

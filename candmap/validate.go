@@ -23,12 +23,14 @@ func (m *Map) validate() error {
 	if len(m.Candidates) < 1 || len(m.Candidates) > MaxCandidates {
 		return newFormatError("%d candidates, want 1 to %d", len(m.Candidates), MaxCandidates)
 	}
+
 	seen := newSeen()
 	for _, k := range m.Recovery.Keys { // a key of both kinds would count twice
 		if !seen.add("key", string(k)) {
 			return newFormatError("a recovery key is listed twice")
 		}
 	}
+
 	voters, master := 0, m.Master.IsZero()
 	for i := range m.Candidates {
 		c := &m.Candidates[i]
@@ -38,11 +40,13 @@ func (m *Map) validate() error {
 		if err := c.validate(seen); err != nil {
 			return wrapCode("candidate "+c.UUID.String(), err)
 		}
+
 		if c.Voter {
 			voters++
 		}
 		master = master || c.UUID == m.Master
 	}
+
 	if err := m.validateShared(); err != nil {
 		return err
 	}
@@ -52,6 +56,7 @@ func (m *Map) validate() error {
 	if err := m.validatePeople(); err != nil {
 		return err
 	}
+
 	if voters < 1 || voters > MaxVoters {
 		return newFormatError("%d voters, want 1 to %d", voters, MaxVoters)
 	}
@@ -71,18 +76,21 @@ func (m *Map) validateHead() error {
 	if err := checkTime("issued", m.Issued); err != nil {
 		return err
 	}
+
 	if d := m.Lease(); d < MinLease || d > MaxLease {
 		return newFormatError("lease of %s, want %s to %s", d, MinLease, MaxLease)
 	}
 	if d := m.SSHLease(); d < MinSSHLease || d > MaxSSHLease {
 		return newFormatError("ssh lease of %s, want %s to %s", d, MinSSHLease, MaxSSHLease)
 	}
+
 	if _, err := cluster.ParsePolicy(string(m.Policy)); err != nil {
 		return newFormatError("%v", err)
 	}
 	if _, err := cluster.ParseSSHReach(string(m.SSHReach)); err != nil {
 		return newFormatError("%v", err)
 	}
+
 	if m.FailoverBy == "" {
 		return nil
 	}
@@ -124,12 +132,14 @@ func (c *Candidate) validate(seen seen) error {
 	if err := seen.checkPins("client digest", c.Client); err != nil {
 		return err
 	}
+
 	if err := c.Signing.validate(); err != nil {
 		return err
 	}
 	if !seen.add("key", string(c.Signing)) {
 		return newFormatError("the signing key is listed twice")
 	}
+
 	if len(c.SSH) > 2 {
 		return newFormatError("%d SSH keys, the limit is 2", len(c.SSH))
 	}

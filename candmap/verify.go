@@ -111,10 +111,12 @@ func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, err
 	if env.Hash() == held.Hash {
 		return nil, ErrKnown
 	}
+
 	signed := newProof(env)
 	if !held.own.hasEnoughSignatures(signed) && !held.by.hasEnoughSignatures(signed) {
 		return nil, newUnsignedError(held)
 	}
+
 	m, err := env.decodeMap()
 	if err != nil {
 		return nil, err
@@ -122,6 +124,7 @@ func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, err
 	if m.Cluster != held.Cluster {
 		return nil, cluster.Errorf(cluster.CodeBadSignature, "verify map: it belongs to another cluster, %s", m.Cluster)
 	}
+
 	switch m.At().Compare(held.At()) {
 	case -1:
 		return nil, newOlderError("map", m.At(), held.At())
@@ -176,6 +179,7 @@ func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) 
 	if len(envs) > MaxChain {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "%d maps at once, the limit is %d", len(envs), MaxChain)
 	}
+
 	var fork *ForkError
 	for _, env := range envs {
 		next, ferr := FollowAged(held, env, expired(held))
@@ -195,6 +199,7 @@ func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) 
 			err = ferr
 		}
 	}
+
 	return taken, err
 }
 

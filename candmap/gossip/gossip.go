@@ -114,10 +114,12 @@ func (g *Gossip) session(ctx context.Context, opened func()) error {
 	if err != nil {
 		return err
 	}
+
 	opened()
 	g.now.Store(inst)
 	defer g.now.Store(nil)
 	defer inst.close()
+
 	timer := time.NewTimer(wake.Align(tickEvery))
 	defer timer.Stop()
 	inst.tick()

@@ -29,6 +29,7 @@ func readRecord(b []byte) (r record, rest []byte, ok bool) {
 	if len(b) == 0 || b[0]&0xf0 != 0x80 {
 		return r, nil, false
 	}
+
 	rest = b[1:]
 	for range b[0] & 0x0f {
 		var name, v value
@@ -39,6 +40,7 @@ func readRecord(b []byte) (r record, rest []byte, ok bool) {
 		if v, rest, ok = readValue(rest); !ok || !known || uint64(len(v.text)) > most {
 			return r, nil, false
 		}
+
 		switch string(name.text) {
 		case "Nodes":
 			r.nodes = v.number
@@ -48,6 +50,7 @@ func readRecord(b []byte) (r record, rest []byte, ok bool) {
 			r.state = v.number
 		}
 	}
+
 	return r, rest, true
 }
 
@@ -62,6 +65,7 @@ func readValue(b []byte) (v value, rest []byte, ok bool) {
 	if len(b) == 0 {
 		return v, nil, false
 	}
+
 	var size uint64
 	switch c, b := b[0], b[1:]; {
 	case c < 0x80:
@@ -78,6 +82,7 @@ func readValue(b []byte) (v value, rest []byte, ok bool) {
 	case c == 0xda:
 		size, rest, ok = readNumber(b, 2)
 	}
+
 	if !ok || size > uint64(len(rest)) {
 		return v, nil, false
 	}

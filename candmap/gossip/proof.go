@@ -30,12 +30,14 @@ func trim(env candmap.Envelope, m *candmap.Verified) (candmap.Envelope, error) {
 	if env.PayloadType != candmap.BeaconType {
 		return candmap.Envelope{}, fmt.Errorf("trim announcement: it is not a beacon")
 	}
+
 	auth := m.Authority()
 	bare := candmap.Envelope{PayloadType: env.PayloadType, Payload: env.Payload}
 	for _, k := range auth.Voters {
 		if len(bare.Signatures) == auth.Majority() {
 			break
 		}
+
 		id := candmap.KeyIDOf(k.Public())
 		for _, s := range env.Signatures {
 			one := bare
@@ -46,6 +48,7 @@ func trim(env candmap.Envelope, m *candmap.Verified) (candmap.Envelope, error) {
 			}
 		}
 	}
+
 	if n := len(bare.Signatures); n == 0 || n < auth.Majority() {
 		return candmap.Envelope{}, fmt.Errorf("trim announcement: %d of %d voters signed, want %d", n, len(auth.Voters), auth.Majority())
 	}

@@ -56,6 +56,7 @@ func listen(g *Gossip, at netip.AddrPort, ring *memberlist.Keyring) (*transport,
 	if err != nil {
 		return nil, errors.Join(err, streams.Close())
 	}
+
 	t := &transport{
 		g:        g,
 		ring:     ring,
@@ -178,6 +179,7 @@ func (t *transport) readPackets() {
 			}
 			continue
 		}
+
 		if err := t.vetPacket(buf[:n]); errors.Is(err, errNoKey) {
 			t.log.Printf("[WARN] packet refused: %v from=%s", err, from)
 			t.reportUnknownKey(from)
@@ -186,6 +188,7 @@ func (t *transport) readPackets() {
 			t.g.count.packets.Add(1)
 			continue
 		}
+
 		select {
 		case t.packetCh <- &memberlist.Packet{Buf: buf[:n], From: from, Timestamp: time.Now()}:
 		case <-t.ctx.Done():

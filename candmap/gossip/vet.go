@@ -192,6 +192,7 @@ func (s *stream) receive() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var size [4]byte
 	if _, err := io.ReadFull(s.Conn, size[:]); err != nil {
 		return nil, err
@@ -200,6 +201,7 @@ func (s *stream) receive() ([]byte, error) {
 	if left == 0 || left > maxStream {
 		return nil, fmt.Errorf("read from %s: a length of %d bytes: %w", s.RemoteAddr(), left, errForm)
 	}
+
 	msg = append(msg, size[:]...)
 	body := len(msg)
 	for left > 0 {
@@ -207,6 +209,7 @@ func (s *stream) receive() ([]byte, error) {
 		if err := s.hold(int64(n)); err != nil {
 			return nil, err
 		}
+
 		at := len(msg)
 		msg = append(msg, make([]byte, n)...)
 		if _, err := io.ReadFull(s.Conn, msg[at:]); err != nil {
@@ -214,6 +217,7 @@ func (s *stream) receive() ([]byte, error) {
 		}
 		left -= n
 	}
+
 	return msg, s.t.vetMessage(msg[body:], slices.Concat([]byte{typeEncrypt}, size[:], []byte(label)), vetStreamForm)
 }
 
