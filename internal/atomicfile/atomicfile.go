@@ -115,9 +115,11 @@ func fill(temp string, data []byte, opts Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	if _, err := f.Write(data); err != nil {
 		return err
 	}
+
 	if opts.UID != -1 || opts.GID != -1 {
 		if err := f.Chown(opts.UID, opts.GID); err != nil {
 			return err
@@ -127,6 +129,7 @@ func fill(temp string, data []byte, opts Options) (err error) {
 	if err := f.Chmod(opts.mode()); err != nil {
 		return err
 	}
+
 	if !opts.Sync {
 		return nil
 	}

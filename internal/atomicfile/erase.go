@@ -26,10 +26,12 @@ func Erase(dir string, names ...string) (removed []string, remains []error) {
 		return nil, []error{fmt.Errorf("remove files: open directory %s: %w", dir, err)}
 	}
 	defer func() { _ = d.Close() }()
+
 	left, err := leftovers(d)
 	if err != nil {
 		remains = append(remains, fmt.Errorf("remove files: list directory %s: %w", dir, err))
 	}
+
 	for _, name := range slices.Concat(names, left) {
 		path := filepath.Join(dir, name)
 		switch err := unlink(d, name); {
@@ -39,6 +41,7 @@ func Erase(dir string, names ...string) (removed []string, remains []error) {
 			remains = append(remains, fmt.Errorf("remove %s: %w", path, explain(err)))
 		}
 	}
+
 	// The folder is synced even if nothing was removed, because an earlier call may have
 	// been interrupted before its sync.
 	if err := d.Sync(); err != nil {

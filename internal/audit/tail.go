@@ -27,10 +27,12 @@ func Tail(path string, n int, since time.Time) (lines []json.RawMessage, more bo
 	if err != nil {
 		return nil, false, fmt.Errorf("read audit log: %w", err)
 	}
+
 	parts := bytes.Split(text, []byte("\n"))
 	if !whole {
 		parts = parts[1:] // the rest of a line
 	}
+
 	for _, part := range slices.Backward(parts) {
 		var l struct {
 			Time time.Time `json:"time"`
@@ -38,6 +40,7 @@ func Tail(path string, n int, since time.Time) (lines []json.RawMessage, more bo
 		if json.Unmarshal(part, &l) != nil {
 			continue // also the empty rest after the last line end
 		}
+
 		if l.Time.Before(since) {
 			slices.Reverse(lines)
 			return lines, false, nil
@@ -48,6 +51,7 @@ func Tail(path string, n int, since time.Time) (lines []json.RawMessage, more bo
 		}
 		lines = append(lines, part)
 	}
+
 	slices.Reverse(lines)
 	return lines, more || !whole, nil
 }

@@ -22,12 +22,14 @@ type writer struct {
 func (w *writer) run() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for ending := false; ; {
 		ok := w.round(ending)
 		if ending {
 			w.close()
 			return
 		}
+
 		timer.Reset(w.pause(ok))
 		select {
 		case <-w.wake:

@@ -47,6 +47,7 @@ func (c *Config) Check() error {
 	if len(c.Grants) > MaxGrants || len(c.Authorities) > MaxAuthorities {
 		return fmt.Errorf("%d grants and %d authorities: the limits are %d and %d", len(c.Grants), len(c.Authorities), MaxGrants, MaxAuthorities)
 	}
+
 	for i, a := range c.Authorities {
 		if err := CheckName(a); err != nil {
 			return wrong([]string{keyAuthority, a}, "%v", err)
@@ -55,9 +56,11 @@ func (c *Config) Check() error {
 			return errors.New("the authorities are not sorted")
 		}
 	}
+
 	if err := c.checkRenew(); err != nil {
 		return err
 	}
+
 	for i := range c.Grants {
 		if i > 0 && c.Grants[i-1].Name >= c.Grants[i].Name {
 			return errors.New("the grants are not sorted")

@@ -106,12 +106,14 @@ func (e *grantTable) grant(name string) (*Grant, error) {
 	g.Trust = e.trust
 	g.AlsoTrust = e.alsoTrust
 	g.Check = e.check
+
 	if slices.Contains(e.keys, keyTemplates) {
 		if e.file == "" {
 			return nil, wrong(at(keyTemplates), "this key needs a file")
 		}
 		g.Verbatim, g.ShortName = !e.templates, e.templates
 	}
+
 	if e.certificate == "" {
 		i := slices.IndexFunc(e.keys, func(key string) bool { return slices.Contains(certificateKeys, key) })
 		if i >= 0 {
@@ -119,6 +121,7 @@ func (e *grantTable) grant(name string) (*Grant, error) {
 		}
 		return g, nil
 	}
+
 	g.Certificate = e.describeCertificate(g.IsForPeople())
 	if e.lifetime != "" {
 		var err error

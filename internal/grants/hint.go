@@ -24,6 +24,7 @@ func likelySelector(wrong string) string {
 	if !found {
 		kind, name = "", wrong
 	}
+
 	word, isTag := kind, cluster.CheckTag(name) == nil
 	kind = nearest(kind, "tag", "node", "role")
 	if isTag && (kind == "tag" || kind == "node") {
@@ -32,6 +33,7 @@ func likelySelector(wrong string) string {
 	if slices.Contains(personWords, strings.ToLower(word)) && checkPerson(name) == nil {
 		return "did you mean " + ToAdmin + name + "?"
 	}
+
 	switch nearest(name, "all", "candidate", "master", "regular") {
 	case "all":
 		return "did you mean " + ToAll + "?"
@@ -40,6 +42,7 @@ func likelySelector(wrong string) string {
 	case "regular":
 		return "did you mean " + ToRegular + "?"
 	}
+
 	if !found && isTag {
 		return "did you mean " + ToTag + name + "? To select one node, write " + ToNode + "NAME"
 	}

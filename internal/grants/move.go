@@ -37,9 +37,11 @@ func PlanMove(before, after *Config, isHeld func(*Grant) bool) (m Move) {
 			}
 		}
 	}
+
 	if !slices.ContainsFunc(edits, edit.isNarrowing) {
 		return m
 	}
+
 	for _, own := range edits {
 		for _, other := range edits {
 			for _, list := range [...]*[]string{m.selectList(own, other), m.selectList(other, own)} {

@@ -67,9 +67,11 @@ func Diff(before, after *List) (added, changed, removed []string) {
 	if after == nil {
 		after = new(List)
 	}
+
 	for _, i := range before.Items {
 		old[i.Name] = i
 	}
+
 	for _, i := range after.Items {
 		was := old[i.Name]
 		delete(old, i.Name)
@@ -80,6 +82,7 @@ func Diff(before, after *List) (added, changed, removed []string) {
 			changed = append(changed, i.Name)
 		}
 	}
+
 	for name := range old {
 		removed = append(removed, name)
 	}

@@ -90,16 +90,19 @@ func (f *file) add(doc *strictoml.Document, key []string) error {
 		}
 		return wrong(key, "want tables [%s.NAME] and [%s.NAME]", keyAuthority, keyGrant)
 	}
+
 	if _, ok := doc.Value(key[:min(2, len(key))]...).(map[string]any); !ok {
 		return wrong(key, "want a table: [%s.NAME]", table)
 	}
 	if len(key) == 1 {
 		return nil
 	}
+
 	name := key[1]
 	if _, nested := doc.Value(key...).(map[string]any); nested && len(key) > 2 && !isKey(key[2]) && key[2] != keyRenew {
 		return wrong(key, "a name with dots needs quotes: [%s.%.80q]", table, strings.Join(key[1:], "."))
 	}
+
 	if table == keyAuthority {
 		f.authorities[name] = true
 		if len(key) > 2 {
@@ -107,6 +110,7 @@ func (f *file) add(doc *strictoml.Document, key []string) error {
 		}
 		return nil
 	}
+
 	if f.grants[name] == nil {
 		f.grants[name] = new(grantTable)
 	}

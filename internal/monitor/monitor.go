@@ -148,6 +148,7 @@ func (s *Server) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	quiet, _ := zap.NewStdLogAt(s.cfg.Log, zap.DebugLevel) // fails only for unknown levels
 	server := &http.Server{
 		Handler:           s.Handler(),
@@ -158,6 +159,7 @@ func (s *Server) serve(ctx context.Context) error {
 		WriteTimeout:      writeLimit,
 		IdleTimeout:       idleLimit,
 	}
+
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(newBounded(l, maxConns)) }()
 	select {

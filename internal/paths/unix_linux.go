@@ -29,6 +29,7 @@ func PeerUID(conn net.Conn) (uint32, error) {
 	if err != nil {
 		return 0, fmt.Errorf("read peer credentials: %w", err)
 	}
+
 	var cred *unix.Ucred
 	var family int
 	var familyErr, credErr error
@@ -39,6 +40,7 @@ func PeerUID(conn net.Conn) (uint32, error) {
 	if err := errors.Join(err, familyErr, credErr); err != nil {
 		return 0, fmt.Errorf("read peer credentials: %w", err)
 	}
+
 	// For other sockets the kernel returns the uid of nobody. The process id is no help:
 	// it is 0 for a process outside of this pid namespace, such as one of the host if this
 	// daemon runs in a container.

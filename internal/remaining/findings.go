@@ -50,6 +50,7 @@ func (e Entry) AsFinding() finding.Finding {
 		Remedies: slices.Clone(e.Remedies),
 		Text:     cmp.Or(credentialNames[e.Credential], "a revoked "+string(e.Credential)) + " may still work" + reasonPhrases[e.Reason],
 	}
+
 	if e.isAboutMachine() {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
 	}
@@ -80,6 +81,7 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.Reason == Unidentified && e.Credential == Process {
 		f.Text = "a process of a revoked key may still run, because not all sessions are identified"
 	}
+
 	if len(f.Remedies) == 0 && e.Remedy != "" {
 		f.Remedies = []finding.Remedy{finding.GiveAdvice(e.Remedy)}
 	}

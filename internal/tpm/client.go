@@ -46,6 +46,7 @@ func callHelper(ctx context.Context, at paths.Layout, q request) ([]byte, error)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+
 	answers := json.NewDecoder(io.LimitReader(conn, maxMessage))
 	var p presence
 	if err = sendRequest(conn, q); err == nil {
@@ -57,6 +58,7 @@ func callHelper(ctx context.Context, at paths.Layout, q request) ([]byte, error)
 	if !p.Enrolled && q.Op != opEnroll {
 		return nil, ErrNotEnrolled
 	}
+
 	var r result
 	if err := answers.Decode(&r); err != nil {
 		return nil, fmt.Errorf("the TPM does not answer: %w", preferCause(ctx, err))

@@ -49,6 +49,7 @@ type Config struct {
 func Serve(ctx context.Context, cfg Config) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	quiet, _ := zap.NewStdLogAt(cfg.Log, zap.DebugLevel) // fails only for unknown levels
 	calls := &calls{next: cfg.Handler}
 	server := &http.Server{
@@ -72,11 +73,13 @@ func Serve(ctx context.Context, cfg Config) error {
 			SessionTicketsDisabled: true,
 		},
 	}
+
 	bound := &bound{peers: map[netip.Prefix]int{}}
 	served := make(chan error, len(cfg.Listeners))
 	for _, l := range cfg.Listeners {
 		go func() { served <- server.ServeTLS(&listener{l, bound}, "", "") }() // its end is awaited below
 	}
+
 	err := ctx.Err()
 	left := len(cfg.Listeners)
 	select {
@@ -84,12 +87,14 @@ func Serve(ctx context.Context, cfg Config) error {
 		left--
 	case <-ctx.Done():
 	}
+
 	cancel()
 	err = errors.Join(ignoreClosed(err), ignoreClosed(server.Close()))
 	for range left {
 		err = errors.Join(err, ignoreClosed(<-served))
 	}
 	calls.wait()
+
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("serve HTTPS: %w", err)
 	}

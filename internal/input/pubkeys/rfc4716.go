@@ -23,6 +23,7 @@ func parseRFC4716(lines []line) (key Key, used int, err error) {
 	case lines[end].text != rfc4716End:
 		return Key{}, 0, fmt.Errorf("%w: %s must be a line of its own", ErrNoKey, rfc4716End)
 	}
+
 	headers, body := splitHeaders(lines[1:end])
 	for _, header := range headers {
 		if ContainsKey(header) {
@@ -32,6 +33,7 @@ func parseRFC4716(lines []line) (key Key, used int, err error) {
 			key.Comment = strings.Trim(strings.TrimSpace(value), `"`)
 		}
 	}
+
 	blob, err := base64.StdEncoding.DecodeString(body)
 	if err != nil {
 		return Key{}, 0, errDamaged

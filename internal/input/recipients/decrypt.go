@@ -57,12 +57,14 @@ func Open(sealed []byte, ids ...age.Identity) ([]byte, error) {
 	if len(sealed) > maxSealed {
 		return nil, fmt.Errorf("it is larger than %d bytes", maxSealed)
 	}
+
 	var in io.Reader = bytes.NewReader(sealed)
 	if !bytes.HasPrefix(sealed, []byte(ageHeader)) {
 		text, err := usertext.Decode(sealed)
 		if err != nil {
 			return nil, err
 		}
+
 		text = usertext.Trim(text)
 		switch {
 		case bytes.Contains(text, []byte(pgpHeader)):
@@ -72,6 +74,7 @@ func Open(sealed []byte, ids ...age.Identity) ([]byte, error) {
 		}
 		in = armor.NewReader(bytes.NewReader(text))
 	}
+
 	plain, err := age.Decrypt(in, ids...)
 	if other := (*age.NoIdentityMatchError)(nil); errors.As(err, &other) {
 		return nil, fmt.Errorf("%w (it is for: %s)", ErrOtherIdentity, strings.Join(other.StanzaTypes, ", "))

@@ -106,6 +106,7 @@ func encryptPGP(to []Recipient, plain []byte) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", r, err)
 		}
+
 		chosen := findLongest(key.subkeys)
 		if key.entity.PrimaryKey.Version < 6 {
 			// gpg imports such a key whatever it announces, but reads only version 1 of
@@ -114,16 +115,19 @@ func encryptPGP(to []Recipient, plain []byte) ([]byte, error) {
 		}
 		keys = append(keys, key.withSubkeys(chosen).shorten())
 	}
+
 	var out bytes.Buffer
 	wrapped, err := armor.Encode(&out, pgpMessage, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	// The zero time turns off the checks of dates. Version 2 needs a Config that is not nil.
 	w, err := openpgp.EncryptWithParams(wrapped, keys, nil, &openpgp.EncryptParams{EncryptionTime: new(time.Time), Config: new(packet.Config)})
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = w.Write(plain)
 	err = errors.Join(err, w.Close(), wrapped.Close())
 	return append(out.Bytes(), '\n'), err

@@ -69,6 +69,7 @@ func splitKeys(text []byte) (keys []typedKey, err error) {
 			return nil, fmt.Errorf("line %d: this is no age identity, and no comment, which begins with #", n)
 		}
 	}
+
 	if len(keys) == 0 {
 		return nil, errNoIdentity
 	}

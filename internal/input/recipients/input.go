@@ -107,6 +107,7 @@ func (l *keyList) read(data []byte) error {
 	if isBinaryPGP(string(data)) {
 		return l.readPackets(data)
 	}
+
 	decoded, err := usertext.Decode(data)
 	if err != nil {
 		return err
@@ -114,6 +115,7 @@ func (l *keyList) read(data []byte) error {
 	if pubkeys.IsPrivate(decoded) {
 		return errPrivate
 	}
+
 	text := string(usertext.Trim(bytes.ReplaceAll(decoded, []byte("\u00a0"), []byte(" ")))) // from web pages
 	blocks := pgpBlock().FindAllString(text, -1)
 	for _, block := range blocks {
@@ -121,6 +123,7 @@ func (l *keyList) read(data []byte) error {
 			return err
 		}
 	}
+
 	// Empty lines take the place of the blocks, so that errors have the right numbers.
 	rest := pgpBlock().ReplaceAllStringFunc(text, func(block string) string { return strings.Repeat("\n", strings.Count(block, "\n")) })
 	if len(blocks) > 0 && !holdsKey(rest) {
@@ -179,6 +182,7 @@ func (l *keyList) readLines(text string) error {
 	if r, ok := joinFolded(text); ok {
 		return l.add(r, nil)
 	}
+
 	lines := strings.Split(text, "\n")
 	var found []lineKey
 	for n, line := range usertext.Lines([]byte(text)) {
@@ -186,6 +190,7 @@ func (l *keyList) readLines(text string) error {
 			found, lines[n-1] = append(found, lineKey{n, func() (Recipient, error) { return parseLoneWord(line, word) }}), ""
 		}
 	}
+
 	keys, err := parseSSHLines(lines)
 	if err != nil {
 		return err
@@ -193,6 +198,7 @@ func (l *keyList) readLines(text string) error {
 	for _, key := range keys {
 		found = append(found, lineKey{key.Line, func() (Recipient, error) { return makeSSHRecipient(key.Public, key.Comment) }})
 	}
+
 	slices.SortFunc(found, func(a, b lineKey) int { return a.line - b.line })
 	for _, key := range found {
 		if err := l.add(key.parse()); err != nil {

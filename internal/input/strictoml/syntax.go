@@ -37,6 +37,7 @@ func explainSyntax(path, text string, err error) error {
 	if !ok {
 		return fmt.Errorf("%s: %s", path, plainKinds.Replace(err.Error()))
 	}
+
 	// Position.Line is the next line if the parser has stopped at a line break.
 	n := max(1, min(perr.Position.Line, findLine(text, perr.Position.Start+perr.Position.Len-1)))
 	if isValid(text) { // the type of a field has refused its value
@@ -45,10 +46,12 @@ func explainSyntax(path, text string, err error) error {
 	if err := CheckConflictMarkers(path, text); err != nil {
 		return err
 	}
+
 	s := findStatement(text, n)
 	if above := findStatement(text, s.line-1); s.line > 1 && regexp.MustCompile(closedByNextValue).MatchString(above.text) {
 		return fmt.Errorf("%s:%d: %s", path, above.line, unclosed)
 	}
+
 	switch key := regexp.MustCompile(`^((?:[\w. \t-]|"[^"\n]*"|'[^'\n]*')+)=`).FindStringSubmatch(s.text); {
 	case key == nil:
 		n, err = s.line, explainHeader(s, perr)
@@ -116,6 +119,7 @@ func explainValue(s statement, n int, message string) (int, string) {
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(lines[i]) }
 	isInlineTable := regexp.MustCompile(`^[^=]*=\s*\{`).MatchString(lines[0])
 	beginsNext := i > 0 && (matches(`^\s*\[+\s*[A-Za-z]`) || (!isInlineTable && matches(`^\s*[\w.-]+\s*=`)))
+
 	switch comma := s.findMissingComma(n); {
 	case beginsNext:
 		return s.line, unclosed

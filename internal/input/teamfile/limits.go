@@ -55,10 +55,12 @@ func (l nodeList) intersectScopes(m Member, wanted []string) (on []string) {
 	if len(wanted) == 0 || slices.Contains(wanted, allNodes) {
 		return m.On
 	}
+
 	wanted = l.resolveSelectors(wanted)
 	if len(m.On) == 0 {
 		on = wanted
 	}
+
 	for _, entry := range m.On {
 		n := l.findNode(entry)
 		opensNothing := n == nil && !strings.HasPrefix(entry, tagPrefix)
@@ -66,12 +68,14 @@ func (l nodeList) intersectScopes(m Member, wanted []string) (on []string) {
 			on = append(on, entry)
 		}
 	}
+
 	for _, name := range m.OpenNodes {
 		entry := nodePrefix + string(name)
 		if n := l.findNode(entry); n.isSelectedBy(wanted) && !n.isSelectedBy(on) {
 			on = append(on, entry)
 		}
 	}
+
 	if len(on) == 0 {
 		return []string{noNodes}
 	}
@@ -103,6 +107,7 @@ func (l nodeList) intersectPlaces(present, wanted []string) (from []string, ok b
 	if len(wanted) == 0 || slices.Contains(wanted, anywhere) || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
 		return present, true
 	}
+
 	if len(present) == 0 {
 		for _, entry := range wanted {
 			if n := l.findNode(entry); n != nil {
@@ -113,6 +118,7 @@ func (l nodeList) intersectPlaces(present, wanted []string) (from []string, ok b
 		}
 		return from, len(from) > 0
 	}
+
 	for _, entry := range present {
 		networks := l.listNetworks(entry)
 		common := intersectNetworks(networks, allowed)

@@ -66,6 +66,7 @@ func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 	if !isSameRecipient(m.Recipient, want.Recipient) {
 		after.Recipient = ""
 	}
+
 	if len(after.Keys) == 0 {
 		after.From = nil
 	} else {
@@ -76,6 +77,7 @@ func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 			l.MovesTo = want.From
 		}
 	}
+
 	if formatPerson(after) == formatPerson(m.Person) {
 		return l, l.MovesTo != nil
 	}

@@ -47,11 +47,13 @@ func Parse(path string, text []byte) (*File, error) {
 		before, _, _ := bytes.Cut(text, []byte{0})
 		return nil, fmt.Errorf("%s:%d: %w", path, bytes.Count(before, []byte("\n"))+1, err)
 	}
+
 	f := &File{path: path}
 	var private error
 	if i := slices.IndexFunc(strings.Split(string(decoded), "\n"), func(l string) bool { return pubkeys.IsPrivate([]byte(l)) }); i >= 0 {
 		private = fmt.Errorf("%s:%d: %w. Give the public key, and make a new pair if others may have seen this file", path, i+1, pubkeys.ErrPrivate)
 	}
+
 	if f.doc, err = strictoml.Parse(path, string(decoded)); errors.Is(err, strictoml.ErrOtherFormat) {
 		err = fmt.Errorf("%w, with a table for each person:\n[admin.NAME]\nssh_keys = [\"ssh-ed25519 AAAA...\"]", err)
 	} else if errors.Is(err, strictoml.ErrNoStatement) {
@@ -60,10 +62,12 @@ func Parse(path string, text []byte) (*File, error) {
 	if err != nil {
 		return nil, cmp.Or(private, err)
 	}
+
 	err = cmp.Or(private, f.readPeople())
 	if err == nil {
 		return f, nil
 	}
+
 	switch conflict := strictoml.CheckConflictMarkers(path, string(decoded)); {
 	case conflict != nil: // within a text of several lines
 		return nil, cmp.Or(private, conflict)
@@ -85,6 +89,7 @@ func (f *File) readPeople() error {
 		if isTold := told[owner] || told[toml.Key(key[:1]).String()]; err != nil && !isTold && len(errs) < maxUnread {
 			told[owner], errs = true, append(errs, errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err))))
 		}
+
 		if len(key) < 2 || key[0] != table {
 			continue
 		}
@@ -93,9 +98,11 @@ func (f *File) readPeople() error {
 			seen[key[1]], f.People = true, append(f.People, Person{Name: key[1]})
 		}
 	}
+
 	if len(f.People) == 0 {
 		return cmp.Or(errors.Join(errs...), fmt.Errorf("%s: the file lists nobody: want a table [admin.NAME] for each person", f.path))
 	}
+
 	for i := range f.People {
 		p := &f.People[i]
 		if unread[p.Name] || len(f.Unread) >= maxUnread {
@@ -104,6 +111,7 @@ func (f *File) readPeople() error {
 			f.Unread, errs = append(f.Unread, p.Name), append(errs, err)
 		}
 	}
+
 	if len(f.Unread) > maxUnread {
 		errs = append(errs, fmt.Errorf("%s: %d more tables were not checked", f.path, len(f.Unread)-maxUnread))
 	}
