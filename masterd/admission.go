@@ -30,6 +30,7 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 			return rapi.AdmitResult{}, err
 		}
 	}
+
 	rec, seed, err := pki.NewRecord(spec.Record(), d.cfg.Now())
 	if err != nil {
 		return rapi.AdmitResult{}, err
@@ -38,9 +39,11 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 	if m.node.State().FeatureLevel >= state.LevelInventory {
 		rec.Person = audit.CallerOf(ctx).Person
 	}
+
 	if _, err := m.Change(ctx, state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}, spec.Actor, spec.Request); err != nil {
 		return rapi.AdmitResult{}, err
 	}
+
 	held := m.keeper.View().Map
 	token, err := pki.NewToken(pki.TokenFields{
 		Cluster:    held.Cluster,

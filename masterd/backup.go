@@ -89,6 +89,7 @@ func (d *Daemon) backupNow() (*backup.Backup, bool, error) {
 	if err != nil {
 		return nil, false, err
 	}
+
 	view, stats := m.keeper.View(), m.node.Stats()
 	st, unsure := m.known() // at least what the index says
 	if unsure != nil {      // a cluster without a master is backed up too
@@ -100,6 +101,7 @@ func (d *Daemon) backupNow() (*backup.Backup, bool, error) {
 		return nil, false, cluster.Errorf(cluster.CodeUnavailable, "this candidate's state does not hold map %s yet", view.At()).
 			WithHint("run the command on the master, or again in a moment")
 	}
+
 	b := &backup.Backup{State: st, Maps: append(m.keeper.Chain(), view.Map.Envelope), Header: backup.Header{
 		Cluster:      st.Cluster.UUID,
 		Name:         st.Cluster.Name,

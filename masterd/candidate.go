@@ -83,12 +83,14 @@ func (m *candidate) connect() (err error) {
 		Now:         d.cfg.Now,
 		OnBehind:    calls{m}.deliverHeldMap,
 	}
+
 	if m.client, err = rpc.NewClient(cfg); err != nil {
 		return err
 	}
 	if m.lane, err = rpc.NewClient(cfg); err != nil {
 		return err
 	}
+
 	m.peers = peers.New(peers.Config{
 		Self:    m.self.UUID,
 		Keeper:  m.keeper,
@@ -119,6 +121,7 @@ func (m *candidate) openRaft(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := m.checkReverted(signed); err != nil {
 		return err
 	}
@@ -126,6 +129,7 @@ func (m *candidate) openRaft(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	d := m.d
 	m.node, err = consensus.Open(ctx, consensus.Config{
 		ID:        consensus.ServerID(m.self.UUID, m.self.Incarnation),
@@ -142,9 +146,11 @@ func (m *candidate) openRaft(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	m.replicated.Store(m.node)
 	m.node.VouchTerm(max(term, 1))
 	m.peers.Joined(m.node)
+
 	m.signer, err = signer.New(signer.Config{
 		Raft:    m.node,
 		Self:    m.self.UUID,
@@ -187,6 +193,7 @@ func (m *candidate) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	m.server, err = rpc.NewServer(rpc.ServerConfig{
 		Listeners:   listeners,
 		Certificate: m.d.certificate,
@@ -203,6 +210,7 @@ func (m *candidate) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	m.keys = keyserver.New(m, m.clock)
 	m.routes()
 	return nil

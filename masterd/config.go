@@ -116,16 +116,19 @@ func LoadConfig(at paths.Layout) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
+
 	for _, a := range f.Addresses {
 		if err := cluster.CheckAddr(a); err != nil {
 			return Config{}, fmt.Errorf("%s: addresses: %w", at.MasterdConfig(), err)
 		}
 	}
+
 	cfg.Addresses = f.Addresses
 	cfg.metricsClients = f.MetricsClients
 	if cfg.MetricsAddress, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.MasterdPort, f.MetricsClients...); err != nil {
 		return Config{}, fmt.Errorf("%s: %w", at.MasterdConfig(), err)
 	}
+
 	if f.LogLevel != "" {
 		if cfg.LogLevel, err = zapcore.ParseLevel(f.LogLevel); err != nil {
 			return Config{}, fmt.Errorf("%s: log_level: %w", at.MasterdConfig(), err)

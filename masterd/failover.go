@@ -51,9 +51,11 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 	if err != nil {
 		return rpc.FailoverReply{}, err
 	}
+
 	limit := max(failoverLimit, failoverCommits*m.node.Timing().Commit)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	began := time.Now()
 	f := &failover{m: m}
 	if to == "" {
@@ -62,6 +64,7 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 		err = f.handOver(ctx, to)
 	}
 	f.reply.Version = m.keeper.View().At()
+
 	m.log.Info("master failover", zap.String("to", string(f.reply.Master)), zap.String("from", string(f.reply.Previous)),
 		zap.Stringer("version", f.reply.Version), zap.Strings("steps", f.reply.Steps), zap.Duration("took", time.Since(began)), zap.Error(err))
 	d.audit.Write(audit.Event{
@@ -71,6 +74,7 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 		Before:  audit.Values{"master": string(f.reply.Previous)},
 		Version: f.reply.Version,
 	}.Of(err))
+
 	if errors.Is(err, context.DeadlineExceeded) && cluster.CodeOf(err) == cluster.CodeInternal {
 		err = cluster.Errorf(cluster.CodeNoQuorum, "the failover was not complete within %s", limit).
 			WithHint("do not stop the old master yet; gnt-cluster getmaster tells who is master; the command may be run again")
@@ -266,11 +270,13 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 	if l == nil {
 		return cmp.Or(f.m.checkClocks(ctx), f.m.Ready(), errJustElected)
 	}
+
 	st := f.m.node.State()
 	to := rapi.Find(st, ref)
 	if to == nil {
 		return cluster.Errorf(cluster.CodeNotFound, "Node '%.64s' not known", ref)
 	}
+
 	if err := f.begin(st, to); err != nil {
 		return err
 	}
@@ -281,6 +287,7 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 	if err := f.m.checkSuccessorClock(ctx, to); err != nil {
 		return err
 	}
+
 	term := f.m.node.Term()
 	if err := l.HandOver(ctx, to, f.did); err != nil {
 		return err

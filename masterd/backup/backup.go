@@ -76,9 +76,11 @@ func Write(w io.Writer, b *Backup) error {
 		return fmt.Errorf("write backup: %w", err)
 	}
 	defer clear(snapshot)
+
 	if len(header) > maxHeader || len(maps) > maxMaps {
 		return cluster.Errorf(cluster.CodeTooLarge, "write backup: a field is over its limit")
 	}
+
 	if _, err := w.Write(append([]byte(magic), format)); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
@@ -116,6 +118,7 @@ func read(r io.Reader) (*Backup, error) {
 	if b.Header, err = ReadHeader(r); err != nil {
 		return nil, err
 	}
+
 	maps, err := readField(r, maxMaps)
 	if err != nil {
 		return nil, err
@@ -123,14 +126,17 @@ func read(r io.Reader) (*Backup, error) {
 	if err := strict(maps, &b.Maps); err != nil {
 		return nil, err
 	}
+
 	snapshot, err := readField(r, state.MaxSnapshot)
 	if err != nil {
 		return nil, err
 	}
 	defer clear(snapshot)
+
 	if n, err := io.Copy(io.Discard, io.LimitReader(r, 1)); n > 0 || err != nil {
 		return nil, errors.Join(err, errors.New("something follows its end, or the end is missing"))
 	}
+
 	if b.State, err = state.DecodeSnapshot(snapshot); err != nil {
 		return nil, err
 	}

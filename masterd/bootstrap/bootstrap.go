@@ -60,6 +60,7 @@ func Founded(at paths.Layout, v *vault.Vault, id cluster.UUID) (*state.State, er
 	if ring == nil {
 		return nil, nil
 	}
+
 	snaps, err := consensus.OpenSnapshots(consensus.SnapshotsConfig{Dir: at.SnapshotDir(), Keyring: ring})
 	if err != nil {
 		return nil, err
@@ -68,6 +69,7 @@ func Founded(at paths.Layout, v *vault.Vault, id cluster.UUID) (*state.State, er
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
+
 	_, r, err := snaps.Open(list[0].ID)
 	if err != nil {
 		return nil, err
@@ -76,6 +78,7 @@ func Founded(at paths.Layout, v *vault.Vault, id cluster.UUID) (*state.State, er
 	if err = errors.Join(err, r.Close()); err != nil {
 		return nil, err
 	}
+
 	s, err := state.DecodeSnapshot(b)
 	if err == nil && s.Cluster.UUID != id {
 		err = cluster.Errorf(cluster.CodeConflict, "masterd holds the state of cluster %s", s.Cluster.UUID)

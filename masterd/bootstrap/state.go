@@ -28,6 +28,7 @@ func FirstNode(ca *pki.CA, r *rpc.BootstrapRequest, keys rpc.CandidateKeys) (sta
 		Flags:       cluster.Flags{MasterCandidate: true, MasterCapable: true, VMCapable: true},
 		Keys:        &state.CandidateKeys{Signing: keys.Signing, SSH: r.SSH},
 	}
+
 	issue := func(kind pki.Kind, csr []byte) ([]byte, cluster.Digest, error) {
 		c, err := pki.ParseCSR(csr)
 		if err != nil {
@@ -36,16 +37,19 @@ func FirstNode(ca *pki.CA, r *rpc.BootstrapRequest, keys rpc.CandidateKeys) (sta
 		der, err := ca.Issue(pki.Request{Kind: kind, Node: n.UUID, Name: n.Name, Addresses: n.Addresses, PublicKey: c.PublicKey}, r.Now)
 		return der, c.Pin, err
 	}
+
 	var pin cluster.Digest
 	var err error
 	if n.Certs.Server, pin, err = issue(pki.KindServer, r.Server); err != nil {
 		return n, err
 	}
 	n.Server = []cluster.Digest{pin}
+
 	if n.Certs.Identity, pin, err = issue(pki.KindIdentity, r.Identity); err != nil {
 		return n, err
 	}
 	n.Identity = []cluster.Digest{pin}
+
 	if n.Certs.Candidate, _, err = issue(pki.KindCandidate, keys.CSR); err != nil {
 		return n, err
 	}
@@ -70,6 +74,7 @@ func firstState(ca *pki.CA, r *rpc.BootstrapRequest, node state.Node) (*state.St
 	if err != nil {
 		return nil, err
 	}
+
 	gossip := make([]byte, gossipKeySize)
 	_, _ = rand.Read(gossip) // never fails since Go 1.24
 	body := state.Genesis{
@@ -82,6 +87,7 @@ func firstState(ca *pki.CA, r *rpc.BootstrapRequest, node state.Node) (*state.St
 		FeatureLevel: cluster.FeatureLevel,
 		Recipients:   recipients.ListFingerprints(r.Init.RecoveryRecipient...),
 	}
+
 	cmd, err := state.Propose(state.New(), state.KindGenesis, body, state.Meta{Time: candmap.Stamp(r.Now), Actor: "gnt-cluster init"})
 	if err != nil {
 		return nil, err

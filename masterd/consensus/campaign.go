@@ -72,23 +72,27 @@ func (n *Node) yieldLeadership(ctx context.Context, v *raft.RequestVoteRequest) 
 	if !n.isHandoverRequest(v) {
 		return nil, false, nil
 	}
+
 	if rules.Master {
 		return nil, true, cluster.Errorf(cluster.CodeConflict, "this leader hands over on no other server's request (failover-by=master)")
 	}
 	if n.Votes(to) && n.handing.Load() == 0 && (n.Stuck(to) || !n.Storing(ctx, []raft.ServerID{to})[to]) {
 		return nil, true, cluster.Errorf(cluster.CodeConflict, "this leader does not hand over to the server: %v", ErrNotStored)
 	}
+
 	if !n.Votes(to) || !n.handing.CompareAndSwap(0, 1) {
 		if rules.Majority {
 			err = cluster.Errorf(cluster.CodeConflict, "this leader does not hand over to a server without a vote, or twice at a time")
 		}
 		return nil, rules.Majority, err
 	}
+
 	n.watchdog.Go(func() {
 		if err := n.beginTransfer(to).Error(); err != nil {
 			n.cfg.Logger.Info("raft: leadership was not handed over", "to", to, "error", err)
 		}
 	})
+
 	answer, err = json.Marshal(raft.RequestVoteResponse{RPCHeader: n.buildHeader(), Term: n.Term()})
 	return answer, true, err
 }

@@ -83,10 +83,12 @@ func decodeMeta(b []byte, id string) (*raft.SnapshotMeta, error) {
 		ConfigurationIndex: d.readUint64(),
 		Size:               int64(d.readUint64()),
 	}
+
 	n := d.readUint32()
 	if n > maxServers || m.Size < 0 {
 		d.markFailed()
 	}
+
 	for i := uint32(0); i < n && d.err == nil; i++ {
 		s := raft.Server{
 			Suffrage: raft.ServerSuffrage(d.readUint8()),

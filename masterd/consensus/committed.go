@@ -150,6 +150,7 @@ func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) er
 	if last := n.LastIndex(); r.LastLogIndex > last && r.LastLogIndex-last > maxIndexJump {
 		return cluster.Errorf(cluster.CodeConflict, "a snapshot up to entry %d, and this log ends at %d", r.LastLogIndex, last)
 	}
+
 	next, err := state.DecodeSnapshot(snapshot)
 	if err != nil {
 		return err
@@ -158,6 +159,7 @@ func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) er
 	if err != nil {
 		return fmt.Errorf("read the newest snapshot: %w", err)
 	}
+
 	// The entry at the snapshot's end is compared like the one before a message's entries.
 	end := &raft.AppendEntriesRequest{PrevLogEntry: r.LastLogIndex, PrevLogTerm: r.LastLogTerm}
 	own := n.State()
@@ -167,6 +169,7 @@ func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) er
 			return err
 		}
 	}
+
 	if err := checkMapChain(own, next, r.LastLogIndex >= done); err != nil {
 		return err
 	}

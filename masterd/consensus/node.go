@@ -120,6 +120,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Timing == (Timing{}) {
 		cfg.Timing = DefaultTiming
 	}
+
 	life, stop := context.WithCancel(context.Background())
 	n := &Node{
 		cfg:       cfg,
@@ -133,32 +134,38 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		began:     time.Now(),
 		before:    loadLeader(cfg.Stable),
 	}
+
 	n.votes = newVoteStore(n.newRetryingStore(life))
 	n.votes.stored = n.noteVoteWrite
 	n.transport.allowance, n.transport.keepsTerm = n.allowForWrites, n.keepsTerm
 	n.setPauses(cfg.Timing.Election)
 	n.transport.hooks, n.transport.terms.refused = cfg.Hooks, cfg.Hooks.TermRefused
 	n.transport.checkHigherTerm, n.transport.handing = n.checkHigherTerm, n.setTransferTarget
+
 	logs, err := raft.NewLogCache(logCache, cfg.Logs)
 	if err != nil {
 		stop()
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
+
 	n.history = newHistory(logs, cfg.Snapshots)
 	if done, err := cfg.Stable.GetUint64(keyCommitted); err == nil { // the error is "not found"
 		n.floor = min(done, n.history.start.Index)
 	}
 	n.floor = n.history.findIndexOfMap(cfg.Held, n.floor)
 	n.kept.Store(n.floor)
+
 	started, err := n.startRaft(ctx, logs)
 	if err != nil {
 		stop()
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
+
 	n.pacing.Lock()
 	n.raft = started
 	n.pacing.Unlock()
 	n.adjustTimeouts()
+
 	n.watchdog.Go(func() { n.restoreTimeouts(life) })
 	n.watchdog.Go(func() { n.watchDisk(life) })
 	n.watchdog.Go(func() { n.watchLeader(life) })
@@ -289,14 +296,17 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 		return state.Result{}, addErrorCode("commit "+kind, err)
 	}
 	defer n.proposing.Release(share)
+
 	data, err := n.encodeCommand(kind, body, meta)
 	if err != nil {
 		return state.Result{}, err
 	}
+
 	f := n.raft.Apply(data, n.findEnqueueLimit())
 	if err := n.awaitFuture(ctx, f); err != nil {
 		return state.Result{}, addErrorCode("commit "+kind, err)
 	}
+
 	result, ok := f.Response().(state.Result)
 	if !ok {
 		return state.Result{}, fmt.Errorf("commit %s: raft answered %T", kind, f.Response())

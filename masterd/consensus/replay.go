@@ -22,6 +22,7 @@ func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 	if err != nil {
 		return nil, p, fmt.Errorf("replay: %w", err)
 	}
+
 	for i := p.SnapshotIndex + 1; i <= p.LastIndex; i++ {
 		var l raft.Log
 		if err := store.GetLog(i, &l); err != nil {
@@ -30,12 +31,14 @@ func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 		if l.Type != raft.LogCommand {
 			continue
 		}
+
 		c, err := state.DecodeCommand(l.Data)
 		if err != nil {
 			return nil, p, fmt.Errorf("replay entry %d: %w", i, err)
 		}
 		s, _ = s.Apply(c, l.Index, l.Term) // a command that was refused then is refused again
 	}
+
 	return s, p, nil
 }
 

@@ -125,17 +125,20 @@ func (s *Snapshots) resealNewest(key seal.KeyID) error {
 	if err != nil {
 		return err
 	}
+
 	for i, n := range names {
 		keep, err := s.isSealedWith(n.formatID(), key)
 		if keep {
 			continue
 		}
+
 		if i == 0 && err == nil {
 			err = s.copySnapshot(n.formatID())
 		}
 		if i == 0 && err != nil && !s.isRemoved(n) {
 			return err
 		}
+
 		// Nothing needs an older snapshot, so it goes even if it is damaged.
 		if err := atomicfile.Remove(s.buildPath(n.formatID())); err != nil {
 			return err

@@ -205,6 +205,7 @@ func readFrame(f *os.File) (record []byte, streamSize int64, err error) {
 	if info.Size() < frame {
 		return nil, 0, seal.ErrTruncated
 	}
+
 	var magic [len(snapshotMagic)]byte
 	if _, err := f.ReadAt(magic[:], 0); err != nil {
 		return nil, 0, err
@@ -212,6 +213,7 @@ func readFrame(f *os.File) (record []byte, streamSize int64, err error) {
 	if string(magic[:]) != snapshotMagic {
 		return nil, 0, seal.ErrUnknownFormat
 	}
+
 	var tail [4]byte
 	if _, err := f.ReadAt(tail[:], info.Size()-4); err != nil {
 		return nil, 0, err
@@ -220,6 +222,7 @@ func readFrame(f *os.File) (record []byte, streamSize int64, err error) {
 	if n > maxMeta || n > info.Size()-frame {
 		return nil, 0, fmt.Errorf("metadata of %d bytes: %w", n, seal.ErrTampered)
 	}
+
 	record = make([]byte, n)
 	if _, err := f.ReadAt(record, info.Size()-4-n); err != nil {
 		return nil, 0, err

@@ -179,6 +179,7 @@ func openDB(path string, timeout time.Duration) (db *bolt.DB, err error) {
 		opened, err = os.OpenFile(name, flag, mode)
 		return opened, err
 	}
+
 	err = containDamage(func() (err error) {
 		db, err = bolt.Open(path, 0o600, &bolt.Options{
 			Timeout:         timeout,
@@ -193,6 +194,7 @@ func openDB(path string, timeout time.Duration) (db *bolt.DB, err error) {
 	if opened != nil {
 		err = errors.Join(err, syscall.Flock(int(opened.Fd()), syscall.LOCK_UN), opened.Close())
 	}
+
 	var (
 		sys    syscall.Errno // no space, no permission: the file may be good
 		damage *DamageError

@@ -46,14 +46,17 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 	defer grace.Stop()
 	look := time.NewTicker(termLook)
 	defer look.Stop()
+
 	term, next := n.Term(), n.LastIndex()+1
 	n.Kick()
+
 	stored := map[raft.ServerID]bool{}
 	for {
 		news := n.transport.watchConfirmations()
 		if !n.Leads() || n.Term() != term {
 			return map[raft.ServerID]bool{}
 		}
+
 		for _, id := range ids {
 			if index, ok := n.transport.findMatchIndex(id, term); (ok && index >= next) || id == n.cfg.ID {
 				stored[id] = true
@@ -62,6 +65,7 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 		if len(stored) == len(ids) {
 			return stored
 		}
+
 		select {
 		case <-news:
 		case <-look.C:

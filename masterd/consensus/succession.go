@@ -85,6 +85,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 	if n.cfg.Hooks.Ask == nil {
 		return
 	}
+
 	silence := n.cfg.Timing.Heartbeat / quiet
 	var leader, replaced raft.ServerID
 	for asks := 0; ; asks = max(0, asks-1) { // repeats the check so many times, whatever happens
@@ -92,6 +93,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 		if asks > 0 {
 			wait = askPause
 		}
+
 		var left cluster.NodeID
 		select {
 		case <-ctx.Done():
@@ -99,17 +101,20 @@ func (n *Node) watchLeader(ctx context.Context) {
 		case left = <-n.left:
 		case <-time.After(wait):
 		}
+
 		if now := n.Leader(); now != "" && now != leader {
 			leader, replaced = now, ""
 		}
 		if node, _, err := ParseServerID(leader); err == nil && node == left {
 			asks = asksOften
 		}
+
 		// There is one attempt for each leader, because each attempt uses up a term. If it
 		// fails, the network is probably partitioned.
 		if leader == "" || leader == n.cfg.ID || leader == replaced {
 			continue
 		}
+
 		if n.measureSilence() >= silence && n.Leader() != "" {
 			n.measureDisk(ctx)
 		}
@@ -117,6 +122,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 			n.lost.Store(raft.ServerID(""))
 			continue
 		}
+
 		n.lost.Store(leader)
 		if n.replaceLeader(ctx, leader) {
 			replaced = leader

@@ -160,6 +160,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	if isHeartbeat(args) {
 		limit = messageTimeout
 	}
+
 	err := t.callPeer(id, MessageAppendEntries, limit, wire{Message: args}, resp)
 	if err == nil {
 		err = t.checkTerm(id, args.Term, resp.Term)
@@ -167,6 +168,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	if err == nil && isHeartbeat(args) && !resp.Success && t.hooks.Rules != nil && t.hooks.Rules().Majority {
 		err = fmt.Errorf("%s refuses a heartbeat", id) // raft would take any reason for another leader
 	}
+
 	if err == nil {
 		t.noteAnswer(id)
 	}
@@ -174,6 +176,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	if isHeartbeat(args) {
 		return err
 	}
+
 	if cluster.CodeOf(err) != cluster.CodeEvicted { // this error says nothing about its disk
 		t.noteStored(id, err == nil && resp.Success)
 	}

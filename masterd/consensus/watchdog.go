@@ -19,6 +19,7 @@ import (
 func (n *Node) watchDisk(ctx context.Context) {
 	roles := make(chan raft.Observation, 1)
 	n.raft.RegisterObserver(raft.NewObserver(roles, false, isRoleChange))
+
 	round := n.cfg.Timing.Hung / 4
 	tick := time.NewTicker(round)
 	defer tick.Stop()
@@ -28,19 +29,23 @@ func (n *Node) watchDisk(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
+
 		leads := n.Leads() // a later change is in roles
 		if leads {
 			n.led.setNow()
 		}
 		n.adjustTimeouts()
+
 		if err := n.checkLeader(ctx); err != nil && n.Leads() {
 			_ = n.transport.Close() // only cancels
 			n.cfg.Fatal(err)
 			return
 		}
+
 		if done := n.findCommitIndex(); done != n.kept.Load() && !n.Leads() && n.Disk() == "" && n.storeCommitIndex(ctx) == nil {
 			n.kept.Store(done)
 		}
+
 		if !leads && !n.hasUnkeptCommits() {
 			n.awaitDiskWork(ctx, roles)
 			tick.Reset(round)

@@ -91,6 +91,7 @@ func decodeMessage(message string, body []byte) (cmd raft.WithRPCHeader, snapsho
 	default:
 		return nil, nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "raft message %q is unknown", truncateBody([]byte(message)))
 	}
+
 	w := wire{Message: cmd}
 	err = json.Unmarshal(body, &w)
 	if err == nil {
@@ -109,6 +110,7 @@ func checkWire(message string, cmd raft.WithRPCHeader, w wire) error {
 	if (message == MessageInstallSnapshot) != (w.Snapshot != nil) {
 		return errors.New("a snapshot and its message belong together")
 	}
+
 	switch m := cmd.(type) {
 	case *raft.AppendEntriesRequest:
 		return checkEntries(m)

@@ -143,6 +143,7 @@ func watched(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksR
 	var watch task.Fanout
 	defer watch.Wait()
 	defer cancel(nil)
+
 	watch.Go(func() {
 		for {
 			select {
@@ -150,6 +151,7 @@ func watched(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksR
 			case <-ctx.Done():
 				return
 			}
+
 			beat, stop := context.WithTimeout(ctx, pulseLimit)
 			err := ask.Pulse(beat, node)
 			stop()
@@ -159,6 +161,7 @@ func watched(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksR
 			}
 		}
 	})
+
 	reply, err = ask.Hooks(ctx, node, req)
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)

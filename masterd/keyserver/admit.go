@@ -25,6 +25,7 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	if err := s.master.Ready(); err != nil {
 		return rpc.AdmitReply{}, err
 	}
+
 	body, err := decodeBody(req.Request)
 	if err != nil {
 		return rpc.AdmitReply{}, err
@@ -36,6 +37,7 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 		return rpc.AdmitReply{}, cluster.Errorf(cluster.CodeUnsupportedFormat, "rolekey %.60s on %s knows feature level %d, and the cluster is at level %d",
 			body.Software, body.Name, body.Features, level).WithHint("upgrade rolekey on that node, and join again with the same token")
 	}
+
 	a, err := s.prepare(call, body)
 	if err == nil {
 		_, err = s.master.Change(ctx, state.KindNodeAdmit, a, "node "+string(body.Name), call.Request)
@@ -51,6 +53,7 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 		}
 		return rpc.AdmitReply{}, st.Advise(record, err)
 	}
+
 	return s.welcome(body, req.Pin)
 }
 
@@ -125,6 +128,7 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 	if err != nil {
 		return state.NodeAdmit{}, err
 	}
+
 	rec, err := st.Admissions.Lookup(body.Record)
 	if err != nil {
 		return state.NodeAdmit{}, err
@@ -135,6 +139,7 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 	if err := checkTokenDate(rec, s.now()); err != nil {
 		return state.NodeAdmit{}, err
 	}
+
 	a := state.NodeAdmit{
 		Record:        body.Record,
 		Remote:        call.Remote,
@@ -148,6 +153,7 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 		VMCapable:     true,
 	}
 	a.Addresses, a.Ports = rec.Apply(body.Addresses, body.Ports)
+
 	n := st.Node(rec.Node)
 	if n != nil { // a node that is added again keeps its capabilities
 		a.MasterCapable, a.VMCapable = n.Flags.MasterCapable, n.Flags.VMCapable
@@ -158,6 +164,7 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 	if rec.VMCapable != nil {
 		a.VMCapable = *rec.VMCapable
 	}
+
 	if n != nil && rec.State == pki.RecordBound {
 		a.Incarnation = n.Incarnation
 		a.ServerCert = n.Certs.Server

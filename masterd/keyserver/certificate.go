@@ -26,6 +26,7 @@ func (s *Server) Certificate(ctx context.Context, call Call, req rpc.Certificate
 	if err := s.firstContact(ctx, call); err != nil {
 		return rpc.CertificateReply{}, err
 	}
+
 	st := s.master.State()
 	reply := rpc.CertificateReply{Gossip: st.Gossip.Reveal()}
 	if st.FeatureLevel >= state.LevelRenew {
@@ -33,6 +34,7 @@ func (s *Server) Certificate(ctx context.Context, call Call, req rpc.Certificate
 			reply.GossipKeys = append(reply.GossipKeys, k.Reveal())
 		}
 	}
+
 	if req.Kind == "" {
 		return reply, nil
 	}
@@ -109,12 +111,14 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 	if err != nil {
 		return nil, err
 	}
+
 	if pins[len(pins)-1] == csr.Pin && s.holds(current) {
 		return current, nil // the reply was lost
 	}
 	if err := s.mayRenew(call, n, kind, pins, current); err != nil {
 		return nil, err
 	}
+
 	ca, err := issuer(st)
 	if err != nil {
 		return nil, err
@@ -123,6 +127,7 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 	if err != nil {
 		return nil, err
 	}
+
 	// The newest pin is usually the key in use, and replaces the older ones. But if the
 	// caller uses an older key, it has never used the newest.
 	used := pins[len(pins)-1]
@@ -133,6 +138,7 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 	if slices.Contains(pins, csr.Pin) {
 		next = pins // the certificate in a lost reply is due itself
 	}
+
 	change := state.NodeCerts{Node: n.UUID, Kind: req.Kind, Cert: der, Pins: next, Was: pins}
 	_, err = s.master.Change(ctx, state.KindNodeCerts, change, "node "+string(n.Name), call.Request)
 	return der, err
@@ -163,18 +169,22 @@ func (s *Server) mayRenew(call Call, n *state.Node, kind pki.Kind, pins []cluste
 	if err != nil {
 		return nil
 	}
+
 	if id.Name != n.Name || !slices.Equal(id.Addresses, n.Addresses) {
 		return nil // the node has a new name or address, which its certificates lack
 	}
+
 	now := s.now()
 	// A mark in the future would also cover each new certificate. The master's job removes it.
 	if id.Issued().Before(n.RenewBefore) && !n.RenewBefore.After(now) {
 		return nil // a renewal of all certificates has not reached this one
 	}
+
 	if age := now.Sub(id.Issued()); age.Abs() < renewPause {
 		return cluster.Errorf(cluster.CodeBusy, "the %s certificate of node %s was renewed %s ago", kind, n.Name, age.Round(time.Second)).
 			WithHint("one renewal an hour is enough; the node asks again automatically")
 	}
+
 	misdated := now.Before(id.NotBefore) && s.isClockAgreed()
 	if due := id.RenewAt(); now.Before(due) && !misdated && inUse(call, kind, pins) {
 		return cluster.Errorf(cluster.CodeBusy, "the %s certificate of node %s is not due before %s", kind, n.Name, due.UTC().Format(time.RFC3339)).

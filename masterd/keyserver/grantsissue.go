@@ -33,6 +33,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 	if err != nil {
 		return rpc.GrantCertsReply{}, nil, err
 	}
+
 	var o *order
 	if err := s.busy(ctx, func() (err error) {
 		if o, err = newOrder(n, st.GrantsOf(n.UUID), req); err != nil {
@@ -42,6 +43,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 	}); err != nil {
 		return rpc.GrantCertsReply{}, nil, err
 	}
+
 	repeated := o.answers(n) && o.hasUsableDate(n.Issued, s.now())
 	if !repeated {
 		if err := s.checkEarlierDate(st, n); err != nil {
@@ -51,6 +53,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 			return rpc.GrantCertsReply{}, nil, err
 		}
 	}
+
 	var ders [][]byte
 	var issued Issued
 	err = s.busy(ctx, func() (err error) {
@@ -122,6 +125,7 @@ func newOrder(n *state.Node, list *grants.List, req rpc.GrantCertsRequest) (*ord
 	case len(req.Requests) == 0 || len(req.Requests) > len(list.Items):
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "%d certificates requested, and the node has %d grants", len(req.Requests), len(list.Items))
 	}
+
 	seen, keys := map[string]bool{}, []any{}
 	for _, r := range req.Requests {
 		i := list.Item(r.Grant)
@@ -131,14 +135,17 @@ func newOrder(n *state.Node, list *grants.List, req rpc.GrantCertsRequest) (*ord
 		if seen[r.Grant] {
 			return nil, cluster.Errorf(cluster.CodeBadFormat, "grant %s is requested twice", r.Grant)
 		}
+
 		csr, err := pki.ParseCSR(r.CSR)
 		if err != nil {
 			return nil, err
 		}
+
 		seen[r.Grant] = true
 		keys = append(keys, r.Grant, csr.Pin)
 		o.add(orderLine{i, csr})
 	}
+
 	text, _ := json.Marshal(keys) // plain values marshal
 	o.digest = cluster.DigestOf(text)
 	return o, nil
@@ -226,12 +233,14 @@ func (o *order) signLines(st *state.State, n *state.Node) ([][]byte, Issued, err
 			if err := checkIssuable(st, o.list, l.item); err != nil {
 				return err
 			}
+
 			name := l.item.Certificate.Authority
 			if roots[name] == nil {
 				if roots[name], err = st.Grants.Authority(name).Issuer(); err != nil {
 					return err
 				}
 			}
+
 			q := services.RequestFor(o.list, l.item)
 			q.Serial, q.PublicKey = grants.SerialOf(n.UUID, n.Incarnation, n.Issued.Number, l.item.Name), l.key.PublicKey
 			if ders[at], err = roots[name].Issue(q, n.Issued.Time); err == nil {
@@ -240,6 +249,7 @@ func (o *order) signLines(st *state.State, n *state.Node) ([][]byte, Issued, err
 			return err
 		}))
 	}
+
 	if len(issued) == 0 {
 		return nil, nil, failed
 	}

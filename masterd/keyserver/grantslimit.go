@@ -31,12 +31,14 @@ func (o *order) mayIssue(n *state.Node, until, now time.Time) error {
 	if i == nil || i.Incarnation != n.Incarnation || i.List != o.listed {
 		return nil
 	}
+
 	limit, valid, wait := uint64(spareIssues), uint64(0), time.Duration(0)
 	for _, item := range o.list.Items {
 		if certified(item) {
 			limit += 2
 		}
 	}
+
 	for _, span := range i.Live {
 		if !now.Before(span.Until) {
 			continue
@@ -45,6 +47,7 @@ func (o *order) mayIssue(n *state.Node, until, now time.Time) error {
 		// Of equally long certificates, those that end last were issued last.
 		wait = max(wait, o.longest/issuesInLife-until.Sub(span.Until).Abs())
 	}
+
 	if valid < limit || wait <= 0 {
 		return nil
 	}

@@ -30,11 +30,13 @@ func (s *Server) HostKeys(ctx context.Context, call Call, req pki.SignedHosts) (
 	if err := s.master.Ready(); err != nil {
 		return rpc.HostKeysReply{}, err
 	}
+
 	st := s.master.State()
 	n := st.Node(call.Node)
 	if n == nil {
 		return rpc.HostKeysReply{}, cluster.Errorf(cluster.CodeNotInRoster, "node %s is not in the cluster", call.Node)
 	}
+
 	claim, err := s.openClaim(st, n, req)
 	if err != nil {
 		return rpc.HostKeysReply{}, err
@@ -43,6 +45,7 @@ func (s *Server) HostKeys(ctx context.Context, call Call, req pki.SignedHosts) (
 	if err != nil || !verdict.Commits() {
 		return rpc.HostKeysReply{Verdict: string(verdict)}, err
 	}
+
 	if st.FeatureLevel < state.LevelSSH {
 		return rpc.HostKeysReply{}, cluster.Errorf(cluster.CodeConflict,
 			"host keys cannot be changed while the cluster is at feature level %d", st.FeatureLevel).
@@ -52,6 +55,7 @@ func (s *Server) HostKeys(ctx context.Context, call Call, req pki.SignedHosts) (
 		return rpc.HostKeysReply{}, cluster.Errorf(cluster.CodeBusy, "node %s has changed its host keys %d times in %s", n.Name, claimsAtOnce, claimsPeriod).
 			WithHint("the node tells its host keys again automatically")
 	}
+
 	_, err = s.master.Change(ctx, state.KindHostKeysClaim, claim, "node "+string(n.Name), call.Request)
 	return rpc.HostKeysReply{Verdict: string(verdict)}, err
 }

@@ -30,6 +30,7 @@ func (c committed) buildEvent() (audit.Event, bool) {
 	if commit.IsDeclared() {
 		return e, recorded
 	}
+
 	switch b := c.body.(type) {
 	case state.Tick:
 		return e, !c.result.Version.IsZero()
@@ -86,6 +87,7 @@ func (c committed) describeNodeChange(e *audit.Event) {
 	if id.IsZero() {
 		return
 	}
+
 	e.Target = string(c.before.NameOf(id))
 	if e.Target == "" {
 		e.Target = string(c.after.NameOf(id))

@@ -85,9 +85,11 @@ func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time
 	if err != nil {
 		return candmap.Envelope{}, err
 	}
+
 	l.push.contacts.notePublished(b.Time.Add(held.Lease()))
 	env := candmap.Envelope{PayloadType: candmap.BeaconType, Payload: payload}
 	req := rpc.SignRequest{PayloadType: candmap.BeaconType, Version: held.At(), Hash: held.Hash, Payload: payload, Term: l.cfg.Raft.Term()}
+
 	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	env, err = collectSignatures(asking, l.requestSignature, listVoters(held.Map), []candmap.Authority{held.Authority()}, env, req)
@@ -100,6 +102,7 @@ func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time
 	if err != nil {
 		return candmap.Envelope{}, err
 	}
+
 	l.clock.noteConfirmed(b.Time.Add(time.Since(began)))
 	return env, nil
 }

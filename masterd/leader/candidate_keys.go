@@ -93,6 +93,7 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 		if !l.mayInstallCert(n.UUID, want) {
 			continue
 		}
+
 		keys, err := l.askKeys(ctx, st, n)
 		switch {
 		case !l.mayInstallCert(n.UUID, want): // a renewal has begun meanwhile, and may have destroyed the key

@@ -44,11 +44,13 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 	if st.FeatureLevel < state.LevelRenew || len(slices.Collect(st.ActiveJobs())) > 0 {
 		return
 	}
+
 	now := l.now().Round(0) // without the monotonic reading, so that a step of the clock causes a check
 	deep := now.Sub(w.checked).Abs() >= certRound
 	if deep {
 		w.checked, w.postdated = now, listPostdated(st, now)
 	}
+
 	replaceCA := deep && rotateops.CADue(st, now) && l.IsClockAgreed()
 	due := replaceCA || rotateops.CertsDue(st, now, l.isUpToDate, deep && !l.isDateDisputed()) || l.canRenewPostdated(st, now)
 	if !due {
@@ -57,9 +59,11 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 		}
 		return
 	}
+
 	if now.Sub(w.queued).Abs() < w.wait {
 		return
 	}
+
 	w.queued, w.wait = now, requeueBackoff.Next(w.wait)
 	w.checked = time.Time{} // check all dates after the job, so that one that has succeeded delays no other
 	if err := l.queueRenewal(ctx, replaceCA); err != nil && ctx.Err() == nil {

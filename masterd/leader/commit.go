@@ -20,6 +20,7 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 			return state.Result{}, err
 		}
 	}
+
 	if p := state.FindPremise(body); p != nil && len(p.RaftVoters) > 0 {
 		release, err := l.holdVoters(ctx, p)
 		if err != nil {
@@ -28,20 +29,24 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 		defer release()
 		body = l.prepareLoss(kind, body)
 	}
+
 	if meta.Time.IsZero() {
 		meta.Time = candmap.Stamp(l.now())
 	}
 	meta.Person = audit.CallerOf(ctx).Person
+
 	before := l.cfg.Raft.State()
 	if err := l.checkOldDate(ctx, before, meta.Time); err != nil {
 		return state.Result{}, err
 	}
+
 	meta.Running = l.running.readTotal(before)
 	result, err := l.proposeCommand(ctx, kind, body, meta)
 	l.noteRequest(result.Version, meta.RequestID)
 	if !result.Version.IsZero() {
 		wake.Poke(l.rootKeys.changed)
 	}
+
 	isRepeated := meta.Actor == selfActor || errors.Is(err, state.ErrOutdated) // by masterd itself, if it fails
 	if err == nil || !isRepeated {
 		c := committed{before: before, after: l.cfg.Raft.State(), kind: kind, body: body, result: result}

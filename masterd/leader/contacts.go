@@ -121,12 +121,14 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 		ack.SSHUntil = times.PickLater(ack.SSHUntil, now)
 	}
 	ack.PeopleUntil = times.PickEarlier(ack.PeopleUntil, now.Add(candmap.MaxLease+candmap.MaxPeopleLease))
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := Contact{Ack: ack, At: now, asked: now, leaseUntil: claimed, freshAt: r.nodes[id].freshAt}
 	if ack.Fresh {
 		c.freshAt = cmp.Or(ack.Time, now)
 	}
+
 	last := r.nodes[id]
 	c.healthy = last.healthy
 	overlapsLast := slow > 0 && now.Add(-slow).Before(last.At)
@@ -135,6 +137,7 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 	} else if slow > 0 {
 		c.slow = last.slow + 1
 	}
+
 	r.nodes[id] = c
 }
 

@@ -27,10 +27,12 @@ func (r *contactTable) findLeaseExpiry(
 ) (rpcUntil, sshUntil time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	c := r.nodes[id]
 	if c.At.IsZero() {
 		return now.Add(lease), now.Add(lease).Add(sshLease)
 	}
+
 	rpcUntil = c.At // if the lease had expired by then, or never began
 	for _, t := range []time.Time{c.Ack.LeaseUntil, r.until} {
 		if t.After(rpcUntil) {
@@ -40,6 +42,7 @@ func (r *contactTable) findLeaseExpiry(
 	if c.Ack.SSHCommand {
 		return rpcUntil, rpcUntil // its sshd asks noded, which refuses after the lease
 	}
+
 	sshUntil = c.Ack.SSHUntil
 	// While its lease runs, a node extends the expiry. After a restart it does so even when stale,
 	// because it counts from the last time at which the cluster confirmed its map.
@@ -119,6 +122,7 @@ func (r *contactTable) findPeopleExpiry(id cluster.NodeID, p state.Params, now t
 func (l *Leader) FindMargins() clocks.Margins {
 	st, now, seen := l.cfg.Raft.State(), l.now(), &l.push.contacts.clocks
 	lease := time.Duration(st.Params.LeaseSeconds) * time.Second
+
 	var machines []*state.Node
 	var recent []clocks.Reading
 	for id, n := range st.Nodes {
@@ -130,9 +134,11 @@ func (l *Leader) FindMargins() clocks.Margins {
 			recent = append(recent, r)
 		}
 	}
+
 	for _, m := range st.Revocations.Machines {
 		machines = append(machines, &state.Node{UUID: m.Node, Name: m.Name})
 	}
+
 	margins := clocks.MakeMargins(recent, clocks.FindAllowance(st.FeatureLevel, lease))
 	for _, n := range machines {
 		if r, _, ok := seen.findReading(n, now); ok {

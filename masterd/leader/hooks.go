@@ -51,6 +51,7 @@ func (l *Leader) MayAdmit(ctx context.Context, name cluster.Name, addresses []ne
 	if err := l.cfg.Raft.State().RoomFor(name); err != nil {
 		return err
 	}
+
 	select {
 	case l.admitting <- struct{}{}:
 		defer func() { <-l.admitting }()
@@ -59,6 +60,7 @@ func (l *Leader) MayAdmit(ctx context.Context, name cluster.Name, addresses []ne
 	case <-l.term.Done():
 		return errClosing
 	}
+
 	op := hooks.NodeAdd(name, addresses, flags)
 	op.Nodes = hooks.All(l.cfg.Raft.State())
 	report := worker{l.cfg.Nodes, l}.Hooks(ctx, hooks.Call{Op: op, Phase: rpc.HooksPre})
@@ -67,6 +69,7 @@ func (l *Leader) MayAdmit(ctx context.Context, name cluster.Name, addresses []ne
 	if errors.As(err, &veto) {
 		return cluster.Errorf(cluster.CodeHooksFailed, "%v", veto)
 	}
+
 	for _, w := range report.Warnings() {
 		l.cfg.Log.Warn("hooks of node-add", zap.String("problem", w))
 	}

@@ -217,12 +217,14 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 	if !st.Founded() {
 		return fmt.Errorf("the log holds no cluster")
 	}
+
 	if head := st.Head().Version; head.Newer(l.getPublishedMap().At()) {
 		l.cfg.Log.Info("completing unpublished map versions", zap.Stringer("head", head))
 		if err := l.completeHead(ctx, st); err != nil {
 			return err
 		}
 	}
+
 	// A majority must confirm the clock before anything is committed with its time.
 	switch env, err := l.makeFirstBeacon(ctx); {
 	case errors.Is(err, signer.ErrClockOnly):
@@ -234,6 +236,7 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 	default:
 		l.push.startBackground(func() { l.deliverBeacon(ctx, env, beaconTimeout) })
 	}
+
 	if st.Master == l.cfg.Self {
 		return nil
 	}
@@ -242,6 +245,7 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	l.former = st.Master
 	l.cfg.Raft.Kick()
 	return l.publishBriefly(ctx, result.Version)

@@ -57,20 +57,24 @@ func newAssessment(in Input) *assessment {
 		uncovered:     map[position][]*state.RevokedKey{},
 		dismissed:     in.indexDismissed(),
 	}
+
 	for i := range in.Revocations.Keys {
 		if k := &in.Revocations.Keys[i]; k.IsRevoked(in.findLaterTime()) {
 			a.byFingerprint[k.Fingerprint] = k
 			a.addKey(k)
 		}
 	}
+
 	for i := range in.Revocations.Partial {
 		k := &in.Revocations.Partial[i]
 		a.partial[k.Fingerprint] = append(a.partial[k.Fingerprint], k)
 		a.addKey(k)
 	}
+
 	a.addUnrecordedKeys()
 	a.addNarrowedKeys()
 	slices.SortFunc(a.versions, cluster.Version.Compare)
+
 	for _, g := range in.Revocations.Cleared {
 		if len(g.Nodes) == 0 {
 			a.defaultClearance = g.Clearance

@@ -25,18 +25,21 @@ func limitReport(r rpc.AccessReport) rpc.AccessReport {
 	keys, logins := &r.RootKeys, &r.Logins
 	keys.Problems = cutList(keys.Problems, maxProblems, nil)
 	logins.Problems = cutList(logins.Problems, maxProblems, nil)
+
 	keys.Keys = cutList(keys.Keys, rpc.MaxRootKeys, &keys.Problems)
 	for i, line := range keys.Keys {
 		if len(line.From) > rpc.MaxFromAddresses {
 			keys.Keys[i].From = nil
 		}
 	}
+
 	keys.Shared = cutList(keys.Shared, maxSharedFiles, &keys.Problems)
 	for i := range keys.Shared {
 		nodes := cutList(keys.Shared[i].Nodes, state.MaxNodes, &keys.Problems)
 		slices.SortFunc(nodes, state.CompareID)
 		keys.Shared[i].Nodes = slices.Compact(nodes)
 	}
+
 	logins.Connections = cutList(logins.Connections, maxConnections, &logins.Problems)
 	logins.Leftovers = cutList(logins.Leftovers, maxLeftovers, &logins.Problems)
 	logins.Unknown = cutList(logins.Unknown, maxLeftovers, &logins.Problems)
@@ -45,6 +48,7 @@ func limitReport(r rpc.AccessReport) rpc.AccessReport {
 	if len(logins.Ended) > maxConnections {
 		logins.Ended = nil
 	}
+
 	r.Denied, r.Search = cutList(r.Denied, maxDenials, nil), limitSearch(r.Search)
 	return r
 }

@@ -36,6 +36,7 @@ func (a *assessment) describePersonCertificate(c *state.PersonCertificate) expos
 			adviseDismissal("if all programs read the list"),
 		},
 	}
+
 	switch {
 	case a.State.Grants.CheckRevocable() != nil:
 		f.detail = "since a recovery the nodes get no revocation lists, " +

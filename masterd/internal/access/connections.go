@@ -33,6 +33,7 @@ func (m *member) checkConnections() {
 			m.addDoubtfulConnection(m.listPossibleKeys(c), c, "may have the key, and the node has not ended it")
 		}
 	}
+
 	for _, c := range r.Logins.Unfinished {
 		m.addDoubtfulConnection(m.listPossibleKeys(c), c, "may have passed with the key, and sshd waits for a further method")
 	}

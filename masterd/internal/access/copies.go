@@ -22,6 +22,7 @@ func (a *assessment) addCopies(out entries) {
 			if !isCopy {
 				continue
 			}
+
 			out.add(exposure{
 				entryKey: entryKey{
 					holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)},

@@ -51,6 +51,7 @@ func mergeExposures(all []exposure) remaining.Entry {
 	if len(lead) == 0 {
 		lead = all
 	}
+
 	f := lead[0]
 	e := remaining.Entry{
 		ID:         computeID(all),
@@ -61,10 +62,12 @@ func mergeExposures(all []exposure) remaining.Entry {
 		Severity:   f.severity,
 		Until:      findEnd(lead),
 	}
+
 	var details []string
 	for _, f := range lead {
 		details, e.EndUnknown = lists.AppendNew(details, f.detail), cmp.Or(e.EndUnknown, f.doubt)
 	}
+
 	for _, f := range all {
 		e.Keys = append(e.Keys, f.keys...)
 		e.Nodes = append(e.Nodes, f.nodes...)
@@ -73,20 +76,24 @@ func mergeExposures(all []exposure) remaining.Entry {
 			e.Causes = lists.AppendNew(e.Causes, f.cause)
 		}
 	}
+
 	if len(e.Causes) > 1 {
 		e.CauseDetails = map[string]string{}
 		for _, f := range all {
 			e.CauseDetails[f.cause] = f.detail
 		}
 	}
+
 	slices.Sort(e.Keys)
 	slices.Sort(e.Nodes)
 	e.Keys, e.Nodes = slices.Compact(e.Keys), slices.Compact(e.Nodes)
+
 	e.Detail = safetext.Line(safetext.JoinItems(details, maxDetails, "; "))
 	hasOneBrief := f.brief != nil && len(details) == 1
 	if hasOneBrief {
 		e.Brief = new(safetext.Line(*f.brief))
 	}
+
 	e.Remedies = mergeRemedies(lead, selectIDsToDismiss(e, lead, details))
 	e.Remedy = safetext.Line(textform.FormatRemedies(e.Remedies))
 	return e

@@ -83,6 +83,7 @@ func (a *assessment) addUnrecordedKeys() {
 	if len(lost) == 0 {
 		return
 	}
+
 	isRecorded, listed := map[cluster.Version]bool{}, a.listCandidateKeys()
 	for _, k := range a.keys {
 		isLostWithRole := k.Credential == remaining.SSHKey && k.Holder.Kind == remaining.Node && !k.Renewed
@@ -90,6 +91,7 @@ func (a *assessment) addUnrecordedKeys() {
 			isRecorded[k.Version] = true
 		}
 	}
+
 	for _, certificate := range lost {
 		if isRecorded[certificate.Version] {
 			continue
@@ -133,16 +135,19 @@ func (a *assessment) addKnownSharedKeys(out entries) {
 	if len(a.State.Shared) == 0 {
 		return
 	}
+
 	for _, certificate := range a.listLostCertificates() {
 		keys := a.findKnownSharedKeys(a.describeFormerCandidate(certificate))
 		if len(keys) == 0 {
 			return // the nodes that lost the role earlier know none either
 		}
+
 		n := a.State.Node(certificate.Node)
 		isCandidateAgain := n != nil && n.Flags.MasterCandidate
 		if isCandidateAgain {
 			continue
 		}
+
 		out.add(exposure{
 			entryKey:   entryKey{holder: certificate.Holder, reason: remaining.KnownSharedKey, class: remaining.SSHKey},
 			severity:   remaining.Listed,

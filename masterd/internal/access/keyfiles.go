@@ -23,6 +23,7 @@ func (m *member) checkUnmanagedLines() {
 		if !admitsRevokedKey {
 			continue
 		}
+
 		place := fmt.Sprintf("line %d of %s", line.Line, quote(line.File))
 		f := describeKey(k, remaining.UnmanagedLine, remaining.SSHKey)
 		f.setEnd(line.Expires, m.Clocks.FindMargin(m.node.UUID))
@@ -31,6 +32,7 @@ func (m *member) checkUnmanagedLines() {
 		if line.ForcesCommand() {
 			f.detail, f.brief = f.detail+", for a forced command", nil
 		}
+
 		remedy := m.adviseDeletion(k, line)
 		canBeDisabled := line.Skipped == "" && !line.ForcesCommand()
 		if canBeDisabled {
@@ -43,6 +45,7 @@ func (m *member) checkUnmanagedLines() {
 				remedy.WithCondition("then, at the risk of disabling that emergency key"),
 			}
 		}
+
 		m.add(f)
 	}
 }

@@ -23,11 +23,13 @@ func (m *member) checkLeftovers() {
 		if k == nil {
 			continue
 		}
+
 		// Any candidate may have used a shared key, and a routine renewal takes no access away.
 		mayBelongToCandidate := k.Renewed && (m.mayBeShared(k) || routine()[k])
 		if mayBelongToCandidate || m.isOfCandidate(k) {
 			continue
 		}
+
 		cause, stop := m.identifySession(l.Session+" "+l.Key), adviseStop(m.node.Name, l)
 		if !l.Unscoped {
 			stop = cmp.Or(m.adviseOption(k, "--kill-processes"), stop)
@@ -36,6 +38,7 @@ func (m *member) checkLeftovers() {
 			stop.WithCondition("if nobody needs the processes"),
 			adviseDismissal("or if they may stay"),
 		}
+
 		// While the holder has other access, the session is a separate cause. So a dismissal at that
 		// time does not hide the session after the holder's removal.
 		needsOwnCause := !m.dismissed[cause] && m.hasAccess(k)
@@ -46,6 +49,7 @@ func (m *member) checkLeftovers() {
 				remedies = slices.Insert(remedies, 0, adviseDismissal("if the processes may stay"))
 			}
 		}
+
 		listed[k.Holder] = listed[k.Holder] || !m.dismissed[cause]
 		m.addLeftover(k, l, remaining.LeftRunning, cause, remedies...)
 	}

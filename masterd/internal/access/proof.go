@@ -106,6 +106,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 	if hasLostNothing {
 		return p.Proof
 	}
+
 	for _, n := range in.State.SortedNodes() {
 		if n.UUID != loss.Node {
 			m := p.examineNode(n)
@@ -114,10 +115,12 @@ func ProveLoss(in Input, loss Loss) Proof {
 		}
 	}
 	p.noteOwnGaps()
+
 	hasReceipt := p.wasCandidate() && p.others > 0
 	if hasReceipt {
 		p.Findings = append(p.Findings, makeNotice(remaining.CodeReceipt, nil, p.formatReceipt()))
 	}
+
 	list := ListRemaining(in)
 	p.unchecked.noteEntries(list)
 	found := describePlaces(list, func(e remaining.Entry) bool {
@@ -126,6 +129,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 	if known := p.listKnownSecrets(); len(known) > 0 {
 		found = append(found, "it knows "+safetext.JoinItems(known, maxNames, ", "))
 	}
+
 	notChecked := p.unchecked.listFindings()
 	summary := describeSummary(string(loss.Name), finding.About(remaining.KindHolder, loss.Name), found, notChecked)
 	p.Findings = append(append(p.Findings, notChecked...), summary)
@@ -174,9 +178,11 @@ func (p *prover) listKnownSecrets() (known []string) {
 	if lost == nil {
 		return nil
 	}
+
 	if len(p.findKnownSharedKeys(p.former)) > 0 {
 		known = append(known, "the shared SSH key")
 	}
+
 	if p.State.Grants == nil {
 		return known
 	}
@@ -186,6 +192,7 @@ func (p *prover) listKnownSecrets() (known []string) {
 			known = append(known, "the key of CA "+r.Authority)
 		}
 	}
+
 	for _, v := range p.State.Grants.Values {
 		isExposed := !v.Exposed.IsZero() || p.State.FeatureLevel < state.LevelEvidence
 		isKnown := v.Kind == state.ValueSecret && isExposed && !v.Changed.Truncate(time.Second).After(lost.Time)

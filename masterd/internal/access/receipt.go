@@ -29,6 +29,7 @@ func (r *receipt) countNode(m *member, keys []*state.RevokedKey) {
 		return
 	}
 	r.removed++
+
 	report := m.heard.Report
 	isUnreported := func(k *state.RevokedKey) bool { return !m.reported.Covers(k) }
 	hasSearched := report != nil && report.Search != nil && !slices.ContainsFunc(keys, isUnreported)
@@ -36,6 +37,7 @@ func (r *receipt) countNode(m *member, keys []*state.RevokedKey) {
 	if !hasSearched || isOfEarlierCommand {
 		return
 	}
+
 	refuses, accepts := true, false
 	for _, k := range keys {
 		var answer rpc.KeyOffer
@@ -47,6 +49,7 @@ func (r *receipt) countNode(m *member, keys []*state.RevokedKey) {
 		accepts = accepts || answer.AcceptedBy != ""
 		r.ended += min(max(report.Logins.Ended[k.Fingerprint], 0), maxEnded)
 	}
+
 	if accepts {
 		r.accepting++
 	} else if refuses {
@@ -80,14 +83,17 @@ func (p *prover) countNode(m *member) {
 		return
 	}
 	p.refuseCertificate++
+
 	r := p.findReport(m)
 	if r == nil {
 		return
 	}
+
 	p.ended += min(max(r.Logins.Ended[p.Loss.Node.String()], 0), maxEnded)
 	for _, k := range p.revoked {
 		p.ended += min(max(r.Logins.Ended[k.Fingerprint], 0), maxEnded)
 	}
+
 	mayLogIn := func(f exposure) bool {
 		isKeyForRoot := f.credential == remaining.SSHKey && f.reason != remaining.OtherAccount
 		return isKeyForRoot && slices.Contains(p.revoked, f.record)

@@ -119,27 +119,32 @@ func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 	if l.Unscoped {
 		return adviseStopUnscoped(node, l)
 	}
+
 	var pids []string
 	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
 		if p.PID > 1 { // other numbers mean init, or groups of processes
 			pids = append(pids, strconv.Itoa(p.PID))
 		}
 	}
+
 	canCheckTarget := len(pids) > 0 && sessionID().MatchString(l.Session)
 	if !canCheckTarget {
 		return adviseOnNode(node,
 			"end the processes that loginctl session-status shows for the session, except Ganeti's")
 	}
+
 	scope := "session-" + l.Session + ".scope"
 	end := "systemctl stop " + scope
 	mustKillSingly := l.HasGaneti || l.HasPanes
 	if mustKillSingly {
 		end = "kill -KILL $p"
 	}
+
 	patterns := "/" + scope
 	if l.HasPanes {
 		patterns = "-e /tmux-spawn- -e " + patterns
 	}
+
 	command := fmt.Sprintf("for p in %s; do grep -qsF %s /proc/$p/cgroup && %s; done",
 		strings.Join(pids, " "), patterns, end)
 	return finding.RunOnNode(node, command).WithCondition("to end the processes")

@@ -21,12 +21,14 @@ func (a *assessment) indexRoutineKeys() map[*state.RevokedKey]bool {
 			lastLoss, lossOf[k.Node] = k.Version, k.Version
 		}
 	}
+
 	var previous, current cluster.Version // of the renewal before k's, and of k's
 	routine := map[*state.RevokedKey]bool{}
 	for _, k := range a.keys {
 		if !k.Renewed {
 			continue
 		}
+
 		if k.Version != current {
 			previous, current = current, k.Version
 		}

@@ -93,6 +93,7 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 		isSearchCut:  exceedsLimits(reply.Search),
 		refused:      map[connection]state.Clearance{},
 	}
+
 	last := before.Report
 	if before.Enforces {
 		r.enforced = chooseOlder(before.Ack.Version, reply.Version)
@@ -102,6 +103,7 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 	if last == nil {
 		return r
 	}
+
 	since := last.listRefused()
 	for _, c := range r.Logins.Connections {
 		id := connection{c.PID, c.From}
@@ -111,6 +113,7 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 			r.refused[id] = since
 		}
 	}
+
 	r.refusedSessions = last.followUnknownSessions(r.Logins.Unknown, since)
 	return r
 }
@@ -125,6 +128,7 @@ func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearanc
 	if mayMissKeys {
 		since = state.Clearance{}
 	}
+
 	since.Except = slices.Clone(since.Except)
 	for _, c := range r.Logins.Connections { // noded may have lost its record
 		since.Except = append(since.Except, c.Key)
@@ -132,6 +136,7 @@ func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearanc
 	for _, l := range r.Logins.Leftovers {
 		since.Except = append(since.Except, l.Key)
 	}
+
 	refused := map[string]state.Clearance{}
 	for _, l := range next {
 		refused[l.Session] = since

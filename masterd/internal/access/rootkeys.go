@@ -139,6 +139,7 @@ func (in Input) indexLostKeys() map[string][]lostKey {
 			demoted[k.Node] = k.Version
 		}
 	}
+
 	lost := map[string][]lostKey{}
 	for _, id := range slices.SortedFunc(maps.Keys(in.RootKeys), state.CompareID) {
 		for fingerprint, file := range in.RootKeys[id].Files {
@@ -153,6 +154,7 @@ func (in Input) indexLostKeys() map[string][]lostKey {
 					k.member = n
 				}
 			}
+
 			if k.hasLostRole() && !k.isOnCandidate() {
 				lost[fingerprint] = append(lost[fingerprint], k)
 			}

@@ -53,10 +53,12 @@ func (in Input) addKnownSecrets(out entries) {
 	if in.State.Grants == nil {
 		return
 	}
+
 	for _, v := range in.State.Grants.Values {
 		if v.Exposed.IsZero() {
 			continue
 		}
+
 		out.add(exposure{
 			entryKey: entryKey{
 				holder: remaining.Holder{Kind: remaining.Secret, Name: v.Name},

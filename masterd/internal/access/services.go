@@ -96,6 +96,7 @@ func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time,
 			adviseDismissal("if the program reads the list by itself, or reads none, as Kubernetes does"),
 		},
 	}
+
 	if !known {
 		f.detail = "the node has not confirmed that " +
 			i.Restart + " has loaded the newest list of revoked certificates"

@@ -27,6 +27,7 @@ func DescribeSearch(in Input, people []string) (list finding.List) {
 		a.noteRootKeyGaps(unchecked)
 		return append(list, unchecked.listFindings()...)
 	}
+
 	keys := a.selectLatestKeys(people)
 	var r receipt
 	for _, n := range in.State.SortedNodes() {
@@ -34,6 +35,7 @@ func DescribeSearch(in Input, people []string) (list finding.List) {
 			r.countNode(a.describeMember(n), own)
 		}
 	}
+
 	if r.nodes > 0 {
 		list = append(list, makeNotice(remaining.CodeReceipt, nil, r.String()))
 	}
@@ -78,9 +80,11 @@ func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.Li
 			kept = append(kept, name)
 		}
 	}
+
 	entries := ListRemaining(a.Input)
 	unchecked.noteEntries(entries)
 	notChecked := unchecked.listFindings()
+
 	summarize := func(prefix string, names []string) finding.List {
 		if len(names) == 0 {
 			return nil
@@ -91,6 +95,7 @@ func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.Li
 		whose := prefix + safetext.JoinItems(names, maxNames, ", ")
 		return finding.List{describeSummary(whose, finding.About(finding.KindPerson, names...), found, notChecked)}
 	}
+
 	return slices.Concat(
 		notChecked,
 		summarize("", removed),
@@ -112,10 +117,12 @@ func (a *assessment) describeComments(people []string) finding.List {
 			finding.GiveAdvice("delete them on the nodes").WithCondition("if it is that person's key"),
 		},
 	}
+
 	byName := map[string]string{}
 	for _, name := range people {
 		byName[strings.ToLower(name)] = name
 	}
+
 	for _, n := range a.State.SortedNodes() {
 		for _, line := range cmp.Or(a.Nodes[n.UUID].Report, &Report{}).RootKeys.Keys {
 			word, _, _ := strings.Cut(strings.ToLower(line.Comment), " ")
@@ -125,6 +132,7 @@ func (a *assessment) describeComments(people []string) finding.List {
 			if !mayAdmitPerson {
 				continue
 			}
+
 			key := line.Key.Fingerprint()
 			isUnknownKey := a.findKeyOn(n.UUID, key) == nil && !a.State.GivesKey(n.UUID, key)
 			if isUnknownKey {
@@ -134,6 +142,7 @@ func (a *assessment) describeComments(people []string) finding.List {
 			}
 		}
 	}
+
 	if len(f.Subjects) == 0 {
 		return nil
 	}
@@ -189,6 +198,7 @@ func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []st
 			places = lists.AppendNew(places, "in the whole cluster")
 		}
 	}
+
 	slices.Sort(nodes)
 	if len(nodes) > 0 {
 		places = slices.Insert(places, 0, "on "+safetext.JoinItems(slices.Compact(nodes), maxDetails, ", "))

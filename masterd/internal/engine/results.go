@@ -21,10 +21,12 @@ func (r *Run) addOpenResults() {
 	for _, u := range r.ListUnreachable() {
 		unreachable[u.Node] = true
 	}
+
 	for op, status := range r.Update.OpStatus {
 		if status != state.JobSuccess {
 			continue
 		}
+
 		values := map[string][]string{}
 		for _, p := range r.reports {
 			if p.op == op && !p.Advisory {
@@ -33,6 +35,7 @@ func (r *Run) addOpenResults() {
 			}
 		}
 		values[opcode.ResultIncomplete] = slices.DeleteFunc(values[opcode.ResultIncomplete], func(node string) bool { return unreachable[node] })
+
 		for _, kind := range []string{opcode.ResultRotationWaits, opcode.ResultNotLocked, opcode.ResultIncomplete} {
 			list := slices.Compact(values[kind])
 			if kind == opcode.ResultIncomplete { // the callers limit the other kinds

@@ -76,14 +76,17 @@ func (r *Run) runOperations(ctx context.Context) error {
 	if err := r.checkSubmitter(); err != nil {
 		return err
 	}
+
 	for i := range r.Job.Ops {
 		if r.Job.OpStatus[i].Ended() {
 			continue
 		}
+
 		r.operationState = operationState{Index: i}
 		if r.IsCanceling() && r.loadCheckpoint() == nil {
 			return ErrCanceled
 		}
+
 		r.Update.OpStatus[i] = state.JobRunning
 		result, err := r.runOperation(ctx)
 		if err == nil {
@@ -107,6 +110,7 @@ func (r *Run) runOperation(ctx context.Context) (json.RawMessage, error) {
 		return nil, ops.ErrUnreadable
 	}
 	r.Options = head.Options
+
 	op, known := r.table.findOperation(head.ID)
 	if op.afterward != nil {
 		defer op.afterward(ctx, r)
@@ -114,12 +118,14 @@ func (r *Run) runOperation(ctx context.Context) (json.RawMessage, error) {
 	if left := r.loadCheckpoint(); left != nil {
 		return r.resumeOperation(ctx, op, left)
 	}
+
 	if !known {
 		return nil, ops.Prereq(roles.WrongInput, "Opcode %.64s is not known", head.ID)
 	}
 	if err := r.table.CheckOptions(r); err != nil {
 		return nil, err
 	}
+
 	result, err := r.runPlans(ctx, op)
 	if err == nil && op.Has(ops.InForce) && !r.counted && !r.DryRun {
 		err = r.ConfirmMap(ctx)
@@ -154,15 +160,18 @@ func (r *Run) recordEnd(ctx context.Context, err error) error {
 			r.Update.OpStatus[i] = state.JobError
 		}
 	}
+
 	r.addOpenResults()
 	r.explainSlowNodes()
 	ferr := r.FlushLog(ctx)
 	if ferr == nil || isLeadershipLost(ferr) || ctx.Err() != nil {
 		return ferr
 	}
+
 	if r.hasEnded() { // canceled meanwhile; nothing was committed
 		return nil
 	}
+
 	// A master that gave up here would begin the same job again.
 	text := safetext.Shorten(fmt.Sprintf("the job has finished, and its result cannot be recorded: %v", ferr), state.MaxError)
 	r.Update = state.JobUpdate{ID: r.Job.ID, Status: state.JobError, Error: &text}

@@ -92,12 +92,14 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 	if err := r.markResumed(ctx, j); err != nil {
 		return err
 	}
+
 	turn, endTurn := r.watchTurn(ctx, j.ID)
 	defer endTurn()
 	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}, Began: findStartState(r.master.State(), j)}
 	wanted, stop := r.watchState(turn, ErrCanceled, func(s *state.State) bool { return isOver(s, j.ID) })
 	err := task.Contain(func() error { return run.runOperations(wanted) }) // or every master would resume the job, and fail
 	stop()
+
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // the next master resumes the job
 	}
@@ -111,6 +113,7 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 		r.log.Info("job canceled", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary))
 		return nil
 	}
+
 	if err != nil && run.IsCanceling() && !run.HasCommitted() {
 		err = ErrCanceled
 	}

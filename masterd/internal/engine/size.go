@@ -33,6 +33,7 @@ func (r *Run) BuildUpdate() state.JobUpdate {
 	r.Update.Log = keepNewestLines(r.Update.Log)
 	u := r.Update
 	u.Progress = u.Progress[FindTail(u.Progress, len(u.Progress), maxProgress, MeasureJSON):]
+
 	if u.Unreachable != nil {
 		short := shortenUnreachable(*u.Unreachable)
 		if r.State().FeatureLevel < state.LevelAnswers {
@@ -47,6 +48,7 @@ func (r *Run) BuildUpdate() state.JobUpdate {
 		}
 		u.Unreachable = &short
 	}
+
 	if room := maxUpdate - MeasureJSON(u); u.Status.Ended() {
 		u.SetFindings(r.Job, r.listFinalFindings(), room)
 	} else if len(r.reports) > 0 {

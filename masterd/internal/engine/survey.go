@@ -114,6 +114,7 @@ func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struc
 	for i := range run.reports {
 		run.reports[i].op = noOperation // leaveQueue has added them to the results
 	}
+
 	r.mu.Lock()
 	if earlier := r.left[j.ID]; earlier != nil {
 		run.LastSpread = earlier.LastSpread
@@ -122,9 +123,11 @@ func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struc
 	}
 	delete(r.left, j.ID)
 	r.mu.Unlock()
+
 	run.awaitSlowNodes(ctx)
 	turn <- struct{}{}
 	defer func() { <-turn }()
+
 	run.Surveyed = run.Now()
 	err := r.runSurvey(ctx, run)
 	if ctx.Err() != nil {

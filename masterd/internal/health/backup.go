@@ -72,10 +72,12 @@ func assessBackup(s *state.State, nodes map[cluster.NodeID]readiness.Node) (b re
 			last, b.Time, b.Node = note, note.Time.UTC(), n.Name
 		}
 	}
+
 	if last != nil {
 		b.Newer = listNewerKinds(s, last)
 		b.AuthorityChanges = len(slices.DeleteFunc(s.After(last.Version), func(e state.ChainEntry) bool { return !e.Authority }))
 	}
+
 	// Older releases note nothing, and a recovery discards the notes of the lost candidates.
 	hasAllNotes := s.Cluster.FirstLevel >= state.LevelReadiness && s.Head().Version.Epoch == 1
 	switch {

@@ -36,9 +36,11 @@ func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 	list.addIf(len(wrongClock) > 0 && !c.Evicted, WrongClock, "")
 	list.addIf(len(list) == 0, Healthy, "")
 	slices.SortStableFunc(list, func(a, b symptom) int { return a.Condition.rank() - b.Condition.rank() })
+
 	isSilenceExpected := c.Evicted || (c.Locked && !c.Failed)
 	isAbsent := c.Masterd == MasterdSilent || c.Masterd == MasterdRefusing
 	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && isAbsent && !isSilenceExpected}
+
 	for _, s := range slices.CompactFunc(list, func(a, b symptom) bool { return a.Condition == b.Condition }) {
 		found := s.Condition.makeFinding(n, s.Detail)
 		switch {
@@ -80,6 +82,7 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	default:
 		list = slices.Concat(f.examineMap(c), examineMachine(c), examineCandidate(n, c))
 	}
+
 	return append(list, f.examineGrants(n)...)
 }
 

@@ -18,6 +18,7 @@ func assessRecoveryKey(s *state.State, now time.Time) readiness.RecoveryKey {
 	if len(recorded) == 0 {
 		return readiness.RecoveryKey{State: readiness.Unknown}
 	}
+
 	k := readiness.RecoveryKey{State: readiness.Current}
 	owners := map[string]string{}
 	for _, a := range s.Admins {
@@ -27,6 +28,7 @@ func assessRecoveryKey(s *state.State, now time.Time) readiness.RecoveryKey {
 			}
 		}
 	}
+
 	for _, to := range recorded {
 		r := readiness.Recipient{Fingerprint: to.Fingerprint, Person: owners[to.Fingerprint]}
 		if r.Person == "" && to.Person != "" {

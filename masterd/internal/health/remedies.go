@@ -43,6 +43,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	onNode := func(condition, command string) finding.Remedy {
 		return finding.RunOnNode(n.Name, command).WithCondition(condition)
 	}
+
 	type list = []finding.Remedy
 	switch c {
 	case Fork:

@@ -28,6 +28,7 @@ func (r NodeModifyRequest) ResolveAddresses(n *state.Node) ([]netip.Addr, error)
 		}
 		addrs = append(addrs, a)
 	}
+
 	if r.SecondaryIP != nil {
 		second, err := cluster.ParseAddr(*r.SecondaryIP)
 		if err != nil {
@@ -35,6 +36,7 @@ func (r NodeModifyRequest) ResolveAddresses(n *state.Node) ([]netip.Addr, error)
 		}
 		addrs = replaceSecondAddress(addrs, second)
 	}
+
 	if len(addrs) > candmap.MaxAddresses {
 		return nil, Prereq(roles.WrongInput, "%d addresses, and the limit is %d", len(addrs), candmap.MaxAddresses)
 	}

@@ -62,6 +62,7 @@ func checkRemoteAdmission(s *state.State, body wire.Admit) error {
 	if s.IsMarked(body.Name) {
 		return nil // the state never admits it as master capable
 	}
+
 	old, capable := s.NodeByName(body.Name), true
 	if old != nil {
 		capable = old.Flags.MasterCapable
@@ -74,6 +75,7 @@ func checkRemoteAdmission(s *state.State, body wire.Admit) error {
 		}
 		capable = *m
 	}
+
 	if capable && !s.Params.RAPIMayPromote {
 		readd := ""
 		if old != nil {

@@ -39,12 +39,14 @@ func ListRemovedPeople(s *state.State, r *state.Revocations) []wire.Revocation {
 			last[h.Name] = at
 		}
 	}
+
 	for _, k := range r.Keys {
 		note(k.Holder, k.Time)
 	}
 	for _, k := range r.Recipients {
 		note(k.Holder, k.Time)
 	}
+
 	for _, j := range s.SortedJobs() {
 		for i, raw := range j.Ops {
 			var op roles.AdminRequest
@@ -53,9 +55,11 @@ func ListRemovedPeople(s *state.State, r *state.Revocations) []wire.Revocation {
 			}
 		}
 	}
+
 	for _, name := range s.AdminNames() {
 		delete(last, name)
 	}
+
 	list := []wire.Revocation{}
 	for _, name := range slices.Sorted(maps.Keys(last)) {
 		list = append(list, wire.Revocation{Holder: remaining.Holder{Kind: remaining.Person, Name: name}, Time: last[name]})

@@ -66,10 +66,12 @@ func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (w
 			return wire.TeamPlan{}, TeamRequest{}, err
 		}
 	}
+
 	assumed, err := assumeNodes(s, body.AssumeNodes, body.People)
 	if err != nil {
 		return wire.TeamPlan{}, TeamRequest{}, err
 	}
+
 	p, err := roles.PlanTeam(assumed, roles.TeamRequest{People: body.People, Readmit: body.Readmit, Force: force}, now)
 	if refusal, ok := errors.AsType[*roles.PrereqError](err); ok {
 		err = cluster.Errorf(cluster.CodeConflict, "%s", refusal.Msg).WithHint("%s", refusal.Hint)
@@ -77,10 +79,12 @@ func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (w
 	if err != nil {
 		return wire.TeamPlan{}, TeamRequest{}, err
 	}
+
 	out := describeTeamPlan(s, p)
 	if out.Changed {
 		err = checkTeamCommand(s, dropAssumedNodes(s, p.MakeCommand(s), assumed), p, now)
 	}
+
 	if assumed != s {
 		out.Warnings = append(out.Warnings, "The plan assumes that the new nodes have joined, "+
 			"with master_capable=no and without tags. It does not list the access that would remain")
@@ -146,12 +150,14 @@ func describeTeamPlan(s *state.State, p roles.TeamPlan) wire.TeamPlan {
 		Unreachable: []wire.Unreachable{},
 		Remaining:   remaining.List{},
 	}
+
 	for _, m := range p.People {
 		out.Rekeys = out.Rekeys || (s.Lock.On && m.LostRecipient())
 		if !m.Renamed {
 			out.People = append(out.People, describeTeamChange(m))
 		}
 	}
+
 	for _, m := range p.Messages {
 		if m.Warning {
 			out.Warnings = append(out.Warnings, m.Text)

@@ -23,6 +23,7 @@ func assumeNodes(s *state.State, names []string, people []teamfile.Person) (*sta
 	if len(names) > maxAssumedNodes {
 		return nil, RefuseInput("A plan can assume %d nodes at most", maxAssumedNodes)
 	}
+
 	with := *s
 	with.Nodes = maps.Clone(s.Nodes)
 	for _, text := range names {
@@ -35,6 +36,7 @@ func assumeNodes(s *state.State, names []string, people []teamfile.Person) (*sta
 			with.Nodes[n.UUID] = n
 		}
 	}
+
 	differs := func(text string) bool {
 		ref, ok := strings.CutPrefix(text, state.OriginNode)
 		return ok && with.Find(ref) != s.Find(ref)

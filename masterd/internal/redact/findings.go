@@ -33,6 +33,7 @@ func (f Filter) hideInJobFindings(j *state.Job) finding.List {
 	for _, e := range j.ListRemaining() {
 		isAccess[e.AsFinding().Code], hasAccess[string(e.Node)] = true, true
 	}
+
 	secret := changesPerson(j)
 	for _, one := range j.Findings {
 		rest := hideFinding(one)
@@ -46,11 +47,13 @@ func (f Filter) hideInJobFindings(j *state.Job) finding.List {
 		case secret:
 			continue
 		}
+
 		if secret && !isAccess[one.Code] && one.Code != "node-unconfirmed" {
 			rest.Code = "incomplete" // the code would tell what was changed
 		}
 		hidden = append(hidden, rest)
 	}
+
 	// The order would follow the names of the people.
 	slices.SortStableFunc(hidden, func(a, b finding.Finding) int {
 		return cmp.Or(cmp.Compare(a.Code, b.Code), slices.Compare(a.ListNames(finding.KindNode), b.ListNames(finding.KindNode)))

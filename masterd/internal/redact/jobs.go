@@ -47,9 +47,11 @@ func (f Filter) HideInJob(j *state.Job) *state.Job {
 	if j.FindingsFinal {
 		out.Findings, out.FindingsFinal = f.hideInJobFindings(j), true
 	}
+
 	out.LogSerial, out.Remaining = j.LogSerial, j.ListRemaining().HidePeople()
 	out.OpResult, out.Unreachable = slices.Clone(j.OpResult), slices.Clone(j.Unreachable)
 	out.Log = make([][]state.LogEntry, len(j.Log))
+
 	for i, result := range j.OpResult {
 		if j.OpStatus[i] == state.JobError && out.Error != j.Error {
 			out.OpResult[i] = encode([]any{"OpExecError", []string{Hidden}})
@@ -59,12 +61,14 @@ func (f Filter) HideInJob(j *state.Job) *state.Job {
 			out.OpResult[i] = hideIncompletePeople(result)
 		}
 	}
+
 	for i, u := range out.Unreachable {
 		out.Unreachable[i].Answer = f.HideInLine(u.Answer)
 		if changesPerson(j) {
 			out.Unreachable[i].SSHUntil = nil // it may be the person's --until
 		}
 	}
+
 	if !changesPerson(j) {
 		f.copyLines(out, j)
 	}

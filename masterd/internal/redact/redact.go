@@ -32,6 +32,7 @@ func NewFilter(s *state.State) Filter {
 			f.names[k.Holder.Name] = true
 		}
 	}
+
 	prefix := opcode.Summary(opcode.ClusterAdmin, "") + "("
 	for _, j := range s.Jobs {
 		if slices.Contains(j.Summary, opcode.Summary(opcode.ClusterAdminApply, "")) {

@@ -98,6 +98,7 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 	add := func(code finding.Code, severity finding.Severity, text string, remedies ...finding.Remedy) {
 		list = append(list, finding.Finding{Code: code, Severity: severity, Subjects: finding.AboutNode(s.Node.Name, ""), Text: text, Remedies: remedies})
 	}
+
 	if service := FindService(s.Report, unit); service.Failed && !service.Died {
 		add(CodeFailed, finding.Error, DescribeDeath(s.Report, unit), finding.RunOnNode(s.Node.Name, FormatStart(s.Report, unit)))
 	}
@@ -106,6 +107,7 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 			fmt.Sprintf("unit %s is cut off: the rotation of authority %s has gone on without it", unit, authority),
 			s.AdviseLoading()...)
 	}
+
 	switch files, presented := s.findFiles(), s.JudgePresented(); {
 	case presented == PresentsEarlier:
 		add(CodeEarlier, finding.Error, "the service at "+s.Item.Check+" presents an earlier certificate", s.AdviseLoading()...)
@@ -113,12 +115,14 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 		add(CodeUnchecked, finding.OK, "cannot check "+s.Item.Check+": "+
 			cmp.Or(safetext.Shorten(safetext.Line(files.Unchecked), 200), "it presents no certificate of this grant"))
 	}
+
 	if s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsEarlier {
 		add(CodeEarlierRoots, finding.Error, "the service at "+s.Item.Check+" checks its clients against an earlier ca.pem", s.AdviseLoading()...)
 	}
 	if files := s.NameUnopened(g, rpc.UnopenedStale); files != "" {
 		add(CodeStale, finding.Warning, "unit "+unit+" reads its "+files+" when it starts, but has not done so for its reload", s.AdviseLoading()...)
 	}
+
 	switch service, parts := FindService(s.Report, unit), s.listUnconfirmed(g); {
 	case service.Failed || service.Died:
 	case IsStopped(service):

@@ -20,6 +20,7 @@ func planRecovered(in *Input) Plan {
 	harmless := true
 	mayAnswer := func(id cluster.NodeID) bool { return !in.Answers[id].Silent || in.Answers[id].Missed > 0 }
 	areAllSilent := len(p.Ask) > 0 && !slices.ContainsFunc(p.Ask, mayAnswer)
+
 	for i := range g.Authorities {
 		r := describeRecovered(in, &g.Authorities[i])
 		r.NeedsStep, harmless = hopeless, harmless && len(r.Awaited) == 0
@@ -28,6 +29,7 @@ func planRecovered(in *Input) Plan {
 		}
 		p.Rotations = append(p.Rotations, r)
 	}
+
 	p.Failed = !hopeless
 	switch {
 	case in.Overheard:

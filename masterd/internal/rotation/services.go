@@ -177,6 +177,7 @@ func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
 	if s.progress != confirmed && s.progress != unprovable {
 		return s
 	}
+
 	s.repairs = seen.AdviseLoading()
 	switch state := seen.FindUnopened(part).State; {
 	case shown == restarts.PresentsEarlier:
@@ -215,17 +216,20 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 	if s.Unit == "" {
 		return s.withProgress(unprovable, "the grant names no unit, so make sure that the service has loaded its files")
 	}
+
 	s.remedy = "systemctl restart " + s.Unit + " (on " + string(s.Node) + ")"
 	s.restart = finding.RunOnNode(s.Node, "systemctl restart "+safetext.QuoteWord(s.Unit))
 	at := slices.IndexFunc(r.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Unit })
 	if at < 0 {
 		return s
 	}
+
 	u := r.Units[at]
 	s.repairs = restarts.AdviseRunningUnit(s.Node, s.item)
 	if unit := restarts.FindService(r, s.Unit); unit.Died || restarts.IsStopped(unit) {
 		s.repairs = []finding.Remedy{restarts.AdviseLog(s.Node, s.Unit), s.restart.WithCondition("then")}
 	}
+
 	switch {
 	case u.Manual:
 		return s.withProgress(unprovable, "the node does not run systemd, so reload the service yourself")

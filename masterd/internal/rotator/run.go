@@ -73,16 +73,19 @@ func (b *background) runRound(ctx context.Context) time.Duration {
 		b.loading = nil
 		return idlePause
 	}
+
 	if head := in.State.Head().Version; head != b.head {
 		b.head = head
 		b.changed = time.Now()
 		b.nextAsk = time.Time{}
 	}
+
 	if p.Change == nil && !time.Now().Before(b.nextAsk) {
 		b.askNodes(ctx, p.Ask)
 		p = b.planStep(b.observe())
 		b.nextAsk = time.Now().Add(b.choosePause(p))
 	}
+
 	if p.Change == nil {
 		b.deferred, b.trouble = time.Time{}, ""
 		return b.loading.shortenPause(time.Until(b.nextAsk))

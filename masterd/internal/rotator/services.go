@@ -100,6 +100,7 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 	if n == nil || s.Grants == nil {
 		return
 	}
+
 	next := observation{files: findFilesVersion(s, id), services: old.recallServices(s, n), changed: old.changed}
 	for at := range next.services {
 		o := &next.services[at]
@@ -109,15 +110,18 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 		if o.Evidence == grants.EvidenceConfirmed && !hasFiles {
 			o.Evidence = grants.EvidenceUnconfirmed
 		}
+
 		o.Refuted = seen.IsRefuted(s.Grants, o.Refuted)
 		if seen.HasFiles() && !seen.IsLoading() && restarts.FindService(r, o.Item.Unit()).State != rpc.ServiceStarting {
 			o.Provable = seen.ListProvable(s.Grants)
 		}
 	}
+
 	if next.files != old.files || !slices.EqualFunc(next.services, old.services, func(a, b restarts.Observed) bool { return a.Evidence == b.Evidence }) {
 		next.changed = time.Now()
 	}
 	next.due = time.Now().Add(min(time.Since(next.changed)/2, longestInterval))
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.observed[id] = next

@@ -137,6 +137,7 @@ func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List)
 
 func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (level finding.Severity, headline string) {
 	level = health.PickWorse(h.Level, list.FindWorst())
+
 	problems, jobs := 0, 0
 	for _, f := range list {
 		if f.Severity.Rank() >= finding.Warning.Rank() {
@@ -148,6 +149,7 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 			jobs++
 		}
 	}
+
 	switch {
 	case !h.Leads && h.Master == "":
 		return level, "The cluster has no master. A majority of the voters must be up to elect one."

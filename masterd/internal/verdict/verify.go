@@ -60,6 +60,7 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	if len(j.OpResult) == 0 || json.Unmarshal(j.OpResult[0], &v.OK) != nil {
 		v.OK = false
 	}
+
 	if !v.OK && found.FindWorst() != finding.Error {
 		found = append(found, finding.Finding{
 			Code:     codeVerifyFailed,
@@ -69,6 +70,7 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 				WithCondition("to check again"), finding.RunInCluster(showJob).WithCondition("to read them")},
 		})
 	}
+
 	for _, f := range found {
 		repaired := v.OK && f.Severity == finding.Error
 		misdated := f.Code == codeClusterCert && j.End.Sub(h.Now) > maxVerifyLead
@@ -79,6 +81,7 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 			v.Open = append(v.Open, f)
 		}
 	}
+
 	v.Open = groupFindings(v.Open)
 	return v
 }

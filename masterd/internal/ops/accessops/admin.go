@@ -39,9 +39,11 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	if err != nil {
 		return nil, err
 	}
+
 	lost := losses.Compare(s, losses.PreviewPerson(s, op.Name, p.Next, r.Now()), r.Now())
 	op.former = recordFormerAccess(op.Name, p, lost)
 	r.AdjustSpread = op.former.adjustExpiry
+
 	change := state.AdminChange{Name: op.Name, Set: p.Next}
 	if p.Next != nil { // a removal takes everything
 		change.Was = s.AdminChanged(op.Name)
@@ -51,9 +53,11 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 			return nil, err
 		}
 	}
+
 	if r.DryRun { // nobody gets the certificate of a dry run
 		p.Results = slices.DeleteFunc(p.Results, func(c [2]string) bool { return strings.HasPrefix(c[1], "-----BEGIN ") })
 	}
+
 	r.ReportMessages(p.Messages...)
 	p.Results = append(p.Results, announceLastKeys(r, lost)...)
 	warnOfPersonGrants(r, &op)
@@ -61,12 +65,14 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	if !p.Done.IsZero() {
 		r.Log(fmt.Sprintf(" - INFO: Administrator %s was removed at %s", op.Name, p.Done.Format(time.RFC3339)))
 	}
+
 	if p.NoOp() && !r.DryRun {
 		return repeatAdmin(ctx, r, &op, &p)
 	}
 	if r.DryRun {
 		return dryRunAdmin(ctx, r, &op, &p, change)
 	}
+
 	result, err := r.CommitCluster(ctx, state.KindAdmin, planAdminSteps(r, &op, &p), func(u *state.JobUpdate) any {
 		change.Job = u
 		return change

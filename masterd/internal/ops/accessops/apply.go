@@ -28,10 +28,12 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 	if err != nil {
 		return nil, err
 	}
+
 	r.AdjustSpread = new(formerAccess).adjustExpiry
 	for _, subject := range req.Subjects {
 		warnOfPersonGrants(r, describeSubject(req, subject))
 	}
+
 	left, change := planTeamSteps(r, &p), p.MakeCommand(s)
 	left.Results = append(left.Results, announceLastKeys(r, losses.Compare(s, losses.PreviewPeople(s, change, r.Now()), r.Now()))...)
 	switch {
@@ -43,6 +45,7 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 		}
 		return r.Commit(ctx, left, engine.UpdateOnly)
 	}
+
 	return r.CommitCluster(ctx, state.KindAdmins, left, func(u *state.JobUpdate) any {
 		change.Job = u
 		return change

@@ -86,6 +86,7 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 		}
 		return c.order(ctx, node)
 	}
+
 	r.NoteSkippedWork() // a node acts only on keys that its own map has revoked
 	for _, a := range engine.AskNodes(ctx, r, closeLimit, order) {
 		if a.Err != nil && !keys.wereOn(a.Node.UUID) {
@@ -99,6 +100,7 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 		}
 		items, total = append(items, labelItems(a.Node.Name, a.Reply.items)), total+a.Reply.done
 	}
+
 	if len(missed) > 0 {
 		r.Report(finding.Finding{
 			Code:     "option-incomplete",
@@ -110,6 +112,7 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 			},
 		})
 	}
+
 	auditClosing(r, c, person, total, missed)
 	return limitItems(items)
 }

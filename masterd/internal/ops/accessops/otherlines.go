@@ -50,6 +50,7 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 	if len(people) == 0 {
 		return
 	}
+
 	var silent []string
 	for _, a := range engine.AskNodes(ctx, r, otherLinesLimit, r.Master.RootKeys) {
 		if a.Err != nil || len(a.Reply.Problems) > 0 {
@@ -64,6 +65,7 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 			judgeOtherLines(r, p, a)
 		}
 	}
+
 	if len(silent) > 0 && slices.ContainsFunc(people, func(p keyedPerson) bool { return p.narrowed || p.repeated }) {
 		r.NoteSkippedWork() // for other people, such lines are only a warning
 	}
@@ -83,15 +85,18 @@ func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysR
 			Text:     "the new limits may not hold on an offline node until it is back",
 		})
 	}
+
 	for _, k := range a.Reply.Keys {
 		if !roles.HasSSHKey(p.SSH, k.Key) {
 			continue
 		}
+
 		open := (p.narrowed || p.repeated) && !k.Refuses
 		text, advice := judgeOtherLine(p.Admin, inScope, k)
 		if text == "" && !open {
 			continue
 		}
+
 		place := fmt.Sprintf("the key %s is in line %d of %.200q, which Rolekey did not write", sshkeys.Fingerprint(k.Key), k.Line, k.File)
 		r.Report(finding.Finding{
 			Code:     "other-line",

@@ -17,10 +17,12 @@ func makeReturnSelection(s *state.State, raw json.RawMessage) *selection {
 	if err != nil {
 		return nil
 	}
+
 	var given []cluster.SSHKey
 	if op.SSH != nil {
 		given = *op.SSH
 	}
+
 	var keys []string
 	for _, k := range slices.Concat(given, op.AddSSH) {
 		key := k.Fingerprint()
@@ -33,6 +35,7 @@ func makeReturnSelection(s *state.State, raw json.RawMessage) *selection {
 	if len(keys) == 0 {
 		return nil
 	}
+
 	covers := func(e remaining.Entry) bool {
 		return e.Holder.Kind == remaining.Person && slices.ContainsFunc(e.Keys, func(key string) bool { return slices.Contains(keys, key) })
 	}

@@ -24,6 +24,7 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 	if len(added) == 0 && !hasNewRecipient {
 		return
 	}
+
 	records := r.State().ListRevocations()
 	revoked := ops.IndexRevokedKeys(&records, r.Now())
 	warn := func(kind, fingerprint string, was wire.Revocation) {
@@ -39,11 +40,13 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 		}
 		r.Report(f)
 	}
+
 	for _, k := range added {
 		if was, ok := revoked[k.Fingerprint()]; ok {
 			warn("SSH", k.Fingerprint(), was)
 		}
 	}
+
 	if !hasNewRecipient {
 		return
 	}
@@ -51,6 +54,7 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 	if err != nil {
 		return // the plan has accepted it
 	}
+
 	if was, ok := findRevokedRecipient(&records, p.Next.Recipient); ok {
 		warn("recipient", key.Fingerprint, was)
 	} else if was, ok := revoked[key.Fingerprint]; ok { // an SSH key can be a recipient key

@@ -33,10 +33,12 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 	if err := r.FlushLog(ctx); err != nil {
 		return false, nil, err
 	}
+
 	m := repairer{r: r, op: op, report: report, done: map[string]error{}, said: map[string]bool{}, lines: map[string]int{}}
 	if err := m.makeRepairs(ctx); err != nil {
 		return false, nil, err
 	}
+
 	var cured, left finding.List
 	whole := len(m.second.newErrors) == 0
 	for _, f := range report.Findings {
@@ -49,10 +51,12 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 			return false, nil, err
 		}
 	}
+
 	for _, f := range m.second.newErrors {
 		m.logRow(f.Severity, f, f.Text)
 		left = append(left, f.AsFinding())
 	}
+
 	found := slices.Concat(left, m.outcomes, report.Notices)
 	if !r.DryRun {
 		put := len(cured.GroupByCause())
@@ -137,6 +141,7 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 		if _, again := m.done[key]; again || f.Repair == verify.RepairNone {
 			continue
 		}
+
 		if what, do := m.planRepair(f); m.r.DryRun {
 			m.r.LogDryRun("see to it that " + what + " (" + nameSubject(f) + ")")
 			m.addOutcome(textform.VerifyNotice, f, "a repair would see to it that "+what)
@@ -148,10 +153,12 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 			m.done[key] = do(ctx)
 			hasActed = hasActed || (m.done[key] == nil && !needsJob(f.Repair))
 		}
+
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 	}
+
 	if hasActed {
 		m.second, err = verifyAgain(ctx, m.r, m.op, m.report)
 	}
@@ -189,12 +196,14 @@ func (m *repairer) reportRepair(f *verify.Finding) bool {
 	default:
 		failure = m.second.explainFailure(f)
 	}
+
 	if failure != "" {
 		if m.logOnce(level, f, failure) {
 			m.addOutcome(level, f, failure)
 		}
 		return false
 	}
+
 	m.logOnce(textform.VerifyRepaired, f, what)
 	m.addOutcome(textform.VerifyRepaired, f, "repaired: "+what)
 	m.reportRest(f)

@@ -26,6 +26,7 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 	if err := roles.CheckParams(s, patch, r.RAPI); err != nil {
 		return nil, err
 	}
+
 	after := s.Params.Patch(patch)
 	left := r.NewCheckpoint()
 	if after.CandidatePoolSize != s.Params.CandidatePoolSize {
@@ -38,6 +39,7 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 			r.ReportMessages(m)
 		}
 	}
+
 	rotateops.FollowSettings(left, s, after)
 	r.ReportMessages(slices.Concat(roles.ParamsNotices(s.Params, after), roles.ListReachWarnings(s, after, r.Now()), roles.ListGanetiWarnings(s, after))...)
 	return r.CommitCluster(ctx, state.KindParamsChange, left, func(u *state.JobUpdate) any {

@@ -28,20 +28,24 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 	if r.Job.OpStatus[r.Index] == state.JobRunning && string(r.Job.Data) != string(noteRepairing) {
 		return nil, errInterrupted
 	}
+
 	// Verifying takes time and commits nothing, so record now that the job is running.
 	r.Update.Status, r.Update.Data = state.JobRunning, noteReading
 	if err := r.FlushLog(ctx); err != nil {
 		return nil, err
 	}
+
 	report, err := r.Master.Verify(ctx, r.Body(), r.Log)
 	if err != nil {
 		return nil, err
 	}
+
 	ok, found := report.OK(), finding.List{}
 	for _, f := range report.Findings {
 		found = append(found, f.AsFinding())
 	}
 	found = append(found, report.Notices...)
+
 	if op.Repair && len(report.Findings) > 0 {
 		if !r.DryRun {
 			r.Update.Data = noteRepairing
@@ -50,6 +54,7 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 			return nil, err
 		}
 	}
+
 	r.RecordFindings(found)
 	if err := r.Update.SetRemaining(report.Remaining, r.State().FeatureLevel); err != nil {
 		return nil, err

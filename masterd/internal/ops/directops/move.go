@@ -25,12 +25,14 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 	if s.Grants == nil || s.GrantsText() == e.Next.GrantsText() {
 		return
 	}
+
 	holders := map[string][]string{} // by grant
 	for _, n := range s.SortedNodes() {
 		for _, i := range s.GrantsOf(n.UUID).Items {
 			holders[i.Name] = append(holders[i.Name], string(n.Name))
 		}
 	}
+
 	warn := func(text string, names []string) {
 		var services []string
 		for _, name := range names {
@@ -44,6 +46,7 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 			e.CutOff = slices.Compact(slices.Sorted(slices.Values(append(e.CutOff, names...))))
 		}
 	}
+
 	m := grants.PlanMove(&s.Grants.Config, &e.Next.Grants.Config, func(g *grants.Grant) bool { return g.IsForPeople() || len(holders[g.Name]) > 0 })
 	warn("the services of these grants are cut off until they and their clients have loaded the new files", m.Interrupted)
 	warn("some of these grants stop accepting each other's certificates, so their services are cut off if they connect to each other", m.Separated)
@@ -53,6 +56,7 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 				"and wait after each until gnt-cluster grants status shows nothing due: "+
 				"1. add also_trust = %[2]q; 2. change the authority to %[2]q, and also_trust to %[1]q; 3. remove also_trust", m.From, m.To))
 	}
+
 	warn("these grants have not confirmed the previous change, "+
 		"so their services may be cut off until they have loaded their files", e.listUnloaded(ctx, ask, s, m.Prepared))
 }
@@ -62,18 +66,21 @@ func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State,
 	if ask == nil || len(names) == 0 {
 		return names
 	}
+
 	limit := reloadCheckLimit
 	if e.Revokes {
 		limit = revokingLimit
 	}
 	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
+
 	found := task.Map(s.SortedNodes(), MaxAsked, func(n *state.Node) (unloaded []string) {
 		list := s.GrantsOf(n.UUID)
 		items := slices.DeleteFunc(slices.Clone(list.Items), func(i *grants.Item) bool { return !slices.Contains(names, i.Name) })
 		if len(items) == 0 {
 			return nil
 		}
+
 		report, err := ask(ctx, n.UUID, "")
 		for _, i := range items {
 			if err != nil || report.List != list.Digest() || isUnloaded(s.Grants, restarts.Service{Node: n, Item: i, Report: &report}) {
@@ -82,6 +89,7 @@ func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State,
 		}
 		return unloaded
 	})
+
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(found...))))
 }
 

@@ -82,12 +82,14 @@ func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unkno
 	if askUnits == nil {
 		return []string{"this daemon cannot ask the nodes whether their units can reload"}
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, reloadCheckLimit)
 	defer cancel()
 	nodes := s.SortedNodes()
 	checks := task.Map(nodes, MaxAsked, func(n *state.Node) reloadCheck {
 		return checkReloads(ctx, askUnits, n.UUID, s.GrantsOf(n.UUID))
 	})
+
 	unable, silent := map[string][]string{}, []string{}
 	for i, c := range checks {
 		for _, unit := range c.unable {
@@ -97,6 +99,7 @@ func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unkno
 			silent = append(silent, string(nodes[i].Name))
 		}
 	}
+
 	for _, unit := range slices.Sorted(maps.Keys(unable)) {
 		warnings = append(warnings,
 			fmt.Sprintf("unit %s cannot reload on %s, because it has no ExecReload. "+

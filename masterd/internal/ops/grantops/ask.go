@@ -51,6 +51,7 @@ func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 		why    []string
 		ok     bool
 	}
+
 	var asked []*state.Node
 	for _, n := range nodes {
 		if g.IsAway(n) {
@@ -59,16 +60,19 @@ func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 			asked = append(asked, n)
 		}
 	}
+
 	outcomes := task.Map(asked, engine.MaxParallelCalls, func(n *state.Node) (o outcome) {
 		o.report, o.why, o.ok = g.awaitNode(ctx, n)
 		return o
 	})
+
 	for i, o := range outcomes {
 		g.reports[asked[i].UUID] = o.report
 		if !o.ok {
 			g.missed[asked[i].UUID] = o.why
 		}
 	}
+
 	for id := range g.missed {
 		g.Late = append(g.Late, id)
 	}
@@ -83,11 +87,13 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	began := time.Now()
 	for pause := engine.FollowBackoff.First; ; pause = engine.FollowBackoff.Next(pause) {
 		s := g.State() // the newest one, which the node follows, too
 		want := MakeSettleRequest(s, n.UUID)
 		want.Full, want.WaitMS = g.full, min(servicesRound, max(limit-time.Since(began), 0)/2).Milliseconds() // the answer needs time, too
+
 		asking, cancel := context.WithTimeout(ctx, servicesRound+servicesAnswer)
 		reply, err := g.Master.GrantsSettle(asking, n.UUID, want)
 		cancel()
@@ -97,6 +103,7 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 		case err != nil && !engine.IsNotReady(err):
 			return report, nil, false
 		}
+
 		failed := false
 		if err == nil {
 			report = &reply
@@ -107,6 +114,7 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 		} else {
 			why = []string{"it does not have the newest map yet"}
 		}
+
 		if ((failed || (g.full && g.AreOthersWaiting())) && time.Since(began) >= ServicesFailed) || task.Pause(ctx, pause) != nil {
 			return report, why, false
 		}
@@ -145,11 +153,13 @@ func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsR
 		}
 		why = append(why, strings.ReplaceAll(text, "\n", "; "))
 	}
+
 	for _, g := range r.Grants {
 		if text := judgeGrant(want.Full, list, g); text != "" {
 			add(text, g.Problem)
 		}
 	}
+
 	for _, u := range r.Units {
 		switch {
 		case u.Manual, isRestartWaiting(u), restarts.HasDied(&r, u.Unit): // reportManual and reportUnits say that
@@ -159,11 +169,13 @@ func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsR
 			add(fmt.Sprintf("unit %s still uses its former files", u.Unit), u.Problem)
 		}
 	}
+
 	if list != nil {
 		for _, unit := range restarts.ListDead(list, &r) {
 			why = append(why, restarts.DescribeDeath(&r, unit))
 		}
 	}
+
 	switch {
 	case len(why) > 0:
 	case r.Trust != want.Trust:

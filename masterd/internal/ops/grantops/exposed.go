@@ -76,10 +76,12 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 		names = append(names, w.Authority)
 	}
 	defer WarnOfUnconfirmed(r, s, names)
+
 	list := access.ListKnownRoots(access.Input{State: s, Revocations: s.ListRevocations(), Rotations: rotations})
 	if len(list) == 0 {
 		return nil
 	}
+
 	var automatic []string
 	for _, e := range list {
 		switch w := rotations[slices.Index(names, e.Holder.Name)]; {
@@ -94,11 +96,13 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 			automatic = append(automatic, w.Authority)
 		}
 	}
+
 	if len(automatic) > 0 {
 		r.ReportWarning("roots-rotating", finding.About(finding.KindAuthority, automatic...),
 			opening+"an old root key may still work until its rotation ends, which continues automatically",
 			finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what it waits for"))
 	}
+
 	adviseManual(r, &s.Grants.Config, rotations)
 	return list
 }

@@ -36,14 +36,17 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 		r.LogDryRun(fmt.Sprintf("wait until the services of %d nodes have what they get", len(s.Nodes)))
 		return result, nil
 	}
+
 	if err := r.ConfirmMap(ctx); err != nil {
 		return nil, err
 	}
+
 	nodes := listNodesBehind(nil, s)
 	g := newServicesWait(r, true, NewCertificatesLimit)
 	if s.Grants == nil {
 		return result, nil
 	}
+
 	g.awaitNodes(ctx, nodes)
 	if !op.Revoked { // a revocation returns at once
 		g.recheckReloads(ctx, nodes)
@@ -51,6 +54,7 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+
 	g.reportMissed(nodes)
 	g.reportManual(op.Revoked)
 	g.reportUnits(op.Revoked)

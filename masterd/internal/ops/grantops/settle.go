@@ -50,8 +50,10 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	if s.Grants == nil && (before == nil || before.Grants == nil) {
 		return
 	}
+
 	warnOfWithheld(r, before, s)
 	warnOfUnpublished(r, before, s)
+
 	if before != nil && failed == nil && mustServicesFollow(r) && before.Head().Version == s.Head().Version {
 		before, changed = nil, false // an earlier job may not have reached all nodes
 	}
@@ -60,6 +62,7 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	if len(nodes) == 0 {
 		return
 	}
+
 	g.awaitNodes(ctx, nodes)
 	if ctx.Err() == nil {
 		g.reportMissed(nodes)
@@ -134,6 +137,7 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 			}
 			continue
 		}
+
 		asked++
 		if !open {
 			continue
@@ -142,6 +146,7 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 		missed = append(missed, string(n.Name)) // the list of unreachable nodes says why
 		list = addUnreachable(g.Run, list, n, text, until)
 	}
+
 	if asked > 0 {
 		g.AddPhaseProgress("services", asked, missed)
 	}

@@ -28,6 +28,7 @@ func (g *servicesWait) reportUnits(revoked bool) {
 		if report == nil {
 			continue
 		}
+
 		list := s.GrantsOf(n.UUID)
 		for _, unit := range restarts.ListDead(list, report) {
 			dead = append(dead, nameService(unit, n))
@@ -37,11 +38,13 @@ func (g *servicesWait) reportUnits(revoked bool) {
 				waiting = append(waiting, nameService(i.Restart, n))
 			}
 		}
+
 		g.reportFailed(s, n, report)
 		for _, i := range restarts.ListStale(list, report) {
 			stale = append(stale, nameService(i.Unit(), n))
 		}
 	}
+
 	status := []finding.Remedy{finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")}
 	reportServices(g.Run, dead, finding.Finding{
 		Code:     "service-dead",
@@ -55,6 +58,7 @@ func (g *servicesWait) reportUnits(revoked bool) {
 		Text:     "will restart in turn, and use the former files until then",
 		Remedies: status,
 	})
+
 	if revoked {
 		reportServices(g.Run, stale, finding.Finding{
 			Code:     "restart-needed",
@@ -94,6 +98,7 @@ func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
 			unconfirmed = append(unconfirmed, name)
 		}
 	}
+
 	edit := finding.RunInCluster("gnt-cluster grants edit")
 	reportServices(r, stopped, finding.Finding{
 		Code:     restarts.CodeStopped,

@@ -31,6 +31,7 @@ func renameNode(ctx context.Context, r *engine.Run, op ops.NodeRenameRequest) (j
 	if err != nil {
 		return nil, err
 	}
+
 	name, err := cluster.ParseName(op.NewName)
 	switch {
 	case err != nil:
@@ -40,6 +41,7 @@ func renameNode(ctx context.Context, r *engine.Run, op ops.NodeRenameRequest) (j
 	case s.NodeByName(name) != nil:
 		return nil, ops.Prereq(alreadyExists, "Node %s is already in the configuration", name)
 	}
+
 	for _, rec := range s.LiveAdmissions(r.Now()) {
 		if rec.Name == name && rec.Node != n.UUID {
 			p := ops.Prereq(roles.WrongState, "There is a join token for %s", name)
@@ -47,6 +49,7 @@ func renameNode(ctx context.Context, r *engine.Run, op ops.NodeRenameRequest) (j
 			return nil, p
 		}
 	}
+
 	grantops.WarnOfGrantsByName(r, n, name)
 	return commitAddress(ctx, r, n, state.NodeAddress{Node: n.UUID, Name: &name}, [][2]string{{"name", string(name)}})
 }
@@ -59,10 +62,12 @@ func setAddress(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 			return nil, ops.Prereq(roles.WrongInput, "Please change addresses and roles of a node in two steps")
 		}
 	}
+
 	n, err := roles.Find(r.State(), op.Node)
 	if err != nil {
 		return nil, err
 	}
+
 	change := state.NodeAddress{Node: n.UUID}
 	results := [][2]string{}
 	addrs, err := op.ResolveAddresses(n)
@@ -77,6 +82,7 @@ func setAddress(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 		}
 		warnOfLostAddresses(r, n, addrs)
 	}
+
 	port, err := op.ParseSSHPort()
 	if err != nil {
 		return nil, err
@@ -87,6 +93,7 @@ func setAddress(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 		change.Ports = &ports
 		results = append(results, [2]string{"ndparams/ssh_port", fmt.Sprint(port)})
 	}
+
 	if len(results) == 0 {
 		return json.Marshal(results)
 	}
@@ -137,6 +144,7 @@ func checkAddresses(ctx context.Context, r *engine.Run, n *state.Node, addrs []n
 			}
 		}
 	}
+
 	if force || n.Flags.Offline {
 		return nil
 	}

@@ -95,6 +95,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err := checkScopedAccess(ctx, r, id); err != nil {
 		return nil, nil, err
 	}
+
 	s := r.State()
 	n := s.Node(id)
 	req := nodekeys.KeyRequest(s, n, nil)
@@ -103,6 +104,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err != nil {
 		return nil, nil, fmt.Errorf("node %s does not make its candidate keys: %w", n.Name, err)
 	}
+
 	if known := max(keys.Features, 1); known < s.FeatureLevel {
 		return nil, nil, &roles.PrereqError{
 			Class: roles.Environment,
@@ -117,6 +119,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err := nodekeys.CheckSSH(n, req.SSHKey, keys.SSH); err != nil {
 		return nil, nil, err
 	}
+
 	csr, err := pki.ParseCSR(keys.CSR)
 	if err != nil {
 		return nil, nil, fmt.Errorf("node %s: %w", n.Name, err)
@@ -125,6 +128,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err != nil {
 		return nil, nil, err
 	}
+
 	der, err := ca.Issue(pki.Request{
 		Kind:      pki.KindCandidate,
 		Node:      id,
@@ -136,6 +140,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err != nil {
 		return nil, nil, err
 	}
+
 	return &state.CandidateKeys{Client: []cluster.Digest{cluster.DigestOf(der)}, Signing: keys.Signing, SSH: nodekeys.ListEntryKeys(s, keys.SSH)}, der, nil
 }
 

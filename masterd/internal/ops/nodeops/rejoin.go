@@ -81,6 +81,7 @@ func rekeyNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.Raw
 	if !n.Flags.MasterCandidate || n.UUID == s.Master {
 		return json.Marshal([][2]string{}) // its role has changed meanwhile
 	}
+
 	p := roles.Plan{
 		Node:     n.UUID,
 		Name:     n.Name,
@@ -95,6 +96,7 @@ func rekeyNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.Raw
 		},
 	}
 	p.NewFlags.MasterCandidate = false
+
 	r.ReportWarning("candidate-keys-lost", finding.AboutNode(n.Name, ""), "has lost its candidate keys and gets new ones")
 	return runPlan(ctx, r, p)
 }

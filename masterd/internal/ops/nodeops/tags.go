@@ -83,6 +83,7 @@ func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []st
 		}
 		return state.KindClusterChange, state.ClusterChange{AddTags: add, DelTags: del, Job: u}
 	}
+
 	if r.DryRun {
 		if err := r.CheckCommand(command(nil)); err != nil {
 			return nil, err
@@ -97,9 +98,11 @@ func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []st
 		}
 		return result, nil
 	}
+
 	if err := r.CancelOvertaken(ctx); err != nil {
 		return nil, err
 	}
+
 	r.WarnOfCommand(func() (string, any) { return command(nil) })
 	kind, body := command(r.BuildFinalUpdate(result))
 	spread, err := r.Change(ctx, kind, body)
@@ -107,6 +110,7 @@ func changeTags(ctx context.Context, r *engine.Run, n *state.Node, add, del []st
 		return nil, err
 	}
 	r.ClearUpdate()
+
 	if n != nil {
 		logTaggedAccess(r, r.State(), n.UUID, add)
 	}

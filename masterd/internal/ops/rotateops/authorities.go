@@ -112,6 +112,7 @@ func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) erro
 	if r.IsCanceling() && !left.Renew.hasBegun(r.State(), old) {
 		return engine.ErrCanceled
 	}
+
 	found := order.selectRotations(d.Rotations())
 	var err error
 	switch {
@@ -126,6 +127,7 @@ func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) erro
 	if err != nil {
 		return err
 	}
+
 	waiting, err := accompanyRotations(ctx, r, d, order)
 	if err == nil {
 		left.Renew.logRenewedAuthorities(r, found, waiting)
@@ -221,13 +223,16 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 			fewest = math.MaxInt
 			continue
 		}
+
 		if p.Pending || err != nil {
 			busy = time.Now()
 		}
+
 		waiting := order.selectRotations(p.Rotations)
 		if n := countAwaited(waiting); err == nil && n < fewest { // three restarts in turn take longer than phaseLimit
 			moved, fewest = time.Now(), n
 		}
+
 		stalled := !p.Pending && err == nil && (!p.Failed || time.Since(busy) >= grantops.ServicesFailed)
 		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseLimit || (r.AreOthersWaiting() && time.Since(began) >= grantops.ServicesFailed) {
 			return waiting, context.Cause(ctx)

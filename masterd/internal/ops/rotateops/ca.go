@@ -46,6 +46,7 @@ func warnOfWorkstations(ctx context.Context, r *engine.Run) {
 	if len(s.RAPI.Cert) > 0 {
 		return
 	}
+
 	const (
 		text     = "the remote API has a certificate of the new authority, which "
 		file     = "NAME.pem"
@@ -57,6 +58,7 @@ func warnOfWorkstations(ctx context.Context, r *engine.Run) {
 		own, _ := r.Master.Inspect(ctx, s.Master) // without an answer the advice is for root
 		return caupdate.FormatFetch(own.Readiness.GetAccountOrRoot(), master)
 	})
+
 	for _, c := range s.RAPI.Admins {
 		switch a, about := s.Admin(c.Name), finding.About(finding.KindPerson, c.Name); {
 		case !now.Before(c.NotAfter), a != nil && a.Expired(now):
@@ -68,6 +70,7 @@ func warnOfWorkstations(ctx context.Context, r *engine.Run) {
 				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, "cat ca.pem")).WithCondition("then, "+withFile))
 		}
 	}
+
 	for _, u := range s.RAPI.Users {
 		r.ReportWarning("client-needs-ca", finding.About(finding.Kind(remaining.RAPIUser), u.Name), text+"clients refuse until they know it",
 			finding.GiveAdvice("replace the client's CA certificate by the first one in "+source))
@@ -86,6 +89,7 @@ func switchCA(ctx context.Context, r *engine.Run, order *renewal) error {
 	if err := dropKnownCA(ctx, r); err != nil {
 		return err
 	}
+
 	if r.State().CA.Next == nil {
 		if r.IsCanceling() {
 			return engine.ErrCanceled
@@ -95,6 +99,7 @@ func switchCA(ctx context.Context, r *engine.Run, order *renewal) error {
 				return err
 			}
 		}
+
 		next, err := makeCA(r, order.Since)
 		if err != nil {
 			return err
@@ -103,6 +108,7 @@ func switchCA(ctx context.Context, r *engine.Run, order *renewal) error {
 			return err
 		}
 	}
+
 	awaitTrust(ctx, r)
 	switch {
 	case ctx.Err() != nil:

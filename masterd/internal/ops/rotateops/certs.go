@@ -132,12 +132,14 @@ func (g *certRotation) prepareKeys(ctx context.Context) map[cluster.NodeID]rpc.C
 			nodes = append(nodes, n)
 		}
 	}
+
 	var mu sync.Mutex
 	answers := map[cluster.NodeID]rpc.CertPrepareReply{}
 	g.callNodes(ctx, nodes, func(ctx context.Context, n *state.Node) error {
 		if err := nodekeys.Proved(ctx, g.Master, s, n); err != nil {
 			return err
 		}
+
 		reply, err := g.Master.CertPrepare(ctx, n.UUID, rpc.CertPrepareRequest{Incarnation: n.Incarnation, Kinds: g.listDueKinds(s, n)})
 		if err == nil {
 			mu.Lock()
@@ -146,6 +148,7 @@ func (g *certRotation) prepareKeys(ctx context.Context) map[cluster.NodeID]rpc.C
 		}
 		return err
 	})
+
 	g.reportPhase("prepare", len(answers), nodes)
 	return answers
 }
@@ -157,6 +160,7 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 	if err != nil {
 		return err
 	}
+
 	i := issuer{s: s, ca: ca, at: chooseIssueTime(g.since, g.Now()), pins: listPins(s)}
 	var certs []state.NodeCerts
 	for _, n := range g.listNodes() {
@@ -167,6 +171,7 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 		if !ok {
 			continue
 		}
+
 		made, err := i.issueAll(n, g.listDueKinds(s, n), reply.Requests)
 		if err != nil {
 			g.missed[n.UUID] = err
@@ -174,6 +179,7 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 		}
 		certs = append(certs, made...)
 	}
+
 	for _, c := range certs {
 		g.issued[cluster.DigestOf(c.Cert)] = true
 	}
@@ -218,8 +224,10 @@ func (g *certRotation) installCerts(ctx context.Context) map[cluster.NodeID][]rp
 	if len(nodes) == 0 {
 		return nil
 	}
+
 	g.awaitRoster(ctx, s)
 	nodes = slices.DeleteFunc(nodes, func(n *state.Node) bool { return g.missed[n.UUID] != nil })
+
 	var mu sync.Mutex
 	used := map[cluster.NodeID][]rpc.InstalledCert{}
 	g.callNodes(ctx, nodes, func(ctx context.Context, n *state.Node) error {
@@ -228,15 +236,18 @@ func (g *certRotation) installCerts(ctx context.Context) map[cluster.NodeID][]rp
 		if err != nil {
 			return err
 		}
+
 		same := slices.EqualFunc(req.Certificates, reply.Used, func(c rpc.InstalledCert, d cluster.Digest) bool { return cluster.DigestOf(c.Certificate) == d })
 		if !same {
 			return fmt.Errorf("node %s uses other certificates than it was given", n.Name)
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		used[n.UUID] = req.Certificates
 		return nil
 	})
+
 	g.reportPhase("switch", len(used), nodes)
 	return used
 }
@@ -271,6 +282,7 @@ func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID]
 		if !g.only.IsZero() && n.UUID != g.only {
 			continue
 		}
+
 		retired := 0
 		for _, c := range used[n.UUID] {
 			if !bytes.Equal(c.Certificate, selectCert(n, c.Kind)) {
@@ -281,6 +293,7 @@ func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID]
 				retired++
 			}
 		}
+
 		due := g.listDueKinds(s, n)
 		mark := chooseMark(n, due, g.since)
 		open := len(due) > 0 || len(listPendingCerts(n)) > retired
@@ -291,6 +304,7 @@ func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID]
 			body.Stale = append(body.Stale, state.StaleNode{Node: n.UUID})
 		}
 	}
+
 	return g.commitInChunks(ctx, body)
 }
 
@@ -315,6 +329,7 @@ func (g *certRotation) reportResult(order *renewal, what string) {
 		if !order.coversNode(n.UUID) || n.RenewBefore.IsZero() {
 			continue
 		}
+
 		why := "it has not confirmed them"
 		if err := g.missed[n.UUID]; err != nil {
 			why = err.Error()
@@ -323,6 +338,7 @@ func (g *certRotation) reportResult(order *renewal, what string) {
 		if n.Flags.Offline {
 			until = "it is set online"
 		}
+
 		g.Report(finding.Finding{
 			Code:     "old-certificates",
 			Subjects: finding.AboutNode(n.Name, why),
@@ -330,6 +346,7 @@ func (g *certRotation) reportResult(order *renewal, what string) {
 			Text:     fmt.Sprintf("keeps its old certificates until %s, within %d days", until, RenewLimit/(24*time.Hour)),
 		})
 	}
+
 	order.logRenewed(g.Run, what, countsNodes, s.SortedNodes(), func(n *state.Node) bool {
 		// A canceled renewal does not mark the nodes that it has missed.
 		return n.RenewBefore.IsZero() && len(g.listDueKinds(s, n))+len(listPendingCerts(n)) == 0

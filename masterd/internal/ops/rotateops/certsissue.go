@@ -58,17 +58,20 @@ func (i *issuer) issueCert(n *state.Node, req rpc.CertRequest) (state.NodeCerts,
 	if err != nil {
 		return state.NodeCerts{}, err
 	}
+
 	pins := n.Pins(req.Kind)
 	used := pins[len(pins)-1]
 	if slices.Contains(pins, req.Used) {
 		used = req.Used
 	}
+
 	// The key may be listed already if the node was about to renew by itself.
 	owner, known := i.pins[csr.Pin]
 	if (known && (owner != n.UUID || !slices.Contains(pins, csr.Pin))) || csr.Pin == used {
 		return state.NodeCerts{}, fmt.Errorf("it asks for a %s certificate for a key that is in use", req.Kind)
 	}
 	i.pins[csr.Pin] = n.UUID
+
 	der, err := i.ca.Issue(pki.Request{
 		Kind:      certKinds[req.Kind],
 		Node:      n.UUID,
@@ -80,6 +83,7 @@ func (i *issuer) issueCert(n *state.Node, req rpc.CertRequest) (state.NodeCerts,
 	if err != nil {
 		return state.NodeCerts{}, err
 	}
+
 	pin := csr.Pin
 	if req.Kind == state.CertCandidate {
 		pin = cluster.DigestOf(der)

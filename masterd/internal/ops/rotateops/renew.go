@@ -69,6 +69,7 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 	if err := checkRotation(op, s); err != nil {
 		return nil, err
 	}
+
 	left := &checkpoint{r.NewCheckpoint(), rotationNote{Renew: &renewal{Since: findRenewalStart(s, r.Now())}}}
 	if op.Node != "" {
 		n, err := roles.Find(s, op.Node)
@@ -77,6 +78,7 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 		}
 		left.Renew.Node = n.UUID
 	}
+
 	for _, p := range renewParts {
 		if !p.asked(op) || (p.kind == StepRenewAuthorities && !HasAuthorities(s)) {
 			continue
@@ -86,6 +88,7 @@ func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.
 		}
 		left.AddStep(p.kind)
 	}
+
 	switch {
 	case len(left.Steps) > 0:
 	case op.Authorities || op.AuthoritiesDue:
@@ -123,15 +126,18 @@ func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left
 	if err != nil {
 		return nil, err
 	}
+
 	left.Renew.noteKeys(s)
 	left.Renew.noteRotation(s, op)
 	if patch.SSHKey != nil {
 		left.Renew.SSHWas = new(s.Params.SSH().KeySpec())
 	}
+
 	kind, body := state.KindJobUpdate, func(u *state.JobUpdate) any { return *u }
 	if patch.SSHKey != nil {
 		kind, body = state.KindParamsChange, func(u *state.JobUpdate) any { return state.ParamsChange{Params: patch, Job: u} }
 	}
+
 	if r.DryRun && patch.SSHKey != nil {
 		if err := r.CheckCommand(kind, body(nil)); err != nil {
 			return nil, ops.AsPrereq(err)
@@ -140,12 +146,14 @@ func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left
 	if r.DryRun {
 		return dryRunRenewal(ctx, r, left)
 	}
+
 	if !op.AfterRemoval {
 		if err := r.PrepareCommit(ctx, nil, false); err != nil {
 			return nil, err
 		}
 		left.Steps = append(left.Steps, engine.MakePostStep(cluster.NodeID{}))
 	}
+
 	left.AddNote(left.rotationNote)
 	result, err := r.Commit(ctx, left.Checkpoint, func(u *state.JobUpdate) (string, any) { return kind, body(u) })
 	if err != nil {

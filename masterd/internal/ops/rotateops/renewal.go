@@ -32,6 +32,7 @@ func (n *renewal) noteKeys(s *state.State) {
 	for _, k := range s.Shared {
 		n.SSH = append(n.SSH, digestBlob(k.Public))
 	}
+
 	for _, c := range s.Candidates() {
 		if !n.coversNode(c.UUID) {
 			continue
@@ -43,6 +44,7 @@ func (n *renewal) noteKeys(s *state.State) {
 		}
 		n.Signing = append(n.Signing, cluster.DigestOf(c.Keys.Signing))
 	}
+
 	if HasAuthorities(s) {
 		for _, a := range s.Grants.Authorities {
 			for _, root := range a.Roots {
@@ -50,6 +52,7 @@ func (n *renewal) noteKeys(s *state.State) {
 			}
 		}
 	}
+
 	for _, k := range s.GossipKeys() {
 		n.Gossip = append(n.Gossip, cluster.DigestOf(k.Reveal()))
 	}

@@ -65,17 +65,20 @@ func replaceSigning(ctx context.Context, r *engine.Run, left *checkpoint, marked
 		if r.IsCanceling() {
 			return engine.ErrCanceled // the next keys that exist have no effect: no map lists them
 		}
+
 		fresh, missed := prepareSigning(ctx, r, left)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		r.AddPhaseProgress("signing keys: prepare", len(fresh)+len(missed), describeMissed(r, missed))
+
 		if r.IsCanceling() {
 			return engine.ErrCanceled
 		}
 		if err := commitSigning(ctx, r, fresh, missed, marked); err != nil {
 			return err
 		}
+
 		for _, n := range r.State().SortedNodes() {
 			if err, ok := missed[n.UUID]; ok {
 				r.Report(finding.Finding{
@@ -86,6 +89,7 @@ func replaceSigning(ctx context.Context, r *engine.Run, left *checkpoint, marked
 			}
 		}
 	}
+
 	return retireSigning(ctx, r, left)
 }
 
@@ -157,11 +161,13 @@ func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]
 			}
 			continue
 		}
+
 		if n.Voter {
 			ready++
 		}
 		body.Certs = append(body.Certs, state.NodeCerts{Node: n.UUID, Kind: state.CertSigning, Signing: key})
 	}
+
 	switch {
 	case len(body.Certs) == 0 && marked:
 		return nil
@@ -170,12 +176,14 @@ func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]
 	case !marked && ready > 0 && ready <= voters/2 && len(fresh) > 1: // the renewal is for all candidates
 		return fmt.Errorf("only %d of %d voters have made a new one; a majority must", ready, voters)
 	}
+
 	u := r.BuildUpdate()
 	body.Job = &u
 	spread, err := r.Change(ctx, state.KindNodesCerts, body)
 	if err != nil {
 		return err
 	}
+
 	r.ClearUpdate()
 	r.ReportSpread(spread)
 	return nil

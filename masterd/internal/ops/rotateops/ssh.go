@@ -44,6 +44,7 @@ func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	if s.FeatureLevel < state.LevelSSH {
 		return nil
 	}
+
 	g := &SSHRotation{
 		Run:    r,
 		left:   left,
@@ -51,11 +52,13 @@ func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
 		fresh:  map[cluster.NodeID]cluster.SSHKey{},
 		missed: map[cluster.NodeID]error{},
 	}
+
 	if s.Params.SSHSetup {
 		if err := g.prepareKeys(ctx); err != nil {
 			return fmt.Errorf("the SSH keys of the master candidates are not replaced yet%s: %w", g.describeRetry(), err)
 		}
 	}
+
 	for _, phase := range []func(context.Context) error{g.listBothKeys, g.retireKeys, g.forgetSharedKeys} {
 		if g.mayRollBack() {
 			return g.rollBack(ctx)
@@ -64,6 +67,7 @@ func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
 			return fmt.Errorf("the SSH keys of the master candidates are not all replaced yet, and the master tries again: %w", err)
 		}
 	}
+
 	g.reportResult()
 	return nil
 }
@@ -87,12 +91,14 @@ func (g *SSHRotation) prepareKeys(ctx context.Context) error {
 		}
 		s = g.State()
 	}
+
 	limit := prepareLimit
 	if s.Params.SSHKeyType == "rsa" {
 		limit = prepareLimitRSA
 	}
 	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	for _, a := range task.Collect(s.Candidates(), task.Unlimited, func(n *state.Node) (cluster.SSHKey, error) { return g.askKey(bounded, s, n) }) {
 		if a.Err != nil {
 			g.missed[a.Item.UUID] = a.Err
@@ -103,6 +109,7 @@ func (g *SSHRotation) prepareKeys(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	g.dropCopies(s)
 	return g.missed[s.Master]
 }
@@ -167,6 +174,7 @@ func (g *SSHRotation) dropCopies(s *state.State) {
 	if g.shared != nil {
 		return
 	}
+
 	owners := map[string]string{}
 	own := func(owner string, keys []cluster.SSHKey) {
 		for _, k := range keys {
@@ -179,6 +187,7 @@ func (g *SSHRotation) dropCopies(s *state.State) {
 	for _, n := range s.Candidates() {
 		own("node "+string(n.Name), n.Keys.SSH)
 	}
+
 	for _, n := range s.Candidates() {
 		k, ok := g.fresh[n.UUID]
 		name := "node " + string(n.Name)
@@ -326,6 +335,7 @@ func (g *SSHRotation) reportResult() {
 			})
 		}
 	}
+
 	switch {
 	case !s.Params.SSHSetup:
 		g.Log(" - INFO: No node accepts SSH keys of the cluster any more")

@@ -31,6 +31,7 @@ const (
 func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (err error) {
 	limit, stop := g.limitHold(ctx)
 	defer stop()
+
 	s := g.State()
 	at := s.Head().Version
 	var clients, servers []cluster.NodeID // nodes that may still need the old keys
@@ -42,6 +43,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 			servers = append(servers, n.UUID)
 		}
 	}
+
 	for {
 		if spread.Done == spread.All {
 			floor, stop := context.WithTimeout(limit, OverlapFloor)
@@ -50,6 +52,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 				<-floor.Done()
 			}
 			stop()
+
 			if len(clients) == 0 && limit.Err() == nil {
 				servers = g.listUnsettled(limit, at, servers, false)
 			}
@@ -57,9 +60,11 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 				return nil
 			}
 		}
+
 		if task.Pause(limit, OverlapPause) != nil {
 			return context.Cause(ctx) // nil: the time is over
 		}
+
 		if spread.Done == spread.All {
 			continue
 		}

@@ -31,6 +31,7 @@ func (g *SSHRotation) rollBack(ctx context.Context) error {
 	if err != nil && !isRefused(err) {
 		return err
 	}
+
 	_, err = g.commitKeys(ctx, func(_ *state.State, n *state.Node) []cluster.SSHKey {
 		if old := g.listKept(n); len(old) > 0 {
 			return old
@@ -40,6 +41,7 @@ func (g *SSHRotation) rollBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s := g.State()
 	was := g.left.Renew.SSHWas
 	if was != nil && *was != s.Params.SSH().KeySpec() {
@@ -48,11 +50,13 @@ func (g *SSHRotation) rollBack(ctx context.Context) error {
 			return err
 		}
 	}
+
 	keep := slices.DeleteFunc(slices.Clone(s.Shared), func(k state.SharedKey) bool { return !roles.HasSSHKey(g.old, k.Public) })
 	if len(keep) < len(s.Shared) {
 		if _, err := g.CommitPhase(ctx, state.KindSharedKeys, func(u *state.JobUpdate) any { return state.SharedKeysChange{Keys: keep, Job: u} }); err != nil {
 			return err
 		}
 	}
+
 	return engine.ErrCanceled
 }
