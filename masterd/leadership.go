@@ -65,10 +65,12 @@ func (m *candidate) watchLeadership(ctx context.Context) error {
 func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 	term, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	number := m.node.Term()
 	done := m.lead(term)
 	defer m.office.leave()
 	m.log.Info("leading", zap.Uint64("term", number))
+
 	for {
 		select {
 		case is := <-leads:
@@ -84,6 +86,7 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 			if ctx.Err() != nil || !m.node.Leads() {
 				return
 			}
+
 			if now := m.node.Term(); now == number {
 				m.handOn(ctx, err)
 			} else {
@@ -133,9 +136,11 @@ const (
 func (m *candidate) handOn(ctx context.Context, cause error) {
 	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)))
 	m.office.handedOn = time.Now()
+
 	s := m.readClocks(ctx, m.self.UUID)
 	giving, cancel := context.WithTimeout(ctx, handOnLimit+2*m.node.Timing().Commit)
 	defer cancel()
+
 	var err error
 	switch {
 	case s.IsBlocked(m.self.UUID):
@@ -160,6 +165,7 @@ func (m *candidate) handOn(ctx context.Context, cause error) {
 	if err != nil {
 		m.log.Info("nobody takes leadership over", zap.Error(err))
 	}
+
 	_ = task.Pause(ctx, handOnPause)
 }
 

@@ -66,10 +66,12 @@ func New(cfg Config) *Daemon {
 		using:    make(chan struct{}, 1),
 		fatalErr: make(chan error, 1),
 	}
+
 	locks := cfg.lock()
 	d.tpm = lock.NewEnrollment(locks, d.noteUnsealed)
 	locks.Enrollment = d.tpm
 	d.vault = vault.NewWith(locks)
+
 	d.recovery = recovery.New(recovery.Config{
 		Paths:     cfg.Paths,
 		Vault:     d.vault,
@@ -79,6 +81,7 @@ func New(cfg Config) *Daemon {
 		LocalAddr: cfg.bindAddress(),
 		Dial:      cfg.Dial,
 	})
+
 	d.noded = standing.NewFollower(standing.Config{Daemon: d, Clocks: cfg.Clocks, Log: d.log})
 	d.audit = audit.New(audit.Config{Path: cfg.Paths.MasterdAudit(), Daemon: "masterd", Now: cfg.Now, Log: d.log.Named("audit")}).
 		With(d.nodeName, d.heldVersion)
@@ -90,15 +93,18 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	if err := d.recovery.Resume(); err != nil {
 		return err
 	}
+
 	l, err := d.cfg.ListenLocal(d.cfg.Paths.MasterdSock(), 0o600)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
+
 	defer d.audit.Start(ctx, buildinfo.Version())()
 	watched, err := d.newMonitor()
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
+
 	g := task.New(ctx)
 	g.Go("monitor", watched.Run)
 	g.Go("socket", func(ctx context.Context) error {
@@ -114,6 +120,7 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 			return context.Cause(ctx)
 		}
 	})
+
 	showRole(nil)
 	ready()
 	return g.Wait()
@@ -166,14 +173,17 @@ func (d *Daemon) live(ctx context.Context) error {
 		return err
 	}
 	defer d.unuse()
+
 	self := d.noded.Node()
 	if self == nil || !d.mayStart() {
 		return nil
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	done := make(chan error, 1)
 	go func() { done <- d.act(ctx, self) }() // waited for below
+
 	for {
 		select {
 		case err := <-done:
@@ -188,6 +198,7 @@ func (d *Daemon) live(ctx context.Context) error {
 				d.log.Info("no longer a candidate")
 				return err
 			}
+
 			if m := d.current(); m != nil {
 				if err := m.checkReverted(m.signer.Newest()); err != nil {
 					cancel(err)
@@ -232,6 +243,7 @@ func (d *Daemon) mayStart() bool {
 	if self == nil || d.suspended.Load() || d.reverted.Load() || d.outdated.Load() != nil {
 		return false
 	}
+
 	ctx := seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation}
 	err := d.vault.Open(ctx)
 	d.vault.Settle(d.noded.Node().SigningKey())
@@ -239,16 +251,19 @@ func (d *Daemon) mayStart() bool {
 		d.unopened(self, err)
 		return false
 	}
+
 	cert := d.vault.Certificate()
 	m := self.Keeper.View().Map
 	if cert == nil || m == nil || d.recovery.Awaits(m) {
 		return false
 	}
+
 	c := m.ByClient(cluster.DigestOf(cert.Certificate[0]))
 	if c == nil || c.UUID != self.UUID || c.Incarnation != self.Incarnation {
 		d.setProblem(nil)
 		return false
 	}
+
 	if !mayServe(m, self.UUID, cert.Certificate[0], d.cfg.Now()) {
 		if !errors.Is(d.getProblem(), errCertExpired) {
 			d.log.Error("not serving as a candidate", zap.Error(errCertExpired))
@@ -303,6 +318,7 @@ func (d *Daemon) running() (*candidate, error) {
 	d.mu.Lock()
 	m, problem := d.candidate, d.problem
 	d.mu.Unlock()
+
 	self := d.noded.Node()
 	switch outdated := d.needsUpgrade(); {
 	case outdated != "":

@@ -118,12 +118,14 @@ func (d *Daemon) collect(add monitor.Add) {
 	m, err := d.running()
 	add(metricCandidate, monitor.Bool(err == nil))
 	add(metricLocked, monitor.Bool(d.locked()))
+
 	credential := d.tpm.State()
 	add(metricEnrolled, monitor.Bool(credential.Status == rpc.TPMUnlocks || credential.Broken()))
 	add(metricStale, monitor.Bool(credential.Broken()))
 	if err != nil {
 		return
 	}
+
 	raft := m.node.Stats()
 	for _, s := range consensus.States {
 		add(metricRaftState, monitor.Bool(s == raft.State), s)
@@ -134,13 +136,16 @@ func (d *Daemon) collect(add monitor.Add) {
 	add(metricApplied, float64(raft.AppliedIndex))
 	add(metricVoters, float64(raft.Voters))
 	add(metricLeader, monitor.Bool(raft.Leader))
+
 	l := m.office.holder()
 	add(metricMaster, monitor.Bool(l != nil))
+
 	st, err := m.known()
 	add(metricConfirmed, monitor.Bool(err == nil))
 	if err != nil {
 		return
 	}
+
 	collectState(add, st)
 	if l != nil {
 		add(metricUnacked, float64(l.Unacknowledged(st)))

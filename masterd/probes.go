@@ -56,6 +56,7 @@ func (c calls) Outsider(s *state.State) (verify.Outsider, error) {
 	if n == nil {
 		return nil, fmt.Errorf("the state names no master")
 	}
+
 	key, err := pki.GenerateKey()
 	if err != nil {
 		return nil, err
@@ -65,6 +66,7 @@ func (c calls) Outsider(s *state.State) (verify.Outsider, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return nil, err
@@ -73,6 +75,7 @@ func (c calls) Outsider(s *state.State) (verify.Outsider, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	shown := pair.TLS()
 	client, err := c.connectWith(&shown)
 	if err != nil {

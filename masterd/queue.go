@@ -67,6 +67,7 @@ func (r *requests) begin(ctx context.Context, key string) (end func(), err error
 			}
 			r.running[key] = ended
 			r.mu.Unlock()
+
 			return func() {
 				r.mu.Lock()
 				defer r.mu.Unlock()
@@ -75,6 +76,7 @@ func (r *requests) begin(ctx context.Context, key string) (end func(), err error
 			}, nil
 		}
 		r.mu.Unlock()
+
 		select {
 		case <-other:
 		case <-ctx.Done():
@@ -103,23 +105,27 @@ func (d *Daemon) Submit(ctx context.Context, ops []json.RawMessage, summary []st
 	if err := m.checkQueue(ops, actor); err != nil {
 		return 0, err
 	}
+
 	key := requestKey(actor, request)
 	end, err := d.submits.begin(ctx, key)
 	if err != nil {
 		return 0, err
 	}
 	defer end()
+
 	if d.submits.wasRepeated(key) {
 		if id := jobOf(m.node.State(), actor, request); id != 0 {
 			return id, nil
 		}
 	}
+
 	// The clocks are read during the commit, so that a revocation takes no further round trip.
 	var check task.Fanout
 	var blocked error
 	check.Go(func() { blocked = m.checkClocks(ctx) })
 	id, err := m.commitJob(ctx, state.JobSubmit{Ops: ops, Summary: summary}, actor, request)
 	check.Wait()
+
 	if err == nil && blocked != nil {
 		return 0, voterclocks.NameWaitingJob(blocked, id)
 	}

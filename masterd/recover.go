@@ -53,23 +53,27 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 	if err := d.needsRecovery(ctx); err != nil {
 		return nil, err
 	}
+
 	if len(r.Payload) == 0 {
 		read, end, err := d.stateReader(ctx)
 		if err != nil {
 			return nil, err
 		}
 		defer end()
+
 		plan, err := d.recovery.Plan(r, read)
 		if m := d.current(); m != nil && err == nil {
 			plan.Locked = m.askLocked(ctx) // nodes tell that only to candidates, so noded cannot ask
 		}
 		return plan, err
 	}
+
 	resume, err := d.suspend(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer resume()
+
 	reply, err := d.recovery.Commit(r)
 	if err == nil {
 		d.reverted.Store(false)

@@ -101,6 +101,7 @@ func (d *Daemon) checkEnrollable(context.Context, *struct{}) (any, error) {
 		return nil, cluster.Errorf(cluster.CodeConflict, "this node is no master candidate, so it has no lock key").
 			WithHint("on the master: gnt-node modify --master-candidate=yes %s", self.Name())
 	}
+
 	err := d.vault.Open(seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation})
 	if cluster.CodeOf(err) == cluster.CodeLocked {
 		return nil, lock.Locked(self.Name())
@@ -108,6 +109,7 @@ func (d *Daemon) checkEnrollable(context.Context, *struct{}) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ring := d.vault.Keyring()
 	if ring == nil {
 		return nil, errStarting

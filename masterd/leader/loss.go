@@ -62,13 +62,16 @@ func (l *Leader) prepareLoss(kind string, body any) any {
 	if _, err := state.Propose(l.cfg.Raft.State(), kind, body, state.Meta{Time: l.now()}); err != nil {
 		return body // it is refused in any case
 	}
+
 	if err := l.moveVote(premise.Node, spare); err != nil {
 		l.cfg.Log.Warn("a vote has not moved before the loss of a role", zap.Error(err))
 	}
+
 	premise.MapVoters = l.cfg.Raft.State().Voters()
 	if slices.Contains(premise.MapVoters, premise.Node) {
 		return body
 	}
+
 	switch c := body.(type) {
 	case state.NodeChange:
 		c.Voters, c.Premise = nil, &premise

@@ -61,12 +61,14 @@ func (l *Leader) replaceForNodes(ctx context.Context) {
 	if l.hasUnpublished() {
 		return
 	}
+
 	var stuck []cluster.NodeID
 	for _, n := range l.cfg.Raft.State().SortedNodes() {
 		c := l.push.contacts.getContact(n.UUID)
 		if c.Ack.Version != held.At() {
 			continue
 		}
+
 		lead := c.leaseUntil.Add(-held.Lease()).Sub(now)
 		isStuck := lead > harmless || (lead > minCorrection && !c.Ack.Fresh)
 		last, wasBelieved := l.believed[n.UUID]
@@ -78,6 +80,7 @@ func (l *Leader) replaceForNodes(ctx context.Context) {
 			l.believed[n.UUID] = belief{at: last.at, helped: true}
 		}
 	}
+
 	if len(stuck) == 0 || !l.replaceMap(ctx, func() bool { return true }) {
 		return
 	}

@@ -86,6 +86,7 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 	if len(o.missed) == 0 {
 		return nil
 	}
+
 	st, margins := l.cfg.Raft.State(), l.FindMargins()
 	var out []state.Unreachable
 	records := readLeaseRecords(st, o)
@@ -94,6 +95,7 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 		if n == nil {
 			continue
 		}
+
 		c := l.push.contacts.getContact(id)
 		u := l.push.contacts.describeUnreachable(n, st.Params, l.now())
 		extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
@@ -103,10 +105,12 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 		}
 		u.Code, u.Answer = c.explainLag(l.getPublishedMap().At())
 		out = append(out, u)
+
 		l.cfg.Log.Warn("a node has not confirmed the map",
 			zap.String("of", string(n.Name)), zap.Stringer("confirmed", c.Ack.Version),
 			zap.String("error", c.Err), zap.Strings("problems", c.Ack.Problems))
 	}
+
 	return out
 }
 

@@ -39,11 +39,13 @@ func (l *Leader) listNodeWork(st *state.State) (list []pending.Work) {
 		if n.Flags.Offline && (c.Failures > 0 || c.At.IsZero()) {
 			continue
 		}
+
 		add := func(due bool, kind pending.Kind, problem string) {
 			if due {
 				list = append(list, pending.Report(kind, n.Name, problem)...)
 			}
 		}
+
 		_, lag := c.explainLag(c.Ack.Version)
 		lost := !n.Flags.Offline && l.calls.HasLostConnection(n.UUID, l.now().Sub(c.At))
 		add(c.isBehind(at) || c.Failures > 0 || !c.Ack.Fresh || lost, pending.Delivery, cmp.Or(c.Err, lag))
@@ -55,6 +57,7 @@ func (l *Leader) listNodeWork(st *state.State) (list []pending.Work) {
 			add(unheard, pending.Recovery, "")
 		}
 	}
+
 	return list
 }
 

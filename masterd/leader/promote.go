@@ -31,16 +31,19 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 	for range st.ActiveJobs() {
 		return
 	}
+
 	for _, n := range nodes {
 		c := l.push.contacts.getContact(n.UUID)
 		if knew.blocksPromotion(n.UUID) || c.Ack.Version != l.getPublishedMap().At() || !c.enforcesMap() ||
 			c.Failures > 0 || l.now().Sub(l.promotionQueued[n.UUID]) < promotionPause {
 			continue
 		}
+
 		l.promotionQueued[n.UUID] = l.now()
 		if l.hasScopedAccess(st, n) { // the job would be refused
 			continue
 		}
+
 		name := string(n.Name)
 		promotion := ops.NodeModifyRequest{NodeRequest: ops.NodeRequest{Node: name}, NodeModify: wire.NodeModify{MasterCandidate: new(true)}}
 		err := queueJob(ctx, l, "recovery", ops.NodeSetParams, promotion)

@@ -79,13 +79,16 @@ func (l *Leader) publishMap(
 	var o Outcome
 	var err error
 	ended := make(chan struct{})
+
 	l.signing.Add(1)
 	started := l.push.startBackground(func() {
 		defer close(ended)
+
 		term := rpc.WithRequestID(l.term, request)
 		var d delivery
 		d, err = l.signMaps(term, v)
 		l.signing.Add(-1)
+
 		if err == nil && admission {
 			o = l.deliverAdmission(term, v, before)
 		} else if err == nil {
@@ -96,6 +99,7 @@ func (l *Leader) publishMap(
 	if !started {
 		return Outcome{}, errClosing
 	}
+
 	select {
 	case <-ended:
 		return o, err
@@ -195,10 +199,13 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 	if err != nil {
 		return err
 	}
+
 	held := l.getPublishedMap()
 	l.push.contacts.notePublished(times.PickLater(held.Issued, l.cfg.Keeper.Lease().Last()).Add(held.Lease()))
+
 	env := candmap.MapEnvelope(e.Payload, e.Recovery...)
 	req := rpc.SignRequest{PayloadType: env.PayloadType, Version: e.Version, Hash: e.Hash, Term: l.cfg.Raft.Term()}
+
 	signing := []*candmap.Map{held.Map, m}
 	for _, r := range replaced {
 		old, err := candmap.DecodeMap(r.Payload)
@@ -207,6 +214,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 		}
 		signing = append(signing, old)
 	}
+
 	for {
 		if !e.Version.Newer(l.getPublishedMap().At()) {
 			return nil // an earlier master published it, and another node delivered it
@@ -214,10 +222,12 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 		if l.cfg.Raft.State().Replaced(e) {
 			return nil
 		}
+
 		env, err = collectSignatures(ctx, l.requestSignature, listVoters(signing...), listAuthorities(signing), env, req)
 		if err == nil {
 			break
 		}
+
 		l.cfg.Log.Warn("no majority has signed the map yet", zap.Stringer("version", e.Version), zap.Error(err))
 		if voterclocks.IsRefusal(err) {
 			l.replaceIfAhead(ctx, minCorrection)
@@ -226,6 +236,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 			return fmt.Errorf("publish map %s: %w", e.Version, err)
 		}
 	}
+
 	err = l.keepSigned(ctx, env)
 	if err == nil && m.Lease() < held.Lease() {
 		l.requestBeacon()

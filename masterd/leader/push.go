@@ -149,6 +149,7 @@ func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, a
 	o := Outcome{acks: map[cluster.NodeID]rpc.MapAck{}}
 	answers := make(chan answer, len(d.nodes)+len(d.offline))
 	waits := map[cluster.NodeID]bool{}
+
 	what, listed := d.buildMessage(), map[cluster.NodeID]bool{}
 	for _, n := range d.nodes {
 		listed[n] = true
@@ -161,6 +162,7 @@ func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, a
 	for _, n := range d.offline {
 		p.startDelivery(ctx, n, d.at, what, answers)
 	}
+
 	for len(waits) > 0 {
 		a := <-answers
 		delete(waits, a.node)
@@ -171,6 +173,7 @@ func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, a
 			tell(len(o.effective), len(d.nodes))
 		}
 	}
+
 	o.noteMissed(d.nodes)
 	return o
 }
@@ -183,6 +186,7 @@ func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 	o := Outcome{acks: map[cluster.NodeID]rpc.MapAck{}}
 	answers := make(chan answer, len(d.nodes))
 	what := d.buildMessage()
+
 	asked := 0
 	for _, n := range d.nodes {
 		c := p.contacts.getContact(n)
@@ -190,6 +194,7 @@ func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 			o.addAnswer(answer{n, c.Ack, true})
 			continue
 		}
+
 		bounded, cancel := ctx, context.CancelFunc(func() {})
 		if !c.isAwaited() {
 			bounded, cancel = slack.WithTimeout(ctx, givenUpTimeout)
@@ -199,6 +204,7 @@ func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 			asked++
 		}
 	}
+
 	for range asked {
 		o.addAnswer(<-answers)
 	}

@@ -29,14 +29,17 @@ func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID,
 	if len(ack.Missing) == 0 || p.docs == nil {
 		return ack, nil
 	}
+
 	select {
 	case p.rosterSlots <- struct{}{}:
 	case <-parent.Done():
 		return ack, context.Cause(parent)
 	}
 	defer func() { <-p.rosterSlots }()
+
 	ctx, cancel := slack.WithTimeout(parent, pushTimeout)
 	defer cancel()
+
 	if c := p.latest.Load(); c != nil && slices.Equal(ack.Missing, []cluster.Digest{c.to}) {
 		// Most nodes have the roster before. To any other one this changes nothing.
 		more, err := p.call.PutMap(ctx, node, c.what)
@@ -45,6 +48,7 @@ func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID,
 		}
 		ack = more
 	}
+
 	var before []cluster.Digest
 	for len(ack.Missing) > 0 && !slices.Equal(ack.Missing, before) {
 		before = ack.Missing
@@ -52,12 +56,14 @@ func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID,
 		if len(docs) == 0 {
 			break // they belong to an older roster, and a newer map is on its way
 		}
+
 		more, err := p.call.PutMap(ctx, node, rpc.MapDelivery{Docs: docs})
 		if err != nil {
 			return ack, err
 		}
 		ack = more
 	}
+
 	return ack, nil
 }
 

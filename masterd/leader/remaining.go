@@ -128,12 +128,15 @@ func (l *Leader) observeAccess() access.Input {
 	for id, n := range st.Nodes {
 		in.Nodes[id] = l.observeNode(n, st.Head().Version)
 	}
+
 	in.DemotionHints = l.collectDemotionHints(st)
 	in.Clocks = l.FindMargins()
 	in.Unrecorded, in.Rotations = l.unrecorded.describeRecovery(in), l.Rotations()
 	in.RootKeys = l.rootKeys.copyKeys(st)
+
 	l.access.mu.Lock()
 	defer l.access.mu.Unlock()
+
 	for _, d := range in.Revocations.Disks {
 		if st.Node(d.Node) == nil {
 			in.Nodes[d.Node] = access.Node{Erased: l.access.nodes[d.Node].erased}
@@ -144,6 +147,7 @@ func (l *Leader) observeAccess() access.Input {
 			in.Nodes[m.Node] = access.Node{Erased: a.erased, Report: a.report}
 		}
 	}
+
 	return in
 }
 

@@ -84,11 +84,14 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 			a.ended = max(a.ended, number)
 		}
 	})
+
 	if !l.contactNode(ctx, n) {
 		return
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, accessTimeout)
 	defer cancel()
+
 	var all task.Fanout
 	if q.Report {
 		all.Go(func() { l.awaitReport(ctx, n, number, q.Search) })

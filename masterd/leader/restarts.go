@@ -58,6 +58,7 @@ func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req r
 	if err := st.CheckRestart(node, req.Unit); err != nil {
 		return rpc.RestartTurnReply{}, err
 	}
+
 	q := l.restarts.findQueue(st, req.Unit)
 	select {
 	case q.deciding <- struct{}{}:
@@ -65,9 +66,11 @@ func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req r
 	case <-ctx.Done():
 		return rpc.RestartTurnReply{}, context.Cause(ctx)
 	}
+
 	if q.IsExhausted(node, l.now()) {
 		return rpc.RestartTurnReply{Reason: "this node has had many turns lately"}, nil
 	}
+
 	s := restarts.Situation{State: l.cfg.Raft.State(), Unit: req.Unit, Seen: q.seen, Now: l.now()}
 	r := q.NoteRequest(s.State.FindRestarts(s.Unit).Turn, node, req.Urgent, s.Now)
 	reply, err := l.decideRestart(ctx, q, s, r)
@@ -78,6 +81,7 @@ func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req r
 	if err != nil || !reply.Granted {
 		return reply, err
 	}
+
 	q.NoteTurn(node, l.now())
 	if _, _, err := l.Change(ctx, state.KindRestartTurn, s.PlanTurn(node), state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}); err != nil {
 		return rpc.RestartTurnReply{}, err

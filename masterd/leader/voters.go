@@ -37,10 +37,12 @@ func (l *Leader) viewVoters() roles.View {
 	for _, n := range st.Candidates() {
 		v.Candidates = append(v.Candidates, n.UUID)
 	}
+
 	servers, err := l.cfg.Raft.Servers()
 	if err != nil {
 		l.cfg.Log.Warn("raft configuration cannot be read", zap.Error(err))
 	}
+
 	for _, s := range servers {
 		id, life, err := consensus.ParseServerID(s.ID)
 		if n := st.Node(id); n != nil && n.Incarnation != life {
@@ -48,6 +50,7 @@ func (l *Leader) viewVoters() roles.View {
 			// before the node may take part.
 			v.Candidates = slices.DeleteFunc(v.Candidates, func(c cluster.NodeID) bool { return c == id })
 		}
+
 		switch {
 		case err != nil:
 			l.cfg.Log.Error("raft has a server that is no node", zap.String("server", string(s.ID)))
@@ -57,6 +60,7 @@ func (l *Leader) viewVoters() roles.View {
 			v.RaftNonvoters = append(v.RaftNonvoters, id)
 		}
 	}
+
 	return v
 }
 

@@ -59,10 +59,12 @@ func (l *Lock) addCopies(dir string, key seal.LockKey, ctx seal.Context, ix inde
 	if next.Recipients == nil {
 		next.Recipients = map[string]cluster.Digest{}
 	}
+
 	for _, r := range o.Recipients {
 		if _, has := next.Recipients[r.Name]; has && !atomicfile.Missing(filepath.Join(dir, r.Name)) {
 			continue
 		}
+
 		text, err := encrypt(r, key.Text(ctx))
 		if err != nil {
 			l.cfg.Log.Error("somebody cannot unlock this node", zap.String("name", r.Name), zap.Error(err))
@@ -73,12 +75,14 @@ func (l *Lock) addCopies(dir string, key seal.LockKey, ctx seal.Context, ix inde
 		}
 		next.Recipients[r.Name] = digestOf(r)
 	}
+
 	if len(next.Recipients) == 0 {
 		return errors.New("nobody could unlock this node")
 	}
 	if len(next.Recipients) == len(ix.Recipients) {
 		return nil
 	}
+
 	if err := l.cfg.Step("write index"); err != nil {
 		return err
 	}
@@ -137,6 +141,7 @@ func (l *Lock) Sealed(name string) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	names := slices.Sorted(maps.Keys(ix.Recipients))
 	if name != "*" {
 		if _, has := ix.Recipients[name]; !has {
@@ -144,6 +149,7 @@ func (l *Lock) Sealed(name string) ([][]byte, error) {
 		}
 		names = []string{name}
 	}
+
 	var out [][]byte
 	for _, name := range names {
 		text, err := os.ReadFile(filepath.Join(dir, name))

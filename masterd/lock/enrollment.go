@@ -191,8 +191,10 @@ func (e *Enrollment) seizeTurn(g goal) (release func()) {
 func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, reading) reading) error {
 	e.turn.Lock()
 	defer e.turn.Unlock()
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	e.mu.Lock()
 	g := e.goal
 	last := e.last
@@ -202,12 +204,15 @@ func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, 
 	if urgent {
 		return errInterrupted
 	}
+
 	r := f(ctx, g, last)
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if ctx.Err() != nil || !e.goal.hasLock() {
 		return context.Cause(ctx)
 	}
+
 	e.last = r
 	if g.equals(e.goal) && !g.key.IsZero() && (r.meets(g) || (!r.enrolled && r.err == nil)) {
 		e.goal.mend = mendNone
@@ -227,8 +232,10 @@ func (e *Enrollment) Enroll(ctx context.Context) error {
 			failed = ErrNoLockKey
 			return last
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, tpm.Limit)
 		defer cancel()
+
 		text := formatKeys(g.ctx, g.listKeys())
 		defer clear(text)
 		failed = tpm.Enroll(ctx, e.cfg.Paths, text)
@@ -237,6 +244,7 @@ func (e *Enrollment) Enroll(ctx context.Context) error {
 		}
 		return reading{at: time.Now(), enrolled: true, keys: g.listKeys()}
 	})
+
 	switch {
 	case errors.Is(err, errInterrupted):
 		return cluster.Errorf(cluster.CodeUnavailable, "%v", err).WithHint("try again in a moment")

@@ -66,6 +66,7 @@ func (l *Lock) renew(ring *seal.Keyring, o rpc.LockOrder) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+
 	next := seal.NewLockKey()
 	if err := l.addCopies(dir, next, ring.Context(), index{}, o); err != nil {
 		return err
@@ -73,6 +74,7 @@ func (l *Lock) renew(ring *seal.Keyring, o rpc.LockOrder) error {
 	if err := atomicfile.SyncDir(l.cfg.Paths.MasterdDir()); err != nil {
 		return err
 	}
+
 	if err := l.keep(ring.Context(), l.key, next); err != nil {
 		return err
 	}
@@ -82,6 +84,7 @@ func (l *Lock) renew(ring *seal.Keyring, o rpc.LockOrder) error {
 	if err := l.markSealed(dir); err != nil {
 		return err
 	}
+
 	l.next = next
 	return l.relock(ring)
 }

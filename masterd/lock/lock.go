@@ -79,6 +79,7 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var fits seal.LockKey
 	unsealed, pending := l.cfg.Enrollment.listUnsealed()
 	for _, key := range slices.Concat(unsealed, readKeys(ctx, l.cfg.Credential), readKeys(ctx, l.cfg.Paths.LockKey()), []seal.LockKey{l.key}) {
@@ -86,6 +87,7 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 			fits = key
 		}
 	}
+
 	ring, err := seal.OpenLocked(path, ctx, fits)
 	if errors.Is(err, seal.ErrLocked) {
 		l.cfg.Enrollment.track(ctx, id, fits)
@@ -98,6 +100,7 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l.key = fits
 	// masterd may have ended in the middle of a change. The credential keeps the key before this
 	// one until no power cut can bring back the keyring before this one.
@@ -137,6 +140,7 @@ func (l *Lock) Unlock(ctx seal.Context, text []byte) error {
 	case err != nil:
 		return fmt.Errorf("unlock: %w", err)
 	}
+
 	l.key = key
 	if err := l.keep(ctx, key); err != nil {
 		l.cfg.Log.Warn("this node is unlocked until masterd stops: its lock key is not kept", zap.Error(err))

@@ -81,24 +81,29 @@ func (i *introducer) run(ctx context.Context) error {
 func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, introduceLimit)
 	defer cancel()
+
 	to := rpc.Target{Node: node, Daemon: rpc.Noded}
 	var held rpc.HealthReply
 	if err := i.client.Call(ctx, to, rpc.MethodHealth, "", nil, &held); err != nil {
 		return err
 	}
+
 	view, at := i.keeper.View(), held.Version
 	if !held.OK || !view.Complete() || at.Newer(view.At()) {
 		return nil
 	}
+
 	var docs [][]byte // an empty delivery only asks which documents the node lacks
 	if view.At().Newer(at) {
 		docs = view.Roster.DocList()
 	}
+
 	for range introduceRounds {
 		var ack rpc.MapAck
 		if err := i.client.Call(ctx, to, rpc.MethodMapPut, "", rpc.MapDelivery{Maps: i.keeper.Since(at), Docs: upTo(docs, introduceBytes)}, &ack); err != nil {
 			return err
 		}
+
 		at = ack.Version
 		if !view.At().Newer(at) && len(ack.Missing) == 0 {
 			if len(docs) > 0 {
@@ -108,6 +113,7 @@ func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 		}
 		docs = view.Roster.Select(ack.Missing)
 	}
+
 	return errors.New("it still lacks a part after many deliveries")
 }
 

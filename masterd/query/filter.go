@@ -182,6 +182,7 @@ func (f *Filter) String() string {
 	if f == nil {
 		return ""
 	}
+
 	switch f.Op {
 	case OpAnd, OpOr:
 		word := map[Op]string{OpAnd: " and ", OpOr: " or "}[f.Op]

@@ -87,6 +87,7 @@ func (f *Filter) mismatch(kind Kind) string {
 	_, isNumber := f.Value.(float64)
 	_, isBool := f.Value.(bool)
 	order := f.Op == OpLess || f.Op == OpLessEqual || f.Op == OpGreater || f.Op == OpGreaterEqual
+
 	switch {
 	case kind == KindOther:
 		return "which cannot be compared"
@@ -125,6 +126,7 @@ func (f *Filter) Match(row func(field string) Cell) bool {
 	if f == nil {
 		return true
 	}
+
 	switch f.Op {
 	case OpAnd:
 		for _, arg := range f.Args {
@@ -143,6 +145,7 @@ func (f *Filter) Match(row func(field string) Cell) bool {
 	case OpNot:
 		return !f.Args[0].Match(row)
 	}
+
 	c := row(f.Field)
 	return c.Status == StatusNormal && f.holds(c)
 }
@@ -169,6 +172,7 @@ func (f *Filter) holds(c Cell) bool {
 	case OpEqual, OpNotEqual:
 		return f.same(c) == (f.Op == OpEqual)
 	}
+
 	order, ok := compare(c.Value, f.Value)
 	switch {
 	case !ok:

@@ -122,6 +122,7 @@ func (p *parser) unit() (*Filter, error) {
 		return nil, p.fail("the filter is nested over %d levels deep", MaxDepth)
 	}
 	defer func() { p.depth-- }()
+
 	if p.keyword("not") {
 		f, err := p.unit()
 		if err != nil {
@@ -132,12 +133,14 @@ func (p *parser) unit() (*Filter, error) {
 	if p.peek() != '(' {
 		return p.condition()
 	}
+
 	open := p.pos
 	p.pos++
 	f, err := p.or()
 	if err != nil {
 		return nil, err
 	}
+
 	if p.peek() != ')' {
 		return nil, p.fail("want ) for the ( in column %d", utf8.RuneCountInString(p.text[:open])+1)
 	}
@@ -150,10 +153,12 @@ func (p *parser) condition() (*Filter, error) {
 	if c == '"' || c == '\'' || c == '-' || isDigit(c) {
 		return p.membership()
 	}
+
 	field, err := p.field()
 	if err != nil {
 		return nil, err
 	}
+
 	p.skip()
 	at := p.pos
 	switch op := p.operator(); op {
@@ -310,18 +315,22 @@ func (p *parser) regexp(field string, negated bool) (*Filter, error) {
 	if p.peek() != 'm' || p.pos+1 == len(p.text) || strings.IndexByte(delimiters, p.text[p.pos+1]) < 0 {
 		return nil, p.fail("want a regular expression such as m/^node/")
 	}
+
 	begin, mark := p.pos, p.text[p.pos+1]
 	p.pos += 2
+
 	var b strings.Builder
 	for ; ; p.pos++ {
 		if p.pos == len(p.text) {
 			return nil, p.failAt(begin, "the regular expression has no closing %c", mark)
 		}
+
 		c := p.text[p.pos]
 		if c == mark {
 			p.pos++
 			break
 		}
+
 		if c == '\\' && p.pos+1 < len(p.text) {
 			p.pos++
 			if p.text[p.pos] != mark {
@@ -331,11 +340,13 @@ func (p *parser) regexp(field string, negated bool) (*Filter, error) {
 		}
 		b.WriteByte(c)
 	}
+
 	flags := p.modifiers()
 	f, err := p.regexps.match(field, flags+b.String())
 	if err != nil {
 		return nil, p.failAt(begin, "%v", err)
 	}
+
 	if negated {
 		return not(f), nil
 	}

@@ -49,6 +49,7 @@ func (w *wireReader) filter(v any, path string, depth int) (*Filter, error) {
 	fail := func(format string, args ...any) (*Filter, error) {
 		return nil, &WireError{path, fmt.Sprintf(format, args...)}
 	}
+
 	list, ok := v.([]any)
 	if !ok || len(list) == 0 {
 		return fail("want a list that begins with an operator")
@@ -56,6 +57,7 @@ func (w *wireReader) filter(v any, path string, depth int) (*Filter, error) {
 	if depth > MaxDepth {
 		return fail("it is nested over %d levels deep", MaxDepth)
 	}
+
 	op := Op(text(list[0]))
 	if op == opEqualToo {
 		op = OpEqual
@@ -69,6 +71,7 @@ func (w *wireReader) filter(v any, path string, depth int) (*Filter, error) {
 			return fail("%.20q is not an operator", fmt.Sprint(list[0]))
 		}
 	}
+
 	want := 3
 	if op == OpTrue {
 		want = 2
@@ -76,6 +79,7 @@ func (w *wireReader) filter(v any, path string, depth int) (*Filter, error) {
 	if len(list) != want {
 		return fail("%s has %d operands, want %d", op, len(list)-1, want-1)
 	}
+
 	f := &Filter{Op: op, Field: text(list[1])}
 	if !isField(f.Field) {
 		return fail("the first operand of %s is not the name of a field", op)
@@ -118,6 +122,7 @@ func (w *wireReader) value(f *Filter, v any, path string) (*Filter, error) {
 	fail := func(want string) (*Filter, error) {
 		return nil, &WireError{path, fmt.Sprintf("the second operand of %s is not %s", f.Op, want)}
 	}
+
 	_, isText := v.(string)
 	switch v := v.(type) {
 	case string, bool:
@@ -131,6 +136,7 @@ func (w *wireReader) value(f *Filter, v any, path string) (*Filter, error) {
 	default:
 		return fail("a value")
 	}
+
 	switch {
 	case f.Op == OpMatch && !isText:
 		return fail("a regular expression")

@@ -22,10 +22,12 @@ func (a *api) listAdministrators(*http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	list := []wire.Person{}
 	for _, d := range s.RAPI.Admins {
 		list = append(list, wire.Person{Name: d.Name, Permission: &d.Permission, Digest: &d.Digest, NotAfter: &d.NotAfter, Changed: d.Changed})
 	}
+
 	counts := s.CountNodes(a.now())
 	for i := range s.Admins {
 		at, found := slices.BinarySearchFunc(list, s.Admins[i].Name, func(d wire.Person, name string) int { return strings.Compare(d.Name, name) })
@@ -37,6 +39,7 @@ func (a *api) listAdministrators(*http.Request) (any, error) {
 			list[at].NodeCount, list[at].ExcludedCount = &count.Open, count.Excluded
 		}
 	}
+
 	for i := range list {
 		list[i].Suspended = listSuspendedKinds(s, list[i].Name)
 	}

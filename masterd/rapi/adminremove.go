@@ -23,20 +23,24 @@ func (a *api) removeAdministrator(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	req := ops.AdminRequest{Name: mux.Vars(r)["name"], Remove: true, Force: hasFlag(r, flagForce)}
 	if before.FeatureLevel < state.LevelPeople {
 		return a.changeLogin(r, state.FormatCertificateActor(req.Name), ops.AdminCertRemove.MakeCommand(state.RAPIAdminChange{Name: req.Name}))
 	}
+
 	if before, err = a.guardWrite(r, ops.ClusterAdmin.Info); err != nil {
 		return nil, err
 	}
 	if err := directops.CheckAdminRemoval(before, req, a.now()); err != nil || hasFlag(r, flagDryRun) {
 		return nil, err
 	}
+
 	job, err := submitJob(a, r, ops.ClusterAdmin, req)
 	if err != nil {
 		return nil, err
 	}
+
 	after, err := a.awaitRemoval(r.Context(), job, req.Name)
 	if err != nil {
 		return nil, err

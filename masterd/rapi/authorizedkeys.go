@@ -27,6 +27,7 @@ func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m, nodes := s.HeadMap(), s.SortedNodes()
 	people, concerns := m.People, func(*state.Admin) bool { return true }
 	if ref, ok := mux.Vars(r)["node"]; ok {
@@ -37,10 +38,12 @@ func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
 		nodes, people = []*state.Node{n}, m.ListPeopleOn(n.UUID)
 		concerns = func(p *state.Admin) bool { return s.IsInScope(p, n) }
 	}
+
 	denied, err := indexDenials(a.findAssessor().AssessNodes(s), nodes)
 	if err != nil {
 		return nil, err
 	}
+
 	e := keyExport{listed: people, denied: denied, minRSABits: s.Params.LeastRSABits(), now: a.now()}
 	e.out = wire.AuthorizedKeys{Lines: []string{}, LeftOut: []wire.OmittedKey{}}
 	for i := range s.Admins {

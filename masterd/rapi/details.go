@@ -19,6 +19,7 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c, head := a.mapNodeStatus()[n.UUID], s.Head().Version
 	d := wire.NodeDetails{
 		Certificates: describeCertificates(n),
@@ -32,6 +33,7 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 		EndUnknown:   c.EndUnknown,
 		Pending:      []string{},
 	}
+
 	if n.Keys != nil {
 		d.Client, d.Signing, d.SSHKeys = n.Keys.Client, n.Keys.Signing, listFingerprints(n.Keys.SSH)
 	}
@@ -39,6 +41,7 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 		d.LastContact = omitZeroTime(a.now().Add(-c.Age))
 	}
 	d.Isolation, d.WasScoped = string(n.Isolation), n.WasScoped
+
 	d.PendingHostKeys = pendingHostKeys(n.PendingHostKeys)
 	d.Pending = append(d.Pending, pendingOf(s, n, c, d.Certificates)...)
 	d.Pending = append(d.Pending, endedOf(n.Name, d.Certificates, a.now())...)
@@ -85,6 +88,7 @@ func describeCertificates(n *state.Node) []wire.NodeCertificate {
 		if err != nil {
 			continue
 		}
+
 		out = append(out, wire.NodeCertificate{
 			Kind:      c.kind,
 			Digest:    id.Digest,
@@ -128,11 +132,13 @@ func pendingOf(s *state.State, n *state.Node, c NodeStatus, certs []wire.NodeCer
 	if c.Locked {
 		out = append(out, "its keys are locked, so it is no master candidate until somebody unlocks it: gnt-cluster unlock "+string(n.Name))
 	}
+
 	for _, cert := range certs {
 		if cert.Kind != state.CertCandidate && (cert.Name != n.Name || !slices.Equal(cert.Addresses, n.Addresses)) {
 			out = append(out, fmt.Sprintf("its %s certificate is for its former name or addresses", cert.Kind))
 		}
 	}
+
 	switch p := n.PendingHostKeys; {
 	case p == nil:
 	case p.Rejected:
@@ -141,6 +147,7 @@ func pendingOf(s *state.State, n *state.Node, c NodeStatus, certs []wire.NodeCer
 		out = append(out, "its sshd has other host keys or another port, which wait for gnt-node accept-host-keys "+
 			string(n.Name)+"; ssh from other nodes refuses it until then")
 	}
+
 	for _, j := range s.SortedJobs() {
 		if !j.Status.Ended() && slices.ContainsFunc(j.Summary, func(t string) bool { return strings.Contains(t, "("+string(n.Name)+")") }) {
 			out = append(out, fmt.Sprintf("job %d, %s, is %s", j.ID, strings.Join(j.Summary, ", "), j.Status))

@@ -62,6 +62,7 @@ var escape = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&
 // errorBody describes an error to the caller. Callers may know the full text.
 func errorBody(err error) wire.Error {
 	body := wire.Error{Code: http.StatusInternalServerError, Message: err.Error(), Reason: cluster.CodeInternal}
+
 	var coded *cluster.Error
 	var plain *statusError
 	switch {
@@ -85,6 +86,7 @@ func errorBody(err error) wire.Error {
 		body.Message = "The master daemon is stopping, or did not answer in time"
 		body.Unsure = true
 	}
+
 	body.Message, body.Explain = escape.Replace(body.Message), explanations[body.Code]
 	return body
 }

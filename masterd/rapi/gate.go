@@ -30,6 +30,7 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 		w.Header().Set(rpc.RequestIDHeader, id)
 		r = r.WithContext(context.WithValue(r.Context(), requestKey{}, id))
 		w.Header().Set("X-Content-Type-Options", "nosniff")
+
 		r, err := authorizeRequest(r, g.identify, needed)
 		// A browser adds a stored password or certificate also to requests that another
 		// site's page makes.
@@ -39,6 +40,7 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 		if err == nil {
 			err = checkForm(r)
 		}
+
 		var out any
 		var details redact.Details
 		if err == nil {
@@ -49,15 +51,18 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 			})
 			details = redact.RevealDetails(r.Context(), err)
 		}
+
 		g.auditRequest(r, id, err)
 		if err != nil {
 			g.writeRefusal(w, err, details)
 			return
 		}
+
 		if r.Method != http.MethodGet {
 			writeJSON(w, http.StatusOK, out)
 			return
 		}
+
 		p, ready := out.(prepared)
 		if !ready {
 			p, err = prepareAnswer(out)

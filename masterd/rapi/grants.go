@@ -35,10 +35,12 @@ func (a *api) getGrants(*http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	out := wire.Grants{Text: s.GrantsText(), Authorities: []wire.GrantAuthority{}, Values: []wire.GrantValue{}}
 	if s.Grants == nil {
 		return out, nil
 	}
+
 	for i := range s.Grants.Authorities {
 		d, err := describeAuthority(&s.Grants.Authorities[i])
 		if err != nil {
@@ -46,6 +48,7 @@ func (a *api) getGrants(*http.Request) (any, error) {
 		}
 		out.Authorities = append(out.Authorities, d)
 	}
+
 	for _, v := range s.Grants.Values {
 		out.Values = append(out.Values, wire.GrantValue{
 			Kind:    v.Kind,

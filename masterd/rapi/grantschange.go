@@ -105,18 +105,22 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 	if err != nil {
 		return nil, err
 	}
+
 	observed := a.findAssessor().AssessHealth(s).Services
 	e.WarnOfMove(r.Context(), a.findUnitsAsker(), s)
+
 	if !c.DryRun && !c.Made {
 		if err := a.commitCommand(r, c.Command); err != nil {
 			return nil, err
 		}
 	}
+
 	repeated := !c.DryRun && r.Header.Get(wire.RepeatedHeader) != "" // the first attempt may have made the change
 	e.Changed = !c.Made || repeated
 	if !c.DryRun && (e.Follow || (c.Made && repeated)) {
 		a.followGrants(r, &e.GrantsPlan, e.Revokes)
 	}
+
 	// After the commit, so that a silent node delays no revocation. The job names such nodes; a dry run has none.
 	var background task.Fanout
 	background.Go(func() {

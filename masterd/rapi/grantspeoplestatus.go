@@ -25,6 +25,7 @@ func describePeople(s *state.State, now time.Time) []wire.PersonGrant {
 			held[key] = append(held[key], describeHeldCertificate(&c))
 		}
 	}
+
 	var list []wire.PersonGrant
 	for key, certificates := range held {
 		p := wire.PersonGrant{Person: key[0], Grant: key[1], Certificates: certificates}
@@ -35,6 +36,7 @@ func describePeople(s *state.State, now time.Time) []wire.PersonGrant {
 		}
 		list = append(list, p)
 	}
+
 	slices.SortFunc(list, func(a, b wire.PersonGrant) int {
 		return cmp.Or(cmp.Compare(a.Person, b.Person), cmp.Compare(a.Grant, b.Grant))
 	})

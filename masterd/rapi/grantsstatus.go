@@ -30,6 +30,7 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	if err := a.checkOffice(r); err != nil {
 		return nil, err
 	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
@@ -38,20 +39,25 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	scopes := directops.DescribeWithheldScopes(s, nodes)
 	nodes = slices.DeleteFunc(nodes, func(n *state.Node) bool { return n.Flags.Offline }) // they get nothing
+
 	withheld := map[string][]string{}
 	for _, p := range directops.PlanUnconfirmed(s, a.now()).Nodes {
 		withheld[p.Node] = slices.Concat(p.Added, p.Changed)
 	}
+
 	out := wire.GrantsStatus{Nodes: make([]wire.NodeGrants, len(nodes)), Warnings: s.DescribeMissingNodes(), WithheldScopes: scopes}
 	out.People = a.describePeopleFor(r, s)
+
 	var background task.Fanout
 	if lister, ok := a.b.(RotationLister); ok {
 		background.Go(func() { out.Authorities, err = a.describeAuthorities(r.Context(), lister, s) })
 	} else {
 		out.Warnings = append(out.Warnings, "this daemon cannot list the rotations of authorities")
 	}
+
 	task.ForEach(nodes, directops.MaxAsked, func(i int, n *state.Node) {
 		out.Nodes[i] = askGrants(r.Context(), reporter, s, n, a.now())
 		out.Nodes[i].Withheld = append([]string{}, withheld[string(n.Name)]...)
@@ -69,6 +75,7 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 		Reloads: []wire.GrantReload{},
 	}
 	out.Suspended = s.IsSuspended(state.ReturnedGrants, out.Node)
+
 	report, err := from.GrantsReport(ctx, n.UUID)
 	if err != nil {
 		out.Error = strings.TrimPrefix(err.Error(), out.Node+": ")
@@ -84,6 +91,7 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 		out.Error += describeLeftBehind(s, n)
 		return out
 	}
+
 	for _, u := range report.Units {
 		out.Reloads = append(out.Reloads, wire.GrantReload{
 			Unit:    u.Unit,
@@ -120,6 +128,7 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now 
 	follows := entry != nil && (report.List == entry.Grants ||
 		slices.ContainsFunc(report.Grants, func(g rpc.GrantReport) bool { return g.Problem != "" }))
 	trusts := report.Trust == s.Roster().Settings().Grants
+
 	left := slices.Clone(report.Grants)
 	for _, item := range list.Items {
 		i := slices.IndexFunc(left, func(g rpc.GrantReport) bool { return g.Name == item.Name })
@@ -128,6 +137,7 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now 
 			g = left[i]
 			left = slices.Delete(left, i, i+1)
 		}
+
 		if g.Missing && item.LacksValue() {
 			g.Problem = "it has no value yet: " + directops.FormatSetCommand(item.Secret, item.File)
 		}
@@ -138,6 +148,7 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now 
 		}
 		out = append(out, addUnit(judgeGrant(item, &g, follows, trusts), s, restarts.Service{Node: n, Item: item, Report: report}))
 	}
+
 	for i := range left { // the node still has what it should no longer have
 		if left[i].Missing || !n.HeldGrants.IsZero() {
 			continue
@@ -153,10 +164,12 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now 
 func addUnit(g wire.GrantState, s *state.State, service restarts.Service) wire.GrantState {
 	g.Unit = service.Item.Unit()
 	g.LoadedUnknown = g.Unit == ""
+
 	list := service.ListFindings(s.Grants)
 	if restarts.HasDied(service.Report, g.Unit) {
 		list = append(list, finding.Finding{Severity: finding.Error, Text: restarts.DescribeDeath(service.Report, g.Unit)})
 	}
+
 	g.Evidence = service.JudgeEvidence(s.Grants)
 	if g.Evidence == grants.EvidenceConfirmed && g.Status != wire.GrantOK {
 		g.Evidence = grants.EvidenceUnconfirmed
@@ -164,6 +177,7 @@ func addUnit(g wire.GrantState, s *state.State, service restarts.Service) wire.G
 	if service.NameUnopened(s.Grants, rpc.UnopenedLoading) != "" {
 		g.Unconfirmed = "unit " + g.Unit + " may still be loading its files"
 	}
+
 	for _, f := range list {
 		if f.Severity == finding.OK {
 			g.Unconfirmed = strings.TrimPrefix(g.Unconfirmed+"; "+f.Text, "; ")

@@ -75,15 +75,18 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 	if err := checkCaller(r, op); err != nil {
 		return 0, err
 	}
+
 	// A repeated request gets the number of its first job, even if this node is no longer the master.
 	id, err := a.findSubmittedJob(r)
 	if id != 0 || err != nil {
 		return id, err
 	}
+
 	s, err := a.checkMaster(r, op.Level)
 	if err != nil {
 		return 0, err
 	}
+
 	encoded, err := job.EncodeFor(s, req, options, a.now())
 	if err != nil {
 		return 0, err
@@ -91,6 +94,7 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 	if err := checkIgnoreHooks(options, op.IsRevocation(encoded.Body)); err != nil {
 		return 0, err
 	}
+
 	bodies, summaries := []json.RawMessage{encoded.Body}, []string{encoded.Summary}
 	id, err = a.b.Submit(r.Context(), bodies, summaries, nameActor(r), requestID(r))
 	return id, a.explainLostLeadership(err)

@@ -47,12 +47,14 @@ const maxCancel = 5 * time.Second
 func (a *api) awaitCancellation(r *http.Request, id int64) state.JobStatus {
 	limit := time.NewTimer(maxCancel)
 	defer limit.Stop()
+
 	for {
 		changed := a.b.Watch() // before State, so that no change is missed
 		s, err := a.b.State()
 		if err != nil {
 			return state.JobCanceling
 		}
+
 		j := s.Jobs[id]
 		if j == nil {
 			return state.JobCanceled
@@ -60,6 +62,7 @@ func (a *api) awaitCancellation(r *http.Request, id int64) state.JobStatus {
 		if j.Status.Ended() {
 			return j.Status
 		}
+
 		select {
 		case <-changed:
 		case <-limit.C:

@@ -78,6 +78,7 @@ func jobHead(j *state.Job) wire.JobHead {
 	for i, s := range j.OpStatus {
 		status[i] = string(s)
 	}
+
 	out := wire.JobHead{
 		ID:         j.ID,
 		Ops:        j.Ops,
@@ -90,6 +91,7 @@ func jobHead(j *state.Job) wire.JobHead {
 		Actor:      j.Actor,
 		RequestID:  j.RequestID,
 	}
+
 	if j.Person != "" {
 		out.Person = &j.Person
 	}
@@ -136,9 +138,11 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 	if err := decodeBody(r, &req); err != nil {
 		return nil, err
 	}
+
 	limit, look := time.NewTimer(maxWait), time.NewTicker(checkQuorum)
 	defer limit.Stop()
 	defer look.Stop()
+
 	var seen *state.Job // the version that had no news for the caller
 	for {
 		changed := a.b.Watch() // before State, so that no change is missed
@@ -150,6 +154,7 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 		if j == nil {
 			return nil, errNotFound
 		}
+
 		if j != seen { // else another job has changed
 			news, err := findJobChanges(showJob(r, s, j), req)
 			if news != nil || err != nil {
@@ -157,6 +162,7 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 			}
 			seen = j
 		}
+
 		select {
 		case <-changed:
 		case <-look.C:

@@ -106,6 +106,7 @@ func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Pref
 	if err != nil {
 		return nil, err
 	}
+
 	u := s.RAPI.User(name)
 	if s.IsSuspended(state.ReturnedPassword, name) {
 		u = nil
@@ -113,13 +114,16 @@ func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Pref
 	if u != nil {
 		kept = u.Hash
 	}
+
 	key := l.makeCacheKey(kept, name, password)
 	if u != nil && l.isCached(key) {
 		return u, nil
 	}
+
 	if wait := l.computeDelay(peer); wait > 0 {
 		return nil, tooMany(wait)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, checkPatience)
 	defer cancel()
 	select {
@@ -128,15 +132,18 @@ func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Pref
 	case <-ctx.Done():
 		return nil, cluster.Errorf(cluster.CodeBusy, "too many logins at a time")
 	}
+
 	// Other logins of this peer may have failed while this one waited: a thousand
 	// requests at once do not give it a thousand guesses.
 	if wait := l.computeDelay(peer); wait > 0 {
 		return nil, tooMany(wait)
 	}
+
 	if !rapiusers.MatchesPassword(kept, name, password) || u == nil {
 		l.recordFailure(peer)
 		return nil, errUnauthorized
 	}
+
 	l.cacheLogin(key)
 	return u, nil
 }

@@ -86,6 +86,7 @@ func (a *api) setRole(r *http.Request) (any, error) {
 	if err := decodeBody(r, &word); err != nil {
 		return nil, err
 	}
+
 	m := wire.NodeModify{Force: hasFlag(r, flagForce), AutoPromote: hasFlag(r, flagAutoPromote)}
 	on, off := true, false
 	role, err := cluster.ParseRole(word)
@@ -103,6 +104,7 @@ func (a *api) setRole(r *http.Request) (any, error) {
 		m.Drained = &off
 		m.Offline = &off
 	}
+
 	req := ops.NodeModifyRequest{NodeModify: m, RoleRegular: role == cluster.RoleRegular}
 	return a.submitModification(r, req)
 }

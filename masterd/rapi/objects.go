@@ -23,6 +23,7 @@ func (a *api) getInfo(*http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	info := wire.Info{
 		SoftwareVersion: buildinfo.Version(),
 		VCSVersion:      "(rolekey) version " + buildinfo.Version(),
@@ -42,6 +43,7 @@ func (a *api) getInfo(*http.Request) (any, error) {
 		IPVersion:       4,
 		Rolekey:         a.rolekeyInfo(s),
 	}
+
 	writeSettings(&info, s.Params)
 	if m := s.HeadMap(); m != nil {
 		info.MTime = convertToSeconds(m.Issued)
@@ -115,6 +117,7 @@ func (a *api) getMap(*http.Request) (any, error) {
 	if m == nil {
 		return nil, cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster")
 	}
+
 	out := wire.Map{
 		Cluster:      m.Cluster,
 		ClusterName:  s.Cluster.Name,
@@ -140,6 +143,7 @@ func (a *api) getMap(*http.Request) (any, error) {
 	for _, k := range m.Recovery.Keys {
 		out.Recovery.Keys = append(out.Recovery.Keys, k)
 	}
+
 	for i := range m.Candidates {
 		c := &m.Candidates[i]
 		out.Candidates = append(out.Candidates, candidateObject(c))
@@ -148,6 +152,7 @@ func (a *api) getMap(*http.Request) (any, error) {
 		}
 	}
 	slices.SortFunc(out.Candidates, func(a, b wire.MapCandidate) int { return compareNames(a.Name, b.Name) })
+
 	confirmed := a.mapNodeStatus()
 	for _, n := range s.SortedNodes() {
 		out.Nodes = append(out.Nodes, mapNode(s, n, confirmed[n.UUID]))

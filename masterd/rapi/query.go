@@ -46,6 +46,7 @@ func resourceOf[T any](t *query.Table[T], rows func(*api, *http.Request, *state.
 		if len(names) == 0 {
 			names = t.Names()
 		}
+
 		list := []wire.Field{}
 		for _, name := range names {
 			f, known := t.Find(name)
@@ -57,6 +58,7 @@ func resourceOf[T any](t *query.Table[T], rows func(*api, *http.Request, *state.
 		}
 		return list
 	}
+
 	ask := func(a *api, r *http.Request, s *state.State, q wire.Query, f *query.Filter) (wire.QueryAnswer, error) {
 		out := wire.QueryAnswer{Fields: fields(q.Fields), Data: [][]wire.QueryCell{}}
 		if err := t.Check(f); err != nil {
@@ -67,6 +69,7 @@ func resourceOf[T any](t *query.Table[T], rows func(*api, *http.Request, *state.
 		}
 		return out, nil
 	}
+
 	return resource{fields, ask}
 }
 
@@ -105,6 +108,7 @@ func (a *api) runQuery(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	q := wire.Query{What: what}
 	if r.Method == http.MethodPut {
 		if err := decodeBody(r, &q); err != nil {
@@ -112,6 +116,7 @@ func (a *api) runQuery(r *http.Request) (any, error) {
 		}
 		q.What = what
 	}
+
 	if len(q.Fields) == 0 {
 		q.Fields = parseURLFields(r)
 	}
@@ -121,6 +126,7 @@ func (a *api) runQuery(r *http.Request) (any, error) {
 	if len(q.Fields) > maxFields {
 		return nil, badRequest(fmt.Sprintf("More than %d fields", maxFields))
 	}
+
 	f, err := filterOf(q)
 	if err != nil {
 		return nil, err

@@ -26,10 +26,12 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 	if err := a.checkOffice(r); err != nil {
 		return nil, err
 	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	records := s.ListRevocations()
 	f := nodeKeys{s: s, revoked: ops.IndexRevokedKeys(&records, a.now()), out: wire.FoundKeys{
 		Keys:           []wire.FoundKey{},
@@ -43,6 +45,7 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
+
 	var online []*state.Node
 	for _, n := range s.SortedNodes() {
 		if n.Flags.Offline {
@@ -51,6 +54,7 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 			online = append(online, n)
 		}
 	}
+
 	ask := func(n *state.Node) (rpc.RootKeysReply, error) { return finder.RootKeys(r.Context(), n.UUID) }
 	for _, got := range task.Collect(online, task.Unlimited, ask) {
 		f.addReply(got.Item.Name, got.Value, got.Err)
@@ -74,12 +78,14 @@ func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err erro
 	case err != nil:
 		problems = []string{strings.TrimPrefix(err.Error(), string(node)+": ")}
 	}
+
 	for _, p := range problems {
 		f.out.Problems = append(f.out.Problems, wire.KeysProblem{Node: node, Problem: p})
 	}
 	for _, s := range reply.Sources {
 		f.out.Sources = append(f.out.Sources, wire.KeysProblem{Node: node, Problem: s})
 	}
+
 	for _, k := range reply.Keys {
 		text := publicLine(k.Key)
 		i := slices.IndexFunc(f.out.Keys, func(o wire.FoundKey) bool { return o.Key == text })
@@ -87,6 +93,7 @@ func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err erro
 			i = len(f.out.Keys)
 			f.out.Keys = append(f.out.Keys, f.describeKey(k.Key))
 		}
+
 		line := wire.FoundLine{
 			Node:    node,
 			File:    k.File,

@@ -15,12 +15,14 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	h := a.findAssessor().AssessHealth(s)
 	v, public := verdict.Judge(h)
 	ready := h.AssessReadiness()
 	if !seesPeople(r) {
 		v, ready = public, ready.HidePeople()
 	}
+
 	out := wire.Status{
 		Level:     v.Level,
 		Headline:  v.Headline,
@@ -32,11 +34,13 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 		Nodes:     len(h.Nodes),
 		Healthy:   len(h.ListNodes(health.Healthy)),
 	}
+
 	for id := range s.Nodes {
 		if s.Role(id).Candidate() {
 			out.Candidates++
 		}
 	}
+
 	if h.Leads {
 		out.Remaining = new(len(h.Remaining))
 		out.NotChecked = a.describeSearch(seesPeople(r)).SelectCode(remaining.CodeNotChecked)

@@ -21,14 +21,17 @@ func (a *api) statusPage(g *gate) http.Handler {
 		id := rpc.RequestID(r.Header)
 		w.Header().Set(rpc.RequestIDHeader, id)
 		ui.Protect(w.Header())
+
 		serve, needs := page.ServeHTTP, cluster.PermissionRead
 		if r.URL.Path == pageRootAccess && r.Method == http.MethodGet {
 			serve, needs = a.serveRootAccess, cluster.PermissionAdmin
 		}
+
 		r, err := authorizeRequest(r, g.identify, needs)
 		if err == nil && !ui.Wanted(r) {
 			err = errForbidden
 		}
+
 		switch {
 		case err == nil:
 			serve(w, r)

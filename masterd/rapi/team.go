@@ -47,6 +47,7 @@ func (a *api) applyTeam(r *http.Request) (any, error) {
 	if id, err := a.findSubmittedJob(r); id != 0 || err != nil {
 		return ops.RecallTeamPlan(s, id), err
 	}
+
 	var body wire.TeamApply
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
@@ -54,14 +55,17 @@ func (a *api) applyTeam(r *http.Request) (any, error) {
 	if len(body.AssumeNodes) > 0 && !hasFlag(r, flagDryRun) {
 		return nil, ops.RefuseInput("Only a dry run can assume nodes")
 	}
+
 	plan, req, err := ops.PlanTeam(s, body, hasFlag(r, flagForce), a.now())
 	if err != nil || req.Version == "" {
 		return plan, err
 	}
+
 	req.Closing = opcode.Closing{UnmanagedToo: hasFlag(r, flagUnmanagedToo), KillProcesses: hasFlag(r, flagKillProcesses)}
 	if err := a.addOpenSubjects(r.Context(), &req); err != nil {
 		return nil, err
 	}
+
 	waiting, lists := countPeopleJobs(s)
 	switch {
 	case len(req.Subjects) == 0 && waiting == 0: // a job that waits could change the list, and goes first

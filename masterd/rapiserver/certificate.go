@@ -86,6 +86,7 @@ func (c *certificates) make(s *state.State, names []cluster.Name, addrs []netip.
 		}
 		return &pair, nil
 	}
+
 	ca, err := pki.ParseCA(s.CA.Cert, s.CA.Key)
 	if err != nil {
 		return nil, err
@@ -94,6 +95,7 @@ func (c *certificates) make(s *state.State, names []cluster.Name, addrs []netip.
 	if err != nil {
 		return nil, err
 	}
+
 	der, err := ca.IssueRAPI(pki.RAPIRequest{Node: c.self.UUID, Names: names, Addresses: addrs, PublicKey: key.Public()}, c.now())
 	if err != nil {
 		return nil, err

@@ -36,12 +36,14 @@ func (r *Recovery) commit(s *state.State, id raft.ServerID, m rpc.MapDelivery, i
 			return err
 		}
 	}
+
 	if err := os.Mkdir(tmp, 0o700); err != nil {
 		return err
 	}
 	if err := r.writeState(tmp, s, id, index, term); err != nil {
 		return err
 	}
+
 	b, err := json.Marshal(m)
 	if err == nil {
 		err = atomicfile.Write(filepath.Join(tmp, recoveredMap), b, atomicfile.Durable(0o600))
@@ -58,6 +60,7 @@ func (r *Recovery) commit(s *state.State, id raft.ServerID, m rpc.MapDelivery, i
 	if err != nil {
 		return err
 	}
+
 	return r.Resume()
 }
 

@@ -35,13 +35,16 @@ func (r *Recovery) Refound(ctx context.Context, req *rpc.RefoundRequest) (rpc.Re
 	if a.answers, err = r.askVersions(ctx, a); err != nil {
 		return rpc.RefoundReply{}, err
 	}
+
 	if req.DryRun {
 		return r.rehearse(a, *req)
 	}
+
 	self := seal.Context{Cluster: req.Cluster, Node: req.Node, Incarnation: req.Incarnation}
 	if err := bootstrap.Open(r.Paths, r.Vault, self); err != nil {
 		return rpc.RefoundReply{}, err
 	}
+
 	if p := r.pending.Load(); p != nil { // committed, and interrupted before noded held the map
 		next, err := bootstrap.Founded(r.Paths, r.Vault, req.Cluster)
 		if err != nil || next == nil {
@@ -49,15 +52,18 @@ func (r *Recovery) Refound(ctx context.Context, req *rpc.RefoundRequest) (rpc.Re
 		}
 		return a.reply(next, &p.delivery), nil
 	}
+
 	if refusals := a.listRefusals(&req.RestoreRequest); len(refusals) > 0 {
 		return rpc.RefoundReply{}, refusals[0].Error
 	}
+
 	if a.newCA, err = r.offerCA(a.State, a.newest, a.roster, a.chooseIssueTime(req.Now)); err != nil {
 		return rpc.RefoundReply{}, err
 	}
 	if err := a.makeNode(req, r.Vault); err != nil {
 		return rpc.RefoundReply{}, err
 	}
+
 	if len(req.Payload) > 0 {
 		return r.commitRefound(a, req)
 	}
@@ -91,10 +97,12 @@ func openArchive(r *rpc.RefoundRequest) (*archive, error) {
 	if got.Header.Cluster != r.Cluster {
 		return nil, cluster.Errorf(cluster.CodeConflict, "the backup is of cluster %s", got.Header.Cluster)
 	}
+
 	a := &archive{Backup: got, maps: got.Maps}
 	if a.newest, err = got.Newest(); err != nil {
 		return nil, err
 	}
+
 	newest, taken, err := candmap.FollowChain(a.newest, r.Maps)
 	if len(taken) == 0 {
 		if err != nil && !errors.Is(err, candmap.ErrKnown) && cluster.CodeOf(err) != cluster.CodeMapOlder {
@@ -102,6 +110,7 @@ func openArchive(r *rpc.RefoundRequest) (*archive, error) {
 		}
 		return a, nil
 	}
+
 	a.newest, a.maps = newest, append(slices.Clone(a.maps), taken...)
 	broken := err
 	if a.roster, err = assemble(newest, r.Docs); err != nil && broken != nil {

@@ -25,6 +25,7 @@ func (r *Recovery) rehearse(a *archive, req rpc.RefoundRequest) (rpc.RefoundRepl
 			req.Addresses = n.Addresses
 		}
 	}
+
 	scratch := New(r.Config) // r would remember the CA
 	if a.newCA, err = scratch.offerCA(a.State, a.newest, a.roster, a.chooseIssueTime(req.Now)); err != nil {
 		return rpc.RefoundReply{}, err
@@ -32,12 +33,15 @@ func (r *Recovery) rehearse(a *archive, req rpc.RefoundRequest) (rpc.RefoundRepl
 	if _, err := a.issueCertificates(&req, keys); err != nil {
 		return rpc.RefoundReply{}, err
 	}
+
 	gossip := sha256.Sum256([]byte(rand.Text()))
 	a.gossip = cluster.NewSecret(gossip[:])
+
 	next, err := a.compute(r.Now(), 0)
 	if err != nil {
 		return rpc.RefoundReply{}, err
 	}
+
 	reply := a.reply(next, nil)
 	reply.Restore.Refusals = a.listRefusals(&req.RestoreRequest)
 	return reply, nil

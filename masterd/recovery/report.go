@@ -100,6 +100,7 @@ func comparePeople(old, next *state.State) []restoreplan.Person {
 	had, has := old.Access(), next.Access()
 	all, lost := maps.Clone(had), had.Without(has)
 	maps.Copy(all, has)
+
 	list := []restoreplan.Person{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		was, is := cmp.Or(old.Admin(name), &state.Admin{}), cmp.Or(next.Admin(name), &state.Admin{})
@@ -110,6 +111,7 @@ func comparePeople(old, next *state.State) []restoreplan.Person {
 			NewKeys:     subtractKeys(is.SSH, was.SSH),
 			RemovedKeys: subtractKeys(was.SSH, is.SSH),
 		}
+
 		sameLimits := is.Scope.Equal(was.Scope) && is.Until.Equal(was.Until)
 		switch {
 		case had[name] == nil:

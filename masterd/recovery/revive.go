@@ -110,6 +110,7 @@ func (r *Recovery) openBasis(v rpc.LocalViewReply, read StateReader) (*basis, er
 	if err := b.readView(); err != nil {
 		return nil, err
 	}
+
 	if err := r.Vault.Open(contextOf(v)); err != nil {
 		return nil, err
 	}
@@ -121,6 +122,7 @@ func (r *Recovery) openBasis(v rpc.LocalViewReply, read StateReader) (*basis, er
 	if err := b.checkKeys(); err != nil {
 		return nil, err
 	}
+
 	var err error
 	if b.own, b.at, err = read(ring); err == nil && !b.own.Founded() {
 		err = cluster.Errorf(cluster.CodeUnavailable, "this candidate has never received the cluster's state").
@@ -201,6 +203,7 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 	r := rpc.Revived{Removed: []cluster.Name{}, Again: []cluster.Name{}}
 	e, contains := own.Entry(newest.At())
 	r.Behind = !contains || e.Hash != newest.Hash
+
 	for _, n := range own.SortedNodes() {
 		switch kept := next.Node(n.UUID); {
 		case kept == nil:
@@ -212,6 +215,7 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 	for _, n := range next.Again() {
 		r.Again = append(r.Again, n.Name)
 	}
+
 	for id, j := range next.Jobs {
 		if old := own.Jobs[id]; old != nil && old.Status != j.Status {
 			r.Jobs++
@@ -222,13 +226,16 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 			r.Strings++
 		}
 	}
+
 	r.Locks = next.Lock.On
 	r.Unlocks = !r.Locks && next.Lock.Generation > own.Lock.Generation && len(next.Recipients()) == 0
 	r.Weakened, r.Settings, r.Suspends = own.ListWeakened(next, newest.Map, roster), next.ListSafeguards(), next.HasRecoveryRecord()
+
 	r.CAWarnings = own.ListCAWarnings(next, newest, roster)
 	if next.Grants != nil && !next.Grants.Held.IsZero() {
 		r.CAWarnings = append(r.CAWarnings, heldAuthoritiesWarning)
 	}
+
 	r.Scopes = own.ListScopeWarnings(next, newest.Map)
 	r.Lost = own.Access().Without(next.Access())
 	return r

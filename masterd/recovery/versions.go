@@ -58,6 +58,7 @@ func (a *archive) findRoster() *candmap.Roster {
 func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode, m *candmap.Verified) answer {
 	ctx, cancel := context.WithTimeout(ctx, versionLimit)
 	defer cancel()
+
 	var presented atomic.Pointer[x509.Certificate]
 	to := rpc.Target{Addr: netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded), Expect: func(cs tls.ConnectionState) error {
 		if len(cs.PeerCertificates) != 1 {
@@ -69,10 +70,12 @@ func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode, m
 		presented.Store(cs.PeerCertificates[0])
 		return nil
 	}}
+
 	got := answer{node: n}
 	if err := client.Call(ctx, to, rpc.MethodHealth, "", nil, &got.HealthReply); err != nil {
 		return answer{node: n, err: err}
 	}
+
 	cert := presented.Load()
 	got.pinned = cert != nil && slices.Contains(n.Server, pki.PinOf(cert))
 	if cert == nil || (!got.pinned && !got.isNewer(m)) {

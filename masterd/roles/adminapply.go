@@ -100,11 +100,13 @@ func (t *teamPlanner) collectRefusals(judge func(teamfile.Person) error) error {
 		if !ok {
 			return err
 		}
+
 		first, refused = cmp.Or(first, refusal), refused+1
 		if refusal.Class == first.Class && refusal.Hint == first.Hint && len(lines) < maxRefusals {
 			lines = append(lines, refusal.Msg)
 		}
 	}
+
 	if refused == 0 {
 		return nil
 	}

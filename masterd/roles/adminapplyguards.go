@@ -72,6 +72,7 @@ func (t *teamPlanner) checkResult() error {
 	if len(t.plan.People) == 0 {
 		return nil
 	}
+
 	c := t.plan.MakeCommand(t.s)
 	after := losses.PreviewPeople(t.s, c, t.now)
 	if len(c.Set) > 0 {
@@ -79,10 +80,12 @@ func (t *teamPlanner) checkResult() error {
 			return err
 		}
 	}
+
 	if after.Lock.On && len(after.Recipients()) == 0 {
 		return t.placeLoss(false, refuse(WrongState, "Nobody would have a recipient key, and without one nobody could unlock the master candidates").
 			withHint("Give one to a person in the file, or first make one for a safe: gnt-cluster unlock-key new"))
 	}
+
 	t.plan.lost = losses.Compare(t.s, after, t.now)
 	if last := t.plan.lost.ListGuardedKeys(after.Lock.On); len(last) > 0 && !t.Force {
 		hasLogin := slices.ContainsFunc(after.Admins, func(a state.Admin) bool { return losses.CanLogIn(after, &a, t.now) })
@@ -102,6 +105,7 @@ func (t *teamPlanner) placeLoss(isLogin bool, err error) error {
 		if isLogin {
 			hadIt = losses.CanLogIn(t.s, &m.Old, t.now)
 		}
+
 		at := teamfile.Place{Name: m.Name}
 		switch {
 		case !hadIt || m.Next == nil:

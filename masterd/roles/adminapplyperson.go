@@ -24,6 +24,7 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 	if err != nil {
 		return err
 	}
+
 	hasCert := t.s.RAPI.AdminNamed(p.Name) != nil
 	if old == nil && !hasCert && len(p.Keys) == 0 && p.Recipient == "" {
 		t.addMessage(warnOfFile("%s has neither a key in force nor a certificate, and is not added", teamfile.Place{Name: p.Name}))
@@ -32,6 +33,7 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 	if isSameTable(p, present) {
 		return nil
 	}
+
 	next, err := t.buildRecord(p, present)
 	switch {
 	case err != nil:
@@ -44,6 +46,7 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 		return placeError(teamfile.Place{Name: p.Name},
 			refuse(WrongState, "%s would have no access left", p.Name).withHint("To remove the person, delete the table"))
 	}
+
 	m := t.describeChange(p.Name, next)
 	t.plan.People = append(t.plan.People, m)
 	t.addMessage(m.Nodes.Messages...)
@@ -179,10 +182,12 @@ func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 	if p.Recipient == present.Recipient { // so a conflict with it is reported at the new line
 		part.Recipient = p.Recipient
 	}
+
 	hasError := func() bool {
 		_, other := t.buildRecord(part, present)
 		return other != nil && other.Error() == err.Error()
 	}
+
 	for _, field := range []struct {
 		name  string
 		items int
@@ -197,6 +202,7 @@ func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 		if !hasError() {
 			continue
 		}
+
 		at := teamfile.Place{Name: p.Name, Field: field.name}
 		isNumbered := field.items > 1 || field.name == teamfile.FieldKeys
 		for n := 1; isNumbered && at.Item == 0 && n <= min(field.items, maxSearchedItems); n++ {
@@ -207,6 +213,7 @@ func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
 		}
 		return placeError(t.renumberItem(at, p), err)
 	}
+
 	return placeError(teamfile.Place{Name: p.Name, Field: teamfile.FieldRecipient}, err)
 }
 

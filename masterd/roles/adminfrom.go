@@ -23,6 +23,7 @@ func (r AdminRequest) from(s *state.State, a *state.Admin) error {
 	case r.From == nil:
 		return r.keepFrom(s, a)
 	}
+
 	a.From, a.FromNodes = nil, nil
 	for _, text := range *r.From {
 		if ref, ok := strings.CutPrefix(text, state.OriginNode); ok {
@@ -33,12 +34,14 @@ func (r AdminRequest) from(s *state.State, a *state.Admin) error {
 			a.FromNodes = lists.AppendNew(a.FromNodes, n.UUID)
 			continue
 		}
+
 		p, err := parseFrom(text)
 		if err != nil {
 			return err
 		}
 		a.From = lists.AppendNew(a.From, p)
 	}
+
 	if len(a.From) > candmap.MaxFrom {
 		return refuse(WrongInput, "%s would have %d source networks, the limit is %d", r.Name, len(a.From), candmap.MaxFrom)
 	}

@@ -16,11 +16,13 @@ func (r AdminRequest) keys(s *state.State, a *state.Admin) error {
 	if r.SSH != nil {
 		a.SSH = *r.SSH
 	}
+
 	removed, err := r.findRemoved(a.SSH)
 	if err != nil {
 		return err
 	}
 	a.SSH = WithoutSSHKeys(a.SSH, removed)
+
 	for _, k := range r.AddSSH {
 		if HasSSHKey(removed, k) && !slices.Contains(r.RemoveSSH, "all") {
 			return refuse(WrongInput, "The SSH key %s would be both removed and added", sshkeys.Fingerprint(k))
@@ -32,6 +34,7 @@ func (r AdminRequest) keys(s *state.State, a *state.Admin) error {
 	if len(a.SSH) == 0 {
 		a.SSH = nil
 	}
+
 	if err := r.changeOptions(s, a); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ func (t *teamPlanner) checkReadmitted() error {
 		if cause == nil {
 			continue
 		}
+
 		needed = append(needed, m.Name)
 		if !slices.Contains(t.Readmit, m.Name) {
 			options = append(options, "--readmit "+m.Name)
@@ -29,9 +30,11 @@ func (t *teamPlanner) checkReadmitted() error {
 			}
 		}
 	}
+
 	if p, ok := first.(*PrereqError); ok {
 		return p.withHint("The file may be an old one. If this access is meant to return, repeat the command with %s", strings.Join(options, " "))
 	}
+
 	for _, name := range t.Readmit {
 		if !slices.Contains(needed, name) {
 			t.addMessage(info("--readmit %s is not needed", name))
@@ -71,6 +74,7 @@ func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place,
 	if m.Next == nil {
 		return at, nil
 	}
+
 	for i, k := range m.Next.SSH {
 		has := func(a state.Admin) bool { return HasSSHKey(a.SSH, k) }
 		if why := t.explainReturn(m, has, ended.ssh[k.Fingerprint()]); why != "" {
@@ -78,6 +82,7 @@ func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place,
 			return at, refuse(WrongState, "The SSH key %s %s", k.Fingerprint(), why)
 		}
 	}
+
 	if text := m.Next.Recipient; text != "" {
 		has := func(a state.Admin) bool { return a.Recipient == text }
 		record := cmp.Or(ended.recipients[cluster.DigestOf([]byte(text))], ended.ssh[fingerprintOf(text)], ended.unknown[m.Name])
@@ -86,6 +91,7 @@ func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place,
 			return at, refuse(WrongState, "The recipient key %s %s", fingerprintOf(text), why)
 		}
 	}
+
 	if m.Old.Expired(t.now) && !m.Next.Expired(t.now) {
 		at.Field = teamfile.FieldUntil
 		return at, refuse(WrongState, "The access of %s expired at %s", m.Name, m.Old.Until.Format(time.RFC3339))

@@ -71,6 +71,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	if r.Remove {
 		return planFarewell(s, r, now)
 	}
+
 	p := AdminPlan{Results: [][2]string{}}
 	old := s.Admin(r.Name)
 	if old != nil {
@@ -81,6 +82,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	if err := s.CheckNewAdminName(r.Name); err != nil {
 		return p, refuse(WrongInput, "%v", err).withHint("%s", cluster.HintOf(err))
 	}
+
 	next := p.Old
 	next.Name = r.Name
 	if old != nil && r.New {
@@ -91,6 +93,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	if err := r.into(s, &next, now); err != nil {
 		return p, err
 	}
+
 	if old != nil && r.New && !samePerson(old, &next) {
 		return p, refuse(WrongState, "There is already an administrator %s, with other keys", r.Name).
 			withHint("If it is the same person: gnt-cluster admin modify %s --add-ssh-key FILE. Otherwise choose another name", r.Name)
@@ -98,6 +101,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	if err := checkRoom(s, &next); err != nil {
 		return p, err
 	}
+
 	p.Next, p.Lost = &next, WithoutSSHKeys(p.Old.SSH, next.SSH)
 	if next.Expired(now) {
 		p.Messages = append(p.Messages,
@@ -105,10 +109,12 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 				"access expired at "+next.Until.Format(time.RFC3339)+", so the keys open nothing",
 				adviseModify("to give access again", r.Name, "--until never")))
 	}
+
 	p.Nodes = CompareNodeAccess(s, old, &next, now)
 	p.Messages = append(p.Messages, p.Nodes.Messages...)
 	p.warnOfEnd(s, now)
 	p.compare(s)
+
 	if len(next.SSH) == 0 && next.Recipient == "" && !cert {
 		return p, refuse(WrongState, "%s would have no access left", r.Name).withHint("gnt-cluster admin remove %s", r.Name)
 	}
@@ -193,6 +199,7 @@ func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error 
 	if err := candmap.CheckPersonName(r.Name); err != nil {
 		return refuse(WrongInput, "%v", err)
 	}
+
 	if err := r.keys(s, a); err != nil {
 		return err
 	}
@@ -201,12 +208,14 @@ func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error 
 		return refuse(WrongState, "This cluster does not manage root's SSH keys, so people cannot have any here").
 			withHint("gnt-cluster modify --ssh-setup=yes changes that")
 	}
+
 	if err := r.from(s, a); err != nil {
 		return err
 	}
 	if err := r.changeScope(s, a); err != nil {
 		return err
 	}
+
 	switch {
 	case r.NoEnd:
 		a.Until = time.Time{}
@@ -215,6 +224,7 @@ func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error 
 	case r.Until != nil:
 		a.Until = candmap.Stamp(*r.Until)
 	}
+
 	if err := r.recipient(a, now); err != nil {
 		return err
 	}
@@ -273,6 +283,7 @@ func (p *AdminPlan) compare(s *state.State) {
 	if p.Next != nil {
 		next = *p.Next
 	}
+
 	add := func(what, value string) { p.Results = append(p.Results, [2]string{what, value}) }
 	for _, k := range p.Lost {
 		add("ssh_key_removed", sshkeys.Fingerprint(k))
@@ -286,6 +297,7 @@ func (p *AdminPlan) compare(s *state.State) {
 		}
 	}
 	p.compareOptions(&next)
+
 	isNew := p.Old.Name == ""
 	if was, is := s.Origins(&p.Old), s.Origins(&next); len(next.SSH) > 0 && (len(p.Old.SSH) == 0 || !slices.Equal(was, is)) {
 		add("from", cmp.Or(strings.Join(is, ", "), "anywhere"))
@@ -296,6 +308,7 @@ func (p *AdminPlan) compare(s *state.State) {
 	if next.Scope != nil || p.Old.Scope != nil {
 		p.countNodes()
 	}
+
 	if p.Next != nil && (isNew || !next.Until.Equal(p.Old.Until)) {
 		until := "never"
 		if !next.Until.IsZero() {

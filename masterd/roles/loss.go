@@ -53,6 +53,7 @@ func CheckLoss(v View, leaver cluster.NodeID, name func(cluster.NodeID) cluster.
 		if !contains(voters, leaver) {
 			continue
 		}
+
 		need := len(voters)/2 + 1
 		var up, down []string
 		var why strings.Builder
@@ -69,6 +70,7 @@ func CheckLoss(v View, leaver cluster.NodeID, name func(cluster.NodeID) cluster.
 		if len(up) >= need {
 			continue
 		}
+
 		e := refuse(WrongState, "Node %s cannot lose its role now: of %d voters %d must agree without it, and only %d can be reached (%s)%s",
 			name(leaver), len(voters), need, len(up), strings.Join(up, ", "), why.String())
 		if len(down) == 0 {

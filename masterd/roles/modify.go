@@ -197,12 +197,14 @@ func (m *modification) promoteIfWanted() {
 	if !wanted {
 		return
 	}
+
 	after := m.computeFlags()
 	available := after.MasterCapable && !after.Drained && !after.Offline
 	untrusted := m.n.WasScoped || m.n.Isolation == state.IsolationEnding || (m.recordsMaintenance() && m.hasLastingHold())
 	if !available || untrusted {
 		return
 	}
+
 	if m.n.StaysOut && !becomesCapable {
 		m.addInfo("Not promoting the node to master candidate: an administrator has demoted it")
 		return
@@ -211,6 +213,7 @@ func (m *modification) promoteIfWanted() {
 		m.addInfo("Not promoting the node to master candidate: RAPI may not promote nodes in this cluster")
 		return
 	}
+
 	r.MasterCandidate = new(true)
 	m.addInfo("Auto-promoting node to master candidate")
 	if regainsRole && !roomForOne(m.s) {

@@ -26,6 +26,7 @@ func CheckParams(s *state.State, c state.ParamsPatch, rapi bool) error {
 	if c.MasterAddress != nil && c.NoMasterAddress {
 		return refuse(WrongInput, "Can't set and remove the cluster address at the same time")
 	}
+
 	for _, setting := range changed {
 		if err := setting.Check(settings.ReadOrDefault(setting, &next)); err != nil {
 			return refuse(WrongInput, "%v", err)
@@ -36,6 +37,7 @@ func CheckParams(s *state.State, c state.ParamsPatch, rapi bool) error {
 			return err
 		}
 	}
+
 	if s.Lock.On && c.SSHKeyStorage != nil && *c.SSHKeyStorage != cluster.StorageAgent {
 		return refuse(WrongState, "The master candidates lock their data, so their SSH keys stay in memory").
 			withHint("gnt-cluster modify --autolock=no makes their disks readable")
@@ -44,6 +46,7 @@ func CheckParams(s *state.State, c state.ParamsPatch, rapi bool) error {
 		return refuse(WrongState, "Changing these settings needs feature level %d, but the cluster has level %d", level, s.FeatureLevel).
 			withHint("Upgrade rolekey on all nodes; gnt-cluster info shows the level")
 	}
+
 	if c.MinRSABits != nil {
 		if err := checkMinRSABits(s, *c.MinRSABits); err != nil {
 			return err

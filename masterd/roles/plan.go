@@ -105,6 +105,7 @@ func (p *Plan) setSteps(adjustPool bool) {
 	if p.OldFlags.Offline && !p.NewFlags.Offline {
 		p.add(StepProbe)
 	}
+
 	switch {
 	case p.Remove:
 		p.add(StepCommit)
@@ -119,6 +120,7 @@ func (p *Plan) setSteps(adjustPool bool) {
 	case p.NewFlags != p.OldFlags || p.StaysOut != nil || p.Held != nil || p.Isolate:
 		p.add(StepCommit)
 	}
+
 	if p.Isolate || p.Unmark {
 		p.add(StepIsolation)
 	}

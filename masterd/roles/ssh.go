@@ -70,12 +70,14 @@ func SSHBehind(s *state.State) (nodes []cluster.NodeID, any bool) {
 	if s.FeatureLevel < state.LevelSSH {
 		return nil, false
 	}
+
 	seen := map[string]int{}
 	for _, n := range s.Candidates() {
 		for _, k := range n.Keys.SSH {
 			seen[string(k.Blob)]++
 		}
 	}
+
 	p := s.Params
 	shared, spec := p.SSHKeyMode == cluster.KeyShared, p.SSH().KeySpec()
 	for _, n := range s.Candidates() {
@@ -93,6 +95,7 @@ func SSHBehind(s *state.State) (nodes []cluster.NodeID, any bool) {
 			nodes = append(nodes, n.UUID)
 		}
 	}
+
 	want := 0
 	if p.SSHSetup && shared {
 		want = 1

@@ -127,6 +127,7 @@ func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader 
 			return nil, err
 		}
 	}
+
 	entry, err := s.awaitEntry(ctx, req.Version)
 	if err == nil {
 		err = s.checkLeader(leader, req.Term) // the leader may have changed during the wait
@@ -134,6 +135,7 @@ func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader 
 	if err != nil {
 		return nil, err
 	}
+
 	if entry.Hash != req.Hash {
 		return nil, cluster.Errorf(cluster.CodeMapFork, "this voter's log yields another map %s: %s, not %s", req.Version, entry.Hash.Short(), req.Hash.Short())
 	}
@@ -141,6 +143,7 @@ func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader 
 		// A beacon with a future time could be replayed then, and would make an outdated map fresh.
 		return nil, cluster.Errorf(cluster.CodeMapOlder, "a wrong clock dated map %s, and a later one has replaced it", entry.Version)
 	}
+
 	m, err := candmap.DecodeMap(entry.Payload)
 	if err != nil {
 		return nil, err
@@ -148,6 +151,7 @@ func (s *Signer) signMap(ctx context.Context, keys []ed25519.PrivateKey, leader 
 	if err := s.checkTimeAndMaster(m, entry, leader); err != nil {
 		return nil, err
 	}
+
 	if err := s.recordSigning(entry); err != nil {
 		return nil, err
 	}
@@ -247,6 +251,7 @@ func (s *Signer) signBeacon(keys []ed25519.PrivateKey, req rpc.SignRequest) ([]c
 	if err != nil {
 		return nil, err
 	}
+
 	st := s.cfg.Raft.State()
 	e, ok := st.Entry(b.At())
 	switch {
@@ -255,6 +260,7 @@ func (s *Signer) signBeacon(keys []ed25519.PrivateKey, req rpc.SignRequest) ([]c
 	case s.Newest().Newer(b.At()):
 		return nil, cluster.Errorf(cluster.CodeMapOlder, "this voter has signed a newer map than %s", b.At())
 	}
+
 	m, err := candmap.DecodeMap(e.Payload)
 	if err != nil {
 		return nil, err
@@ -263,6 +269,7 @@ func (s *Signer) signBeacon(keys []ed25519.PrivateKey, req rpc.SignRequest) ([]c
 	if age < -clocks.FindAllowance(st.FeatureLevel, m.Lease()) || age > clocks.FindMaxAge(st.FeatureLevel, m.Lease()) {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "the beacon's time is %s from this voter's clock: compare the clocks", age.Round(time.Millisecond))
 	}
+
 	if s.isEvicted(m.Master) {
 		return nil, ErrClockOnly
 	}

@@ -43,6 +43,7 @@ func (f *Follower) newNode(ctx context.Context, v *rpc.LocalViewReply) (*Node, e
 	if _, err := n.updateRoots(v); err != nil {
 		return nil, fmt.Errorf("read the node's membership: %w", err)
 	}
+
 	k, err := candmap.NewKeeper(candmap.KeeperConfig{
 		Cluster: v.Cluster,
 		Store:   candmap.NewMemStore(),
@@ -53,12 +54,14 @@ func (f *Follower) newNode(ctx context.Context, v *rpc.LocalViewReply) (*Node, e
 	if err != nil {
 		return nil, fmt.Errorf("read the node's membership: %w", err)
 	}
+
 	if _, err := k.Join(ctx, v.Map, v.Map.Hash(), nil, v.Docs); err != nil {
 		return nil, fmt.Errorf("read the node's membership: %w", err)
 	}
 	if err := k.Fill(ctx, v.Chain); err != nil {
 		f.Log.Info("older maps are not complete here", zap.Error(err))
 	}
+
 	n.Keeper = k
 	return n, nil
 }

@@ -62,9 +62,11 @@ func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 		d.adoptLock(nil)
 		return
 	}
+
 	d.FeatureLevel = max(d.FeatureLevel, LevelPeople)
 	old, known := *d.State, readHashes(set)
 	d.Admins, d.RAPI.Admins = nil, nil
+
 	for _, name := range old.AdminNames() {
 		d.adoptPerson(old.describeAccess(name, findPerson(m, name) != nil), m, known)
 	}
@@ -75,10 +77,12 @@ func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 	}
 	slices.SortFunc(d.Admins, func(a, b Admin) int { return strings.Compare(a.Name, b.Name) })
 	d.dropScopedPowers()
+
 	d.RAPI.Users = notEmpty(slices.DeleteFunc(slices.Clone(d.RAPI.Users), func(u RAPIUser) bool { return !known.has(accessItem{User: &u}) }))
 	if !known.has(accessItem{Shared: d.Lock.Shared}) {
 		d.Lock.Shared = ""
 	}
+
 	d.suspendUnconfirmedGrants(m, known)
 	d.adoptSwitches(known)
 	d.adoptLock(set.Lock)
@@ -94,6 +98,7 @@ func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	if certified {
 		d.RAPI.Admins = append(d.RAPI.Admins, *p.whole.Cert)
 	}
+
 	if old == nil {
 		return
 	}
@@ -101,6 +106,7 @@ func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 		d.Admins = append(d.Admins, *old)
 		return
 	}
+
 	a, listed := Admin{Name: old.Name, Until: old.Until, Changed: d.now}, findPerson(m, old.Name)
 	if listed != nil {
 		a = d.makeAdmin(listed, adoptScope(m, old.Name, old, known))
@@ -110,6 +116,7 @@ func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	if known.has(p.recipient) {
 		a.Recipient = old.Recipient
 	}
+
 	if listed != nil || a.Recipient != "" || (certified && (!a.Until.IsZero() || a.Scope != nil)) {
 		d.Admins = append(d.Admins, a)
 	}

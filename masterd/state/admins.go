@@ -106,6 +106,7 @@ func (c *AdminChange) apply(d *draft) error {
 	if !c.Was.IsZero() && !d.AdminChanged(c.Name).Equal(c.Was) {
 		return conflict("the access of %s was changed meanwhile", c.Name).WithHint("gnt-cluster admin list shows it; then repeat the command")
 	}
+
 	kept := slices.DeleteFunc(slices.Clone(d.Admins), func(a Admin) bool { return a.Name == c.Name })
 	var err error
 	if c.Set == nil {
@@ -116,11 +117,13 @@ func (c *AdminChange) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	d.Admins, d.mapped = notEmpty(kept), true
 	d.recordRecipientOwner(d.Admin(c.Name))
 	if old != nil && old.Recipient != "" && (c.Set == nil || c.Set.Recipient != old.Recipient) {
 		d.Lock.renew()
 	}
+
 	if err := d.checkLock(); err != nil {
 		return err
 	}
@@ -140,11 +143,13 @@ func (d *draft) setAdmin(c *AdminChange, others []Admin) ([]Admin, error) {
 	if c.Set.Name != c.Name || (c.Cert != nil && c.Cert.Name != c.Name) {
 		return nil, badFormat("administrator %.80q: the change is about two people", c.Name)
 	}
+
 	if c.Cert != nil {
 		if err := c.Cert.apply(d); err != nil {
 			return nil, err
 		}
 	}
+
 	a := *c.Set
 	a.Changed = d.now
 	if err := a.check(); err != nil {
@@ -158,6 +163,7 @@ func (d *draft) setAdmin(c *AdminChange, others []Admin) ([]Admin, error) {
 	if err := d.keysAreFree(a, others); err != nil {
 		return nil, err
 	}
+
 	others = append(others, a)
 	slices.SortFunc(others, func(a, b Admin) int { return strings.Compare(a.Name, b.Name) })
 	return others, nil
@@ -192,12 +198,14 @@ func (a *Admin) check() error {
 	if len(a.Recipient) > MaxRecipient {
 		return fmt.Errorf("administrator %s: recipient key of %d bytes, the limit is %d", a.Name, len(a.Recipient), MaxRecipient)
 	}
+
 	if err := a.checkComments(); err != nil {
 		return err
 	}
 	if err := a.Scope.checkSelectors(); err != nil {
 		return fmt.Errorf("administrator %s: %w", a.Name, err)
 	}
+
 	if len(a.SSH) > 0 {
 		p := candmap.Person{Name: a.Name, Until: a.Until, SSH: a.SSH, From: a.From, Options: a.Options}
 		return p.Check()
@@ -221,6 +229,7 @@ func (s *State) checkAdmins() error {
 	if len(s.Admins) > s.MaxAdmins() {
 		return fmt.Errorf("%d administrators, the limit is %d", len(s.Admins), s.MaxAdmins())
 	}
+
 	keys := 0
 	for i := range s.Admins {
 		a := &s.Admins[i]
@@ -236,10 +245,12 @@ func (s *State) checkAdmins() error {
 		if len(a.SSH) > 0 && !s.Params.SSHSetup {
 			return fmt.Errorf("%s has SSH access, which this cluster manages only with --ssh-setup=yes", a.Name)
 		}
+
 		for _, k := range a.SSH {
 			keys += len(k.Blob)
 		}
 	}
+
 	if keys > MaxPeopleKeys {
 		return fmt.Errorf("the SSH keys of all administrators have %d bytes, the limit is %d", keys, MaxPeopleKeys)
 	}

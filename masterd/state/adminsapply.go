@@ -65,27 +65,32 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 	if len(slices.Compact(slices.Clone(names))) < len(names) {
 		return badFormat("the change names a person twice")
 	}
+
 	for _, name := range c.Remove {
 		if err := d.removeAdmin(&AdminChange{Name: name}, d.Admin(name) != nil); err != nil {
 			return err
 		}
 	}
+
 	kept := slices.DeleteFunc(slices.Clone(d.Admins), func(a Admin) bool { return slices.Contains(names, a.Name) })
 	for _, a := range c.Set {
 		if kept, err = d.setAdmin(&AdminChange{Name: a.Name, Set: &a}, kept); err != nil {
 			return err
 		}
 	}
+
 	for _, a := range slices.Concat(d.Admins, kept) {
 		if slices.Contains(names, a.Name) {
 			d.recordRecipientOwner(&a)
 		}
 	}
+
 	d.Admins, d.mapped = notEmpty(kept), true
 	has := d.Recipients()
 	if slices.ContainsFunc(had, func(r Recipient) bool { return !slices.Contains(has, r) }) {
 		d.Lock.renew()
 	}
+
 	if err := d.checkLock(); err != nil {
 		return err
 	}

@@ -38,6 +38,7 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 	if err := FindPremise(body).checkState(s); err != nil {
 		return Command{}, err
 	}
+
 	if c, ok := body.(JobSubmit); ok {
 		body = c.fitted(s, meta.Person)
 	}
@@ -45,6 +46,7 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 	if err != nil {
 		return Command{}, cluster.Errorf(cluster.CodeBadFormat, "propose %s: %v", kind, err)
 	}
+
 	c := Command{
 		V:         commandFormat,
 		Kind:      kind,
@@ -56,10 +58,12 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 	if s.FeatureLevel >= clocks.Level {
 		c.Running = meta.Running
 	}
+
 	d, cerr := s.step(c)
 	if cerr != nil {
 		return Command{}, cerr
 	}
+
 	c.Map = d.payload
 	if _, err := EncodeCommand(c); err != nil {
 		return Command{}, asError(err)
@@ -102,12 +106,14 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 	if err != nil {
 		return nil, asError(fmt.Errorf("%.40q: %w", c.Kind, err))
 	}
+
 	if s.Founded() == (c.Kind == KindGenesis) {
 		return nil, cluster.Errorf(cluster.CodeConflict, "%s: the cluster must be founded first, and only once", c.Kind)
 	}
 	if err := s.mayEmit(b); err != nil {
 		return nil, asError(fmt.Errorf("%s: %w", c.Kind, err))
 	}
+
 	copied := *s
 	d := &draft{State: &copied, now: c.Time, actor: c.Actor, requestID: c.RequestID}
 	d.advanceRunningTime(c.Running)
@@ -115,10 +121,12 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 	if err := b.apply(d); err != nil {
 		return nil, asError(err)
 	}
+
 	d.startRunningDate()
 	if err := d.deriveMap(s); err != nil {
 		return nil, asError(err)
 	}
+
 	if r, ok := b.(*RecoveryChange); ok {
 		var err *cluster.Error
 		if d.proof, err = r.proof(s, d.payload); err != nil {
@@ -157,6 +165,7 @@ func (d *draft) deriveMap(before *State) error {
 	if err := d.checkGanetiConflicts(before); err != nil {
 		return err
 	}
+
 	d.followLostMarks()
 	d.releaseGrants(before)
 	d.followFacts(before)
@@ -166,9 +175,11 @@ func (d *draft) deriveMap(before *State) error {
 	}
 	d.followKeptFiles(before)
 	d.settleReturned()
+
 	if err := d.checkNamedNodes(before); err != nil {
 		return err
 	}
+
 	d.markScopeNodes()
 	if err := d.check(); err != nil {
 		return cluster.Errorf(cluster.CodeConflict, "%v", err)
@@ -176,14 +187,17 @@ func (d *draft) deriveMap(before *State) error {
 	if err := CheckRoomForAccess(before, d.State); err != nil {
 		return err
 	}
+
 	m, roster, err := Derive(d.State, d.now)
 	if err != nil {
 		return err
 	}
+
 	if before.headMap != nil {
 		if same, err := hasSameContent(m, before.headMap); err != nil || (same && !d.anew) {
 			return err
 		}
+
 		// The time of a map must not decrease because clocks differ slightly. If the
 		// difference is larger, a wrong clock dated the old map, and no voter would sign a
 		// new one before that time. A map that is made anew is meant to correct the time.
@@ -195,10 +209,12 @@ func (d *draft) deriveMap(before *State) error {
 			m.Issued = before.headMap.Issued
 		}
 	}
+
 	payload, err := m.Encode()
 	if err != nil {
 		return err
 	}
+
 	d.next = m
 	d.nextRoster = roster
 	d.payload = payload

@@ -24,6 +24,7 @@ func (c *AdmissionCreate) apply(d *draft) error {
 	if err := cmp.Or(d.checkCapableWish(r.Name, r.MasterCapable), d.checkAdmittedTags(r)); err != nil {
 		return err
 	}
+
 	table := maps.Clone(d.Admissions)
 	superseded, err := table.Add(r, d.now)
 	if cluster.CodeOf(err) == cluster.CodeBusy && dropOldestEnded(table) {
@@ -32,6 +33,7 @@ func (c *AdmissionCreate) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	d.Admissions = table
 	d.res.Superseded = superseded
 	d.res.Node = r.Node
@@ -122,6 +124,7 @@ func (c *NodeAdmit) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	table := maps.Clone(d.Admissions)
 	r, err := table.Bind(c.Record, d.now, c.Name, c.Remote, c.Identity)
 	if err != nil {
@@ -133,9 +136,11 @@ func (c *NodeAdmit) apply(d *draft) error {
 	if r.Node != c.Node {
 		return conflict("admission record %s is for node %s, not for %s", r.ID, r.Node, c.Node)
 	}
+
 	d.Admissions = table
 	d.res.Node = r.Node
 	d.remote = r.Remote
+
 	old := d.Nodes[r.Node]
 	if before.State == pki.RecordBound {
 		if old == nil || !slices.Contains(old.Identity, c.Identity) {
@@ -181,12 +186,14 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 		Serial:      1,
 		Tags:        []string{},
 	}
+
 	if want := d.nextIncarnation(c.Node); c.Incarnation != want {
 		return conflict("node %s: incarnation %d, want %d", c.Name, c.Incarnation, want)
 	}
 	if err := d.mayReadd(c.Node, c.Name); err != nil {
 		return err
 	}
+
 	if old != nil {
 		if old.UUID == d.Master {
 			return conflict("Cannot readd the master node")
@@ -194,6 +201,7 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 		if old.Voter {
 			return conflict("node %s votes: set it offline before it is added again", old.Name)
 		}
+
 		n.CTime = old.CTime
 		n.Serial = old.Serial + 1
 		n.Tags = old.Tags
@@ -205,14 +213,17 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 			n.Ganeti.setHold(false, true) // root's readd ends a maintenance
 		}
 	}
+
 	if err := cmp.Or(d.checkUnique(n), d.checkCapableWish(r.Name, r.MasterCapable)); err != nil {
 		return err
 	}
+
 	n.Tags = mergeTags(n.Tags, r.Tags, nil)
 	if d.FeatureLevel >= LevelScopes {
 		d.confirmTags(n, r.Tags)
 		d.admitIsolation(n, old, !r.Remote && r.MasterCapable != nil)
 	}
+
 	d.putNode(n)
 	return nil
 }

@@ -18,6 +18,7 @@ func (g *genesisWire) apply(d *draft) error {
 	if err := g.Cluster.Name.Check(); err != nil || g.Cluster.UUID.IsZero() {
 		return badFormat("genesis: cluster UUID and name must be set: %v", err)
 	}
+
 	n := g.Node
 	n.CTime = d.now
 	n.MTime = d.now
@@ -30,6 +31,7 @@ func (g *genesisWire) apply(d *draft) error {
 	if err := n.checkCandidateCert(); err != nil {
 		return err
 	}
+
 	d.Cluster = g.Cluster
 	d.Cluster.Created = d.now
 	d.Params = g.Params
@@ -37,6 +39,7 @@ func (g *genesisWire) apply(d *draft) error {
 	d.FeatureLevel = max(g.FeatureLevel, 1)
 	d.CA = CA{Cert: g.CA.Cert, Key: cluster.NewSecret(g.CAKey)}
 	d.Gossip = cluster.NewSecret(g.GossipKey)
+
 	d.Master = n.UUID
 	d.putNode(&n)
 	d.res.Node = n.UUID

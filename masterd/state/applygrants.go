@@ -249,6 +249,7 @@ func (c *GrantIssue) apply(d *draft) error {
 	if !validTime(c.Until) || !d.now.Before(c.Until) || c.Until.Sub(d.now) > grants.MaxLifetime+time.Hour {
 		return badFormat("the certificates expire at %s", c.Until)
 	}
+
 	next := &Issued{Incarnation: old.Incarnation, Number: c.Number, Time: d.now, Request: c.Request, List: c.List}
 	if old.Issued != nil && old.Issued.Incarnation == old.Incarnation {
 		next.Live = slices.DeleteFunc(slices.Clone(old.Issued.Live), func(s IssuedSpan) bool { return d.mayPrune(s.Until, s.Keep, d.now) })
@@ -259,6 +260,7 @@ func (c *GrantIssue) apply(d *draft) error {
 		return cluster.Errorf(cluster.CodeBusy, "node %s has asked for certificates %d times, and those are still valid", old.Name, maxLive).
 			WithHint("it gets more when some of them have expired; look for the reason in the log of its noded")
 	}
+
 	n, mapped := *old, d.mapped
 	n.Issued = next
 	d.putNode(&n)

@@ -23,6 +23,7 @@ func (c *JobSubmit) apply(d *draft) error {
 	if active := len(d.index.active); active >= c.limitActive(d.FeatureLevel) {
 		return queueFull(active)
 	}
+
 	j := &Job{
 		ID:          d.NextJob,
 		Status:      JobQueued,
@@ -43,6 +44,7 @@ func (c *JobSubmit) apply(d *draft) error {
 	if d.FeatureLevel >= LevelFindings {
 		j.Findings = finding.List{}
 	}
+
 	d.NextJob++
 	d.putJob(j)
 	d.res.JobID = j.ID
@@ -86,6 +88,7 @@ func (d *draft) linkJob(u *JobUpdate) error {
 	if u == nil {
 		return nil
 	}
+
 	old := d.Jobs[u.ID]
 	if old == nil {
 		return cluster.Errorf(cluster.CodeNotFound, "job %d does not exist", u.ID)
@@ -93,6 +96,7 @@ func (d *draft) linkJob(u *JobUpdate) error {
 	if err := u.check(old); err != nil {
 		return err
 	}
+
 	d.remote = d.remote || old.remote()
 	j := *old
 	if err := u.storeRemaining(&j, d); err != nil {
@@ -101,13 +105,16 @@ func (d *draft) linkJob(u *JobUpdate) error {
 	if err := u.storeFindings(&j, d); err != nil {
 		return err
 	}
+
 	u.moveTo(&j, d)
 	j.dropPeople()
 	u.appendLog(&j, d)
+
 	for _, text := range u.Progress {
 		j.Progress = append(slices.Clip(j.Progress), Progress{d.now, safetext.CutToValidUTF8(text, MaxLogText)})
 	}
 	j.Progress = j.Progress[max(0, len(j.Progress)-MaxProgress):]
+
 	if u.Unreachable != nil {
 		j.Unreachable = stampUnreachable(*u.Unreachable)
 	}
@@ -117,6 +124,7 @@ func (d *draft) linkJob(u *JobUpdate) error {
 	if u.Data != nil {
 		j.Data = u.Data
 	}
+
 	d.putJob(&j)
 	d.res.JobID = cmp.Or(d.res.JobID, j.ID)
 	d.forgetEnded()
@@ -130,6 +138,7 @@ func (u *JobUpdate) check(j *Job) error {
 	if u.Status != "" && !j.Status.mayBecome(u.Status) {
 		return conflict("job %d cannot go from %s to %.20q", j.ID, j.Status, u.Status)
 	}
+
 	if (u.OpStatus != nil && len(u.OpStatus) != len(j.Ops)) || (u.OpResult != nil && len(u.OpResult) != len(j.Ops)) {
 		return badFormat("job %d has %d opcodes; want a status and a result for each", j.ID, len(j.Ops))
 	}
@@ -143,6 +152,7 @@ func (u *JobUpdate) check(j *Job) error {
 			return cluster.Errorf(cluster.CodeTooLarge, "job %d: result over %d bytes", j.ID, MaxOp)
 		}
 	}
+
 	for _, l := range u.Log {
 		if l.Op < 0 || l.Op >= len(j.Ops) {
 			return badFormat("job %d has no opcode %d", j.ID, l.Op)
@@ -153,6 +163,7 @@ func (u *JobUpdate) check(j *Job) error {
 			return err
 		}
 	}
+
 	step := ""
 	set(&step, u.Step)
 	return checkResume(step, u.Data)

@@ -15,6 +15,7 @@ func (c *NodeChange) apply(d *draft) error {
 	if err := c.followGanetiHold(d, n); err != nil {
 		return err
 	}
+
 	if c.Flags != nil {
 		n.setFlags(c.Flags.Apply(n.Flags), d.FeatureLevel)
 	}
@@ -26,6 +27,7 @@ func (c *NodeChange) apply(d *draft) error {
 		n.Certs.Candidate = nil
 		n.Voter = false
 	}
+
 	if c.Keys != nil {
 		keys := *c.Keys
 		n.Keys, n.Certs.Candidate = &keys, c.Candidate
@@ -35,18 +37,21 @@ func (c *NodeChange) apply(d *draft) error {
 	if err := n.checkCandidateCert(); err != nil {
 		return err
 	}
+
 	set(&n.StaysOut, c.StaysOut)
 	if n.Flags.MasterCandidate {
 		n.StaysOut = false
 	}
 	n.WasCandidate = n.WasCandidate && !n.StaysOut
 	n.Tags = mergeTags(n.Tags, c.AddTags, c.DelTags)
+
 	if err := d.setVoters(c.Voters); err != nil {
 		return err
 	}
 	if err := d.linkJob(c.Job); err != nil {
 		return err
 	}
+
 	d.confirmTags(n, c.AddTags)
 	return c.followIsolation(d, n)
 }
@@ -87,9 +92,11 @@ func (c *NodeAddress) apply(d *draft) error {
 	if err := n.checkGanetiRename(c.Name); err != nil {
 		return err
 	}
+
 	if c.Name != nil && *c.Name != n.Name && d.FeatureLevel >= LevelSettings {
 		d.revokeAdmissions(n) // they would restore the old name
 	}
+
 	former := n.Name
 	set(&n.Name, c.Name)
 	set(&n.Ports, c.Ports)
@@ -97,6 +104,7 @@ func (c *NodeAddress) apply(d *draft) error {
 	if len(c.Addresses) > 0 {
 		n.Addresses = c.Addresses
 	}
+
 	if err := d.checkUnique(n); err != nil {
 		return err
 	}
@@ -156,8 +164,10 @@ func (c *NodeCerts) renewKeys(n *Node) error {
 	if n.Keys == nil {
 		return conflict("node %s is not a master candidate, so it has no %.20s keys", n.Name, c.Kind)
 	}
+
 	keys := *n.Keys
 	n.Keys = &keys
+
 	switch c.Kind {
 	case CertCandidate:
 		if err := renewPins(&keys.Client, c.Pins); err != nil {

@@ -107,10 +107,12 @@ func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) er
 		case at < 0:
 			return nil // this one is not renewed
 		}
+
 		root, err := c.New[at].root()
 		if err != nil {
 			return err
 		}
+
 		if c.Step == AuthoritiesReplace {
 			a.Roots = []GrantRoot{root}
 			a.Next = false
@@ -119,6 +121,7 @@ func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) er
 			a.clearRequest()
 			break
 		}
+
 		if a.Next {
 			return conflict("authority %s is being renewed already", a.Name)
 		}
@@ -144,6 +147,7 @@ func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) er
 	default:
 		return badFormat("authorities: unknown step %.40q", c.Step)
 	}
+
 	d.bumpList(a)
 	return nil
 }

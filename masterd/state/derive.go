@@ -19,6 +19,7 @@ func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 	if !s.Founded() {
 		return nil, nil, errors.New("derive map: there is no cluster")
 	}
+
 	nodes := make([]candmap.RosterNode, 0, len(s.Nodes))
 	for _, n := range s.Nodes {
 		entry := n.rosterNode()
@@ -29,6 +30,7 @@ func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("derive map: %w", err)
 	}
+
 	head := s.Head()
 	m := &candmap.Map{
 		Cluster:  s.Cluster.UUID,
@@ -40,11 +42,13 @@ func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 		Roster:   roster.Hash(),
 		Recovery: s.Recovery,
 	}
+
 	for _, n := range s.Candidates() {
 		m.Candidates = append(m.Candidates, n.candidate())
 	}
 	m.People = s.people()
 	s.addScopes(m)
+
 	s.Params.writeToMap(m, s.FeatureLevel)
 	m.ChooseFormat()
 	return m, roster, nil
@@ -93,6 +97,7 @@ func (s *State) check() error {
 	if err := s.Params.check(); err != nil {
 		return err
 	}
+
 	if len(s.Nodes) > MaxNodes {
 		return fmt.Errorf("more than %d nodes", MaxNodes)
 	}
@@ -107,12 +112,14 @@ func (s *State) check() error {
 			return fmt.Errorf("node %s: more than %d tags", s.Nodes[id].Name, s.MaxTags())
 		}
 	}
+
 	if m := s.Nodes[s.Master]; m == nil || !m.listed() {
 		return errors.New("the master is not a master candidate")
 	}
 	if n := len(s.Voters()); n%2 == 0 || n > candmap.MaxVoters {
 		return fmt.Errorf("%d voters: want an odd number up to %d", n, candmap.MaxVoters)
 	}
+
 	if err := errors.Join(s.checkCA(), s.checkAdmins()); err != nil {
 		return err
 	}

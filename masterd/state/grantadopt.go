@@ -17,16 +17,19 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	if set := newest.Settings(); set != nil {
 		trust = set.Grants
 	}
+
 	d.deriveGrants(nil)
 	var until time.Time
 	if d.Grants != nil {
 		until = d.Grants.longestEnd(d.now)
 	}
+
 	for _, r := range newest.Nodes() {
 		n := d.Nodes[r.UUID] // a copy, made by adoptNode
 		if d.Grants != nil && (n.Issued == nil || n.Issued.Incarnation != n.Incarnation) {
 			n.Issued = n.skipIssues(until, d.computeKeep(until.Sub(d.now))).Issued
 		}
+
 		wasHeld := !n.HeldGrants.IsZero()
 		n.HeldGrants, n.KeepsRevoked = cluster.Digest{}, !r.Grants.IsZero() && (n.KeepsRevoked || r.Flags.Offline)
 		if r.Grants == keepFiles && len(d.GrantsOf(n.UUID).Items) == 0 && d.FeatureLevel >= LevelVerbatim && !wasHeld {
@@ -35,15 +38,18 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 		if d.rosterGrants(n) == r.Grants && (d.Grants == nil || !r.Flags.Offline) {
 			continue // of an offline node, the roster does not tell what it may get
 		}
+
 		n.HeldGrants = r.Grants
 		if r.Grants.IsZero() {
 			n.distrust()
 		}
 		d.FeatureLevel = max(d.FeatureLevel, LevelGrants)
 	}
+
 	if d.Grants.trustDigest() == trust {
 		return
 	}
+
 	d.FeatureLevel = max(d.FeatureLevel, LevelGrants)
 	d.ownGrants()
 	d.Grants.Held = trust

@@ -21,10 +21,12 @@ func (s *State) checkGrants() error {
 			return fmt.Errorf("node %s: what root has confirmed is not well formed", n.Name)
 		}
 	}
+
 	g := s.Grants
 	if g == nil {
 		return nil
 	}
+
 	if err := g.Config.Check(); err != nil {
 		return err
 	}
@@ -33,6 +35,7 @@ func (s *State) checkGrants() error {
 			func(a GrantAuthority, name string) bool { return a.Name == name }) {
 		return errors.New("the authorities are not those of the description of the grants, or that is too long")
 	}
+
 	for i := range g.Authorities {
 		if !g.Authorities[i].valid() {
 			return fmt.Errorf("authority %s is not well formed", g.Authorities[i].Name)

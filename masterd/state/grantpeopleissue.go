@@ -93,6 +93,7 @@ func (d *draft) checkPersonLimits(next *PersonCertificate) error {
 		if c.Person != next.Person || c.IsAssumed() {
 			continue
 		}
+
 		isNotYetValid := d.FeatureLevel >= clocks.Level && c.Issued.Sub(d.now) > grants.Backdate
 		if c.Grant == next.Grant && c.IsValid(d.now) && !isNotYetValid {
 			ends = append(ends, c.Until)
@@ -101,6 +102,7 @@ func (d *draft) checkPersonLimits(next *PersonCertificate) error {
 			recent++
 		}
 	}
+
 	switch {
 	case len(ends) >= MaxPersonCertificates:
 		first := slices.MinFunc(ends, time.Time.Compare).Format(time.RFC3339)
@@ -126,6 +128,7 @@ func (d *draft) followPeople() error {
 	if len(d.Grants.People) == 0 {
 		return nil
 	}
+
 	people, lost := d.prunePeople(), map[string][]Revoked{} // by authority
 	for i := range people {
 		c := &people[i]
@@ -137,6 +140,7 @@ func (d *draft) followPeople() error {
 			lost[c.Authority] = append(lost[c.Authority], Revoked{c.Serial, c.Until, c.Keep})
 		}
 	}
+
 	d.ownGrants()
 	d.Grants.People = people
 	for _, authority := range slices.Sorted(maps.Keys(lost)) {

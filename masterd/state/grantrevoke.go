@@ -59,15 +59,18 @@ func (d *draft) revokeLost(before *State) {
 		if had == now || node.Issued == nil || node.Issued.Incarnation != node.Incarnation {
 			continue
 		}
+
 		s := step{had: had.gets}
 		if now != nil && d.Nodes[id].Incarnation == node.Incarnation {
 			s.gets = now.gets
 		}
+
 		items, ok := known[s]
 		if !ok {
 			items = s.had.Lost(s.gets)
 			known[s] = items
 		}
+
 		for _, i := range items {
 			serials := d.listSerials(node, i.Name)
 			issuers := d.Grants.issuersOf(i)
@@ -80,6 +83,7 @@ func (d *draft) revokeLost(before *State) {
 			d.forgetRequest(id)
 		}
 	}
+
 	for name, serials := range lost {
 		d.revoke(name, serials)
 	}

@@ -108,6 +108,7 @@ func (c *authoritiesWire) changeOne(d *draft) error {
 	case a.Rotation == nil:
 		a.Rotation = &c.Only.Rotation
 	}
+
 	switch c.Step {
 	case AuthoritiesRequest:
 		a.Rotation = new(a.Rotation.WithRequest(c.Only.Rotation))
@@ -119,6 +120,7 @@ func (c *authoritiesWire) changeOne(d *draft) error {
 			return err
 		}
 	}
+
 	if !d.Grants.Held.IsZero() {
 		return conflict("since a recovery it is not sure what the nodes trust")
 	}
@@ -188,18 +190,21 @@ func (d *draft) recordExposure(lost ...LostRole) {
 	if d.Grants == nil {
 		return
 	}
+
 	d.ownGrants()
 	for i, v := range d.Grants.Values {
 		if v.Kind == ValueSecret && d.FeatureLevel >= LevelEvidence {
 			d.exposeSecret(&d.Grants.Values[i], lost)
 		}
 	}
+
 	for i := range d.Grants.Authorities {
 		a := &d.Grants.Authorities[i]
 		a.Known = true
 		if d.FeatureLevel < LevelServices {
 			continue
 		}
+
 		next := GrantRotation{Since: d.now}
 		if a.Rotation != nil {
 			next = *a.Rotation

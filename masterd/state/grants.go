@@ -193,6 +193,7 @@ func (s *State) takeGrants(w grantSecrets) error {
 		}
 		return nil
 	}
+
 	g, keys := s.Grants, w.Keys
 	for _, a := range g.Authorities {
 		if len(a.Roots) == 0 || len(a.Roots) > len(keys) {
@@ -203,6 +204,7 @@ func (s *State) takeGrants(w grantSecrets) error {
 		}
 		keys = keys[len(a.Roots):]
 	}
+
 	if len(keys) > 0 || len(w.Values) != len(g.Values) {
 		return errors.New("the secrets do not belong to the grants")
 	}

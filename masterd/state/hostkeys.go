@@ -146,10 +146,12 @@ func (c *HostKeysClaim) apply(d *draft) error {
 	if !verdict.Commits() {
 		return conflict("the host keys of node %s: %s; there is nothing to change", d.Nodes[c.Node].Name, verdict)
 	}
+
 	n, err := d.node(c.Node)
 	if err != nil {
 		return err
 	}
+
 	n.HostKeysIssued = c.Issued
 	switch verdict {
 	case HostKeysAccepted:
@@ -169,6 +171,7 @@ func (c *HostKeysDecision) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	p := n.PendingHostKeys
 	if p == nil {
 		return conflict("Node %s has no host keys that wait for a decision", n.Name)
@@ -177,12 +180,14 @@ func (c *HostKeysDecision) apply(d *draft) error {
 		return conflict("Node %s has reported other host keys in the meantime", n.Name).
 			WithHint("look again: gnt-node accept-host-keys %s", n.Name)
 	}
+
 	if !c.Accept {
 		rejected := *p
 		rejected.Rejected = true
 		n.PendingHostKeys = &rejected
 		return d.linkJob(c.Job)
 	}
+
 	if err := d.foreignHostKey(n, p.Keys); err != nil {
 		return err
 	}

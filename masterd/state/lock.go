@@ -70,17 +70,20 @@ func (c *LockChange) apply(d *draft) error {
 		}
 		d.Lock.Shared = *c.Shared
 	}
+
 	if c.On != nil && *c.On != d.Lock.On {
 		d.Lock.On = *c.On
 		d.Lock.Generation++
 		d.expose()
 	}
+
 	if c.Exposed != nil {
 		if len(*c.Exposed) > MaxPool || !d.Lock.On {
 			return badFormat("%d exposed candidates: want at most %d, of a cluster that locks", len(*c.Exposed), MaxPool)
 		}
 		d.Lock.Exposed = slices.Clone(*c.Exposed)
 	}
+
 	if err := d.checkLock(); err != nil {
 		return err
 	}

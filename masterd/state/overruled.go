@@ -49,6 +49,7 @@ func (s *State) VerifyOverruled(at cluster.Version, hash cluster.Digest, envs []
 	if first == nil {
 		return nil, conflict("no recovery ended epoch %d", at.Epoch)
 	}
+
 	basis, exact := s.findBasis(first)
 	m, err := candmap.FollowPayload(basis.Payload, envs)
 	switch {
@@ -59,6 +60,7 @@ func (s *State) VerifyOverruled(at cluster.Version, hash cluster.Digest, envs []
 	case !exact && m.Version < first.Version:
 		return nil, cluster.Errorf(cluster.CodeMapOlder, "map %s is not newer than the recovery", m.At())
 	}
+
 	byHash := map[cluster.Digest][]byte{}
 	for _, doc := range docs {
 		byHash[cluster.DigestOf(doc)] = doc
@@ -153,6 +155,7 @@ func (c comparison) findRevoked(r *Returned) bool {
 		r.Setting, r.Laxity = g.text, g.laxity
 		return stricter
 	}
+
 	if c.Roster == nil {
 		r.Spared, r.Grants = exemptNoRoster, cluster.Digest{}
 		return r.Kind != ReturnedMember

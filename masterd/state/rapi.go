@@ -171,6 +171,7 @@ func (r *RAPI) check() error {
 	if len(r.Users) > MaxRAPIUsers || len(r.Admins) > MaxRAPIUsers {
 		return conflict("more than %d users or administrators of the remote API", MaxRAPIUsers)
 	}
+
 	for i, u := range r.Users {
 		if err := errors.Join(CheckRAPIName(u.Name), checkPermission(u.Permission)); err != nil {
 			return badFormat("user of the remote API: %v", err)
@@ -179,6 +180,7 @@ func (r *RAPI) check() error {
 			return badFormat("user %s of the remote API: the hash is missing, or the list is not sorted", u.Name)
 		}
 	}
+
 	digests := map[cluster.Digest]bool{}
 	for i, a := range r.Admins {
 		if err := errors.Join(CheckRAPIName(a.Name), checkPermission(a.Permission)); err != nil {
@@ -189,6 +191,7 @@ func (r *RAPI) check() error {
 		}
 		digests[a.Digest] = true
 	}
+
 	if len(r.Cert) > MaxRAPICert || len(r.Key.Reveal()) > MaxRAPICert || (len(r.Cert) == 0) != r.Key.IsZero() {
 		return badFormat("certificate of the remote API: want certificate and key, of at most %d bytes each, or neither", MaxRAPICert)
 	}

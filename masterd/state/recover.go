@@ -62,22 +62,27 @@ func Recover(s *State, r Revival) (*State, error) {
 	if err := d.followGrants(s); err != nil {
 		return nil, fmt.Errorf("recover state: %w", err)
 	}
+
 	d.recordExposure() // the other candidates lose their role, and copies of the state may be anywhere
 	d.recordRecovery(r, newest)
+
 	m, roster, err := Derive(d.State, r.Issued)
 	if err != nil {
 		return nil, fmt.Errorf("recover state: %w", err)
 	}
+
 	head := s.Head().Version
 	m.Epoch, m.Previous = newest.Epoch+1, cluster.DigestOf(r.Maps[len(r.Maps)-1])
 	m.Version = max(newest.Version+1, r.Version)
 	if head.Epoch == newest.Epoch {
 		m.Version = max(m.Version, head.Version+1)
 	}
+
 	payload, err := m.Encode()
 	if err != nil {
 		return nil, fmt.Errorf("recover state: %w", err)
 	}
+
 	d.Chain = extend(d.Chain, newEntry(m, payload, newest, r.Term))
 	d.headMap = m
 	d.roster = roster
@@ -91,10 +96,12 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	if !s.Founded() || len(r.Maps) == 0 {
 		return nil, nil, errors.New("a state and a map are needed")
 	}
+
 	chain, contained, err := joinChain(s.Chain, r)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	newest, err := candmap.DecodeMap(r.Maps[len(r.Maps)-1])
 	switch {
 	case err != nil:
@@ -106,10 +113,12 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	case s.Head().Version.Epoch > newest.Epoch:
 		return nil, nil, conflict("the state is of epoch %d, and the newest map of epoch %d", s.Head().Version.Epoch, newest.Epoch)
 	}
+
 	copied := *s
 	d := &draft{State: &copied, now: candmap.Stamp(r.Issued), actor: "gnt-cluster recover"}
 	d.Chain, d.Gossip, d.GossipToo, d.CA.Next = chain, r.Gossip, cluster.Secret{}, nil // an unfinished renewal is abandoned
 	d.Nodes, d.ownNodes = maps.Clone(d.Nodes), true
+
 	if !contained {
 		d.adopt(newest, r.Roster)
 		d.adoptCAs(r)
@@ -117,9 +126,11 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	if !contained || r.Old {
 		d.revokeOpen()
 	}
+
 	d.dropPendingIsolation()
 	d.recoverGanetiRecord()
 	d.endJobs()
+
 	err = d.install(r, newest)
 	d.followLostMarks()
 	if err == nil && r.Replace != nil {
@@ -169,16 +180,19 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 		d.adoptNode(n, m)
 	}
 	d.adoptMarks(m, old)
+
 	d.adoptParams(m)
 	if m.MinRSABits != 0 {
 		d.FeatureLevel = max(d.FeatureLevel, LevelScopes)
 	}
+
 	d.Recovery, d.Master = m.Recovery, m.Master
 	if set := roster.Settings(); set != nil {
 		d.Cluster.Name, d.Params.MasterAddress = set.Name, set.Address
 		d.FeatureLevel = max(d.FeatureLevel, LevelSettings)
 		d.adoptSSH(m, set.SSH)
 	}
+
 	d.adoptAccess(m, roster.Settings())
 	d.adoptGrants(roster)
 	d.pinScopes(m)
@@ -237,6 +251,7 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 			n.HostKeysIssued, n.PendingHostKeys = time.Time{}, nil
 		}
 	}
+
 	n.UUID = r.UUID
 	n.Incarnation = r.Incarnation
 	n.Name = r.Name
@@ -246,8 +261,10 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 	n.HostKeys = r.HostKeys
 	n.Server = r.Server
 	n.Identity = r.Identity
+
 	n.WasCandidate = n.WasCandidate && r.Flags.Offline
 	n.MTime, n.Serial = d.now, n.Serial+1
+
 	n.Keys, n.Voter = nil, false
 	if i := slices.IndexFunc(m.Candidates, func(c candmap.Candidate) bool { return c.UUID == r.UUID }); i >= 0 {
 		c := m.Candidates[i]
@@ -256,6 +273,7 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 	if n.Keys == nil || !slices.Contains(n.Keys.Client, cluster.DigestOf(n.Certs.Candidate)) {
 		n.Certs.Candidate = nil
 	}
+
 	d.Nodes[n.UUID] = n
 }
 
@@ -298,6 +316,7 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 			return err
 		}
 	}
+
 	self := d.Nodes[r.Self]
 	listed := slices.ContainsFunc(newest.Candidates, func(c candmap.Candidate) bool {
 		return c.UUID == r.Self && self != nil && c.Incarnation == self.Incarnation
@@ -309,12 +328,15 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 		return cluster.Errorf(cluster.CodeNotInMap, "node %s is no longer a master candidate according to map %s", self.Name, newest.At()).
 			WithHint("recover the cluster on a node that map %s lists", newest.At())
 	}
+
 	d.Master = r.Self
 	d.Shared = nil // the demoted nodes know the key, so the new master makes another one
+
 	for id, old := range d.Nodes {
 		if (id != r.Self && old.Keys == nil && !old.Flags.MasterCandidate) || (id == r.Self && old.Voter) {
 			continue
 		}
+
 		n := *old
 		n.MTime, n.Serial = d.now, n.Serial+1
 		n.Voter = id == r.Self
@@ -326,6 +348,7 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 		}
 		d.Nodes[id] = &n
 	}
+
 	d.mapped = true
 	return nil
 }
@@ -336,6 +359,7 @@ func (d *draft) replace(n Node) error {
 		return conflict("node %s is or was in a scope, so it cannot become the master", n.Name).
 			WithHint("restore the cluster on a machine on which no scoped person was root, under that machine's name")
 	}
+
 	want := d.nextIncarnation(n.UUID)
 	n.CTime = d.now
 	n.MTime = d.now
@@ -351,6 +375,7 @@ func (d *draft) replace(n Node) error {
 			n.distrust()
 		}
 	}
+
 	n.Flags.MasterCandidate = true
 	n.Flags.MasterCapable = true
 	n.Flags.Drained = false
@@ -358,12 +383,14 @@ func (d *draft) replace(n Node) error {
 	n.Joined = true
 	n.Voter = true
 	n.WasCandidate = false
+
 	if n.Incarnation != want {
 		return conflict("node %s: incarnation %d, want %d", n.Name, n.Incarnation, want)
 	}
 	if err := d.checkUnique(&n); err != nil {
 		return err
 	}
+
 	d.Nodes[n.UUID] = &n
 	return n.checkCandidateCert()
 }

@@ -36,6 +36,7 @@ func (d *draft) adoptCAs(r Revival) {
 	if len(trusted) == 0 {
 		return
 	}
+
 	replaced := !bytes.Equal(trusted[0], own)
 	needsOwn := r.Replace == nil // Self keeps its certificates
 	switch {
@@ -49,6 +50,7 @@ func (d *draft) adoptCAs(r Revival) {
 		}
 		d.CA = CA{Cert: r.CA.Cert, Key: r.CA.Key, Old: slices.Clone(trusted[:min(len(trusted), d.limitFormerCAs())])}
 	}
+
 	for _, n := range d.Nodes { // copies, made by adoptNode
 		// Without a node's certificates, the master can finish a renewal only by repeating it.
 		inRenewal := len(d.CA.Old) > 0 || len(n.Server) > 1 || len(n.Identity) > 1
@@ -71,6 +73,7 @@ func (s *State) ListCAWarnings(next *State, newest *candmap.Verified, roster *ca
 				"Give it to no client. Remove the lost nodes, and then: gnt-cluster renew-crypto --new-cluster-certificate", next.FeatureLevel),
 		}
 	}
+
 	text := "The cluster gets a new CA, because the key of its last one is lost."
 	if advice := next.AdviseCAUpdate(next.NameOf(next.Master), next.headMap.Issued); len(advice) > 0 {
 		text += " Clients of the remote API need it"
@@ -80,6 +83,7 @@ func (s *State) ListCAWarnings(next *State, newest *candmap.Verified, roster *ca
 		text += ":\n  " + strings.Join(advice, "\n  ")
 	}
 	lines = append(lines, text)
+
 	if slices.ContainsFunc(listRosterCAs(roster), func(der []byte) bool { return !hasCert(next.CA.Old, der) }) {
 		lines = append(lines, fmt.Sprintf("A change of the CA was not finished, and at feature level %d the cluster cannot trust all CAs of map %s. "+
 			"Add the nodes again that do not follow: gnt-node add --readd NAME", next.FeatureLevel, newest.At()))

@@ -265,6 +265,7 @@ func (s *State) AdviseOnReturned(r *Returned) (revoke, confirm string) {
 			confirm = "change it, or remove it and add it again"
 		}
 	}
+
 	switch r.Kind {
 	case ReturnedPassword:
 		return "gnt-cluster rapi-user remove " + name, confirm

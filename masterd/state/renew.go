@@ -61,6 +61,7 @@ func (c *caWire) apply(d *draft) error {
 	if (c.Step == CAPrepare) != (len(c.Cert) > 0) || len(c.Cert) > MaxCertificate || len(c.Key) > MaxCertificate || (len(c.Key) > 0) != (len(c.Cert) > 0) {
 		return badFormat("CA: certificate and key, of at most %d bytes each, belong to the step %s", MaxCertificate, CAPrepare)
 	}
+
 	ca := &d.CA
 	switch c.Step {
 	case CAPrepare:
@@ -92,6 +93,7 @@ func (c *caWire) apply(d *draft) error {
 	default:
 		return badFormat("CA: step %.40q", c.Step)
 	}
+
 	d.mapped = true
 	return d.linkJob(c.Job)
 }
@@ -158,6 +160,7 @@ func (c *NodesCerts) apply(d *draft) error {
 	if len(c.Certs)+len(c.Stale) == 0 {
 		return badFormat("certificates: no node is named")
 	}
+
 	for i := range c.Certs {
 		if c.Certs[i].Job != nil {
 			return badFormat("certificates: a job within a list")
@@ -166,6 +169,7 @@ func (c *NodesCerts) apply(d *draft) error {
 			return err
 		}
 	}
+
 	for _, s := range c.Stale {
 		n, err := d.node(s.Node)
 		if err != nil {
@@ -178,6 +182,7 @@ func (c *NodesCerts) apply(d *draft) error {
 			return err
 		}
 	}
+
 	d.mapped = true
 	return d.linkJob(c.Job)
 }

@@ -18,6 +18,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	if d.FeatureLevel < LevelVerbatim {
 		return
 	}
+
 	d.settleReturned()
 	next := &Recovered{Epoch: newest.Epoch + 1, Time: d.now, Unheard: map[cluster.NodeID]uint64{}, Issuers: d.listIssuers(), Nodes: d.listNodeTable()}
 	if d.Recovered != nil {
@@ -27,11 +28,13 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	if !r.UnconfirmedSince.IsZero() && d.FeatureLevel >= levelUnconfirmed {
 		next.Unconfirmed = unconfirmedRestore{next.Epoch, candmap.Stamp(r.UnconfirmedSince)}
 	}
+
 	for id, n := range d.Nodes {
 		if id != r.Self {
 			next.Unheard[id] = n.Incarnation
 		}
 	}
+
 	open := indexReturned(next.Returned)
 	next.Carried = slices.DeleteFunc(d.listRestored(next.Nodes.IndexPlaces()), func(c Returned) bool {
 		_, alreadyReturned := open[c.id()]
@@ -40,6 +43,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 		onNewMachine := r.Replace != nil && c.Node == r.Self
 		return alreadyReturned || onNewMachine
 	})
+
 	d.requireListing(next.Carried, newest)
 	d.recordEmptyNodes(next)
 	d.Recovered = next
@@ -71,22 +75,26 @@ func (s *State) listRestored(places NodePlaces) (out []Returned) {
 		out = append(out, s.listRestoredOf(name, places)...)
 	}
 	out = append(out, s.listRestoredGrants()...)
+
 	for i, u := range s.RAPI.Users {
 		out = append(out, Returned{Kind: ReturnedPassword, Name: u.Name, Marks: joinHashes(accessItem{User: &s.RAPI.Users[i]})})
 	}
 	out = append(out,
 		Returned{Kind: ReturnedUnlockKey, Name: string(ReturnedUnlockKey), Marks: joinHashes(accessItem{Shared: s.Lock.Shared})},
 		Returned{Kind: ReturnedRecoveryKey, Name: string(ReturnedRecoveryKey)})
+
 	settings := s.readSafeguards()
 	for _, option := range slices.Sorted(maps.Keys(settings)) {
 		out = append(out, Returned{Kind: ReturnedSetting, Name: option, Laxity: settings[option].laxity})
 	}
+
 	for _, n := range s.SortedNodes() {
 		out = append(out, Returned{Kind: ReturnedMember, Node: n.UUID}, describeRole(n))
 		if len(s.GrantsOf(n.UUID).Items) > 0 {
 			out = append(out, Returned{Kind: ReturnedGrants, Node: n.UUID, Grants: s.rosterGrants(n)})
 		}
 	}
+
 	for i := range out {
 		out[i].Value = s.identify(&out[i])
 	}
@@ -145,6 +153,7 @@ func (s *State) identify(r *Returned) string {
 	case ReturnedSetting:
 		return r.Name
 	}
+
 	if r.Kind.Holder() == HolderNode {
 		return identifyOfNode(s.Nodes[r.Node], r.Kind)
 	}

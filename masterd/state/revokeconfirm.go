@@ -110,9 +110,11 @@ func (d *draft) storeRootKeys(proved map[cluster.NodeID]remaining.RootKeys) erro
 	if len(proved) == 0 {
 		return nil
 	}
+
 	all := map[cluster.NodeID]remaining.RootKeys{}
 	maps.Copy(all, d.Revocations.RootKeys)
 	maps.Copy(all, proved)
+
 	for id, keys := range all {
 		if len(keys.Files) > remaining.MaxRootKeys {
 			return badFormat("a machine has more than %d keys of root", remaining.MaxRootKeys)
@@ -124,6 +126,7 @@ func (d *draft) storeRootKeys(proved map[cluster.NodeID]remaining.RootKeys) erro
 			delete(all, id)
 		}
 	}
+
 	d.Revocations.RootKeys = all
 	if len(all) == 0 {
 		d.Revocations.RootKeys = nil // as after decoding

@@ -23,16 +23,19 @@ func (s *State) deriveRevocations() (r Revocations) {
 	if len(chain) == 0 {
 		return r
 	}
+
 	prev := *chain[0]
 	prev.People = nil // so that the ends of the first map's people are scheduled
 	for _, m := range chain {
 		r.followMap(&prev, m, s.Params.SSH().Authorize, s.Params.SSH().Authorize, memberPlaces{}, s.FeatureLevel)
 		prev = *m
 	}
+
 	changes := s.listAdminJobs()
 	r.deriveJobKeys(s, changes, chain)
 	r.deriveMachines(s, chain)
 	r.deriveGrants(s)
+
 	if s.Lock.Generation > 1 { // the first generation replaces none
 		r.deriveRecipients(s, changes)
 	}

@@ -75,10 +75,12 @@ func (r *Revocations) noteEnds(m *RemovedMachine) {
 		if !accepts || k.Ends.IsZero() || slices.Contains(cleared.Except, k.Fingerprint) { // another line may have it
 			continue
 		}
+
 		end := k.Ends
 		if k.Version.Newer(cleared.Version) { // its last map may be one without this end
 			end = times.PickLaterExpiry(end, r.FindExpiry(k, cleared.Version))
 		}
+
 		switch {
 		case cleared.Covers(k):
 			m.Keys = slices.Delete(m.Keys, at, at+1)
@@ -90,6 +92,7 @@ func (r *Revocations) noteEnds(m *RemovedMachine) {
 			m.Ends[k.Fingerprint] = end
 		}
 	}
+
 	if len(m.Keys) == 0 {
 		m.Keys = nil
 	}
@@ -166,6 +169,7 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 			m.Expiry = m.Expiry.extend(l.Expiry)
 		}
 	}
+
 	held := &candmap.Map{Candidates: last.Candidates, People: slices.Concat(last.People, scoped)}
 	if level >= levelMachineReach {
 		held.SSHReach = last.SSHReach
@@ -175,6 +179,7 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 			m.People = append(m.People, p.Name)
 		}
 	}
+
 	keys, _ := listKeys(held, nil)
 	place := slices.Index(r.Nodes, m.Node)
 	for _, list := range [][]RevokedKey{r.Keys, r.Partial} {
@@ -184,12 +189,14 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 			}
 		}
 	}
+
 	for _, k := range keys {
 		if k.Credential == remaining.SSHKey {
 			m.Keys = append(m.Keys, k.Fingerprint)
 		}
 	}
 	slices.Sort(m.Keys)
+
 	// Under ssh_reach=none the machine may accept no key, but findMarkedMachine needs its addresses.
 	m.Keys = slices.Compact(m.Keys)
 	if len(m.Keys) > 0 || held.SSHReach == cluster.ReachNone {

@@ -45,6 +45,7 @@ func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPer
 	for _, p := range r.Narrowed {
 		narrowed[p.Name] = p
 	}
+
 	for _, p := range step.prev.ListAllPeople() {
 		for _, k := range p.SSH {
 			key := k.Fingerprint()
@@ -56,6 +57,7 @@ func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPer
 			}
 		}
 	}
+
 	for _, k := range r.Keys {
 		// The record of a revoked key has no places, so a node may accept the key from anywhere.
 		if key := k.Fingerprint; k.Holder.Kind == remaining.Person && step.hadIndex[key] == nil && step.hasIndex[key] != nil {

@@ -24,6 +24,7 @@ func listKeys(m *candmap.Map, reach mapReach) (list []*listedKey, index map[stri
 		}
 		list, index[k.Fingerprint] = append(list, &k), &k
 	}
+
 	for _, p := range m.ListAllPeople() {
 		for _, k := range p.SSH {
 			add(listedKey{
@@ -36,6 +37,7 @@ func listKeys(m *candmap.Map, reach mapReach) (list []*listedKey, index map[stri
 			})
 		}
 	}
+
 	for _, c := range m.Candidates {
 		for _, k := range c.SSH {
 			if m.SSHReach != cluster.ReachNone { // otherwise it opens nothing
@@ -97,6 +99,7 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 			changed = append(changed, lost)
 		}
 	}
+
 	given := map[string]bool{}
 	for _, k := range step.has {
 		old := step.hadIndex[k.Fingerprint]
@@ -108,6 +111,7 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 			changed = append(changed, scheduleEnd(*k, old, next, expiry))
 		}
 	}
+
 	r.replaceKeys(given, changed)
 }
 

@@ -59,6 +59,7 @@ func (r *Revocations) followLimits(step *mapStep) {
 	for _, k := range r.Partial {
 		lost[k.Holder.Name] = k.unite(Reach{true, lost[k.Holder.Name].Bits})
 	}
+
 	r.Narrowed = nil
 	for _, p := range step.next.ListAllPeople() {
 		name := step.findFormerName(&p, had)
@@ -68,6 +69,7 @@ func (r *Revocations) followLimits(step *mapStep) {
 		} else if limit.isLimitedBy(&p) {
 			record, known = limit, true
 		}
+
 		record.Name, record.Options = p.Name, selectLaxer(record.Options, &p)
 		record.Reach = record.unite(Reach{true, lost[name].Bits}).intersect(step.hasReach[p.Name])
 		if known && record.isLimitedBy(&p) {

@@ -173,12 +173,14 @@ func (s *State) addScopes(m *candmap.Map) {
 	for _, n := range marked {
 		m.ScopeNodes = append(m.ScopeNodes, n.UUID)
 	}
+
 	numbers := map[string]int{}
 	for i := range s.Admins {
 		a := &s.Admins[i]
 		if !s.isScoped(a) {
 			continue
 		}
+
 		p, ok := s.makeEntry(a)
 		if s.IsSuspended(ReturnedScope, a.Name) {
 			if nodes, _ := s.ResolveNodes(a); ok {
@@ -186,6 +188,7 @@ func (s *State) addScopes(m *candmap.Map) {
 			}
 			continue
 		}
+
 		key := a.Scope.makeKey()
 		if number, known := numbers[key]; ok && known {
 			m.ScopedPeople = append(m.ScopedPeople, candmap.ScopedPerson{Person: p, Scope: number})

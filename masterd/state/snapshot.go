@@ -112,21 +112,25 @@ func DecodeSnapshot(b []byte) (*State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("decode snapshot: %w", err)
 	}
+
 	s := w.State
 	if s == nil {
 		if len(w.CAKey)+len(w.GossipKey)+len(w.SharedKeys)+len(w.RAPI.Hashes)+len(w.RAPI.Key)+
 			len(w.Renewal.NextCAKey)+len(w.Renewal.GossipToo)+len(w.Grants.Keys)+len(w.Grants.Values) > 0 {
 			return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: keys without a cluster")
 		}
+
 		s = New()
 		if s.snapshotFormat() != b[0] {
 			return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: format %d without a cluster", b[0])
 		}
 		return s, nil
 	}
+
 	if s.snapshotFormat() != b[0] {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: format %d, and feature level %d", b[0], s.FeatureLevel)
 	}
+
 	s.CA.Key, s.Gossip = cluster.NewSecret(w.CAKey), cluster.NewSecret(w.GossipKey)
 	if err := errors.Join(s.takeShared(w.SharedKeys), s.RAPI.take(w.RAPI), s.takeRenewal(w.Renewal), s.takeGrants(w.Grants), s.restore()); err != nil {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: %v", err)
@@ -148,14 +152,17 @@ func (s *State) restore() error {
 	if err := s.checkGanetiRecord(); err != nil {
 		return err
 	}
+
 	head, err := s.checkChain()
 	if err != nil {
 		return err
 	}
+
 	s.deriveGrants(nil)
 	if s.Grants != nil {
 		s.Grants.trust = s.Grants.Trust().Digest()
 	}
+
 	m, roster, err := Derive(s, head.Issued)
 	if err != nil {
 		return err
@@ -163,6 +170,7 @@ func (s *State) restore() error {
 	if same, err := hasSameContent(m, head); err != nil || !same {
 		return errors.Join(errors.New("the head of the chain is not what the state yields"), err)
 	}
+
 	s.headMap, s.roster, s.index = head, roster, indexJobs(s.Jobs)
 	return nil
 }

@@ -77,16 +77,19 @@ func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 		default:
 			continue // it is known, or root has decided on it
 		}
+
 		taken[r.id()] = true
 		if r.IsSuspended() && (r.Kind == ReturnedSSHKey || r.isLimit()) {
 			logins = append(logins, r)
 			continue
 		}
+
 		if r.IsSuspended() && r.Kind == ReturnedGrants {
 			d.holdGrants(&r)
 		}
 		rec.Returned = append(rec.Returned, r)
 	}
+
 	rec.Carried = slices.DeleteFunc(rec.Carried, func(r Returned) bool { return taken[r.id()] })
 	return logins
 }

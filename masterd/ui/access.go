@@ -23,6 +23,7 @@ func people(s *state.State, now time.Time) []Person {
 		}
 		return all[name]
 	}
+
 	counts := s.CountNodes(now)
 	for i := range s.Admins {
 		a, p := &s.Admins[i], of(s.Admins[i].Name)
@@ -37,11 +38,13 @@ func people(s *state.State, now time.Time) []Person {
 			p.Until = &a.Until
 		}
 	}
+
 	for i := range s.RAPI.Admins {
 		a := &s.RAPI.Admins[i]
 		p := of(a.Name)
 		p.Access = append(p.Access, "remote API: "+string(a.Permission)+" (certificate until "+a.NotAfter.UTC().Format(time.DateOnly)+")")
 	}
+
 	out := []Person{}
 	for _, p := range all {
 		p.Access = append(p.Access, describeSuspended(s, state.HolderPerson, p.Name)...)
@@ -51,6 +54,7 @@ func people(s *state.State, now time.Time) []Person {
 		access := append([]string{"remote API: " + string(u.Permission) + " (password)"}, describeSuspended(s, state.HolderUser, u.Name)...)
 		out = append(out, Person{Name: u.Name, Access: access, From: []string{}})
 	}
+
 	slices.SortFunc(out, func(a, b Person) int {
 		return strings.Compare(a.Name+"\x00"+strings.Join(a.Access, "\x00"), b.Name+"\x00"+strings.Join(b.Access, "\x00"))
 	})

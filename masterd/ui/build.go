@@ -60,6 +60,7 @@ func Build(f *Facts) *Status {
 	if m := s.HeadMap(); m != nil {
 		out.Map = Spread{Version: s.Head().Version.String(), Issued: m.Issued}
 	}
+
 	for _, n := range s.SortedNodes() {
 		out.Nodes = append(out.Nodes, f.describeNode(n, h, &out.Map))
 		if s.Role(n.UUID).Candidate() {
@@ -72,6 +73,7 @@ func Build(f *Facts) *Status {
 			}
 		}
 	}
+
 	whole, public := verdict.Judge(h)
 	if h.Leads {
 		ready := h.AssessReadiness()
@@ -82,6 +84,7 @@ func Build(f *Facts) *Status {
 		whole.Findings = append(whole.Findings, gap)
 		public.Findings = append(public.Findings, remaining.HideAccounts(gap))
 	}
+
 	out.showVerdict(whole)
 	out.public = public
 	return out

@@ -60,26 +60,31 @@ type Trouble struct {
 func (f *Feed) News() News {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	now := f.now()
 	if !f.built.IsZero() && now.Sub(f.built) < buildEvery {
 		return f.news
 	}
+
 	f.built = now
 	facts, err := f.facts()
 	if err != nil {
 		f.trouble(err)
 		return f.news
 	}
+
 	s := Build(facts)
 	steady, err := json.Marshal(s.steady())
 	if err != nil {
 		f.trouble(err)
 		return f.news
 	}
+
 	f.news.Logins = logins(facts.State, facts.Now)
 	if string(steady) == f.steady && now.Sub(f.sent) < leasesEvery {
 		return f.news
 	}
+
 	f.steady, f.sent = string(steady), now
 	f.publish(false, s, s.ForReaders())
 	return f.news

@@ -78,6 +78,7 @@ func (l *auditLine) chooseSentence(j *state.Job) string {
 	if sentence, known := actSentences[l.Act]; known {
 		return sentence
 	}
+
 	switch action := actActions[l.Act]; {
 	case l.Act == audit.Failover && l.hasSucceeded():
 		return l.reportOutcome(action + " to {target}")

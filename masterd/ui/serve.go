@@ -110,13 +110,16 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "too many browsers show this page; use another candidate", http.StatusServiceUnavailable)
 		return
 	}
+
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // or nginx as a proxy holds events back
 	s := stream{w: w, conn: http.NewResponseController(w), may: p.allow(r)}
 	_ = s.conn.SetReadDeadline(time.Time{}) // not supported: the server ends the stream, and the browser comes again
+
 	ticks, end := time.NewTicker(look), time.NewTimer(streamLife)
 	defer ticks.Stop()
 	defer end.Stop()
+
 	for first := p.feed.News().Logins; ; {
 		news := p.feed.News()
 		if news.Logins != first || s.tell(&news) != nil {

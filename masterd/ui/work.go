@@ -8,12 +8,14 @@ func grantsOf(s *state.State) []Grant {
 	if s.Grants == nil {
 		return out
 	}
+
 	nodes := map[string]int{}
 	for id := range s.Nodes {
 		for _, item := range s.GrantsOf(id).Items {
 			nodes[item.Name]++
 		}
 	}
+
 	for _, g := range s.Grants.Config.Grants {
 		kind := ""
 		switch {

@@ -25,6 +25,7 @@ func (v *Vault) installLocked(ctx seal.Context, der []byte) error {
 	if err := v.findLocked(ctx); err != nil {
 		return fmt.Errorf("install candidate certificate: %w", err)
 	}
+
 	pair, next, err := v.pairFor(v.ring, cert)
 	switch {
 	case errors.Is(err, errUnfit):
@@ -32,10 +33,12 @@ func (v *Vault) installLocked(ctx seal.Context, der []byte) error {
 	case err != nil:
 		return fmt.Errorf("install candidate certificate: %w", orLost(err))
 	}
+
 	err = atomicfile.Write(v.at.CandidateCert(), pki.EncodeCert(der), atomicfile.Options{Mode: 0o644, UID: -1, GID: -1, Sync: true})
 	if err != nil {
 		return fmt.Errorf("install candidate certificate: %w", err)
 	}
+
 	t := pair.TLS()
 	v.client = &t
 	if next {

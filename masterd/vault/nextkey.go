@@ -67,11 +67,13 @@ func (v *Vault) nextLocked(r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
 	if err := v.findLocked(ctx); err != nil { // this completes an interrupted replacement
 		return rpc.CandidateKeys{}, fmt.Errorf("prepare candidate key: %w", err)
 	}
+
 	if pki.LiesLong(v.at.NextCandidateKey(), time.Now()) {
 		if err := atomicfile.Remove(v.at.NextCandidateKey()); err != nil {
 			return rpc.CandidateKeys{}, fmt.Errorf("prepare candidate key: %w", err)
 		}
 	}
+
 	key, err := readKey(v.ring, v.at.NextCandidateKey())
 	if errors.Is(err, fs.ErrNotExist) {
 		if err = createClient(v.ring, v.at.NextCandidateKey()); err == nil {
@@ -81,6 +83,7 @@ func (v *Vault) nextLocked(r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
 	if err != nil {
 		return rpc.CandidateKeys{}, fmt.Errorf("prepare candidate key: %w", err)
 	}
+
 	keys, err := v.publicLocked(r)
 	if err != nil {
 		return rpc.CandidateKeys{}, err

@@ -83,6 +83,7 @@ func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) erro
 			return err
 		}
 	}
+
 	avoided := func() bool {
 		newest := candmap.PublicHalf(v.newestLocked())
 		return slices.ContainsFunc(o.Avoid, func(k candmap.SigningKey) bool { return bytes.Equal(k, newest) })
@@ -90,6 +91,7 @@ func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) erro
 	if !avoided() {
 		return v.refreshLocked(o, listed)
 	}
+
 	// The map lists the key of an earlier renewal that was not completed here.
 	if err := v.retireLocked(); err != nil {
 		return err
@@ -97,6 +99,7 @@ func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) erro
 	if v.other != nil {
 		return errors.New("make signing key: the one before is still needed")
 	}
+
 	if err := createSigning(v.ring, v.at.NextSigningKey()); err != nil {
 		return err
 	}

@@ -91,10 +91,12 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 	if !v.Present() {
 		return nil
 	}
+
 	ring, err := v.lock.Open(ctx)
 	if err != nil {
 		return fmt.Errorf("open candidate keys: %w", err)
 	}
+
 	signing, err := readSigning(ring, v.at.SigningKey())
 	if errors.Is(err, fs.ErrNotExist) && atomicfile.Missing(v.at.CandidateCert()) {
 		return nil // their creation was interrupted; ensure completes it
@@ -102,6 +104,7 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 	if err != nil {
 		return err
 	}
+
 	next, err := readNextSigning(ring, v.at)
 	if err != nil {
 		return err
@@ -110,12 +113,14 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if next != nil && next.Equal(signing) { // its retirement was interrupted
 		next, err = nil, atomicfile.Remove(v.at.NextSigningKey())
 		if err != nil {
 			return fmt.Errorf("read signing key: %w", err)
 		}
 	}
+
 	v.ring = ring
 	v.signing = signing
 	v.other = next

@@ -59,6 +59,7 @@ func completeAsker(ask Asker, view View, now func() time.Time) (fullAsker, []str
 	if full, ok := ask.(fullAsker); ok {
 		return full, nil
 	}
+
 	getState := func() *state.State {
 		st, _ := view()
 		return st

@@ -28,6 +28,7 @@ func (c *check) checkFacts() {
 		if !ok {
 			return
 		}
+
 		c.reportStartFiles(n)
 		c.reportModes(n, f)
 		if len(f.Unsaved) > 0 { // all of them have the same cause, the disk
@@ -36,6 +37,7 @@ func (c *check) checkFacts() {
 				setCause("cannot save the candidate map, and would use an older one after a restart", f.Unsaved[0]).
 				setRemedy(RepairNone, diskRemedy, n.Name)
 		}
+
 		for _, d := range f.Derived {
 			if c.keyless[n.UUID] {
 				break // ssh's configuration names its key
@@ -43,6 +45,7 @@ func (c *check) checkFacts() {
 			c.reportNode(n, CodeNodeSSH, "%s", d).
 				groupUnder("files for ssh differ from the roster").setRemedies(RepairNode, repairRemedy)
 		}
+
 		for _, p := range f.Plain {
 			if len(f.Derived) == 0 && !c.keyless[n.UUID] { // otherwise the missing key is the reason
 				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).
@@ -51,18 +54,21 @@ func (c *check) checkFacts() {
 						giveAdvice("correct ssh's configuration on the node; the cluster's own commands ssh, command and copyfile are not affected"))
 			}
 		}
+
 		for _, k := range f.Shut {
 			f := c.reportNode(n, CodeNodeSSH, "does not accept the SSH key of %s from %s: %s", c.nameNode(k.Node), k.Address, k.Why).
 				groupUnder("a line in authorized_keys refuses a master candidate")
 			f.setRemedies(RepairNode, repairRemedy)
 			c.noteCause(f, fault.LoginRefused, n.UUID, k.Node)
 		}
+
 		c.reportMachine(n, a, f)
 		c.reportKeyCopies(n, f)
 		if len(f.Unsearched) > 0 {
 			c.reportNodeNotice(n, "has too many files to search all of them for private keys", strings.Join(f.Unsearched, ", "))
 		}
 	})
+
 	c.checkGossip(found)
 	c.compareFiles(found)
 }
@@ -140,6 +146,7 @@ func haveSameFiles(found map[cluster.NodeID]rpc.NodeFacts) bool {
 func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts, map[cluster.NodeID]error) {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
+
 	req := rpc.FactsRequest{Keys: []cluster.SSHKey{}, Unreached: c.listsUnreached()}
 	for _, e := range c.held.Candidates {
 		for _, k := range e.SSH {
@@ -148,6 +155,7 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 			}
 		}
 	}
+
 	found, failed := map[cluster.NodeID]rpc.NodeFacts{}, map[cluster.NodeID]error{}
 	for _, r := range task.Collect(c.listAnswering(), task.Unlimited, func(n *state.Node) (rpc.NodeFacts, error) {
 		f, err := c.ask.Facts(ctx, n.UUID, req)
@@ -256,19 +264,23 @@ func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFact
 			missing = append(missing, string(n.Name))
 		}
 	})
+
 	if len(missing) > 0 {
 		c.reportError(CodeClusterFileCheck, "cluster", "", "File %s is missing from node(s) %s", name, joinNames(missing)).
 			addSubjects(kindFile, name).setCause("missing from some nodes", joinNames(missing)).setRemedies(RepairPush, pushRemedy)
 	}
+
 	if len(holders) < 2 {
 		return
 	}
+
 	variants := make([]string, 0, len(holders))
 	for _, d := range slices.SortedFunc(maps.Keys(holders), func(a, b cluster.Digest) int {
 		return strings.Compare(holders[a][0], holders[b][0])
 	}) {
 		variants = append(variants, fmt.Sprintf("variant %d on %s", len(variants)+1, joinNames(holders[d])))
 	}
+
 	c.reportError(CodeClusterFileCheck, "cluster", "", "File %s found with %d different checksums (%s)", name, len(holders), strings.Join(variants, "; ")).
 		addSubjects(kindFile, name).setCause("not the same on all nodes", strings.Join(variants, "; ")).setRemedies(RepairPush, pushRemedy)
 }

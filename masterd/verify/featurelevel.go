@@ -68,11 +68,13 @@ func (c *check) reportHolds() {
 	if len(holders) == 0 {
 		return
 	}
+
 	const file = "/etc/rolekey/hold-feature-level"
 	if c.s.FeatureLevel >= cluster.FeatureLevel {
 		c.reportNotice(file + " on " + joinNames(holders) + " holds the feature level after the next upgrade.")
 		return
 	}
+
 	var remedies []finding.Remedy
 	for _, name := range holders {
 		remedies = append(remedies, runOnNode(name, "rm %s", file).WithCondition("when no rollback is needed any more"))
@@ -80,6 +82,7 @@ func (c *check) reportHolds() {
 	if len(silent) > 0 {
 		remedies = append(remedies, runInCluster("gnt-node remove-tags %s %s", silent[0], state.HoldTag).WithCondition("for a node that stays down"))
 	}
+
 	c.addFinding("WARNING", CodeNodeVersion, "cluster", "", fmt.Sprintf("the feature level is held at %d by %s on %s; this release knows level %d",
 		c.s.FeatureLevel, file, joinNames(holders), cluster.FeatureLevel)).setRemedies(RepairNone, remedies...)
 }

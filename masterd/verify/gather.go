@@ -135,6 +135,7 @@ func (c *check) listNotSilent(failed map[cluster.NodeID]error) []*state.Node {
 func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) map[cluster.NodeID]error {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
+
 	var mu sync.Mutex
 	c.answers, c.readings = map[cluster.NodeID]rpc.NodeState{}, map[cluster.NodeID]clocks.Reading{}
 	failed := map[cluster.NodeID]error{}
@@ -143,10 +144,12 @@ func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) 
 			failed[n.UUID] = before[n.UUID]
 		}
 	}
+
 	task.ForEach(c.listNotSilent(before), task.Unlimited, func(_ int, n *state.Node) {
 		began, sent := time.Now(), c.clock()
 		a, err := c.ask.State(ctx, n.UUID)
 		got := c.clock()
+
 		mu.Lock()
 		defer mu.Unlock()
 		switch {

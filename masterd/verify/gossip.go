@@ -21,16 +21,19 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 			all = append(all, n)
 		}
 	})
+
 	at := make(map[cluster.NodeID]int, len(all))
 	for i, n := range all {
 		at[n.UUID] = i
 	}
+
 	for _, n := range all {
 		for _, i := range c.findUnreached(found[n.UUID], at) {
 			lost[n] = append(lost[n], all[i])
 			by[all[i]]++
 		}
 	}
+
 	alone := func(n *state.Node) bool { return len(all) > 2 && (by[n] >= len(all)-1 || len(lost[n]) >= len(all)-1) }
 	for i, n := range all {
 		var missing []string
@@ -43,6 +46,7 @@ func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 		if alone(n) && len(missing) == 0 {
 			missing = []string{"it from any other node"}
 		}
+
 		if len(missing) > 0 {
 			c.addFinding("WARNING", CodeNodeNet, "node", string(n.Name),
 				fmt.Sprintf("gossip does not reach %s: is port %d open between them, tcp and udp?",

@@ -73,12 +73,14 @@ func (c *check) checkGrants(r *grantReports) {
 		c.reportUnconfirmed() // after a recovery, nodes may have grants of which the state knows nothing
 		return
 	}
+
 	c.writeSection("Verifying grants for services")
 	c.checkRotations()
 	c.checkGrantValues()
 	for _, line := range c.s.DescribeMissingNodes() {
 		c.reportGrants("WARNING", line).setRemedies(RepairNone, editGrantsRemedy.WithCondition("if the node was renamed or removed"))
 	}
+
 	latest, _ := c.view()
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		asked, ok := r.asked[n.UUID]
@@ -91,6 +93,7 @@ func (c *check) checkGrants(r *grantReports) {
 			c.checkServices(n, asked, r.answers[n.UUID].Value)
 		}
 	})
+
 	c.reportUnconfirmed()
 }
 

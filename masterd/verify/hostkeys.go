@@ -25,11 +25,13 @@ func (c *check) checkHostKeys() {
 		c.noteHostKeyChanges()
 		return
 	}
+
 	for _, n := range c.s.SortedNodes() {
 		if p := n.PendingHostKeys; p != nil {
 			c.reportPendingHostKeys(n, p)
 		}
 	}
+
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		if len(a.HostKeys) == 0 || areSameHostKeys(a.HostKeys, n.HostKeys) {
 			return
@@ -37,6 +39,7 @@ func (c *check) checkHostKeys() {
 		if p := n.PendingHostKeys; p != nil && areSameHostKeys(a.HostKeys, p.Keys) {
 			return // already reported
 		}
+
 		if k, owner := c.findClonedKey(n, a.HostKeys); owner != nil {
 			f := c.reportNode(n, CodeNodeSSH, "its sshd has the host key %s of node %s: "+
 				"each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name).
@@ -45,6 +48,7 @@ func (c *check) checkHostKeys() {
 			c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 			return
 		}
+
 		f := c.reportNode(n, CodeNodeSSH,
 			"its sshd has the host keys %s, but the roster has %s: "+
 				"noded there reports them to the master within a minute after sshd uses them; if not, "+
@@ -56,6 +60,7 @@ func (c *check) checkHostKeys() {
 			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if the machine was installed again (this revokes its present keys)"))
 		c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	})
+
 	c.reportClones()
 }
 

@@ -39,12 +39,15 @@ func (c *check) checkLocks(ctx context.Context) {
 				setRemedies(RepairNone, finding.RunOnWorkstation("gnt-cluster unlock "+string(n.Name)+" --identity FILE"))
 		}
 	})
+
 	usable := c.checkRecipients()
 	if !c.s.Lock.On {
 		return
 	}
+
 	replies := c.askLocks(ctx)
 	c.reportEnrolled(replies)
+
 	for _, n := range c.s.Candidates() {
 		a, answers := c.answers[n.UUID]
 		switch reply, err := replies[n.UUID].LockReply, replies[n.UUID].err; {
@@ -70,6 +73,7 @@ func (c *check) checkLocks(ctx context.Context) {
 		default:
 			c.reportMissingRecipients(n, usable, reply)
 		}
+
 		c.checkEnrollment(n, replies[n.UUID].TPM)
 	}
 }
@@ -101,6 +105,7 @@ func (c *check) checkRecipients() (usable []string) {
 		if a == nil {
 			another = runInCluster("gnt-cluster unlock-key new")
 		}
+
 		switch {
 		case err != nil:
 			c.reportError(CodeClusterConfig, "administrator", r.Name, "The recipient key cannot be used: %v", err).setRemedies(RepairNone, another)
@@ -116,6 +121,7 @@ func (c *check) checkRecipients() (usable []string) {
 		}
 		usable = append(usable, r.Name)
 	}
+
 	if c.s.Lock.On {
 		c.reportNotice(fmt.Sprintf("the disks of master candidates are locked; they can be unlocked by: %s.", strings.Join(usable, ", ")), usable...)
 	}

@@ -17,16 +17,19 @@ func (c *check) reportLogins(a *attempts) {
 	if !c.s.Params.SSHSetup {
 		return
 	}
+
 	c.writeSection("Verifying ssh logins")
 	if c.forbidsReach() {
 		c.reportForbiddenLogins(a.logins)
 		return
 	}
+
 	c.reportUntried(a.logins)
 	a.logins = c.reportUnnegotiated(a.logins)
 	if c.reportLoneSource(a.logins) {
 		return
 	}
+
 	lonely := map[*state.Node][]*login{} // by candidate: logins that fail only for it
 	byTarget := indexByTarget(a.logins)
 	for _, to := range c.listAnswering() {
@@ -47,9 +50,11 @@ func (c *check) reportLogins(a *attempts) {
 				}
 			}
 		}
+
 		c.reportOtherAddresses(to, byTarget[to])
 		c.checkUnknownKey(to, byTarget[to])
 	}
+
 	for _, from := range c.listSources() {
 		if all := lonely[from]; len(all) > 0 {
 			c.reportNode(from, CodeNodeSSH, "ssh communication with %s: %s; other candidates can log in there", joinTargets(all), all[0].problem).

@@ -68,10 +68,12 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 	if c.forbidsReach() {
 		return nil
 	}
+
 	gone := map[*state.Node]bool{}
 	for _, l := range made {
 		gone[l.from] = gone[l.from] || l.err != nil
 	}
+
 	sources, byTarget := c.listSources(), indexByTarget(made)
 	for _, to := range c.listAnswering() {
 		t := groupLogins(byTarget[to])
@@ -79,6 +81,7 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 		if len(t.failed) == 0 {
 			want = min(1, t.unmade)
 		}
+
 		if c.silentSSHD.hasNode(to.UUID) {
 			continue
 		}
@@ -86,6 +89,7 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 			next = append(next, c.planForcedLogins(to, sources, byTarget[to])...)
 			continue
 		}
+
 		for _, from := range sources {
 			if want > 0 && from != to && !gone[from] && !slices.ContainsFunc(byTarget[to], func(l *login) bool { return l.from == from }) {
 				next = append(next, &login{from: from, to: to})

@@ -32,14 +32,17 @@ func (c *check) checkMaps() {
 		case a.Roster != c.held.Roster:
 			c.reportNode(n, CodeNodeMap, "uses an older roster than map %s names", a.Version).setCondition(health.Behind).setRemedies(RepairPush, pushRemedy)
 		}
+
 		if a.LeaseSeconds != c.held.LeaseSeconds || a.Policy != c.held.Policy {
 			c.reportNode(n, CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s",
 				a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedies(RepairPush, pushRemedy)
 		}
+
 		fork := a.Version == c.held.At() && a.Hash != c.held.Hash // it refuses our beacons
 		if !a.Fresh && !fork && !c.isClockAhead(n) {              // checkClocks reports that
 			c.reportStaleMap(n)
 		}
+
 		if a.Overruled != nil {
 			c.reportNode(n, CodeNodeMap, "%s", a.Overruled).
 				setCondition(health.Overruled).
@@ -130,6 +133,7 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 		foreign = true
 		c.reportForeignCertificate(n, owner, entry != nil)
 	}
+
 	isCandidate := n.Flags.MasterCandidate
 	switch {
 	case isCandidate && entry == nil:
@@ -190,11 +194,13 @@ func (c *check) checkKeys() {
 			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has candidate keys", n.Name).
 				setCause("is no master candidate, but has candidate keys", "").setRemedies(RepairKeys, repairRemedy)
 		}
+
 		if entry != nil && !a.MasterKeys && !a.MasterdLocked {
 			c.rejectedByPeers[n.UUID] = true
 			c.setRekeyRemedy(c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no candidate keys", n.Name).
 				setCause("has no candidate keys", ""), n)
 		}
+
 		if !c.s.Params.SSHSetup || !a.SSHSetup {
 			return
 		}
@@ -223,8 +229,10 @@ func (c *check) checkKeys() {
 			f.setRemedies(RepairSSHKeys, sshKeysRemedy)
 			c.noteCause(f, fault.LoginRefused, cluster.NodeID{}, n.UUID)
 		}
+
 		c.checkAuthorizedKeys(n, a)
 	})
+
 	c.reportOutdatedSSHKeys()
 }
 
@@ -251,6 +259,7 @@ const (
 // checkAuthorizedKeys compares a node's authorized keys with those of the map.
 func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 	unread := len(a.Authorized) == 0 && (!c.forbidsReach() || len(a.People) == 0) && len(a.BlockProblems) > 0 // these give the reason
+
 	var want []cluster.SSHKey
 	for _, e := range c.held.Candidates {
 		if c.forbidsReach() || (c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master) {
@@ -268,6 +277,7 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 			}
 		}
 	}
+
 	whose := "a regular node"
 	if c.forbidsReach() {
 		whose = "a node"
@@ -279,9 +289,11 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 				setRemedies(RepairNode, repairRemedy)
 		}
 	}
+
 	if !unread {
 		c.checkPeopleKeys(n, a)
 	}
+
 	for _, f := range a.Foreign {
 		c.reportNode(n, CodeNodeSSH, "A line that Rolekey did not write contains the cluster key %s in the 'authorized_keys' file of node '%s'.", f, n.Name).
 			setCause("a cluster key is in a line of authorized_keys that Rolekey did not write", f).
@@ -289,5 +301,6 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 				runOnNode(n.Name, "ssh-keygen -lf ~/.ssh/authorized_keys").WithCondition("to see the fingerprint of each line"),
 				giveAdvice("remove the line with that key outside of the ROLEKEY block"))
 	}
+
 	c.reportRefusedPeople(n, a, c.reportBlockProblems(n, a))
 }

@@ -84,11 +84,13 @@ func (c *check) reportOwnOffers(all []*ownOffer) {
 		case c.noLogin[n.UUID]: // that is already reported
 			continue
 		}
+
 		unasked = append(unasked, string(o.node.Name))
 		if len(unasked) == 1 {
 			why = string(o.node.Name) + ": " + sanitizeText(o.result.Error)
 		}
 	}
+
 	if len(unasked) > 0 {
 		c.reportNotice("Not checked: whether sshd refuses unauthorized keys on " + joinNames(unasked) + " (" + why + ").")
 	}

@@ -63,6 +63,7 @@ func (c *check) checkPeopleKeys(n *state.Node, a rpc.NodeState) {
 		if !p.Until.IsZero() && !latest.Before(p.Until) {
 			continue
 		}
+
 		for _, k := range p.SSH {
 			if !slices.ContainsFunc(a.People, k.Equal) && !rpc.IsDenied(a.Denied, sshkeys.Fingerprint(k)) {
 				c.reportNode(n, CodeNodeSSH, "An SSH key of administrator '%s' is not in the 'authorized_keys' file of node '%s'.", p.Name, n.Name).
@@ -71,6 +72,7 @@ func (c *check) checkPeopleKeys(n *state.Node, a rpc.NodeState) {
 			}
 		}
 	}
+
 	for _, k := range a.People {
 		if !slices.ContainsFunc(listed, k.Equal) && !c.isKeyListed(n, k) {
 			owner, note, people := describeKeyOwner(c.held.Map, k)

@@ -55,6 +55,7 @@ func (c *check) reportRejections(a *attempts) {
 		c.reportError(f.code, "cluster", "", "%s", f.text)
 	}
 	c.count.refusedCalls += a.own.refused
+
 	old := map[cluster.NodeID]bool{}
 	for _, p := range a.probes {
 		c.reportProbe(p, old, len(a.own.found[p.to.UUID]) == 0)
@@ -63,6 +64,7 @@ func (c *check) reportRejections(a *attempts) {
 		c.reportOwnOffers(a.offers)
 		c.reportOlderNodes()
 	}
+
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		for _, f := range a.own.found[n.UUID] {
 			text := "does not refuse what it must"
@@ -72,6 +74,7 @@ func (c *check) reportRejections(a *attempts) {
 			c.reportNode(n, f.code, "%s", f.text).groupUnder(text)
 		}
 	})
+
 	if n := c.count; n.refusedCalls+n.refusedLogins > 0 {
 		c.writeRemark(formatCount(n.refusedCalls, "unauthorized call") + " and " + formatCount(n.refusedLogins, "unauthorized login") +
 			" were rejected; the nodes' audit logs show the calls with request id " + c.id + ".")
@@ -80,6 +83,7 @@ func (c *check) reportRejections(a *attempts) {
 		c.writeRemark("Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, " +
 			"less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
 	}
+
 	if strict := slices.DeleteFunc(c.listAnswering(),
 		func(n *state.Node) bool { return !c.hasStrictPenalties(n) }); len(strict) > 0 &&
 		c.s.Params.SSHSetup && c.opts.FailingLogins {
@@ -201,6 +205,7 @@ func (c *check) reportProbeCalls(p *peerProbe, about string, warn func(code, tex
 		warn(CodeNodeRPC, about+"there was no attempt")
 		return
 	}
+
 	r := p.reply.Calls[0]
 	for _, a := range []struct {
 		what      string
@@ -234,6 +239,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 		warn(CodeNodeSSH, about+"there was no attempt")
 		return
 	}
+
 	switch r := p.reply.Logins[0]; r.Outcome {
 	case rpc.LoginRefused:
 		c.count.refusedLogins++
@@ -289,17 +295,20 @@ type masterProbes struct {
 func (c *check) probeFromMaster(ctx context.Context) (all masterProbes) {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
+
 	outsider, err := c.ask.Outsider(c.s)
 	if err != nil {
 		all.problems = append(all.problems, probeFailure{CodeClusterCert, "the cluster's CA cannot sign a certificate: " + err.Error()})
 	} else {
 		defer func() { _ = outsider.Close() }() // nothing is kept
 	}
+
 	forged, ferr := forgeMap(c.held, c.now)
 	if ferr != nil {
 		all.problems = append(all.problems, probeFailure{CodeClusterConfig, "the candidate map cannot be encoded again: " + ferr.Error()})
 	}
 	old, replay := c.ask.OldMap()
+
 	var mu sync.Mutex
 	all.found = map[cluster.NodeID][]probeFailure{}
 	task.ForEach(c.listAnswering(), task.Unlimited, func(_ int, n *state.Node) {
@@ -318,6 +327,7 @@ func (c *check) probeFromMaster(ctx context.Context) (all masterProbes) {
 			calls++
 			list = append(list, c.offerMap(ctx, n, "an old candidate map", old, cluster.CodeMapOlder, cluster.CodeBadSignature)...)
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		all.refused += calls - len(list)

@@ -23,6 +23,7 @@ func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*
 	if a.SSHOtherAccount {
 		c.reportNodeNotice(n, "admits the cluster's keys to another account than root", a.SSHAccount)
 	}
+
 	known := map[string]*Finding{}
 	for _, p := range a.ListBlockFaults() {
 		f := c.reportNode(n, CodeNodeSSH, "%s", p.Text).groupUnder(describeBlockFault(p)).setCondition(health.SSHDRefuses)
@@ -36,6 +37,7 @@ func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*
 			f.setRemedies(RepairNone, runOnNode(n.Name, "noded check").WithCondition("to see the remedy"))
 			continue
 		}
+
 		obstacle := fault.LoginRefused
 		if p.Code == fault.NoCommand {
 			obstacle = p.Code
@@ -71,6 +73,7 @@ func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[st
 		if len(prints) == 0 {
 			continue
 		}
+
 		why := strings.Join(slices.Compact(slices.Sorted(slices.Values(reasons))), "; ")
 		change := giveAdvice("change that setting of sshd")
 		var f *Finding
@@ -86,6 +89,7 @@ func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[st
 			f.setRemedies(RepairNone, change,
 				runInCluster("gnt-cluster admin modify %s --remove-ssh-key %s", quoteWord(p.Name), prints[0]).WithCondition("or remove the key"))
 		}
+
 		f.addPeople(p.Name)
 		if len(reasons) > 0 && !slices.ContainsFunc(reasons, func(r string) bool { return known[r] == nil }) {
 			f.joinCause(known[reasons[0]])

@@ -39,6 +39,7 @@ func (c *check) reportRemaining() {
 		c.reportNotice("Revoked keys may still work on a removed machine; gnt-cluster remaining lists them.")
 		list = others
 	}
+
 	shared := list.ListFindings()
 	for i, e := range list {
 		code, kind, name := classifyEntry(e)
@@ -51,6 +52,7 @@ func (c *check) reportRemaining() {
 		f.setRemedy(RepairNone, "%s", e.Remedy)
 		f.adoptFinding(shared[i])
 	}
+
 	for _, f := range c.ask.DescribeSearch(nil) {
 		if f.Code == remaining.CodeNotSearched { // its details may name people
 			c.reportNotice(f.Summarize() + "; noded check on the node says what.")
@@ -58,6 +60,7 @@ func (c *check) reportRemaining() {
 			c.reportNotice(f.Summarize() + ".")
 		}
 	}
+
 	c.forEachAnswer(c.reportDenials)
 }
 

@@ -56,6 +56,7 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 	if _, ok := c.answers[n.UUID]; ok || n.Flags.Offline {
 		return
 	}
+
 	var ends time.Time
 	for _, der := range [][]byte{n.Certs.Server, n.Certs.Identity} {
 		if cert, err := x509.ParseCertificate(der); err == nil && (ends.IsZero() || cert.NotAfter.Before(ends)) {
@@ -65,6 +66,7 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 	if ends.IsZero() {
 		return
 	}
+
 	switch limit, now := ends.Add(pki.Grace), c.readExpiryClock(); {
 	case now.After(limit):
 		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s, too long ago for a renewal", ends.UTC().Format(time.RFC3339)).

@@ -137,6 +137,7 @@ func (s *scheduler) tryAttempt(i int) {
 		a.skip(gone)
 		return
 	}
+
 	for _, p := range []*endpoint{from, to} {
 		if p.room == 0 {
 			p.queue = append(p.queue, i)
@@ -146,6 +147,7 @@ func (s *scheduler) tryAttempt(i int) {
 			return
 		}
 	}
+
 	from.room--
 	to.room--
 	s.running++
