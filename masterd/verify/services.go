@@ -27,6 +27,7 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 			c.checkGrantExpiry(n, &r.Grants[i], false)
 		}
 	}
+
 	if r.Trust != want.Trust { // after what may prevent it
 		const text = "its services do not have the newest certificates of the authorities, and the newest lists of revoked certificates"
 		c.adviseOnAuthorityFiles(c.reportNode(n, CodeNodeGrant, text), n)
@@ -34,6 +35,7 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 	if r.List != want.List && r.Trust == want.Trust && len(c.findings) == told {
 		c.reportNode(n, CodeNodeGrant, "its services follow an older list of grants").setRemedies(RepairNode, repairRemedy)
 	}
+
 	for _, u := range r.Units {
 		if !restarts.HasDied(&r, u.Unit) {
 			c.reportUnit(n, u)
@@ -82,16 +84,19 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 			setRemedies(RepairNone, editGrantsRemedy, giveAdvice("rename the node").WithCondition("or"))
 		return
 	}
+
 	at := slices.IndexFunc(r.Grants, func(g rpc.GrantReport) bool { return g.Name == i.Name })
 	if at < 0 {
 		at, r.Grants = 0, []rpc.GrantReport{{Name: i.Name, Missing: true}}
 	}
 	g := r.Grants[at]
+
 	hasExpired := !g.Ends.IsZero() && !c.now.Before(g.Ends) // checkGrantExpiry reports it
 	isCurrent := !g.Outdated && g.Problem == "" && r.List == c.s.GrantsOf(n.UUID).Digest()
 	if err := restarts.CheckDates(c.s.Grants, i, g.Ends, c.now); err != nil && isCurrent && !hasExpired {
 		g.Problem = err.Error()
 	}
+
 	text := ""
 	switch {
 	case g.Cause == rpc.GrantCauseGroup:
@@ -106,6 +111,7 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 		c.checkGrantExpiry(n, &g, true)
 		return
 	}
+
 	cause := "grant " + i.Name + ": " + text
 	if g.Problem != "" {
 		text += ": " + g.Problem
@@ -184,12 +190,14 @@ func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 		c.reportNodeNotice(n, "does not run systemd, so reload this service yourself after each change", u.Unit)
 		return
 	}
+
 	action, patience := "reload", reloadGrace
 	if u.Restart {
 		action, patience = "restart", restartGrace
 	}
 	text := fmt.Sprintf("unit %s is not %sed since %s, so it uses former files: %s", u.Unit, action, formatTime(u.Since), cmp.Or(u.Problem, "it is due"))
 	cause, detail := "services use former files until their "+action, u.Unit+": "+cmp.Or(u.Problem, "it is due")
+
 	switch {
 	case u.Blocked:
 		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(cause, detail).

@@ -19,10 +19,12 @@ func (c *check) writeSummary() {
 			errs = append(errs, f)
 		}
 	}
+
 	causes := map[finding.Severity]int{}
 	for _, f := range all.GroupByCause() {
 		causes[f.Severity]++
 	}
+
 	result := formatCount(causes[finding.Error], "error") + formatWarnings(causes[finding.Warning]) + "."
 	if len(errs) == 0 {
 		logins := ""
@@ -32,6 +34,7 @@ func (c *check) writeSummary() {
 		result = fmt.Sprintf("No errors%s. %s answered; %s%s rejected.", formatWarnings(causes[finding.Warning]),
 			formatCount(len(c.answers), "node"), logins, describeAttempts(c.count.refusedCalls+c.count.refusedLogins))
 	}
+
 	c.notices = append(c.notices, textform.MakeVerifySummary(result))
 	c.writeLine(textform.VerifySummaryTitle)
 	c.writeLine("  " + result)

@@ -141,17 +141,21 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 	}
 	c.silent = map[cluster.NodeID]*Finding{}
 	c.refreshState()
+
 	if err := json.Unmarshal(op, &c.opts); err != nil {
 		return Report{}, &roles.PrereqError{Class: roles.WrongInput, Msg: "The opcode is not readable"}
 	}
 	if err := checkCodes(c.opts.IgnoreErrors); err != nil {
 		return Report{}, err
 	}
+
 	c.runEach(func() { c.checkConfig(ctx) }, c.checkClusterCA, func() { c.gatherWithRemaining(ctx) })
+
 	trying, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	a := c.startAttempts(trying)
 	keys, services := c.findKeys(trying), c.askGrants(trying)
+
 	c.checkConsistency(ctx)
 	c.runEach(
 		func() { c.checkVoters(ctx) },
@@ -172,6 +176,7 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 		c.reportReadiness,
 		func() { c.checkHooks(ctx) },
 	)
+
 	c.reportMissing(missing)
 	c.writeRepeats()
 	c.reportOmitted()
@@ -206,10 +211,12 @@ func (c *check) reportNode(n *state.Node, code, format string, args ...any) *Fin
 func (c *check) checkConfig(ctx context.Context) {
 	c.writeSection("Verifying cluster config")
 	c.awaitPublished(ctx)
+
 	if c.s.Role(c.s.Master) != cluster.RoleMaster || c.s.Node(c.s.Master) == nil || !c.s.Node(c.s.Master).Flags.MasterCandidate {
 		c.reportError(CodeClusterConfig, "cluster", "", "Master node is not a master candidate").
 			setRemedies(RepairNone, runInCluster("gnt-cluster master-failover --to CANDIDATE"))
 	}
+
 	if p := roles.Pool(c.s); p.Now < p.Should {
 		c.reportError(CodeClusterConfig, "cluster", "", "Not enough master candidates: actual %d, target %d", p.Now, p.Should).
 			setRemedies(RepairPool,
@@ -218,10 +225,12 @@ func (c *check) checkConfig(ctx context.Context) {
 	} else if m, ok := roles.StayOutNotice(c.s); ok {
 		c.reportNotice(m.Text)
 	}
+
 	if head := c.s.Head(); head.Hash != c.held.Hash {
 		c.reportError(CodeClusterConfig, "cluster", "", "The newest committed candidate map is %s, the newest published one is %s", head.Version, c.held.At()).
 			setRemedies(RepairPush, pushRemedy)
 	}
+
 	for _, n := range c.s.SortedNodes() {
 		if !n.Flags.Valid() {
 			c.reportError(CodeClusterConfig, "node", string(n.Name),
@@ -249,6 +258,7 @@ func (c *check) refreshState() { c.s, c.held = c.view() }
 // writeNotes reports how many nodes were skipped.
 func (c *check) writeNotes() {
 	c.writeSection("Other Notes")
+
 	var offline, drained int
 	for _, n := range c.s.SortedNodes() {
 		if n.Flags.Offline {
@@ -258,12 +268,14 @@ func (c *check) writeNotes() {
 			drained++
 		}
 	}
+
 	if offline > 0 {
 		c.reportNotice(fmt.Sprintf("%d offline node(s) found.", offline))
 	}
 	if drained > 0 {
 		c.reportNotice(fmt.Sprintf("%d drained node(s) found.", drained))
 	}
+
 	c.reportJoinTokens()
 	c.reportHolds()
 	if c.s.Params.SSHReach == cluster.ReachCandidates && c.s.Params.SSHSetup {

@@ -16,6 +16,7 @@ import (
 func (c *check) checkVoters(ctx context.Context) {
 	c.writeSection("Verifying voters")
 	v := c.awaitVoters(ctx)
+
 	for _, id := range v.MapVoters {
 		if !slices.Contains(v.RaftVoters, id) {
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a voter in the candidate map, but not in raft")
@@ -27,6 +28,7 @@ func (c *check) checkVoters(ctx context.Context) {
 				"it is a voter in raft, but not in the candidate map yet: a change of the voters is running or was interrupted")
 		}
 	}
+
 	inRaft := append(slices.Clone(v.RaftVoters), v.RaftNonvoters...)
 	for _, id := range v.Candidates {
 		switch {
@@ -53,6 +55,7 @@ func (c *check) checkVoters(ctx context.Context) {
 				remedies = append(remedies, health.AdviseMasterdPort(n))
 			}
 			f.setRemedies(RepairNone, remedies...)
+
 			if cause := c.silent[id]; cause != nil {
 				own := f.typed.Remedies
 				f.joinCause(cause)
@@ -62,11 +65,13 @@ func (c *check) checkVoters(ctx context.Context) {
 			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its copy of the raft log is not up to date")
 		}
 	}
+
 	for _, id := range inRaft {
 		if !slices.Contains(v.Candidates, id) {
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a member of raft, but not a master candidate")
 		}
 	}
+
 	if len(v.MapVoters) > 1 && v.Spare() < 1 {
 		c.reportNotice("no other voter may fail: without a majority of the voters, nothing can be changed.")
 	}
