@@ -60,10 +60,12 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 	// The version comes first, so that the report is at least as new as it says.
 	out, basis := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}, enforced{v.At(), m.upkeep.Follows(v)}
 	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
+
 	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, m.listRootKeys)
 	_ = wake.Pause(ctx, headStart, rootKeys.Done()) // the checks do not end with ctx
 	logins := c.logins.Begin(ctx, basis, q.Again, m.logins.Report)
 	_ = wake.Pause(ctx, headStart, logins.Done())
+
 	search := c.search.Begin(ctx, basis, q.Again || len(q.Keys) > 0, func(ctx context.Context) rpc.KeySearch {
 		hasOtherSource := true
 		// That check finds the other sshd, whose key files the search must read.
@@ -72,10 +74,12 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 			root, err := rootKeys.Await(deadline)
 			hasOtherSource = root.OtherKeys || err != nil
 		}
+
 		found := m.searchKeys(ctx, q, hasOtherSource)
 		c.found.Store(found)
 		return *found
 	})
+
 	var err error
 	if out.RootKeys, err = rootKeys.Await(deadline); err != nil {
 		out.RootKeys.Problems = []string{"root's key files were not checked: " + err.Error()}
@@ -83,11 +87,13 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 	if out.Logins, err = logins.Await(deadline); err != nil {
 		out.Logins = rpc.LoginsReport{Connections: []rpc.SSHConnection{}, Problems: []string{"SSH sessions were not checked: " + err.Error()}}
 	}
+
 	found, err := search.Await(deadline)
 	out.Search = &found
 	if err != nil {
 		out.Search = keysearch.DescribeUnfinished(c.found.Load(), err)
 	}
+
 	m.accounts.AddSources(&out.RootKeys)
 	return out
 }
@@ -104,12 +110,15 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSo
 	if !canSearch {
 		return out // listRootKeys reports an error of the settings
 	}
+
 	lost := m.listLostKeys(v)
 	lost.HasOtherSource = hasOtherSource
 	lost.ListValid = func() []cluster.SSHKey { return m.ssh.ListUnrestrictedKeys(set) }
 	isRootsFile := func(path string) bool { return slices.Contains(set.Reads(), path) }
+
 	var offers task.Fanout
 	offers.Go(func() { out.Offers, out.Unchecked = m.offers.Ask(ctx, m.sshd, lost, q) })
+
 	found := m.accounts.Search(ctx, keysearch.Query{
 		Paths:       m.cfg.Paths,
 		Root:        set.Account,
@@ -122,6 +131,7 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSo
 			return slices.DeleteFunc(files, isRootsFile), err
 		},
 	})
+
 	offers.Wait()
 	out.Accounts, out.Unchecked = found.Keys, slices.Concat(out.Unchecked, found.Unchecked)
 	out.Notes = keysearch.FormatNotes(out.Unchecked)

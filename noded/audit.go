@@ -65,6 +65,7 @@ func ordered(req, reply any) (e audit.Event) {
 	case *rpc.DenyRequest:
 		e.Target, e.After = q.Name, audit.Values{"denied": strconv.FormatBool(!q.Undo)}
 	}
+
 	switch r := reply.(type) {
 	case rpc.InitReply:
 		if r.Cluster.IsZero() {
@@ -80,6 +81,7 @@ func ordered(req, reply any) (e audit.Event) {
 	case rpc.TrustReply:
 		e.Before, e.After = audit.Values{"version": r.Previous.String()}, audit.Values{"version": r.Version.String()}
 	}
+
 	return e
 }
 
@@ -122,17 +124,21 @@ func (m *member) auditView(ctx context.Context, old, next *candmap.View) {
 				e.After["candidates_added"] = got
 			}
 		}
+
 		m.audit.Write(e)
 		m.auditAccessChanges(ctx)
 	}
+
 	if old.Roster == nil || next.Roster == nil || old.Roster == next.Roster {
 		return
 	}
+
 	for _, n := range next.Roster.Nodes() {
 		was := old.Roster.Node(n.UUID)
 		if was == nil || (was.Ports.SSH == n.Ports.SSH && slices.EqualFunc(was.HostKeys, n.HostKeys, cluster.SSHKey.Equal)) {
 			continue
 		}
+
 		m.audit.Write(audit.Event{
 			Act:    audit.HostKeysChanged,
 			Caller: audit.CallerOf(ctx),
@@ -326,16 +332,19 @@ func describePerson(p candmap.Person, denials ...rpc.Denial) audit.Values {
 			values[name+"_options"] = options
 		}
 	}
+
 	if len(denied) == len(p.SSH) {
 		values["denied"] = "all"
 	} else if len(denied) > 0 {
 		values["denied"] = strings.Join(denied, ",")
 	}
+
 	if len(p.From) > 0 {
 		values["from"] = strings.ReplaceAll(strings.Trim(fmt.Sprint(p.From), "[]"), " ", ",")
 	}
 	if !p.Until.IsZero() {
 		values["until"] = p.Until.UTC().Format(time.RFC3339)
 	}
+
 	return values
 }

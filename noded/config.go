@@ -127,6 +127,7 @@ type filePorts struct {
 func LoadConfig(at paths.Layout) (Config, error) {
 	cfg := Config{Paths: at, LogLevel: zapcore.InfoLevel, MetricsAddress: monitor.DefaultAddr(nil, monitor.NodedPort)}
 	path := at.NodedConfig()
+
 	var f file
 	err := strictoml.DecodeFile(path, &f)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -135,16 +136,19 @@ func LoadConfig(at paths.Layout) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
+
 	cfg.Addresses, cfg.Ports, cfg.SSH = f.Addresses, cluster.Ports(f.Ports), f.SSH
 	cfg.metricsClients = f.MetricsClients
 	if cfg.MetricsAddress, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.NodedPort, f.MetricsClients...); err != nil {
 		return Config{}, fmt.Errorf("%s: %w", path, err)
 	}
+
 	if f.LogLevel != "" {
 		if cfg.LogLevel, err = zapcore.ParseLevel(f.LogLevel); err != nil {
 			return Config{}, fmt.Errorf("%s: log_level: %w", path, err)
 		}
 	}
+
 	if err := cfg.complete(); err != nil {
 		return Config{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -166,6 +170,7 @@ func (c *Config) complete() error {
 	if len(c.Addresses) > candmap.MaxAddresses {
 		return fmt.Errorf("addresses: %d, the limit is %d", len(c.Addresses), candmap.MaxAddresses)
 	}
+
 	c.askSSHPort = c.askSSHPort || c.Ports.SSH == 0
 	d := cluster.DefaultPorts
 	for _, p := range []struct{ have, def *uint16 }{
@@ -179,6 +184,7 @@ func (c *Config) complete() error {
 			*p.have = *p.def
 		}
 	}
+
 	if !c.Ports.Valid() {
 		return errors.New("ports: one port is used twice")
 	}
@@ -195,12 +201,14 @@ func (c *Config) world() {
 	if !c.simulated {
 		c.Listen = rpc.Listen
 	}
+
 	if c.ListenLocal == nil {
 		c.ListenLocal = paths.ListenUnix
 	}
 	if c.DialLocal == nil {
 		c.DialLocal = paths.DialUnix
 	}
+
 	if c.Program == "" {
 		c.Program, _ = os.Executable() // empty if unknown, which sshd is not told
 	}
@@ -208,9 +216,11 @@ func (c *Config) world() {
 		own := c.Paths.Root == "" // otherwise other nodes' sshd runs here too
 		c.ReloadSSHD = func(_ context.Context, pidFile string) error { return sshcommand.Reload(pidFile, own) }
 	}
+
 	if c.ReloadUnit == nil && c.Units == nil {
 		c.Units = units.NewManager(c.Paths)
 	}
+
 	if c.machine == nil {
 		c.machine = entry.MachineAddresses
 	}

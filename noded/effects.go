@@ -65,6 +65,7 @@ func (m *member) markRevokedLogins(old, next *candmap.Map) {
 func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 	m.evicted.Follow(next)
 	rootsErr := m.followRoots(next) // first, because masterd gets the authorities with the view
+
 	var wg task.Fanout
 	var keysErr, sessionsErr, masterdErr, grantsErr error
 	if m.isDeparting(next) {
@@ -75,17 +76,20 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 		keysErr = task.Contain(func() error { return m.upkeep.Authorize(ctx) })
 		sessionsErr = m.logins.Settle(ctx)
 	})
+
 	masterdMayAct := m.candidate(next) || !m.masterd.Idle()
 	if masterdMayAct { // otherwise followMasterd passes the view on later
 		limited, cancel := m.masterd.LimitWait(ctx)
 		defer cancel()
 		wg.Go(func() { masterdErr = m.tellMasterd(limited, next) })
 	}
+
 	wg.Wait()
 	m.overruled.SaveProof()
 	if m.ssh.FindClientDelay(next) == 0 { // otherwise package upkeep writes them after the delay
 		m.deriveClientFiles(ctx, next)
 	}
+
 	ownErr := errors.Join(m.finishRevoke(next), rootsErr, keysErr, sessionsErr, grantsErr)
 	onlyMasterdLags := ownErr == nil && masterdErr != nil
 	if onlyMasterdLags {
@@ -93,6 +97,7 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 	} else {
 		m.awaitsMasterd.Store(nil)
 	}
+
 	return errors.Join(ownErr, masterdErr)
 }
 

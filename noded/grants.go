@@ -39,6 +39,7 @@ func (m *member) prepareGrants() {
 	if err != nil {
 		m.log.Warn("the files of services are not in order", zap.Error(err))
 	}
+
 	m.reloads, err = units.Open(units.Config{
 		File:    m.file(unitsFile),
 		Reload:  m.cfg.ReloadUnit,
@@ -52,6 +53,7 @@ func (m *member) prepareGrants() {
 	if err != nil {
 		m.log.Warn("the units to reload are not noted", zap.Error(err))
 	}
+
 	m.grants = services.New(services.Config{
 		Self:    services.Self{Node: m.id.Node, Incarnation: m.id.Incarnation},
 		Files:   files,

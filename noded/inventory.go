@@ -39,23 +39,27 @@ func findDeniedKeys(r rpc.AccessReport, d rpc.Denial) (problems finding.List) {
 				finding.GiveAdvice("delete that line"), again))
 		}
 	}
+
 	for _, o := range r.ListUnexplainedOffers() {
 		if slices.Contains(d.Keys, o.Key) {
 			problems = append(problems, describeError("sshd-accepts",
 				fmt.Sprintf("sshd at %s still accepts a key of %s", o.AcceptedBy, d.Name), adviseOnAccepted, again))
 		}
 	}
+
 	for _, source := range r.RootKeys.Sources {
 		if r.RootKeys.OtherKeys {
 			problems = append(problems, describeError("other-source", source, finding.GiveAdvice("revoke "+d.Name+" there, too")))
 		}
 	}
+
 	for _, k := range r.Search.Accounts {
 		if slices.Contains(d.Keys, k.Key) && k.Privilege != "" {
 			problems = append(problems, describeError("other-account", k.Describe(),
 				finding.GiveAdvice("take the key out of that account, and end its sessions"), again))
 		}
 	}
+
 	return problems
 }
 
@@ -69,12 +73,14 @@ func findDeniedSessions(r rpc.LoginsReport, d rpc.Denial) (problems finding.List
 				finding.RunOnNode("", fmt.Sprint("kill ", c.PID)).WithCondition("if you know that it is that person's")))
 		}
 	}
+
 	for _, l := range r.Leftovers {
 		if slices.Contains(d.Keys, l.Key) {
 			problems = append(problems, describeError("left-running", fmt.Sprintf("a session of %s has left %d processes running", d.Name, len(l.Processes)),
 				finding.RunOnNode("", adviseStop(l)).WithCondition("to end them")))
 		}
 	}
+
 	for _, l := range r.Unknown {
 		if !l.Since.After(d.Since) {
 			problems = append(problems,
@@ -84,6 +90,7 @@ func findDeniedSessions(r rpc.LoginsReport, d rpc.Denial) (problems finding.List
 					finding.RunOnNode("", adviseStop(l)).WithCondition("if you know that it is that person's")))
 		}
 	}
+
 	return problems
 }
 

@@ -38,21 +38,25 @@ func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, er
 			return nil, err
 		}
 	}
+
 	var sessions []string
 	if m := d.runningMember(); m != nil {
 		sessions = m.describeSessions(m.logins.Report(ctx))
 	}
 	account := d.findSharedAccount()
+
 	reply, err := d.leave(context.WithoutCancel(ctx), id, r.DeleteAdminKeys)
 	if err != nil {
 		return nil, fmt.Errorf("leave cluster: %w", err)
 	}
 	reply.Account, reply.Sessions = account, sessions
+
 	d.log.Warn("this node has left its cluster by order of local root")
 	for _, k := range reply.Kept {
 		d.log.Warn("an administrator's SSH key stays, because root has no other one",
 			zap.String("name", k.Name), zap.String("key", k.Fingerprint), zap.Time("until", k.Until))
 	}
+
 	return reply, nil
 }
 

@@ -92,12 +92,14 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 	if local, lately := m.callers.findReached(m.readLease()); (lately || m.isMaster()) && m.hasAddress(local) { // behind NAT
 		return nil
 	}
+
 	other, err := m.askInstance(ctx, n.UUID)
 	leave := finding.RunOnNode("", "noded leave --yes").WithCondition("if it is a copy (this deletes its keys and maps)")
 	if m.candidate(m.view()) {
 		leave = finding.RunOnNode("", "noded leave --yes-do-it").
 			WithCondition("only if it is a copy, and the original runs (this deletes its keys and its copy of the state)")
 	}
+
 	f := finding.Finding{Severity: finding.Warning, Advisory: true}
 	switch {
 	case err != nil:
@@ -115,6 +117,7 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 		f.Code, f.Text = "copy", fmt.Sprintf("this machine is probably a copy of %s: another noded answers with the same keys at %s", n.Name, n.Addresses[0])
 		f.Remedies = []finding.Remedy{leave}
 	}
+
 	return finding.List{f}
 }
 
@@ -158,6 +161,7 @@ func (m *member) followSelf(ctx context.Context) error {
 	id, told := m.id, ""
 	for {
 		news := m.news.Wait()
+
 		var err error
 		if next := id; next.Follow(m.keeper.View()) {
 			if err = next.Write(m.cfg.Paths.NodeDir()); err != nil {
@@ -168,15 +172,18 @@ func (m *member) followSelf(ctx context.Context) error {
 					zap.String("name", string(id.Name)), zap.Stringers("addresses", id.Addresses))
 			}
 		}
+
 		if err := m.feed.Hints().Prune(m.keeper.View().Roster); err != nil {
 			m.log.Warn("hints that are of no use any more stay", zap.Error(err))
 		}
+
 		if text := m.unheard(); text != told {
 			told = text
 			if text != "" {
 				m.log.Warn(text)
 			}
 		}
+
 		m.entryProgress.Finish(news, err)
 		select {
 		case <-news:

@@ -33,6 +33,7 @@ func (m *member) newSessions() *logins.Sessions {
 			return logins.Access{Ours: ours, People: m.ssh.People(v, m.trust()), Foreign: foreign}
 		},
 	}
+
 	if m.cfg.Paths.Root != "" {
 		cfg.Local = m.cfg.Addresses // other nodes share this machine
 	}
@@ -41,6 +42,7 @@ func (m *member) newSessions() *logins.Sessions {
 	} else {
 		cfg.NoSystemd = m.cfg.Paths.Root == ""
 	}
+
 	sessions := logins.New(cfg)
 	if m.cfg.Processes != "" {
 		sessions.UseProcesses(m.cfg.Processes)

@@ -88,9 +88,11 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	if v := m.awaitsMasterd.Load(); v != nil {
 		r.OnlyMasterdLags = !a.Enforced && v.At() == a.Version
 	}
+
 	var problems fault.List
 	r.SSHCommand, problems = m.asked()
 	addFaults(&r, slices.Concat(a.Faults, problems, fault.MakeList(fault.SSHDRefuses, m.ssh.Warnings()...)))
+
 	if v := m.keeper.View(); v.Map != nil {
 		r.LeaseUntil = m.keeper.Lease().Until(v.Map.Lease())
 	}

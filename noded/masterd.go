@@ -36,12 +36,14 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 		Serial:      m.serial.Load(),
 		Evicted:     m.evicted.List(),
 	}
+
 	r.Hints, r.Origin = m.listHints(), m.keeper.Lease().Origin()
 	if all := m.certs.Roots().Certificates(); len(all) > 1 {
 		for _, c := range all {
 			r.CAs = append(r.CAs, c.Raw)
 		}
 	}
+
 	if n := m.self(); n != nil {
 		r.Addresses = n.Addresses
 	}
@@ -51,6 +53,7 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	if b, ok := m.keeper.Beacon(); ok && m.keeper.Doubt() != candmap.DoubtAll {
 		r.Beacon = &b
 	}
+
 	switch {
 	case since == v:
 		return r
@@ -59,6 +62,7 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	default:
 		r.Chain = slices.DeleteFunc(m.keeper.Since(since.At()), func(e candmap.Envelope) bool { return bytes.Equal(e.Payload, r.Map.Payload) })
 	}
+
 	r.Docs = docsSince(v, since)
 	return r
 }
@@ -130,6 +134,7 @@ func (m *member) followMasterd(ctx context.Context) error {
 		news := m.news.Wait()
 		serial, v := m.serial.Load(), m.keeper.View()
 		m.evicted.Follow(v)
+
 		if v.Map != nil && (serial != told || m.masterd.Untold(v)) {
 			if err := m.tellMasterd(ctx, v); err == nil {
 				told = serial
@@ -137,8 +142,10 @@ func (m *member) followMasterd(ctx context.Context) error {
 				m.log.Warn("masterd does not follow the map", zap.Error(err))
 			}
 		}
+
 		m.takeOffered(ctx)
 		m.masterd.LookLocked(ctx)
+
 		if err := pause(ctx, wake.Align(masterdRound), news); err != nil {
 			return err
 		}

@@ -133,6 +133,7 @@ func (m *member) openKeeper() error {
 		return err
 	}
 	m.store = store
+
 	m.keeper, err = candmap.NewKeeper(candmap.KeeperConfig{
 		Cluster:  m.id.Cluster,
 		Store:    store,
@@ -151,6 +152,7 @@ func (m *member) openKeeper() error {
 	if err != nil {
 		return err
 	}
+
 	m.announced.Store(m.view()) // every loop begins with it
 	m.overruled = overruled.New(overruled.Config{
 		File:   m.file(overruledFile),

@@ -90,24 +90,29 @@ func (d *Daemon) collect(add monitor.Add) {
 	if m == nil {
 		return
 	}
+
 	v := m.keeper.View()
 	add(metricCandidate, monitor.Bool(m.candidate(v)))
 	add(metricMaster, monitor.Bool(v.Map != nil && v.Map.Master == m.id.Node))
+
 	address := m.address.Status()
 	add(metricAddress, monitor.Bool(address.Held))
 	add(metricAddressNo, monitor.Bool(address.Problem != ""))
+
 	add(metricKeyFiles, monitor.Bool(d.findKeyProblem() != ""))
 	add(metricSkew, m.keeper.Lease().Skew(m.cfg.clocks()()).Seconds())
 	if v.Map != nil {
 		add(metricLease, v.Map.Lease().Seconds())
 	}
 	add(metricSSH, unixOrZero(m.ssh.Expires()))
+
 	for _, g := range m.grants.Certificates() {
 		add(metricGrantEnd, unixOrZero(g.Ends), g.Name)
 		add(metricGrantDue, unixOrZero(g.Renews), g.Name)
 	}
 	add(metricGrantFail, float64(m.grants.Failures()))
 	add(metricReloads, float64(m.reloads.CountBehind()))
+
 	collectGossip(add, m.feed.GossipStats())
 }
 

@@ -76,11 +76,13 @@ func New(cfg Config) (*Daemon, error) {
 func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	defer d.masterd.Close()
 	defer d.keys.Wait()
+
 	for _, dir := range []string{d.cfg.Paths.StateDir(), d.cfg.Paths.RunDir()} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return fmt.Errorf("make directory: %w", err)
 		}
 	}
+
 	l, err := d.cfg.ListenLocal(d.cfg.Paths.NodedSock(), 0o600)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
@@ -89,11 +91,13 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("listen: %w", err), l.Close())
 	}
+
 	defer d.audit.Start(ctx, buildinfo.Version())()
 	watched, err := d.newMonitor()
 	if err != nil {
 		return errors.Join(err, l.Close(), agents.Close())
 	}
+
 	g := task.New(ctx)
 	g.Go("monitor", watched.Run)
 	g.Go("member", func(ctx context.Context) error { return d.follow(ctx, ready) })

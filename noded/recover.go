@@ -21,6 +21,7 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 		return nil, err
 	}
 	defer end()
+
 	m, err := d.serving()
 	if err != nil {
 		return nil, err
@@ -28,32 +29,39 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 	if err := cmp.Or(m.needsUpgrade(ctx), d.masterd.Running(ctx)); err != nil {
 		return nil, err
 	}
+
 	before := m.keeper.View()
 	if before.Map == nil {
 		return nil, cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map").WithHint(howToTrust)
 	}
+
 	reply := rpc.RecoverReply{Cluster: m.id.Cluster, Node: m.name(), Problems: []string{}}
 	reply.Nodes = m.feed.Survey(ctx)
 	held := m.keeper.View()
 	if err := m.mayRecover(before, held, reply.Nodes); err != nil {
 		return nil, err
 	}
+
 	reply.From = held.At()
 	reply.FromHash = held.Map.Hash
 	reply.Recovery = held.Map.Recovery
+
 	made, err := d.masterd.Revive(ctx, rpc.ReviveRequest{View: m.localView(held, nil), RecoverRequest: *r})
 	if err != nil {
 		return nil, err
 	}
 	reply.Payload, reply.Hash, reply.Revived = made.Payload, cluster.DigestOf(made.Payload), made.Revived
+
 	next, err := candmap.DecodeMap(made.Payload)
 	if err != nil {
 		return nil, err
 	}
 	reply.Version = next.At()
+
 	if made.Committed == nil || r.DryRun {
 		return reply, nil
 	}
+
 	err = m.enforceRecovered(ctx, *made.Committed, &reply)
 	d.audit.Write(audit.Event{Act: audit.Recover, Caller: audit.CallerOf(ctx), Target: reply.Version.String()}.Of(err))
 	return reply, err

@@ -43,10 +43,12 @@ func (m *member) authorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysReques
 	if q.User != account.Name {
 		return rpc.AuthorizedKeysReply{}, nil
 	}
+
 	v := m.awaitFresh(ctx)
 	if v.Map == nil {
 		return nil, cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map")
 	}
+
 	entry, ok := sshcommand.Owner(v.Map.Map, q.Blob)
 	if !ok {
 		return rpc.AuthorizedKeysReply{}, nil
@@ -54,6 +56,7 @@ func (m *member) authorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysReques
 	if !m.trusts(v) {
 		return nil, cluster.Errorf(cluster.CodeMapStale, "the map is stale: the cluster's keys open nothing here until this node hears from the master")
 	}
+
 	lines, err := sshcommand.Lines(v.Map.Cluster, entry)
 	if err != nil {
 		return nil, err

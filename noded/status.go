@@ -76,10 +76,12 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 	problem := d.problem
 	phase := d.phase
 	d.mu.Unlock()
+
 	var s rpc.LocalStatusReply
 	if problem != nil {
 		s.Problem = problem.Error()
 	}
+
 	id, err := d.findIdentity()
 	switch {
 	case err != nil:
@@ -95,6 +97,7 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 		state, interrupted := d.entry.Interrupted()
 		s.State, s.Problem = cmp.Or(state, "none"), cmp.Or(interrupted, s.Problem)
 	}
+
 	if m != nil && id != nil {
 		m.status(&s)
 	}
@@ -103,6 +106,7 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 	} else if m != nil {
 		s.Problem = cmp.Or(m.describeMasterdDamage(ctx), s.Problem)
 	}
+
 	return s, nil
 }
 
@@ -115,6 +119,7 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	if v.Map == nil {
 		return
 	}
+
 	s.Hash, s.MasterdLocked = v.Map.Hash, m.masterdLocked()
 	if c := v.Map.Candidate(v.Map.Master); c != nil {
 		s.Master, s.MasterAddress = c.Name, c.Addresses[0]
@@ -122,6 +127,7 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	if n := m.self(); n != nil {
 		s.Role = n.Flags.Role(v.Map.Master == n.UUID).String()
 	}
+
 	switch {
 	case m.feed.Removed():
 		s.State, s.Problem = "removed", "the cluster no longer lists this node: run noded leave --yes, and noded join - with a new join token to come back"
@@ -139,6 +145,7 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	case !s.Fresh:
 		s.Problem = m.describeStaleMap()
 	}
+
 	if s.State == "member" && !s.Fresh && !s.MasterdLocked && locks(v) {
 		s.Problem += "; if the master candidates were rebooted, somebody must unlock them first: gnt-cluster unlock"
 	}

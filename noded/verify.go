@@ -36,6 +36,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 		Overruled:     m.overruled.Get(),
 		ProbesOwnSSHD: true,
 	}
+
 	if v.Map != nil {
 		s.Hash = v.Map.Hash
 		s.LeaseSeconds = v.Map.LeaseSeconds
@@ -45,17 +46,20 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	if v.Roster != nil {
 		s.Roster = v.Roster.Hash()
 	}
+
 	m.stateOfCerts(&s)
 	m.stateOfKeys(ctx, &s)
 	m.stateOfAddress(&s)
 	m.ssh.State(ctx, v, &s)
 	s.Denied = m.denied.List()
 	m.stateOfAsking(v, &s)
+
 	s.HostKeys, s.SSHPorts = m.hosts.Seen(), m.listOtherSSHPorts(ctx)
 	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
 	s.SSHDUnit = machinecheck.FindSSHDUnit(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()
 	s.Roots = m.certs.RootDigests()
+
 	m.probeEmergencyKey(ctx)
 	s.Readiness = m.reportReadiness()
 	return s, nil
@@ -101,12 +105,14 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
+
 	if err := m.facts.CatchUp(); err != nil { // verify reports the files that differ
 		m.log.Warn("ssconf files do not follow the map", zap.Error(err))
 	}
 	if v := m.view(); m.ssh.FindClientDelay(v) > 0 {
 		m.deriveClientFiles(ctx, v)
 	}
+
 	f := rpc.NodeFacts{Files: m.facts.Digests(), ModeFaults: report.ListModeFaults(m.cfg.Paths), Gossip: []cluster.NodeID{}, Unsaved: m.keeper.Unsaved()}
 	f.Modes = f.ModeFaults.ListTexts()
 	f.Copies, f.Unsearched = m.keyCopies(req.Keys)
@@ -115,6 +121,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	f.Machine = m.checkForVerify(ctx)
 	f.StartFiles = m.checkStartFiles(ctx)
 	f.NoHooks = !m.hooks.Has(rpc.HookClusterVerify, rpc.HooksPost)
+
 	for _, o := range m.feed.Members() {
 		if o.State == gossip.StateAlive {
 			f.Gossip = append(f.Gossip, o.Node)
@@ -123,6 +130,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	if req.Unreached {
 		f.Unreached, f.Gossip = without(m.keeper.View().Roster, f.Gossip), []cluster.NodeID{}
 	}
+
 	return f, nil
 }
 

@@ -257,19 +257,23 @@ func (a *admission) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welco
 	if err != nil {
 		return fmt.Errorf("encode admission request: %w", err)
 	}
+
 	cs := conn.State()
 	claim := pki.Claim{Cluster: a.token.Cluster, Record: a.token.Record, Name: a.token.Name, Request: cluster.DigestOf(raw)}
 	if claim.Exporter, err = pki.Exporter(&cs); err != nil {
 		return err
 	}
+
 	proof, err := pki.Prove(a.token.Seed, claim)
 	if err != nil {
 		return err
 	}
+
 	var reply rpc.AdmitReply
 	if err := conn.Call(ctx, rpc.MethodAdmit, "", rpc.AdmitRequest{Pin: a.token.MapPin, Request: raw, Proof: proof}, &reply); err != nil {
 		return err
 	}
+
 	w.reply = reply
 	if err := w.follow(a.token); err != nil {
 		return fmt.Errorf("check admission: %w", err)
@@ -277,6 +281,7 @@ func (a *admission) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welco
 	if err := a.check(w, cs.PeerCertificates); err != nil {
 		return fmt.Errorf("check admission: %w", err)
 	}
+
 	return nil
 }
 
@@ -294,6 +299,7 @@ func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 		// The map moved on between its parts; the same request is answered again.
 		return cluster.Errorf(cluster.CodeUnavailable, "%v", err)
 	}
+
 	w.self = roster.Node(w.reply.Node)
 	switch {
 	case w.self == nil || w.self.Name != a.token.Name:
@@ -301,6 +307,7 @@ func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 	case !slices.Contains(w.self.Server, a.server.Pin) || !slices.Contains(w.self.Identity, a.caller.Pin):
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the roster lists other keys for this node than its own")
 	}
+
 	if w.newest.ByClient(pki.DigestOf(server[0])) == nil {
 		return cluster.Errorf(cluster.CodeUnavailable, "the master's certificate is replaced at this moment")
 	}
@@ -309,10 +316,12 @@ func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 			server[0].NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339)).
 			WithHint("compare the clocks of this machine and the master; nothing was installed")
 	}
+
 	w.cas = [][]byte{w.reply.CA}
 	if s := roster.Settings(); s != nil && len(s.CA) > 0 {
 		w.cas = s.CA
 	}
+
 	roots, err := identity.RootsOf(w.cas)
 	if err == nil {
 		_, err = pki.VerifyChain(roots, server, pki.KindCandidate, a.now())
@@ -321,5 +330,6 @@ func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the CA that was sent is not the one that issued the master's certificate: %v", err).
 			WithHint("nothing was installed; the join token is still good for this node")
 	}
+
 	return nil
 }

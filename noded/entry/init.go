@@ -35,6 +35,7 @@ func (i *Installer) Init(ctx context.Context, r *rpc.InitRequest) (reply rpc.Ini
 	if err := i.completeInit(r); err != nil {
 		return reply, err
 	}
+
 	if err := i.mustHave(ctx, r.Addresses); err != nil {
 		return reply, err
 	}
@@ -44,15 +45,18 @@ func (i *Installer) Init(ctx context.Context, r *rpc.InitRequest) (reply rpc.Ini
 	if err := i.checkMachine(ctx); err != nil {
 		return reply, err
 	}
+
 	f, completed, err := i.beginInit(*r)
 	if err != nil {
 		return reply, err
 	}
+
 	made, first, err := i.found(ctx, f, r)
 	if err != nil {
 		return reply, fmt.Errorf("create cluster %s: %w", f.Init.Cluster, err)
 	}
 	made.Completed = completed
+
 	if err := i.cfg.Start(ctx, News{Map: first}); err != nil {
 		return reply, fmt.Errorf("the cluster is created, but this node does not serve it yet: %w", err)
 	}
@@ -66,10 +70,12 @@ func (i *Installer) completeInit(r *rpc.InitRequest) error {
 			return badRequest("%v", err)
 		}
 	}
+
 	var err error
 	if r.Addresses, err = i.ownAddresses(r.Addresses); err != nil {
 		return err
 	}
+
 	if a := r.MasterAddress; a != nil {
 		if err := a.Check(); err != nil {
 			return badRequest("%v", err)
@@ -78,6 +84,7 @@ func (i *Installer) completeInit(r *rpc.InitRequest) error {
 			return badRequest("the cluster address %s is this node's own; it moves with the master role, so it must be one that no node has", a.Address.Addr())
 		}
 	}
+
 	if err := r.SSHSettings().Check(); err != nil {
 		return badRequest("%v", err)
 	}
@@ -140,6 +147,7 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 	if err := i.goesOn(i.initDir()); err != nil {
 		return f, false, err
 	}
+
 	path := filepath.Join(i.initDir(), requestFile)
 	if ok, err := atomicfile.ReadJSON(path, &f); err != nil || ok {
 		otherKeys := len(r.RecoveryRecipient) > 0 && !slices.Equal(f.Init.RecoveryRecipient, r.RecoveryRecipient) // they would be dropped
@@ -149,13 +157,16 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 		}
 		return f, ok, err
 	}
+
 	if err := i.noCandidateFiles(); err != nil {
 		return f, false, err
 	}
+
 	f = founding{Cluster: cluster.NewUUID(), Node: cluster.NewUUID(), Init: r}
 	if err := os.MkdirAll(i.initDir(), 0o700); err != nil {
 		return f, false, fmt.Errorf("make directory: %w", err)
 	}
+
 	if err := i.cfg.Step("request"); err != nil {
 		return f, false, err
 	}
@@ -165,6 +176,7 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 // found has masterd found the cluster, and installs what it answers.
 func (i *Installer) found(ctx context.Context, f founding, r *rpc.InitRequest) (reply rpc.InitReply, first candmap.Envelope, err error) {
 	reply = rpc.InitReply{Cluster: f.Cluster, Node: f.Node}
+
 	if err := i.cfg.Step("keys"); err != nil {
 		return reply, first, err
 	}
@@ -172,12 +184,14 @@ func (i *Installer) found(ctx context.Context, f founding, r *rpc.InitRequest) (
 	if err != nil {
 		return reply, first, err
 	}
+
 	if err := i.cfg.Step("recovery"); err != nil {
 		return reply, first, err
 	}
 	if boot.Recovery, reply.RecoveryFile, err = i.recovery(f, r.RecoveryRecipient); err != nil {
 		return reply, first, err
 	}
+
 	if err := i.cfg.Step("bootstrap"); err != nil {
 		return reply, first, err
 	}
@@ -185,11 +199,13 @@ func (i *Installer) found(ctx context.Context, f founding, r *rpc.InitRequest) (
 	if err != nil {
 		return reply, first, err
 	}
+
 	verified, err := candmap.Genesis(made.Map, made.Map.Hash())
 	if err != nil {
 		return reply, first, err
 	}
 	reply.Version, reply.Hash = verified.At(), verified.Hash
+
 	return reply, made.Map, i.install(ctx, i.initDir(), installation{
 		id:     identity.Identity{Cluster: f.Cluster, Node: f.Node, Incarnation: 1, Name: f.Init.Node, Addresses: f.Init.Addresses, Ports: boot.Ports},
 		cas:    [][]byte{made.CA},
@@ -233,11 +249,13 @@ func (i *Installer) recovery(f founding, recipients []string) (candmap.Recovery,
 	if f.Init.NoRecoveryKey {
 		return candmap.Recovery{Keys: []candmap.SigningKey{}}, "", nil
 	}
+
 	path, note := i.recoveryFile(f.Cluster), filepath.Join(i.initDir(), recoveryNote)
 	var kept candmap.Recovery
 	if ok, err := atomicfile.ReadJSON(note, &kept); err != nil || ok {
 		return kept, path, err
 	}
+
 	if len(recipients) == 0 {
 		recipients = f.Init.RecoveryRecipient
 	}
@@ -245,13 +263,16 @@ func (i *Installer) recovery(f founding, recipients []string) (candmap.Recovery,
 	if err != nil {
 		return kept, "", badRequest("%v", err)
 	}
+
 	if err := atomicfile.Write(path, made.Ciphertext, atomicfile.Durable(0o600)); err != nil {
 		return kept, "", fmt.Errorf("store recovery key: %w", err)
 	}
+
 	stored, err := atomicfile.ReadSmall(path)
 	if err != nil || !bytes.Equal(stored, made.Ciphertext) {
 		return kept, "", fmt.Errorf("store recovery key: it does not read back as written: %w", err)
 	}
+
 	kept = candmap.Recovery{Threshold: 1, Keys: []candmap.SigningKey{candmap.SigningKey(made.Public)}}
 	return kept, path, atomicfile.WriteJSON(note, kept)
 }

@@ -68,6 +68,7 @@ func (in *installation) verify(now time.Time) (*pki.Roots, error) {
 		return nil, cluster.Errorf(cluster.CodeIdentityMismatch, "the CA certificate is that of cluster %s, not of %s", roots.Cluster(), in.id.Cluster).
 			WithHint("another cluster answered, or this one is misconfigured; find out which before you continue")
 	}
+
 	for _, c := range []struct {
 		der  []byte
 		kind pki.Kind
@@ -76,6 +77,7 @@ func (in *installation) verify(now time.Time) (*pki.Roots, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		got, err := pki.VerifyChain(roots, []*x509.Certificate{cert}, c.kind, now)
 		if err != nil {
 			return nil, err
@@ -84,6 +86,7 @@ func (in *installation) verify(now time.Time) (*pki.Roots, error) {
 			return nil, cluster.Errorf(cluster.CodeIdentityMismatch, "the %s certificate is that of node %s, not of %s", c.kind, got.Node, in.id.Node)
 		}
 	}
+
 	return roots, nil
 }
 
@@ -113,6 +116,7 @@ func (i *Installer) installMap(ctx context.Context, in installation) error {
 	if err := os.RemoveAll(i.cfg.Paths.MapDir()); err != nil {
 		return fmt.Errorf("clear map directory: %w", err)
 	}
+
 	store, err := candmap.NewFileStore(i.cfg.Paths.MapDir())
 	if err != nil {
 		return err
@@ -121,6 +125,7 @@ func (i *Installer) installMap(ctx context.Context, in installation) error {
 	if err != nil {
 		return err
 	}
+
 	ack, err := k.Join(ctx, in.first, in.first.Hash(), in.chain, in.docs)
 	if err != nil {
 		return err
@@ -128,11 +133,13 @@ func (i *Installer) installMap(ctx context.Context, in installation) error {
 	if !ack.Durable || len(ack.Missing) > 0 {
 		return fmt.Errorf("store the map: %d roster documents missing, problems: %q", len(ack.Missing), ack.Problems)
 	}
+
 	if len(in.older) > 0 {
 		if err := k.Fill(ctx, in.older); err != nil {
 			i.cfg.Log.Warn("older maps are not kept here", zap.Error(err))
 		}
 	}
+
 	return atomicfile.SyncDir(i.cfg.Paths.StateDir())
 }
 

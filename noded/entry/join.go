@@ -86,6 +86,7 @@ func (i *Installer) beginJoin(t pki.TokenFields) error {
 
 func (i *Installer) join(ctx context.Context, t pki.TokenFields, addrs []netip.Addr) (rpc.JoinReply, error) {
 	reply := rpc.JoinReply{Cluster: t.Cluster, Name: t.Name}
+
 	if err := i.cfg.Step("keys"); err != nil {
 		return reply, err
 	}
@@ -94,6 +95,7 @@ func (i *Installer) join(ctx context.Context, t pki.TokenFields, addrs []netip.A
 		return reply, err
 	}
 	defer a.client.Close()
+
 	if err := i.cfg.Step("admit"); err != nil {
 		return reply, err
 	}
@@ -101,13 +103,16 @@ func (i *Installer) join(ctx context.Context, t pki.TokenFields, addrs []netip.A
 	if err != nil {
 		return reply, err
 	}
+
 	in := w.installation(t, addrs, a.body.Ports)
 	if err := i.install(ctx, i.joinDir(), in); err != nil {
 		return reply, fmt.Errorf("install: %w", err)
 	}
+
 	if err := i.cfg.Start(ctx, News{w.newest.Envelope, w.reply.Beacon}); err != nil {
 		return reply, fmt.Errorf("this node has joined, but does not serve yet: %w", err)
 	}
+
 	reply.Node, reply.Version = in.id.Node, w.newest.At()
 	return reply, nil
 }

@@ -31,6 +31,7 @@ func (i *Installer) Restore(ctx context.Context, r *rpc.RestoreRequest) (reply r
 	if r.DryRun {
 		return i.rehearseRestore(ctx, r)
 	}
+
 	if err := i.mayEnter(); err != nil {
 		return reply, err
 	}
@@ -38,6 +39,7 @@ func (i *Installer) Restore(ctx context.Context, r *rpc.RestoreRequest) (reply r
 	if err != nil {
 		return reply, err
 	}
+
 	commits := len(r.Payload) > 0
 	i.ownsRestore = !resumes || (commits && i.ownsRestore)
 	if !resumes {
@@ -46,12 +48,15 @@ func (i *Installer) Restore(ctx context.Context, r *rpc.RestoreRequest) (reply r
 	if err == nil {
 		reply, err = i.restore(ctx, as, r)
 	}
+
 	if commits {
 		i.cfg.Audit.Write(audit.Event{Act: audit.Restore, Caller: audit.CallerOf(ctx), Target: string(as.Name)}.Of(err))
 	}
+
 	if err == nil {
 		return reply, nil
 	}
+
 	if i.ownsRestore && (!commits || isRefusal(err)) {
 		err = errors.Join(err, i.discardRestore(context.WithoutCancel(ctx)))
 	}
@@ -85,6 +90,7 @@ func (i *Installer) checkRestore(ctx context.Context, r *rpc.RestoreRequest) (as
 	if err := i.mustHave(ctx, r.Addresses); err != nil {
 		return as, false, err
 	}
+
 	if err := i.cfg.Masterd.Running(ctx); err != nil {
 		return as, false, err
 	}
@@ -94,6 +100,7 @@ func (i *Installer) checkRestore(ctx context.Context, r *rpc.RestoreRequest) (as
 	if err := i.goesOn(i.restoreDir()); err != nil {
 		return as, false, err
 	}
+
 	resumes, err = atomicfile.ReadJSON(filepath.Join(i.restoreDir(), requestFile), &as)
 	needsOtherKeys := as.Incarnation != r.Incarnation && atomicfile.Missing(i.cfg.Paths.RecoveryDir())
 	switch {
@@ -105,6 +112,7 @@ func (i *Installer) checkRestore(ctx context.Context, r *rpc.RestoreRequest) (as
 		err = cluster.Errorf(cluster.CodeConflict, "an interrupted restore of cluster %s, as node %s, is under way on this machine", as.Cluster, as.Name).
 			WithHint("run it again with the same backup and maps to complete it, or give it up with noded leave --yes")
 	}
+
 	return as, true, err
 }
 
@@ -128,13 +136,16 @@ func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) 
 	if err != nil {
 		return reply, err
 	}
+
 	if resumes && atomicfile.Exists(i.cfg.Paths.RecoveryDir()) {
 		return rpc.RecoverReply{Cluster: r.Cluster, Node: r.Name, Restore: &restoreplan.Report{Interrupted: true}}, nil
 	}
+
 	req := rpc.RefoundRequest{RestoreRequest: *r, Now: i.cfg.Now().UTC()}
 	if req.HostKeys, req.Ports, err = i.hostKeys(ctx, req.SSHSetup, req.NoSSHReach, sshdHint); err != nil {
 		return reply, err
 	}
+
 	made, err := i.cfg.Masterd.Refound(ctx, req)
 	if err != nil {
 		return reply, err
@@ -142,6 +153,7 @@ func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) 
 	if member != nil && made.Restore != nil {
 		made.Restore.Refusals = append([]restoreplan.Refusal{{Reason: restoreplan.Member, Error: member}}, made.Restore.Refusals...)
 	}
+
 	reply, err = describeRestore(r, made)
 	reply.Payload, reply.Hash = nil, cluster.Digest{} // nobody must sign or trust this map
 	return reply, err
@@ -176,6 +188,7 @@ func (i *Installer) restore(ctx context.Context, as restoring, r *rpc.RestoreReq
 	if err := i.prepareRestore(ctx, &req); err != nil {
 		return reply, err
 	}
+
 	made, err := i.cfg.Masterd.Refound(ctx, req)
 	if err != nil {
 		return reply, err
@@ -183,6 +196,7 @@ func (i *Installer) restore(ctx context.Context, as restoring, r *rpc.RestoreReq
 	if reply, err = describeRestore(r, made); err != nil || made.Committed == nil {
 		return reply, err
 	}
+
 	first := made.Committed.Maps[0]
 	err = i.install(context.WithoutCancel(ctx), i.restoreDir(), installation{
 		id:     identity.Identity{Cluster: as.Cluster, Node: as.Node, Incarnation: as.Incarnation, Name: as.Name, Addresses: req.Addresses, Ports: req.Ports},
@@ -197,6 +211,7 @@ func (i *Installer) restore(ctx context.Context, as restoring, r *rpc.RestoreReq
 	if err != nil {
 		return reply, err
 	}
+
 	reply.Durable = true
 	if err := i.cfg.Start(ctx, News{Map: first}); err != nil {
 		return reply, fmt.Errorf("the cluster is restored, but this node does not serve it yet: %w", err)

@@ -55,6 +55,7 @@ func (e *Evictions) Evict(ctx context.Context, ref string) (reply rpc.EvictReply
 		return reply, cluster.Errorf(cluster.CodeConflict, "this node is not a master candidate, so it does not vote or sign: an eviction here has no effect").
 			WithHint("run the command on the voters: %s", strings.Join(namesOf(v.Map, func(c candmap.Candidate) bool { return c.Voter }), ", "))
 	}
+
 	c := findCandidate(v, ref)
 	switch {
 	case c == nil:
@@ -64,6 +65,7 @@ func (e *Evictions) Evict(ctx context.Context, ref string) (reply rpc.EvictReply
 		return reply, cluster.Errorf(cluster.CodeConflict, "a node cannot evict itself").
 			WithHint("to hand the master role on, run on the master: gnt-cluster master-failover --to NODE")
 	}
+
 	changed, err := e.add(rpc.Eviction{Node: c.UUID, Incarnation: c.Incarnation, Name: c.Name, Since: candmap.Stamp(e.cfg.Now())})
 	if err != nil {
 		return reply, fmt.Errorf("evict %s: %w", c.Name, err)
@@ -71,6 +73,7 @@ func (e *Evictions) Evict(ctx context.Context, ref string) (reply rpc.EvictReply
 	if err := e.cfg.Step("evicted"); err != nil {
 		return reply, err
 	}
+
 	e.cfg.Log.Warn("root has evicted a candidate", zap.String("node", string(c.Name)), zap.Bool("changed", changed))
 	return e.enforce(ctx, changed), nil
 }

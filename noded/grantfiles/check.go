@@ -81,10 +81,12 @@ func (f folder) problems(who readers) (list []string) {
 			list = append(list, name+" "+what)
 		}
 	}
+
 	live := f.live()
 	if live == "" {
 		return []string{missing}
 	}
+
 	for _, name := range append([]string{"."}, generations[:]...) {
 		if info, err := f.Lstat(name); err != nil || !info.IsDir() {
 			add(name, "is not a directory")
@@ -92,6 +94,7 @@ func (f folder) problems(who readers) (list []string) {
 			add(name, access(info, who.gid, folderMode))
 		}
 	}
+
 	files, err := f.read(live)
 	if err != nil {
 		return append(list, err.Error())
@@ -99,10 +102,12 @@ func (f folder) problems(who readers) (list []string) {
 	if gone := removed(files); len(gone) > 0 {
 		return append(list, gone...) // the rest follows from that
 	}
+
 	names, _ := f.list(live)
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		add(name, f.wrong(filepath.Join(live, name), who))
 	}
+
 	return slices.Concat(list, changed(files), f.strays(names))
 }
 

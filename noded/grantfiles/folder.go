@@ -122,24 +122,29 @@ func (f folder) fill(generation string, files map[string][]byte, who readers) er
 		if f.intact(path, files[name], who) {
 			continue
 		}
+
 		if info, err := f.Lstat(path); err == nil && info.IsDir() {
 			if err := f.removeAll(path); err != nil {
 				return err
 			}
 		}
+
 		if err := atomicfile.Write(path, files[name], atomicfile.Options{Mode: who.chooseMode(name), UID: -1, GID: who.gid, FS: f.tree}); err != nil {
 			return err
 		}
 		written = append(written, path)
 	}
+
 	if err := f.keep(generation, func(name string) bool { _, ok := files[name]; return ok }); err != nil {
 		return err
 	}
+
 	for _, path := range append(written, generation) {
 		if err := f.sync(path); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 

@@ -270,10 +270,12 @@ func (s *Store) Problems(grant, group string) (list []string) {
 				return err
 			}
 			defer f.close()
+
 			list = f.problems(who)
 			return nil
 		})
 	}
+
 	if hint := cluster.HintOf(err); hint != "" {
 		return []string{err.Error() + "; " + hint}
 	}

@@ -168,6 +168,7 @@ func (t tree) own(name string, gid int, mode os.FileMode) error {
 		}
 		err = fs.ErrNotExist
 	}
+
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := t.Mkdir(name, 0o700); err != nil {
 			return err
@@ -177,11 +178,13 @@ func (t tree) own(name string, gid int, mode os.FileMode) error {
 	if err != nil || access(info, gid, mode) == "" {
 		return err
 	}
+
 	d, err := t.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = d.Close() }()
+
 	if err := d.Chown(os.Geteuid(), gid); err != nil {
 		return err
 	}

@@ -87,12 +87,14 @@ func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func
 	if len(found) == 0 {
 		return reply, nil
 	}
+
 	select {
 	case h.turns <- struct{}{}:
 		defer func() { <-h.turns }()
 	default:
 		return reply, cluster.Errorf(cluster.CodeBusy, "this node runs hooks of %d other calls", maxCalls)
 	}
+
 	end := time.Now().Add(h.phase)
 	room := maxOutput
 	for _, s := range found {
@@ -107,14 +109,17 @@ func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func
 			if err != nil {
 				return reply, err
 			}
+
 			r.Status, r.Reason, r.Output = rpc.HookSucceeded, reason, out.text()
 			if reason != "" {
 				r.Status = rpc.HookFailed
 			}
 			room -= len(r.Output)
 		}
+
 		reply.Results = append(reply.Results, r)
 	}
+
 	return reply, nil
 }
 
@@ -130,6 +135,7 @@ func (h *Runner) one(
 	if limit <= 0 {
 		return fmt.Sprintf("not run: the scripts before it took all of %s", h.phase), nil
 	}
+
 	cmd := exec.Command(path)
 	cmd.Env = env
 	cmd.Dir = "/"
@@ -137,6 +143,7 @@ func (h *Runner) one(
 	cmd.Stderr = out
 	cmd.WaitDelay = drainDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a process group of its own, and no terminal
+
 	var failed error
 	if err := effect(func() error { failed = cmd.Start(); return nil }); err != nil {
 		return "", err
@@ -144,10 +151,12 @@ func (h *Runner) one(
 	if failed != nil {
 		return "cannot be started: " + notStarted(path, failed), nil
 	}
+
 	ended := make(chan error, 1)
 	h.running.Go(func() { ended <- cmd.Wait() })
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
+
 	select {
 	case err := <-ended:
 		return endOfScript(err), nil

@@ -46,25 +46,30 @@ func (h *Runner) find(folder string) []script {
 	if err != nil {
 		return []script{{folder, fmt.Sprintf("cannot be read: %v", err)}}
 	}
+
 	for _, d := range append([]string{dir, h.dir}, h.above...) {
 		if reason := h.unsafe(d, fs.FileMode.IsDir, "a directory"); reason != "" {
 			return []script{{folder, fmt.Sprintf("directory %s %s", d, reason)}}
 		}
 	}
+
 	var found []script
 	for _, e := range entries {
 		if !scriptName().MatchString(e.Name()) {
 			continue
 		}
+
 		info, err := e.Info()
 		if err != nil || (info.Mode().IsRegular() && info.Mode().Perm()&0o111 == 0) {
 			continue // gone meanwhile, or a text beside the scripts
 		}
+
 		if len(found) == maxScripts {
 			return append(found, script{folder, fmt.Sprintf("holds more than %d scripts; the others are not run", maxScripts)})
 		}
 		found = append(found, script{e.Name(), h.unsafe(filepath.Join(dir, e.Name()), fs.FileMode.IsRegular, "a regular file")})
 	}
+
 	return found
 }
 

@@ -31,11 +31,13 @@ func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port
 			return fmt.Errorf("sshd does not run with its configuration yet: %w", err)
 		}
 	}
+
 	now := w.cfg.Now().UTC().Truncate(time.Millisecond)
 	if !now.After(w.issued) && w.issued.Sub(now) < maxPostdating {
 		now = w.issued.Add(time.Millisecond)
 	}
 	w.issued = now
+
 	statement, err := pki.SignHosts(w.cfg.Key(), pki.Hosts{
 		Cluster:     w.cfg.ID.Cluster,
 		Node:        n.UUID,
@@ -47,6 +49,7 @@ func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port
 	if err != nil {
 		return err
 	}
+
 	v := w.cfg.View()
 	if v.Map.Master.IsZero() {
 		return cluster.Errorf(cluster.CodeNotMaster, "no master is known")
@@ -55,6 +58,7 @@ func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port
 	if err != nil {
 		return err
 	}
+
 	w.heard(n, verdict, own.keys)
 	if !w.open && len(own.ports) > 0 {
 		w.agree(own.ports) // the roster will follow

@@ -133,14 +133,17 @@ func (w *Watch) look(ctx context.Context) {
 		w.logOnce("the host keys of this machine's sshd are not known", err)
 		return
 	}
+
 	w.mu.Lock()
 	w.seen = own.keys
 	w.mu.Unlock()
+
 	v := w.cfg.View()
 	n := w.cfg.ID.Entry(v)
 	if n == nil || !sshd.Managed(v) || !takesStatements(v.Roster) {
 		return
 	}
+
 	port, input := w.port(n.Ports.SSH, own.ports), describeInput(own, n)
 	same := port == n.Ports.SSH && sameKeys(own.keys, n.HostKeys)
 	if same && (!w.open || (!n.Flags.MasterCandidate && !n.Flags.Offline && w.said == "")) {
@@ -148,6 +151,7 @@ func (w *Watch) look(ctx context.Context) {
 		w.progress.Finish(input, nil)
 		return
 	}
+
 	what := fmt.Sprint(port, fingerprints(own.keys), n.Incarnation, n.Flags, v.Map.Master)
 	if same || what == w.said {
 		w.progress.Finish(input, nil)
@@ -155,6 +159,7 @@ func (w *Watch) look(ctx context.Context) {
 	if !w.due(what) {
 		return
 	}
+
 	err = w.tell(ctx, n, own, port, same)
 	if !same {
 		w.progress.Finish(input, err)
@@ -166,6 +171,7 @@ func (w *Watch) look(ctx context.Context) {
 		}
 		return
 	}
+
 	w.said, w.saidAt = what, w.cfg.Now()
 }
 

@@ -39,6 +39,7 @@ func (c *Certificates) ServePrepare(ctx context.Context, q *rpc.Request) (any, e
 	if err := c.checkOrder(req.Incarnation, req.Kinds); err != nil {
 		return nil, err
 	}
+
 	reply := rpc.CertPrepareReply{Roots: c.authorities.digests()}
 	if v := c.cfg.View(); v.Complete() {
 		reply.Roster = v.Roster.Hash()
@@ -46,6 +47,7 @@ func (c *Certificates) ServePrepare(ctx context.Context, q *rpc.Request) (any, e
 	if len(req.Kinds) == 0 {
 		return reply, nil
 	}
+
 	err := rpc.Effect(ctx, func() error {
 		for _, k := range req.Kinds {
 			r, err := c.prepare(ctx, k)
@@ -59,6 +61,7 @@ func (c *Certificates) ServePrepare(ctx context.Context, q *rpc.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
+
 	return reply, nil
 }
 
@@ -87,6 +90,7 @@ func (c *Certificates) ServeInstall(ctx context.Context, q *rpc.Request) (any, e
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
+
 	var kinds []string
 	for _, order := range req.Certificates {
 		kinds = append(kinds, order.Kind)
@@ -94,6 +98,7 @@ func (c *Certificates) ServeInstall(ctx context.Context, q *rpc.Request) (any, e
 	if err := c.checkOrder(req.Incarnation, kinds); err != nil {
 		return nil, err
 	}
+
 	var reply rpc.CertInstallReply
 	err := rpc.Effect(ctx, func() error {
 		for _, order := range req.Certificates {
@@ -108,6 +113,7 @@ func (c *Certificates) ServeInstall(ctx context.Context, q *rpc.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
+
 	return reply, nil
 }
 
@@ -116,6 +122,7 @@ func (c *Certificates) install(ctx context.Context, order rpc.InstalledCert) (cl
 	if err != nil {
 		return cluster.Digest{}, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
 	}
+
 	id, err := pki.VerifyChain(c.Roots(), []*x509.Certificate{cert}, pki.Kind(order.Kind), c.cfg.Now())
 	switch {
 	case err != nil:
@@ -125,13 +132,16 @@ func (c *Certificates) install(ctx context.Context, order rpc.InstalledCert) (cl
 	case !c.lists(c.cfg.View(), id):
 		return cluster.Digest{}, cluster.Errorf(cluster.CodeConflict, "the map that this node holds does not list it yet")
 	}
+
 	if err := c.authorities.save(); err != nil {
 		return cluster.Digest{}, err
 	}
+
 	p := c.pair(order.Kind)
 	if p == nil {
 		return c.installCandidate(ctx, order.Certificate)
 	}
+
 	old, err := p.Identify()
 	if err != nil || old.Digest == id.Digest {
 		return old.Digest, err

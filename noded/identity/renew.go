@@ -127,6 +127,7 @@ func (c *Certificates) renewOne(ctx context.Context, p *Pair, kind string, old p
 	if err != nil {
 		return err
 	}
+
 	der, err := c.cfg.Ask(ctx, rpc.CertificateRequest{Kind: kind, CSR: req.DER})
 	if err != nil {
 		return err
@@ -135,6 +136,7 @@ func (c *Certificates) renewOne(ctx context.Context, p *Pair, kind string, old p
 	if err != nil {
 		return err
 	}
+
 	id, err := pki.VerifyChain(c.Roots(), []*x509.Certificate{cert}, old.Kind, c.cfg.Now())
 	switch {
 	case err != nil:
@@ -142,6 +144,7 @@ func (c *Certificates) renewOne(ctx context.Context, p *Pair, kind string, old p
 	case id.Node != c.cfg.Identity.Node || id.Pin != req.Pin:
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the master issued a certificate for another node or key")
 	}
+
 	if err := c.authorities.save(); err != nil {
 		return err
 	}

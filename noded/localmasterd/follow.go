@@ -51,12 +51,14 @@ func (l *Masterd) LimitWait(ctx context.Context) (context.Context, context.Cance
 func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *candmap.View) rpc.LocalViewReply) error {
 	ctx, cancel := slack.WithTimeout(ctx, tellTime)
 	defer cancel()
+
 	select {
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()
 	case <-ctx.Done():
 		return errors.New("masterd on this node did not confirm the map: it is busy with an earlier one")
 	}
+
 	socket, ok := l.socket()
 	if !ok {
 		l.remember(told{})
@@ -64,11 +66,13 @@ func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *c
 		l.silent.Store(false)
 		return nil
 	}
+
 	now := told{socket, v}
 	var answer rpc.LocalViewAnswer
 	view := reply(l.lastConfirmedView(socket))
 	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView+"?origin="+view.Origin.UTC().Format(time.RFC3339Nano), view, &answer)
 	l.silent.Store(err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded))
+
 	if err == nil {
 		l.remember(now)
 		l.hear(answer.Locked, answer.Starting)
@@ -80,6 +84,7 @@ func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *c
 		}
 		return nil
 	}
+
 	l.remember(told{})
 	if absent(err) {
 		return nil

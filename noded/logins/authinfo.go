@@ -83,6 +83,7 @@ func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out 
 		if !l.isServedBy(p.Parent) || processes.IsSSHD(p.Title) {
 			continue
 		}
+
 		name := s.authVariable(p.PID)
 		unanimous = unanimous && name != ""
 		if name != "" {
@@ -92,17 +93,20 @@ func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out 
 			oldest = p.Began
 		}
 	}
+
 	out.files = out.files[:min(len(out.files), maxAuthFiles)]
 	for _, name := range out.files {
 		f, err := readAuthFile(s.translatePath(l.serves[0].PID, name), uid)
 		if err != nil {
 			continue
 		}
+
 		out.keys = append(out.keys, f.keys...)
 		if len(out.files) == 1 && f.intact && wasMadeAtLogin(f.changed, l.findStartTime(), oldest) {
 			out.own, out.trusted = f, unanimous && f.plain
 		}
 	}
+
 	return out
 }
 

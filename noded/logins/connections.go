@@ -53,6 +53,7 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 	if len(serve) == 0 {
 		return nil, nil
 	}
+
 	links := map[int][]string{}
 	for _, p := range serve {
 		links[p.PID] = s.proc.Sockets(p.PID)
@@ -61,6 +62,7 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 	if err != nil {
 		return nil, err
 	}
+
 	found, serve = s.findLoginsWithoutTCP(serve, func(p processes.Process) bool { return len(selectIncoming(links[p.PID], open)) > 0 })
 	at := map[string]*login{}
 	for _, p := range serve {
@@ -70,6 +72,7 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 			s.others[p.ID] = true // it belongs to another node or a container until it ends
 			continue
 		}
+
 		for _, c := range ours {
 			l := at[c.Link()]
 			if l == nil {
@@ -79,6 +82,7 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 			l.serves = append(l.serves, p)
 		}
 	}
+
 	return found, nil
 }
 

@@ -38,9 +38,11 @@ type verdict struct {
 func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
 	defer s.record.save()
 	defer s.watchUnfinished(v)
+
 	if len(v.logins) == 0 || (revoked.isEmpty() && !s.record.hasDoubts()) {
 		return v.dying
 	}
+
 	now := s.cfg.Admits(ctx)
 	verdicts := map[*login]verdict{}
 	for _, l := range v.logins {
@@ -49,17 +51,20 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 		if why.cause != "" || wait {
 			found++
 		}
+
 		if why.cause != "" && !wait {
 			verdicts[l] = why
 		} else if revoked.mayHaveAdmitted(l) && s.isKeyUncertain(l) {
 			s.record.addDoubts(l.name(), s.nameKeys(revoked.listKeys(l.conn.Remote.Addr())))
 		}
 	}
+
 	removeFiles(v, verdicts)
 	list := s.suspendLogins(v, verdicts)
 	for l, why := range verdicts {
 		s.endLogin(l, list, why)
 	}
+
 	return found + v.dying
 }
 

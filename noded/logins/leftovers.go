@@ -145,12 +145,14 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 	s.identifying.Lock()
 	defer s.identifying.Unlock()
 	defer s.record.save()
+
 	unlogged := map[sessionID]bool{}
 	for _, one := range sessions {
 		left, id := describeLeftover(one), sessionID{one.ID, one.Began}
 		if len(left.Processes) == 0 {
 			continue
 		}
+
 		opener, known := s.record.findOpener(one)
 		if !known && !s.unlogged[id] && err == nil { // each answer costs two runs of journalctl
 			opener, known, err = s.lookUpOpener(ctx, v.sshd, one)
@@ -159,6 +161,7 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 		if !known && one.OfOtherUsers && one.From.IsValid() {                                                      // nothing points to a login of the account
 			continue
 		}
+
 		// A later session is that of a login which the survey has not seen, and which may be open.
 		if (!known || opener.Partial) && one.Began <= v.started {
 			list = append(list, left)
@@ -167,6 +170,7 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 			list = append(list, left)
 		}
 	}
+
 	s.unlogged = unlogged
 	return list, err
 }

@@ -81,6 +81,7 @@ func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.Login
 		out.Problems = []string{"cannot list SSH connections: " + safetext.Line(err.Error())}
 		return out
 	}
+
 	for _, l := range v.logins {
 		if s.awaitsEntry(l) {
 			l.id = identity{}
@@ -90,9 +91,11 @@ func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.Login
 		}
 	}
 	slices.SortFunc(out.Connections, func(a, b rpc.SSHConnection) int { return cmp.Or(a.Since.Compare(b.Since), a.PID-b.PID) })
+
 	if v.sshd.SeveralMethods {
 		out.Unfinished = s.listUnfinished(v)
 	}
+
 	left := s.listLeftovers(ctx, v, false)
 	out.Problems, out.Unchecked = left.problems, left.unchecked
 	for _, l := range left.list {
@@ -102,10 +105,12 @@ func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.Login
 			out.Leftovers = append(out.Leftovers, l)
 		}
 	}
+
 	if n := len(out.Connections); n > maxConnections {
 		out.Connections = out.Connections[:maxConnections]
 		out.Problems = append(out.Problems, fmt.Sprintf("only the oldest %d of %d SSH connections are listed", maxConnections, n))
 	}
+
 	return out
 }
 

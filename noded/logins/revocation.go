@@ -134,6 +134,7 @@ func findLostAccess(old, next []sshkeys.Authorized) (r revocation) {
 		after[a.Node] = a
 		keep(a)
 	}
+
 	var gone []sshkeys.Authorized
 	for _, a := range old {
 		now := after[a.Node]
@@ -142,10 +143,12 @@ func findLostAccess(old, next []sshkeys.Authorized) (r revocation) {
 			gone = append(gone, a)
 			continue
 		}
+
 		keep(a)
 		lostFrom := slices.DeleteFunc(slices.Clone(a.From), func(p netip.Prefix) bool { return covers(now, p) })
 		r.From = union(r.From, lostFrom)
 	}
+
 	for _, a := range gone {
 		r.From = union(r.From, a.From)
 		for _, k := range a.Keys {
@@ -154,6 +157,7 @@ func findLostAccess(old, next []sshkeys.Authorized) (r revocation) {
 			}
 		}
 	}
+
 	return r
 }
 

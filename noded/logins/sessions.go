@@ -214,6 +214,7 @@ func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
 	if wait := s.computeNextPause(); wait > 0 {
 		return wait
 	}
+
 	found, err := s.sweep(ctx)
 	switch {
 	case err != nil:
@@ -236,6 +237,7 @@ func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
 		}
 		return time.Hour
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.choosePause()

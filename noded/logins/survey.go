@@ -29,11 +29,13 @@ func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v surve
 	if v.sshd, err = s.cfg.SSHD(ctx); err != nil {
 		return v, err
 	}
+
 	listed := time.Now()
 	v.taken, v.started = processes.SinceBoot()-startSlack, systemd.ReadMonotonic()
 	if v.list, err = s.listProcesses(look); err != nil {
 		return v, err
 	}
+
 	if look == proctable.ForSweep || look == proctable.ForLogin {
 		v.logins = s.recallLogins(v.list)
 	}
@@ -41,6 +43,7 @@ func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v surve
 	if err != nil {
 		return v, err
 	}
+
 	all := append(v.logins, found...)
 	s.surveyed = nil
 	s.forgetClosed(all)
@@ -49,11 +52,13 @@ func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v surve
 	if len(v.logins) == 0 {
 		return v, nil
 	}
+
 	v.others = s.findOtherLogins(v, all)
 	s.identifyLogins(ctx, v, listed)
 	for _, l := range v.logins {
 		s.surveyed = append(s.surveyed, new(*l)) // a report changes its logins without the lock
 	}
+
 	return v, nil
 }
 

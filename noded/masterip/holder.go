@@ -191,6 +191,7 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 	if err != nil {
 		return false, err
 	}
+
 	here, elsewhere := find(places, m)
 	if elsewhere != nil || (here != nil && h.mine == nil) {
 		on := elsewhere
@@ -199,6 +200,7 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 		}
 		return here != nil && h.mine != nil, fmt.Errorf("%s is on %s already, and not by this noded; it is left alone", on.Prefix, on.Netdev)
 	}
+
 	if h.mine == nil {
 		if err := writeRecord(h.cfg.File, m); err != nil {
 			// After a restart, noded will treat the address as somebody else's until its
@@ -207,6 +209,7 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 		}
 		h.mine = &m
 	}
+
 	prefix := prefixFor(places, m)
 	if here != nil {
 		prefix = here.Prefix
@@ -214,12 +217,14 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 	if err := h.cfg.Kernel.Set(m.Netdev, prefix, life); err != nil {
 		return false, err
 	}
+
 	if here == nil {
 		h.cfg.Tell(m, true)
 	}
 	if here == nil || h.taken.IsZero() {
 		h.taken, h.told = time.Now(), 0
 	}
+
 	return true, h.announce(m)
 }
 

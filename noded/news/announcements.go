@@ -67,14 +67,17 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+
 		// Others heard it, too, and the master may be delivering the map.
 		if err := wake.Pause(ctx, rand.N(f.computeFetchPause(0)), nil); err != nil {
 			return err
 		}
+
 		held, wanted := f.cfg.Keeper.View().Map, f.announcements.popNewest()
 		if held == nil || !wanted.Newer(held.At()) {
 			continue
 		}
+
 		f.askPeers(ctx, wanted)
 		pause = f.computeFetchPause(pause)
 		changed, err := f.awaitOtherMap(ctx, pause/2+rand.N(pause), held)
@@ -84,6 +87,7 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 		if changed {
 			pause = 0
 		}
+
 		f.warnOfUnverified(pause, wanted)
 		if at, behind := f.cfg.Keeper.Behind(); behind {
 			f.announcements.noteVersion(at) // voters proved it, so it needs no further announcement

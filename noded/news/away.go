@@ -42,18 +42,21 @@ func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) {
 	if before == candmap.Sure {
 		return
 	}
+
 	select {
 	case f.away.turn <- struct{}{}:
 	case <-ctx.Done():
 		return
 	}
 	defer func() { <-f.away.turn }()
+
 	if now := f.cfg.Keeper.Doubt(); now == candmap.Sure || now < before {
 		return // another call has settled it
 	}
 	if time.Since(f.away.tried) < pollPause {
 		return
 	}
+
 	held := f.cfg.Keeper.View()
 	err := f.askOthers(ctx, held, offered)
 	sure := f.cfg.Keeper.Doubt() == candmap.Sure
@@ -63,6 +66,7 @@ func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) {
 	if err != nil || sure {
 		f.away.noteError(err)
 	}
+
 	f.cfg.Changed()
 }
 

@@ -115,6 +115,7 @@ func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, befor
 		if err := f.awaitChainTurn(ctx); err != nil {
 			return nil, err
 		}
+
 		var got rpc.MapPull
 		if err := f.callNoded(ctx, from, rpc.MethodMapGet, after.String(), &got); err != nil {
 			return nil, err
@@ -122,14 +123,17 @@ func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, befor
 		if len(got.Maps) == 0 {
 			break
 		}
+
 		if lastVersion(got.Maps).Newer(f.cfg.Keeper.View().At()) { // it may be a revocation that this node has missed
 			f.Take(audit.WithCaller(ctx, audit.Caller{PeerNode: from}), from, &got)
 		}
+
 		for _, env := range got.Maps {
 			m, err := candmap.DecodeMap(env.Payload)
 			if err != nil {
 				return nil, err
 			}
+
 			after = m.At()
 			if !before.Newer(after) {
 				return maps, nil
@@ -137,6 +141,7 @@ func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, befor
 			maps = append(maps[max(0, len(maps)+1-candmap.MaxChain):], env)
 		}
 	}
+
 	return nil, errors.New("its chain does not reach the map of this node")
 }
 

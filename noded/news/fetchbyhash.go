@@ -194,9 +194,11 @@ func (q *mapSearch) fetchRoster(ctx context.Context, node cluster.NodeID, want c
 		if cluster.DigestOf(doc) != d {
 			return cluster.Errorf(cluster.CodeBadFormat, "roster document %s has another hash", d.Short())
 		}
+
 		docs = append(docs, doc)
 		return nil
 	}
+
 	if err := get(want); err != nil {
 		return nil, err
 	}
@@ -204,11 +206,13 @@ func (q *mapSearch) fetchRoster(ctx context.Context, node cluster.NodeID, want c
 	if err != nil {
 		return nil, err
 	}
+
 	for _, d := range index.Missing(func(cluster.Digest) bool { return false }) {
 		if err := get(d); err != nil {
 			return nil, err
 		}
 	}
+
 	return docs, nil
 }
 
@@ -238,6 +242,7 @@ func (q *mapSearch) explainFailure(answers []answer) error {
 		}
 		told = append(told, describeFailure(a))
 	}
+
 	all := joinTexts(told)
 	switch {
 	case len(answers) == 0:

@@ -45,6 +45,7 @@ func (f *Feed) openGossip() error {
 	if err != nil {
 		return err
 	}
+
 	c := f.cfg.Gossip
 	switch {
 	case c.BindAddr.IsValid():
@@ -53,16 +54,19 @@ func (f *Feed) openGossip() error {
 	default:
 		c.BindAddr = netip.IPv6Unspecified()
 	}
+
 	c.Self, c.Key, c.Holder, c.Log = f.cfg.Self, keys[0], f.cfg.Keeper, f.log.Named("gossip")
 	c.OnNews, c.OnRumour = func(candmap.Envelope) { f.heardByGossip() }, f.announcements.noteVersion
 	c.OnUnknownKey = f.noteUnknownKey
 	if f.gossip, err = gossip.New(c); err != nil {
 		return err
 	}
+
 	f.ring.path = f.cfg.KeyFile
 	f.ring.gossip = f.gossip
 	f.ring.wanted = f.wantedKeys
 	f.ring.held.Store(&keys)
+
 	if len(keys) > 1 {
 		return f.gossip.Rekey(keys[0], keys[1:]...)
 	}
@@ -133,6 +137,7 @@ func (f *Feed) followKeys(ctx context.Context) error {
 			wait = rekeyBackoff.Next(wait)
 			continue
 		}
+
 		wait = rekeyFirst
 		select {
 		case <-news:

@@ -94,6 +94,7 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 	if roster == nil {
 		return rpc.PeersReply{}, cluster.Errorf(cluster.CodeNoMap, "this node holds no roster, and so knows no other node")
 	}
+
 	said := hintsByNode{}
 	for _, p := range r.Peers {
 		n := roster.Find(p.Node)
@@ -105,6 +106,7 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 			said[n.UUID] = p.Addresses
 		}
 	}
+
 	err := f.cfg.Hints.editHints(func(all hintsByNode) {
 		if r.Clear {
 			clear(all)
@@ -114,6 +116,7 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 	if err != nil {
 		return rpc.PeersReply{}, err
 	}
+
 	f.cfg.Changed() // restarts the pulls and informs masterd
 	return peersReply(roster, f.cfg.Hints.All()), nil
 }

@@ -59,21 +59,25 @@ func (f *Feed) seemsLate() bool {
 func (f *Feed) askVotersForTime(ctx context.Context) {
 	ctx, cancel := slack.WithTimeout(ctx, timeLimit)
 	defer cancel()
+
 	held := f.cfg.Keeper.View().Map
 	voters := slices.DeleteFunc(slices.Clone(held.Candidates), func(c candmap.Candidate) bool { return !c.Voter })
 	majority := len(voters)/2 + 1
 	askVoter := func(ctx context.Context, c candmap.Candidate) (time.Time, error) {
 		return f.fetchOrigin(ctx, c.UUID, held)
 	}
+
 	var origins []time.Time
 	for answer := range task.Stream(ctx, voters, askVoter) {
 		if answer.Err != nil {
 			continue
 		}
+
 		origins = append(origins, answer.Value)
 		if len(origins) < majority {
 			continue
 		}
+
 		slices.SortFunc(origins, time.Time.Compare)
 		f.cfg.Keeper.LowerOrigin(held, origins[majority-1])
 		f.cfg.Changed()

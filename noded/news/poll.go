@@ -62,6 +62,7 @@ func (p *poll) askNodes(ctx context.Context, offered []candmap.Envelope) *candma
 	defer all.Wait()
 	ctx, cancel := slack.WithTimeout(ctx, pollLimit)
 	defer cancel()
+
 	answers := make(chan pollResponse, len(p.nodes))
 	wanted := candmap.PollSize
 	for {
@@ -70,9 +71,11 @@ func (p *poll) askNodes(ctx context.Context, offered []candmap.Envelope) *candma
 			p.asked, p.running = p.asked+1, p.running+1
 			all.Go(func() { answers <- p.askNode(ctx, &n) })
 		}
+
 		if p.running == 0 || p.countAnswers() >= wanted {
 			return p.buildResult(offered)
 		}
+
 		select {
 		case a := <-answers:
 			p.running--

@@ -141,6 +141,7 @@ func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(cont
 	defer all.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	for asked, heard := 0, 0; heard < len(nodes); {
 		patience := pullPatience
 		if asked < len(nodes) {
@@ -150,6 +151,7 @@ func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(cont
 		} else {
 			patience = pullMost
 		}
+
 		select {
 		case a := <-answers:
 			heard++

@@ -62,31 +62,37 @@ func (f *Feed) askMap(ctx context.Context, node cluster.NodeID, a *rpc.RecoverNo
 		return err
 	}
 	a.Version = h.Version
+
 	for range searchPages {
 		since := f.cfg.Keeper.View().At()
 		if !h.Version.Newer(since) {
 			break
 		}
+
 		var got rpc.MapPull
 		if err := f.callNoded(ctx, node, rpc.MethodMapGet, since.String(), &got); err != nil {
 			return err
 		}
+
 		f.cfg.Keeper.Vouch() // local root looks for the newest map, whoever has it
 		ack, err := f.cfg.Keeper.Deliver(ctx, got.Maps, nil)
 		if err != nil && cluster.CodeOf(err) != cluster.CodeMapOlder {
 			return fmt.Errorf("its map %s was refused: %w", h.Version, err)
 		}
+
 		f.pullDocs(ctx, node, ack)
 		if !f.cfg.Keeper.View().At().Newer(since) {
 			return fmt.Errorf("it claims to hold map %s, but does not send it", h.Version)
 		}
 	}
+
 	if v := f.cfg.Keeper.View(); v.Map != nil && !v.Complete() {
 		ack, err := f.cfg.Keeper.Deliver(ctx, nil, nil)
 		if err == nil {
 			f.pullDocs(ctx, node, ack)
 		}
 	}
+
 	return nil
 }
 
@@ -106,6 +112,7 @@ func (f *Feed) sortAnswers(asked map[cluster.NodeID]rpc.RecoverNode) []rpc.Recov
 		}
 		list = append(list, a)
 	}
+
 	slices.SortFunc(list, func(a, b rpc.RecoverNode) int {
 		if a.Name != b.Name {
 			if a.Name < b.Name {
@@ -115,6 +122,7 @@ func (f *Feed) sortAnswers(asked map[cluster.NodeID]rpc.RecoverNode) []rpc.Recov
 		}
 		return slices.Compare(a.UUID[:], b.UUID[:])
 	})
+
 	return list
 }
 

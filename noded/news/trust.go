@@ -85,10 +85,12 @@ func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*foundMap, err
 	if held.Map != nil && held.Map.Hash == hash {
 		return nil, nil
 	}
+
 	saved, err := f.cfg.Store.Load()
 	if err != nil {
 		return nil, err
 	}
+
 	newest := held.At()
 	for _, l := range saved.Links {
 		if l.At.Newer(newest) {
@@ -100,6 +102,7 @@ func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*foundMap, err
 			return nil, tooOld(l.At, newest)
 		}
 	}
+
 	known := held
 	if held.Map == nil {
 		known = f.readRemainingView(saved)
@@ -108,11 +111,13 @@ func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*foundMap, err
 		return nil, cluster.Errorf(cluster.CodeUnavailable,
 			"the map or the roster on this disk is lost, so this node knows no other node to ask").WithHint(comeBack)
 	}
+
 	q, err := f.newMapSearch(hash, known, newest)
 	if err != nil {
 		return nil, err
 	}
 	defer q.client.Close()
+
 	return q.fetchByHash(ctx)
 }
 
@@ -131,6 +136,7 @@ func (f *Feed) readRemainingView(saved candmap.Saved) *candmap.View {
 		return v
 	}
 	v.Roster = r
+
 	slices.SortFunc(saved.Links, func(a, b candmap.Link) int { return b.At.Compare(a.At) })
 	for _, l := range saved.Links {
 		env, err := f.cfg.Store.Link(l)
@@ -142,6 +148,7 @@ func (f *Feed) readRemainingView(saved candmap.Saved) *candmap.View {
 			break
 		}
 	}
+
 	return v
 }
 

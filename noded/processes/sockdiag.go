@@ -93,6 +93,7 @@ func readDiag(fd int) (list []socket, err error) {
 	space := diagBuffers.Get().(*diagBuffer)
 	defer diagBuffers.Put(space)
 	buf := space[:]
+
 	for {
 		n, _, flags, from, err := unix.Recvmsg(fd, buf, nil, 0)
 		if errors.Is(err, unix.EINTR) {
@@ -104,10 +105,12 @@ func readDiag(fd int) (list []socket, err error) {
 		if k, ok := from.(*unix.SockaddrNetlink); !ok || k.Pid != 0 || flags&unix.MSG_TRUNC != 0 {
 			return nil, errors.New("an answer is cut off, or not from the kernel")
 		}
+
 		messages, err := syscall.ParseNetlinkMessage(buf[:n])
 		if err != nil {
 			return nil, err
 		}
+
 		if cap(list)-len(list) < len(messages) {
 			list = slices.Grow(list, len(list)+len(messages)) // append grows a long list in small steps
 		}
@@ -136,6 +139,7 @@ func parseDiag(m syscall.NetlinkMessage) (s socket, done bool, err error) {
 	case m.Header.Type != unix.SOCK_DIAG_BY_FAMILY || len(m.Data) < diagMessage:
 		return s, false, fmt.Errorf("unexpected message of type %d with %d bytes", m.Header.Type, len(m.Data))
 	}
+
 	size := 4
 	if m.Data[0] == unix.AF_INET6 {
 		size = 16
@@ -144,6 +148,7 @@ func parseDiag(m syscall.NetlinkMessage) (s socket, done bool, err error) {
 		a, _ := netip.AddrFromSlice(m.Data[addr : addr+size]) // 4 or 16 bytes: always one
 		return netip.AddrPortFrom(a.Unmap(), binary.BigEndian.Uint16(m.Data[port:]))
 	}
+
 	inode := binary.NativeEndian.Uint32(m.Data[diagMessage-4:])
 	s.state, s.uid = m.Data[1]&31, binary.NativeEndian.Uint32(m.Data[diagMessage-8:])
 	s.Connection = Connection{end(4, 8), end(6, 24), strconv.FormatUint(uint64(inode), 10), s.state == tcpListen}

@@ -32,10 +32,12 @@ func (d Dir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
 	if len(f.Local) > 0 && !slices.ContainsFunc(open, f.has) {
 		return nil, nil
 	}
+
 	list, err := d.List("")
 	if err != nil {
 		return nil, err
 	}
+
 	s := d.surveySSHD(list, open)
 	found := map[string]bool{}
 	for _, c := range open {
@@ -44,11 +46,13 @@ func (d Dir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
 			found[fmt.Sprint(c.Local, " ", c.Remote)] = true
 		}
 	}
+
 	for _, p := range s.elsewhere {
 		if len(f.Local) == 0 && d.SharesRoot(p) {
 			found[p.Name()] = true
 		}
 	}
+
 	return found, nil
 }
 
@@ -65,6 +69,7 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 	for _, c := range open {
 		sockets[c.Link()] = c
 	}
+
 	own := map[int]bool{}
 	for _, p := range list {
 		own[p.PID] = d.IsOwnSSHD(p)
@@ -73,11 +78,13 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 		isChild := p.BelongsToSSHD() && own[p.Parent] // it may have another user and root folder
 		return !own[p.PID] && !isChild
 	})
+
 	for _, p := range list {
 		serves := p.ServesConnection()
 		// The sockets of a child may be hidden, so its monitor stands for it.
 		authenticated := p.ServesChannels() || slices.ContainsFunc(list, func(c Process) bool { return c.Parent == p.PID && c.ServesChannels() })
 		known := slices.ContainsFunc(list, func(m Process) bool { return m.PID == p.Parent && m.ServesConnection() })
+
 		for _, link := range d.Sockets(p.PID) {
 			c, ok := sockets[link]
 			known = known || ok
@@ -87,10 +94,12 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 				s.ports[c.Local.Port()] = true
 			}
 		}
+
 		if serves && !known && !authenticated {
 			s.elsewhere = append(s.elsewhere, p)
 		}
 	}
+
 	return s
 }
 

@@ -28,14 +28,17 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
+
 	signers := r.cfg.Keys.Signers(r.cfg.Listed())
 	if len(signers) == 0 {
 		return nil, cluster.Errorf(cluster.CodeNotFound, "this node has no SSH key to log in with")
 	}
+
 	set, err := r.cfg.SSHD.Settings(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	sources := sshfiles.SourcesOf(r.cfg.Addresses, r.cfg.View().Roster, r.cfg.Self.Node)
 	results := task.Map(req.Targets, probesAtOnce, func(t rpc.SSHTarget) rpc.SSHProbeResult {
 		switch forbidden := sshd.ForbidsReach(r.cfg.View()); {
@@ -51,6 +54,7 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 		}
 		return r.cfg.DialSSH.TryLogin(ctx, t, set.Account.Name, signers, sources.To(t.Address))
 	})
+
 	return rpc.SSHProbeReply{Results: results}, nil
 }
 
@@ -64,10 +68,12 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 	if len(req.Calls) > rpc.MaxProbeTargets || len(req.Logins) > rpc.MaxProbeTargets || (req.OwnSSHD != nil && len(req.OwnSSHD.KeysOf) > rpc.MaxProbeTargets) {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "at most %d targets in one probe", rpc.MaxProbeTargets)
 	}
+
 	stranger, err := r.cfg.Stranger()
 	if err != nil {
 		return nil, err
 	}
+
 	ctx = rpc.WithRequestID(ctx, q.ID)
 	reply := rpc.ProbeReply{Calls: make([]rpc.ProbedCall, len(req.Calls)), Logins: make([]rpc.ProbedLogin, len(req.Logins))}
 	task.ForEach(slices.Concat(req.Calls, req.Logins), probesAtOnce, func(i int, id cluster.NodeID) {
@@ -77,12 +83,14 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 			reply.Logins[i-len(req.Calls)] = r.probeLogin(ctx, id)
 		}
 	})
+
 	if req.OwnSSHD != nil {
 		reply.OwnSSHD = r.probeOwnSSHD(ctx, *req.OwnSSHD)
 	}
 	if !req.Masterd.IsZero() {
 		reply.MasterdError = probeMasterd(ctx, stranger, req.Masterd)
 	}
+
 	return reply, stranger.Close()
 }
 

@@ -31,6 +31,7 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 	if err := r.mayLogIn(v); err != nil {
 		return w, err
 	}
+
 	n, err := noderef.Find(v.Roster, ref)
 	if err != nil {
 		return w, err
@@ -38,14 +39,17 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 	if len(n.HostKeys) == 0 {
 		return w, cluster.Errorf(cluster.CodeConflict, "the roster holds no SSH host key of %s", n.Name)
 	}
+
 	set, err := r.cfg.SSHD.Settings(ctx)
 	if err != nil {
 		return w, err
 	}
+
 	address := n.Addresses[0]
 	if a, err := netip.ParseAddr(ref); err == nil && slices.Contains(n.Addresses, a) {
 		address = a
 	}
+
 	w = rpc.SSHWay{
 		Name:       n.Name,
 		Address:    address,
@@ -56,6 +60,7 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 	if b := sshfiles.SourcesOf(r.cfg.Addresses, v.Roster, r.cfg.Self.Node).To(w.Address); b.IsValid() {
 		w.Bind = b.String()
 	}
+
 	if w.Identities, w.Agent, err = r.cfg.Keys.Identities(r.cfg.Self.Node, r.cfg.Listed()); err != nil {
 		return w, err
 	}
@@ -63,6 +68,7 @@ func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 		return w, cluster.Errorf(cluster.CodeNotFound, "this node holds no SSH key of the cluster at present").
 			WithHint("gnt-cluster verify tells more")
 	}
+
 	return w, r.writeHosts(w.KnownHosts, v)
 }
 

@@ -179,10 +179,12 @@ func publicInside(text []byte) (cluster.SSHKey, bool) {
 	} else if raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text))); err == nil {
 		body = raw
 	}
+
 	rest, ok := bytes.CutPrefix(body, []byte(magic))
 	if !ok {
 		return cluster.SSHKey{}, false
 	}
+
 	var field []byte
 	for i := range 5 { // cipher, kdf, its options, the number of keys, the public key
 		if i == 3 {
@@ -192,10 +194,12 @@ func publicInside(text []byte) (cluster.SSHKey, bool) {
 			rest = rest[4:]
 			continue
 		}
+
 		if field, rest, ok = cutString(rest); !ok {
 			return cluster.SSHKey{}, false
 		}
 	}
+
 	kind, _, ok := cutString(field)
 	return cluster.SSHKey{Type: string(kind), Blob: bytes.Clone(field)}, ok
 }

@@ -93,14 +93,17 @@ func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
 			encoded = append(encoded, base64.RawStdEncoding.AppendEncode(nil, k.Blob))
 		}
 	}
+
 	for l := range bytes.Lines(text) {
 		if !slices.ContainsFunc(encoded, func(key []byte) bool { return bytes.Contains(l, key) }) {
 			continue
 		}
+
 		key, _, options, _, err := ssh.ParseAuthorizedKey(l)
 		if err != nil {
 			continue
 		}
+
 		k := keyLine{key: cluster.SSHKey{Type: key.Type(), Blob: key.Marshal()}}
 		for _, o := range options {
 			name, value, _ := strings.Cut(o, "=")
@@ -111,8 +114,10 @@ func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
 				k.ends = expiryOf(value)
 			}
 		}
+
 		all = append(all, k)
 	}
+
 	return all
 }
 

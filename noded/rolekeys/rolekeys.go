@@ -114,6 +114,7 @@ func (k *Keys) ServeCreate(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := q.Decode(&r); err != nil {
 		return nil, err
 	}
+
 	if r.Incarnation != k.cfg.Identity.Incarnation {
 		return nil, cluster.Errorf(cluster.CodeConflict,
 			"the request is for incarnation %d of this node, but the node has incarnation %d",
@@ -123,10 +124,12 @@ func (k *Keys) ServeCreate(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := checkOrder(r.SSHKey); err != nil {
 		return nil, err
 	}
+
 	d, err := k.cfg.SSH.Prepare(ctx, r.SSHKey, k.cfg.Identity.Node)
 	if err != nil {
 		return nil, err
 	}
+
 	var keys rpc.CandidateKeys
 	err = rpc.Effect(ctx, func() (err error) {
 		keys, err = k.create(ctx, r, d)
@@ -163,10 +166,12 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 		return keys, err
 	}
 	defer k.end()
+
 	if v := k.cfg.View(); v.Map != nil && v.Map.IsScopeNode(k.cfg.Identity.Node) {
 		return keys, cluster.Errorf(cluster.CodeConflict, "this node's map says that it is or was in a scope, so it makes no candidate keys").
 			WithHint("root on the master can change that: gnt-node modify --master-capable=yes NODE")
 	}
+
 	if k.hasLost(k.cfg.View()) {
 		reply, err := k.destroy(ctx)
 		if err == nil && len(reply.Problems) > 0 {
@@ -177,10 +182,12 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 		}
 		k.lost.Store(false)
 	}
+
 	keys, err = k.cfg.Masterd.CreateKeys(ctx, k.request(rpc.LocalKeysRequest{Certificate: r.Certificate, Signing: r.Signing, Lock: r.Lock}))
 	if err != nil || !k.wantsSSH(r) {
 		return keys, err
 	}
+
 	err = k.createSSH(&keys, r.SSHKey, d)
 	return keys, err
 }

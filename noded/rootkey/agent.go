@@ -102,6 +102,7 @@ func (a sshAgent) listen(ctx context.Context, l net.Listener) error {
 	defer calls.Wait()
 	stop := context.AfterFunc(ctx, func() { _ = own.Close() })
 	defer stop()
+
 	slots := make(chan struct{}, maxAgentConns)
 	for {
 		c, err := own.Accept()
@@ -111,12 +112,14 @@ func (a sshAgent) listen(ctx context.Context, l net.Listener) error {
 			}
 			return err
 		}
+
 		select {
 		case slots <- struct{}{}:
 		default:
 			_ = c.Close()
 			continue
 		}
+
 		calls.Go(func() {
 			defer func() { <-slots }()
 			a.serveConn(ctx, c)

@@ -40,19 +40,23 @@ func (s *Set) Prepare(ctx context.Context, o *rpc.SSHKeyOrder, node cluster.Node
 func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.SSHKey, d *Draft) (key *cluster.SSHKey, recipient []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	list, err := s.readKeys()
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, k := range slices.Backward(list) {
 		if k.satisfiesOrder(&o) {
 			return &k.Public, nil, nil
 		}
 	}
+
 	if o.Shared != nil && o.Sealed == nil {
 		recipient, err = s.newRecipient()
 		return nil, recipient, err
 	}
+
 	text, key, err := s.obtainOrderedKey(o, c, list, d)
 	if err != nil {
 		return nil, nil, err
@@ -60,6 +64,7 @@ func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.S
 	if err := s.makeRoom(list, listed, c.Node); err != nil {
 		return nil, nil, err
 	}
+
 	err = s.store(text, o.Storage, c.Node)
 	list, lookErr := s.readKeys()
 	if lookErr != nil || holdsKey(list, *key) { // also if only a part of its files was written

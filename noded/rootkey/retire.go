@@ -41,6 +41,7 @@ func (s *Set) drop(gone func(Key) bool, node cluster.NodeID) (removed []string, 
 	if err != nil {
 		return nil, []error{err}
 	}
+
 	var keep []cluster.SSHKey
 	files := 0
 	for _, k := range list {
@@ -52,6 +53,7 @@ func (s *Set) drop(gone func(Key) bool, node cluster.NodeID) (removed []string, 
 			keep = append(keep, k.Public)
 		}
 	}
+
 	s.memory = slices.DeleteFunc(s.memory, func(k Key) bool {
 		if gone(k) {
 			removed = append(removed, inMemoryName)
@@ -59,10 +61,12 @@ func (s *Set) drop(gone func(Key) bool, node cluster.NodeID) (removed []string, 
 		}
 		return false
 	})
+
 	if files > 0 {
 		out, left := s.dir.Keep(keep, node)
 		removed, problems = append(removed, out...), append(problems, left...)
 	}
+
 	_, _ = s.readKeys()
 	return removed, problems
 }

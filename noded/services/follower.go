@@ -157,11 +157,13 @@ func (f *Follower) Run(ctx context.Context) error {
 		case want.Known:
 			f.finish(err)
 		}
+
 		f.mended(err)
 		next := f.untilRenewal()
 		if err != nil {
 			next = pause.next(f.lacks())
 		}
+
 		changed, restErr := f.rest(ctx, want, began, next, look)
 		if restErr != nil {
 			return restErr
@@ -181,6 +183,7 @@ func (f *Follower) Run(ctx context.Context) error {
 func (f *Follower) rest(ctx context.Context, was Want, latest time.Time, d time.Duration, look <-chan struct{}) (changed bool, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, errRested)
 	defer cancel()
+
 	over := f.cfg.Now().Round(0).Add(d) // the timer stands still while the machine is suspended
 	for {
 		news, now := f.cfg.News.Wait(), f.cfg.Want()
@@ -192,9 +195,11 @@ func (f *Follower) rest(ctx context.Context, was Want, latest time.Time, d time.
 		case clock.After(latest):
 			latest = clock
 		}
+
 		if !now.same(&was) || ((now.Master != was.Master || now.Caller != was.Caller) && f.lacks()) {
 			return true, nil
 		}
+
 		select {
 		case <-look:
 			look = f.look.Wait()

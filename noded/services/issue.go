@@ -68,20 +68,24 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 	if want.Master.IsZero() {
 		return errNoMaster
 	}
+
 	if !f.pending.covers(k.list, due) {
 		if f.pending, err = newPending(k.list, due, f.cfg.Now()); err != nil {
 			return err
 		}
 	}
+
 	reply, err := f.cfg.Master.Certificates(ctx, want.Master, f.pending.request)
 	if err != nil {
 		return f.markPostdated(fmt.Errorf("ask the master for certificates: %w", err), due)
 	}
+
 	changes, err := f.receive(k, due, reply.Certificates)
 	isOld := err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
 	if errors.Is(err, errDates) && !reply.Time.IsZero() { // other keys would get the same dates
 		isOld, err = false, fmt.Errorf("%w; the master's clock shows %s", err, formatTime(reply.Time))
 	}
+
 	useless := errors.Is(err, errRevoked) || errors.Is(err, errNotIssued) || isOld
 	if err = errors.Join(err, f.write(ctx, want, changes, f.renewed)); err == nil || useless {
 		f.pending = nil
@@ -95,10 +99,12 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 	if len(ders) != len(p.request.Requests) {
 		return nil, fmt.Errorf("the master issued %d certificates instead of %d", len(ders), len(p.request.Requests))
 	}
+
 	issued := map[string][]byte{}
 	for n, r := range p.request.Requests {
 		issued[r.Grant] = ders[n]
 	}
+
 	var errs []error
 	for _, i := range due {
 		var files map[string][]byte
@@ -112,8 +118,10 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 			errs = append(errs, fmt.Errorf("grant %s: %w", i.Name, err))
 			continue
 		}
+
 		out = append(out, change{i, files, k.madeOf(i)})
 	}
+
 	return out, errors.Join(errs...)
 }
 

@@ -131,6 +131,7 @@ func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now
 		if have.barred != nil {
 			to = newPlan() // of which only the report counts
 		}
+
 		bug := task.ContainFunc(func() {
 			switch {
 			case i.Certificate != nil:
@@ -145,6 +146,7 @@ func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now
 			p.bar(to.reports[i.Name], why)
 		}
 	}
+
 	if len(p.due) > 0 {
 		p.due = append(p.due, p.soon...)
 	}
@@ -163,11 +165,13 @@ func (p *plan) bar(r rpc.GrantReport, why error) {
 func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 	r := rpc.GrantReport{Name: i.Name, Missing: true}
 	defer func() { p.reports[i.Name] = r }()
+
 	pair := readPair(have.files)
 	if a, _ := k.issuer(i); a == nil {
 		r.Problem = errNoIssuer.Error()
 		return
 	}
+
 	if err := i.CheckFit(&k.List); err != nil { // the master would refuse it
 		if pair != nil {
 			r, p.right[i.Name] = pair.report(i.Name), k.describeKeptPair(i, have)
@@ -175,10 +179,12 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 		r.Outdated, r.Problem = pair != nil, "it can get no certificate: "+err.Error()
 		return
 	}
+
 	if pair == nil {
 		p.due, p.urgent = append(p.due, i), true
 		return
 	}
+
 	r, p.right[i.Name] = pair.report(i.Name), k.describeKeptPair(i, have)
 	err := pair.check(k, i, now)
 	if err == nil && have.made.Renewal != i.Renewal {
@@ -187,10 +193,12 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 	if err != nil {
 		r.Outdated, r.Problem, p.urgent = true, err.Error(), true
 	}
+
 	if err != nil || !now.Before(r.Renews) {
 		p.due = append(p.due, i)
 		return
 	}
+
 	if !now.Before(services.RenewWith(pair.cert)) {
 		p.soon = append(p.soon, i)
 	}
@@ -202,10 +210,12 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Digest][]byte) {
 	r := rpc.GrantReport{Name: i.Name, Missing: len(have.files) == 0}
 	defer func() { p.reports[i.Name] = r }()
+
 	if valueless(i) {
 		r.Problem = noValue(i)
 		return
 	}
+
 	made, text := k.madeOf(i), have.files[valueFile(i)]
 	made.Sum = cluster.DigestOf(text)
 	r.Outdated = !r.Missing && !made.sameContent(&have.made)
@@ -220,6 +230,7 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 		}
 		made.Sum = cluster.DigestOf(text)
 	}
+
 	next := change{i, map[string][]byte{valueFile(i): text}, made}
 	if next.differs(have) {
 		p.values = append(p.values, next)

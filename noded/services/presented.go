@@ -26,17 +26,21 @@ func (f *Follower) addPresented(ctx context.Context, r *rpc.GrantsReport) {
 	if k == nil {
 		return
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, checkTime)
 	defer cancel()
+
 	roots := map[string]*rpc.RootsReport{}
 	for n := range r.Roots {
 		roots[r.Roots[n].Grant] = &r.Roots[n]
 	}
+
 	_ = inParallel(r.Grants, func(n int, g rpc.GrantReport) error {
 		i := k.List.Item(g.Name)
 		if i == nil || i.Check == "" || g.Serial == "" || isLoading(r, i, grants.PartCertificate) {
 			return nil
 		}
+
 		var result handshake.Result
 		port, err := locateCheck(&k.List, i)
 		if err == nil {
@@ -45,6 +49,7 @@ func (f *Follower) addPresented(ctx context.Context, r *rpc.GrantsReport) {
 		if err != nil {
 			r.Grants[n].Unchecked, r.Grants[n].Unanswered = err.Error(), !result.Answered
 		}
+
 		if result.Certificate != nil {
 			r.Grants[n].Presented = fmt.Sprintf("%.20x", result.Certificate.SerialNumber.Bytes())
 		}

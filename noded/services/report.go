@@ -113,9 +113,11 @@ func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 	}
 	k, busy := s.known, s.busy
 	s.mu.Unlock()
+
 	if k != nil && !busy {
 		f.inspect(k, r.Grants)
 	}
+
 	for n := range r.Grants {
 		g := &r.Grants[n]
 		if g.Problem == "" && (g.Missing || g.Outdated) {
@@ -127,6 +129,7 @@ func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 			}
 		}
 	}
+
 	r.Grants = append(r.Grants, f.leftovers(k)...)
 	r.Roots = f.readRoots(k)
 	r.Units, r.Services = f.cfg.Tracker.ReportUnits(further...)

@@ -74,15 +74,18 @@ func (f *Follower) announceChanges(changes []change) (finish func(done []change)
 			reloads[c.item.Name] = c.made.Reload
 		}
 	}
+
 	finishRestarts, err := f.cfg.Tracker.AnnounceChanges(effects...)
 	if err != nil {
 		return nil, err
 	}
+
 	release, err := f.cfg.Units.Hold(selectUnits(reloads, changes)...)
 	if err != nil {
 		finishRestarts()
 		return nil, err
 	}
+
 	return func(done []change) error {
 		defer release(false)
 		finishRestarts(listGrants(done)...)

@@ -127,6 +127,7 @@ func (f *Follower) read(k *known) (map[string]held, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	found := make([]held, len(names))
 	_ = inParallel(names, func(n int, name string) error {
 		h := &found[n]
@@ -140,6 +141,7 @@ func (f *Follower) read(k *known) (map[string]held, error) {
 		}
 		return nil
 	})
+
 	disk := map[string]held{}
 	for n, name := range names {
 		disk[name] = found[n]
@@ -237,12 +239,14 @@ func (f *Follower) write(ctx context.Context, want Want, changes []change, told 
 	if len(changes) == 0 {
 		return nil
 	}
+
 	finish, err := f.announceChanges(changes)
 	if err != nil {
 		return err
 	}
 	var done []change
 	defer func() { err = errors.Join(err, finish(done)) }()
+
 	changed := make([]bool, len(changes))
 	err = inParallel(changes, func(n int, c change) (err error) {
 		if ctx.Err() != nil {
@@ -254,11 +258,13 @@ func (f *Follower) write(ctx context.Context, want Want, changes []change, told 
 		}
 		return err
 	})
+
 	for n, c := range changes {
 		if changed[n] {
 			done = append(done, c)
 		}
 	}
+
 	for _, c := range done {
 		told(c)
 	}

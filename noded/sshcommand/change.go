@@ -48,18 +48,21 @@ func (c *Command) writeDropIn(ctx context.Context, set *sshd.Settings) error {
 	if err != nil {
 		return err
 	}
+
 	if _, ok := set.AcceptedKeySpec(); !ok {
 		return errNoKeyType
 	}
 	if err := c.checkForeign(ctx, set); err != nil {
 		return err
 	}
+
 	path := c.cfg.Paths.SSHDDropIn()
 	if exists, err := c.makeFolder(path); err != nil {
 		return err
 	} else if !exists {
 		return c.explainUnread(ctx, path)
 	}
+
 	if err := c.mark(); err != nil {
 		return err
 	}
@@ -69,6 +72,7 @@ func (c *Command) writeDropIn(ctx context.Context, set *sshd.Settings) error {
 	if err := sshkeys.WriteDropIn(path, text); err != nil {
 		return err
 	}
+
 	return c.checkIncluded(ctx, set, path)
 }
 

@@ -107,10 +107,13 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 	if !c.wanted(v) {
 		return false
 	}
+
 	kc := c.keyCommand(set)
 	text, err := kc.Render()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	right := err == nil && sshkeys.HasDropIn(c.cfg.Paths.SSHDDropIn(), text)
 	if set.Stamp != c.stamp {
 		c.stamp = set.Stamp
@@ -119,6 +122,7 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 	if set.Answer != c.answer { // a new sshd may have other options; noded's own reloads cause that, too
 		c.answer, c.proven = set.Answer, false
 	}
+
 	if !c.loaded {
 		c.loaded, c.asks = true, right && !atomicfile.Exists(c.note())
 	}
@@ -127,6 +131,7 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 		c.startOver()
 		c.cfg.Log.Warn("somebody has changed the drop-in that makes sshd ask noded; it is written again")
 	}
+
 	return c.asks
 }
 

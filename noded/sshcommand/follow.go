@@ -96,9 +96,11 @@ func (c *Command) beginAttempt(ctx context.Context, v *candmap.View, node cluste
 	if err != nil {
 		return nil // the files of keys report it
 	}
+
 	c.mu.Lock()
 	asks, installed := c.asks, c.installed
 	c.mu.Unlock()
+
 	if asks || installed { // sshd may have got a command by its options meanwhile
 		if err := c.checkForeign(ctx, set); errors.Is(err, errForeignCommand) {
 			installed = false
@@ -108,6 +110,7 @@ func (c *Command) beginAttempt(ctx context.Context, v *candmap.View, node cluste
 			}
 		}
 	}
+
 	if !asks && !installed {
 		if c.postponeReload() {
 			c.noteUnderWay()
@@ -118,6 +121,7 @@ func (c *Command) beginAttempt(ctx context.Context, v *candmap.View, node cluste
 			return nil
 		}
 	}
+
 	return c.startTrial(ctx, target{set, addressOf(v, node, set), c.selectLogins(v, node), asks}, round)
 }
 

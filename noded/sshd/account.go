@@ -37,6 +37,7 @@ func (s *Server) chooseAccount() (a sshkeys.Account, why string, err error) {
 	if onlySSHDKnows := isUnknown && s.cfg.Paths.Root != "" && cmp.Or(kept.Name, name) == name; onlySSHDKnows { // a development cluster
 		u, err = &user.User{Username: name, Uid: strconv.Itoa(os.Geteuid()), Gid: strconv.Itoa(os.Getegid())}, nil
 	}
+
 	switch {
 	case err != nil && (kept.Name == "" || kept.Name == name):
 		why = fmt.Sprintf("noded cannot find the account for the cluster's keys (%v): create it, or correct user in [ssh] of noded.toml and restart noded", err)
@@ -53,11 +54,13 @@ func (s *Server) chooseAccount() (a sshkeys.Account, why string, err error) {
 		a, err = s.describeUser(u)
 		return a, "", err
 	}
+
 	if u, err := user.Lookup(kept.Name); err == nil {
 		if now, err := s.describeUser(u); err == nil {
 			kept.UID, kept.GID = now.UID, now.GID
 		}
 	}
+
 	return kept, why, nil
 }
 

@@ -61,6 +61,7 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 		}
 		return nil, nil
 	}
+
 	running, err := listOwnListeners(ctx)
 	var list []Endpoint
 	for _, p := range running {
@@ -70,9 +71,11 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 		}
 		list = append(list, found...)
 	}
+
 	if s.host == nil {
 		return list, err
 	}
+
 	sockets, socketErr := s.host.ListSSHSockets(ctx)
 	for _, unit := range sockets {
 		for _, address := range unit.Addresses {
@@ -82,6 +85,7 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 			}
 		}
 	}
+
 	return list, errors.Join(err, socketErr)
 }
 

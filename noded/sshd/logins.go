@@ -59,6 +59,7 @@ func (l *Logins) ListPossibleFiles() []string {
 func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, named string) error {
 	all, err := c.AllAuthorizedKeys(a)
 	l.lax = len(c.AuthorizedKeysFile) > 0 && !c.StrictModes
+
 	chosen := l.expandNamed(c, a, named)
 	switch {
 	case errors.Is(err, sshkeys.ErrNoAuthorizedKeysFile) && (chosen == "" || len(c.AuthorizedKeysFile) > 0):
@@ -74,6 +75,7 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, na
 	case err != nil:
 		return err
 	}
+
 	var plain []string
 	for _, path := range all {
 		if sshkeys.IsPattern(path) {
@@ -82,11 +84,13 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, na
 			plain = append(plain, path)
 		}
 	}
+
 	if len(plain) == 0 {
 		l.unplaced = appendNonEmpty(l.unplaced, c.ExplainPatterns())
 	} else if !slices.ContainsFunc(l.lists, func(have []string) bool { return slices.Equal(have, plain) }) {
 		l.lists = append(l.lists, plain)
 	}
+
 	return nil
 }
 
@@ -123,20 +127,24 @@ func (l *Logins) place(a sshkeys.Account, r record) {
 		return sshkeys.File{Path: path, Account: a, Lax: l.lax || mayBeForeign}
 	}
 	isFit := func(path string) bool { return file(path).Fit() == nil }
+
 	for _, list := range l.lists {
 		best := list[0]
 		if !l.chosen {
 			best = r.chooseFile(list, isFit)
 		}
+
 		for _, path := range list[:slices.Index(list, best)] {
 			if awaitsFolder := !isPresent(path) && !isFit(path); !awaitsFolder {
 				l.skipped = appendNonEmpty(l.skipped, path)
 			}
 		}
+
 		if !HasPath(l.Targets, best) {
 			l.Targets = append(l.Targets, file(best))
 		}
 	}
+
 	for _, path := range slices.Concat(l.lists...) {
 		if !HasPath(l.Targets, path) && !HasPath(l.Others, path) {
 			l.Others = append(l.Others, file(path))

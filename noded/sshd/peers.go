@@ -67,17 +67,20 @@ func (p peers) ends(c sshkeys.Config, own []netip.Addr) []netip.AddrPort {
 			ends = append(ends, e)
 		}
 	}
+
 	for _, e := range p.here {
 		if len(c.Port) > 0 && !slices.Contains(c.Port, e.Port()) {
 			add(netip.AddrPortFrom(e.Addr(), c.Port[0]))
 		}
 		add(e)
 	}
+
 	for _, l := range c.Listen {
 		if !l.Addr().IsUnspecified() {
 			add(l)
 			continue
 		}
+
 		for _, e := range p.here {
 			add(netip.AddrPortFrom(e.Addr(), l.Port()))
 		}
@@ -85,5 +88,6 @@ func (p peers) ends(c sshkeys.Config, own []netip.Addr) []netip.AddrPort {
 			add(netip.AddrPortFrom(a, l.Port()))
 		}
 	}
+
 	return ends
 }

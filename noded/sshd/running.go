@@ -20,13 +20,16 @@ import (
 func (s *Server) SelectSuperseded(ctx context.Context, set *Settings, paths []string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if len(paths) == 0 || !set.Told() || s.problem != nil || !s.isInForce(set) {
 		return nil
 	}
+
 	answers, err := s.askAboutAnybody(ctx, set)
 	if err != nil {
 		return nil
 	}
+
 	served := false
 	paths = slices.Clone(paths)
 	for _, c := range answers {
@@ -37,6 +40,7 @@ func (s *Server) SelectSuperseded(ctx context.Context, set *Settings, paths []st
 			paths = slices.DeleteFunc(paths, reads)
 		}
 	}
+
 	if !served {
 		return nil
 	}

@@ -145,10 +145,12 @@ func (s *Server) read(ctx context.Context) error {
 		s.version = nil
 		s.asked = map[string]Question{}
 		s.askedForPeople = map[string]sshkeys.Config{}
+
 		next, err := s.ask(ctx)
 		if err != nil {
 			return err
 		}
+
 		if s.found != nil {
 			next.Logins = s.found.Logins
 		}
@@ -156,10 +158,12 @@ func (s *Server) read(ctx context.Context) error {
 		s.answers++
 		next.Answer = s.answers
 		next.Stamp, _, _ = strings.Cut(stamp, optionsSeparator)
+
 		s.found = next
 		s.stamp = stamp
 		s.judged = false
 		s.socket = s.findOwnSocket(ctx)
+
 		if s.newStamp() == stamp { // the answer named no further files to watch
 			break
 		}

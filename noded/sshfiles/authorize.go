@@ -97,18 +97,21 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	if set == nil {
 		return err
 	}
+
 	f.recordBlock(set, v.At())
 	list := sshd.Authorized(v.Map.Map)
 	f.said.asks = f.cfg.Command.Replaces(v, set)
 	if f.said.asks {
 		list = nil // sshd gets the nodes' keys from noded at each login
 	}
+
 	holders := f.listHolders(set)
 	f.loadWithheld(holders)
 	allowed, lease := f.listAllowed(v, t)
 	list, allowed = f.omitUnconfirmedKeys(set, t, list, allowed)
 	people := f.applyFilter(allowed)
 	defer f.recordSSHDState(set)
+
 	keys := fmt.Sprintf("%v", list)
 	until, options := f.chooseExpiry(v, set, t, keys != f.keys.tried)
 	// A node that admits no other nodes by design keeps its time. Without one, the master would assume
@@ -117,22 +120,26 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	if hasNoExpiry {
 		until = time.Time{}
 	}
+
 	block, blockErr := sshkeys.AuthorizedBlock(v.Map.Cluster, list, until, options)
 	if block.Cluster().IsZero() { // no block could be built
 		return blockErr
 	}
 	block.Former = f.listFormer()
 	block, peopleErr := block.WithPeople(people, options)
+
 	err = f.write(ctx, set, block, until, keys)
 	noteErr := f.recordWithheld(holders, allowed, people, err == nil)
 	if f.keys.accepted && sshd.Managed(v) {
 		f.cfg.SSHD.RecordSettings(set)
 	}
+
 	if err == nil || lease.After(f.keys.lease) {
 		f.quick.Lock()
 		f.keys.lease = lease
 		f.quick.Unlock()
 	}
+
 	if err == nil {
 		err = f.replaceKept(set, v.Map.Map, people)
 	}

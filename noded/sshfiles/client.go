@@ -74,8 +74,10 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 	if v.Roster == nil {
 		return nil
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil {
 		if !sshd.Managed(v) {
@@ -83,19 +85,23 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 		}
 		return err
 	}
+
 	if !sshd.Managed(v) || sshd.ForbidsReach(v) {
 		return f.removeClient(set, v.Map.Cluster)
 	}
+
 	from, fromErr := f.clientFacts(set, v)
 	if !from.equals(f.client.from) {
 		f.client.since = time.Now()
 	} else if !check && fromErr == nil {
 		return nil
 	}
+
 	block, blockErr := sshkeys.KnownHostsBlock(v.Map.Cluster, from.hosts)
 	report, err := f.asWriter(set.KnownHosts).Apply(block)
 	f.noteClient(set.KnownHosts.Path, string(block.Bytes()), report.Changed, err)
 	err = errors.Join(fromErr, blockErr, err, f.writeDropIn(from))
+
 	f.client.from = nil
 	if err == nil {
 		f.client.from = &from

@@ -35,21 +35,26 @@ func (f *Files) DisableLines(ctx context.Context, v *candmap.View, q *rpc.Disabl
 	if v.Map == nil {
 		return out, cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map")
 	}
+
 	set, err := f.cfg.SSHD.Current(ctx)
 	if err != nil {
 		return out, err
 	}
+
 	found, err := f.cfg.SSHD.ListKeySources(ctx, set)
 	out.Problems = appendProblem(out.Problems, err)
 	d, unlinked := f.newDisabling(v, q)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	sources := f.describeSources(set, found)
 	d.last = !d.hasOtherKey(set, sources)
 	for _, s := range sources {
 		lines, err := d.disableIn(ctx, s)
 		out.Lines, out.Problems = append(out.Lines, lines...), appendProblem(out.Problems, err)
 	}
+
 	if slices.ContainsFunc(out.Lines, func(l rpc.DisabledLine) bool { return l.Skipped == notRevoked }) {
 		out.Problems = appendProblem(out.Problems, unlinked)
 	}
@@ -57,6 +62,7 @@ func (f *Files) DisableLines(ctx context.Context, v *candmap.View, q *rpc.Disabl
 		out.Lines = out.Lines[:rpc.MaxRootKeys]
 		out.Problems = append(out.Problems, fmt.Sprintf("%d lines have the keys, of which the first %d are listed", n, rpc.MaxRootKeys))
 	}
+
 	return out, nil
 }
 

@@ -81,6 +81,7 @@ func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 	if isTarget(p.set, file.Path) || atomicfile.Missing(file.Path) {
 		return nil
 	}
+
 	b, had := p.block, p.hasBlock(file.Path)
 	if unused {
 		b = b.Without()
@@ -88,11 +89,13 @@ func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 	if !had && b.Len() == 0 {
 		return nil
 	}
+
 	report, err := p.asWriter(file).Apply(b)
 	if err == nil && b.Len() > 0 {
 		report.Unsafe = nil // the modes of a file that sshd may not read keep nobody out
 		p.reports[file.Path], p.marked = report, append(p.marked, file.Path)
 	}
+
 	if !had {
 		return nil
 	}

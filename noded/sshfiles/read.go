@@ -24,22 +24,26 @@ func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.A
 	if err != nil || v.Map == nil {
 		return nil, nil
 	}
+
 	f.quick.Lock()
 	until := f.keys.until
 	f.quick.Unlock()
 	if until.IsZero() || f.cfg.Now().Before(until) {
 		ours = sshd.Authorized(v.Map.Map)
 	}
+
 	var all []cluster.SSHKey
 	known := map[string]bool{}
 	for _, k := range f.listForbiddenKeys(v) {
 		known[string(k.Blob)] = true
 	}
+
 	for _, path := range f.listFiles(set) {
 		text, err := readKeys(path)
 		if err != nil {
 			return ours, nil
 		}
+
 		for _, k := range f.owner().ListOwnKeys(text) {
 			known[string(k.Key.Blob)] = true
 		}
@@ -47,6 +51,7 @@ func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.A
 			all = append(all, l.Key)
 		}
 	}
+
 	return ours, slices.DeleteFunc(all, func(k cluster.SSHKey) bool { return known[string(k.Blob)] })
 }
 

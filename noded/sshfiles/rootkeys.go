@@ -44,9 +44,11 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	if err != nil {
 		return rpc.RootKeysReply{Problems: []string{err.Error()}}
 	}
+
 	found, err := f.cfg.SSHD.ListKeySources(ctx, set)
 	out := rpc.RootKeysReply{Sources: describeUnlisted(set, found), Problems: appendProblem(nil, err)}
 	out.NoLogin = found.NoLogin
+
 	unlisted := slices.Concat(found.Commands, found.Authorities, found.Unknown)
 	all := 0
 	for _, s := range f.describeSources(set, found) {
@@ -63,9 +65,11 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 			}
 		}
 	}
+
 	if len(unlisted) > 0 {
 		out.OtherKeys, out.SourcesDigest = true, cluster.DigestOf(fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(unlisted))))
 	}
+
 	out.Shared, err = selectShared(f.listFiles(set), f.cfg.Cluster, f.cfg.Node)
 	out.Problems = appendProblem(out.Problems, err)
 	f.truncateKeys(&out, all)
@@ -149,18 +153,21 @@ func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 		First:   k.AboveBlock || s.first,
 		Skipped: s.fixed,
 	}
+
 	if k.Expires.UTC().Year() < farFuture.Year() { // JSON has no form for some later times
 		out.Expires = k.Expires.UTC()
 	}
 	if len(k.From) <= rpc.MaxFromAddresses {
 		out.From = k.From
 	}
+
 	if s.authority {
 		out.Options = append(out.Options, "cert-authority")
 	}
 	if out.ForcesCommand() {
 		out.Skipped = "the line has command=, so a service may depend on it"
 	}
+
 	return out
 }
 

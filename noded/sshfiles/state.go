@@ -23,9 +23,11 @@ var farFuture = time.Date(9989, 1, 1, 0, 0, 0, 0, time.UTC)
 func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if account, err := f.cfg.SSHD.Account(); err == nil && sshd.Managed(v) {
 		out.SSHAccount, out.SSHOtherAccount = account.Name, account.UID != os.Geteuid()
 	}
+
 	if f.keys.problem != nil {
 		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: f.keys.problem.Error()})
 	}
@@ -37,10 +39,12 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 		})
 	}
 	out.AddBlockFaults(slices.Concat(f.said.refusals, fault.MakeList(fault.KeyFile, f.repairs.listContestedFiles()...))...)
+
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil || v.Map == nil {
 		return
 	}
+
 	block, err := sshkeys.AuthorizedBlock(v.Map.Cluster, sshd.Authorized(v.Map.Map), farFuture, set.Options)
 	if block.Cluster().IsZero() || err != nil {
 		block = sshkeys.Block{}
@@ -49,11 +53,13 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	for _, c := range v.Map.Candidates { // also those that ssh_reach=master leaves out
 		block.Former = append(block.Former, c.SSH...)
 	}
+
 	out.PeopleUntil, out.StrictPenalties = f.keys.lease, set.HasStrictPenalties()
 	out.SSHVerdicts, out.SSHNotes = set.Verdicts(f.said.asks), set.ListNotes()
 	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {
 		out.AddBlockFaults(fault.Fault{Code: fault.SSHDSetup, Text: err.Error()})
 	}
+
 	for _, path := range f.listFiles(set) {
 		if sshd.HasPath(set.Targets, path) {
 			f.stateOfFile(path, block, out)
@@ -61,6 +67,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 			f.stateOfFile(path, block.Without(), out)
 		}
 	}
+
 	// People's keys may stand in lines of their own as well; see RootKeys.
 	out.Foreign = slices.DeleteFunc(out.Foreign, func(print string) bool {
 		return slices.ContainsFunc(out.People, func(k cluster.SSHKey) bool { return sshkeys.Fingerprint(k) == print })
@@ -74,6 +81,7 @@ func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState
 		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: err.Error()})
 		return
 	}
+
 	for _, k := range f.owner().ListOwnKeys(text) {
 		if k.Person != "" {
 			out.People = append(out.People, k.Key)
@@ -84,11 +92,13 @@ func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState
 			out.Authorized = append(out.Authorized, k.Key)
 		}
 	}
+
 	for _, k := range f.listForeignKeys(path, f.owner(), text) {
 		if k.InBlock { // noded has not been able to move it out
 			out.Authorized = append(out.Authorized, k.Key)
 		}
 	}
+
 	if block.Cluster().IsZero() {
 		return
 	}
@@ -96,6 +106,7 @@ func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState
 	if err != nil {
 		return
 	}
+
 	for _, foreign := range report.Foreign {
 		if print := sshkeys.Fingerprint(foreign.Key); !slices.Contains(out.Foreign, print) {
 			out.Foreign = append(out.Foreign, print)
@@ -107,10 +118,12 @@ func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState
 func (f *Files) Differences(ctx context.Context, v *candmap.View) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil || v.Roster == nil || !sshd.Managed(v) {
 		return nil
 	}
+
 	var out []string
 	if sshd.ForbidsReach(v) {
 		for _, path := range f.listClientFiles(set, v.Map.Cluster) {
@@ -118,10 +131,12 @@ func (f *Files) Differences(ctx context.Context, v *candmap.View) []string {
 		}
 		return out
 	}
+
 	from, err := f.clientFacts(set, v)
 	if err != nil {
 		return nil
 	}
+
 	if block, err := sshkeys.KnownHostsBlock(v.Map.Cluster, from.hosts); err == nil {
 		if text, err := readKeys(set.KnownHosts.Path); err != nil {
 			out = append(out, err.Error())
@@ -129,10 +144,12 @@ func (f *Files) Differences(ctx context.Context, v *candmap.View) []string {
 			out = append(out, fmt.Sprintf("The lines of the cluster in %s differ from the roster", set.KnownHosts.Path))
 		}
 	}
+
 	if want, err := from.dropIn(); err == nil && want != nil {
 		if text, err := os.ReadFile(f.cfg.Paths.SSHDropIn()); err != nil || !bytes.Equal(text, want) {
 			out = append(out, fmt.Sprintf("%s differs from the roster", f.cfg.Paths.SSHDropIn()))
 		}
 	}
+
 	return out
 }

@@ -43,6 +43,7 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 	if err != nil {
 		return nil // ssh is not installed
 	}
+
 	config, dropIn := at.In("/etc/ssh/ssh_config"), at.SSHDropIn()
 	stamp := fmt.Sprint(want)
 	for _, f := range []string{config, filepath.Join(home, ".ssh", "config"), filepath.Dir(dropIn), dropIn} {
@@ -50,8 +51,10 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 			stamp += fmt.Sprintln(f, info.Size(), info.ModTime().UnixNano())
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.stamp != stamp || now.Sub(p.at).Abs() > plainFor {
 		ctx, cancel := slack.WithTimeout(ctx, plainWait)
 		defer cancel()
@@ -59,10 +62,12 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 		if len(said) > 0 && ctx.Err() != nil { // no answer that could be kept
 			return []string{"root's ssh did not print its configuration in time: the machine is busy, or a 'Match exec' hangs"}
 		}
+
 		p.stamp = stamp
 		p.at = now
 		p.said = said
 	}
+
 	return p.said
 }
 
@@ -110,6 +115,7 @@ func plainProblems(said string, want rpc.SSHWay, dropIn, advice string) (problem
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		has[name] = append(has[name], strings.Trim(value, `"`))
 	}
+
 	own := want.Agent != "" && slices.Contains(has["identityagent"], want.Agent)
 	for _, id := range want.Identities {
 		own = own || slices.Contains(has["identityfile"], id)
@@ -117,6 +123,7 @@ func plainProblems(said string, want rpc.SSHWay, dropIn, advice string) (problem
 	if !own && !slices.Contains(has["hostkeyalias"], string(want.Name)) {
 		return []string{fmt.Sprintf("root's ssh does not read %s: %s", dropIn, advice)}
 	}
+
 	if !own {
 		problems = append(problems, "IdentityFile: this node's key for the cluster is not offered")
 	}
@@ -133,6 +140,7 @@ func plainProblems(said string, want rpc.SSHWay, dropIn, advice string) (problem
 			problems = append(problems, fmt.Sprintf("%s is %.100q instead of %s", o.name, got[0], o.want))
 		}
 	}
+
 	if len(problems) == 0 {
 		return nil
 	}

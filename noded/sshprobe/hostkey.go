@@ -36,16 +36,19 @@ func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error
 func scanHostKey(ctx context.Context, dialer *net.Dialer, at netip.AddrPort, want cluster.SSHKey) (answered bool, err error) {
 	ctx, cancel := slack.WithTimeout(ctx, callTime)
 	defer cancel()
+
 	raw, err := dialer.DialContext(ctx, "tcp", at.String())
 	if err != nil {
 		return false, err
 	}
 	defer raw.Close()
+
 	if end, ok := ctx.Deadline(); ok {
 		if err := raw.SetDeadline(end); err != nil {
 			return false, err
 		}
 	}
+
 	var seen, shown atomic.Bool
 	conn, _, _, err := ssh.NewClientConn(raw, at.String(), &ssh.ClientConfig{
 		Config:            listTransportAlgorithms(),
@@ -59,6 +62,7 @@ func scanHostKey(ctx context.Context, dialer *net.Dialer, at netip.AddrPort, wan
 			return errShown
 		},
 	})
+
 	switch {
 	case err == nil:
 		return true, errors.Join(ErrNoKeyNeeded, conn.Close())

@@ -57,12 +57,14 @@ func (n Network) TryOwnKeys(ctx context.Context, t rpc.SSHTarget, user string, o
 func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, dial dialer) rpc.SSHProbeResult {
 	ctx, cancel := limitLogin(ctx)
 	defer cancel()
+
 	r := rpc.SSHProbeResult{Node: t.Node}
 	bait, err := newBaitLike(own)
 	if err != nil {
 		r.Error, r.Fault = err.Error(), classifyError(err)
 		return r
 	}
+
 	own = preferSHA512(own)
 	accepted := false
 	err = probeWith(ctx, t, user, dial, ssh.PublicKeys(append([]ssh.Signer{bait}, own...)...), func(c *ssh.Client) error {
@@ -73,6 +75,7 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 		}
 		return answers(c)
 	})
+
 	if bait.taken.Load() { // a bait that cannot sign ends the connection
 		r.Stranger, err = rpc.LoginAdmitted, nil
 	}
@@ -81,6 +84,7 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 	} else if bait.Offered.Load() && r.Stranger == "" && (accepted || ctx.Err() == nil) { // else sshd may not have decided
 		r.Stranger = rpc.LoginRefused
 	}
+
 	if err != nil {
 		r.Error, r.Fault = err.Error(), classifyError(err)
 	}

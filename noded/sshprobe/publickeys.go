@@ -53,18 +53,21 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 		b := &Bait{Signer: publicHalf{public}}
 		baits, signers = append(baits, b), append(signers, b)
 	}
+
 	raw, err := openConnection(ctx, func(ctx context.Context, _ netip.AddrPort) (net.Conn, error) { return connect(ctx) }, netip.AddrPort{})
 	if err != nil {
 		return nil, err
 	}
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
+
 	conn, _, _, err := ssh.NewClientConn(raw, "", &ssh.ClientConfig{
 		Config:          listTransportAlgorithms(),
 		User:            user,
 		Auth:            []ssh.AuthMethod{ssh.PublicKeys(signers...)},
 		HostKeyCallback: ssh.InsecureIgnoreHostKey(),
 	})
+
 	switch {
 	case err == nil:
 		return nil, errors.Join(ErrNoKeyNeeded, conn.Close())

@@ -122,10 +122,12 @@ func (e *evidence) matchOpens() (found bool) {
 			repeated = append(repeated, r.opens...)
 		}
 	}
+
 	e.updateParts(func(r *reading) {
 		if r.Changed == 0 || r.Opened {
 			return
 		}
+
 		opens := r.opens
 		if !r.AtStart && len(opens) == 0 {
 			opens = repeated
@@ -138,6 +140,7 @@ func (e *evidence) matchOpens() (found bool) {
 			}
 		}
 	})
+
 	return found
 }
 

@@ -24,6 +24,7 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	if _, ok := r.prepareRestart(ctx, u); !ok || !r.obtainTurn(ctx, u) {
 		return
 	}
+
 	granted := time.Now()
 	before, ok := r.prepareRestart(ctx, u) // the answer may have taken seconds
 	var began time.Duration
@@ -38,6 +39,7 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	if !ok {
 		return
 	}
+
 	err := r.restartUnit(ctx, u, before, began)
 	r.update(func() {
 		u.restarting, u.turn = false, (turnWait{})

@@ -70,6 +70,7 @@ func (r *Reloader) Run(ctx context.Context) error {
 func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	pause, started := maxPause, false
 	for _, u := range r.units {
 		start := func(a *activity, needed bool, attempt func(context.Context, *unit)) {
@@ -85,11 +86,13 @@ func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) t
 				})
 			}
 		}
+
 		start(&u.reload, u.held == 0 && u.needsReload(), r.attemptReload)
 		start(&u.restart, r.mayRestart(u), r.attemptRestart)
 		start(&u.watch, u.needsWatch(), r.watchUnit)
 		r.pruneUnit(u)
 	}
+
 	if !started { // the disk must not delay an attempt
 		r.saveAll()
 	}

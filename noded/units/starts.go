@@ -55,6 +55,7 @@ func (r *Reloader) noteStarts(u *unit) {
 	case s.State == unitctl.Active && (at != u.starts.activated || u.starts.since == 0):
 		u.starts.activated, u.starts.since = at, min(cmp.Or(at, now), now)
 	}
+
 	switch isOff := s.State == unitctl.Absent || (s.State == unitctl.Stopped && !s.Failed); {
 	case isOff && !u.restarting:
 		u.Failing, u.Turn = false, nil
@@ -67,6 +68,7 @@ func (r *Reloader) noteStarts(u *unit) {
 		u.Failing = true
 		r.cfg.Log.Error("The starts of a unit keep failing", zap.String("unit", u.name))
 	}
+
 	switch {
 	case u.Turn == nil:
 	case u.restarting && !s.Failed: // the count may be that of the former process

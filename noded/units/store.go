@@ -80,17 +80,20 @@ func (r *Reloader) loadRecords() {
 		r.cfg.Log.Warn("What the units have loaded is not known: those that grants restart are restarted in turn", zap.Error(err))
 		return
 	}
+
 	for name, rec := range all.Units {
 		if grants.CheckUnit(name) == nil {
 			r.ensureUnit(name).record = rec
 		}
 	}
+
 	for name, g := range all.Grants {
 		if g != nil && ((g.Unit == "" && !g.Restart) || grants.CheckUnit(g.Unit) == nil) {
 			r.grants[name] = g
 		}
 	}
 	maps.Copy(r.former, all.Former)
+
 	r.completeInterrupted()
 	switch {
 	case all.Boot == "" || r.files.boot == "":

@@ -97,10 +97,12 @@ func parseStatus(block string) unitctl.Status {
 		key, value, _ := strings.Cut(line, "=")
 		p[key] = value
 	}
+
 	s := unitctl.Status{CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
 	s.Started, s.Activated = parseMicroseconds(p["InactiveExitTimestampMonotonic"]), parseMicroseconds(p["ActiveEnterTimestampMonotonic"])
 	s.HasMainProcess, s.NoProcess = p["MainPID"] != "" && p["MainPID"] != "0", p["SubState"] == "exited"
 	s.Restarts, _ = strconv.Atoi(p["NRestarts"]) // systemd before 235 does not count them
+
 	switch active := p["ActiveState"]; {
 	case active == "active":
 		s.State = unitctl.Active
@@ -122,6 +124,7 @@ func parseStatus(block string) unitctl.Status {
 		s.State, s.Failed = unitctl.Stopped, active == "failed"
 		s.StartLimit = s.Failed && p["Result"] == "start-limit-hit"
 	}
+
 	return s
 }
 
@@ -142,6 +145,7 @@ func (c systemctl) runCommand(ctx context.Context, args []string, units ...strin
 	if program == "" {
 		return "", ErrNoSystemd
 	}
+
 	out, complaint := &head{left: maxOutput * len(units)}, &head{left: maxOutput}
 	cmd := exec.CommandContext(ctx, program, slices.Concat(args, units)...)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
@@ -149,6 +153,7 @@ func (c systemctl) runCommand(ctx context.Context, args []string, units ...strin
 	cmd.Stdout = out
 	cmd.Stderr = complaint
 	cmd.WaitDelay = time.Second
+
 	switch err := cmd.Run(); {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it has ended; a process that it started has not
 		return out.String(), nil

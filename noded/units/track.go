@@ -53,6 +53,7 @@ func (r *Reloader) TrackGrants(list ...Grant) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer r.news.Ring()
+
 	for name, g := range r.grants {
 		if !slices.ContainsFunc(list, func(o Grant) bool { return o.Name == name }) {
 			r.releaseGrant(name, g)
@@ -63,10 +64,12 @@ func (r *Reloader) TrackGrants(list ...Grant) {
 			}
 		}
 	}
+
 	for _, g := range list {
 		r.trackGrant(g)
 	}
 	r.watchGrants()
+
 	for _, u := range r.units {
 		if !r.hasGrant(u, func(g *grant) bool { return g.Restart }) {
 			r.dropChanges(u, func(c change) bool { return c.Kind != kindReload })
@@ -75,6 +78,7 @@ func (r *Reloader) TrackGrants(list ...Grant) {
 			}
 		}
 	}
+
 	if err := r.saveNewReloads(); err != nil {
 		r.cfg.Log.Warn("The list of units to reload is not written", zap.Error(err))
 	}
@@ -93,6 +97,7 @@ func (r *Reloader) trackGrant(next Grant) {
 		delete(r.former, next.Name)
 		r.grants[next.Name] = g
 	}
+
 	g.Check = next.Check
 	if next.Unit != "" {
 		r.ensureUnit(next.Unit)
@@ -100,16 +105,19 @@ func (r *Reloader) trackGrant(next Grant) {
 	if next.HasFiles && g.Changed == noFiles {
 		g.Changed, g.Older = r.readClock(), nil
 	}
+
 	if g.Unit == next.Unit && g.Restart == next.Restart {
 		if !next.HasFiles {
 			r.noteLoss(next.Name, g)
 		}
 		return
 	}
+
 	r.releaseGrant(next.Name, g)
 	g.Unit = next.Unit
 	g.Restart = next.Restart
 	g.evidence = evidence{}
+
 	switch {
 	case !next.HasFiles:
 		g.Changed = noFiles

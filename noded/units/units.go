@@ -49,12 +49,14 @@ func (c *Config) setDefaults() {
 	if c.Reload == nil {
 		c.Reload = c.Manager.ReloadUnit
 	}
+
 	if c.Log == nil {
 		c.Log = zap.NewNop()
 	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
+
 	if c.AskTurn == nil {
 		c.AskTurn = func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
 			return rpc.RestartTurnReply{}, cluster.Errorf(cluster.CodeNotMaster, "no master is known")

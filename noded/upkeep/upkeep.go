@@ -91,16 +91,19 @@ func (u *Upkeep) Follows(v *candmap.View) bool {
 func (u *Upkeep) Authorize(ctx context.Context) error {
 	u.authorizing.Lock()
 	defer u.authorizing.Unlock()
+
 	v, t := u.cfg.View(), u.cfg.Trust()
 	admitted := u.cfg.Files.People(v, t)
 	revoked := u.revokeWritten(ctx, v, admitted)
 	err := u.cfg.Files.Authorize(ctx, v, t)
+
 	// A person whose access expired during the write may be gone from the file, so the next call
 	// would not find that key.
 	expired := u.cfg.Sessions.RevokePeople(admitted, u.cfg.Files.People(v, t))
 	if expired || revoked {
 		defer u.cfg.Sessions.Wake()
 	}
+
 	if err != nil {
 		u.followed.Store(nil)
 		if u.hasOnlyAllowedKeys(ctx, v, t) {
@@ -108,6 +111,7 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 		}
 		return fmt.Errorf("authorized_keys does not follow the map: %w", err)
 	}
+
 	u.followed.Store(&followed{v, t.Fresh})
 	if u.cfg.View() == v { // otherwise a newer map has revoked keys that the file still has
 		u.cfg.Sessions.RefusedFor(0)
@@ -173,6 +177,7 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 	}
 	calm := newCalm(events)
 	calm.noticed = u.progress.Reopen
+
 	var due time.Time // when all files are read again
 	for onlyNews := false; ; {
 		news, repairs := u.cfg.News.Wait(), u.cfg.Files.Repairs()
@@ -181,12 +186,14 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 		checkAll := isForced || (!onlyNews && !time.Now().Before(due))
 		check := checkAll || !onlyNews
 		delay := u.cfg.Files.FindClientDelay(v)
+
 		if v.Map != nil {
 			err := u.followKeys(ctx, v, check)
 			if delay == 0 || checkAll {
 				checkClient := (check && u.haveClientFilesChanged()) || checkAll
 				err, delay = errors.Join(err, u.followRoster(ctx, v, checkClient)), 0
 			}
+
 			isComplete := !calm.hasEvents() && delay == 0
 			if err != nil || isComplete {
 				u.progress.Finish(news, err)
@@ -195,10 +202,12 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 				calm.answered()
 			}
 		}
+
 		if checkAll {
 			due = time.Now().Add(wake.Align(chooseRound(v)))
 		}
 		pause := min(time.Until(due), cmp.Or(delay, round), u.untilNextEnd(v))
+
 		var err error
 		if onlyNews, err = calm.wait(ctx, pause, news); err != nil {
 			return err

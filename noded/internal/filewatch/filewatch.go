@@ -124,8 +124,10 @@ func (w *Watcher) watch(ctx context.Context) (err error) {
 	}
 	s := session{n: n, folders: map[string]id{}}
 	defer func() { err = errors.Join(err, n.Close()) }()
+
 	tick := time.NewTicker(w.wait)
 	defer tick.Stop()
+
 	for {
 		added, err := s.follow(w.wanted())
 		if err != nil {
@@ -134,6 +136,7 @@ func (w *Watcher) watch(ctx context.Context) (err error) {
 		if added {
 			w.reportChange("") // earlier changes there were not reported
 		}
+
 		select {
 		case e, ok := <-n.Events:
 			if !ok {

@@ -37,6 +37,7 @@ func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
 	if !isLocalAddress(t.Address.Addr()) {
 		return r, fmt.Errorf("%s is no address of this machine", t.Address.Addr())
 	}
+
 	dialer := tls.Dialer{Config: &tls.Config{
 		ServerName:         t.Name,
 		MinVersion:         tls.VersionTLS12,
@@ -50,6 +51,7 @@ func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
 			return nil, errRequested
 		},
 	}}
+
 	switch conn, err := dialer.DialContext(ctx, "tcp", t.Address.String()); {
 	case err == nil:
 		_ = conn.Close() // nothing was written
@@ -57,6 +59,7 @@ func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
 		r.Answered = ctx.Err() == nil && !isTransportError(err)
 		return r, err
 	}
+
 	r.Answered = true
 	return r, nil
 }

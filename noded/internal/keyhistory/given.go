@@ -38,6 +38,7 @@ func (h *History) noteHolders(m *candmap.Map) {
 		if givesKeys {
 			h.noteGiven(c.SSH, m.At())
 		}
+
 		for _, k := range c.SSH {
 			if r := h.records[cluster.DigestOf(k.Blob)]; !slices.Contains(r.Holders, c.UUID) {
 				r.Holders, r.Public = append(slices.Clip(r.Holders), c.UUID), &k
@@ -45,10 +46,12 @@ func (h *History) noteHolders(m *candmap.Map) {
 			}
 		}
 	}
+
 	for _, r := range h.records {
 		if r.Exposed || len(r.Holders) == 0 || r.Listed.Newer(m.At()) {
 			continue
 		}
+
 		isWithdrawn := !givesKeys && !r.Given.IsZero()
 		if isWithdrawn || slices.ContainsFunc(r.Holders, func(id cluster.NodeID) bool { return !isCandidate[id] }) {
 			r.Exposed, r.Given = true, cmp.Or(r.Given, r.Listed)

@@ -93,14 +93,17 @@ var errAuthority = errors.New("a line with cert-authority admits keys that no fi
 func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	ctx, cancel := slack.WithTimeout(ctx, accountsTime)
 	defer cancel()
+
 	rights := readPrivileges(q.Paths)
 	accounts := rights.listAccounts(q.Root)
 	if rights.hasDirectory {
 		accounts = append(accounts, s.guessDirectoryAccounts(ctx, rights)...)
 	}
 	s.updateContents(ctx, q, accounts)
+
 	var out Found
 	authorities, privilegeOf := map[string]cluster.Digest{}, map[string]string{}
 	var unread []unchecked.Check
@@ -117,6 +120,7 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 		}
 	}
 	s.authorities.Store(&authorities)
+
 	out.Keys, out.Unchecked = append(out.Keys, q.Connections...), slices.Concat(rights.gaps, summarizeUnread(unread))
 	for i, k := range out.Keys {
 		privilege, isListed := privilegeOf[k.Account]
@@ -125,6 +129,7 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 		}
 		out.Keys[i].Privilege = privilege
 	}
+
 	out.separateUnidentified()
 	out.truncateKeys(s.lost, indexKeys(q.Lost.People))
 	return out
@@ -209,6 +214,7 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 	if outdated {
 		s.searched, s.lost = time.Now(), lost
 	}
+
 	next := map[string]content{}
 	var due []account
 	for _, a := range accounts {
@@ -218,6 +224,7 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 			due = append(due, a)
 		}
 	}
+
 	begin := func(a account) awaitFunc[content] { return s.beginAccount(ctx, q, a, lost) }
 	for i, await := range task.Map(due, accountsAtOnce, begin) {
 		c, err := await(ctx)
@@ -227,6 +234,7 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 		}
 		next[due[i].Name] = c
 	}
+
 	s.contents = next
 }
 
@@ -257,6 +265,7 @@ func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost ma
 // readAccount returns the first line of each key: all lost ones, and some others, people's first.
 func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
+
 	var ofPeople, others []rpc.AccountKey
 	seen := map[string]bool{}
 	add := func(line sshkeys.ForeignKey, k rpc.AccountKey) {
@@ -273,6 +282,7 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 			others, seen[k.Key] = append(others, k), true
 		}
 	}
+
 	for _, file := range files {
 		err = cmp.Or(err, scanLines(file, func(number int, text []byte) {
 			for _, line := range (sshkeys.Owner{}).ListForeignKeys(text, time.Local) {
@@ -282,6 +292,7 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 			}
 		}))
 	}
+
 	others = append(ofPeople, others...)
 	c.keys = append(c.keys, others[:min(len(others), keysOfAccount)]...)
 	return c, err

@@ -94,28 +94,34 @@ type awaitFunc[T any] func(ctx context.Context) (T, error)
 func (r *readers[T]) beginRead(ctx context.Context, name string, limit int, read func() (T, error)) awaitFunc[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var none, value T
 	if ctx.Err() != nil || r.running[name] || len(r.running) >= limit {
 		return func(context.Context) (T, error) { return none, errNoAnswer }
 	}
+
 	if r.running == nil {
 		r.running = map[string]bool{}
 	}
 	r.running[name] = true
+
 	var err error
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		err = task.Contain(func() (err error) { value, err = read(); return err })
+
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.running, name)
 	}()
+
 	return func(ctx context.Context) (T, error) {
 		select {
 		case <-done:
 		case <-ctx.Done():
 		}
+
 		select {
 		case <-done: // also if both have happened
 			return value, err

@@ -68,6 +68,7 @@ func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.
 func (t target) runExchange(ctx context.Context, keys []cluster.SSHKey) *exchange {
 	open, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e := &exchange{endpoint: t.name, cancel: cancel, done: make(chan struct{})}
+
 	var connections atomic.Int32
 	connect := t.connect
 	t.connect = func(open context.Context) (net.Conn, error) {
@@ -77,6 +78,7 @@ func (t target) runExchange(ctx context.Context, keys []cluster.SSHKey) *exchang
 		connections.Add(1)
 		return connect(open)
 	}
+
 	go func() {
 		defer close(e.done)
 		defer cancel()
@@ -88,6 +90,7 @@ func (t target) runExchange(ctx context.Context, keys []cluster.SSHKey) *exchang
 			e.err = errNoAnswerYet
 		}
 	}()
+
 	e.awaitReply(ctx)
 	if connections.Load() != 1 {
 		e.closeConnections()
@@ -127,6 +130,7 @@ func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]a
 		}
 		offers = append(offers, offer)
 	}
+
 	gaps := slices.Clone(list.gaps)
 	for _, e := range all {
 		r, err := reply{}, errNoAnswerYet
@@ -136,17 +140,20 @@ func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]a
 		if err != nil {
 			gaps = append(gaps, describeUnasked(e.endpoint, err))
 		}
+
 		for i := range offers {
 			answered := i < len(r.accepted)
 			accepts := answered && r.accepted[i]
 			refuses := answered && !accepts && r.credible
 			hasAccepted := earlier[offers[i].Key].AcceptedBy == e.endpoint
 			mayStillAccept := hasAccepted && !refuses
+
 			offers[i].Refused = offers[i].Refused && refuses
 			if accepts || mayStillAccept {
 				offers[i].AcceptedBy = cmp.Or(offers[i].AcceptedBy, e.endpoint)
 			}
 		}
 	}
+
 	return outcome{offers: offers, gaps: slices.Clip(gaps)}
 }

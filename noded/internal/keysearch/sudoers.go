@@ -42,18 +42,21 @@ func (p *privileges) readSudoers() map[string]bool {
 			users = append(users, strings.Split(f[0], ",")...)
 		}
 	}
+
 	named := map[string]bool{}
 	for i := 0; i < len(users); i++ {
 		if !named[users[i]] {
 			named[users[i]], users = true, append(users, aliases[users[i]]...)
 		}
 	}
+
 	local := p.indexLocalWords()
 	for _, word := range users {
 		if !local[word] && aliases[word] == nil && !slices.Contains(stockSudoers, word) {
 			p.noteDoubt("sudoers has a rule for " + word)
 		}
 	}
+
 	return named
 }
 
@@ -75,6 +78,7 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 		return nil
 	}
 	seen[path] = true
+
 	text, _ := p.readFile(path)
 	for line := range strings.SplitSeq(strings.ReplaceAll(text, "\\\n", " "), "\n") {
 		directive, name, _ := strings.Cut(strings.Join(strings.Fields(line), " "), " ")
@@ -82,6 +86,7 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(filepath.Dir(path), name)
 		}
+
 		switch directive {
 		case "@include", "#include":
 			if _, err := os.Stat(p.at.In(name)); err != nil {
@@ -94,6 +99,7 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 			if isAbsent := isMissing(err) && !strings.ContainsAny(name, `%\ "`); err != nil && !isAbsent {
 				p.noteDoubt("sudoers includes " + name)
 			}
+
 			for _, e := range entries {
 				if !e.IsDir() && !strings.Contains(e.Name(), ".") && !strings.HasSuffix(e.Name(), "~") {
 					lines = append(lines, p.readSudoersLines(filepath.Join(name, e.Name()), seen)...)
@@ -103,5 +109,6 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 			lines = append(lines, line)
 		}
 	}
+
 	return lines
 }

@@ -42,6 +42,7 @@ func listTargets(ctx context.Context, server *sshd.Server, listValid func() []cl
 	if err != nil {
 		list.partial, list.gaps = true, []unchecked.Check{describeUnasked("", err)}
 	}
+
 	for _, e := range endpoints {
 		t := target{name: e.Name, user: set.Account.Name, maxAuthTries: server.FindMaxAuthTries(ctx, e)}
 		switch {
@@ -59,8 +60,10 @@ func listTargets(ctx context.Context, server *sshd.Server, listValid func() []cl
 			list.gaps = append(list.gaps, describeUnasked(e.Name, errors.New("noded cannot connect to such a socket")))
 			continue
 		}
+
 		list.targets = append(list.targets, t)
 	}
+
 	return list
 }
 

@@ -13,6 +13,7 @@ func checkLabels(ctx context.Context, m *Machine, r *result) {
 		r.skip("SELinux is not in use")
 		return
 	}
+
 	var keyFiles []string
 	if m.SSH != nil {
 		set, err := m.SSH.Server.Current(ctx)
@@ -24,10 +25,12 @@ func checkLabels(ctx context.Context, m *Machine, r *result) {
 			}
 		}
 	}
+
 	problems, err := selinux.FindProblems(ctx, m.Paths, keyFiles)
 	if err != nil {
 		r.addUnchecked("%v", err)
 	}
+
 	severity := rpc.CheckWarning
 	if selinux.Enforcing() {
 		severity = rpc.CheckError

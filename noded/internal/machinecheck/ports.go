@@ -57,11 +57,13 @@ func checkPorts(ctx context.Context, m *Machine, r *result) {
 	if err != nil {
 		r.addUnchecked("the addresses of masterd are not known: %v", err)
 	}
+
 	table, err := readSocketTable(ctx, m.Paths)
 	if err != nil {
 		r.addUnchecked("%v", err)
 		return
 	}
+
 	var conflicts []conflict
 	for _, e := range all {
 		c, err := m.findConflict(e, table)
@@ -74,6 +76,7 @@ func checkPorts(ctx context.Context, m *Machine, r *result) {
 			conflicts = append(conflicts, *c)
 		}
 	}
+
 	moves := planMoves(conflicts, all, table)
 	for _, c := range conflicts {
 		severity := m.ratePort(c.endpoint)

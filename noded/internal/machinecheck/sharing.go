@@ -28,13 +28,16 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 		r.addUnchecked(UnknownKeyFiles)
 		return
 	}
+
 	if !checkPresenceFiles(m, set, r) {
 		checkMounts(m, set, r)
 	}
+
 	texts, err := sshfiles.Texts(set)
 	if err != nil {
 		r.addUnchecked("%v", err)
 	}
+
 	for i, text := range texts {
 		path := set.Reads()[i]
 		for _, id := range listBlocks(text) {

@@ -52,6 +52,7 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 	if !checkAccount(m, r) {
 		return
 	}
+
 	set, err := m.SSH.Server.Current(ctx)
 	if err != nil {
 		r.addFinding(rpc.CheckError, err.Error(), silenceRemedies)
@@ -65,9 +66,11 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 		r.addUnchecked("sshd does not tell its configuration, so noded goes by [ssh] in noded.toml")
 		return
 	}
+
 	if len(set.HostKeys) == 0 && !m.SSH.NoReach {
 		r.addFinding(rpc.CheckError, "sshd has no host key that Rolekey can use", runHere("ssh-keygen -A", m.restartSSHD()))
 	}
+
 	refusals := set.ListFaults(m.SSH.AsksNoded)
 	if len(m.SSH.Keys) > 0 { // no candidates are known, so this machine stands for them
 		own, err := m.SSH.Server.ListLoginFaults(ctx, m.SSH.Address, m.SSH.Keys)
@@ -79,6 +82,7 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 	for _, why := range refusals {
 		r.addFinding(rpc.CheckError, why.Text, m.adviseOnRefusal(ctx, set.Account, why))
 	}
+
 	r.addNotes(set.ListNotes()...)
 	checkPeople(ctx, m, r)
 }

@@ -53,9 +53,11 @@ func parseStat(text []byte) (s stat) {
 	const tick = 10 * time.Millisecond
 	end := bytes.LastIndexByte(text, ')') + 1 // the name may contain anything
 	s.namesSSHD = bytes.Contains(text[:end], []byte("sshd"))
+
 	var image maphash.Hash
 	image.SetSeed(imageSeed)
 	image.Write(text[:end])
+
 	number := 2
 	for field := range bytes.SplitSeq(bytes.TrimSpace(text[end:]), []byte(" ")) {
 		switch number++; number {
@@ -71,6 +73,7 @@ func parseStat(text []byte) (s stat) {
 			image.Write(field)
 		}
 	}
+
 	s.image = image.Sum64()
 	return s
 }

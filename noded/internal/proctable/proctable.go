@@ -114,10 +114,12 @@ func (t *Table) ListAll(look Look) (*List, error) {
 	if err != nil {
 		return list, err
 	}
+
 	known := t.known.Load()
 	if known == nil {
 		known = new(List)
 	}
+
 	serving := known.findServing()
 	for _, id := range ids {
 		e := known.ByPID[id.PID]
@@ -131,6 +133,7 @@ func (t *Table) ListAll(look Look) (*List, error) {
 			list.Entries, list.ByPID[id.PID] = append(list.Entries, e), e
 		}
 	}
+
 	t.involveRelatives(list, now)
 	t.known.Store(list)
 	return list, nil
@@ -154,10 +157,12 @@ func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entr
 			return &Entry{Process: p, Image: last.Image, IsOld: true, read: now}
 		}
 	}
+
 	text, _ := ReadFile(t.Dir, id.PID, "stat") // the process may have ended
 	if len(text) == 0 {
 		return nil
 	}
+
 	s := parseStat(text)
 	e := &Entry{Image: s.image, IsOld: s.began > 0 && now-s.began > oldEnough, read: now}
 	if e.IsOld && !s.isZombie && !s.namesSSHD && id.PID != os.Getpid() {
@@ -169,6 +174,7 @@ func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entr
 		}
 		e.IsBystander = !processes.IsSSHD(e.Title)
 	}
+
 	if !e.IsBystander {
 		e.Process = t.Dir.Describe(id)
 	}

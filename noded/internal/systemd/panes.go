@@ -38,6 +38,7 @@ type paneOwners struct {
 func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int) {
 	h.panes.mu.Lock()
 	defer h.panes.mu.Unlock()
+
 	owners := map[pane]paneOwner{}
 	for at := range found.panes {
 		if at.uid != strconv.Itoa(uid) {
@@ -50,11 +51,13 @@ func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int
 			owners[at] = paneOwner{session, since}
 		}
 	}
+
 	// logind may have given the ID to another session.
 	maps.DeleteFunc(owners, func(_ pane, o paneOwner) bool {
 		since, ok := began[o.session]
 		return ok && (since-o.began).Abs() > ScopeDelay
 	})
+
 	for _, o := range owners {
 		began[o.session] = o.began
 	}

@@ -40,10 +40,12 @@ func (h *Host) groupByScope(look proctable.Look) (scopes, error) {
 	}
 	list, err := table.ListAll(look)
 	found := scopes{list, make(map[int]*processFacts, len(list.Entries)), map[string][]processes.Process{}, map[pane][]processes.Process{}}
+
 	var known map[int]*processFacts
 	if last := h.facts.Load(); last != nil {
 		known = *last
 	}
+
 	now := processes.SinceBoot()
 	for _, e := range list.Entries {
 		f := h.updateFacts(e, known[e.PID], look, now)
@@ -51,6 +53,7 @@ func (h *Host) groupByScope(look proctable.Look) (scopes, error) {
 		if f.session == "" && f.pane == (pane{}) {
 			continue
 		}
+
 		switch p := h.describeEntry(e); {
 		case !p.IsRunning():
 		case f.session != "":
@@ -59,6 +62,7 @@ func (h *Host) groupByScope(look proctable.Look) (scopes, error) {
 			found.panes[f.pane] = append(found.panes[f.pane], p)
 		}
 	}
+
 	h.facts.Store(&found.facts)
 	return found, err
 }

@@ -51,6 +51,7 @@ func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, e
 	if err != nil {
 		return nil, err
 	}
+
 	began, listed := map[string]time.Duration{}, map[int]bool{}
 	for id, members := range found.sessions {
 		since, mayBeSSH := h.findStart(id)
@@ -60,6 +61,7 @@ func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, e
 		}
 	}
 	h.assignPanes(found, began, uid)
+
 	for _, id := range slices.Sorted(maps.Keys(began)) {
 		panes := h.listPaneProcesses(found, id)
 		others, hasGaneti := h.omitGaneti(append(found.sessions[id], panes...))
@@ -70,9 +72,11 @@ func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, e
 			listed[p.PID] = true
 		}
 	}
+
 	if h.shared {
 		return list, nil
 	}
+
 	unscoped, err := h.listUnscoped(found, listed, uid)
 	return append(list, unscoped...), err
 }

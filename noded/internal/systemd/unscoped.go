@@ -64,6 +64,7 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 		if e.PID == 1 || (!f.inUnit && found.isCleared(e)) || listed[e.PID] || ownUnit().MatchString(f.group) || isInOtherSlice(f.group, uid) {
 			continue
 		}
+
 		lineage := found.listLineage(e.Process)
 		if slices.ContainsFunc(lineage, isServer) {
 			continue
@@ -71,6 +72,7 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 		if connection, err := h.findConnection(found, lineage); connection == "" && err == nil && !f.inUnit {
 			continue
 		}
+
 		isSuspect[e.PID] = true
 		for _, p := range lineage {
 			if !isRelative[p.PID] {
@@ -78,6 +80,7 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 			}
 		}
 	}
+
 	slices.SortFunc(relatives, func(a, b processes.Process) int { return a.PID - b.PID })
 	suspects, _ = h.omitGaneti(relatives)
 	return slices.DeleteFunc(suspects, func(p processes.Process) bool { return !isSuspect[p.PID] || !p.IsRunning() })
