@@ -41,10 +41,12 @@ func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byt
 	if err := name.Check(); err != nil || id.IsZero() {
 		return nil, fmt.Errorf("make CA: cluster %s %q: want a UUID and a host name", id, name)
 	}
+
 	key, err := GenerateKey()
 	if err != nil {
 		return nil, fmt.Errorf("make CA: %w", err)
 	}
+
 	tmpl := &x509.Certificate{
 		SerialNumber:          newSerial(),
 		Subject:               unit(subject(name), authorityUnit),
@@ -56,10 +58,12 @@ func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byt
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("make CA: %w", err)
 	}
+
 	return newCA(der, key)
 }
 

@@ -31,6 +31,7 @@ func Identify(cert *x509.Certificate) (Identity, error) {
 	if err := checkShape(cert); err != nil {
 		return Identity{}, fmt.Errorf("identify certificate: %w", err)
 	}
+
 	node, kind, err := readURIs(cert)
 	if err != nil {
 		return Identity{}, fmt.Errorf("identify certificate: %w", err)
@@ -38,6 +39,7 @@ func Identify(cert *x509.Certificate) (Identity, error) {
 	if !slices.Equal(cert.ExtKeyUsage, kinds[kind].usages) || len(cert.UnknownExtKeyUsage) != 0 {
 		return Identity{}, fmt.Errorf("identify certificate: the extended key usages do not match kind %s", kind)
 	}
+
 	name, err := readName(cert)
 	if err != nil {
 		return Identity{}, fmt.Errorf("identify certificate: %w", err)
@@ -46,6 +48,7 @@ func Identify(cert *x509.Certificate) (Identity, error) {
 	if err != nil {
 		return Identity{}, fmt.Errorf("identify certificate: %w", err)
 	}
+
 	return Identity{
 		Node:      node,
 		Kind:      kind,

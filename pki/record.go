@@ -87,10 +87,12 @@ func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 	seed := make([]byte, ed25519.SeedSize)
 	_, _ = rand.Read(seed) // never fails since Go 1.24
 	pub, _ := ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey)
+
 	ttl := spec.TTL
 	if ttl == 0 {
 		ttl = DefaultTTL
 	}
+
 	created := now.UTC().Truncate(time.Second)
 	r := Record{
 		ID:        cluster.NewUUID(),
@@ -108,6 +110,7 @@ func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 	if r.Node.IsZero() {
 		r.Node = cluster.NewUUID()
 	}
+
 	if err := r.Validate(); err != nil {
 		return Record{}, cluster.Secret{}, err
 	}
@@ -129,6 +132,7 @@ func (r Record) validate() error {
 	if _, err := cluster.ParseName(string(r.Name)); err != nil {
 		return err
 	}
+
 	if err := checkAddresses(r.Addresses); err != nil {
 		return err
 	}
@@ -137,12 +141,14 @@ func (r Record) validate() error {
 			return err
 		}
 	}
+
 	if ttl := r.Expires.Sub(r.Created); ttl < MinTTL || ttl > MaxTTL {
 		return fmt.Errorf("valid for %s, want %s to %s", ttl, MinTTL, MaxTTL)
 	}
 	if len(r.Actor) > maxActor {
 		return fmt.Errorf("the actor has more than %d bytes", maxActor)
 	}
+
 	if err := r.validateState(); err != nil {
 		return err
 	}

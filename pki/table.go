@@ -45,11 +45,13 @@ func (t Table) Add(r Record, now time.Time) (superseded []cluster.UUID, err erro
 	if _, ok := t[r.ID]; ok {
 		return nil, cluster.Errorf(cluster.CodeConflict, "admission record %s exists", r.ID)
 	}
+
 	t.Prune(now)
 	if len(t) >= maxRecords {
 		return nil, cluster.Errorf(cluster.CodeBusy, "the cluster has %d admission records and cannot store more", maxRecords).
 			WithHint("Try again later: records are deleted 7 days after they expire.")
 	}
+
 	for _, old := range t.List() {
 		if (old.Name == r.Name || old.Node == r.Node) && (old.State == RecordOpen || old.State == RecordBound) {
 			old.State = RecordRevoked
@@ -57,6 +59,7 @@ func (t Table) Add(r Record, now time.Time) (superseded []cluster.UUID, err erro
 			superseded = append(superseded, old.ID)
 		}
 	}
+
 	t[r.ID] = r
 	return superseded, nil
 }

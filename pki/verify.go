@@ -109,6 +109,7 @@ func VerifyPast(roots *Roots, certs []*x509.Certificate, now time.Time, allowed 
 	if len(certs) != 1 {
 		return Identity{}, cluster.Errorf(cluster.CodeNoCertificate, "verify certificate: peer presented %d certificates, want 1", len(certs))
 	}
+
 	id, err := Identify(certs[0])
 	if err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", cluster.Errorf(cluster.CodeIdentityMismatch, "verify certificate"), err)
@@ -116,6 +117,7 @@ func VerifyPast(roots *Roots, certs []*x509.Certificate, now time.Time, allowed 
 	if !slices.Contains(allowed, id.Kind) {
 		return Identity{}, cluster.Errorf(cluster.CodeIdentityMismatch, "verify certificate: it is of kind %s, want %v", id.Kind, allowed)
 	}
+
 	at := now
 	if id.Ended(now) {
 		at = id.NotAfter
@@ -128,5 +130,6 @@ func VerifyPast(roots *Roots, certs []*x509.Certificate, now time.Time, allowed 
 	if err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", cluster.Errorf(cluster.CodeNoCertificate, "verify certificate of node %s", id.Node), err)
 	}
+
 	return id, nil
 }

@@ -42,6 +42,7 @@ func (q *Request) matches(c, issuer *x509.Certificate) error {
 	if err != nil {
 		return fmt.Errorf("check certificate: %w", err)
 	}
+
 	switch {
 	case c.IsCA:
 		return errors.New("check certificate: it is that of an authority")
@@ -55,11 +56,13 @@ func (q *Request) matches(c, issuer *x509.Certificate) error {
 	case !slices.Equal(c.ExtKeyUsage, uses), len(c.UnknownExtKeyUsage) > 0:
 		return errors.New("check certificate: it is for another use")
 	}
+
 	// Another release may backdate by another time, up to twice as long.
 	life := c.NotAfter.Sub(c.NotBefore)
 	if life > q.Lifetime+2*backdate || (life < q.Lifetime && !c.NotAfter.Equal(issuer.NotAfter)) {
 		return fmt.Errorf("check certificate: it is valid for %s instead of %s", life, q.Lifetime)
 	}
+
 	return nil
 }
 

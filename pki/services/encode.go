@@ -52,14 +52,17 @@ func PKCS12(key crypto.Signer, cert []byte, roots [][]byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make PKCS#12 file: %w", err)
 	}
+
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("make PKCS#12 file: %w", err)
 	}
 	defer clear(secret)
+
 	salts := sha3.NewSHAKE256()
 	_, _ = salts.Write(secret) // writing to a hash never fails
 	_, _ = salts.Write(cert)
+
 	chain := make([]*x509.Certificate, len(roots))
 	for i, root := range roots {
 		if chain[i], err = x509.ParseCertificate(root); err != nil {
@@ -67,6 +70,7 @@ func PKCS12(key crypto.Signer, cert []byte, roots [][]byte) ([]byte, error) {
 		}
 		_, _ = salts.Write(root)
 	}
+
 	file, err := pkcs12.Modern2023.WithRand(salts).Encode(key, leaf, chain, PKCS12Password)
 	if err != nil {
 		return nil, fmt.Errorf("make PKCS#12 file: %w", err)

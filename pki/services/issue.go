@@ -99,6 +99,7 @@ func (r *Root) template(q *Request, now time.Time) (*x509.Certificate, error) {
 	if err := pki.CheckPublicKey(q.PublicKey); err != nil {
 		return nil, err
 	}
+
 	uses, err := q.usages()
 	if err != nil {
 		return nil, err
@@ -111,6 +112,7 @@ func (r *Root) template(q *Request, now time.Time) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &x509.Certificate{
 		SerialNumber:          q.Serial.Int(),
 		Subject:               subject,

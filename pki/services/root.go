@@ -53,6 +53,7 @@ func NewRootFrom(authority string, of cluster.Name, from, now time.Time) (*Root,
 	if err != nil {
 		return nil, err
 	}
+
 	subject := pkix.Name{
 		Organization:       []string{organization},
 		OrganizationalUnit: []string{fit(string(of), maxNamePart)},
@@ -69,10 +70,12 @@ func NewRootFrom(authority string, of cluster.Name, from, now time.Time) (*Root,
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 	}
+
 	der, err := x509.CreateCertificate(nil, tmpl, tmpl, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("make root of authority %q: %w", authority, err)
 	}
+
 	return newRoot(der, key)
 }
 
