@@ -130,14 +130,17 @@ func (s *Server) audit(c *conn, r Refusal) {
 	if c.peer.HasCert {
 		key = auditKey{digest: c.peer.Digest}
 	}
+
 	r.Remote = c.RemoteAddr().String()
 	if s.cfg.Refused != nil {
 		s.cfg.Refused(r)
 	}
+
 	var ok bool
 	if r.Suppressed, ok = s.auditor.countRefusal(r.Reason, key, s.cfg.Now()); !ok {
 		return
 	}
+
 	fields := []zap.Field{
 		zap.String("reason", string(r.Reason)), zap.String("peer_digest", orNone(r.PeerDigest)), zap.String("peer_node", orNone(r.PeerNode)),
 		zap.String("method", r.Method), zap.String("remote", r.Remote), zap.String("request_id", r.RequestID),
@@ -146,6 +149,7 @@ func (s *Server) audit(c *conn, r Refusal) {
 		fields = append(fields, zap.Int64("suppressed", r.Suppressed))
 	}
 	s.log.Warn("rpc refused", fields...)
+
 	if s.cfg.Audit != nil {
 		s.cfg.Audit(r)
 	}

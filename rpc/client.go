@@ -100,9 +100,11 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.Hints == nil {
 		cfg.Hints = func(cluster.NodeID) []netip.Addr { return nil }
 	}
+
 	if cfg.LocalAddr.IsValid() && (cfg.LocalAddr.IsUnspecified() || cfg.LocalAddr.Is4In6()) {
 		return nil, fmt.Errorf("make RPC client: local address %s: want the IPv4 or IPv6 address of a node", cfg.LocalAddr)
 	}
+
 	if cfg.Dial == nil {
 		cfg.Dial = dialTCP
 	}
@@ -115,6 +117,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+
 	c := &Client{cfg: cfg, transport: newTransport(), peers: map[peerKey]*peer{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
@@ -236,12 +239,14 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 	if to.Node.IsZero() {
 		return c.sendOnce(ctx, to, out)
 	}
+
 	p := c.findPeer(peerKey{to.Node, to.Daemon})
 	for again := false; ; again = true {
 		l, reused, err := p.acquire(ctx)
 		if err != nil {
 			return wrapCallError(p.name(), err)
 		}
+
 		if err := l.checkExpiry(p.key.daemon, out.method, c.cfg.Now()); err != nil {
 			p.release(l, reused) // the server may have replaced its certificate
 			if reused && !again {
@@ -249,8 +254,10 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 			}
 			return wrapCallError(p.name(), err)
 		}
+
 		failed, err := l.send(ctx, p, out)
 		p.release(l, failed)
+
 		var coded *cluster.Error
 		if err != nil && !again && ctx.Err() == nil && out.isRepeatable() && c.usedOldCertificate(l, err) {
 			continue
@@ -258,6 +265,7 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 		if err == nil || errors.As(err, &coded) {
 			return err
 		}
+
 		// Even a new connection may end, because the server closes it when this node's tier changes.
 		if again || !failed || ctx.Err() != nil || !out.isRepeatable() {
 			return wrapCallError(p.name(), err)

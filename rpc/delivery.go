@@ -201,6 +201,7 @@ func writePull(to io.Writer, p *MapPull) error {
 			_, _ = w.Write(text)
 		}
 	}
+
 	_, _ = w.WriteString(`{"maps":`)
 	if p.Maps == nil {
 		value(nil)
@@ -214,6 +215,7 @@ func writePull(to io.Writer, p *MapPull) error {
 		}
 		_ = w.WriteByte(']')
 	}
+
 	_, _ = w.WriteString(`,"beacon":`)
 	value(p.Beacon)
 	_ = w.WriteByte('}')

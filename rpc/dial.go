@@ -97,6 +97,7 @@ func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate
 	if own == nil {
 		own = &tls.Certificate{}
 	}
+
 	conn := tls.Client(raw, &tls.Config{
 		MinVersion:       tls.VersionTLS13,
 		CurvePreferences: c.listKeyExchanges(),
@@ -108,6 +109,7 @@ func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own, nil },
 		Time:                 c.cfg.Now,
 	})
+
 	if err := conn.HandshakeContext(ctx); err != nil {
 		raw.abort()
 		return nil, err
@@ -116,6 +118,7 @@ func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate
 		raw.abort()
 		return nil, errors.New("server does not speak HTTP/2")
 	}
+
 	return conn, nil
 }
 
@@ -268,6 +271,7 @@ func addressesOf(view *candmap.View, key peerKey, hints []netip.Addr) ([]netip.A
 	if len(ips) == 0 {
 		return nil, cluster.Errorf(cluster.CodeNotFound, "node %s has no %s in this cluster", key.node, key.daemon)
 	}
+
 	var list []netip.AddrPort
 	for _, ip := range slices.Concat(hints, ips) {
 		if at := netip.AddrPortFrom(ip, port); !slices.Contains(list, at) {

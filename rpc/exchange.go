@@ -94,6 +94,7 @@ func (o *outgoing) request(ctx context.Context, host string) *http.Request {
 		ProtoMajor: 2,
 		Header:     http.Header{RequestIDHeader: {o.id}},
 	}
+
 	switch {
 	case o.stream != nil:
 		// HTTP closes a body whose call has ended, so that no read hangs.
@@ -105,6 +106,7 @@ func (o *outgoing) request(ctx context.Context, host string) *http.Request {
 	case len(o.body) > 0:
 		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(o.body)), int64(len(o.body))
 	}
+
 	if r.Body != nil {
 		r.Header["Content-Type"] = contentJSON
 		if o.raw {
@@ -117,6 +119,7 @@ func (o *outgoing) request(ctx context.Context, host string) *http.Request {
 	if o.method.Mutating {
 		r.Header[StampHeader] = []string{o.stamp.String()}
 	}
+
 	return r.WithContext(ctx)
 }
 
@@ -150,6 +153,7 @@ func (o *outgoing) exchange(ctx context.Context, via http.RoundTripper, host, no
 func (o *outgoing) decode(body io.Reader) error {
 	limit := o.method.maxReply()
 	bounded := &io.LimitedReader{R: body, N: limit + 1}
+
 	if w, ok := o.resp.(io.Writer); ok {
 		_, err := io.Copy(w, bounded)
 		return tooLong(bounded, limit, err)
@@ -159,10 +163,12 @@ func (o *outgoing) decode(body io.Reader) error {
 		err := readPull(bounded, p)
 		return cmp.Or(tooLong(bounded, maxPull, nil), err)
 	}
+
 	text, err := io.ReadAll(bounded)
 	if err := tooLong(bounded, limit, err); err != nil {
 		return err
 	}
+
 	switch v := o.resp.(type) {
 	case nil:
 		return nil
@@ -170,6 +176,7 @@ func (o *outgoing) decode(body io.Reader) error {
 		*v = text
 		return nil
 	}
+
 	// Unknown fields are from a newer server, and are ignored.
 	if err := json.Unmarshal(text, o.resp); err != nil {
 		return cluster.Errorf(cluster.CodeBadFormat, "call %s: answer: %v", o.method.Name, err)

@@ -61,12 +61,14 @@ func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err 
 	if len(cs.PeerCertificates) == 0 {
 		return Peer{}, false, nil
 	}
+
 	leaf := cs.PeerCertificates[0]
 	peer = Peer{Digest: pki.DigestOf(leaf), Pin: pki.PinOf(leaf)}
 	roots := s.cfg.Roots()
 	if roots == nil {
 		return peer, false, cluster.Errorf(cluster.CodeNoMap, "this node belongs to no cluster yet")
 	}
+
 	// An expired certificate passes here. applyExpiry handles it with each call, as it
 	// does one that expires later.
 	id, err := pki.VerifyPast(roots, cs.PeerCertificates, s.cfg.Now(), pki.KindCandidate, pki.KindIdentity)
@@ -80,6 +82,7 @@ func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err 
 	if err != nil {
 		return peer, false, err
 	}
+
 	peer.HasCert, peer.Identity = true, id
 	return peer, false, nil
 }

@@ -105,8 +105,10 @@ func (p *peer) linkOrDial() (*link, *dialing, error) {
 		return nil, nil, err
 	}
 	view := p.client.cfg.View()
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.followAddresses(view)
 	if l := p.cur; l != nil {
 		if err := p.checkServer(l, view); err != nil {
@@ -118,6 +120,7 @@ func (p *peer) linkOrDial() (*link, *dialing, error) {
 			return l, nil, nil
 		}
 	}
+
 	if p.dial == nil {
 		d := &dialing{done: make(chan struct{}), moved: make(chan struct{})}
 		if !p.client.goDial(func(ctx context.Context) { p.run(ctx, d, own) }) {
@@ -125,6 +128,7 @@ func (p *peer) linkOrDial() (*link, *dialing, error) {
 		}
 		p.dial = d
 	}
+
 	return nil, p.dial, nil
 }
 

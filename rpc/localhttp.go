@@ -93,6 +93,7 @@ func ServeLocal(ctx context.Context, l net.Listener, h http.Handler, also ...uin
 	allowed := append([]uint32{0, uint32(os.Geteuid())}, also...)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	calls := &callGate{next: h}
 	server := &http.Server{
 		Handler:           calls,
@@ -104,8 +105,10 @@ func ServeLocal(ctx context.Context, l net.Listener, h http.Handler, also ...uin
 			return context.WithValue(ctx, uidKey{}, c.(*localConn).uid)
 		},
 	}
+
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(&localListener{Listener: l, allowed: allowed}) }()
+
 	var err error
 	select {
 	case err = <-served:
@@ -113,6 +116,7 @@ func ServeLocal(ctx context.Context, l net.Listener, h http.Handler, also ...uin
 		err = server.Close()
 		<-served
 	}
+
 	cancel()
 	calls.end()
 	if err = ignoreClosed(err); err != nil {
@@ -275,17 +279,20 @@ func (c *LocalClient) Do(ctx context.Context, verb, path string, req, resp any) 
 		}
 		body = bytes.NewReader(text)
 	}
+
 	r, err := http.NewRequestWithContext(ctx, verb, "http://local"+path, body)
 	if err != nil {
 		return fmt.Errorf("make local call: %w", err)
 	}
 	r.Header["Content-Type"] = contentJSON
 	AddSessionKey(r)
+
 	answer, err := c.http.Do(r)
 	if err != nil {
 		return wrapUnanswered(err)
 	}
 	defer answer.Body.Close()
+
 	if answer.StatusCode != http.StatusOK {
 		return readRefusal(answer.StatusCode, answer.Body, "")
 	}

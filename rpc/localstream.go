@@ -22,21 +22,25 @@ func HandleLocalStream[T any](m *http.ServeMux, verb, path string, h func(ctx co
 		r.Body = http.MaxBytesReader(w, r.Body, localBody)
 		id := RequestID(r.Header)
 		r.Header.Set(RequestIDHeader, id) // refusals and the audit name the same
+
 		var req T
 		if err := decodeBody(r, &req); err != nil {
 			refuseLocal(w, r, err)
 			return
 		}
+
 		about, write, err := h(audit.WithCaller(context.WithValue(r.Context(), localKey{}, r), LocalCaller(r, id)), &req)
 		if err != nil {
 			refuseLocal(w, r, err)
 			return
 		}
+
 		text, err := json.Marshal(about)
 		if err != nil {
 			refuseLocal(w, r, fmt.Errorf("encode answer: %w", err))
 			return
 		}
+
 		w.Header().Set(aboutHeader, string(text))
 		w.Header().Set("Content-Type", "application/octet-stream")
 		if err := write(w); err != nil {
@@ -51,20 +55,24 @@ func (c *LocalClient) Stream(ctx context.Context, verb, path string, req, about 
 	if err != nil {
 		return fmt.Errorf("encode request: %w", err)
 	}
+
 	r, err := http.NewRequestWithContext(ctx, verb, "http://local"+path, bytes.NewReader(text))
 	if err != nil {
 		return fmt.Errorf("make local call: %w", err)
 	}
 	r.Header["Content-Type"] = contentJSON
 	AddSessionKey(r)
+
 	answer, err := c.http.Do(r)
 	if err != nil {
 		return wrapUnanswered(err)
 	}
 	defer answer.Body.Close()
+
 	if answer.StatusCode != http.StatusOK {
 		return readRefusal(answer.StatusCode, answer.Body, "")
 	}
+
 	if err := json.Unmarshal([]byte(answer.Header.Get(aboutHeader)), about); err != nil {
 		return fmt.Errorf("read local answer: %w", err)
 	}

@@ -177,6 +177,7 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 		conn:     c,
 		deadline: time.Now().Add(slack.Add(m.Timeout)),
 	}
+
 	if !c.beginCall(q) {
 		// The connection accepts no calls. It stays open only to acknowledge a map that it has delivered.
 		if !c.hasExemptCall() {
@@ -185,15 +186,18 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 		panic(http.ErrAbortHandler) // makes net/http end the call without a response
 	}
 	defer c.endCall(q)
+
 	view := s.cfg.View()
 	q.Grant = s.classify(view, c)
 	if e := q.Grant.Allow(m, view, s.isFreshFor(m)); e != nil {
 		s.refuse(w, q, e)
 		return
 	}
+
 	if s.cfg.Called != nil {
 		s.cfg.Called(q)
 	}
+
 	if m.isExpensive(q.Grant.Tier) {
 		key, ok := s.slots.acquireSlot(c, &q.Grant)
 		if !ok {
@@ -203,11 +207,13 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 		defer s.slots.releaseSlot(key) // after the answer is written, which also takes memory
 		q.slot = key
 	}
+
 	out, err := s.runHandler(q, h, w)
 	if err != nil {
 		s.refuse(w, q, err)
 		return
 	}
+
 	if m.Mutating && s.cfg.Served != nil {
 		s.cfg.Served(Served{q.Caller(), m.Name, q.Stamp})
 	}
@@ -246,9 +252,11 @@ func (s *Server) runHandler(q *Request, h Handler, w http.ResponseWriter) (out a
 			return nil, err
 		}
 	}
+
 	if err := s.boundBody(q, w); err != nil {
 		return nil, err
 	}
+
 	ctx := q.HTTP.Context()
 	if m.Delivers {
 		ctx = context.WithoutCancel(ctx) // the map may close the connection on which it arrived
@@ -256,12 +264,15 @@ func (s *Server) runHandler(q *Request, h Handler, w http.ResponseWriter) (out a
 	if m.Delivers || m.Mutating {
 		ctx = audit.WithCaller(ctx, q.Caller())
 	}
+
 	if q.patient != nil {
 		defer q.patient.endTurn()
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	q.conn.setDeadlines(q, cancel)
+
 	defer func() {
 		if v := recover(); v != nil {
 			s.log.Error("rpc handler panicked",
@@ -269,6 +280,7 @@ func (s *Server) runHandler(q *Request, h Handler, w http.ResponseWriter) (out a
 			err = fmt.Errorf("serve %s: panic", m.Name)
 		}
 	}()
+
 	return h(&callContext{ctx, q}, q)
 }
 
@@ -279,6 +291,7 @@ func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 	if r.ContentLength == 0 || r.Body == http.NoBody {
 		return nil
 	}
+
 	limit := m.MaxBody
 	switch {
 	case q.Grant.Tier < TierCandidate:
@@ -289,16 +302,19 @@ func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 	if r.ContentLength > limit {
 		return errTooLarge(limit)
 	}
+
 	by := time.Now().Add(s.limits.Body)
 	if q.Grant.Tier >= TierCandidate && q.deadline.After(by) {
 		by = q.deadline
 	}
 	body := &timedBody{ReadCloser: http.MaxBytesReader(w, r.Body, limit), by: by}
 	r.Body = body
+
 	if m.isExpensive(q.Grant.Tier) && q.Grant.Tier < TierCandidate {
 		q.patient = &patientBody{ReadCloser: body, q: q, key: q.slot, free: freeBody}
 		r.Body = q.patient
 	}
+
 	q.conn.mu.Lock()
 	defer q.conn.mu.Unlock()
 	q.body = body

@@ -131,6 +131,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if !s.served.CompareAndSwap(false, true) {
 		return errors.New("serve RPC: already served")
 	}
+
 	server := s.httpServer(ctx)
 	errs := make(chan error, len(s.cfg.Listeners))
 	var tasks sync.WaitGroup
@@ -141,11 +142,13 @@ func (s *Server) Run(ctx context.Context) error {
 		tasks.Go(func() { errs <- server.Serve(gate) })
 	}
 	tasks.Go(func() { s.enforceDeadlines(running) })
+
 	var err error
 	select {
 	case <-ctx.Done():
 	case err = <-errs:
 	}
+
 	stop()
 	// Close the sockets first, because http would send GOAWAY to each peer and wait for it.
 	err = errors.Join(ignoreClosed(err), s.Close(), ignoreClosed(server.Close()))
