@@ -128,6 +128,7 @@ func (t keyringText) open(lock LockKey) (*keySet, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrKeyringDamaged, err)
 	}
+
 	keys, err := parseKeys(string(plain))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrKeyringDamaged, err)
@@ -135,6 +136,7 @@ func (t keyringText) open(lock LockKey) (*keySet, error) {
 	if !bytes.Equal(encodeKeys(keys), plain) {
 		return nil, fmt.Errorf("%w: not in canonical form", ErrKeyringDamaged)
 	}
+
 	set, err := newKeySet(keys, lock)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrKeyringDamaged, err)

@@ -80,6 +80,7 @@ func open(path string, ctx Context, key LockKey) (*Keyring, error) {
 	if err := ctx.check(); err != nil {
 		return nil, err
 	}
+
 	text, err := readKeyring(path)
 	if err != nil {
 		return nil, err
@@ -88,15 +89,18 @@ func open(path string, ctx Context, key LockKey) (*Keyring, error) {
 		return nil, fmt.Errorf("%w (made for cluster %s, node %s, incarnation %d)",
 			ErrKeyringForeign, text.ctx.Cluster, text.ctx.Node, text.ctx.Incarnation)
 	}
+
 	// An interrupted write left keys under the temporary name. They may be in clear, even
 	// if the keyring is locked.
 	if err := atomicfile.Remove(atomicfile.TempName(path)); err != nil {
 		return nil, err
 	}
+
 	keys, err := text.open(key)
 	if err != nil {
 		return nil, err
 	}
+
 	k := &Keyring{path: path, ctx: ctx}
 	k.keys.Store(keys)
 	return k, nil

@@ -196,11 +196,13 @@ func (s *streamReader) next() error {
 	if n < chacha20poly1305.Overhead {
 		return ErrTruncated
 	}
+
 	_, err = s.r.Peek(1)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
 	final := err != nil
+
 	plain, err := s.aead.Open(nil, chunkNonce(s.n, final), s.box[:n], nil)
 	if err != nil {
 		return s.diagnose(s.box[:n], final)
@@ -208,6 +210,7 @@ func (s *streamReader) next() error {
 	if final && len(plain) == 0 && s.n > 0 {
 		return fmt.Errorf("empty final chunk: %w", ErrTampered)
 	}
+
 	s.plain = plain
 	s.n++
 	if final {
