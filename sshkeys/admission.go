@@ -55,29 +55,34 @@ func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 	if v.Host == "" {
 		from.host = v.From.String()
 	}
+
 	listed := func(patterns []string) bool {
 		return slices.ContainsFunc(patterns, func(p string) bool { return from.isUser(p, a.Name) })
 	}
 	refuse := func(name string) {
 		list = append(list, c.blameSetting(fmt.Sprintf("sshd does not let %s log in", a.Name), name, strings.Join(c.listWords(name), " ")))
 	}
+
 	if listed(c.listWords("DenyUsers")) {
 		refuse("DenyUsers")
 	}
 	if allow := c.listWords("AllowUsers"); len(allow) > 0 && !listed(allow) {
 		refuse("AllowUsers")
 	}
+
 	if v.Groups != nil && anyGlob(c.listWords("DenyGroups"), v.Groups) {
 		refuse("DenyGroups")
 	}
 	if allow := c.listWords("AllowGroups"); v.Groups != nil && len(allow) > 0 && !anyGlob(allow, v.Groups) {
 		refuse("AllowGroups")
 	}
+
 	if v.Locked && c.readValue("UsePAM") == "no" {
 		f := c.blameSetting("sshd does not let "+a.Name+" log in, because the password is locked", "UsePAM", "no")
 		f.Text += "; usermod -p '*' " + a.Name + " unlocks the account and sets no password"
 		list = append(list, f)
 	}
+
 	return list
 }
 

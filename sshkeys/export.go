@@ -24,6 +24,7 @@ func (p Person) ExportKey(k cluster.SSHKey, minRSABits int) ([]string, error) {
 	if err := CheckPersonKey(k, minRSABits); err != nil {
 		return nil, err
 	}
+
 	type form struct {
 		options Options
 		comment string
@@ -33,6 +34,7 @@ func (p Person) ExportKey(k cluster.SSHKey, minRSABits int) ([]string, error) {
 	if p.Until.IsZero() {
 		forms = []form{{Options{NoExpiry: true}, comment}}
 	}
+
 	var lines []string
 	for _, f := range forms {
 		options, err := p.options(f.options)
@@ -41,5 +43,6 @@ func (p Person) ExportKey(k cluster.SSHKey, minRSABits int) ([]string, error) {
 		}
 		lines = append(lines, joinOptions(options, p.Options.Find(k))+textOf(k, p.Name+" ("+f.comment+")"))
 	}
+
 	return lines, nil
 }

@@ -91,6 +91,7 @@ func (f File) apply(b Block) (Report, error) {
 	if !filepath.IsAbs(f.Path) {
 		return Report{}, fmt.Errorf("write %q: %w: want an absolute path", f.Path, ErrUnsafe)
 	}
+
 	old, err := f.read()
 	if err != nil {
 		return Report{}, err
@@ -99,6 +100,7 @@ func (f File) apply(b Block) (Report, error) {
 	if err != nil {
 		return Report{}, fmt.Errorf("write %s: %w", f.Path, err)
 	}
+
 	if b.file == authorizedKeys {
 		// Repair owners and modes first: the new file inherits those of the old one.
 		f.repair(&report, &old)
@@ -107,11 +109,13 @@ func (f File) apply(b Block) (Report, error) {
 		f.discardTemp()
 		return report, f.syncUnchanged(old, b.file)
 	}
+
 	f.noteLinks(&report, old)
 	err = f.write(old, want, b.file)
 	if err == nil || errors.Is(err, errChanged) {
 		return report, err
 	}
+
 	err = f.explain(err)
 	report.Changed = false
 	if b.file != authorizedKeys {
@@ -165,6 +169,7 @@ func (f File) open() (io.ReadCloser, fs.FileInfo, error) {
 	if err := f.checkFolders(); err != nil {
 		return nil, nil, err
 	}
+
 	h, err := f.chooseFS().OpenFile(f.Path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -174,6 +179,7 @@ func (f File) open() (io.ReadCloser, fs.FileInfo, error) {
 	case err != nil:
 		return nil, nil, fmt.Errorf("read key file: %w", err)
 	}
+
 	info, err := h.Stat()
 	switch {
 	case err != nil:
@@ -183,6 +189,7 @@ func (f File) open() (io.ReadCloser, fs.FileInfo, error) {
 	default:
 		return h, info, nil
 	}
+
 	_ = h.Close()
 	return nil, nil, err
 }
@@ -338,6 +345,7 @@ func (f File) checkUnchanged(old state) error {
 		return errChanged
 	}
 	defer func() { _ = h.Close() }()
+
 	// The old and the new content are in memory already, and each may have 16 MiB.
 	piece := make([]byte, min(len(old.content)+1, 64<<10))
 	for rest := old.content; ; {
@@ -345,6 +353,7 @@ func (f File) checkUnchanged(old state) error {
 		if old.info == nil || !bytes.HasPrefix(rest, piece[:n]) {
 			return errChanged
 		}
+
 		switch rest = rest[n:]; {
 		case errors.Is(err, io.EOF) && len(rest) == 0:
 			return nil

@@ -19,6 +19,7 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 	if b.file != authorizedKeys {
 		return nil
 	}
+
 	s := searcher{current: map[string]bool{}, former: map[string]bool{}}
 	for _, l := range b.lines {
 		s.current[l.key] = true
@@ -29,9 +30,11 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 	for _, key := range taken {
 		s.former[key] = true
 	}
+
 	// This finds only the block that was just written.
 	lines, mine, _ := b.owner().claimFile(content, b.file)
 	holds := s.findLines(lines, mine)
+
 	var found []Foreign
 	inOther := false
 	for i, l := range lines {
@@ -43,6 +46,7 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 		case l.kind == endOther:
 			inOther = false
 		}
+
 		if !holds[i] && !bytes.Contains(l.bytes, []byte(commentPrefix)) {
 			continue
 		}
@@ -50,6 +54,7 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 			found = append(found, Foreign{Line: i + 1, Key: k, Current: s.current[string(k.Blob)]})
 		}
 	}
+
 	return found
 }
 
@@ -104,6 +109,7 @@ func (s searcher) findLines(lines []line, mine []bool) map[int]bool {
 			digest.Write(l.bytes)
 		}
 	}
+
 	index := lastIndex.Load()
 	if sum := [sha256.Size]byte(digest.Sum(nil)); index == nil || index.digest != sum {
 		index = &keyIndex{digest: sum}
@@ -116,16 +122,19 @@ func (s searcher) findLines(lines []line, mine []bool) map[int]bool {
 			lastIndex.Store(index)
 		}
 	}
+
 	isWanted, found := map[uint32]bool{}, map[int]bool{}
 	for _, keys := range []map[string]bool{s.current, s.former} {
 		for blob := range keys {
 			isWanted[crc32.ChecksumIEEE([]byte(blob))] = true
 		}
 	}
+
 	for n, hash := range index.hashes {
 		if isWanted[hash] {
 			found[foreign[index.lines[n]]] = true
 		}
 	}
+
 	return found
 }

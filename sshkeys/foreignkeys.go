@@ -46,10 +46,12 @@ func (o Owner) ListForeignKeys(content []byte, zone *time.Location) (found []For
 	block := slices.Index(mine, true)
 	begin := slices.IndexFunc(lines, func(l line) bool { return l.kind == beginOurs })
 	end := slices.IndexFunc(lines, func(l line) bool { return l.kind == endOurs })
+
 	for i, l := range lines {
 		if mine[i] {
 			continue
 		}
+
 		if e, ok := readEntry(l.bytes); ok {
 			if found == nil {
 				const shortestKey = 80
@@ -69,5 +71,6 @@ func (o Owner) ListForeignKeys(content []byte, zone *time.Location) (found []For
 			})
 		}
 	}
+
 	return found
 }

@@ -22,6 +22,7 @@ func Generate(spec cluster.SSHKeySpec, comment string) (cluster.Secret, cluster.
 	if checked, err := cluster.ParseSSHKeySpec(spec.Type, spec.Bits); err != nil || checked != spec {
 		return cluster.Secret{}, cluster.SSHKey{}, errors.Join(fmt.Errorf("generate ssh key of kind %q", spec), err)
 	}
+
 	var private crypto.Signer
 	var err error
 	switch spec.Type {
@@ -36,15 +37,18 @@ func Generate(spec cluster.SSHKeySpec, comment string) (cluster.Secret, cluster.
 	if err != nil {
 		return cluster.Secret{}, cluster.SSHKey{}, fmt.Errorf("generate ssh key: %w", err)
 	}
+
 	block, err := ssh.MarshalPrivateKey(private, comment)
 	if err != nil {
 		return cluster.Secret{}, cluster.SSHKey{}, fmt.Errorf("encode ssh key: %w", err)
 	}
+
 	text := cluster.NewSecret(pem.EncodeToMemory(block))
 	signer, err := ParsePrivate(text)
 	if err != nil {
 		return cluster.Secret{}, cluster.SSHKey{}, err
 	}
+
 	return text, KeyOf(signer.PublicKey()), nil
 }
 

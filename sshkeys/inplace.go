@@ -55,12 +55,14 @@ func planPatches(old []byte, b Block) (patches []patch, off int) {
 		p.wanted[l.text], p.current[l.key] = true, true
 		needsPIN[l.key] = requiresPIN(l.text)
 	}
+
 	p.collect(old, b)
 	for _, l := range b.lines {
 		if !p.there[l.text] {
 			p.findSlot(l)
 		}
 	}
+
 	for _, s := range p.slots {
 		switch {
 		case s.taken:
@@ -71,6 +73,7 @@ func planPatches(old []byte, b Block) (patches []patch, off int) {
 			patches = append(patches, patch{at: s.at, was: s.text, revoked: true})
 		}
 	}
+
 	return append(patches, p.placed...), off
 }
 

@@ -57,6 +57,7 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 	if err != nil {
 		return err
 	}
+
 	if err := d.ensureFolder(); err != nil {
 		return err
 	}
@@ -64,6 +65,7 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 	if err != nil {
 		return err
 	}
+
 	key, name := KeyOf(signer.PublicKey()), privateName
 	for _, h := range list {
 		if h.Key.Equal(key) {
@@ -76,6 +78,7 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 			}
 		}
 	}
+
 	return d.write(name, private, key, node)
 }
 
@@ -133,6 +136,7 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 	if err != nil {
 		return nil, []error{err}
 	}
+
 	wanted := func(h Held) bool {
 		return slices.ContainsFunc(keep, h.Key.Equal)
 	}
@@ -140,20 +144,24 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 		if wanted(h) {
 			continue
 		}
+
 		names := d.listOtherNames(h) // first: what is left after a crash must not look like the next key
 		if filepath.Base(h.Path) != privateName || len(list) < 2 || !wanted(list[1]) {
 			names = append(names, filepath.Base(h.Path), filepath.Base(h.Path)+".pub")
 		} // else the rename below replaces it
+
 		if err := d.step("ssh key is removed"); err != nil {
 			return removed, append(remains, err)
 		}
 		gone, left := atomicfile.Erase(d.Path, names...)
 		removed, remains = append(removed, gone...), append(remains, left...)
 	}
+
 	last := len(list) - 1
 	if last < 0 || filepath.Base(list[last].Path) == privateName || !wanted(list[last]) || (last == 1 && wanted(list[0])) {
 		return removed, remains
 	}
+
 	if err := d.promote(list[last], node); err != nil {
 		return removed, append(remains, err)
 	}
@@ -173,6 +181,7 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 	if err := d.step("public half of the old ssh key is removed"); err != nil {
 		return err
 	}
+
 	link := atomicfile.TempName(d.PrivateFile())
 	if err := errors.Join(d.erase(publicName, filepath.Base(link)), d.removeBlockingFolder(privateName)); err != nil {
 		return err
@@ -180,6 +189,7 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 	if err := os.Link(h.Path, link); err != nil {
 		link = h.Path // a file system without links
 	}
+
 	if err := d.step("ssh key takes the place of the old one"); err != nil {
 		return err
 	}
@@ -189,6 +199,7 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 	if err := atomicfile.SyncDir(d.Path); err != nil {
 		return err
 	}
+
 	if err := d.step("its public half is written anew"); err != nil {
 		return err
 	}

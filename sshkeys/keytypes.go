@@ -89,6 +89,7 @@ func (c Config) namedNetworks() (list []netip.Prefix, complete bool) {
 			patterns = append(patterns, strings.Split(hosts, ",")...)
 		}
 	}
+
 	complete = true
 	for _, text := range patterns {
 		text = strings.TrimPrefix(text, "!")
@@ -100,5 +101,6 @@ func (c Config) namedNetworks() (list []netip.Prefix, complete bool) {
 			list = append(list, netip.PrefixFrom(a, a.BitLen()))
 		}
 	}
+
 	return list, complete
 }

@@ -86,6 +86,7 @@ func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 	if !mayBeOurs(raw) {
 		return l
 	}
+
 	text := string(bytes.Trim(raw, blanks))
 	if id, ok := parseMarker(text, beginPrefix); ok {
 		l.kind, l.id = beginOther, id
@@ -94,6 +95,7 @@ func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 		}
 		return l
 	}
+
 	if id, ok := parseMarker(text, endPrefix); ok {
 		l.kind, l.id = endOther, id
 		if id == ours {
@@ -101,6 +103,7 @@ func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 		}
 		return l
 	}
+
 	if text == keptComment {
 		l.kind = keyLine // it goes with its block, as a disabled line does
 	} else if key, ok := parseOwn(text, kind); ok {
@@ -121,10 +124,12 @@ func parseCut(raw []byte) (key string, ok bool) {
 	if strings.HasPrefix(text, offPrefix) {
 		return "", true
 	}
+
 	options, rest, ok := cutOptions(text)
 	if !ok || !ownOptions(options) {
 		return "", false
 	}
+
 	// A line with one option is a person's, or one that somebody else wrote. Only Rolekey
 	// gives the second at which a key expires.
 	options = slices.DeleteFunc(options, isSecurityKeyOption)
@@ -132,10 +137,12 @@ func parseCut(raw []byte) (key string, ok bool) {
 	if !node && (len(options) != 1 || !exactExpiry().MatchString(options[0])) {
 		return "", false
 	}
+
 	f := strings.FieldsFunc(rest, isBlank)
 	if len(f) != 2 && (len(f) != 3 || (!strings.HasPrefix(f[2], commentPrefix) && !strings.HasPrefix(commentPrefix, f[2]))) {
 		return "", false
 	}
+
 	blob, err := base64.StdEncoding.Strict().DecodeString(f[1])
 	return string(blob), err == nil && blobType(blob) == f[0]
 }
