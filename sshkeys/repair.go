@@ -123,6 +123,7 @@ func (f File) repairOne(r *Report, path string, mode os.FileMode, flag int) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
+
 	var info fs.FileInfo
 	if err == nil {
 		defer func() { _ = h.Close() }()
@@ -132,10 +133,12 @@ func (f File) repairOne(r *Report, path string, mode os.FileMode, flag int) {
 		r.Unsafe = append(r.Unsafe, fmt.Sprintf("%s: %v", path, err))
 		return
 	}
+
 	c := f.checkStrictModes(info)
 	if c == "" {
 		return
 	}
+
 	if uid, _ := owner(info); uid != 0 && uid != f.Account.UID {
 		err = h.Chown(f.Account.UID, f.Account.GID)
 	} else if uid != f.Account.UID { // the account must still read what is root's
@@ -145,6 +148,7 @@ func (f File) repairOne(r *Report, path string, mode os.FileMode, flag int) {
 		r.Unsafe = append(r.Unsafe, fmt.Sprintf("%s: %s: %v", path, c, err))
 		return
 	}
+
 	r.Repaired = append(r.Repaired, path+": was "+c)
 }
 

@@ -99,6 +99,7 @@ func ShortNames(hosts []Host) map[cluster.Name]string {
 func (c ClientConfig) writeStanza(out *bytes.Buffer, h Host, names []string, common string) {
 	local := orRoot(c.LocalUser)
 	fmt.Fprintf(out, "\nMatch localuser %s host %s\n\tHostName %s\n", local, strings.Join(names, ","), h.Addresses[0])
+
 	bound := map[netip.Addr][]string{} // the names and addresses by where ssh comes from
 	var order []netip.Addr
 	for i, a := range h.Addresses {
@@ -112,11 +113,13 @@ func (c ClientConfig) writeStanza(out *bytes.Buffer, h Host, names []string, com
 		}
 		bound[from] = append(bound[from], by...)
 	}
+
 	for _, a := range h.Addresses {
 		names = append(names, a.String())
 	}
 	fmt.Fprintf(out, "Match localuser %s host %s\n", local, strings.Join(names, ","))
 	fmt.Fprintf(out, "\tPort %d\n\tHostKeyAlias %s\n%s", h.Port, h.Name, common)
+
 	for _, from := range order {
 		if !from.IsValid() {
 			continue
@@ -142,14 +145,17 @@ func (c ClientConfig) renderCommon() (string, error) {
 			return "", fmt.Errorf("user name %.40q: want letters, digits, dots, hyphens and underscores", name)
 		}
 	}
+
 	known, err := quotePath(c.KnownHosts)
 	if err != nil {
 		return "", err
 	}
+
 	var out strings.Builder
 	// UpdateHostKeys would let ssh write host keys into the file. Only the roster
 	// decides which ones are right.
 	fmt.Fprintf(&out, "\tUser %s\n\tUserKnownHostsFile %s\n\tStrictHostKeyChecking yes\n\tUpdateHostKeys no\n", orRoot(c.User), known)
+
 	for _, file := range c.Identities {
 		id, err := quotePath(file)
 		if err != nil {
@@ -157,6 +163,7 @@ func (c ClientConfig) renderCommon() (string, error) {
 		}
 		fmt.Fprintf(&out, "\tIdentityFile %s\n", id)
 	}
+
 	if c.Agent != "" {
 		sock, err := quotePath(c.Agent)
 		if err != nil {
@@ -164,9 +171,11 @@ func (c ClientConfig) renderCommon() (string, error) {
 		}
 		fmt.Fprintf(&out, "\tIdentityAgent %s\n", sock)
 	}
+
 	if len(c.Identities) > 0 {
 		out.WriteString("\tIdentitiesOnly yes\n")
 	}
+
 	return out.String(), nil
 }
 

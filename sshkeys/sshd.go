@@ -73,6 +73,7 @@ func ParseConfig(sshdT string) Config {
 		key, value, _ := strings.Cut(strings.TrimSpace(text), " ")
 		key = normalizeKeyword(key)
 		c.values[key] = append(c.values[key], value)
+
 		switch key {
 		case "authorizedkeysfile":
 			c.AuthorizedKeysFile = append(c.AuthorizedKeysFile, strings.Fields(value)...)
@@ -94,6 +95,7 @@ func ParseConfig(sshdT string) Config {
 			}
 		}
 	}
+
 	return c
 }
 
@@ -124,21 +126,25 @@ func (c Config) AllAuthorizedKeys(a Account) ([]string, error) {
 		if strings.EqualFold(text, "none") {
 			continue
 		}
+
 		path, err := expandTokens(text, a)
 		if err != nil {
 			return nil, fmt.Errorf("find authorized_keys: %w", err)
 		}
+
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(a.Home, path)
 		}
 		if !filepath.IsAbs(path) {
 			return nil, fmt.Errorf("find authorized_keys: home %q of %s is not absolute", a.Home, a.Name)
 		}
+
 		path = filepath.Clean(path)
 		if !slices.Contains(all, path) {
 			all = append(all, path)
 		}
 	}
+
 	if len(all) == 0 {
 		return nil, ErrNoAuthorizedKeysFile
 	}
@@ -152,10 +158,12 @@ func expandTokens(text string, a Account) (string, error) {
 			out.WriteByte(text[i])
 			continue
 		}
+
 		i++
 		if i == len(text) {
 			return "", fmt.Errorf("path %q ends in %%", text)
 		}
+
 		switch text[i] {
 		case '%':
 			out.WriteByte('%')
@@ -169,6 +177,7 @@ func expandTokens(text string, a Account) (string, error) {
 			return "", fmt.Errorf("path %q: unknown token %%%c", text, text[i])
 		}
 	}
+
 	return out.String(), nil
 }
 

@@ -42,6 +42,7 @@ func (c *Config) readLog(log string, args []string) {
 	s := sources{lines: map[string][]string{}}
 	matched := map[string][]string{} // by Match blocks, which go before the rest
 	again, level := false, ""
+
 	for line := range strings.Lines(log) {
 		line = strings.TrimRight(line, "\r\n")
 		if m := logFile().FindStringSubmatch(line); m != nil {
@@ -55,11 +56,13 @@ func (c *Config) readLog(log string, args []string) {
 			if number, ok := strings.CutPrefix(at, reprocessed); ok && len(s.files) > 0 {
 				at = s.files[0] + number
 			}
+
 			if again {
 				matched[key] = append(matched[key], at)
 			} else {
 				s.lines[key] = append(s.lines[key], at)
 			}
+
 			if key == "loglevel" {
 				level = cmp.Or(level, m[3])
 			}
@@ -67,11 +70,13 @@ func (c *Config) readLog(log string, args []string) {
 			again = true
 		}
 	}
+
 	for key, at := range matched {
 		s.lines[key] = at
 	}
 	c.from = s
 	c.readArgs(args, matched)
+
 	// The option that makes sshd write this log also replaces its LogLevel, except that of a Match block.
 	if c.readValue("LogLevel") == "DEBUG3" && matched["loglevel"] == nil {
 		c.values["loglevel"] = []string{strings.Trim(cmp.Or(findArgValue(args, "loglevel"), level, "INFO"), `"`)}
