@@ -82,21 +82,25 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	// cobra's own flag would link text/template, which makes the program 3 MB larger.
 	version := cmd.Flags().BoolP("version", "v", false, "print the version")
+
 	cmd.SetOut(a.run.Out)
 	cmd.SetErr(a.run.Err)
 	a.run.AddConnectionFlags(cmd.PersistentFlags())
 	_ = cmd.RegisterFlagCompletionFunc("profile", complete.ListProfiles) // the flag is there, and has none yet
 	cmd.SetFlagErrorFunc(explainFlagError)
+
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if *version {
 			return nil
 		}
+
 		if err := flagvalue.CheckWords(c); err != nil {
 			return err
 		}
 		if err := optionrules.Check(c, a.run.Args); err != nil {
 			return core.UsageErrorf("%v", err)
 		}
+
 		a.run.IgnoresYes = help.IgnoresYes(c)
 		if err := a.run.CreateClient(); err != nil {
 			a.suggestKeyOption(c)
@@ -104,6 +108,7 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 		}
 		return a.run.CheckOnMaster(c)
 	}
+
 	cmd.RunE = func(c *cobra.Command, _ []string) error {
 		if *version {
 			a.run.PrintData("%s (Rolekey) %s", cmd.Name(), buildinfo.Version())
@@ -112,6 +117,7 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 		c.SetOut(a.run.Err)
 		return errors.Join(c.Help(), &core.ExitError{Code: ExitFailed, Text: ""})
 	}
+
 	a.prepareCommands(cmd)
 	help.AcceptYes(cmd)
 	help.Install(cmd, unknownCommand)

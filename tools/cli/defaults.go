@@ -39,6 +39,7 @@ func splitShellWords(text string) (words []string, ok bool) {
 	var word strings.Builder
 	var quote rune
 	var begun, kept bool
+
 	for _, r := range text {
 		switch {
 		case kept:
@@ -63,6 +64,7 @@ func splitShellWords(text string) (words []string, ok bool) {
 			word.WriteRune(r)
 		}
 	}
+
 	if begun {
 		words = append(words, word.String())
 	}

@@ -140,10 +140,12 @@ var optionForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompil
 func addGanetis(cmd *cobra.Command) {
 	f := cmd.Flags()
 	path := strings.TrimPrefix(cmd.CommandPath(), "gnt-")
+
 	for _, o := range ganetiOptions {
 		if o.where != "" && !slices.Contains(strings.Split(o.where, ","), path) {
 			continue
 		}
+
 		for _, form := range strings.Fields(o.names) {
 			m := optionForm().FindStringSubmatch(form)
 			flag := &pflag.Flag{Name: m[1], Shorthand: m[2], Value: foreignValue{o}, Hidden: true}
@@ -153,6 +155,7 @@ func addGanetis(cmd *cobra.Command) {
 			if o.as != "" {
 				flag.Value = f.Lookup(o.as).Value
 			}
+
 			if f.Lookup(flag.Name) != nil {
 				continue
 			}

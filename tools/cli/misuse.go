@@ -80,12 +80,14 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
 		a.prepareCommands(c)
 	}
+
 	if !cmd.HasSubCommands() {
 		cmd.Aliases = append(cmd.Aliases, strings.Fields(aliases[cmd.Name()])...)
 		addGanetis(cmd)
 		complete.AddCompletion(&a.run, cmd)
 		return
 	}
+
 	args, run := cmd.Args, cmd.RunE
 	cmd.Args = func(c *cobra.Command, given []string) error {
 		if len(given) > 0 || args == nil {
@@ -93,6 +95,7 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 		}
 		return args(c, given)
 	}
+
 	cmd.RunE = func(c *cobra.Command, given []string) error {
 		switch {
 		case len(given) > 0:

@@ -27,6 +27,7 @@ func Cluster(a *app) *cobra.Command {
   gnt-cluster admin remove bob
   gnt-cluster status`,
 	}
+
 	cmd.AddCommand(
 		clusterwide.NewInitCommand(&a.run),
 		clusterwide.NewMapCommand(&a.run),

@@ -50,6 +50,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 func command(stdout, stderr io.Writer) *cobra.Command {
 	var root string
 	var check, version, helper bool
+
 	cmd := &cobra.Command{
 		Use:           "masterd",
 		Short:         "Run Rolekey's master daemon",
@@ -62,33 +63,41 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 				_, err := fmt.Fprintln(stdout, "masterd (Rolekey)", buildinfo.Version())
 				return err
 			}
+
 			at, err := findRoot(root)
 			if err != nil {
 				return err
 			}
+
 			if helper && !check {
 				return serveTPM(cmd.Context(), at)
 			}
+
 			cfg, err := configure(at)
 			if err != nil {
 				return err
 			}
+
 			if check {
 				for _, warning := range strictoml.ListWarnings(at.MasterdConfig()) {
 					fmt.Fprintln(stderr, "warning:", warning)
 				}
 				return nil
 			}
+
 			return serve(cmd.Context(), cfg, stderr)
 		},
 	}
+
 	cmd.SetOut(stdout)
 	cmd.SetErr(stderr)
+
 	cmd.Flags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version") // cobra's makes the program larger
 	cmd.Flags().BoolVar(&check, "check-config", false, "read the configuration, report errors, and exit")
 	cmd.Flags().BoolVar(&helper, "tpm-helper", false, "seal or unseal the lock key once for the daemon; rolekey-tpm.socket runs this")
 	cmd.Flags().Lookup("tpm-helper").Hidden = true
+
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 	help.Install(cmd, help.RefuseCommand)
 	return cmd

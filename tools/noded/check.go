@@ -21,6 +21,7 @@ import (
 func checkCommand(root *string, std streams) *cobra.Command {
 	var req rpc.CheckRequest
 	var asJSON bool
+
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check that this machine can work as a node",
@@ -33,6 +34,7 @@ func checkCommand(root *string, std streams) *cobra.Command {
 			if err != nil {
 				reply = checkreport.DescribeFailure(err)
 			}
+
 			if asJSON {
 				enc := json.NewEncoder(std.out)
 				enc.SetIndent("", "  ")
@@ -41,12 +43,14 @@ func checkCommand(root *string, std streams) *cobra.Command {
 			} else if err == nil {
 				printCheck(std.out, reply)
 			}
+
 			if err != nil || reply.OK {
 				return err
 			}
 			return fmt.Errorf("check: %d found, %d not checked", len(reply.Findings), len(reply.Unchecked))
 		},
 	}
+
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cmd.Flags().BoolVar(&req.NoSSHSetup, "no-ssh-setup", false, "check for a cluster that does not manage SSH")
 	cmd.Flags().StringVar(&req.SSHKeyType, "ssh-key-type", "", "check for a cluster with this type of SSH key: `ed25519|ecdsa|rsa` (default: ed25519)")

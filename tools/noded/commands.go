@@ -64,6 +64,7 @@ func joinCommand(root *string, std streams) *cobra.Command {
 	var tokenFile, node string
 	var addresses []string
 	var asJSON bool
+
 	cmd := &cobra.Command{
 		Use:   "join {-|--token-file FILE}",
 		Short: "Join a cluster with a join token",
@@ -76,27 +77,33 @@ func joinCommand(root *string, std streams) *cobra.Command {
 				fmt.Fprintln(std.err, "Paste the join token, then press Enter. If nothing happens, press Ctrl-D to see why.")
 				in = &pasteReader{terminal: in}
 			}
+
 			token, err := readToken(in, tokenFile, args)
 			if err != nil {
 				return err
 			}
+
 			if *root == "" { // otherwise there may be several nodes on this machine
 				if err := rightNode(token, node, std); err != nil {
 					return fmt.Errorf("join: %w: %w", errDeclined, err)
 				}
 			}
+
 			req := rpc.JoinRequest{Token: token}
 			if req.Addresses, err = parseAddresses(addresses); err != nil {
 				return err
 			}
+
 			if output.IsTerminal(std.err) {
 				fmt.Fprintln(std.err, "Joining the cluster; that takes a few seconds.")
 			}
+
 			before, _ := fetchCheck(cmd.Context(), *root, rpc.CheckRequest{}) // the calls that follow report an error
 			var reply rpc.JoinReply
 			if err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalJoin+"?await=1", req, &reply); err != nil {
 				return fmt.Errorf("join: %w", err)
 			}
+
 			if err := printJoined(cmd.Context(), *root, reply, asJSON, std); err != nil {
 				return err
 			}
@@ -105,6 +112,7 @@ func joinCommand(root *string, std streams) *cobra.Command {
 			return explainUnreached(reply)
 		},
 	}
+
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cmd.Flags().StringVar(&tokenFile, "token-file", "", "read the join token from FILE")
 	cmd.Flags().StringVar(&node, "node-name", "", "confirm the node name in the token when it differs from this machine's host name")
@@ -202,6 +210,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 			if yes || certain {
 				err = leaveCluster(cmd.Context(), *root, rpc.LeaveRequest{Certain: certain, DeleteAdminKeys: deleteKeys}, asJSON, std)
 			}
+
 			var preview rpc.LeaveReply
 			if errors.Is(err, errDeclined) && call(cmd.Context(), *root, http.MethodGet, rpc.LocalLeave, nil, &preview) == nil {
 				fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.Forecast(preview, deleteKeys)))
@@ -209,6 +218,7 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 			return err
 		},
 	}
+
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the keys of this node are to be destroyed")
 	help.OfferYes(cmd, &yes)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
@@ -233,11 +243,13 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 			return fmt.Errorf("%w: %w", errDeclined, err)
 		}
 	}
+
 	var status rpc.StatusReply
 	var dismiss string
 	if call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &status) == nil && !status.Node.IsZero() {
 		dismiss = remaining.FormatDismissal(remaining.IdentifyMachine(status.Node))
 	}
+
 	var left rpc.LeaveReply
 	err := call(ctx, root, http.MethodPost, rpc.LocalLeave, req, &left)
 	if cluster.CodeOf(err) == cluster.CodeConflict {
@@ -246,6 +258,7 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 	if err != nil {
 		return err
 	}
+
 	if asJSON {
 		err = printJSON(std.out, leaveReport{true, left, dismiss})
 	} else {
@@ -255,6 +268,7 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON
 	if dismiss != "" && !asJSON {
 		fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.AdviseDismissal(left, dismiss)))
 	}
+
 	return errors.Join(err, uninstallGaneti(ctx, root))
 }
 
@@ -270,12 +284,15 @@ func statusCommand(root *string, std streams) *cobra.Command {
 			if asJSON {
 				path += "&" + pending.Query + "=1"
 			}
+
 			if err := call(cmd.Context(), *root, http.MethodGet, path, nil, &s); err != nil {
 				return err
 			}
+
 			if asJSON {
 				return printJSON(std.out, s)
 			}
+
 			printStatus(std.out, s)
 			if s.State == "none" {
 				return cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster").
@@ -286,6 +303,7 @@ func statusCommand(root *string, std streams) *cobra.Command {
 			return nil
 		},
 	}
+
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }

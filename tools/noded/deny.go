@@ -25,6 +25,7 @@ var errIncomplete = errors.New("not completely in force")
 func denyCommand(root *string, std streams) *cobra.Command {
 	var req rpc.DenyRequest
 	var asJSON bool
+
 	cmd := &cobra.Command{
 		Use:     "deny [NAME] [--undo]",
 		Short:   "Lock a person out of this node, even without a master",
@@ -44,15 +45,18 @@ func denyCommand(root *string, std streams) *cobra.Command {
 			default:
 				err = call(cmd.Context(), *root, http.MethodGet, rpc.LocalDeny, nil, &reply)
 			}
+
 			if cluster.CodeOf(err) == cluster.CodeConflict {
 				return fmt.Errorf("deny: %w: %w", errDeclined, err)
 			}
 			if err != nil {
 				return fmt.Errorf("deny: %w", err)
 			}
+
 			return printDenyReply(std, req, reply, asJSON)
 		},
 	}
+
 	cmd.ValidArgsFunction = completePerson(root, &req.Undo)
 	cmd.Flags().BoolVar(&req.Undo, "undo", false, "let the person log in to this node again")
 	cmd.Flags().BoolVar(&req.Certain, "yes-do-it", false, "proceed even if no other person can log in to this node")
@@ -75,10 +79,12 @@ func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSO
 	default:
 		fmt.Fprintf(std.out, "%s is denied on this node, until: noded deny --undo %[1]s\n", req.Name)
 	}
+
 	if req.Name != "" && !req.Undo {
 		fmt.Fprintf(std.err, "warning: this does not cover other nodes, the remote API, "+
 			"or the unlocking of candidates. When the cluster has a master: gnt-cluster admin remove %s\n", req.Name)
 	}
+
 	printProblems(std.err, reply.Findings, reply.Problems...)
 	if len(reply.Problems) > 0 {
 		return fmt.Errorf("deny: %w", errIncomplete)

@@ -74,10 +74,12 @@ func run(ctx context.Context, args []string, std streams) int {
 		}
 		return optionrules.Check(c, args)
 	}
+
 	cmd.SetArgs(args)
 	cmd.SetIn(std.in)
 	cmd.SetOut(std.out)
 	cmd.SetErr(std.err)
+
 	err := cmd.ExecuteContext(ctx)
 	if err == nil {
 		err = safetext.Lost(std.out)
@@ -85,13 +87,16 @@ func run(ctx context.Context, args []string, std streams) int {
 	if err == nil {
 		return 0
 	}
+
 	if errors.Is(err, errNotAccepted) {
 		return exitFailed
 	}
+
 	fmt.Fprintln(std.err, "noded:", safetext.Block(err.Error(), "  "))
 	if hint := cluster.HintOf(err); hint != "" {
 		fmt.Fprintln(std.err, "hint:", safetext.Line(hint))
 	}
+
 	switch {
 	case errors.Is(err, errIncomplete), errors.Is(err, errUnreached):
 		return exitIncomplete
@@ -107,6 +112,7 @@ func run(ctx context.Context, args []string, std streams) int {
 func rootCommand(std streams) *cobra.Command {
 	var root string
 	var check, version bool
+
 	cmd := &cobra.Command{
 		Use:   "noded",
 		Short: "Run the node daemon, or talk to the one on this machine",
@@ -124,6 +130,7 @@ func rootCommand(std streams) *cobra.Command {
 				_, err := fmt.Fprintln(std.out, "noded", buildinfo.Version())
 				return err
 			}
+
 			at, err := layout(root)
 			if err != nil {
 				return err
@@ -132,20 +139,24 @@ func rootCommand(std streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if check {
 				for _, warning := range strictoml.ListWarnings(at.NodedConfig()) {
 					fmt.Fprintln(std.err, "warning:", warning)
 				}
 				return nil
 			}
+
 			return serve(cmd.Context(), cfg, std.err)
 		},
 	}
+
 	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"),
 		"look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
 	cmd.Flags().BoolVar(&check, "check-config", false, "check noded.toml and exit")
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version") // cobra's makes the program larger
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
+
 	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), denyCommand(&root, std),
 		statusCommand(&root, std), checkCommand(&root, std), probeCommand(&root, std), authorizedKeysCommand(&root, std))
 	help.AcceptYes(cmd)
@@ -172,6 +183,7 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	if err := noded.Harden(); err != nil {
 		return err
 	}
+
 	if os.Getenv("GOMAXPROCS") == "" {
 		// noded only ever does short pieces of work, and the machine has other tasks.
 		// More processors would cost more than they gain.
@@ -181,15 +193,18 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 		adaptGCPercent(defaultGCPercent)
 	}
 	wake.StartTicks()
+
 	cfg.Log, cfg.Program = newLogger(log, cfg.LogLevel), ownLink()
 	defer func() { _ = cfg.Log.Sync() }() // stderr may not be syncable
 	for _, warning := range strictoml.ListWarnings(cfg.Paths.NodedConfig()) {
 		cfg.Log.Warn(warning)
 	}
+
 	d, err := noded.New(cfg)
 	if err != nil {
 		return err
 	}
+
 	g := task.New(ctx)
 	g.Go("watchdog", func(ctx context.Context) error { return sdnotify.RunWatchdog(ctx, func() bool { return true }) })
 	g.Go("reload", func(ctx context.Context) error { return reload(ctx, d) })
@@ -197,6 +212,7 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 		defer g.Stop()
 		return d.Run(ctx, func() { announceReady(cfg.Log) })
 	})
+
 	err = g.Wait()
 	return errors.Join(err, sdnotify.Stopping())
 }

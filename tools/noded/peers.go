@@ -27,15 +27,18 @@ func peersCommand(root *string, std streams) *cobra.Command {
 				if !ok {
 					return fmt.Errorf("peers: %q: want NODE=ADDRESS", arg)
 				}
+
 				addrs, err := parseAddresses(strings.Split(list, ","))
 				if err != nil {
 					return fmt.Errorf("peers: %w", err)
 				}
 				req.Peers = append(req.Peers, rpc.PeerHint{Node: node, Addresses: addrs})
 			}
+
 			return peers(cmd.Context(), *root, req, std.out)
 		},
 	}
+
 	cmd.Flags().BoolVar(&reset, "clear", false, "forget all addresses that were given before")
 	return cmd
 }

@@ -64,6 +64,7 @@ func printTrust(out io.Writer, r rpc.TrustReply) error {
 	if r.From == "" {
 		from = "delivered by the master"
 	}
+
 	switch {
 	case r.Previous == r.Version:
 		fmt.Fprintf(out, "this node already has map %s\n", r.Version)
@@ -72,12 +73,14 @@ func printTrust(out io.Writer, r rpc.TrustReply) error {
 	default:
 		fmt.Fprintf(out, "map %s is in force, %s; it replaces map %s\n", r.Version, from, r.Previous)
 	}
+
 	if !r.Fresh {
 		fmt.Fprintln(out, "the map becomes fresh with the master's next beacon: see noded status")
 	}
 	for _, p := range r.Problems {
 		fmt.Fprintln(out, "problem:", safetext.Line(p))
 	}
+
 	if !r.Durable {
 		return cluster.Errorf(cluster.CodeInternal, "trust: the map is in force, but not on disk yet").
 			WithHint("noded tries again; read its log before you restart this machine")

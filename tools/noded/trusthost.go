@@ -19,14 +19,17 @@ func rightNode(token, given string, std streams) error {
 	if err != nil {
 		return nil // the daemon reports what is wrong with it
 	}
+
 	name := string(parsed.Fields().Name)
 	if given != "" {
 		return givenNode(given, name)
 	}
+
 	host, err := os.Hostname()
 	if err != nil || anonymous(host) || strings.EqualFold(label(host), label(name)) {
 		return nil
 	}
+
 	reason := fmt.Sprintf("this machine is called %s, but the join token is for the node %s", host, name)
 	if atTerminal(std.in) {
 		fmt.Fprintf(std.err, "Note: %s.\nMake this machine that node? [y/N] ", reason)
@@ -35,6 +38,7 @@ func rightNode(token, given string, std streams) error {
 			return nil
 		}
 	}
+
 	return &cluster.Error{
 		Code:    cluster.CodeConflict,
 		Message: reason,

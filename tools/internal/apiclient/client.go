@@ -108,11 +108,13 @@ func (c *Client) send(ctx context.Context, r *Request) error {
 	if err != nil {
 		return err
 	}
+
 	answer, err := c.http.Do(q)
 	if err != nil {
 		return c.ExplainSilence(ctx, err)
 	}
 	defer answer.Body.Close()
+
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	if err != nil {
 		err = fmt.Errorf("read the master daemon's answer: %w", err)
@@ -121,8 +123,10 @@ func (c *Client) send(ctx context.Context, r *Request) error {
 	if answer.StatusCode != http.StatusOK {
 		return c.decodeRefusal(ctx, answer.StatusCode, text)
 	}
+
 	c.answered.Store(true)
 	c.recordAge(r, answer.Header)
+
 	if r.Out == nil {
 		return nil
 	}
@@ -141,10 +145,12 @@ func (c *Client) encodeRequest(ctx context.Context, r *Request) (*http.Request, 
 		}
 		body = bytes.NewReader(text)
 	}
+
 	q, err := http.NewRequestWithContext(ctx, r.Method, c.base+r.Path, body)
 	if err != nil {
 		return nil, fmt.Errorf("make request: %w", err)
 	}
+
 	if r.In != nil {
 		q.Header.Set("Content-Type", "application/json")
 	}
@@ -161,6 +167,7 @@ func (c *Client) encodeRequest(ctx context.Context, r *Request) (*http.Request, 
 	if r.allowUnconfirmed {
 		q.Header.Set(wire.UnconfirmedHeader, "1")
 	}
+
 	return q, nil
 }
 

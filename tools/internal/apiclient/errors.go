@@ -101,11 +101,13 @@ func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) err
 	if e.Reason == "" {
 		e.Reason = cluster.CodeInternal
 	}
+
 	if e.Reason == cluster.CodeUnavailable || e.Reason == cluster.CodeNoMap || e.Reason == cluster.CodeNoQuorum {
 		if err := c.CheckRelease(ctx); err != nil {
 			return err
 		}
 	}
+
 	err := c.explainNotMaster(ctx, &cluster.Error{Code: e.Reason, Message: html.UnescapeString(e.Message), Hint: e.Hint, Node: e.Node})
 	switch {
 	case e.ClocksDiffer:
@@ -126,11 +128,13 @@ func (c *Client) explainNotMaster(ctx context.Context, err error) error {
 	if !errors.As(err, &e) {
 		return err
 	}
+
 	switch e.Code {
 	case cluster.CodeNotMaster:
 		if e.Node != "" {
 			return NotMasterError(e.Node)
 		}
+
 		s, err := c.FetchNodeStatus(ctx)
 		switch frozen, isFrozen := errors.AsType[*daemonsocket.FrozenError](err); {
 		case isFrozen:
@@ -146,6 +150,7 @@ func (c *Client) explainNotMaster(ctx context.Context, err error) error {
 	case cluster.CodeNoMap:
 		return NoClusterError()
 	}
+
 	return err
 }
 
@@ -163,12 +168,14 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 	if errors.Is(cause, os.ErrPermission) {
 		return ErrNotRoot
 	}
+
 	frozen, isFrozen := errors.AsType[*daemonsocket.FrozenError](cause)
 	if !isFrozen { // noded would wait for masterd, too
 		if err := c.CheckRelease(ctx); err != nil {
 			return err
 		}
 	}
+
 	s, err := c.fetchStatusOnce(ctx)
 	switch {
 	case isFrozen && frozen.Sent:

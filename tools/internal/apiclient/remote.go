@@ -41,16 +41,19 @@ func ReadProfile(name string) (*Server, error) {
 	if !profileName().MatchString(name) {
 		return nil, usageErrorf("profile %.64q: want a name of letters, digits, dots, hyphens and underlines", name)
 	}
+
 	dir, err := os.UserConfigDir()
 	if err != nil {
 		return nil, fmt.Errorf("find profiles: %w", err)
 	}
+
 	dir = filepath.Join(dir, "rolekey")
 	path := filepath.Join(dir, name+".toml")
 	text, err := usertext.Read(path, nil, MaxPEM)
 	if err != nil {
 		return nil, fmt.Errorf("read profile: %w", err)
 	}
+
 	var r Server
 	if err := strictoml.Decode(path, string(text), &r); err != nil {
 		return nil, err
@@ -58,11 +61,13 @@ func ReadProfile(name string) (*Server, error) {
 	if onlySSH := r.Via != "" && r == (Server{Via: r.Via}); !onlySSH && (r.URL == "" || r.Cert == "" || r.Key == "") {
 		return nil, usageErrorf("profile %s: url, cert and key must be set, or only via", path)
 	}
+
 	for _, p := range []*string{&r.Cert, &r.Key, &r.CA} {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)
 		}
 	}
+
 	return &r, nil
 }
 
@@ -75,14 +80,17 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 	if u.Port() == "" {
 		u.Host = net.JoinHostPort(u.Hostname(), fmt.Sprint(cluster.DefaultPorts.RAPI))
 	}
+
 	pair, err := r.loadKeyPair()
 	if err != nil {
 		return nil, fmt.Errorf("read certificate and key: %w", err)
 	}
+
 	roots, err := r.loadRoots(pair)
 	if err != nil {
 		return nil, err
 	}
+
 	pair.Certificate = pair.Certificate[:1] // the others only verify the server
 	c := &Client{Layout: at, base: "https://" + u.Host, remote: true, server: *r, hasCA: roots != nil}
 	c.http.Transport = &http.Transport{

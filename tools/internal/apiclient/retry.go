@@ -78,35 +78,43 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 	if err := c.checkRequestSendable(path, in); err != nil {
 		return err
 	}
+
 	r := Request{Method: verb, Path: path, In: in, Out: out, ID: rpc.NewRequestID()}
 	r.allowUnconfirmed = verb == http.MethodGet && !c.remote
 	if r.submitsJob() {
 		c.discoverCandidates(ctx)
 	}
+
 	if c.ShowWait != nil {
 		defer c.ShowWait("the master daemon")()
 	}
+
 	err := Retry(ctx, func(repeated bool) error {
 		if repeated && !c.mayRepeat(&r) {
 			return errAnswerLost
 		}
+
 		r.repeated = repeated
 		err := c.CallOnce(ctx, &r)
+
 		// Only the master knows whether the earlier attempt was executed.
 		mustFindMaster := repeated && len(c.candidates) > 1 && cluster.CodeOf(err) == cluster.CodeNotMaster
 		if mustFindMaster {
 			err = &retryableError{error: err, within: UnavailableLimit, unsure: true}
 		}
+
 		if IsRetryable(err) {
 			c.switchCandidate()
 		}
 		return err
 	})
+
 	isJobUncertain := r.repeated && r.submitsJob() && isMasterUnreached(err)
 	if c.follows && isJobUncertain {
 		return errAnswerLost.WithHint(
 			"gnt-job list on the master shows whether there is a job; the master could not be asked: %v", err)
 	}
+
 	if r.repeated {
 		return markSent(err)
 	}

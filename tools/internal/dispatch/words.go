@@ -46,6 +46,7 @@ func rootCommand(code *int) *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
+
 	version := cmd.Flags().BoolP("version", "v", false, "print the version") // cobra's makes the program larger
 	cmd.Run = func(*cobra.Command, []string) {
 		if *version {
@@ -56,6 +57,7 @@ func rootCommand(code *int) *cobra.Command {
 		cmd.SetOut(cmd.ErrOrStderr())
 		_ = cmd.Help() // it has nothing to fail at
 	}
+
 	addPrograms(cmd, code)
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 	help.Install(cmd, refuseWords)
@@ -74,6 +76,7 @@ func addPrograms(cmd *cobra.Command, code *int) {
 			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, ExpandNames) },
 		})
 	}
+
 	for _, s := range shortForms {
 		cmd.AddCommand(&cobra.Command{
 			Use:                s.word,
@@ -84,12 +87,14 @@ func addPrograms(cmd *cobra.Command, code *int) {
 			},
 		})
 	}
+
 	cmd.AddCommand(&cobra.Command{ // it has no name of its own, and its texts name Ganeti's programs
 		Use:                "ganeti",
 		Short:              command.Summary,
 		DisableFlagParsing: true,
 		Run:                func(_ *cobra.Command, args []string) { *code = command.Main(args) },
 	})
+
 	cmd.AddCommand(&cobra.Command{
 		Use:                cli.RelayCommand,
 		Hidden:             true,

@@ -106,6 +106,7 @@ func (f configFile) convertCluster() (Config, error) {
 	case !IsKeyType(c.KeyType) || c.KeyBits <= 0:
 		return Config{}, errors.New("ssh_key_type or ssh_key_bits is not known")
 	}
+
 	hostKeys, err := c.listHostKeys()
 	return Config{
 		UUID:           c.UUID,
@@ -172,6 +173,7 @@ func (f configFile) convertNode(id string, e nodeEntry) (Node, error) {
 	case slices.Contains([]*bool{e.Candidate, e.MasterCapable, e.Offline, e.Drained}, nil):
 		return Node{}, fmt.Errorf("a flag of %s is missing", name)
 	}
+
 	return Node{
 		UUID:          id,
 		Name:          name,

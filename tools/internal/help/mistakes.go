@@ -41,12 +41,14 @@ func SuggestCommands(parent *cobra.Command, typed string) []string {
 			deeper = append(deeper, c.Name()+" "+typed)
 		}
 	}
+
 	if !parent.HasParent() && strings.HasPrefix(typed, "exit") {
 		return []string{"help " + exitCodesTopic}
 	}
 	if !parent.HasParent() && typed == "join" {
 		return []string{"noded join -"}
 	}
+
 	if len(synonyms) > 0 && slices.Contains([]string{"admin", "verify"}, synonyms[0]) { // more likely than rapi-user and admin check
 		return slices.Concat(synonyms, longer, deeper)
 	}

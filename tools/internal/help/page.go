@@ -25,6 +25,7 @@ func FormatPage(cmd *cobra.Command) string {
 	if strings.Contains(description, "docs/") {
 		description = strings.TrimRight(description, "\n") + "\n\nThe nodes have the pages of docs/ in /usr/share/doc/rolekey."
 	}
+
 	parts := []string{
 		wrapText("", cmd.Short+".", 0),
 		addTitle("Usage", wrapText("  ", FormatUsage(cmd), 6)),
@@ -33,15 +34,18 @@ func FormatPage(cmd *cobra.Command) string {
 		addTitle("Options", formatOptions(ListOptions(cmd.LocalFlags()))),
 		formatInherited(cmd),
 	}
+
 	for _, g := range ListGroups(cmd) {
 		parts = append(parts, addTitle(g.Title, formatCommands(g.Commands)))
 	}
 	builtIn := slices.DeleteFunc(listVisible(cmd), func(c *cobra.Command) bool { return !isBuiltIn(c) })
 	parts = append(parts, addTitle("Help", formatCommands(builtIn)), addTitle("Examples", FormatExamples(cmd)))
+
 	if cmd.HasSubCommands() {
 		parts = append(parts, "Add --help to a command for its description and options.\n"+
 			"Run '"+cmd.Root().CommandPath()+" help "+exitCodesTopic+"' for the exit statuses.\n")
 	}
+
 	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), "\n")
 }
 

@@ -97,6 +97,7 @@ func condenseNode(node string, own finding.List, deadline string) finding.List {
 		}
 		return finding.List{late}
 	}
+
 	merged := finding.Finding{
 		Code:     finding.Code(accessCodePrefix + remaining.Unreachable),
 		Severity: access.FindWorst(),
@@ -104,12 +105,14 @@ func condenseNode(node string, own finding.List, deadline string) finding.List {
 		Text:     access[0].Text,
 		Remedies: selectMainRemedies(slices.Concat(access, own.SelectCode(CodeUnconfirmed))),
 	}
+
 	for _, f := range access {
 		merged.Subjects = append(merged.Subjects, f.Subjects...)
 		if f.Text != access[0].Text {
 			merged.Text = "revoked access may still work on a node that does not answer"
 		}
 	}
+
 	return finding.List{merged, {Code: CodeUnconfirmed, Subjects: finding.AboutNode(node, "revoked access "+deadline)}}
 }
 

@@ -123,6 +123,7 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 			Omitted:  omitted,
 			Text:     "a part of the change is not done",
 		}
+
 		if subject.Name != "" {
 			f.Subjects = []finding.Subject{subject}
 		}
@@ -130,10 +131,12 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 			f.Code, f.Text = "keys-known", "lost access during the renewal, and may know new keys"
 			f.Remedies = []finding.Remedy{finding.GiveAdvice("repeat the renewal")}
 		}
+
 		if !slices.Contains(explained, value) {
 			list = append(list, f)
 		}
 	}
+
 	for _, node := range j.SelectResults(opcode.ResultNotLocked) {
 		list = append(list, finding.Finding{
 			Code:     "not-locked",
@@ -142,6 +145,7 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 			Text:     "the disk does not follow yet; it does when the node is back",
 		})
 	}
+
 	for _, text := range j.ListWaiting() {
 		list = append(list, finding.Finding{
 			Code:     "rotation-waits",
@@ -149,6 +153,7 @@ func (j *Job) deriveResults(access finding.List) (list finding.List) {
 			Text:     "the renewal is not finished: " + text,
 		})
 	}
+
 	return list
 }
 

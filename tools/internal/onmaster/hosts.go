@@ -56,10 +56,12 @@ func listRosterHosts(view *rpc.LocalViewReply) (*wire.SSHHosts, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	docs := map[cluster.Digest][]byte{}
 	for _, doc := range view.Docs {
 		docs[cluster.DigestOf(doc)] = doc
 	}
+
 	roster, err := candmap.AssembleRoster(m.Roster, func(d cluster.Digest) []byte { return docs[d] })
 	if err != nil {
 		return nil, err
@@ -67,6 +69,7 @@ func listRosterHosts(view *rpc.LocalViewReply) (*wire.SSHHosts, error) {
 	if roster.Settings() == nil {
 		return nil, errors.New("the roster does not name the cluster")
 	}
+
 	hosts := &wire.SSHHosts{Cluster: roster.Settings().Name}
 	for _, n := range roster.Nodes() {
 		h := wire.SSHHost{Name: n.Name, Addresses: n.Addresses, Port: n.Ports.SSH}
@@ -75,6 +78,7 @@ func listRosterHosts(view *rpc.LocalViewReply) (*wire.SSHHosts, error) {
 		}
 		hosts.Hosts = append(hosts.Hosts, h)
 	}
+
 	slices.SortFunc(hosts.Hosts, func(a, b wire.SSHHost) int { return cmp.Compare(a.Name, b.Name) })
 	return hosts, nil
 }

@@ -93,10 +93,12 @@ func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net
 			r.refusal = cmp.Or(r.refusal, err)
 			return nil, nil
 		}
+
 		v.recordGreeting(host, g)
 		if conn != nil {
 			return conn, nil
 		}
+
 		if g.Vacancy != nil {
 			r.witness = g
 		}
@@ -105,6 +107,7 @@ func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net
 		}
 		host = v.findHost(g.Master)
 	}
+
 	return nil, nil
 }
 
@@ -114,6 +117,7 @@ func (v *viaSearch) visitAccounts(ctx context.Context, host string) (greeting, n
 	if v.user == "" {
 		accounts = ListAccounts(ctx, host, v.first.account)
 	}
+
 	var refusal *cluster.Error
 	for _, account := range accounts {
 		to := login{host, account, []string{"-l", account, "--", host}}
@@ -121,6 +125,7 @@ func (v *viaSearch) visitAccounts(ctx context.Context, host string) (greeting, n
 		if err == nil && v.first.host == "" {
 			v.first = to
 		}
+
 		failed, mayTryNext := errors.AsType[accountError](err)
 		switch {
 		case err == nil, refusal == nil && !mayTryNext:
@@ -134,6 +139,7 @@ func (v *viaSearch) visitAccounts(ctx context.Context, host string) (greeting, n
 			break
 		}
 	}
+
 	return greeting{}, nil, refusal
 }
 

@@ -71,12 +71,14 @@ func adaptItems(w io.Writer, items []Item) []Item {
 	if !IsTerminal(w) {
 		return items
 	}
+
 	adapt := func(value string) string {
 		if !strings.Contains(value, " ") {
 			return value
 		}
 		return simplifyProse(value)
 	}
+
 	adapted := slices.Clone(items)
 	for i, item := range items {
 		switch v := item.Value.(type) {
@@ -97,5 +99,6 @@ func adaptItems(w io.Writer, items []Item) []Item {
 			}
 		}
 	}
+
 	return adapted
 }

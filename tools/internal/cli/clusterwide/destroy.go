@@ -27,6 +27,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 			if err := a.Client.Get(cmd.Context(), "/2/info", &i); err != nil {
 				return err
 			}
+
 			switch {
 			case !i.Rolekey.Ready:
 				return apiclient.NotMasterError(string(i.Master))
@@ -43,8 +44,10 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 				}
 				return &core.PrereqError{Class: "wrong_input", Text: fmt.Sprintf(form, i.Rolekey.Nodes-1), Hint: "remove them first: gnt-node remove NODE"}
 			}
+
 			node := a.Client.NewNodedClient()
 			defer node.Close()
+
 			var left rpc.LeaveReply
 			if !yes {
 				if node.Do(cmd.Context(), http.MethodGet, rpc.LocalLeave, nil, &left) == nil {
@@ -52,14 +55,17 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 				}
 				return core.UsageErrorf("You cannot undo the destruction of a cluster. To confirm it, give --yes-do-it")
 			}
+
 			if err := node.Do(cmd.Context(), http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: true, DeleteAdminKeys: deleteKeys}, &left); err != nil {
 				return fmt.Errorf("destroy cluster: %w", err)
 			}
+
 			a.PrintNote("Cluster %s is destroyed.", i.Name)
 			fmt.Fprint(a.Err, output.AdaptProse(a.Err, leavetext.Warning(left)))
 			return nil
 		},
 	}
+
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "confirm the destruction")
 	cmd.Flags().BoolVar(&yes, "ya-rly", false, "same as --yes-do-it, as in Ganeti")
 	cmd.Flags().Lookup("ya-rly").Hidden = true

@@ -24,9 +24,11 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 			if a.Client.FollowsMaster() {
 				return printMasterInOffice(cmd.Context(), a)
 			}
+
 			if err := a.Client.CheckRelease(cmd.Context()); err != nil {
 				return err
 			}
+
 			s, err := a.Client.FetchNodeStatus(cmd.Context())
 			name := string(s.Master)
 			if err != nil {
@@ -40,6 +42,7 @@ func NewGetMasterCommand(a *core.App) *cobra.Command {
 			case name == "":
 				return apiclient.NoClusterError()
 			}
+
 			switch err = printMaster(a, name); {
 			case err != nil || s.State != "member" || s.Fresh:
 			case s.MasterdLocked:

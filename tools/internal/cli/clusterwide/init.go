@@ -105,6 +105,7 @@ func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
 func initCluster(ctx context.Context, a *core.App, req rpc.InitRequest, to keyinput.RecipientKeys) error {
 	node := a.Client.NewNodedClient()
 	defer node.Close()
+
 	var reply rpc.InitReply
 	stop := a.ShowWait("the node daemon")
 	err := node.Do(ctx, http.MethodPost, rpc.LocalInit, req, &reply)
@@ -117,14 +118,17 @@ func initCluster(ctx context.Context, a *core.App, req rpc.InitRequest, to keyin
 	case err != nil:
 		return err
 	}
+
 	if reply.RecoveryFile != "" {
 		keyinput.NoteRecoveryReaders(a, to, reply.RecoveryFile)
 		a.PrintWarning("The encrypted recovery key is in %s. Keep a copy outside the cluster.", reply.RecoveryFile)
 	}
+
 	WarnOfMachine(ctx, a)
 	if err := AwaitReady(ctx, a); err != nil {
 		return err
 	}
+
 	if a.AsJSON {
 		return a.PrintJSON(reply)
 	}

@@ -17,6 +17,7 @@ import (
 func NewMapCommand(a *core.App) *cobra.Command {
 	votes := map[string]string{} // by the node's name
 	t := newMapTable(votes)
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "map",
 		Short: "Show the candidate map, and which nodes have it",
@@ -29,12 +30,14 @@ func NewMapCommand(a *core.App) *cobra.Command {
 			if err := a.Client.Get(cmd.Context(), "/2/map", &m); err != nil {
 				return err
 			}
+
 			for _, c := range m.Candidates {
 				votes[string(c.Name)] = "candidate"
 				if c.Voter {
 					votes[string(c.Name)] = "voter"
 				}
 			}
+
 			switch {
 			case a.AsJSON && t.Fields == "":
 				return a.PrintJSON(m)
@@ -44,6 +47,7 @@ func NewMapCommand(a *core.App) *cobra.Command {
 			return printMap(a, m, t)
 		},
 	})
+
 	t.AddFlags(cmd)
 	return cmd
 }
@@ -53,6 +57,7 @@ func printMap(a *core.App, m wire.Map, t *output.Table[wire.MapNode]) error {
 	if master == "" {
 		master = "none"
 	}
+
 	output.WriteItems(a.Out, []output.Item{
 		{Key: "Cluster", Value: fmt.Sprintf("%s (%s)", m.ClusterName, m.Cluster)},
 		{Key: "Map", Value: fmt.Sprintf("version %d.%d, issued %s", m.Epoch, m.Version, output.FormatTime(m.Issued))},
@@ -67,10 +72,12 @@ func printMap(a *core.App, m wire.Map, t *output.Table[wire.MapNode]) error {
 		{Key: "Recovery", Value: describeRecovery(m.Recovery)},
 	})
 	output.WriteItems(a.Out, listFormat4Items(m))
+
 	fmt.Fprintln(a.Out)
 	if err := core.PrintTable(a, t, m.Nodes); err != nil {
 		return err
 	}
+
 	if !slices.ContainsFunc(m.Nodes, func(n wire.MapNode) bool { return n.Version > 0 }) {
 		a.PrintNote("Only the master knows which map the nodes have, and this node is not the working master.")
 	}

@@ -29,6 +29,7 @@ func NewModifyClusterCommand(a *core.App) *cobra.Command {
 	var c clusterChange
 	var lock keys.LockFlags
 	var s jobrun.Submission
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify",
 		Short: "Change the cluster's settings",
@@ -48,15 +49,18 @@ func NewModifyClusterCommand(a *core.App) *cobra.Command {
 			if err := lock.CheckFlags(!alone); err != nil {
 				return err
 			}
+
 			if lock.On != nil {
 				return keys.ChangeLock(cmd.Context(), a, s, lock)
 			}
+
 			if err := checkSettingsLevel(cmd.Context(), a, &c, cmd.Flags().Changed); err != nil {
 				return err
 			}
 			return changeCluster(cmd.Context(), a, s, "/2/modify", c.m)
 		},
 	})
+
 	c.addFlags(cmd)
 	lock.AddFlags(cmd)
 	s.AddFlags(cmd)

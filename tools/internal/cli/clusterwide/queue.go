@@ -26,13 +26,16 @@ func NewQueueCommand(a *core.App) *cobra.Command {
 			default:
 				return core.UsageErrorf("Command '%s' is not valid.\nWant drain, undrain or info", args[0])
 			}
+
 			var q wire.Queue
 			if err := a.Client.Get(cmd.Context(), "/2/queue", &q); err != nil {
 				return err
 			}
+
 			if a.AsJSON {
 				return a.PrintJSON(q)
 			}
+
 			word := "unset"
 			if q.Drained {
 				word = "set"

@@ -16,6 +16,7 @@ import (
 func NewRenameClusterCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var force bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "rename NAME",
 		Short:   "Change the cluster's name",
@@ -26,14 +27,17 @@ func NewRenameClusterCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if !force {
 				if err := a.RequireConfirmation(fmt.Sprintf("This will rename the cluster to '%s'. Continue?", name)); err != nil {
 					return err
 				}
 			}
+
 			return changeCluster(cmd.Context(), a, s, "/2/name", wire.ClusterRename{Name: name})
 		},
 	})
+
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
 	help.OfferYes(cmd, &force)
 	s.AddFlags(cmd)

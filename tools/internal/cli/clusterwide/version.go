@@ -24,9 +24,11 @@ func NewVersionCommand(a *core.App) *cobra.Command {
 				RPC      string `json:"rpc"`
 				RAPI     int    `json:"rapi"`
 			}{buildinfo.Version(), formatMapType(candmap.MapType4), "v1", 2}
+
 			if a.AsJSON {
 				return a.PrintJSON(v)
 			}
+
 			output.WriteItems(a.Out, []output.Item{
 				{Key: "Software version", Value: v.Software},
 				{Key: "Internode protocol", Value: v.RPC},

@@ -72,6 +72,7 @@ func describeFailure(err error) failure {
 	var prereq *PrereqError
 	var veto HooksError
 	var coded *cluster.Error
+
 	switch {
 	case errors.As(err, &misuse):
 		return failure{text: misuse.Error()}
@@ -92,6 +93,7 @@ func describeFailure(err error) failure {
 	case coded.Code == cluster.CodeQueueDrained:
 		return failure{plainPreamble, drainedText, coded.Hint}
 	}
+
 	f := failure{executionPreamble, output.EscapeBlock(ExtractMessage(err, coded)), coded.Hint}
 	if class := ganetiClass[coded.Code]; class != "" {
 		f.preamble = fmt.Sprintf(prereqPreamble, class)

@@ -67,12 +67,14 @@ func (p *oldPage) convertToStatus() wire.Status {
 		Master:   p.Master.Name,
 		Nodes:    len(p.Nodes),
 	}
+
 	if p.Level == "partial" {
 		s.Level = finding.Unknown
 	}
 	if len(s.Findings) > 0 {
 		s.Level, s.Headline = append(finding.List{{Severity: s.Level}}, s.Findings...).FindWorst(), "The cluster needs attention."
 	}
+
 	for _, n := range p.Nodes {
 		if n.Role.Candidate() {
 			s.Candidates++
@@ -81,6 +83,7 @@ func (p *oldPage) convertToStatus() wire.Status {
 			s.Healthy++
 		}
 	}
+
 	if p.Remaining != nil {
 		s.Remaining = new(len(p.Remaining) + p.MoreRemaining)
 	}

@@ -43,6 +43,7 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 	if r.Findings == nil { // a master of release 0.3.0
 		r.Findings = r.Remaining.ListFindings().GroupByCause()
 	}
+
 	shown := slices.DeleteFunc(slices.Clone(r.Findings), func(f finding.Finding) bool { return f.Code == remaining.CodeNotChecked })
 	switch {
 	case a.AsJSON:
@@ -63,6 +64,7 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 			a.PrintData("The option --entries shows each of the %d entries.", len(r.Remaining))
 		}
 	}
+
 	return a.End(ctx, jobend.Ending{Printed: r.Remaining.ListFindings()})
 }
 

@@ -92,9 +92,11 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	for _, f := range s.Findings.OmitRepeatedRemedies() {
 		a.PrintFindings(ctx, a.Out, finding.List{f})
 	}
+
 	if s.Cluster == "" {
 		return
 	}
+
 	access, verified := "not known", "none; gnt-cluster verify checks more"
 	if s.Remaining != nil {
 		var found []string
@@ -106,6 +108,7 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	if !s.Verified.IsZero() {
 		verified = output.FormatTime(s.Verified)
 	}
+
 	a.PrintData("")
 	a.PrintData("Cluster:          %s", s.Cluster)
 	a.PrintData("Master:           %s", s.Master)
@@ -116,6 +119,7 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	}
 	a.PrintData("Remaining access: %s", access)
 	a.PrintData("Last verify:      %s", verified)
+
 	printReadiness(ctx, a, s.Readiness)
 }
 
@@ -143,11 +147,13 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 	if !coded || !known {
 		return wire.Status{}, err
 	}
+
 	var own rpc.LocalStatusReply
 	direct := !a.Client.FollowsMaster()
 	if direct && !a.Client.IsRemote() {
 		own, _ = a.Client.FetchNodeStatus(ctx) // without noded, the refusal is all that is known
 	}
+
 	f := finding.Finding{Code: kind.code, Severity: kind.level, Text: strings.Join(strings.Fields(refusal.Message), " ")}
 	switch code := refusal.Code; {
 	case code == cluster.CodeNotMaster && own.Master != "" && own.Master != own.Name:
@@ -165,6 +171,7 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 	case refusal.Hint != "":
 		f.Remedies = []finding.Remedy{finding.GiveAdvice(refusal.Hint)}
 	}
+
 	list := finding.List{f}
 	if refusal.Code == cluster.CodeNotMaster && (own.Problem != "" || (own.Master != "" && !own.Fresh)) {
 		list = finding.List{describeOwnProblem(own), f}

@@ -112,6 +112,7 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 			}
 		}
 	}
+
 	refreshGanetiReport(cmd.Context(), a)
 	body.ErrorCodes, body.Remedies = body.ErrorCodes || a.AsJSON, a.AsJSON
 	r := VerifyReport{Lines: []string{}}
@@ -119,15 +120,18 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 		printClocks(cmd.Context(), a, err)
 		return err
 	}
+
 	brief := output.IsTerminal(a.Out) && !quiet && !body.Verbose && !body.ErrorCodes
 	var held strings.Builder // the lines, for a job that stores no findings
 	var lines io.Writer = &held
 	if !brief {
 		lines = a.Out
 	}
+
 	if !quiet && !brief && a.IsInteractive() { // held back, these lines would follow the summary
 		a.PrintNote("Submitted jobs %d\nWaiting for job %d ...", r.Job, r.Job)
 	}
+
 	now := output.NewScreen(a.Notes)
 	state, err := jobrun.AwaitJob(cmd.Context(), a, r.Job, jobrun.Follower{
 		Line: func(l wire.LogEntry) {
@@ -140,6 +144,7 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 		Progress: func(wire.Progress) {},
 		Update:   jobrun.NewFollower(now, r.Job).Update,
 	})
+
 	if err == nil {
 		err = state.DecodeError(r.Job)
 	}
@@ -147,10 +152,12 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 		fmt.Fprint(a.Out, held.String())
 		brief = false
 	}
+
 	if err != nil {
 		printClocks(cmd.Context(), a, err)
 		return err
 	}
+
 	r.addOutcome(&state, body.Repair)
 	return r.printOutcome(cmd.Context(), a, brief, quiet)
 }

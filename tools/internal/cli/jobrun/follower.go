@@ -62,6 +62,7 @@ func buildFollower(s *output.Screen, id int64, printProgress func(string)) Follo
 			if n := len(j.Progress); n > 0 {
 				text = jobend.LocalizeTimes(j.Progress[n-1].Text)
 			}
+
 			switch {
 			case !j.IsFinished() && text == "":
 				s.SetStatus(fmt.Sprintf("Job %d: %s", id, j.Status))
@@ -86,6 +87,7 @@ func NewPlainFollower(a *core.App, id int64) Follower {
 	if !a.IsInteractive() {
 		return f
 	}
+
 	screen, update := f.screen, f.Update
 	printed := map[string]bool{} // a new master that resumes the job may log a line again
 	f.Line = func(l wire.LogEntry) {
@@ -94,17 +96,20 @@ func NewPlainFollower(a *core.App, id int64) Follower {
 			screen.PrintLine(output.TrimInfoLabel(l.Text))
 		}
 	}
+
 	f.Update = func(j *State) {
 		if j.IsFinished() {
 			screen.ClearStatus()
 			return
 		}
+
 		shown := *j
 		shown.Progress = slices.DeleteFunc(slices.Clone(j.Progress), func(p wire.Progress) bool {
 			return jobend.IsKeptForEnd(p.Text)
 		})
 		update(&shown)
 	}
+
 	return f
 }
 

@@ -46,10 +46,12 @@ func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describ
 	case s.PrintID:
 		fmt.Fprintln(a.Out, id)
 	}
+
 	newFollower := NewOwnFollower
 	if s.Plain {
 		newFollower = NewPlainFollower
 	}
+
 	state, err := AwaitJob(ctx, a, id, newFollower(a, id))
 	e := jobend.Ending{Job: state.Job, DryRun: s.DryRun}
 	err = cmp.Or(err, state.DecodeError(id))
@@ -59,11 +61,13 @@ func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describ
 	if err != nil {
 		return a.EndWithError(ctx, e, err)
 	}
+
 	findings := e.Job.ListFindings()
 	needsClusterSize := findings.LeavesOpen() && len(findings.ListNames(finding.KindNode)) > 1
 	if needsClusterSize { // for "on 2 of 5 nodes"
 		e.Nodes = countNodes(ctx, a)
 	}
+
 	return a.End(ctx, e)
 }
 
@@ -89,6 +93,7 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 	req := wire.WaitRequest{Fields: fields[0]}
 	state := State{jobend.Job{ID: id}}
 	shown := 0 // the number of lines of progress that f has received
+
 	for {
 		var reply *wire.WaitReply // stays nil if the job has not changed
 		err := a.Client.PollJob(ctx, fmt.Sprintf("/2/jobs/%d/wait", id), req, &reply, f.own)
@@ -98,6 +103,7 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 			req.Fields, req.PreviousJobInfo = fields[0], nil
 			continue
 		}
+
 		if err != nil {
 			if f.screen != nil {
 				f.screen.ClearStatus()
@@ -107,10 +113,12 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 		if reply == nil {
 			continue
 		}
+
 		if err := state.DecodeFields(reply.JobInfo); err != nil {
 			return state, err
 		}
 		req.PreviousJobInfo = reply.JobInfo
+
 		for _, l := range reply.LogEntries {
 			req.PreviousLogSerial = &l.Serial
 			state.Log = append(state.Log, l.Text)
@@ -119,6 +127,7 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 		for ; shown < len(state.Progress); shown++ {
 			f.Progress(state.Progress[shown])
 		}
+
 		if f.Update != nil {
 			f.Update(&state)
 		}

@@ -26,16 +26,19 @@ func NewArchiveCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			done, err := archiveJobs(cmd.Context(), a, wire.Archive{IDs: ids})
 			if err != nil {
 				return err
 			}
+
 			for _, id := range done.Active {
 				a.PrintNote("Job %d has not finished, so it is kept", id)
 			}
 			for _, id := range done.Unknown {
 				a.PrintNote("Job %d not found", id)
 			}
+
 			if len(done.Active)+len(done.Unknown) > 0 {
 				return &core.ExitError{Code: core.ExitFailed, Text: ""}
 			}

@@ -24,6 +24,7 @@ const cancelGroups = 3
 func NewCancelCommand(a *core.App) *cobra.Command {
 	var force bool
 	groups := make([]bool, cancelGroups)
+
 	cmd := &cobra.Command{
 		Use:     "cancel ID... | --pending | --queued | --waiting",
 		Short:   "Cancel jobs that have not changed anything yet",
@@ -33,6 +34,7 @@ func NewCancelCommand(a *core.App) *cobra.Command {
 			if (filter == nil) == (len(args) == 0) {
 				return core.ExplainMisuse(cmd, args, "Want either the numbers of jobs, or one of --pending, --queued and --waiting")
 			}
+
 			ids, err := parseJobIDs(args)
 			if filter != nil && err == nil {
 				ids, err = selectJobsToCancel(cmd.Context(), a, filter, force)
@@ -40,9 +42,11 @@ func NewCancelCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return forEachJob(a, ids, func(id int64) error { return CancelJob(cmd.Context(), a, id) })
 		},
 	}
+
 	for i := range groups {
 		cmd.Flags().BoolVar(&groups[i], jobGroups[i].flag, false, "cancel "+jobGroups[i].help)
 	}

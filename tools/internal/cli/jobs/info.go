@@ -64,18 +64,22 @@ func BuildReport(j wire.Job) Report {
 		Person:      j.Person,
 		RequestID:   j.RequestID,
 	}
+
 	job := jobend.ConvertJob(j)
 	r.Findings = job.ListFindings()
+
 	for _, op := range j.OpLog {
 		for _, l := range op {
 			r.Log = append(r.Log, logLine{l.Time.Time(), l.Text})
 		}
 	}
+
 	for to, from := range map[**time.Time]*wire.Time{&r.Received: j.ReceivedTS, &r.Start: j.StartTS, &r.End: j.EndTS} {
 		if from != nil {
 			*to = new(from.Time())
 		}
 	}
+
 	return r
 }
 
@@ -96,12 +100,14 @@ func NewJobInfoCommand(a *core.App) *cobra.Command {
 				}
 				list = append(list, BuildReport(j))
 			}
+
 			if a.AsJSON && len(list) == 1 {
 				return a.PrintJSON(list[0])
 			}
 			if a.AsJSON {
 				return a.PrintJSON(list)
 			}
+
 			for _, r := range list {
 				output.WriteList(a.Out, [][]output.Item{r.ListItems(a)})
 				r.PrintFindings(cmd.Context(), a, "  ")
@@ -134,6 +140,7 @@ func (r Report) ListItems(a *core.App) []output.Item {
 	if output.IsTerminal(a.Out) {
 		return r.listOverview()
 	}
+
 	out := []output.Item{{Key: "Job ID", Value: r.ID}, {Key: "Status", Value: r.Status}, {Key: "Summary", Value: strings.Join(r.Summary, ", ")}}
 	for _, t := range []struct {
 		name string
@@ -146,6 +153,7 @@ func (r Report) ListItems(a *core.App) []output.Item {
 	if r.Start != nil && r.End != nil {
 		out = append(out, output.Item{Key: "Total processing time", Value: fmt.Sprintf("%.2f seconds", r.End.Sub(*r.Start).Seconds())})
 	}
+
 	out = append(out, output.Item{Key: "Submitted by", Value: r.Actor})
 	if r.Person != nil {
 		out = append(out, output.Item{Key: "Person", Value: *r.Person})
@@ -154,6 +162,7 @@ func (r Report) ListItems(a *core.App) []output.Item {
 	if r.Error != nil {
 		out = append(out, output.Item{Key: "Error", Value: *r.Error})
 	}
+
 	var ops, log []string
 	for i, op := range r.Ops {
 		ops = append(ops, fmt.Sprintf("%s: %s", r.OpStatus[i], op))
@@ -161,6 +170,7 @@ func (r Report) ListItems(a *core.App) []output.Item {
 	for _, l := range r.Log {
 		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimSpace(l.Text))
 	}
+
 	return append(out, []output.Item{
 		{Key: "Opcodes", Value: ops}, {Key: "Log", Value: log}, {Key: "Progress", Value: r.listProgress()}, {Key: "Unreachable", Value: r.listUnreachable()},
 	}...)

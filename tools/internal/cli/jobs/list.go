@@ -32,6 +32,7 @@ func NewListJobsCommand(a *core.App) *cobra.Command {
 	for _, f := range query.Jobs.Fields {
 		l.Object = append(l.Object, f.Name)
 	}
+
 	groups := make([]bool, len(jobGroups))
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "list [ID...]",
@@ -42,11 +43,13 @@ func NewListJobsCommand(a *core.App) *cobra.Command {
 			if l.Filter == "" && len(args) == 1 && listing.IsFilter(args[0]) {
 				l.Filter, args = args[0], nil
 			}
+
 			filter, err := l.ParseFilter()
 			if err != nil {
 				return err
 			}
 			filter = query.All(filter, inGroups(groups))
+
 			jobs := []wire.JobHead{}
 			ids, err := parseJobIDs(args)
 			if err == nil {
@@ -58,9 +61,11 @@ func NewListJobsCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return l.PrintRows(a, query.Jobs.Select(jobs, filter))
 		},
 	})
+
 	l.AddFlags(cmd)
 	for i, g := range jobGroups {
 		cmd.Flags().BoolVar(&groups[i], g.flag, false, "list "+g.help)

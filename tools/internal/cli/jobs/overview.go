@@ -34,12 +34,14 @@ func (r Report) listOverview() []output.Item {
 	if r.Error != nil {
 		out = append(out, output.Item{Key: "error", Value: *r.Error})
 	}
+
 	by := r.Actor
 	if r.Person != nil {
 		by = *r.Person + ", as " + r.Actor
 	}
 	out = append(out, output.Item{Key: "submitted", Value: output.FormatTimeOr(r.Received, "not known")},
 		output.Item{Key: "submitted by", Value: cmp.Or(by, "not known")})
+
 	switch {
 	case r.Start != nil && r.End != nil:
 		out = append(out, output.Item{Key: "ended", Value: fmt.Sprintf("%s, after %.2f seconds", output.FormatTime(*r.End), r.End.Sub(*r.Start).Seconds())})
@@ -51,6 +53,7 @@ func (r Report) listOverview() []output.Item {
 	if r.RequestID != "" {
 		out = append(out, output.Item{Key: "request", Value: r.RequestID})
 	}
+
 	var log []string
 	for _, l := range r.Log {
 		if f, ok := textform.ParseJobLine(l.Text); ok && f.Severity == finding.OK {
@@ -58,6 +61,7 @@ func (r Report) listOverview() []output.Item {
 		}
 		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimLeft(output.TrimInfoLabel(l.Text), " -"))
 	}
+
 	addList := func(key string, lines []string) {
 		if len(lines) > 0 {
 			out = append(out, output.Item{Key: key, Value: lines})
@@ -112,6 +116,7 @@ func nameCommand(op *opcode.Request) string {
 	if op.Candidate != nil && !*op.Candidate {
 		demotion = " --master-candidate=no"
 	}
+
 	switch {
 	case op.ID == opcode.ClusterAdmin && op.Name == "": // the reader may not see the details
 		return "admin"
@@ -135,6 +140,7 @@ func nameCommand(op *opcode.Request) string {
 	case op.Candidate != nil:
 		return "node demote"
 	}
+
 	subject, verb, _ := strings.Cut(strings.ToLower(opcode.Summary(op.ID, "")), "_")
 	return cmp.Or(commandNames[op.ID], subject+" "+strings.ReplaceAll(verb, "_", "-"))
 }

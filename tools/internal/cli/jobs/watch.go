@@ -32,10 +32,12 @@ func NewWatchCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return forEachJob(a, ids, func(id int64) error {
 				if a.AsJSON {
 					return watchJob(cmd.Context(), a, id, followJSON(a, id))
 				}
+
 				s := output.NewScreen(a.Out)
 				if len(ids) > 1 {
 					s.PrintLine(fmt.Sprintf("Job %d:", id))
@@ -108,6 +110,7 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			ctx := cmd.Context()
 			if timeout < 0 {
 				return core.UsageErrorf("--timeout %s: want a time of 0 or more, such as 30s or 5m", timeout)
@@ -117,6 +120,7 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 				ctx, cancel = context.WithTimeout(ctx, timeout)
 				defer cancel()
 			}
+
 			err = forEachJob(a, ids, func(id int64) error { return waitSilently(ctx, a, id) })
 			if errors.Is(err, context.DeadlineExceeded) {
 				return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Not all jobs have finished within %s", timeout)}
@@ -124,6 +128,7 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 			return err
 		},
 	}
+
 	cmd.Flags().Var(flagvalue.Duration{To: &timeout}, "timeout", "give up after this time, such as 30s or 5m (default: no limit)")
 	return cmd
 }

@@ -20,10 +20,12 @@ func ownRAPICertificate(a *core.App, f *renewFlags) (*wire.RAPICertificate, erro
 	if f.certFile == "" {
 		return nil, nil
 	}
+
 	chain, key, err := readPEM(f.certFile)
 	if err != nil {
 		return nil, err
 	}
+
 	if f.keyFile != "" {
 		_, own, err := readPEM(f.keyFile)
 		switch {
@@ -34,6 +36,7 @@ func ownRAPICertificate(a *core.App, f *renewFlags) (*wire.RAPICertificate, erro
 		}
 		key = own
 	}
+
 	switch {
 	case len(chain) == 0:
 		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: it contains none in PEM format", f.certFile)
@@ -41,6 +44,7 @@ func ownRAPICertificate(a *core.App, f *renewFlags) (*wire.RAPICertificate, erro
 		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: "+
 			"its private key is missing; add it to the file, or give its file with --rapi-key", f.certFile)
 	}
+
 	if _, err := pki.WebPair(chain, cluster.NewSecret(key), a.Now()); err != nil {
 		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, err)
 	}

@@ -61,13 +61,16 @@ func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
 	s.BoolVar(&f.SigningKeys, "new-signing-keys", false, "replace the keys with which the voters sign candidate maps")
 	s.BoolVar(&f.Authorities, "new-service-authorities", false, "replace the service CAs and the certificates of all services")
 	s.BoolVar(&f.all, "all", false, "replace all keys and certificates")
+
 	s.StringVar(&f.Node, "node", "", "replace only the keys of NODE")
 	s.BoolVar(&f.Step, "step", false, "with --new-service-authorities: advance waiting rotations to their next phase")
 	s.BoolVar(&f.Now, "now", false, "with --new-service-authorities or --all: do not wait for services to load the new CA")
 	s.StringVar(&f.Authority, "authority", "", "with --new-service-authorities: replace only this `CA`")
+
 	s.BoolVarP(&f.force, "force", "f", false, "do not ask for confirmation")
 	help.OfferYes(cmd, &f.force)
 	s.BoolVarP(&f.verbose, "verbose", "v", false, "show what will be replaced")
+
 	s.BoolVar(&f.status, "status", false, "show the progress of the latest renewal")
 	s.BoolVar(&f.abort, "abort", false, "abort the running renewal and go back to the old keys")
 	s.BoolVar(&f.resume, "resume", false, "wait for the running renewal")
@@ -124,6 +127,7 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 			modes++
 		}
 	}
+
 	given := cmd.Flags().Changed
 	switch asked := f.Any() || f.all || f.certFile != ""; {
 	case modes > 1 || (modes == 1 && (asked || f.Step || f.Now || f.Authority != "")):
@@ -145,6 +149,7 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	case !asked:
 		return core.UsageErrorf("Please say what to renew, or give --all; see '%s --help'", cmd.CommandPath())
 	}
+
 	if f.all {
 		f.Renew = wire.Renew{
 			ClusterCertificate: true,
@@ -156,6 +161,7 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 			Now:                f.Now,
 		}
 	}
+
 	if !f.SSHKeys && (given("ssh-key-type") || given("ssh-key-bits")) {
 		return core.UsageErrorf("--ssh-key-type and --ssh-key-bits work only with --new-ssh-keys")
 	}
@@ -207,6 +213,7 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 			a.PrintNote("To be replaced: %s", part)
 		}
 	}
+
 	out := RenewReport{Own: own != nil && !f.DryRun, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}}
 	switch {
 	case own != nil && f.DryRun:
@@ -220,9 +227,11 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		}
 		a.PrintResult("The certificate of %s is installed for the remote API, on all master candidates.", f.certFile)
 	}
+
 	if !f.Any() {
 		return a.End(ctx, jobend.Ending{JSON: out})
 	}
+
 	return jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
 		out.Job, out.Unreachable, out.Remaining = &e.Job.ID, e.Job.Unreachable, e.Job.Remaining
 		out.Incomplete, out.Waiting = e.Job.ListIncomplete(), e.Job.ListWaiting()

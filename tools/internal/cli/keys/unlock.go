@@ -25,6 +25,7 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 	var sealed string
 	var enroll bool
 	var u unlocker
+
 	cmd := &cobra.Command{
 		Use:   "unlock {NODE... [--identity FILE] [--as NAME] | --sealed NAME | - | --enroll-tpm [NODE...]}",
 		Short: "Unlock master candidates after a reboot",
@@ -52,6 +53,7 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 		},
 		ValidArgsFunction: complete.FromCluster(a, complete.FetchNodeNames),
 	}
+
 	f := cmd.Flags()
 	f.StringVar(&u.identity, "identity", "", "your age identity or SSH private key (- for standard input; default: gpg decrypts)")
 	f.StringVar(&u.as, "as", "", "your administrator name (default: try every administrator)")

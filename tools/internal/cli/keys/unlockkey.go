@@ -51,20 +51,24 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	if err != nil {
 		return err
 	}
+
 	if dryRun {
 		a.PrintResult("Dry run: would create an unlock key for %s, which replaces any earlier one.", info.Name)
 		return nil
 	}
+
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		return fmt.Errorf("make unlock key: %w", err)
 	}
+
 	text := fmt.Sprintf("# Unlocks the master candidates of %s. Made: %s\n# public key: %s\n%s\n",
 		info.Name, a.Now().UTC().Format(time.RFC3339), key.Recipient(), key)
 	if err := printWhole(a, text); err != nil {
 		return fmt.Errorf("the unlock key cannot be written, and nothing was changed: %w", err)
 	}
 	a.PrintWarning("This key is shown only once. Keep it in a safe outside the cluster, on paper or encrypted.")
+
 	err = putLock(ctx, a, jobrun.Submission{}, wire.LockSet{Shared: key.Recipient().String()})
 	if pending := (*core.ExitError)(nil); err != nil && (!errors.As(err, &pending) || pending.Code != core.ExitPending) {
 		warnIfUnused(a, err)

@@ -108,6 +108,7 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (strin
 	if !hasUser {
 		node, accounts = target, onmaster.ListAccounts(ctx, target, "")
 	}
+
 	var failures []error
 	for _, account := range accounts {
 		var out, problem core.LimitedBuffer
@@ -116,16 +117,19 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (strin
 		cmd.Stdout = &out
 		cmd.Stderr = &problem
 		cmd.WaitDelay = core.ProcessWait
+
 		err := cmd.Run()
 		if err == nil {
 			return out.Kept.String(), nil
 		}
+
 		said := strings.TrimSpace(strings.ReplaceAll(problem.Kept.String(), "\r\n", "\n"))
 		failures = append(failures, errors.New(cmp.Or(said, "ssh: "+err.Error())))
 		if !onmaster.DependsOnAccount(account, cmd.ProcessState.ExitCode(), said) {
 			break
 		}
 	}
+
 	return "", errors.Join(failures...)
 }
 

@@ -186,6 +186,7 @@ func listFields[T any](a *core.App, table *query.Table[T], names []string, noHea
 	if !noHeaders {
 		lines = append(lines, []string{"Name", "Type", "Title", "Description"})
 	}
+
 	reports, unknown := []FieldReport{}, []string{}
 	for _, name := range names {
 		f, ok := table.Find(name)
@@ -197,12 +198,14 @@ func listFields[T any](a *core.App, table *query.Table[T], names []string, noHea
 		lines = append(lines, []string{f.Name, f.Kind.String(), f.Title, f.Doc})
 		reports = append(reports, FieldReport{f.Name, f.Kind.Wire(), f.Title, f.Doc})
 	}
+
 	var err error
 	if a.AsJSON {
 		err = a.PrintJSON(reports)
 	} else {
 		err = output.WriteLines(a.Out, lines, separator)
 	}
+
 	if len(unknown) > 0 {
 		err = errors.Join(err, explainUnknown(unknown, table.Names()))
 	}

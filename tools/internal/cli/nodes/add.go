@@ -35,6 +35,7 @@ func NewAddCommand(a *core.App) *cobra.Command {
 	var at addressOptions
 	var s jobrun.Submission
 	ttl := time.Hour
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "add NAME",
 		Short: "Create a join token for a new or reinstalled machine",
@@ -62,6 +63,7 @@ func NewAddCommand(a *core.App) *cobra.Command {
 			return admitNode(cmd.Context(), a, s, req)
 		},
 	})
+
 	f := cmd.Flags()
 	at.addFlags(f, "require the node to join from this address and to use it (repeatable)")
 	f.Var(flagvalue.Duration{To: &ttl}, "ttl", "how long the join token is valid, at most 7d")
@@ -83,19 +85,23 @@ func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time
 	if err != nil {
 		return err
 	}
+
 	life, err := flagvalue.WholeSeconds("ttl", ttl)
 	if err != nil {
 		return err
 	}
+
 	for _, tag := range req.Tags {
 		if err := cluster.CheckTag(tag); err != nil {
 			return core.UsageErrorf("--tags: %v", err)
 		}
 	}
+
 	req.Name, req.TTLSeconds = name, int64(life)
 	if req.Addresses, err = flagvalue.ParseAddresses(at.addresses); err != nil {
 		return err
 	}
+
 	if at.secondary != "" {
 		second, err := flagvalue.ParseAddresses([]string{at.secondary})
 		if err != nil {
@@ -103,6 +109,7 @@ func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time
 		}
 		req.SecondaryIP = &second[0]
 	}
+
 	req.SSHPort, err = at.sshPort()
 	return err
 }

@@ -20,6 +20,7 @@ import (
 func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var reject, force bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "accept-host-keys NODE",
 		Short:   "Accept or reject a master candidate's changed SSH host keys",
@@ -30,19 +31,23 @@ func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 			if err := a.Client.Get(cmd.Context(), core.BuildNodePath(args[0], "/details"), &d); err != nil {
 				return core.UnknownNode(err, args[0])
 			}
+
 			p := d.PendingHostKeys
 			if p == nil {
 				return cluster.Errorf(cluster.CodeNotFound, "Node %s has no new host keys to accept or reject", args[0]).
 					WithHint("gnt-cluster verify compares the host keys of all nodes with the roster")
 			}
+
 			if !force && !s.DryRun {
 				if err := a.RequireConfirmation(buildHostKeysQuestion(args[0], d, reject)); err != nil {
 					return err
 				}
 			}
+
 			return decideHostKeys(a, cmd, s, args[0], wire.HostKeysDecision{Digest: p.Digest, Reject: reject})
 		},
 	})
+
 	f := cmd.Flags()
 	f.BoolVar(&reject, "reject", false, "reject the new keys, even if the node reports them again")
 	f.BoolVarP(&force, "force", "f", false, "do not ask whether you have compared the fingerprints")

@@ -42,15 +42,18 @@ func NewNodeInfoCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			reports := inspectNodes(cmd.Context(), a, nodes)
 			if a.AsJSON {
 				return a.PrintJSON(reports)
 			}
+
 			describe := nodeReport.listItems
 			if !verbose && output.IsTerminal(a.Out) {
 				describe = nodeReport.listOverview
 				defer a.PrintNote("Add --verbose for keys, leases and all other details.")
 			}
+
 			list := make([][]output.Item, len(reports))
 			for i, r := range reports {
 				list[i] = describe(r)
@@ -59,6 +62,7 @@ func NewNodeInfoCommand(a *core.App) *cobra.Command {
 			return nil
 		},
 	})
+
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show all details on a terminal, as in a pipe")
 	return cmd
 }

@@ -30,6 +30,7 @@ func NewListNodesCommand(a *core.App) *cobra.Command {
 		Object:   nodeObject,
 		Defaults: []string{"name", "role", "address", "voter", "map_version"},
 	}
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "list [NODE...]",
 		Short: "List nodes",
@@ -40,15 +41,18 @@ func NewListNodesCommand(a *core.App) *cobra.Command {
 			if l.Filter == "" && len(args) == 1 && listing.IsFilter(args[0]) {
 				l.Filter, args = args[0], nil
 			}
+
 			filter, err := l.ParseFilter()
 			if err != nil {
 				return err
 			}
+
 			nodes, err := fetchMatchingNodes(cmd.Context(), a, args)
 			if err != nil {
 				return err
 			}
 			nodes = query.Nodes.Select(nodes, filter)
+
 			if output.IsTerminal(a.Out) {
 				l.Readable = map[string]func(wire.Node) string{"map_version": formatMapVersion}
 			}
@@ -56,6 +60,7 @@ func NewListNodesCommand(a *core.App) *cobra.Command {
 			return l.PrintRows(a, nodes)
 		},
 	})
+
 	l.AddFlags(cmd)
 	cmd.Flags().Var(&l.Units, "units", "print sizes in MiB, GiB or TiB (m, g, t), or each with the unit that fits (h)")
 	return cmd
@@ -96,15 +101,18 @@ func fetchMatchingNodes(ctx context.Context, a *core.App, refs []string) ([]wire
 			names = append(names, ref)
 			continue
 		}
+
 		f, err := query.Glob("name", strings.ToLower(ref))
 		if err != nil {
 			return nil, core.UsageErrorf("%.40q: %v", ref, err)
 		}
 		any = append(any, f)
 	}
+
 	if any == nil {
 		return a.FetchNodes(ctx, names)
 	}
+
 	if names != nil {
 		named, err := a.FetchNodes(ctx, names)
 		if err != nil {
@@ -114,6 +122,7 @@ func fetchMatchingNodes(ctx context.Context, a *core.App, refs []string) ([]wire
 			any = append(any, query.Equal("uuid", n.UUID.String()))
 		}
 	}
+
 	all, err := a.FetchNodes(ctx, nil)
 	if err != nil {
 		return nil, err
@@ -146,6 +155,7 @@ func (r nodeReport) listOverview() []output.Item {
 	if s.MasterAddress != nil && s.MasterAddress.Problem != "" {
 		problems = append(problems, s.MasterAddress.Problem)
 	}
+
 	out := []output.Item{{Key: "Node name", Value: string(n.Name)}, {Key: "health", Value: cmp.Or(string(n.Health), "not known")}}
 	if len(problems) > 0 {
 		out = append(out, output.Item{Key: "needs attention", Value: problems})
@@ -156,6 +166,7 @@ func (r nodeReport) listOverview() []output.Item {
 	if s.SSHAccount != "" {
 		out = append(out, output.Item{Key: "ssh account", Value: s.SSHAccount})
 	}
+
 	return append(out, []output.Item{
 		{Key: "role", Value: r.describeRole()},
 		{Key: "addresses", Value: strings.Join(formatAddressList(n.Addresses), ", ")},

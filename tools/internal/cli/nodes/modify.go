@@ -22,6 +22,7 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 	var m wire.NodeModify
 	var at addressOptions
 	var s jobrun.Submission
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify NODE",
 		Short: "Change a node's role, capabilities or addresses",
@@ -36,12 +37,14 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 			if m.MasterCandidate == nil && !hasOtherSettings(m) {
 				return core.UsageErrorf("Please give at least one of the parameters.")
 			}
+
 			if err := confirmMasterCapable(cmd.Context(), a, s, args[0], &m); err != nil {
 				return err
 			}
 			return modifyNode(cmd.Context(), a, s, args[0], m)
 		},
 	})
+
 	f := cmd.Flags()
 	f.VarP(flagvalue.Switch{To: &m.MasterCandidate}, "master-candidate", "C",
 		"make the node a master candidate, or a regular node")
@@ -55,6 +58,7 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 	at.addFlags(f, "replace the node's addresses; the first is the primary one (repeatable)")
 	f.BoolVarP(&m.Force, "force", "f", false, "accept new addresses although the node does not answer there; "+
 		"do not ask before a node that was in a scope becomes master capable")
+
 	s.AddFlags(cmd)
 	s.AddRotateFlag(cmd)
 	return cmd

@@ -17,6 +17,7 @@ import (
 func NewRemoveCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var force bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "remove NODE",
 		Short:   "Remove a node from the cluster",
@@ -27,6 +28,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 			if force {
 				path = jobrun.AppendQuery(path, "force=1")
 			}
+
 			warnOfOwnKey(cmd.Context(), a, s, args[0])
 			err := jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
 				job := e.Job
@@ -44,6 +46,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 			return a.SuggestNodes(cmd.Context(), err, args[0])
 		},
 	})
+
 	cmd.Flags().BoolVar(&force, "yes-do-it", false,
 		"proceed even if no administrator can log in to the master afterwards")
 	s.AddFlags(cmd)

@@ -25,6 +25,7 @@ func NewRenameCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"),
 				wire.NodeRename{NewName: string(to)}, func(e *jobend.Ending) error {
 					out, err := decodeNodeChange(e.Job, args[0])
@@ -36,6 +37,7 @@ func NewRenameCommand(a *core.App) *cobra.Command {
 				})
 		},
 	})
+
 	s.AddFlags(cmd)
 	return cmd
 }

@@ -94,6 +94,7 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 		m = fetchMap(ctx, a)
 		noteSingleVoter(e, m)
 	}
+
 	// Another flag may demote or promote the node. The result names that flag, and a finding the promotion.
 	others := slices.DeleteFunc(slices.Clone(changes), func(c [2]string) bool { return c == demoted || c == promoted })
 	isPromoted := slices.Contains(changes, promoted)
@@ -103,6 +104,7 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 		}
 		e.Findings = append(e.Findings, textform.DescribePromotion(textform.Promoted, cluster.Name(node), findReach(m)))
 	}
+
 	switch {
 	case len(others) == 0 && isPromoted:
 	case len(others) == 0:

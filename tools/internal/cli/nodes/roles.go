@@ -61,21 +61,25 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 	if len(nodes) == 1 {
 		return do(nodes[0])
 	}
+
 	code := core.ExitOK
 	for i, node := range nodes {
 		err := do(node)
 		if err == nil {
 			continue
 		}
+
 		nodeCode := core.FindExitCode(err)
 		if nodeCode != core.ExitPending { // App.End has printed what is open
 			a.PrintWarning("Node %s:", node)
 			core.PrintError(a.Err, err)
 		}
+
 		hasEarlierFailure := code != core.ExitOK && code != core.ExitPending
 		if !hasEarlierFailure {
 			code = nodeCode
 		}
+
 		if ctx.Err() != nil {
 			for _, skipped := range nodes[i+1:] {
 				a.PrintWarning("Node %s: not changed, because the command was interrupted", skipped)
@@ -83,6 +87,7 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 			break
 		}
 	}
+
 	if code == core.ExitOK {
 		return nil
 	}

@@ -52,6 +52,7 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 	if of.named > 0 {
 		example += "node2 "
 	}
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     word + " " + of.args + "TAG...",
 		Short:   short,
@@ -67,6 +68,7 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 			if err != nil {
 				return err
 			}
+
 			return jobrun.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags, func(e *jobend.Ending) error {
 				if !a.AsJSON && !s.DryRun {
 					a.PrintNote(done, cmp.Or(strings.Join(args[:of.named], ""), "the cluster"), strings.Join(tags, ", "))
@@ -75,6 +77,7 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 					e.Findings = append(e.Findings, jobend.ConvertWarnings(
 						args[0]+" is a node, but this command changes the tags of the cluster. For those of a node: gnt-node "+word+" NODE TAG")...)
 				}
+
 				e.JSON = struct {
 					jobrun.ClusterChanged
 					Tags      []string       `json:"tags"`
@@ -84,6 +87,7 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 			})
 		},
 	})
+
 	cmd.Flags().StringVar(&from, "from", "", "read more tags from `FILE`, one per line (- for standard input)")
 	s.AddFlags(cmd)
 	return cmd
@@ -127,6 +131,7 @@ func newListTagsCommand(a *core.App, of tagTarget) *cobra.Command {
 	if of.named > 0 {
 		example += " node2"
 	}
+
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     strings.TrimSpace("list-tags " + of.args),
 		Short:   "List tags, one per line",
@@ -140,6 +145,7 @@ func newListTagsCommand(a *core.App, of tagTarget) *cobra.Command {
 				}
 				return err
 			}
+
 			if a.AsJSON {
 				return a.PrintJSON(tags)
 			}
@@ -168,10 +174,12 @@ func newSearchTagsCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return core.UsageErrorf("%v", err)
 			}
+
 			found, err := searchTags(cmd.Context(), a, pattern)
 			if err != nil {
 				return err
 			}
+
 			if a.AsJSON {
 				err = a.PrintJSON(found)
 			} else {
@@ -179,6 +187,7 @@ func newSearchTagsCommand(a *core.App) *cobra.Command {
 					a.PrintData("%s %s", f.Path, f.Tag)
 				}
 			}
+
 			if err == nil && len(found) == 0 {
 				err = &core.ExitError{Code: core.ExitFailed, Text: ""}
 			}

@@ -21,6 +21,7 @@ func NewTokensCommand(a *core.App) *cobra.Command {
 		Args:    core.AtLeastOne,
 		Example: "  gnt-node tokens list\n  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
 	}
+
 	cmd.AddCommand(newListTokensCommand(a), &cobra.Command{
 		Use:               "revoke ID",
 		Short:             "Revoke a join token",
@@ -32,6 +33,7 @@ func NewTokensCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return core.UsageErrorf("%.64q is not the ID of a join token: want a UUID, as gnt-node tokens list shows it", args[0])
 			}
+
 			if err := a.Client.Call(cmd.Context(), http.MethodDelete, "/2/admissions/"+id.String(), nil, nil); err != nil {
 				return err
 			}
@@ -55,6 +57,7 @@ func newListTokensCommand(a *core.App) *cobra.Command {
 		{Name: "actor", Title: "By", Value: func(r r) any { return r.Actor }},
 	}}
 	t.JSONDefaults, t.Defaults = t.ListNames(), t.ListNames()[:5]
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List join tokens that can still be used",
@@ -68,6 +71,7 @@ func newListTokensCommand(a *core.App) *cobra.Command {
 			return core.PrintTable(a, t, list)
 		},
 	})
+
 	t.AddFlags(cmd)
 	return cmd
 }

@@ -61,6 +61,7 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 			if state.CheckRAPIName(args[0]) != nil { // the master would answer with the wider rule for users of the API
 				return core.UsageErrorf("%v", candmap.CheckPersonName(args[0]))
 			}
+
 			onlyCSR := !given("ssh-key") && !given("recipient") && !given("from") && !given("until") && !given("on")
 			if f.isScope() && !given("permission") {
 				f.permission = string(cluster.PermissionRead)
@@ -68,21 +69,25 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 			if onlyCSR && f.s == (jobrun.Submission{}) {
 				return issueCertificate(cmd.Context(), a, args[0], &f)
 			}
+
 			body, err := f.buildRequest(cmd.Context(), a, given)
 			if err != nil {
 				return err
 			}
+
 			body.New = true
 			if onlyCSR && f.s == (jobrun.Submission{DryRun: true}) { // certify replaces a certificate, so its dry run must allow that
 				_, missing := fetchPerson(cmd.Context(), a, args[0])
 				body.New = missing != nil
 			}
+
 			if err := confirmPlaces(cmd.Context(), a, &f, args[0], body.From); err != nil {
 				return err
 			}
 			return changeAccess(cmd.Context(), a, &f, args[0], wire.TeamAdd, body)
 		},
 	})
+
 	f.addFlags(cmd)
 	f.addForceFlag(cmd)
 	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil,
@@ -151,6 +156,7 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 			if f.mayNarrowSSH() {
 				a.Deniable = args
 			}
+
 			body, err := f.buildRequest(cmd.Context(), a, cmd.Flags().Changed)
 			if err != nil {
 				return err
@@ -158,23 +164,28 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 			if body.Empty() && len(f.listClosing()) == 0 {
 				return core.UsageErrorf("Please give at least one of the parameters.")
 			}
+
 			if body.Certificate != nil && !cmd.Flags().Changed("permission") {
 				if err := keepPermission(cmd.Context(), a, args[0], &f, body.Certificate); err != nil {
 					return err
 				}
 			}
+
 			if err := confirmPlaces(cmd.Context(), a, &f, args[0], body.From); err != nil {
 				return err
 			}
+
 			if body.SSH != nil || len(body.RemoveSSH) > 0 {
 				if _, err := a.FetchFeatureLevel(cmd.Context()); err != nil { // --via learns its key by logging in
 					return err
 				}
 				warnOfOwnKey(cmd.Context(), a, f.s, matchRemovedKeys(args[0], body))
 			}
+
 			return changeAccess(cmd.Context(), a, &f, args[0], wire.TeamModify, body)
 		},
 	})
+
 	f.addFlags(cmd)
 	s := cmd.Flags()
 	s.StringArrayVar(&f.keys, "ssh-key", nil, "replace all of the person's SSH keys with this public key or file of keys (repeatable; - for standard input)")
@@ -215,10 +226,12 @@ func newAdminRemoveCommand(a *core.App) *cobra.Command {
 			if level < state.LevelPeople {
 				return removeCertificate(cmd.Context(), a, args[0], &f)
 			}
+
 			warnOfOwnKey(cmd.Context(), a, f.s, func(person string, _ wire.PersonKey) bool { return person == args[0] })
 			return changeAccess(cmd.Context(), a, &f, args[0], wire.TeamRemove, nil)
 		},
 	})
+
 	f.s.AddFlags(cmd)
 	f.addForceFlag(cmd)
 	f.addClosingFlags(cmd)

@@ -68,6 +68,7 @@ func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) 
 	if f.revokeOnly && len(f.readmit)+len(f.assumed) > 0 {
 		return core.UsageErrorf("--revoke-only gives no access, so it does not work with --readmit or --assume-node")
 	}
+
 	a.Deniable = []string{core.AnyPerson}
 	file, err := readTeamFile(a, path)
 	if partial, ok := errors.AsType[*teamfile.PartialError](err); ok {
@@ -79,12 +80,14 @@ func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) 
 	if err != nil {
 		return explainRefusedTeam(ctx, a, file, err)
 	}
+
 	for _, warning := range file.Warnings {
 		a.PrintWarning("Warning: %s", warning)
 	}
 	if err := confirmTeamPlaces(ctx, a, &f.accessFlags, file.People); err != nil {
 		return err
 	}
+
 	endsConnection := warnOfOwnKey(ctx, a, f.s, matchUnlistedKeys(file))
 	return applyTeam(ctx, a, f, file, endsConnection)
 }
@@ -105,6 +108,7 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 	if f.revokeOnly {
 		submit = submitLosses
 	}
+
 	for plans := 1; ; plans++ {
 		out, err := submit(ctx, a, f, file)
 		isApplied := false
@@ -123,6 +127,7 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 		if isApplied {
 			return err
 		}
+
 		isCutOff := endsConnection && cluster.CodeOf(err) == cluster.CodeUnavailable // perhaps before the answer
 		if isCutOff {
 			a.Deniable = nil
@@ -130,9 +135,11 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 		if mayStillRun := isCutOff || (out.Job != 0 && core.MayLackMaster(err)); mayStillRun {
 			return reportTeamError(a, TeamRefused{}, err)
 		}
+
 		if !textform.IsTeamOutdated(err.Error()) || f.version != "" || plans == maxTeamPlans {
 			return explainRefusedTeam(ctx, a, file, err)
 		}
+
 		a.PrintNote("Another job has changed the list first. The file is compared with it again.")
 	}
 }
@@ -239,9 +246,11 @@ func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submi
 	if len(out.NotRevoked) > 0 {
 		e.Verdict = "Not all access that the file takes away was taken."
 	}
+
 	if a.AsJSON {
 		return
 	}
+
 	for _, c := range out.People {
 		printTeamChange(a, c, s)
 	}
@@ -255,6 +264,7 @@ func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submi
 		a.PrintData("A recipient key is taken from its owner, so the master candidates %s their data with new keys.",
 			s.ChooseWording("encrypt", "would encrypt"))
 	}
+
 	switch {
 	case !out.Changed:
 		a.PrintData("Nothing had to be changed.")

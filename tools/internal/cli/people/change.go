@@ -98,6 +98,7 @@ func decodeAccessChange(job jobend.Job, name string) (accessChanged, error) {
 		Remaining:   job.Remaining,
 		LastKeys:    jobrun.DecodeLastKeys(job),
 	}
+
 	list, err := job.DecodeChanges()
 	for _, c := range list {
 		switch {
@@ -113,6 +114,7 @@ func decodeAccessChange(job jobend.Job, name string) (accessChanged, error) {
 			out.Changes = append(out.Changes, c)
 		}
 	}
+
 	return out, err
 }
 
@@ -132,16 +134,19 @@ func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, acti
 	if !a.AsJSON && out.Certificate != "" {
 		fmt.Fprint(a.Out, out.Certificate, out.CA)
 	}
+
 	changes := out.Changes
 	credentials := ""
 	isRemoval := action == wire.TeamRemove && !s.DryRun
 	if isRemoval {
 		credentials, changes = summarizeRemoval(changes)
 	}
+
 	lines := []string{s.ChooseWording(teamVerbs[action][0], teamVerbs[action][1]) + " administrator " + out.Name + credentials}
 	for _, c := range changes {
 		lines = append(lines, fmt.Sprintf(" - %s: %s", cmp.Or(accessWords[c[0]], c[0]), core.LocalizeTime(c[1])))
 	}
+
 	switch {
 	case len(out.Changes) == 0:
 		e.Result, e.Quiet = "Nothing had to be changed.", true
@@ -182,6 +187,7 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 func summarizeAccess(e *jobend.Ending, removed []string, s jobrun.Submission) {
 	list := e.Job.ListFindings()
 	addLine := func(text string) { e.Details, e.Quiet = append(e.Details, text), false }
+
 	switch summaries := list.SelectCode(remaining.CodeSummary); {
 	case len(removed)+len(list.SelectCode(remaining.CodeNotChecked)) == 0:
 	case e.Job.Remaining == nil:

@@ -43,10 +43,12 @@ func parseCSRFile(data []byte) ([]byte, error) {
 	if _, err := x509.ParseCertificate(data); err == nil {
 		return nil, errCertificateCSR
 	}
+
 	text, err := usertext.Decode(data)
 	if err != nil {
 		return nil, errNoCSR
 	}
+
 	text = usertext.Trim(text)
 	begun := strings.Count(string(text), "CERTIFICATE REQUEST-----") // twice in a whole request
 	switch private := pubkeys.IsPrivate(text); {
@@ -58,11 +60,13 @@ func parseCSRFile(data []byte) ([]byte, error) {
 	case begun > 2:
 		return nil, errors.New("contains several certificate requests: give one")
 	}
+
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if strings.HasSuffix(block.Type, "CERTIFICATE REQUEST") {
 			return block.Bytes, nil
 		}
 	}
+
 	switch {
 	case begun > 0:
 		return nil, errors.New("contains a certificate request that is cut off or damaged")

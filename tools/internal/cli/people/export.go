@@ -19,6 +19,7 @@ const teamPath = "/2/team"
 func newAdminExportCommand(a *core.App) *cobra.Command {
 	var asKeys bool
 	var node string
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "export",
 		Short: "Print the administrators as a team file or authorized_keys",
@@ -37,6 +38,7 @@ func newAdminExportCommand(a *core.App) *cobra.Command {
 			return exportTeam(cmd.Context(), a)
 		},
 	})
+
 	cmd.Flags().BoolVar(&asKeys, "authorized-keys", false, "print the valid SSH keys as lines for root's authorized_keys")
 	cmd.Flags().StringVar(&node, "node", "", "with --authorized-keys: print the keys authorized on NODE, including those of people with a scope")
 	return cmd
@@ -61,10 +63,12 @@ func exportAuthorizedKeys(ctx context.Context, a *core.App, path string) error {
 	if err := apiclient.CheckPath(path); err != nil {
 		return err
 	}
+
 	var keys wire.AuthorizedKeys
 	if err := a.Client.Get(ctx, path, &keys); err != nil {
 		return core.ExplainUnknownPath(err, "admin export --authorized-keys")
 	}
+
 	for _, k := range keys.LeftOut {
 		a.PrintWarning("%s", safetext.Line("Left out: "+k.Name+" "+k.Fingerprint+": "+k.Reason))
 	}
@@ -73,9 +77,11 @@ func exportAuthorizedKeys(ctx context.Context, a *core.App, path string) error {
 	} else {
 		a.PrintWarning("WARNING: Rolekey does not manage these lines. They outlast the removal of a person, until you delete them.")
 	}
+
 	if a.AsJSON {
 		return a.PrintJSON(keys)
 	}
+
 	var text strings.Builder
 	for _, line := range keys.Lines {
 		text.WriteString(safetext.Line(line) + "\n")

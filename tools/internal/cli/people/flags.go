@@ -78,6 +78,7 @@ func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(
 	if err := f.readKeys(a, &body); err != nil {
 		return body, err
 	}
+
 	if given("from") {
 		if body.From, err = f.parseOrigins(); err != nil {
 			return body, err
@@ -86,6 +87,7 @@ func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(
 	if given("on") {
 		body.On = f.listSelectors()
 	}
+
 	if f.until == "never" {
 		body.NoEnd = true
 	} else if given("until") {
@@ -94,6 +96,7 @@ func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(
 		}
 		warnOfMinutes(a, f.until)
 	}
+
 	if given("recipient") {
 		if body.Recipient, err = readRecipient(a, f.recipient); err != nil {
 			return body, err
@@ -104,6 +107,7 @@ func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(
 			return body, err
 		}
 	}
+
 	if err := checkAccessLevel(ctx, a, body); err != nil {
 		return body, err
 	}

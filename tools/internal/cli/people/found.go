@@ -72,6 +72,7 @@ func printFound(a *core.App, r foundReport) {
 		a.PrintNote("No such key was found.")
 		return
 	}
+
 	var list [][]output.Item
 	for _, k := range r.Keys {
 		kind, _, _ := strings.Cut(k.Key, " ")
@@ -82,6 +83,7 @@ func printFound(a *core.App, r foundReport) {
 			{Key: "Whose", Value: cmp.Or(whose, describeOwner(k))},
 			{Key: "Lines", Value: linesOf(k)},
 		}
+
 		if disable != "" && isEmergencyKey(k) {
 			disable = "by its comment it is an emergency key, so first replace it; then: " + disable
 		}
@@ -91,9 +93,11 @@ func printFound(a *core.App, r foundReport) {
 		list = append(list, items)
 	}
 	output.WriteList(a.Out, list)
+
 	if r.Removed == nil {
 		a.PrintWarning("WARNING: The master runs a release that does not say which of these keys were revoked, so no command adds them.")
 	}
+
 	if len(r.Commands) == 0 {
 		return
 	}
@@ -269,12 +273,14 @@ func addCommands(r wire.FoundKeys) []string {
 			explainUnsuitable(k) != "" || isWrittenByRolekey(k) || isEmergencyKey(k) {
 			continue
 		}
+
 		name := matchCase(guessName(commentOf(k), k.Fingerprint), slices.Concat(administrators, names))
 		if of[name] == nil {
 			names = append(names, name)
 		}
 		of[name] = append(of[name], safetext.QuoteWordAlways(k.Key))
 	}
+
 	commands := []string{}
 	for _, name := range names {
 		do := "add " + name + " --ssh-key -"

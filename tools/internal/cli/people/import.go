@@ -42,21 +42,26 @@ func importUsers(ctx context.Context, a *core.App, path string) error {
 	if err != nil {
 		return err
 	}
+
 	var existing []wire.User
 	if err := a.Client.Get(ctx, "/2/users", &existing); err != nil {
 		return err
 	}
+
 	all, err := checkRoomForUsers(existing, users)
 	if err != nil {
 		return err
 	}
+
 	hashes, err := hashPasswords(ctx, a, users)
 	if err != nil {
 		return err
 	}
+
 	if err := storeUsers(ctx, a, planImport(existing, users, hashes)); err != nil {
 		return err
 	}
+
 	warnOfSimilarUsers(a, all)
 	for _, w := range warnings {
 		a.PrintWarning("%s: it is easy to guess; gnt-cluster rapi-user passwd sets a new one", w)
@@ -64,6 +69,7 @@ func importUsers(ctx context.Context, a *core.App, path string) error {
 	if len(users) == 0 {
 		a.PrintWarning("%s lists no users.", path)
 	}
+
 	a.PrintNote("Imported %d users.", len(users))
 	return nil
 }

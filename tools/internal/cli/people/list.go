@@ -23,6 +23,7 @@ import (
 func newAdminListCommand(a *core.App) *cobra.Command {
 	t := newAdminTable(a)
 	var node string
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List the administrators, or who is root on a node",
@@ -32,23 +33,28 @@ func newAdminListCommand(a *core.App) *cobra.Command {
 			if cmd.Flags().Changed("node") {
 				return listRootAccess(cmd.Context(), a, node, t.Format)
 			}
+
 			var list []wire.Person
 			if err := a.Client.Get(cmd.Context(), "/2/administrators", &list); err != nil {
 				return err
 			}
+
 			for _, p := range list {
 				warnOfSuspension(a, p.Name, p.Suspended...)
 			}
+
 			if slices.ContainsFunc(list, func(p wire.Person) bool { return len(p.On) > 0 }) {
 				t.Defaults = append(t.Defaults, "on", "node_count")
 			}
 			if a.WantsOverview(t.Format) {
 				t.Defaults = selectOverview(list)
 			}
+
 			defer noteRecipients(a, list)
 			return core.PrintTable(a, t, list)
 		},
 	})
+
 	t.AddFlags(cmd)
 	cmd.Flags().StringVar(&node, "node", "", "list who is root on NODE, and why")
 	return cmd
@@ -115,6 +121,7 @@ func newAdminTable(a *core.App) *output.Table[wire.Person] {
 		{Name: "node_count", Title: "Nodes", Value: func(d admin) any { return d.NodeCount }, Text: formatNodeCount},
 		{Name: "unlocks", Title: "Unlocks", Value: func(d admin) any { return d.Recipient != "" }},
 	}}
+
 	t.Defaults, t.JSONDefaults = []string{"name", "permission", "not_after", "digest", "ssh", "from", "until"}, t.ListNames()
 	return t
 }

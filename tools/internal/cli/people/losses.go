@@ -41,6 +41,7 @@ func fetchLosses(ctx context.Context, a *core.App, file *teamfile.File) (t teamL
 	if err := a.Client.Get(ctx, "/2/administrators", &people); err != nil {
 		return t, err
 	}
+
 	for _, p := range team.People {
 		m := teamfile.Member{Person: p}
 		m.HasCertificate = slices.ContainsFunc(people, func(o wire.Person) bool { return o.Name == p.Name && o.Permission != nil })
@@ -53,14 +54,17 @@ func fetchLosses(ctx context.Context, a *core.App, file *teamfile.File) (t teamL
 		}
 		t.members = append(t.members, m)
 	}
+
 	list, err := a.FetchNodes(ctx, nil)
 	if err != nil {
 		return t, err
 	}
+
 	nodes := make([]teamfile.Node, len(list))
 	for i, n := range list {
 		nodes[i] = teamfile.Node{Name: n.Name, UUID: n.UUID, Tags: n.Tags, Addresses: n.Addresses}
 	}
+
 	t.version, t.losses = team.Version, file.ListLosses(t.members, nodes)
 	return t, nil
 }
@@ -112,10 +116,12 @@ func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string
 	case hasEnded(is.Until, now):
 		return "all access (by the file it has expired)", remove
 	}
+
 	var parts []string
 	add := func(part, option string, values ...string) {
 		parts, words = append(parts, part), append(words, repeatOption(option, values)...)
 	}
+
 	for _, k := range was.Keys {
 		if i := slices.IndexFunc(is.Keys, func(o teamfile.Key) bool { return o.Equal(k.SSHKey) }); i < 0 {
 			add("SSH key "+k.Fingerprint(), "--remove-ssh-key", k.Fingerprint())
@@ -124,6 +130,7 @@ func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string
 			add("SSH key "+k.Fingerprint()+" without a PIN or touch", "--add-ssh-key", stricter.String())
 		}
 	}
+
 	if is.Recipient != was.Recipient {
 		add("the recipient key", "--recipient", "none")
 	}
@@ -138,6 +145,7 @@ func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string
 		end := is.Until.UTC().Format(time.RFC3339)
 		add("access after "+end, "--until", end)
 	}
+
 	return strings.Join(parts, "; "), append([]string{"modify", was.Name}, words...)
 }
 
@@ -181,6 +189,7 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 	if err != nil {
 		return out, err
 	}
+
 	team := wire.Team{Version: cmp.Or(f.version, t.version)}
 	var refusal *cluster.Error
 	for _, isSelected := range lossFilters {
@@ -188,10 +197,12 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 		if refusal != nil && len(losses) == 0 {
 			break
 		}
+
 		team.People = teamfile.ApplyLosses(t.members, losses)
 		if len(t.members) == 0 { // the master refuses an empty list, and adds nobody for an empty table
 			team.People = []teamfile.Person{{Name: file.People[0].Name}}
 		}
+
 		if out.TeamPlan, err = sendTeam(ctx, a, f, wire.TeamApply{Team: team}); err == nil {
 			out.NotRevoked = listKeptAccess(a, t.losses, losses)
 			if refusal != nil {
@@ -199,12 +210,14 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 			}
 			return out, nil
 		}
+
 		refused, ok := errors.AsType[*cluster.Error](err)
 		if !ok || (refused.Code != cluster.CodeConflict && refused.Code != cluster.CodeBadFormat) {
 			return out, err
 		}
 		refusal = cmp.Or(refusal, refused)
 	}
+
 	return out, addLines(file, refusal)
 }
 

@@ -27,16 +27,19 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 	if ctx.Err() != nil {
 		return cause
 	}
+
 	var out TeamRefused
 	if !core.MayLackMaster(cause) && cluster.CodeOf(cause) != cluster.CodeNotFound { // these leave open what a job has done
 		a.AddAdvice("%s", nothingApplied)
 	}
+
 	if file != nil && (!core.MayLackMaster(cause) || isAnsweredHere(a)) {
 		if t, err := fetchLosses(ctx, a, file); err == nil {
 			out.NotRevoked, out.Unread = listKeptAccess(a, t.losses, nil), t.selectMembers(file.Unread)
 			a.Deniable = listLeavers(t.losses, a.Deniable)
 		}
 	}
+
 	switch {
 	case out.NotRevoked == nil:
 		a.AddAdvice("It is not known whose access the file would revoke. To remove a person without the file: %s",
@@ -49,6 +52,7 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 	if len(out.Unread) > 0 {
 		a.AddAdvice("These tables cannot be read, and may take access away, too: %s", safetext.Line(strings.Join(out.Unread, ", ")))
 	}
+
 	return reportTeamError(a, out, cause)
 }
 

@@ -21,20 +21,24 @@ func listRootAccess(ctx context.Context, a *core.App, node string, format output
 	if node == "" {
 		return core.UsageErrorf("--node: the name is empty")
 	}
+
 	path := "/2/nodes/" + url.PathEscape(node) + "/root-access"
 	if err := apiclient.CheckPath(path); err != nil {
 		return err
 	}
+
 	var got wire.RootAccess
 	if err := a.Client.Get(ctx, path, &got); err != nil {
 		return core.ExplainUnknownPath(err, "admin list --node")
 	}
+
 	e := jobend.Ending{Verdict: "The list may not hold on " + string(got.Node) + "."}
 	if a.AsJSON && format.Fields == "" {
 		e.JSON = got
 	} else if err := printRootAccess(a, got, format); err != nil {
 		return err
 	}
+
 	if !got.Current {
 		e.Findings = finding.List{{
 			Code: "map-unconfirmed", Severity: finding.Unknown, Subjects: finding.AboutNode(got.Node, got.Problem), Text: "not known to enforce the newest map",

@@ -33,9 +33,11 @@ func listSuspended(ctx context.Context, a *core.App) error {
 	if err := a.Client.Get(ctx, "/2/suspended", &got); err != nil {
 		return err
 	}
+
 	if !a.AsJSON {
 		printSuspended(a, got)
 	}
+
 	e := jobend.Ending{JSON: got, Verdict: "Revocations may have been lost in the recovery."}
 	for _, entry := range got.Entries {
 		e.Printed = append(e.Printed, finding.Finding{
@@ -45,6 +47,7 @@ func listSuspended(ctx context.Context, a *core.App) error {
 			Subjects: []finding.Subject{{Kind: finding.Kind(entry.Holder), Name: entry.Name, Detail: entry.Detail}},
 		})
 	}
+
 	for _, node := range got.Unheard {
 		e.Findings = append(e.Findings, finding.Finding{
 			Code:     "node-unheard",
@@ -53,6 +56,7 @@ func listSuspended(ctx context.Context, a *core.App) error {
 			Text:     "not heard since the recovery",
 		})
 	}
+
 	if !got.Recorded {
 		e.Findings = append(e.Findings, finding.Finding{
 			Code:     "recovery-unrecorded",
@@ -62,6 +66,7 @@ func listSuspended(ctx context.Context, a *core.App) error {
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to see what came back")},
 		})
 	}
+
 	return a.End(ctx, e)
 }
 

@@ -73,9 +73,11 @@ func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 						WithHint("gnt-cluster rapi-user passwd changes the password")
 				}
 			}
+
 			if err := setUser(a, cmd, args[0], cluster.Permission(permission), file); err != nil {
 				return err
 			}
+
 			warnOfSimilarUsers(a, append(listUserNames(users), args[0]))
 			if a.AsJSON {
 				return a.PrintJSON(addedUser{args[0], cluster.Permission(permission)})
@@ -84,6 +86,7 @@ func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 			return nil
 		},
 	})
+
 	permission = string(cluster.PermissionRead)
 	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords}, "permission", "what the user may do")
 	addPasswordFlag(cmd, &file)
@@ -258,6 +261,7 @@ func newRAPIUserListCommand(a *core.App) *cobra.Command {
 		{Name: "suspended", Title: "Suspended", Value: func(u wire.User) any { return u.Suspended }},
 	}}
 	t.Defaults, t.JSONDefaults = t.ListNames()[:3], t.ListNames()
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List the users of the remote API",
@@ -268,6 +272,7 @@ func newRAPIUserListCommand(a *core.App) *cobra.Command {
 			if err := a.Client.Get(cmd.Context(), "/2/users", &users); err != nil {
 				return err
 			}
+
 			for _, u := range users {
 				if u.Suspended {
 					warnOfSuspension(a, u.Name, "password")
@@ -276,6 +281,7 @@ func newRAPIUserListCommand(a *core.App) *cobra.Command {
 			return core.PrintTable(a, t, users)
 		},
 	})
+
 	t.AddFlags(cmd)
 	return cmd
 }

@@ -29,6 +29,7 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 	var recipients []string
 	var f keyinput.KeyFlags
 	var verify, sealedKey bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "backup {FILE|-} [--recipient KEY]",
 		Short: "Write an encrypted backup of the cluster's state",
@@ -48,6 +49,7 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 			if given := cmd.Flags().Changed; (given("recipient") && (verify || sealedKey)) || (given("identity") && !verify) {
 				a.PrintWarning("Ignored: --recipient is for a new backup, and --identity for --verify.")
 			}
+
 			switch {
 			case args[0] == "":
 				return core.UsageErrorf("The name of the file is empty")
@@ -61,6 +63,7 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 			return writeBackup(cmd.Context(), a, args[0], recipients, cmd.InOrStdin())
 		},
 	})
+
 	s := cmd.Flags()
 	s.StringArrayVar(&recipients, "recipient", nil,
 		"age, SSH or OpenPGP public key, or a file of such keys, to encrypt to (repeatable; default: all administrators)")
@@ -77,6 +80,7 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	if err != nil {
 		return err
 	}
+
 	var about rpc.BackupReply
 	receive := func(w io.Writer) error {
 		c := a.Client.NewMasterdClient()
@@ -84,6 +88,7 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 		defer a.ShowWait("the master daemon")()
 		return c.Stream(ctx, http.MethodPost, rpc.LocalBackup, rpc.BackupRequest{Recipients: to.ListTexts()}, &about, w)
 	}
+
 	if path == "-" {
 		err = receive(a.SelectRawOutput())
 	} else {
@@ -98,6 +103,7 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	if err != nil {
 		return err
 	}
+
 	if about.Note != nil {
 		noteBackup(ctx, a, about.Note)
 		about.Note = nil
@@ -105,6 +111,7 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	if about.Readers == nil {
 		about.Readers = &rpc.BackupReaders{Names: to.ListNames(), Left: []string{}}
 	}
+
 	if path != "-" && !a.AsJSON {
 		a.PrintNote("Wrote %s.", path)
 	}
@@ -172,10 +179,12 @@ func writeWhole(path string, write func(io.Writer) error) (err error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return core.UsageErrorf("%s exists, and is not a regular file; - is standard output", path)
 	}
+
 	temp := atomicfile.TempName(path)
 	if err := atomicfile.Remove(temp); err != nil {
 		return err
 	}
+
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if failed := (*os.PathError)(nil); errors.As(err, &failed) {
 		failed.Path = path // the temporary name means nothing to people
@@ -183,6 +192,7 @@ func writeWhole(path string, write func(io.Writer) error) (err error) {
 	if err != nil {
 		return err
 	}
+
 	err = write(f)
 	if err == nil {
 		err = f.Sync()
@@ -194,6 +204,7 @@ func writeWhole(path string, write func(io.Writer) error) (err error) {
 	if err != nil {
 		return errors.Join(err, os.Remove(temp))
 	}
+
 	return atomicfile.SyncDir(filepath.Dir(path))
 }
 

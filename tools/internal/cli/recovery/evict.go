@@ -68,6 +68,7 @@ func evictNode(ctx context.Context, a *core.App, node string, undo bool) error {
 	if err != nil {
 		return err
 	}
+
 	after, err := callEvict(ctx, a, http.MethodPost, rpc.EvictRequest{Node: node, Undo: undo})
 	if err != nil {
 		return err
@@ -75,6 +76,7 @@ func evictNode(ctx context.Context, a *core.App, node string, undo bool) error {
 	if after.Problem != "" {
 		a.PrintWarning("noded keeps trying: %s", after.Problem)
 	}
+
 	all := append(after.Evicted, before.Evicted...)
 	i := slices.IndexFunc(all, func(e rpc.Eviction) bool {
 		return e.Name == cluster.Name(node) || e.Node.String() == node || shortenName(e.Name) == node
@@ -82,8 +84,10 @@ func evictNode(ctx context.Context, a *core.App, node string, undo bool) error {
 	if i < 0 { // a new map has just ended the eviction
 		return cluster.Errorf(cluster.CodeNotFound, "%s is no longer a candidate", node)
 	}
+
 	r := buildEvictReport(ctx, a, all[i])
 	r.Evicted = !undo
+
 	if a.AsJSON {
 		return a.PrintJSON(r)
 	}
@@ -133,15 +137,18 @@ func buildEvictReport(ctx context.Context, a *core.App, e rpc.Eviction) EvictRep
 	r := EvictReport{Node: e.Name, Evicted: true, Since: e.Since, Voters: []evictedBy{}, id: e.Node}
 	masterd := a.Client.NewMasterdClient()
 	defer masterd.Close()
+
 	var reply rpc.EvictionsReply
 	if err := masterd.Do(ctx, http.MethodGet, rpc.LocalEvictions, nil, &reply); err != nil {
 		a.PrintWarning("Cannot find out what the other voters have done: %v", err)
 		return r
 	}
+
 	for _, v := range reply.Voters {
 		if v.Node == e.Node {
 			continue
 		}
+
 		by := evictedBy{Name: v.Name, Problem: v.Problem}
 		if v.Problem == "" {
 			by.Evicted = new(slices.Contains(v.Evicted, e.Node))
@@ -151,6 +158,7 @@ func buildEvictReport(ctx context.Context, a *core.App, e rpc.Eviction) EvictRep
 		}
 		r.Voters = append(r.Voters, by)
 	}
+
 	r.Needed = len(reply.Voters)/2 + 1
 	r.Deposed = r.Count >= r.Needed
 	return r
@@ -185,6 +193,7 @@ func (r *EvictReport) printAdvice(a *core.App) {
 			left = append(left, string(v.Name))
 		}
 	}
+
 	switch {
 	case r.Needed == 0 || !r.Evicted:
 	case len(r.Voters) < r.Needed:

@@ -19,6 +19,7 @@ import (
 func NewFailoverCommand(a *core.App) *cobra.Command {
 	var to string
 	var noVoting, yes, ignoreOffline bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "master-failover [--to NODE]",
 		Aliases: []string{"masterfailover"},
@@ -33,6 +34,7 @@ func NewFailoverCommand(a *core.App) *cobra.Command {
 			return runFailover(cmd.Context(), a, to)
 		},
 	})
+
 	cmd.Flags().StringVar(&to, "to", "", "hand the role to this master candidate (on the master, or with --via)")
 	cmd.Flags().BoolVar(&noVoting, "no-voting", false, "refused: Rolekey always needs a majority")
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "accepted as in Ganeti, without effect")

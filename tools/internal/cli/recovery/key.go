@@ -72,23 +72,28 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 	if !f.yes && (f.UsesStdin() || slices.ContainsFunc(f.recipients, keyinput.NamesStdin)) {
 		return core.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
+
 	to, err := keyinput.ReadRecipientKeys("recovery-recipient", f.recipients, in, a.Now())
 	if err != nil {
 		return err
 	}
+
 	old, err := keyinput.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
 	if err != nil {
 		return err
 	}
 	defer keyinput.ClearKeys(old)
+
 	status, err := a.Client.FetchNodeStatus(ctx)
 	if err != nil {
 		return err
 	}
+
 	made, err := pki.NewRecovery(status.Cluster, to.ListTexts())
 	if err != nil {
 		return core.UsageErrorf("%v", err)
 	}
+
 	next := rpc.RecoveryKeysRequest{
 		Recovery:   candmap.Recovery{Threshold: 1, Keys: []candmap.SigningKey{candmap.SigningKey(made.Public)}},
 		Recipients: recipients.ListFingerprints(to.ListTexts()...),
@@ -96,6 +101,7 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 	if _, err := signedRecovery(ctx, a, next, old); err != nil { // before anything is written
 		return err
 	}
+
 	path := f.output
 	if path == "" {
 		path = filepath.Join(a.Client.Layout.StateDir(), fmt.Sprintf("recovery-%s.%x.age", status.Cluster, made.Public[:4]))
@@ -103,6 +109,7 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 	if err := storeKey(path, made.Ciphertext); err != nil {
 		return err
 	}
+
 	keyinput.NoteRecoveryReaders(a, to, path)
 	a.PrintWarning("The new recovery key is in %s\nStore a copy of that file outside this cluster now: without it you cannot recover the cluster.", path)
 	if !f.yes && !a.AskQuestion(in, "Is a copy stored elsewhere?") {
@@ -111,6 +118,7 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 		}
 		return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: the old recovery key remains."}
 	}
+
 	return putRecoveryKey(ctx, a, next, old)
 }
 
@@ -180,6 +188,7 @@ func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysReque
 			return err
 		}
 	}
+
 	e := jobend.Ending{JSON: done, Result: fmt.Sprintf("Map %s contains the new recovery key.", done.Version)}
 	for _, node := range done.Missed {
 		e.Findings = append(e.Findings, finding.Finding{
@@ -190,5 +199,6 @@ func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysReque
 			Remedies: []finding.Remedy{finding.GiveAdvice("keep the old key until gnt-cluster map shows the new map on all nodes")},
 		})
 	}
+
 	return a.End(ctx, e)
 }

@@ -57,11 +57,13 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 	if f.UsesStdin() && !f.yes && !f.dryRun {
 		return core.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
+
 	keys, err := keyinput.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
 	if err != nil {
 		return err
 	}
 	defer keyinput.ClearKeys(keys)
+
 	a.PrintNote("Asking all nodes for the newest candidate map...")
 	var plan rpc.RecoverReply
 	if err := askNoded(ctx, a, rpc.LocalRecover, rpc.RecoverRequest{DryRun: f.dryRun}, &plan); err != nil {
@@ -71,6 +73,7 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 		a.PrintResult("An interrupted recovery is completed: map %s is in force.", plan.Version)
 		return awaitMasterRole(ctx, a, plan, plan)
 	}
+
 	printf := a.PrintResult
 	if f.dryRun && !a.AsJSON {
 		printf = a.PrintData // the plan is all that a dry run returns
@@ -79,13 +82,16 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 	if f.dryRun {
 		return finishDryRecovery(a, plan, keys)
 	}
+
 	sigs, err := signRecovery(plan.Payload, plan.Recovery, keys)
 	if err != nil {
 		return err
 	}
+
 	if !f.yes && !a.AskQuestion(in, "Is a majority of the voters lost for good, and is nobody recovering the cluster on another node?") {
 		return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: nothing was changed."}
 	}
+
 	var done rpc.RecoverReply
 	if err := askNoded(ctx, a, rpc.LocalRecover, rpc.RecoverRequest{Payload: plan.Payload, Signatures: sigs}, &done); err != nil {
 		return err
@@ -250,10 +256,12 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 			a.PrintWarning("    %s", strings.TrimSpace(line))
 		}
 	}
+
 	if r.Unlocks {
 		a.PrintWarning("The disks of master candidates are not locked any more, because nobody is left who could unlock them. " +
 			"To lock them again: gnt-cluster admin modify NAME --recipient KEY, then gnt-cluster modify --autolock=yes")
 	}
+
 	if r.Locks { // a stolen disk must not become a candidate again
 		a.ListNames("Regular, because the cluster locks its disks (to promote one: gnt-node modify --master-candidate=yes NODE):", r.Again)
 	} else {
@@ -261,6 +269,7 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 	}
 	a.ListNames("Demoted, drained or set offline since this state was stored, "+
 		"and out of the candidate pool until you run gnt-node promote NODE:", r.StayOut)
+
 	if r.Jobs > 0 {
 		printf("%d jobs fail with the error \"interrupted by recovery\".", r.Jobs)
 	}

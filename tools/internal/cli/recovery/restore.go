@@ -56,6 +56,7 @@ func NewRestoreCommand(a *core.App) *cobra.Command {
 			return restoreBackup(cmd.Context(), a, args[0], f, cmd.InOrStdin())
 		},
 	})
+
 	f.AddFlags(cmd)
 	s := cmd.Flags()
 	s.StringVar(&f.node, "node-name", "", "the node whose place this machine takes (default: the node with this machine's name)")
@@ -76,25 +77,30 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 	case !f.yes && !f.dryRun && (path == "-" || f.UsesStdin()):
 		return core.UsageErrorf("The command reads a file from standard input, so it cannot ask a question: give --yes-do-it")
 	}
+
 	d, err := keyinput.NewDecrypter(ctx, a, f.KeyFlags, in, path)
 	if err != nil {
 		return err
 	}
 	defer d.ClearKeys()
+
 	b, err := d.OpenBackup(path)
 	if err != nil {
 		return err
 	}
+
 	keys, err := d.OpenRecoveryKeys(f.Keys)
 	if err != nil {
 		return err
 	}
 	defer keyinput.ClearKeys(keys)
+
 	req, err := f.buildRequest(b)
 	if err != nil {
 		return err
 	}
 	defer clear(req.Backup)
+
 	plan, err := planRestore(ctx, a, req, keys)
 	switch {
 	case err != nil:
@@ -109,16 +115,19 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 			return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: the cluster is not restored."}
 		}
 	}
+
 	done, err := commitRestore(ctx, a, req, keys)
 	if err != nil {
 		return err
 	}
+
 	if plan.Restore.Interrupted {
 		printRestore(a, a.PrintResult, b.Header, done)
 		a.PrintResult("An interrupted restore is completed.")
 	} else if len(plan.Restore.Confirmed) > 0 { // the nodes were asked again
 		warnOfSilence(a, b.Header, done)
 	}
+
 	return finishRestore(ctx, a, done)
 }
 
@@ -195,11 +204,13 @@ func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, e
 	if req.Addresses, err = flagvalue.ParseAddresses(f.addresses); err != nil {
 		return req, err
 	}
+
 	req.Cluster, req.SSHSetup = b.Header.Cluster, b.State.Params.SSHSetup
 	req.NoSSHReach = b.State.Params.SSHReach == cluster.ReachNone
 	req.IgnoreNewer = f.ignoreNewer
 	req.IgnoreRunningMaster = f.ignoreMaster
 	req.NoRecovery = f.noRecovery
+
 	var roster *candmap.Roster
 	if f.maps != "" {
 		if req.Maps, roster, err = readMaps(f.maps); err != nil {
@@ -210,6 +221,7 @@ func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, e
 		}
 	}
 	req.Node, req.Incarnation = identityOf(b, roster, req.Name)
+
 	var text bytes.Buffer
 	if err := backup.Write(&text, b); err != nil {
 		return req, err
@@ -247,6 +259,7 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, nil, err
 	}
+
 	store := candmap.OpenFileStore(dir)
 	saved, err := store.Load()
 	if err != nil {
@@ -256,6 +269,7 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 		return nil, nil, cluster.Errorf(cluster.CodeNotFound, "the directory has no map").
 			WithHint("give a copy of /var/lib/rolekey/map, which contains current.json")
 	}
+
 	current, err := candmap.ParseEnvelope(saved.Current)
 	if err != nil {
 		return nil, nil, err
@@ -264,6 +278,7 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	roster, err := candmap.AssembleRoster(newest.Roster, func(d cluster.Digest) []byte {
 		doc, err := store.Doc(d)
 		if err != nil {
@@ -274,8 +289,10 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	if err != nil {
 		return nil, nil, explainMissingDocuments(err)
 	}
+
 	links := slices.DeleteFunc(saved.Links, func(l candmap.Link) bool { return !newest.At().Newer(l.At) })
 	slices.SortFunc(links, func(x, y candmap.Link) int { return x.At.Compare(y.At) })
+
 	var maps []candmap.Envelope
 	for _, l := range limitLinks(links) {
 		if env, err := store.Link(l); err == nil {
@@ -284,6 +301,7 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 			return nil, nil, err
 		}
 	}
+
 	return append(maps, current), roster, nil
 }
 
@@ -320,10 +338,12 @@ func finishDryRestore(a *core.App, h backup.Header, plan rpc.RecoverReply) error
 		}
 		printf = a.PrintResult
 	}
+
 	if r.Interrupted {
 		return cluster.Errorf(cluster.CodeConflict, "an interrupted restore is committed on this machine").
 			WithHint("run the command without --dry-run to complete it")
 	}
+
 	printRestore(a, printf, h, plan)
 	for _, refusal := range r.Refusals {
 		if !refusal.Reason.IsExpectedInRehearsal() {
@@ -331,6 +351,7 @@ func finishDryRestore(a *core.App, h backup.Header, plan rpc.RecoverReply) error
 		}
 		printf("Without --dry-run, the command would refuse, because %s.", refusal.Error.Message)
 	}
+
 	switch {
 	case len(r.NotFollowing) > 0:
 		return &core.ExitError{Code: core.ExitPending, Text: "Nothing was changed. Not all nodes would follow the restored cluster."}
@@ -367,12 +388,14 @@ func awaitFollowers(ctx context.Context, a *core.App, done rpc.RecoverReply) map
 	ctx, cancel := slack.WithTimeout(ctx, followLimit)
 	defer cancel()
 	defer a.ShowWait("the nodes to follow")()
+
 	late := map[cluster.Name]string{}
 	for _, n := range done.Nodes {
 		if isExpected := n.Name != done.Node && done.Restore.NotFollowing[n.Name] == ""; isExpected && !n.Version.IsZero() {
 			late[n.Name] = "the master has not said which map it holds; see gnt-cluster map"
 		}
 	}
+
 	_ = task.Retry(ctx, task.Backoff{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}, func() (bool, error) { // late has the result
 		var m wire.Map
 		if a.Client.Get(ctx, "/2/map", &m) == nil {

@@ -23,6 +23,7 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 		h.Name, a.Now().Sub(h.Created).Round(time.Minute), output.FormatTime(h.Created), h.Node, h.Version)
 	printAnswers(printf, plan)
 	printf("Confirmed by: %s", cmp.Or(strings.Join(core.ToStrings(r.Confirmed), ", "), "no node"))
+
 	printf("People and nodes after the restore, compared with the backup:")
 	for _, p := range r.People {
 		printf("  %-7s %s", string(p.Change), describePerson(p))
@@ -30,6 +31,7 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 	for _, n := range r.Nodes {
 		printf("  %-7s %s", string(n.Change), describeNode(n))
 	}
+
 	if plan.Behind {
 		printf("No map has tags, secrets, passwords, or people's certificates and recipient keys. Those set since the backup are lost.")
 	}
@@ -42,6 +44,7 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 	for _, line := range r.Warnings {
 		a.PrintWarning("WARNING: %s", line)
 	}
+
 	printConsequences(a, printf, plan)
 	if plan.Recovery.Threshold == 0 && len(r.Nodes) > 1 {
 		a.PrintWarning("The cluster has no recovery key, so no node follows automatically. Add each one again, or run noded trust HASH on it.")

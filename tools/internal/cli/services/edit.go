@@ -85,10 +85,12 @@ func editGrants(ctx context.Context, a *core.App, yes bool) error {
 	if err := a.Client.Call(ctx, http.MethodPut, "/2/grants", wire.GrantsPut{Text: now.Text, DryRun: true}, nil); err != nil {
 		return err // nobody should edit a text only to be refused
 	}
+
 	e, err := newEditing(cmp.Or(now.Text, exampleGrants), cluster.DigestOf([]byte(now.Text)))
 	if err != nil {
 		return err
 	}
+
 	err = editUntilApplied(ctx, a, e, yes)
 	if e.applied {
 		return errors.Join(err, e.removeFolder())
@@ -96,6 +98,7 @@ func editGrants(ctx context.Context, a *core.App, yes bool) error {
 	if text, rerr := os.ReadFile(e.path); rerr == nil && string(text) == e.start {
 		return errors.Join(err, e.removeFolder())
 	}
+
 	if cluster.CodeOf(err) == cluster.CodeConflict {
 		return &core.ExitError{
 			Code: core.ExitFailed,
@@ -103,6 +106,7 @@ func editGrants(ctx context.Context, a *core.App, yes bool) error {
 				"Your text is in %s. To compare: gnt-cluster grants show | diff %s -", e.path, e.path),
 		}
 	}
+
 	a.PrintWarning("Your text is in %s. To see what it would change: gnt-cluster grants apply --dry-run %s", e.path, e.path)
 	return err
 }
@@ -162,11 +166,13 @@ func applyEdited(ctx context.Context, a *core.App, e *editSession, yes bool) err
 		a.PrintData("The text was not changed.")
 		return nil
 	}
+
 	body := wire.GrantsPut{Text: text, DryRun: true, Was: e.was.String()}
 	var plan wire.GrantsPlan
 	if err := a.Client.Call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
 		return err
 	}
+
 	if err := printPlan(a, newPlanTable(), plan); err != nil {
 		return err
 	}
@@ -175,10 +181,12 @@ func applyEdited(ctx context.Context, a *core.App, e *editSession, yes bool) err
 			return err
 		}
 	}
+
 	body.DryRun = false
 	if err := a.Client.Call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
 		return err
 	}
+
 	e.applied = true
 	return awaitGrants(ctx, a, jobrun.Submission{}, plan)
 }

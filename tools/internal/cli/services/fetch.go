@@ -19,6 +19,7 @@ import (
 func newFetchCommand(a *core.App) *cobra.Command {
 	var dir string
 	var kubectl bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "fetch GRANT {--dir DIR | --kubectl [--dir DIR]}",
 		Short: "Fetch your personal certificate to a workstation",
@@ -33,12 +34,14 @@ func newFetchCommand(a *core.App) *cobra.Command {
 			if err := checkFetch(a, args[0], dir, kubectl); err != nil {
 				return err
 			}
+
 			if kubectl {
 				return printExecCredential(cmd.Context(), a, args[0], dir)
 			}
 			return fetchFiles(cmd.Context(), a, args[0], dir)
 		},
 	})
+
 	cmd.Flags().StringVar(&dir, "dir", "", "directory for certificate, key and CA certificate; it is created if necessary")
 	cmd.Flags().BoolVar(&kubectl, "kubectl", false, "print an ExecCredential for kubectl, and reuse the certificate until it is due for renewal")
 	return cmd

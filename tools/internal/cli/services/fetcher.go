@@ -51,11 +51,13 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 	if err != nil {
 		return nil, err
 	}
+
 	var got wire.PersonCertificate
 	r := apiclient.Request{Method: http.MethodPost, Path: f.path, In: wire.PersonCertificateRequest{CSR: csr}, Out: &got, ID: rpc.NewRequestID()}
 	if err := apiclient.Retry(ctx, func(bool) error { return f.askMaster(ctx, &r, limit) }); err != nil {
 		return nil, err
 	}
+
 	keyPEM, err := services.KeyPEM(key)
 	if err != nil {
 		return nil, err
@@ -64,11 +66,13 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 	if err != nil {
 		return nil, fmt.Errorf("check the certificate that the master sent: %w", err)
 	}
+
 	if now := f.now(); !now.Before(c.cert.NotAfter) {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "The new certificate is not stored: it is valid from %s to %s, and this machine's clock shows %s",
 			clocks.FormatTime(c.cert.NotBefore), clocks.FormatTime(c.cert.NotAfter), clocks.FormatTime(now)).
 			WithHint("compare the clocks of this machine and the master: timedatectl")
 	}
+
 	return c, f.folder.writeFiles(c, got.Roots)
 }
 

@@ -230,6 +230,7 @@ func newGrantsConfirmCommand(a *core.App) *cobra.Command {
 	var yes bool
 	var s jobrun.Submission
 	t := newPlanTable()
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "confirm [NODE...]",
 		Short:   "Approve grants and scopes that await root's confirmation",
@@ -240,11 +241,13 @@ func newGrantsConfirmCommand(a *core.App) *cobra.Command {
 			for _, ref := range args {
 				body.Nodes = append(body.Nodes, core.NormalizeName(ref))
 			}
+
 			if !s.DryRun && !yes {
 				if err := jobrun.ConfirmLosses(cmd.Context(), a, body); err != nil {
 					return err
 				}
 			}
+
 			var plan wire.GrantsPlan
 			if err := a.Client.Call(cmd.Context(), http.MethodPost, "/2/grants/confirm", body, &plan); err != nil {
 				return err
@@ -252,6 +255,7 @@ func newGrantsConfirmCommand(a *core.App) *cobra.Command {
 			return followGrants(cmd.Context(), a, s, t, plan)
 		},
 	})
+
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "do not ask before nodes overwrite or delete files after a recovery")
 	s.AddFlags(cmd)
 	addPlanFlags(cmd, t)

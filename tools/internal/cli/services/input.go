@@ -24,10 +24,12 @@ func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, err
 	if len(args) > 1 {
 		path = args[1]
 	}
+
 	in := a.OpenInput()
 	if f, ok := in.(*keyboard.Reader); ok && path == "-" && k.word == secretValue.word {
 		return promptSecret(a, f, args[0])
 	}
+
 	value, err := usertext.ReadBytes(path, in, maxValueInput)
 	if _, large := errors.AsType[*usertext.TooLargeError](err); large {
 		return nil, k.refuseSize()
@@ -35,10 +37,12 @@ func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, err
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", k.word, err)
 	}
+
 	if err := a.Client.CheckSendable(value); err != nil {
 		clear(value)
 		return nil, err
 	}
+
 	switch {
 	case exact:
 	case k.word == fileValue.word:
@@ -49,6 +53,7 @@ func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
+
 	return value, k.checkSize(value)
 }
 

@@ -28,10 +28,12 @@ func newGrantsStatusCommand(a *core.App) *cobra.Command {
 			if len(args) > 0 {
 				path += "?" + url.Values{"node": args}.Encode()
 			}
+
 			var got wire.GrantsStatus
 			if err := a.Client.Get(cmd.Context(), path, &got); err != nil {
 				return err
 			}
+
 			err := printGrantsStatus(a, t, got)
 			if wrong := wrongGrants(got); err == nil && wrong > 0 {
 				text := fmt.Sprintf("%d node(s) do not have what they should have.", wrong)
@@ -43,6 +45,7 @@ func newGrantsStatusCommand(a *core.App) *cobra.Command {
 			return cmp.Or(err, checkRotations(got.Authorities))
 		},
 	})
+
 	t.AddFlags(cmd)
 	return cmd
 }
@@ -71,12 +74,14 @@ func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStat
 	if a.AsJSON {
 		return a.PrintJSON(s)
 	}
+
 	for _, w := range s.Warnings {
 		a.PrintWarning("WARNING: %s. To correct it: gnt-cluster grants edit", w)
 	}
 	for _, w := range s.WithheldScopes {
 		a.PrintWarning("WARNING: %s", w)
 	}
+
 	var rows []grantRow
 	for _, n := range s.Nodes {
 		rows = append(rows, listGrantRows(n)...)
@@ -84,13 +89,16 @@ func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStat
 	if len(rows) == 0 {
 		a.PrintNote("No node gets anything.")
 	}
+
 	for _, row := range listPersonRows(s.People) {
 		row.problem = output.AdaptPhrase(a.Out, row.problem)
 		rows = append(rows, row)
 	}
+
 	if err := core.PrintTable(a, t, rows); err != nil {
 		return err
 	}
+
 	if names := listUnitless(s); len(names) > 0 {
 		a.PrintNote("These grants have no \"reload\" or \"restart\", so Rolekey cannot know what their services have loaded: %s", strings.Join(names, ", "))
 	}

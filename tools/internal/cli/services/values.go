@@ -67,6 +67,7 @@ func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
 	var s jobrun.Submission
 	t := newPlanTable()
 	exact := false
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "set NAME",
 		Short:   "Store a " + k.word + ", and give it to the nodes that need it",
@@ -77,18 +78,22 @@ func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			value, err := readValue(a, k, args, exact)
 			if err != nil {
 				return err
 			}
 			defer clear(value)
+
 			return changeValue(cmd.Context(), a, s, t, http.MethodPut, path, wire.GrantValuePut{Value: value})
 		},
 	})
+
 	if k.word == fileValue.word {
 		cmd.Use, cmd.Args = "set NAME [FILE]", core.ArgsBetween(1, 2)
 	}
 	cmd.ValidArgsFunction = fetchValueNames(a, k)
+
 	cmd.Flags().BoolVar(&exact, "exact", false, "store the input byte for byte, without changing line endings")
 	s.AddFlags(cmd)
 	addPlanFlags(cmd, t)
@@ -156,6 +161,7 @@ func newValueListCommand(a *core.App, k valueKind) *cobra.Command {
 		}},
 	}}
 	t.Defaults, t.JSONDefaults = t.ListNames(), t.ListNames()
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List the " + k.word + "s, and which grants use them",
@@ -169,6 +175,7 @@ func newValueListCommand(a *core.App, k valueKind) *cobra.Command {
 			return core.PrintTable(a, t, list)
 		},
 	})
+
 	t.AddFlags(cmd)
 	return cmd
 }

@@ -37,6 +37,7 @@ type commandPrinter struct {
 func NewCommandCommand(a *core.App) *cobra.Command {
 	var targets sshTargets
 	p := &commandPrinter{a: a}
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "command [-n NODE]... [--tag TAG]... [-M] [--failure-only] COMMAND...",
 		Short: "Run a command on all or selected nodes over SSH",
@@ -50,11 +51,13 @@ func NewCommandCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			report := CommandReport{Command: strings.Join(args, " "), Results: []commandResult{}, Offline: selected.offline, Unconfirmed: selected.unconfirmed}
 			var work []sshTask
 			for _, n := range selected.nodes {
 				work = append(work, sshTask{node: n, to: string(n.Name), command: report.Command, way: a.FetchSSHRoute})
 			}
+
 			failed := 0
 			err = runSSHTasks(cmd.Context(), a, work, targets.parallel, func(d sshResult) {
 				if d.hasFailed() {
@@ -62,6 +65,7 @@ func NewCommandCommand(a *core.App) *cobra.Command {
 				}
 				report.Results = append(report.Results, p.recordResult(d))
 			})
+
 			if err == nil && a.AsJSON {
 				err = a.PrintJSON(report)
 			}
@@ -71,6 +75,7 @@ func NewCommandCommand(a *core.App) *cobra.Command {
 			return err
 		},
 	})
+
 	f := cmd.Flags()
 	f.SetInterspersed(false) // later flags belong to the remote command
 	targets.addFlags(f, "run it on")

@@ -34,6 +34,7 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 	var known bool
 	var jump string
 	var c sshConfig
+
 	cmd := &cobra.Command{
 		Use:   "ssh-config [--known-hosts] [--jump NODE] [--user NAME]",
 		Short: "Print an SSH client configuration for all nodes",
@@ -45,16 +46,19 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 			if cmd.Flags().Changed("user") && !readiness.IsAccountName(c.user) {
 				return core.UsageErrorf("--user %.64q: want letters, digits, dots, hyphens and underscores", c.user)
 			}
+
 			got, isFromRoster, err := a.FetchSSHHosts(cmd.Context())
 			if err != nil {
 				return err
 			}
+
 			if c.jump, err = findJumpHost(cmd.Context(), a, got.Hosts, isFromRoster, jump); err != nil {
 				return err
 			}
 			if err := c.setHosts(a, got); err != nil {
 				return err
 			}
+
 			if known {
 				c.writeKnownHosts(a.Out)
 			} else {
@@ -64,6 +68,7 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 			return nil
 		},
 	}
+
 	f := cmd.Flags()
 	f.BoolVar(&known, "known-hosts", false, "print the host keys of the nodes instead")
 	f.StringVar(&jump, "jump", "", "use NODE as the jump host for the other nodes")

@@ -39,6 +39,7 @@ type copyResult struct {
 func NewCopyfileCommand(a *core.App) *cobra.Command {
 	var targets sshTargets
 	var second bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "copyfile [-n NODE]... [--tag TAG]... FILE",
 		Short:   "Copy a file to all or selected nodes over SSH",
@@ -50,13 +51,16 @@ func NewCopyfileCommand(a *core.App) *cobra.Command {
 				return err
 			}
 			defer file.Close()
+
 			selected, err := selectOnlineNodes(cmd.Context(), a, targets)
 			if err != nil {
 				return err
 			}
+
 			report := copyReport{File: file.path, Results: []copyResult{}, Offline: selected.offline, Unconfirmed: selected.unconfirmed}
 			work := planCopies(a, file, omitLocalNode(cmd.Context(), a, selected.nodes), second)
 			failed, err := runCopies(cmd.Context(), a, work, targets.parallel, &report)
+
 			if err == nil && a.AsJSON {
 				err = a.PrintJSON(report)
 			}
@@ -66,6 +70,7 @@ func NewCopyfileCommand(a *core.App) *cobra.Command {
 			return err
 		},
 	})
+
 	targets.addFlags(cmd.Flags(), "copy it to")
 	cmd.Flags().BoolVar(&second, "use-replication-network", false, "connect to the nodes' secondary addresses")
 	return cmd
@@ -138,11 +143,13 @@ func openCopy(at paths.Layout, path string) (*copyFile, error) {
 	if !filepath.IsAbs(path) {
 		return nil, core.UsageErrorf("%s: want an absolute path, because it must be the same on all nodes", path)
 	}
+
 	path = filepath.Clean(path)
 	real, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return nil, &core.PrereqError{Class: "environment_error", Text: fmt.Sprintf("File %s cannot be copied: %v", path, err)}
 	}
+
 	for _, own := range []string{paths.Layout{}.StateDir(), at.StateDir()} {
 		if isInside(own, real) || isInside(own, path) {
 			return nil, &core.PrereqError{
@@ -152,10 +159,12 @@ func openCopy(at paths.Layout, path string) (*copyFile, error) {
 			}
 		}
 	}
+
 	f, err := os.OpenFile(real, os.O_RDONLY|syscall.O_NONBLOCK, 0) // O_NONBLOCK, so that a named pipe does not hang
 	if err != nil {
 		return nil, &core.PrereqError{Class: "environment_error", Text: fmt.Sprintf("File %s cannot be copied: %v", path, err)}
 	}
+
 	c, err := statCopyFile(f, path)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

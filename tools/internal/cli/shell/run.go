@@ -108,6 +108,7 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 		d.err = err
 		return d
 	}
+
 	var out core.LimitedBuffer
 	begins := newAnswer()
 	args, refusal := buildSSHArgs(ctx, w)
@@ -117,6 +118,7 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	cmd.Stderr = &out
 	cmd.WaitDelay = core.ProcessWait
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+
 	err := cmd.Run()
 	var exit *exec.ExitError
 	switch {
@@ -127,11 +129,13 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	default:
 		d.err = err
 	}
+
 	d.truncated = out.More
 	if _, said, ran := strings.Cut(out.Kept.String(), begins.joinHalves()+"\n"); ran {
 		d.output = said // without the output of login and sshd before it
 		return d
 	}
+
 	d.output = strings.ReplaceAll(out.Kept.String(), "\r\n", "\n")
 	if d.err == nil && d.code != sshNoExitCode {
 		d.code, d.err = max(d.code, 1), errNotRun

@@ -34,6 +34,7 @@ func NewSSHCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			argv := buildRouteArgs(w, args[1:], tty)
 			path, err := exec.LookPath(argv[0])
 			if err == nil {
@@ -45,6 +46,7 @@ func NewSSHCommand(a *core.App) *cobra.Command {
 			return nil
 		},
 	}
+
 	cmd.Flags().BoolVarP(&tty, "tty", "t", false, "give COMMAND a terminal")
 	cmd.Flags().SetInterspersed(false) // flags after NODE belong to the remote command
 	return cmd

@@ -128,6 +128,7 @@ func matchTag(all []wire.Node, tag string) (sure, unsure []wire.Node, err error)
 			sure = append(sure, n)
 		}
 	}
+
 	switch {
 	case len(sure) > 0:
 		return sure, unsure, nil

@@ -102,6 +102,7 @@ func (s *survey) checkMembership(n node) []Problem {
 	if n.statusErr != nil {
 		return []Problem{{n.Name, "its node daemon does not answer: " + n.statusErr.Error(), "on the node: systemctl start rolekey-noded rolekey-masterd"}}
 	}
+
 	l, own := problemList{node: n.Name}, s.findNode(s.self)
 	member, listed := s.findMember(n.Name)
 	switch knowsOwn := own.hasFacts() && own.statusErr == nil; {
@@ -120,6 +121,7 @@ func (s *survey) checkMembership(n node) []Problem {
 			"remove it from Rolekey's cluster; adoption joins it with Ganeti's name")
 		l.addIf(n.status.Name == n.Name && s.hasCluster() && !listed, "Rolekey's master does not list it", "on the node: rolekey noded leave --yes")
 	}
+
 	return l.problems
 }
 

@@ -83,6 +83,7 @@ func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
+
 	found := s.findMachineKeys(ctx)
 	p := Plan{
 		Warnings:    s.listWarnings(found),
@@ -94,14 +95,17 @@ func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
 		Nodes:       []NodePlan{},
 		Steps:       []string{},
 	}
+
 	for _, n := range s.selectNodes(node.hasFacts) {
 		p.Nodes = append(p.Nodes, s.planNode(n))
 	}
+
 	for _, step := range listSteps(a.Mode) {
 		if text := step.describe(s); text != "" && len(p.Problems) == 0 {
 			p.Steps = append(p.Steps, text)
 		}
 	}
+
 	return p, nil
 }
 

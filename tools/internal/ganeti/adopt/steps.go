@@ -30,6 +30,7 @@ func listSteps(mode cluster.GanetiMode) []step {
 		install  = step{describe: (*survey).describeInstall, take: (*run).installNodes}
 		recheck  = step{describe: func(*survey) string { return "" }, take: (*run).checkUnchanged, always: true}
 	)
+
 	if mode == cluster.GanetiPeopleOnly {
 		return []step{found, join, settings, record, roles, confirm, admin, install, recheck}
 	}

@@ -33,6 +33,7 @@ func (a *app) newAdoptCommand() *cobra.Command {
 				return err
 			}
 			warnOfEmergencyKeys(a.err, opts.Admin)
+
 			adopter, err := a.newAdopter(opts)
 			if err != nil {
 				return err
@@ -40,6 +41,7 @@ func (a *app) newAdoptCommand() *cobra.Command {
 			return a.runAdoption(cmd.Context(), adopter, f)
 		},
 	}
+
 	f.addFlags(cmd)
 	a.addJSONFlag(cmd)
 	return cmd
@@ -54,6 +56,7 @@ func (a *app) newAdopter(opts adopt.Options) (*adopt.Adopter, error) {
 	if self != master {
 		return nil, adopt.RefuseOtherMaster(master)
 	}
+
 	return &adopt.Adopter{
 		Options:      opts,
 		Self:         self,

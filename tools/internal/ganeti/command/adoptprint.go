@@ -31,6 +31,7 @@ func (a *app) showAdoptionPlan(p adopt.Plan, asks, dryRun bool) {
 			return
 		}
 	}
+
 	if p.Mode == cluster.GanetiFull && (dryRun || len(p.Steps)+len(p.Problems) > 0) {
 		printKeyLines(w, p.Nodes)
 	}
@@ -40,6 +41,7 @@ func (a *app) showAdoptionPlan(p adopt.Plan, asks, dryRun bool) {
 	for _, warning := range p.Warnings {
 		printLine(w, "WARNING: %s", []any{warning})
 	}
+
 	switch {
 	case len(p.Problems) > 0:
 	case len(p.Steps) == 0:

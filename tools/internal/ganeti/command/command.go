@@ -71,14 +71,17 @@ func (a *app) newRootCommand() *cobra.Command {
 		RunE:              a.runRootCommand,
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return a.checkOptions(c) },
 	}
+
 	cmd.Flags().BoolP("version", "v", false, "print the version")
 	cmd.PersistentFlags().StringVar(&a.layout.Root, "root", "", "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
+
 	cmd.SetIn(a.in)
 	cmd.SetOut(a.out)
 	cmd.SetErr(a.err)
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usageErrorf("%v", help.ExplainFlagError(c, err))
 	})
+
 	for _, newCommand := range subcommands {
 		cmd.AddCommand(newCommand(a))
 	}

@@ -23,6 +23,7 @@ func init() { subcommands = append(subcommands, (*app).newReleaseCommand) }
 func (a *app) newReleaseCommand() *cobra.Command {
 	var opts release.Options
 	var identity string
+
 	cmd := &cobra.Command{
 		Use:     "release",
 		Short:   "Hand root's SSH keys back to Ganeti or to your own tools",
@@ -32,6 +33,7 @@ func (a *app) newReleaseCommand() *cobra.Command {
 			if c.Flags().Changed("keys-by") && opts.KeysBy != ganeti.ManagedByGaneti && opts.KeysBy != ganeti.ManagedBySite {
 				return usageErrorf("--keys-by: want ganeti or site, not %q", opts.KeysBy)
 			}
+
 			login, err := a.findPersonLogin(identity, c.Flags().Changed("identity"))
 			if err != nil {
 				return err
@@ -39,6 +41,7 @@ func (a *app) newReleaseCommand() *cobra.Command {
 			return a.runRelease(c.Context(), opts, login)
 		},
 	}
+
 	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "show what would be done, and change nothing")
 	cmd.Flags().StringVar(&identity, "identity", "", "also log in with the private SSH key in this `FILE`")
 	cmd.Flags().BoolVar(&opts.Leave, "leave", false, "also make all nodes leave the Rolekey cluster; asks first")
@@ -69,8 +72,10 @@ func (a *app) runRelease(ctx context.Context, opts release.Options, login host.S
 	if self != master {
 		return release.NotMasterError(master)
 	}
+
 	closeConn := func() {}
 	defer func() { closeConn() }()
+
 	open, err := release.Run(ctx, release.Env{
 		Self:    self,
 		Local:   local,

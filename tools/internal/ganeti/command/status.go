@@ -88,12 +88,14 @@ func (a *app) printStatus(r status.Report, self cluster.Name) error {
 		MachineKeys:   r.MachineKeys.Keys,
 		UncheckedKeys: r.MachineKeys.Unproved,
 	}
+
 	if !a.asJSON {
 		a.printStatusFindings(r, self)
 		a.printRoles(out)
 	} else if err := a.printJSON(out); err != nil {
 		return err
 	}
+
 	switch {
 	case out.OK:
 		return nil

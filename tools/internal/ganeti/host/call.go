@@ -108,6 +108,7 @@ func dispatchCall(ctx context.Context, m ganeti.Machine, q request) (a answer, e
 	if q.Protocol != protocol {
 		return answer{Unsupported: true}, nil
 	}
+
 	switch q.Method {
 	case inspect:
 		a.Facts, err = m.Inspect(ctx)

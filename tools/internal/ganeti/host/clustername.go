@@ -28,10 +28,12 @@ func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
 	if len(master.hosts) == 0 || len(master.keys) == 0 || !from.IsValid() {
 		return text
 	}
+
 	match := fmt.Sprintf("Match localuser %s host %s", findAccount(), strings.Join(master.hosts, ","))
 	text = fmt.Appendf(slices.Clip(text),
 		"\n# Ganeti's master, whichever node that is.\n%s\n\tKnownHostsCommand %s\n\tBindAddress %s\n",
 		match, master.renderCommand(), from)
+
 	for _, name := range rolekeyKeyFiles {
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(filepath.Join(l.layout.SSHDir(), name)))
 	}
@@ -41,6 +43,7 @@ func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
 		}
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(l.inRootSSH(name)))
 	}
+
 	return fmt.Appendf(text, "%s exec \"test -e '%s'\"\n\tIdentityAgent %s\n", match,
 		filepath.Join(l.layout.SSHDir(), agentKeyFile), quotePath(l.layout.SSHAgentSock()))
 }

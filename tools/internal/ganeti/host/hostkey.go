@@ -26,12 +26,14 @@ func (l *Local) checkHostKey(ctx context.Context, line string) error {
 	if want.Key.Type == ssh.KeyAlgoRSA {
 		algorithms = []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
 	}
+
 	conn, err := l.dialOwnSSHD(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
+
 	var shown atomic.Bool
 	_, _, _, err = ssh.NewClientConn(conn, "", &ssh.ClientConfig{
 		HostKeyAlgorithms: algorithms,
@@ -40,6 +42,7 @@ func (l *Local) checkHostKey(ctx context.Context, line string) error {
 			return errOtherHostKey // no login is wanted
 		},
 	})
+
 	if shown.Load() {
 		return nil
 	}

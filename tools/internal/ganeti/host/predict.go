@@ -25,9 +25,11 @@ func (l *Local) PredictPins(ctx context.Context) (obstacles []ganeti.Obstacle, e
 	if err != nil {
 		return nil, err
 	}
+
 	if obstacles, err = l.tryPin(ctx, self); err != nil {
 		return nil, fmt.Errorf("try a pin with root's ssh: %w", err)
 	}
+
 	if key := l.readHostKey(); key != "" {
 		if err := l.checkHostKey(ctx, key); err != nil {
 			obstacles = append(obstacles, ganeti.Obstacle{
@@ -38,12 +40,14 @@ func (l *Local) PredictPins(ctx context.Context) (obstacles []ganeti.Obstacle, e
 			})
 		}
 	}
+
 	reply, _ := l.runNodedCheck(ctx) // Inspect reports a noded that does not answer
 	for _, f := range reply.Findings {
 		if f.Severity == rpc.CheckError {
 			obstacles = append(obstacles, ganeti.Obstacle{Text: f.Text, Remedy: f.Remedy, Uncertain: true})
 		}
 	}
+
 	return obstacles, nil
 }
 
@@ -55,9 +59,11 @@ func (l *Local) tryPin(ctx context.Context, node cluster.Name) ([]ganeti.Obstacl
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	trial := pin{node: node, hosts: []string{"*"}, keys: []string{"AAAA"}}
 	c := &configCopy{Local: l, dir: dir, pins: string(renderPins([]pin{trial})) + "\tSendEnv " + marker + "\n"}
 	top := c.writeFile("Include " + quoteValue(l.inRootSSH("config")) + " " + quoteValue(c.copyFile(l.layout.In(clientConfigFile), 0)) + "\n")
+
 	settings, err := evaluateConfig(ctx, "-F", top, string(node))
 	switch err = errors.Join(c.err, err); {
 	case err != nil || trial.isInForce(settings):

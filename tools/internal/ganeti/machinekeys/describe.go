@@ -64,6 +64,7 @@ func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 			})
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(r.Unknown)) {
 		list = append(list, finding.Finding{
 			Code:     finding.Code(wire.GanetiUnchecked),
@@ -73,6 +74,7 @@ func (r Result) ListFindings(master cluster.Name) (list finding.List) {
 			Remedies: []finding.Remedy{finding.RunOnNode(name, "rolekey noded check")},
 		})
 	}
+
 	return list
 }
 

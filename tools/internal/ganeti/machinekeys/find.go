@@ -74,6 +74,7 @@ func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys [
 	record := ganeti.FindRecord(cfg, facts)
 	held := map[cluster.Name][]ganeti.Identity{}
 	byFingerprint := map[string]Key{}
+
 	maps.Copy(held, record.MachineKeys)
 	for _, n := range cfg.Nodes {
 		if f := facts[n.Name]; f.KeepsRecord {
@@ -87,6 +88,7 @@ func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys [
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(held)) {
 		for _, id := range held[name] {
 			k := byFingerprint[id.Key.Fingerprint()]
@@ -95,6 +97,7 @@ func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys [
 			byFingerprint[k.Fingerprint] = k
 		}
 	}
+
 	return slices.SortedFunc(maps.Values(byFingerprint), func(a, b Key) int { return strings.Compare(a.Fingerprint, b.Fingerprint) })
 }
 

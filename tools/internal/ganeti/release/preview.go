@@ -19,6 +19,7 @@ func (r *run) printPlan(ctx context.Context) error {
 			return err
 		}
 	}
+
 	switch {
 	case len(r.open) > 0:
 		r.Print("Would leave Rolekey's part on, because not all logins work without it")
@@ -35,6 +36,7 @@ func (r *run) printPlan(ctx context.Context) error {
 		r.Print("The Rolekey cluster would keep its people and grants")
 		r.printRoleAdvice(ctx)
 	}
+
 	r.Print("Dry run; nothing was changed")
 	return nil
 }

@@ -17,18 +17,22 @@ func (r *run) returnKeysToSite(ctx context.Context) error {
 	if err := r.changeNodes(ctx, r.listReached(), func(_ ganeti.Node, m ganeti.Machine) error { return m.RestoreRetired(ctx) }); err != nil {
 		return err
 	}
+
 	failed, err := r.tryLogins(ctx, ganeti.SiteKeys)
 	if err != nil {
 		return err
 	}
+
 	cfg, err := r.readConfig(ctx)
 	if err != nil {
 		return err
 	}
+
 	r.addFailedLogins(failed)
 	if !slices.Equal(cfg.Nodes, r.cfg.Nodes) {
 		r.addOpen("", "", "Ganeti's nodes or roles have changed during the proof")
 	}
+
 	r.keysReturned = len(r.open) == 0
 	if r.keysReturned {
 		r.Print("Proved %d logins with the site's keys alone; Ganeti's modify_ssh_setup stays false", len(failed)*len(r.listReached()))
@@ -128,16 +132,19 @@ func (r *run) printRegainedAccess() {
 			opens[key] = append(opens[key], n.Name)
 		}
 	}
+
 	for _, n := range r.cfg.Nodes {
 		var others []cluster.Name
 		keys := slices.Clone(r.facts[n.Name].OwnKeys)
 		for _, id := range r.facts[n.Name].Identities {
 			keys = append(keys, id.Key.Fingerprint())
 		}
+
 		for _, key := range keys {
 			others, isHeld[key] = append(others, opens[key]...), true
 		}
 		others = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(others))), func(name cluster.Name) bool { return name == n.Name })
+
 		switch role := r.findRecord(n.Name); {
 		case r.missing[n.Name] != nil && len(opens) > 0:
 			r.Print("Warning: %s does not answer, and regains root access if it has one of the retired keys", n.Name)
@@ -145,11 +152,13 @@ func (r *run) printRegainedAccess() {
 			r.Print("Warning: %s regains root access to %s by the retired lines, whatever its role", n.Name, ganeti.JoinFirst(others))
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(opens)) {
 		if !isHeld[key] {
 			r.Print("Warning: whoever has the retired key %s regains root access to %s; no node that answers has it", key, ganeti.JoinFirst(opens[key]))
 		}
 	}
+
 	if len(opens) > 0 {
 		r.Print("A machine that has left the cluster regains its access, too, if it has kept a retired key")
 	}

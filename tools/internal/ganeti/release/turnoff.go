@@ -101,10 +101,12 @@ func (r *run) stopSSH(ctx context.Context) error {
 	if err := r.checkRecord(); err != nil || !r.isAdopted() { // the record may have been unknown until here
 		return err
 	}
+
 	pending, err := r.rolekey.StopSSH(ctx, r.record)
 	if err != nil {
 		return err
 	}
+
 	for _, name := range pending {
 		if f, known := r.facts[name]; known && f.Member == "" {
 			r.addOpen(name, "on Rolekey's master: rolekey node remove "+string(name),
@@ -114,12 +116,15 @@ func (r *run) stopSSH(ctx context.Context) error {
 		r.addOpen(name, "start rolekey-noded there; if the node is gone for good: rolekey node remove "+string(name),
 			"has not confirmed --ssh-reach=none, so Rolekey's keys may still work there")
 	}
+
 	if r.hasOpenNode() {
 		return nil
 	}
+
 	if err := r.rolekey.EndAdoption(ctx); err != nil {
 		return err
 	}
+
 	r.Print("Set --ssh-reach=none and ended the adoption; the Rolekey cluster keeps its people and grants")
 	r.printRoleAdvice(ctx)
 	return nil

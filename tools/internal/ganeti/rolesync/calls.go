@@ -59,6 +59,7 @@ func readView(get func(path string, out any) error) (v View, err error) {
 	if err == nil {
 		err = get("/2/nodes?bulk=1", &nodes)
 	}
+
 	v.Master = info.Master
 	v.MayPromote = info.Rolekey.RAPIMayPromote
 	v.FeatureLevel = info.Rolekey.FeatureLevel
@@ -76,6 +77,7 @@ func readView(get func(path string, out any) error) (v View, err error) {
 			MasterdDown:   n.Health == "masterd-down",
 		})
 	}
+
 	return v, err
 }
 

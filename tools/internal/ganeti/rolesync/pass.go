@@ -103,6 +103,7 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 	if err != nil { // this node is no candidate, or its masterd is locked or down
 		return p.callMaster(ctx, cfg, opts)
 	}
+
 	plan := MakePlan(cfg, v)
 	switch settled := p.isSettled(plan, v) && !opts.reportFrom.isPending(); {
 	case plan.Ignored != "" && confirmed:
@@ -116,6 +117,7 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 	case !confirmed:
 		opts.ReachLimit = lostLimit
 	}
+
 	r, err := p.callMaster(ctx, cfg, opts)
 	if isUnreached(err) && !r.Stored && p.replaceMaster(ctx, cfg) {
 		r, err = p.callMaster(ctx, cfg, opts)

@@ -110,6 +110,7 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 	if err := callWithin(ctx, cmp.Or(opts.ReachLimit, callLimit), r.replan); err != nil || r.Ignored != "" {
 		return err
 	}
+
 	if r.plan.Store && opts.PollNodes != nil {
 		if poll := opts.PollNodes(ctx, r.cfg); poll.IsOutvoted() {
 			r.Ignored = poll.DescribeOutvoted(r.cfg)
@@ -119,6 +120,7 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 			return err
 		}
 	}
+
 	r.awaited = append(r.awaited, r.view.ActiveJobs...)
 	promotes := !opts.OnlyNew || r.plan.Store || r.plan.TakesRoles() || opts.reportFrom.isPending()
 	if r.plan.Store || opts.AlwaysStore {
@@ -126,6 +128,7 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 			return err
 		}
 	}
+
 	if !promotes {
 		return r.awaitOtherJobs(ctx, nil)
 	}

@@ -120,6 +120,7 @@ func (c *comparison) checkMember(m rolesync.Member) {
 	node, name := finding.AboutNode(m.Name, ""), safetext.QuoteWord(string(m.Name))
 	remove := finding.RunInCluster("rolekey node remove " + name).WithCondition("if it is not in use")
 	role := rolesync.FindRole(c.Config, c.View.FindRecord(m.Name))
+
 	switch {
 	case role == cluster.GanetiCandidate && !m.Candidate && m.Joined:
 		c.checkUnpromoted(m)
@@ -138,6 +139,7 @@ func (c *comparison) checkMember(m rolesync.Member) {
 		c.addNotice(node, "it is a node of Rolekey, but not of Ganeti",
 			c.runOnMaster(gntNode+" add "+name).WithCondition("if it belongs in Ganeti"), remove)
 	}
+
 	if role == cluster.GanetiRemoved {
 		c.addError(wire.GanetiNodeRemoved, node, "Ganeti has removed it, but it is still a node of Rolekey", remove)
 	}

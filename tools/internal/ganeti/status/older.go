@@ -32,10 +32,12 @@ func (c *comparison) addOlder() {
 			runHere("on the node that most nodes take for Ganeti's master", statusCommand))
 		return
 	}
+
 	plan := rolesync.PlanOlder(c.Config, c.View)
 	for _, name := range plan.Demote {
 		c.addKeptAccess(name)
 	}
+
 	if plan.KeepsMaster {
 		successor := "NODE"
 		if len(plan.Successors) > 0 {
@@ -43,10 +45,12 @@ func (c *comparison) addOlder() {
 		}
 		c.addKeptAccess(c.View.Master, finding.RunOnNode(c.View.Master, "rolekey cluster master-failover --to "+successor).WithCondition("first"))
 	}
+
 	for _, name := range plan.Removed {
 		c.addError(wire.GanetiNodeRemoved, finding.AboutNode(name, ""), "it keeps its grants, although Ganeti's configuration lacks it",
 			finding.RunInCluster("rolekey node remove "+safetext.QuoteWord(string(name))).WithCondition("if it is not in use"))
 	}
+
 	c.addError(wire.GanetiUnchecked, nil,
 		fmt.Sprintf("Ganeti's configuration is ignored, and so is every demotion: its serial number is %d, "+
 			"but Rolekey has the roles of %d, as after a failover to a candidate that missed changes",

@@ -21,6 +21,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, key := range fingerprints {
 		if !slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.Key) bool { return k.Fingerprint == key }) {
 			return cluster.Errorf(cluster.CodeNotFound,
@@ -28,9 +29,11 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 				WithHint("%s names those keys", statusCommand)
 		}
 	}
+
 	if err := u.spreadRecord(ctx, r.Survey, fingerprints); err != nil {
 		return err
 	}
+
 	if r, err = u.Check(ctx); err != nil {
 		return err
 	}
@@ -39,6 +42,7 @@ func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
 			"the dismissal was not stored, because the adoption is unfinished or has changed meanwhile").
 			WithHint("see %s, and repeat the command", statusCommand)
 	}
+
 	return u.Store(ctx, r.ListRecords())
 }
 
@@ -68,18 +72,22 @@ func (u Upkeep) spreadRecord(ctx context.Context, s Survey, dismissed []string) 
 	if !s.isFull() || !record.IsStored() || len(lacking) == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*inspectLimit)
 	defer cancel()
+
 	unlock, err := u.Lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	machines := u.Connect(s.Config)
 	own, err := machines[s.Config.Master].Inspect(ctx) // a release or a dismissal may have come between
 	if err != nil || own.Installed != cluster.GanetiFull || !own.Record.Changed.Equal(s.Facts[s.Config.Master].Record.Changed) {
 		return err
 	}
+
 	if err := errors.Join(task.Map(lacking, maxParallel, func(n cluster.Name) error { return machines[n].StoreRecord(ctx, record) })...); err != nil {
 		return fmt.Errorf("store the record of the adoption: %w", err)
 	}

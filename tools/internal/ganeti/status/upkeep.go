@@ -101,16 +101,20 @@ func (u Upkeep) setUpNodes(ctx context.Context, s Survey) (setUp []cluster.Name,
 	if len(lacking) == 0 || (mode == cluster.GanetiFull && s.Config.ModifySSHSetup) {
 		return nil, nil, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*inspectLimit)
 	defer cancel()
+
 	unlock, err := u.Lock(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer unlock()
+
 	if v, err := u.Observe(ctx); err != nil || v.Record.Mode != mode || u.Installed() != mode {
 		return nil, nil, err
 	}
+
 	machines := u.Connect(s.Config)
 	for i, err := range task.Map(lacking, maxParallel, func(n cluster.Name) error { return setUpNode(ctx, machines[n], mode) }) {
 		if err != nil {
@@ -119,6 +123,7 @@ func (u Upkeep) setUpNodes(ctx context.Context, s Survey) (setUp []cluster.Name,
 			setUp = append(setUp, lacking[i])
 		}
 	}
+
 	return setUp, open, nil
 }
 
