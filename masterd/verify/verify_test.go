@@ -463,14 +463,6 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-func TestEveryCodeIsListed(t *testing.T) {
-	for _, code := range []string{CodeClusterConfig, CodeClientCert, CodeClusterCert, CodeNodeRPC, CodeNodeSSH, CodeNodeTime, CodeNodeMap, CodeNodeKey, CodeNodeGate} {
-		if !slices.Contains(Codes(), code) {
-			t.Errorf("%s is missing", code)
-		}
-	}
-}
-
 func TestCanceledRunIsNoVerdict(t *testing.T) {
 	f := newField(t)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -14,6 +14,8 @@ import (
 	"rolekey/tests/kit"
 )
 
+//testsum:alone these tests start real daemons
+
 func TestMain(m *testing.M) {
 	lab.Main(nil)
 	os.Exit(m.Run())

@@ -280,8 +280,8 @@ func TestG3HostileStandby(t *testing.T) {
 	})
 }
 
-// TestW2OpenConnections: after its demotion, a candidate can no longer use its open connections,
-// not even for a running call.
+// TestW2OpenConnections: after its demotion, a candidate can no longer use its open connections.
+// TestW2OpenConnectionsEnd in tests/e2e checks that they are closed.
 func TestW2OpenConnections(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
