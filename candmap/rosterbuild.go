@@ -34,7 +34,9 @@ func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 		if err != nil {
 			return nil, wrapCode("make roster", err)
 		}
-		ri.Buckets[i], docs[d], parts[d] = d, doc, b
+		ri.Buckets[i] = d
+		docs[d] = doc
+		parts[d] = b
 	}
 
 	index, err := ri.encode()

@@ -108,7 +108,9 @@ func statusOf(node cluster.NodeID, c leader.Contact, m clocks.Margin, now time.T
 		s.Age = now.Sub(c.At)
 		s.Resources = c.Ack.Resources
 		s.Locked = c.Ack.MasterdLocked
-		s.LeaseUntil, s.SSHUntil, s.EndUnknown = m.StateEnd(c.Ack.LeaseUntil), m.StateEnd(c.Ack.SSHUntil), m.Doubt
+		s.LeaseUntil = m.StateEnd(c.Ack.LeaseUntil)
+		s.SSHUntil = m.StateEnd(c.Ack.SSHUntil)
+		s.EndUnknown = m.Doubt
 		s.Fresh = c.Ack.Fresh && now.Before(c.Ack.LeaseUntil)
 	}
 	return s

@@ -28,7 +28,9 @@ const lockRest = 500 * time.Millisecond
 func (m *candidate) followLock(ctx context.Context) error {
 	var doneTPM rpc.TPMStatus // the end of an enrollment changes the lock key, too
 	for {
-		changed, credential, done := m.node.Watch(), m.d.tpm.State().Status, m.lockFollowed.Load()
+		changed := m.node.Watch()
+		credential := m.d.tpm.State().Status
+		done := m.lockFollowed.Load()
 		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(nodekeys.LockOrder(s), *done)) {
 			_ = task.Pause(ctx, lockRest) // lock says if ctx has ended
 			if o, err := m.lock(ctx); err == nil {

@@ -99,7 +99,9 @@ func (d *Daemon) MonitorHandler() (http.Handler, error) {
 func (d *Daemon) common() monitor.Common {
 	c := monitor.Common{AuditLost: d.audit.Lost(), Certificates: map[string]time.Time{}}
 	if s := d.noded.Node(); s != nil {
-		c.Version, c.Fresh, c.Forks = s.Keeper.View().At(), s.Keeper.Fresh(), s.Keeper.Forks()
+		c.Version = s.Keeper.View().At()
+		c.Fresh = s.Keeper.Fresh()
+		c.Forks = s.Keeper.Forks()
 		c.Age = s.Keeper.Lease().Age(d.cfg.Clocks())
 	}
 	if held := d.vault.Certificate(); held != nil {

@@ -75,7 +75,9 @@ func (d *Daemon) rewriteStartFiles(ctx context.Context, _ *struct{}) (any, error
 
 // listUnopenedFiles lists what can be checked on a candidate that is locked, or cannot open its keys.
 func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
-	at, self, problem := d.cfg.Paths, d.noded.Node(), d.getProblem()
+	at := d.cfg.Paths
+	self := d.noded.Node()
+	problem := d.getProblem()
 	if self == nil || !self.Listed() || d.vault.Keyring() != nil {
 		return nil
 	}

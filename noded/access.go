@@ -56,7 +56,9 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 // The report has no conclusion; the master, noded deny and noded check draw their own. A check that fails
 // must appear in the report, so that they do not take it for a check that found nothing.
 func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.AccessReport {
-	deadline, v, c := time.Now().Add(slack.Add(accessReportTime)), m.view(), &m.checks
+	deadline := time.Now().Add(slack.Add(accessReportTime))
+	v := m.view()
+	c := &m.checks
 	// The version comes first, so that the report is at least as new as it says.
 	out, basis := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}, enforced{v.At(), m.upkeep.Follows(v)}
 	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())

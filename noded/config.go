@@ -137,7 +137,9 @@ func LoadConfig(at paths.Layout) (Config, error) {
 		return Config{}, err
 	}
 
-	cfg.Addresses, cfg.Ports, cfg.SSH = f.Addresses, cluster.Ports(f.Ports), f.SSH
+	cfg.Addresses = f.Addresses
+	cfg.Ports = cluster.Ports(f.Ports)
+	cfg.SSH = f.SSH
 	cfg.metricsClients = f.MetricsClients
 	if cfg.MetricsAddress, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.NodedPort, f.MetricsClients...); err != nil {
 		return Config{}, fmt.Errorf("%s: %w", path, err)

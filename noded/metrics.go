@@ -73,7 +73,9 @@ func (d *Daemon) common() monitor.Common {
 	if m == nil {
 		return c
 	}
-	c.Version, c.Fresh, c.Forks = m.keeper.View().At(), m.keeper.Fresh(), m.keeper.Forks()
+	c.Version = m.keeper.View().At()
+	c.Fresh = m.keeper.Fresh()
+	c.Forks = m.keeper.Forks()
 	c.Age = m.keeper.Lease().Age(m.cfg.clocks()())
 	c.Refusals, c.Certificates = m.server.Refusals(), map[string]time.Time{}
 	for kind, pair := range map[string]*identity.Pair{rpc.CertServer: m.certs.Server, rpc.CertIdentity: m.certs.Caller} {

@@ -50,7 +50,9 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 	if err != nil {
 		return nil, err
 	}
-	reply.Payload, reply.Hash, reply.Revived = made.Payload, cluster.DigestOf(made.Payload), made.Revived
+	reply.Payload = made.Payload
+	reply.Hash = cluster.DigestOf(made.Payload)
+	reply.Revived = made.Revived
 
 	next, err := candmap.DecodeMap(made.Payload)
 	if err != nil {

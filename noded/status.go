@@ -102,7 +102,9 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 		m.status(&s)
 	}
 	if err := d.needsUpgrade(ctx); err != nil && id != nil {
-		s.State, s.NeedsUpgrade, s.Problem = "member", true, err.Error()
+		s.State = "member"
+		s.NeedsUpgrade = true
+		s.Problem = err.Error()
 	} else if m != nil {
 		s.Problem = cmp.Or(m.describeMasterdDamage(ctx), s.Problem)
 	}
@@ -112,7 +114,10 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 
 func (m *member) status(s *rpc.LocalStatusReply) {
 	v := m.keeper.View()
-	s.Name, s.Version, s.Fresh, s.Role = m.name(), v.At(), m.keeper.Fresh(), cluster.RoleRegular.String()
+	s.Name = m.name()
+	s.Version = v.At()
+	s.Fresh = m.keeper.Fresh()
+	s.Role = cluster.RoleRegular.String()
 	if err := m.keeper.Damage(); err != nil {
 		s.Problem = err.Error() + "; " + howToTrust
 	}

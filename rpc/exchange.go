@@ -145,7 +145,9 @@ func (o *outgoing) exchange(ctx context.Context, via http.RoundTripper, host, no
 			coded.Node = node
 		}
 		// The text ends up in logs and jobs, among lines of our own.
-		coded.Message, coded.Hint, coded.Node = safetext.Line(coded.Message), safetext.Line(coded.Hint), safetext.Line(coded.Node)
+		coded.Message = safetext.Line(coded.Message)
+		coded.Hint = safetext.Line(coded.Hint)
+		coded.Node = safetext.Line(coded.Node)
 	}
 	return true, err
 }

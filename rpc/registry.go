@@ -115,8 +115,11 @@ func (r *registry) remove(c *conn) {
 	delete(r.conns, c)
 	if c.stranger != nil {
 		r.forgetStranger(c)
-	} else if r.peers[c.counted]--; r.peers[c.counted] == 0 {
-		delete(r.peers, c.counted)
+	} else {
+		r.peers[c.counted]--
+		if r.peers[c.counted] == 0 {
+			delete(r.peers, c.counted)
+		}
 	}
 	if len(r.conns) == 0 {
 		r.empty.Broadcast()

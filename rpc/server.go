@@ -96,7 +96,9 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		cfg.Node = func() cluster.Name { return "" }
 	}
 	s := &Server{cfg: cfg, limits: cfg.Limits.withDefaults(), log: cfg.Log, router: mux.NewRouter()}
-	s.conns, s.slots, s.auditor = newRegistry(&s.limits), newSlots(&s.limits), newAuditor()
+	s.conns = newRegistry(&s.limits)
+	s.slots = newSlots(&s.limits)
+	s.auditor = newAuditor()
 	s.turns, s.shortened = newTurns(), make(chan struct{}, 1)
 	s.router.NotFoundHandler = http.HandlerFunc(s.notFound)
 	s.router.MethodNotAllowedHandler = http.HandlerFunc(s.refuseVerb)

@@ -175,7 +175,9 @@ func (c *claimer) readEnd(i int) {
 	if c.other.IsZero() {
 		c.other = c.outer
 	}
-	c.drop[i], c.ours, c.outer = true, false, cluster.UUID{}
+	c.drop[i] = true
+	c.ours = false
+	c.outer = cluster.UUID{}
 }
 
 // claimRun claims the key lines directly before an END without BEGIN.

@@ -158,7 +158,11 @@ func (l *line) encode() []byte {
 
 // of fills the line from an event, and cuts texts that are too long.
 func (l *line) of(e Event) {
-	l.Act, l.Outcome, l.Code, l.UID, l.Count = e.Act, e.outcome(), e.Code, e.UID, e.Count
+	l.Act = e.Act
+	l.Outcome = e.outcome()
+	l.Code = e.Code
+	l.UID = e.UID
+	l.Count = e.Count
 	for _, t := range []struct {
 		to   *string
 		from string

@@ -219,7 +219,9 @@ func (s *Server) welcome(body rpc.AdmitBody, pin cluster.Digest) (rpc.AdmitReply
 	if b, ok := s.master.Beacon(); ok {
 		reply.Beacon = &b
 	}
-	reply.Node, reply.CA, reply.Gossip = n.UUID, st.CA.Cert, st.Gossip.Reveal()
+	reply.Node = n.UUID
+	reply.CA = st.CA.Cert
+	reply.Gossip = st.Gossip.Reveal()
 	reply.Server, reply.Identity = n.Certs.Server, n.Certs.Identity
 	return reply, nil
 }

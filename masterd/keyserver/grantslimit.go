@@ -32,7 +32,9 @@ func (o *order) mayIssue(n *state.Node, until, now time.Time) error {
 		return nil
 	}
 
-	limit, valid, wait := uint64(spareIssues), uint64(0), time.Duration(0)
+	limit := uint64(spareIssues)
+	valid := uint64(0)
+	wait := time.Duration(0)
 	for _, item := range o.list.Items {
 		if certified(item) {
 			limit += 2

@@ -164,7 +164,9 @@ type auditedAdmin struct {
 func describeAdmin(s *state.State, name string) auditedAdmin {
 	var out auditedAdmin
 	if a := s.Admin(name); a != nil {
-		out.SSH, out.From, out.Until = joinFingerprints(a.SSH), strings.Join(s.Origins(a), ","), a.Until
+		out.SSH = joinFingerprints(a.SSH)
+		out.From = strings.Join(s.Origins(a), ",")
+		out.Until = a.Until
 		out.On = strings.Join(s.ListSelectors(a.Scope), ",")
 		if key, err := recipients.Parse(a.Recipient); err == nil {
 			out.Recipient = key.Fingerprint

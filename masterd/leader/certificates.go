@@ -108,7 +108,9 @@ func (l *Leader) isDateDisputed() bool {
 // holdsForMostClocks reports whether more than half of the online nodes answer, and have reported
 // a time that meets the condition.
 func (l *Leader) holdsForMostClocks(condition func(clocks.Reading) bool) bool {
-	online, met, now := 0, 0, l.now()
+	online := 0
+	met := 0
+	now := l.now()
 	for id, n := range l.cfg.Raft.State().Nodes {
 		if n.Flags.Offline {
 			continue

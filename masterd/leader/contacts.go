@@ -147,7 +147,9 @@ func (r *contactTable) noteFailure(id cluster.NodeID, err error, now time.Time) 
 	c := r.nodes[id]
 	c.Failures++
 	err = c.markIfSlow(err)
-	c.asked, c.refused, c.silence = now, false, callerror.ClassifyError(err)
+	c.asked = now
+	c.refused = false
+	c.silence = callerror.ClassifyError(err)
 	c.Err, c.code = sanitizeText(err.Error()), cluster.CodeOf(err)
 	r.nodes[id] = c
 }

@@ -120,7 +120,9 @@ func (r *contactTable) findPeopleExpiry(id cluster.NodeID, p state.Params, now t
 // FindMargins returns what must be added to the expiry times that this master reports, because the
 // nodes' clocks may differ from its own.
 func (l *Leader) FindMargins() clocks.Margins {
-	st, now, seen := l.cfg.Raft.State(), l.now(), &l.push.contacts.clocks
+	st := l.cfg.Raft.State()
+	now := l.now()
+	seen := &l.push.contacts.clocks
 	lease := time.Duration(st.Params.LeaseSeconds) * time.Second
 
 	var machines []*state.Node
@@ -157,7 +159,9 @@ func applyMargin(u *state.Unreachable, m clocks.Margin) {
 		}
 		return stampTime(m.StateEnd(*expiry))
 	}
-	u.RPCUntil, u.SSHUntil, u.EndUnknown = convert(u.RPCUntil), convert(u.SSHUntil), m.Doubt
+	u.RPCUntil = convert(u.RPCUntil)
+	u.SSHUntil = convert(u.SSHUntil)
+	u.EndUnknown = m.Doubt
 }
 
 func stampTime(t time.Time) *time.Time {

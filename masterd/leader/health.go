@@ -19,7 +19,9 @@ import (
 // AssessHealth returns the health of the cluster as this master knows it. It calls no node.
 func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
 	f := l.collectHealthFacts(st)
-	f.Remaining, f.Rotations, f.Services = l.Remaining(), l.Rotations(), l.rotator.ListServices(st)
+	f.Remaining = l.Remaining()
+	f.Rotations = l.Rotations()
+	f.Services = l.rotator.ListServices(st)
 	f.NotChecked = l.DescribeSearch(nil).SelectCode(remaining.CodeNotChecked)
 	return health.Assess(f)
 }
@@ -43,7 +45,10 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 	for id, n := range st.Nodes {
 		c, seen := l.push.contacts.getContact(id), l.updateWatched(n, l.watch.nodes[id], now)
 		out := describeAnswer(&c.Ack, l.now())
-		out.Failed, out.Error, out.Enforced, out.Masterd = c.Failures > 0, c.Err, seen.enforced, seen.rateMasterd(now)
+		out.Failed = c.Failures > 0
+		out.Error = c.Err
+		out.Enforced = seen.enforced
+		out.Masterd = seen.rateMasterd(now)
 		if seen.answering && now.Sub(seen.raftChanged) > storingWithin && l.cfg.Raft.Stuck(l.findServerID(id)) {
 			out.Masterd = health.MasterdStuck
 		}

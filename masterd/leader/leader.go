@@ -114,7 +114,9 @@ func New(cfg Config) *Leader {
 		},
 	}
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
-	l.push, l.access, l.rootKeys = newPusher(&l.cfg), newAccessWatch(), newRootKeyWatch()
+	l.push = newPusher(&l.cfg)
+	l.access = newAccessWatch()
+	l.rootKeys = newRootKeyWatch()
 	l.rotator = rotator.New(worker{cfg.Nodes, l})
 	l.rotator.IsReachable = l.isReachable
 	l.work = engine.New(worker{cfg.Nodes, l}, jobtable.Table, cfg.Log.Named("jobs")).Run

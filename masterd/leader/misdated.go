@@ -57,7 +57,9 @@ type belief struct {
 // began. So that a node cannot keep the master busy, it is believed again only if the last map
 // has helped it, and a lease has passed.
 func (l *Leader) replaceForNodes(ctx context.Context) {
-	held, now, harmless := l.getPublishedMap(), l.now(), l.findHarmlessLead()
+	held := l.getPublishedMap()
+	now := l.now()
+	harmless := l.findHarmlessLead()
 	if l.hasUnpublished() {
 		return
 	}

@@ -40,7 +40,9 @@ func (u *unrecorded) listUnheard(st *state.State) []*state.Node {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.epoch != epoch {
-		u.epoch, u.heard, u.proven = epoch, map[cluster.NodeID]cluster.Digest{}, map[cluster.Digest]*state.Overruled{}
+		u.epoch = epoch
+		u.heard = map[cluster.NodeID]cluster.Digest{}
+		u.proven = map[cluster.Digest]*state.Overruled{}
 		if first := st.FindRecovery(epoch - 1); first != nil {
 			u.began = first.Issued
 		}

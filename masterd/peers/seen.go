@@ -106,7 +106,9 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	n := p.raft.Load()
 	stance := n.Stance()
 	reply := rpc.SeenReply{Last: n.LastIndex(), Now: stance.Term, Leads: &stance.Leads, Led: stance.Led, Disk: n.Disk(), Evicted: p.Evicted()}
-	reply.Follows, reply.Voted, reply.Heir = tell(stance.Follows), tell(stance.Voted), tell(stance.Heir)
+	reply.Follows = tell(stance.Follows)
+	reply.Voted = tell(stance.Voted)
+	reply.Heir = tell(stance.Heir)
 	reply.VoteRefusal = string(n.VoteRefusal())
 	if c := p.Keeper.View().Map.Candidate(node); c != nil {
 		reply.Seen = p.seen.of(lifeOf(c))

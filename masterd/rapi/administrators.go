@@ -53,7 +53,9 @@ func addAccess(s *state.State, p *state.Admin, d *wire.Person) {
 		fingerprint := sshkeys.Fingerprint(k)
 		d.SSH = append(d.SSH, wire.PersonKey{SSHKey: k, Fingerprint: fingerprint, Comment: p.Comments[fingerprint], KeyOptions: p.Options.Find(k)})
 	}
-	d.From, d.On, d.Recipient = s.Origins(p), s.ListSelectors(p.Scope), p.Recipient
+	d.From = s.Origins(p)
+	d.On = s.ListSelectors(p.Scope)
+	d.Recipient = p.Recipient
 	if !p.Until.IsZero() {
 		d.Until = &p.Until
 	}

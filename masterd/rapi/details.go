@@ -35,7 +35,9 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 	}
 
 	if n.Keys != nil {
-		d.Client, d.Signing, d.SSHKeys = n.Keys.Client, n.Keys.Signing, listFingerprints(n.Keys.SSH)
+		d.Client = n.Keys.Client
+		d.Signing = n.Keys.Signing
+		d.SSHKeys = listFingerprints(n.Keys.SSH)
 	}
 	if !c.Version.IsZero() {
 		d.LastContact = omitZeroTime(a.now().Add(-c.Age))

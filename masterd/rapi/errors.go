@@ -77,7 +77,9 @@ func errorBody(err error) wire.Error {
 			body.Hint = `a JSON string needs double quotes, which the shell must not remove: curl -d '"regular"'`
 		}
 	case errors.As(err, &coded):
-		body.Code, body.Message, body.Reason = coded.Code.HTTPStatus(), coded.Message, coded.Code
+		body.Code = coded.Code.HTTPStatus()
+		body.Message = coded.Message
+		body.Reason = coded.Code
 		body.Hint, body.Node = coded.Hint, coded.Node
 		body.Unsure = errors.As(err, new(unsureError))
 		body.ClocksDiffer = errors.As(err, new(*voterclocks.Error))

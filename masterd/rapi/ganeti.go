@@ -55,7 +55,11 @@ func (a *api) getGaneti(*http.Request) (any, error) {
 	}
 	out := wire.Ganeti{Nodes: listGanetiNodes(s), Report: describeGanetiReport(state.GanetiReport{})}
 	if g := s.Ganeti; g != nil {
-		out.Mode, out.UUID, out.Serial, out.Recovered, out.Report = g.Mode, g.UUID, g.Serial, g.Recovered, describeGanetiReport(g.Report)
+		out.Mode = g.Mode
+		out.UUID = g.UUID
+		out.Serial = g.Serial
+		out.Recovered = g.Recovered
+		out.Report = describeGanetiReport(g.Report)
 	}
 	return out, nil
 }

@@ -135,7 +135,9 @@ func fillResources(o *wire.Node, has rpc.Resources) {
 		}
 		return new(min(max(n, 0), total))
 	}
-	o.MTotal, o.MFree, o.MNode = part(has.MemTotal, has.MemTotal), part(has.MemFree, has.MemTotal), part(has.MemTotal-has.MemFree, has.MemTotal)
+	o.MTotal = part(has.MemTotal, has.MemTotal)
+	o.MFree = part(has.MemFree, has.MemTotal)
+	o.MNode = part(has.MemTotal-has.MemFree, has.MemTotal)
 	o.DTotal, o.DFree = part(has.DiskTotal, has.DiskTotal), part(has.DiskFree, has.DiskTotal)
 	o.CTotal, o.CNOS = part(has.CPUs, has.CPUs), part(has.CPUs, has.CPUs)
 	o.CNodes, o.CSockets = part(has.NUMANodes, has.NUMANodes), part(has.Sockets, has.Sockets)

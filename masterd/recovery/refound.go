@@ -247,7 +247,10 @@ func (a *archive) reply(next *state.State, done *rpc.MapDelivery) rpc.RefoundRep
 	}
 	r.Payload = done.Maps[0].Payload
 	n := next.Node(next.Master)
-	r.CA, r.Server, r.Identity, r.Gossip = next.CA.Cert, n.Certs.Server, n.Certs.Identity, next.Gossip.Reveal()
+	r.CA = next.CA.Cert
+	r.Server = n.Certs.Server
+	r.Identity = n.Certs.Identity
+	r.Gossip = next.Gossip.Reveal()
 	r.Chain = a.maps[max(0, len(a.maps)-candmap.MaxChain):]
 	return r
 }

@@ -229,7 +229,9 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 
 	r.Locks = next.Lock.On
 	r.Unlocks = !r.Locks && next.Lock.Generation > own.Lock.Generation && len(next.Recipients()) == 0
-	r.Weakened, r.Settings, r.Suspends = own.ListWeakened(next, newest.Map, roster), next.ListSafeguards(), next.HasRecoveryRecord()
+	r.Weakened = own.ListWeakened(next, newest.Map, roster)
+	r.Settings = next.ListSafeguards()
+	r.Suspends = next.HasRecoveryRecord()
 
 	r.CAWarnings = own.ListCAWarnings(next, newest, roster)
 	if next.Grants != nil && !next.Grants.Held.IsZero() {

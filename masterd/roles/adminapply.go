@@ -135,7 +135,9 @@ func (t *teamPlanner) planRemovals() {
 func (t *teamPlanner) describeChange(name string, next *state.Admin) MemberPlan {
 	old := t.s.Admin(name)
 	p := MemberPlan{Name: name, Added: old == nil && t.s.RAPI.AdminNamed(name) == nil}
-	p.Next, p.Nodes, p.Results = next, CompareNodeAccess(t.s, old, next, t.now), [][2]string{}
+	p.Next = next
+	p.Nodes = CompareNodeAccess(t.s, old, next, t.now)
+	p.Results = [][2]string{}
 	if old != nil {
 		p.Old, p.Lost = *old, old.SSH
 	}

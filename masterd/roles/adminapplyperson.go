@@ -169,7 +169,9 @@ func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, err
 func (r *AdminRequest) setKeys(keys []teamfile.Key) {
 	r.SSH, r.Comments = new([]cluster.SSHKey), map[string]string{}
 	for _, k := range keys {
-		*r.SSH, r.Comments[k.Fingerprint()], r.Options = append(*r.SSH, k.SSHKey), k.Comment, r.Options.With(k.SSHKey, k.KeyOptions)
+		*r.SSH = append(*r.SSH, k.SSHKey)
+		r.Comments[k.Fingerprint()] = k.Comment
+		r.Options = r.Options.With(k.SSHKey, k.KeyOptions)
 	}
 }
 

@@ -42,7 +42,9 @@ func CompareNodeAccess(s *state.State, old, next *state.Admin, now time.Time) No
 		return c
 	}
 	matches := s.MatchScope(next.Scope)
-	c.Nodes, c.Excluded, c.Grants = nameNodesWithout(s, is, nil), listExcluded(matches), s.ListGrantsOn(is)
+	c.Nodes = nameNodesWithout(s, is, nil)
+	c.Excluded = listExcluded(matches)
+	c.Grants = s.ListGrantsOn(is)
 	c.Messages = slices.Concat(warnOfIdleSelectors(s, next, matches),
 		warnOfExcluded(s, next.Name, c.Excluded), c.describeScope(s, next), warnOfOtherPowers(s, next.Name),
 		c.warnOfFormerAccess(s, old, was))

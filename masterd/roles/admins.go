@@ -157,7 +157,9 @@ func planFarewell(s *state.State, r AdminRequest, now time.Time) (AdminPlan, err
 		return p, nil
 	}
 	if old != nil {
-		p.Old, p.Lost, p.Nodes = *old, old.SSH, CompareNodeAccess(s, old, nil, now)
+		p.Old = *old
+		p.Lost = old.SSH
+		p.Nodes = CompareNodeAccess(s, old, nil, now)
 	}
 	p.compare(s)
 	if cert != nil {

@@ -244,7 +244,9 @@ func (m *modification) computeFlags() cluster.Flags {
 	setIfGiven(&f.VMCapable, r.VMCapable)
 	entersState := is(r.MasterCandidate, true) || is(r.Drained, true) || is(r.Offline, true)
 	if entersState {
-		f.MasterCandidate, f.Drained, f.Offline = is(r.MasterCandidate, true), is(r.Drained, true), is(r.Offline, true)
+		f.MasterCandidate = is(r.MasterCandidate, true)
+		f.Drained = is(r.Drained, true)
+		f.Offline = is(r.Offline, true)
 		return f
 	}
 	setIfGiven(&f.MasterCandidate, r.MasterCandidate)

@@ -108,7 +108,9 @@ func (s *State) lastEnd() time.Time {
 
 // moveGrants remembers the authorities that grants had before, until their last certificate ends.
 func (d *draft) moveGrants(next *grants.Config) {
-	g, until, keep := d.Grants, d.lastEnd(), d.findLastKeep()
+	g := d.Grants
+	until := d.lastEnd()
+	keep := d.findLastKeep()
 	moved := slices.Clone(g.Moved)
 	for _, old := range g.Config.Grants {
 		n := next.Grant(old.Name)

@@ -55,7 +55,10 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	d.Grants.Held = trust
 	if trust.IsZero() { // the authorities were removed, and must not return
 		d.Grants.Config.Grants = slices.DeleteFunc(slices.Clone(d.Grants.Config.Grants), func(g grants.Grant) bool { return g.Authority() != "" })
-		d.Grants.Config.Authorities, d.Grants.Config.Renew, d.Grants.Authorities, d.Grants.catalog = nil, nil, nil, nil
+		d.Grants.Config.Authorities = nil
+		d.Grants.Config.Renew = nil
+		d.Grants.Authorities = nil
+		d.Grants.catalog = nil
 	}
 }
 

@@ -46,7 +46,9 @@ func (r GrantRotation) WithLoss(lost []LostRole) GrantRotation {
 	earlier := slices.DeleteFunc(slices.Clone(r.Lost), func(old LostRole) bool {
 		return slices.ContainsFunc(lost, func(l LostRole) bool { return l.Node == old.Node })
 	})
-	r.Exposed, r.Vouched, r.Lost = true, false, append(earlier, lost...)
+	r.Exposed = true
+	r.Vouched = false
+	r.Lost = append(earlier, lost...)
 	return r
 }
 

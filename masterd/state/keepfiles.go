@@ -77,7 +77,9 @@ func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 
 // mayLoseGrants counts every lost selector, because a grant of a newer map may have it.
 func (d *draft) mayLoseGrants(before *State, old, n *Node) bool {
-	from, now, gets := old.facts(), n.facts(), d.GrantsOf(n.UUID)
+	from := old.facts()
+	now := n.facts()
+	gets := d.GrantsOf(n.UUID)
 	isLost := func(i *grants.Item) bool { return gets.Item(i.Name) == nil }
 	return !from.Within(&now) || slices.ContainsFunc(before.GrantsOf(n.UUID).Items, isLost)
 }

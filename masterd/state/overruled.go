@@ -93,7 +93,9 @@ func (s *State) FindReturned(o *Overruled) (found []Returned) {
 		if !c.findRevoked(&r) || s.isSettled(&r) {
 			continue
 		}
-		r.Map, r.Marks, r.Listed = o.Map.At(), nil, r.Kind.Holder() == HolderPerson && findPerson(o.Map.Map, r.Name) != nil
+		r.Map = o.Map.At()
+		r.Marks = nil
+		r.Listed = r.Kind.Holder() == HolderPerson && findPerson(o.Map.Map, r.Name) != nil
 		if r.Spared == "" {
 			r.Spared = exemption
 		}

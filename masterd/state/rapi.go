@@ -152,7 +152,9 @@ func (c *RAPIAdminChange) apply(d *draft) error {
 }
 
 func (c *rapiCertWire) apply(d *draft) error {
-	d.RAPI.Cert, d.RAPI.Key, d.RAPI.Since = c.Cert, cluster.NewSecret(c.Key), d.now
+	d.RAPI.Cert = c.Cert
+	d.RAPI.Key = cluster.NewSecret(c.Key)
+	d.RAPI.Since = d.now
 	if err := d.RAPI.check(); err != nil {
 		return err
 	}

@@ -116,7 +116,10 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 
 	copied := *s
 	d := &draft{State: &copied, now: candmap.Stamp(r.Issued), actor: "gnt-cluster recover"}
-	d.Chain, d.Gossip, d.GossipToo, d.CA.Next = chain, r.Gossip, cluster.Secret{}, nil // an unfinished renewal is abandoned
+	d.Chain = chain
+	d.Gossip = r.Gossip
+	d.GossipToo = cluster.Secret{}
+	d.CA.Next = nil // an unfinished renewal is abandoned
 	d.Nodes, d.ownNodes = maps.Clone(d.Nodes), true
 
 	if !contained {

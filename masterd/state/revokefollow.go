@@ -24,7 +24,9 @@ func (d *draft) recordRevocations(before *State) {
 	if d.headMap == before.headMap {
 		return
 	}
-	r, prev, newMaps := &d.Revocations, before.headMap, d.listNewMaps(before)
+	r := &d.Revocations
+	prev := before.headMap
+	newMaps := d.listNewMaps(before)
 	places := r.placeNodes(before, d.State, newMaps)
 	for _, m := range newMaps {
 		r.followMap(prev, m, before.Params.SSH().Authorize, d.Params.SSH().Authorize, places, d.FeatureLevel)

@@ -32,7 +32,9 @@ func (r *Revocations) followKeyLimits(step *mapStep) {
 			}
 		}
 		if len(record.Keys) > 0 {
-			record.Name, record.Options, record.Reach = p.Name, selectLaxer(record.Options, &p), record.intersect(step.hasReach[p.Name])
+			record.Name = p.Name
+			record.Options = selectLaxer(record.Options, &p)
+			record.Reach = record.intersect(step.hasReach[p.Name])
 			r.Narrowed = append(r.Narrowed, record)
 		}
 	}

@@ -98,7 +98,9 @@ func (step *mapStep) findFormerName(p *candmap.Person, had map[string]*candmap.P
 func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapStep) NarrowedPerson {
 	was := NarrowedPerson{Version: step.next.At(), Was: p.From, Expires: step.expiry.People, Options: map[string]cluster.KeyOptions{}, Reach: nowhere}
 	if old != nil {
-		was.Was, was.Expires, was.Reach = notEmpty(slices.Clone(old.From)), times.PickEarlierExpiry(was.Expires, old.Until), step.hadReach[old.Name]
+		was.Was = notEmpty(slices.Clone(old.From))
+		was.Expires = times.PickEarlierExpiry(was.Expires, old.Until)
+		was.Reach = step.hadReach[old.Name]
 		for _, k := range old.SSH {
 			was.Options[k.Fingerprint()] = old.Options.Find(k)
 		}
@@ -106,7 +108,9 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 	}
 	for _, k := range r.Keys {
 		if k.Holder == describePerson(p.Name) && hasKey(p.SSH, k.Fingerprint) {
-			was.Was, was.Options[k.Fingerprint], was.Reach = nil, k.Options, was.unite(k.Reach)
+			was.Was = nil
+			was.Options[k.Fingerprint] = k.Options
+			was.Reach = was.unite(k.Reach)
 		}
 	}
 	return was
@@ -150,7 +154,9 @@ func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 	for key, a := range earlier.Options {
 		p.Options[key] = chooseLaxest(a, p.Options[key])
 	}
-	p.Was, p.Expires, p.Reach = all, times.PickLaterExpiry(p.Expires, earlier.Expires), p.unite(earlier.Reach)
+	p.Was = all
+	p.Expires = times.PickLaterExpiry(p.Expires, earlier.Expires)
+	p.Reach = p.unite(earlier.Reach)
 	return p
 }
 

@@ -171,7 +171,9 @@ func (s *State) restore() error {
 		return errors.Join(errors.New("the head of the chain is not what the state yields"), err)
 	}
 
-	s.headMap, s.roster, s.index = head, roster, indexJobs(s.Jobs)
+	s.headMap = head
+	s.roster = roster
+	s.index = indexJobs(s.Jobs)
 	return nil
 }
 

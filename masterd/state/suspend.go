@@ -64,7 +64,9 @@ func (d *draft) copyRecovered() *Recovered {
 // suspended. It returns that.
 func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 	rec := d.Recovered
-	restored, open, taken := indexReturned(rec.Carried), indexReturned(rec.Returned), map[returnedID]bool{}
+	restored := indexReturned(rec.Carried)
+	open := indexReturned(rec.Returned)
+	taken := map[returnedID]bool{}
 	for _, r := range found {
 		at, isRestored := restored[r.id()]
 		_, isOpen := open[r.id()]

@@ -32,7 +32,10 @@ type shownRemedy finding.Step
 // showVerdict replaces all members that follow from the verdict.
 func (s *Status) showVerdict(v verdict.Verdict) {
 	s.Level, s.Headline = cmp.Or(levels[v.Level], s.Level), cmp.Or(v.Headline, s.Headline)
-	s.Findings, s.Problems, s.Verify, s.Expiry = []shownFinding{}, listProblems(v.Findings), describeVerify(v.Verify), (*Expiry)(v.Expiry)
+	s.Findings = []shownFinding{}
+	s.Problems = listProblems(v.Findings)
+	s.Verify = describeVerify(v.Verify)
+	s.Expiry = (*Expiry)(v.Expiry)
 	for _, f := range v.Findings[:min(len(v.Findings), mostFindings)].OmitRepeatedRemedies() {
 		s.Findings = append(s.Findings, showFinding(f))
 	}

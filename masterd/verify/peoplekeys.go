@@ -58,7 +58,9 @@ func (c *check) findKeys(ctx context.Context) *strayKeys {
 	if c.s.FeatureLevel < state.LevelPeople {
 		return k
 	}
-	nodes, s, now := c.listAnswering(), c.s, c.clock()
+	nodes := c.listAnswering()
+	s := c.s
+	now := c.clock()
 	k.all.Go(func() {
 		k.scopes = listScopes(s.HeadMap())
 		k.people = listPeopleKeys(s.HeadMap(), k.scopes, now)

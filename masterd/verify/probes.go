@@ -361,7 +361,9 @@ func checkRejection(what string, err error, want ...cluster.Code) []probeFailure
 // accepts it grants no rights.
 func forgeMap(held *candmap.Verified, now time.Time) (candmap.Envelope, error) {
 	m := *held.Map
-	m.Version, m.Previous, m.Issued = m.Version+1, held.Hash, candmap.Stamp(now)
+	m.Version++
+	m.Previous = held.Hash
+	m.Issued = candmap.Stamp(now)
 	payload, err := m.Encode()
 	if err != nil {
 		return candmap.Envelope{}, err

@@ -85,7 +85,9 @@ func (f *Finding) setRemedies(r Repair, remedies ...finding.Remedy) {
 	if len(textform.FormatRemedies(remedies)) > maxRemedy { // a cut command would be useless
 		remedies = []finding.Remedy{giveAdvice("the node reports too much to repeat here: check it yourself")}
 	}
-	f.Repair, f.typed.Remedies, f.Remedy = r, remedies, replaceUnprintable(textform.FormatRemedies(remedies))
+	f.Repair = r
+	f.typed.Remedies = remedies
+	f.Remedy = replaceUnprintable(textform.FormatRemedies(remedies))
 }
 
 // setRemedy is setRemedies for advice that has no command.

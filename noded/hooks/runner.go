@@ -110,7 +110,9 @@ func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func
 				return reply, err
 			}
 
-			r.Status, r.Reason, r.Output = rpc.HookSucceeded, reason, out.text()
+			r.Status = rpc.HookSucceeded
+			r.Reason = reason
+			r.Output = out.text()
 			if reason != "" {
 				r.Status = rpc.HookFailed
 			}

@@ -40,7 +40,9 @@ func (c *Certificates) Renew(ctx context.Context) error {
 				told = true
 				c.cfg.Log.Error(text)
 			}
-			next, wait, news = wait, task.Backoff{First: renewFirst, Max: renewRetry}.Next(wait), nil
+			next = wait
+			wait = task.Backoff{First: renewFirst, Max: renewRetry}.Next(wait)
+			news = nil
 		} else {
 			wait = renewFirst
 		}

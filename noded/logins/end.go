@@ -195,7 +195,9 @@ func (l *login) isStillAccepted(now Access) bool {
 	keys := l.known.Keys
 	certified := []string{l.known.Certified}
 	if !trusted && l.auth.trusted && l.agreesWithJournal(l.auth.own) {
-		trusted, keys, certified = true, listFingerprints(l.auth.keys), l.auth.own.certified
+		trusted = true
+		keys = listFingerprints(l.auth.keys)
+		certified = l.auth.own.certified
 	}
 
 	// No program names the file of an idle connection. Its identity may be from the record, and the file gone.

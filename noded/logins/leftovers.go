@@ -56,7 +56,9 @@ func (h *hangups) add(session string, from netip.AddrPort) {
 	if time.Now().After(h.until) {
 		*h = hangups{}
 	}
-	h.until, h.sessions, h.from = time.Now().Add(hangupWait), append(h.sessions, session), append(h.from, from)
+	h.until = time.Now().Add(hangupWait)
+	h.sessions = append(h.sessions, session)
+	h.from = append(h.from, from)
 }
 
 func (h *hangups) includes(one systemd.Session) bool {

@@ -44,7 +44,9 @@ func (s *Sessions) listProcesses(look proctable.Look) ([]processes.Process, erro
 // selectServing returns the processes of sshd that serve the account, except those that are known to
 // belong to another node, or to one of the survey's logins.
 func (s *Sessions) selectServing(v survey) (list []processes.Process) {
-	oldest, others, known := v.taken, map[processes.ID]bool{}, indexByPID(v.logins)
+	oldest := v.taken
+	others := map[processes.ID]bool{}
+	known := indexByPID(v.logins)
 	for _, p := range v.list {
 		if s.others[p.ID] {
 			others[p.ID] = true
@@ -76,7 +78,9 @@ func indexByPID(logins []*login) map[int]*login {
 // recallLogins returns the logins of the last survey that need no second look: the journal has named their
 // key, nothing that is revoked concerns them, and sshd serves them with the same processes.
 func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
-	revoked, known, serving := s.copyPending(), indexByPID(s.surveyed), map[*login][]processes.Process{}
+	revoked := s.copyPending()
+	known := indexByPID(s.surveyed)
+	serving := map[*login][]processes.Process{}
 	for _, p := range list {
 		if l := cmp.Or(known[p.PID], known[p.Parent]); l != nil && p.BelongsToSSHD() {
 			serving[l] = append(serving[l], p)

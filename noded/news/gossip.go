@@ -55,7 +55,10 @@ func (f *Feed) openGossip() error {
 		c.BindAddr = netip.IPv6Unspecified()
 	}
 
-	c.Self, c.Key, c.Holder, c.Log = f.cfg.Self, keys[0], f.cfg.Keeper, f.log.Named("gossip")
+	c.Self = f.cfg.Self
+	c.Key = keys[0]
+	c.Holder = f.cfg.Keeper
+	c.Log = f.log.Named("gossip")
 	c.OnNews, c.OnRumour = func(candmap.Envelope) { f.heardByGossip() }, f.announcements.noteVersion
 	c.OnUnknownKey = f.noteUnknownKey
 	if f.gossip, err = gossip.New(c); err != nil {

@@ -37,7 +37,10 @@ func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustR
 		ack, err = f.takeTrusted(ctx, hash, got)
 		reply.From = got.from
 	}
-	reply.Version, reply.Fresh, reply.Durable, reply.Problems = ack.Version, f.cfg.Keeper.Fresh(), ack.Durable, ack.Problems
+	reply.Version = ack.Version
+	reply.Fresh = f.cfg.Keeper.Fresh()
+	reply.Durable = ack.Durable
+	reply.Problems = ack.Problems
 	return reply, err
 }
 

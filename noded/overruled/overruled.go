@@ -145,7 +145,10 @@ func (l *Record) decided(since candmap.Link, held *candmap.Verified) bool {
 // decisions encodes a map without its position in the chain, the master and the voters.
 func decisions(m *candmap.Map) ([]byte, error) {
 	c := *m
-	c.Epoch, c.Version, c.Previous, c.Issued = 1, 1, cluster.Digest{}, time.Unix(1e9, 0)
+	c.Epoch = 1
+	c.Version = 1
+	c.Previous = cluster.Digest{}
+	c.Issued = time.Unix(1e9, 0)
 	c.Master, c.Candidates = cluster.NodeID{}, slices.Clone(m.Candidates)
 	for i := range c.Candidates {
 		c.Candidates[i].Voter = i == 0 // a map has at least one

@@ -40,7 +40,9 @@ func listForbiddenKeys(m *candmap.Map, of []cluster.NodeID) (keys []cluster.SSHK
 	for _, c := range m.Candidates {
 		for _, k := range c.SSH {
 			if slices.Contains(of, c.UUID) && !slices.ContainsFunc(skipped, k.Equal) {
-				keys, owners, skipped = append(keys, k), append(owners, c.UUID), append(skipped, k)
+				keys = append(keys, k)
+				owners = append(owners, c.UUID)
+				skipped = append(skipped, k)
 			}
 		}
 	}

@@ -195,7 +195,10 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 // request fills in who this node is.
 func (k *Keys) request(r rpc.LocalKeysRequest) rpc.LocalKeysRequest {
 	id := k.cfg.Identity
-	r.Cluster, r.Node, r.Incarnation, r.Name = id.Cluster, id.Node, id.Incarnation, id.NameIn(k.cfg.View())
+	r.Cluster = id.Cluster
+	r.Node = id.Node
+	r.Incarnation = id.Incarnation
+	r.Name = id.NameIn(k.cfg.View())
 	return r
 }
 

@@ -61,7 +61,9 @@ func (p *pair) files(a *authority, pkcs12 bool) (map[string][]byte, error) {
 		return nil, err
 	}
 	cert := services.PEM(services.PEMCertificate, p.cert.Raw)
-	files[grants.CertFile], files[grants.KeyFile], files[grants.BothFile] = cert, key, slices.Concat(cert, key)
+	files[grants.CertFile] = cert
+	files[grants.KeyFile] = key
+	files[grants.BothFile] = slices.Concat(cert, key)
 	if pkcs12 {
 		if files[grants.P12File], err = services.PKCS12(p.key, p.cert.Raw, a.Roots); err != nil {
 			return nil, err

@@ -191,7 +191,9 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 		err = errors.New("root has ordered its renewal")
 	}
 	if err != nil {
-		r.Outdated, r.Problem, p.urgent = true, err.Error(), true
+		r.Outdated = true
+		r.Problem = err.Error()
+		p.urgent = true
 	}
 
 	if err != nil || !now.Before(r.Renews) {

@@ -58,7 +58,9 @@ func (f *Follower) awaitReloads(ctx context.Context, full bool) {
 // returns what they lack, and why.
 func (f *Follower) Await(ctx context.Context) (lacks []string) {
 	for {
-		look, changed, want := f.look.Wait(), f.status.changed.Wait(), f.cfg.Want()
+		look := f.look.Wait()
+		changed := f.status.changed.Wait()
+		want := f.cfg.Want()
 		if want.Known && f.status.follows(want.List, want.Trust, true) {
 			_ = f.cfg.Units.Tried(ctx) // the report says what is due
 			return lacking(f.Report())

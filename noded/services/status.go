@@ -88,7 +88,10 @@ func (s *status) plan(p *plan) {
 // lose notes that there are no files.
 func (s *status) lose(want Want) {
 	s.change(func() {
-		s.known, s.list, s.trust, s.sure = nil, cluster.Digest{}, want.Trust, want.List.IsZero()
+		s.known = nil
+		s.list = cluster.Digest{}
+		s.trust = want.Trust
+		s.sure = want.List.IsZero()
 		s.full = s.sure
 		s.urgent = false
 		s.renews = time.Time{}

@@ -79,7 +79,9 @@ func renderMap(out map[string]string, m *candmap.Map) {
 			fmt.Fprintf(&certs, "%s=%s\n", c.UUID, digest(d))
 		}
 	}
-	out[MasterCandidates], out[MasterCandidatesIPs], out[MasterCandidatesCerts] = names.String(), ips.String(), certs.String()
+	out[MasterCandidates] = names.String()
+	out[MasterCandidatesIPs] = ips.String()
+	out[MasterCandidatesCerts] = certs.String()
 	out[PrimaryIPFamily] = family(primary)
 }
 
@@ -141,7 +143,9 @@ func renderSettings(out map[string]string, s *candmap.Settings) {
 		return // format 1 does not contain these
 	}
 	out[ClusterName] = string(s.Name) + "\n"
-	out[MasterIP], out[MasterNetdev], out[MasterNetmask] = "", "", ""
+	out[MasterIP] = ""
+	out[MasterNetdev] = ""
+	out[MasterNetmask] = ""
 	if a := s.Address; a != nil {
 		out[MasterIP] = a.Address.Addr().String() + "\n"
 		out[MasterNetdev] = a.Netdev + "\n"

@@ -77,7 +77,10 @@ func (c *Command) enable(ctx context.Context, v *candmap.View, node cluster.Node
 	c.mu.Unlock()
 	if t != nil && t.round == round {
 		deadline = time.Time{}
-	} else if t = c.beginAttempt(ctx, v, node, round); t == nil {
+	} else {
+		t = c.beginAttempt(ctx, v, node, round)
+	}
+	if t == nil {
 		return
 	}
 	if !t.awaitEnd(deadline) {

@@ -49,7 +49,9 @@ func (s *Server) findServer(e Endpoint) *Server {
 	args := fmt.Sprintf("%q %q", file, options)
 	if s.others.byArgs[args] == nil {
 		cfg := s.cfg
-		cfg.Log, cfg.Overrides.SSHDConfig, cfg.Overrides.AuthorizedKeys = zap.NewNop(), sshkeys.FindConfigFile(e.command), ""
+		cfg.Log = zap.NewNop()
+		cfg.Overrides.SSHDConfig = sshkeys.FindConfigFile(e.command)
+		cfg.Overrides.AuthorizedKeys = ""
 		s.others.byArgs[args] = &Server{cfg: cfg, store: s.store, options: append([]string{}, options...)}
 	}
 	return s.others.byArgs[args]

@@ -28,7 +28,9 @@ func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor
 			}
 		}
 	}
-	v.unread, v.forced, v.heard = nil, c.Forced(), true
+	v.unread = nil
+	v.forced = c.Forced()
+	v.heard = true
 	if err := c.Unread(a); err != nil {
 		v.unread = fault.List{{Code: fault.LoginRefused, Text: err.Error(), Setting: "AuthorizedKeysFile", Place: c.At("AuthorizedKeysFile")}}
 	}

@@ -78,7 +78,9 @@ func askSSH(ctx context.Context, program string, at paths.Layout, home string, w
 	cmd := exec.CommandContext(ctx, program, clientArgs(at, config, missing, want.Name)...)
 	var out, problem bytes.Buffer
 	cmd.Env = append(os.Environ(), "HOME="+home)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &problem, slack.Add(time.Second)
+	cmd.Stdout = &out
+	cmd.Stderr = &problem
+	cmd.WaitDelay = slack.Add(time.Second)
 	if err := cmd.Run(); err != nil {
 		return []string{fmt.Sprintf("root's ssh refuses its configuration: %.300s", strings.Join(strings.Fields(problem.String()+" "+err.Error()), " "))}
 	}

@@ -30,7 +30,9 @@ func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]unitctl
 		r.collectOpens()
 		for n, name := range names {
 			if u := r.units[name]; u != nil && asked > u.seen {
-				u.status, u.seen, u.silent = list[n], asked, err != nil && !errors.Is(err, ErrNoSystemd)
+				u.status = list[n]
+				u.seen = asked
+				u.silent = err != nil && !errors.Is(err, ErrNoSystemd)
 				r.noteStarts(u)
 				r.noteLoading(u)
 				r.noteDeath(u)
@@ -105,7 +107,11 @@ func (r *Reloader) noteDeath(u *unit) {
 // touchUnit runs a reload or restart, and has the unit watched afterwards.
 func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 	watched := false
-	mark := func() { u.Touched, u.survived, u.watch.next = r.readClock(), false, time.Now().Add(firstPause) }
+	mark := func() {
+		u.Touched = r.readClock()
+		u.survived = false
+		u.watch.next = time.Now().Add(firstPause)
+	}
 	r.update(func() {
 		u.acting++
 		watched = u.status.State != unitctl.Unknown

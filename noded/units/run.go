@@ -29,7 +29,11 @@ type activity struct {
 	manual   bool   // because systemd does not run
 }
 
-func (a *activity) resetFailures() { a.failures, a.pause, a.next = 0, 0, time.Time{} }
+func (a *activity) resetFailures() {
+	a.failures = 0
+	a.pause = 0
+	a.next = time.Time{}
+}
 
 // reset forgets all attempts.
 func (a *activity) reset() { *a = activity{running: a.running} }

@@ -117,8 +117,10 @@ func (l List) LimitSize() List {
 	for i := range l {
 		f := &l[i]
 		f.Text, f.Place = safetext.Shorten(strings.ReplaceAll(f.Text, "\n", "; "), maxText), safetext.Shorten(f.Place, maxPlace)
-		f.Code, f.Setting, f.KeyType = Code(safetext.Shorten(string(f.Code), maxWord)), safetext.Shorten(f.Setting,
-			maxWord), safetext.Shorten(f.KeyType, maxWord)
+		f.Code = Code(safetext.Shorten(string(f.Code), maxWord))
+		f.Setting = safetext.Shorten(f.Setting,
+			maxWord)
+		f.KeyType = safetext.Shorten(f.KeyType, maxWord)
 	}
 	return l
 }

@@ -149,6 +149,8 @@ func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
 
 // addListed records an exposure that does not keep the node from completing the revocation.
 func (m *member) addListed(f exposure) {
-	f.node, f.name, f.severity = m.node.UUID, m.node.Name, remaining.Listed
+	f.node = m.node.UUID
+	f.name = m.node.Name
+	f.severity = remaining.Listed
 	m.listed = append(m.listed, f)
 }

@@ -69,7 +69,9 @@ func assessBackup(s *state.State, nodes map[cluster.NodeID]readiness.Node) (b re
 		case note == nil || !note.IsValid() || note.Version.Newer(s.Head().Version):
 			b.UnknownOn = append(b.UnknownOn, n.Name)
 		case last == nil || cmp.Or(note.Version.Compare(last.Version), cmp.Compare(note.Index, last.Index), note.Time.Compare(last.Time)) > 0:
-			last, b.Time, b.Node = note, note.Time.UTC(), n.Name
+			last = note
+			b.Time = note.Time.UTC()
+			b.Node = n.Name
 		}
 	}
 

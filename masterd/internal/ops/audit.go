@@ -58,7 +58,9 @@ func (c Commit) BuildEvent() (e audit.Event, recorded bool) {
 	e = audit.Event{Act: audit.ChangeCommitted, Op: c.Kind, Version: c.Result.Version}
 	switch b := c.Body.(type) {
 	case state.JobSubmit:
-		e.Act, e.Op, e.Target = audit.JobSubmitted, strings.Join(b.Summary, ","), formatJob(c.Result.JobID)
+		e.Act = audit.JobSubmitted
+		e.Op = strings.Join(b.Summary, ",")
+		e.Target = formatJob(c.Result.JobID)
 		e.After = describeOverrides(b)
 	case state.JobUpdate:
 		return c.describeJobEnd(b), b.Status.Ended()

@@ -14,7 +14,9 @@ var (
 	userRecord = record[state.RAPIUserChange]{
 		kind: state.KindRAPIUser,
 		describe: func(e *audit.Event, c Commit, b state.RAPIUserChange) {
-			e.Target, e.Before, e.After = b.Name, describeUser(c.Before, b.Name), describeUser(c.After, b.Name)
+			e.Target = b.Name
+			e.Before = describeUser(c.Before, b.Name)
+			e.After = describeUser(c.After, b.Name)
 		},
 	}
 

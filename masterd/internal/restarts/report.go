@@ -35,7 +35,10 @@ func ReadStatus(r *rpc.GrantsReport, unit string) Status {
 	}
 	if i := slices.IndexFunc(r.Units, func(u rpc.UnitReport) bool { return QualifyUnit(u.Unit) == unit }); i >= 0 {
 		u := r.Units[i]
-		s.Due, s.Pending, s.Restart, s.Since = true, u.Pending, u.Restart, u.Since.UnixMilli()
+		s.Due = true
+		s.Pending = u.Pending
+		s.Restart = u.Restart
+		s.Since = u.Since.UnixMilli()
 	}
 	return s
 }

@@ -170,9 +170,13 @@ func (c *course) isPublished(s service, root cluster.Digest) bool {
 // The certificate that it presents says nothing about the roots that it trusts.
 func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
 	seen := restarts.Service{Node: s.node, Item: s.item, Report: r}
-	part, shown, earlier := grants.PartRoots, seen.JudgeRequested(c.in.State.Grants, c.Name), "it checks its clients against an earlier ca.pem"
+	part := grants.PartRoots
+	shown := seen.JudgeRequested(c.in.State.Grants, c.Name)
+	earlier := "it checks its clients against an earlier ca.pem"
 	if c.phase == grants.PhaseIssue {
-		part, shown, earlier = grants.PartCertificate, seen.JudgePresented(), "it presents an earlier certificate"
+		part = grants.PartCertificate
+		shown = seen.JudgePresented()
+		earlier = "it presents an earlier certificate"
 	}
 	if s.progress != confirmed && s.progress != unprovable {
 		return s

@@ -39,8 +39,9 @@ type Expiry struct {
 // has the same level and headline but says nothing about people.
 func Judge(h *health.Assessment) (whole, public Verdict) {
 	whole = Verdict{Verify: findLastVerify(h), Expiry: findNextExpiry(h.State)}
-	access, nodes, others := groupFindings(listRemaining(h)), groupFindings(append(listConditions(h),
-		compareReleases(h)...)), groupFindings(listClusterFindings(h, whole.Expiry))
+	access := groupFindings(listRemaining(h))
+	nodes := groupFindings(append(listConditions(h), compareReleases(h)...))
+	others := groupFindings(listClusterFindings(h, whole.Expiry))
 	times := groupFindings(slices.Clone(h.Clocks)) // first, because a wrong clock causes other findings
 	services := groupServices(h.Services)
 	whole.Services, others = services.countServices(), append(others, groupFindings(services.listFindings())...)

@@ -67,7 +67,11 @@ func Run(ctx context.Context, m *Machine, names ...rpc.CheckName) rpc.CheckReply
 		r := &result{name: c.name, reply: &reply}
 		if c.forSSH && m.SSH == nil {
 			r.skip("the cluster does not manage SSH")
-		} else if c.run(ctx, m, r); !r.noted {
+			continue
+		}
+
+		c.run(ctx, m, r)
+		if !r.noted {
 			reply.Passed = append(reply.Passed, c.name)
 		}
 	}

@@ -67,6 +67,8 @@ func FindProgram(at paths.Layout, name string) string {
 
 func (h *Host) newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, FindProgram(h.at, program), args...)
-	cmd.Env, cmd.Dir, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}, "/", slack.Add(time.Second)
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}
+	cmd.Dir = "/"
+	cmd.WaitDelay = slack.Add(time.Second)
 	return cmd
 }

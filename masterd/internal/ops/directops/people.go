@@ -41,7 +41,9 @@ func signForPerson(e *state.Entitlement, csr pki.CSR, now time.Time) (state.Pers
 		return record, nil, err
 	}
 	q := services.RequestForPerson(e.Person, e.Grant.Certificate)
-	q.Serial, q.PublicKey, q.Lifetime = generateSerial(), csr.PublicKey, record.Until.Sub(record.Issued)
+	q.Serial = generateSerial()
+	q.PublicKey = csr.PublicKey
+	q.Lifetime = record.Until.Sub(record.Issued)
 	der, err := root.Issue(q, record.Issued)
 	if err != nil {
 		return record, nil, err

@@ -30,7 +30,9 @@ func planUnits(s, next *state.State) (plan []wire.GrantsUnitPlan) {
 // listTouchedItems returns the grants of a node whose units follow a change. Only reloads follow the loss
 // of files, another group, and another list of revoked certificates.
 func listTouchedItems(s, next *state.State, n *state.Node) (items []*grants.Item) {
-	had, gets, lost := s.GrantsOf(n.UUID), next.GrantsOf(n.UUID), map[string]*grants.Item{}
+	had := s.GrantsOf(n.UUID)
+	gets := next.GrantsOf(n.UUID)
+	lost := map[string]*grants.Item{}
 	for _, i := range had.Items {
 		lost[i.Name] = i
 	}

@@ -46,7 +46,9 @@ func listNodesBehind(before, after *state.State) (nodes []*state.Node) {
 // the newest lists of revoked certificates. It names those that have not. A job that failed
 // may have changed something, too.
 func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
-	before, s, changed := r.Began, r.State(), true
+	before := r.Began
+	s := r.State()
+	changed := true
 	if s.Grants == nil && (before == nil || before.Grants == nil) {
 		return
 	}

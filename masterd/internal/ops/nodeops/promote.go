@@ -52,7 +52,9 @@ func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 		return err
 	}
 	body := p.Change(nil)
-	body.Keys, body.Candidate, body.Premise = keys, der, s.MakePremise(id)
+	body.Keys = keys
+	body.Candidate = der
+	body.Premise = s.MakePremise(id)
 	defer announcePromotion(r, p)()
 	_, err = r.CommitPhase(ctx, state.KindNodeChange, func(u *state.JobUpdate) any {
 		body.Job = u // it also tells who asked: a request over RAPI brings no grants

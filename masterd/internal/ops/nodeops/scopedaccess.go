@@ -59,7 +59,10 @@ func planAllowedJoin(ctx context.Context, r *engine.Run, id cluster.NodeID) (rol
 		return p, err
 	}
 	if refused := checkScopedAccess(ctx, r, id); refused != nil {
-		p.NewFlags, p.NewRole, p.Steps, p.Messages = p.OldFlags, p.OldRole, nil, []roles.Message{describeRefusedPromotion(p.Name, refused)}
+		p.NewFlags = p.OldFlags
+		p.NewRole = p.OldRole
+		p.Steps = nil
+		p.Messages = []roles.Message{describeRefusedPromotion(p.Name, refused)}
 	}
 	return p, nil
 }

@@ -31,7 +31,9 @@ type formerReaders map[remaining.Holder]keyAccess
 // findFormerReaders returns those who have lost access to the keys of a renewal since a time. The record
 // counts whole seconds, so it may also name one who lost it just before.
 func findFormerReaders(s *state.State, job *state.Job, since, now time.Time) formerReaders {
-	w, record, since := formerReaders{}, s.ListRevocations(), candmap.Stamp(since)
+	w := formerReaders{}
+	record := s.ListRevocations()
+	since = candmap.Stamp(since)
 	places := record.Nodes.IndexPlaces()
 	for _, k := range slices.Concat(record.Keys, record.Partial, listNewLimits(s, &record, since)) {
 		if !k.Time.Before(since) && k.IsRevoked(now) && (k.Expires.IsZero() || k.Expires.After(since)) {

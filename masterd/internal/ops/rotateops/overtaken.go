@@ -149,7 +149,9 @@ func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command str
 	loss := "has lost its SSH access"
 	switch {
 	case h.Kind == remaining.Person:
-		about, result, loss = finding.About(finding.KindPerson, h.Name), textform.FormatIncompletePerson(h.Name), "access was revoked"
+		about = finding.About(finding.KindPerson, h.Name)
+		result = textform.FormatIncompletePerson(h.Name)
+		loss = "access was revoked"
 	case h.Kind != remaining.Node:
 		about = nil
 		result = engine.WholeCluster

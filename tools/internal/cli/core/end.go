@@ -14,7 +14,9 @@ func (a *App) End(ctx context.Context, e jobend.Ending) error {
 	if len(e.Findings)+len(e.Job.ListFindings()) > 0 { // otherwise noded need not be asked
 		reader = a.DescribeReader(ctx)
 	}
-	e.Quiet, e.AsJSON, e.IsTerminal = e.Quiet || a.AsJSON, a.AsJSON && e.JSON != nil, a.IsInteractive()
+	e.Quiet = e.Quiet || a.AsJSON
+	e.AsJSON = a.AsJSON && e.JSON != nil
+	e.IsTerminal = a.IsInteractive()
 	out, err := jobend.Render(e, reader)
 	for _, line := range out.Lines {
 		if line.IsNote {

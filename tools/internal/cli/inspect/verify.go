@@ -58,7 +58,9 @@ func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
 	}
 	r.Findings = slices.DeleteFunc(found.GroupByCause(), func(f finding.Finding) bool { return f.Code == textform.CodeVerifySummary })
 	r.OK = !hasVerifyErrors(j) && (repaired || found.FindWorst() != finding.Error)
-	r.Errors, r.Warnings, r.Repaired = r.selectRows(textform.VerifyError), r.selectRows(textform.VerifyWarning), r.selectRows(textform.VerifyRepaired)
+	r.Errors = r.selectRows(textform.VerifyError)
+	r.Warnings = r.selectRows(textform.VerifyWarning)
+	r.Repaired = r.selectRows(textform.VerifyRepaired)
 	r.Remaining, r.Summary = j.Remaining, append([]string{}, r.log.Summary...)
 }
 

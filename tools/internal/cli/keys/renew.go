@@ -233,7 +233,9 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 	}
 
 	return jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
-		out.Job, out.Unreachable, out.Remaining = &e.Job.ID, e.Job.Unreachable, e.Job.Remaining
+		out.Job = &e.Job.ID
+		out.Unreachable = e.Job.Unreachable
+		out.Remaining = e.Job.Remaining
 		out.Incomplete, out.Waiting = e.Job.ListIncomplete(), e.Job.ListWaiting()
 		e.JSON = out
 		if !jobrun.ShortenEnding(a, e) && !e.Job.ListFindings().LeavesOpen() {

@@ -178,7 +178,9 @@ const barredAdvice = "WARNING: This node has no SSH access to others (--ssh-reac
 // runSSHTasks is runInParallel, but also shows for which node it waits, and says what to do if
 // --ssh-reach has prevented a login.
 func runSSHTasks(ctx context.Context, a *core.App, work []sshTask, atOnce int, report func(sshResult)) error {
-	stop, reported, isBarred := func() {}, 0, false
+	stop := func() {}
+	reported := 0
+	isBarred := false
 	next := func() {
 		if reported < len(work) {
 			stop = a.ShowWait(string(work[reported].node.Name))

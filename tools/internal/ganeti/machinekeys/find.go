@@ -92,7 +92,9 @@ func collectKeys(cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts) (keys [
 	for _, name := range slices.Sorted(maps.Keys(held)) {
 		for _, id := range held[name] {
 			k := byFingerprint[id.Key.Fingerprint()]
-			k.Fingerprint, k.Holders, k.identities = id.Key.Fingerprint(), append(k.Holders, Place{name, id.File}), append(k.identities, id)
+			k.Fingerprint = id.Key.Fingerprint()
+			k.Holders = append(k.Holders, Place{name, id.File})
+			k.identities = append(k.identities, id)
 			k.Dismissed = slices.Contains(record.Dismissed, k.Fingerprint)
 			byFingerprint[k.Fingerprint] = k
 		}
