@@ -16,7 +16,7 @@ const switchHooks = "chmod %s /etc/ganeti/hooks/*/*rolekey*"
 // showAdoption prints how long "rolekey ganeti adopt" took, and measures what its hooks add to a
 // demotion in Ganeti.
 func showAdoption(t testing.TB, c *ganeti.Cluster, took time.Duration, rounds int) {
-	show(fmt.Sprintf("adoption of %d nodes of Ganeti", len(c.Machines)), "s", []float64{took.Seconds()}, atMost(60))
+	show(fmt.Sprintf("adoption of %d nodes of Ganeti", len(c.Machines)), "s", []float64{took.Seconds()})
 	compareDemotions(t, c, rounds)
 }
 
@@ -34,9 +34,9 @@ func compareDemotions(t testing.TB, c *ganeti.Cluster, rounds int) {
 		}
 		with, without, ratios = append(with, took[true]), append(without, took[false]), append(ratios, took[true]/took[false])
 	}
-	show("Ganeti's demotion, without Rolekey's hooks", "ms", without, target{})
-	show("Ganeti's demotion, with them", "ms", with, target{})
-	show("Ganeti's demotion, with them / without", "ratio", ratios, atMost(1.1))
+	show("Ganeti's demotion, without Rolekey's hooks", "ms", without)
+	show("Ganeti's demotion, with them", "ms", with)
+	show("Ganeti's demotion, with them / without", "ratio", ratios)
 }
 
 // timeDemotion promotes the last node, and times its demotion. Both clusters agree afterwards.

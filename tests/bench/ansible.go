@@ -58,7 +58,7 @@ func compareWithAnsible(t testing.TB, c *ganeti.Cluster, theirs []float64, round
 	ganeti.Must(t, m, makeKey)
 	ours := timeRemovals(t, c, m, "rolekey cluster admin add bob --ssh-key bob.pub", "rolekey cluster admin remove --yes-do-it bob", rounds)
 	version := strings.TrimSpace(ganeti.Must(t, m, "dpkg-query -W -f '${source:Upstream-Version}' ansible-core"))
-	showPair(fmt.Sprintf("remove a person, %d nodes", len(c.Machines)), "ms", "Ansible "+version, theirs, ours, target{})
+	showPair(fmt.Sprintf("remove a person, %d nodes", len(c.Machines)), "ms", "Ansible "+version, theirs, ours)
 }
 
 // timeRemovals times the command remove. All nodes must accept the key before it, and refuse it afterwards.

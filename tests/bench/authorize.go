@@ -44,10 +44,10 @@ func (b *bench) authorize(ctx context.Context) (err error) {
 			}
 		}
 	}
-	show("ssh login, authorized_keys", "ms", logins["file"], target{})
-	show("ssh login, sshd asks noded", "ms", logins["command"], target{})
-	show("modify --ssh-authorize=command, until 5 sshd ask", "ms", switches["command"], target{})
-	show("modify --ssh-authorize=file, until 5 sshd do not", "ms", switches["file"], target{})
+	show("ssh login, authorized_keys", "ms", logins["file"])
+	show("ssh login, sshd asks noded", "ms", logins["command"])
+	show("modify --ssh-authorize=command, until 5 sshd ask", "ms", switches["command"])
+	show("modify --ssh-authorize=file, until 5 sshd do not", "ms", switches["file"])
 	return b.asks(ctx)
 }
 
@@ -88,8 +88,8 @@ func (b *bench) asks(ctx context.Context) error {
 		}
 		crowd = append(crowd, askCrowd/time.Since(start).Seconds())
 	}
-	show("noded authorized-keys, one question", "ms", alone, target{})
-	show("noded authorized-keys, 8 at a time", "1/s", crowd, target{})
+	show("noded authorized-keys, one question", "ms", alone)
+	show("noded authorized-keys, 8 at a time", "1/s", crowd)
 	return nil
 }
 

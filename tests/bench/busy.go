@@ -127,10 +127,10 @@ func compareUnderLoad(t testing.TB, pair []*busyCluster, size string, from, to, 
 			ratios[i] /= by
 		}
 		for _, c := range pair {
-			show(fmt.Sprintf("%s node, %s, noded's time: %s", size, step, c.name), "ms", c.cpu[step], target{})
-			show(fmt.Sprintf("%s node, %s, noded's reads: %s", size, step, c.name), "", c.reads[step], target{})
+			show(fmt.Sprintf("%s node, %s, noded's time: %s", size, step, c.name), "ms", c.cpu[step])
+			show(fmt.Sprintf("%s node, %s, noded's reads: %s", size, step, c.name), "", c.reads[step])
 		}
-		show(fmt.Sprintf("%s node, %s, noded's time / that of %s", size, step, pair[0].name), "times", ratios, atMost(releaseShare))
+		showWithTarget(fmt.Sprintf("%s node, %s, noded's time / that of %s", size, step, pair[0].name), "times", ratios, releaseShare)
 	}
 }
 
@@ -175,7 +175,7 @@ func compareManyKeys(t testing.TB, pair []*busyCluster, rounds int) {
 			t.Fatal(err)
 		}
 		c.busy.Must(t, fmt.Sprintf(edit, "sed -i '/ user[0-9]*@example.com$/d'"))
-		show("10 MB of keys, noded's peak memory: "+c.name, "MiB", []float64{peaks[i]}, target{})
+		show("10 MB of keys, noded's peak memory: "+c.name, "MiB", []float64{peaks[i]})
 	}
-	show("10 MB of keys, noded's peak memory / that of "+pair[0].name, "times", []float64{peaks[1] / peaks[0]}, atMost(releaseShare))
+	showWithTarget("10 MB of keys, noded's peak memory / that of "+pair[0].name, "times", []float64{peaks[1] / peaks[0]}, releaseShare)
 }

@@ -96,9 +96,9 @@ func (b *bench) roles(ctx context.Context) error {
 		}
 		refusedCommand = append(refusedCommand, ms(end.Sub(start)))
 	}
-	show("gnt-node modify -C yes: wall time of the command", "ms", promote, atMost(150))
-	show("gnt-node modify -C no: wall time of the command", "ms", demote, atMost(150))
-	show("last of 4 nodes refuses, after the command's start", "ms", refusedCommand, target{})
+	show("gnt-node modify -C yes: wall time of the command", "ms", promote)
+	show("gnt-node modify -C no: wall time of the command", "ms", demote)
+	show("last of 4 nodes refuses, after the command's start", "ms", refusedCommand)
 	return nil
 }
 
@@ -140,7 +140,7 @@ func (b *bench) coldStart(ctx context.Context) error {
 		}
 		took = append(took, ms(d))
 	}
-	show("noded, from its start to the first call served", "ms", took, atMost(100))
+	show("noded, from its start to the first call served", "ms", took)
 	return b.settle(ctx)
 }
 

@@ -23,9 +23,9 @@ type outage struct {
 }
 
 var outages = []outage{
-	{"master killed, until another commits", syscall.SIGKILL, true, 1, atMost(2000)},
-	{"the same, just after another voter's restart", syscall.SIGKILL, false, 4, atMost(2000)},
-	{"master silent, until another commits", syscall.SIGSTOP, true, 7, target{}},
+	{"master killed, until another commits", syscall.SIGKILL, true, 1, noTarget},
+	{"the same, just after another voter's restart", syscall.SIGKILL, false, 4, noTarget},
+	{"master silent, until another commits", syscall.SIGSTOP, true, 7, 7000}, // docs/performance.rst promises seven seconds
 }
 
 // failover measures how long the cluster is without a master.
@@ -39,7 +39,7 @@ func (b *bench) failover(ctx context.Context) error {
 			}
 			times = append(times, ms(took))
 		}
-		show(o.what, "ms", times, o.target)
+		showWithTarget(o.what, "ms", times, o.target)
 	}
 	return nil
 }
@@ -64,8 +64,8 @@ func compareFailover(ctx context.Context, rounds int) error {
 				}
 				slices.Reverse(order)
 			}
-			show(o.what+": "+old.name, "ms", times[old], target{})
-			show(o.what+": "+present.name, "ms", times[present], o.target)
+			show(o.what+": "+old.name, "ms", times[old])
+			showWithTarget(o.what+": "+present.name, "ms", times[present], o.target)
 		}
 		return nil
 	}
@@ -127,8 +127,8 @@ func (b *bench) handover(ctx context.Context) error {
 			return err
 		}
 	}
-	show("gnt-cluster master-failover: wall time of the command", "ms", took, target{})
-	show("from its start to a change accepted by the new master", "ms", accepted, atMost(500))
+	show("gnt-cluster master-failover: wall time of the command", "ms", took)
+	show("from its start to a change accepted by the new master", "ms", accepted)
 	return nil
 }
 

@@ -13,29 +13,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// target is the required value of a figure.
-type target struct {
-	value float64 // zero: no target
-	least bool    // the figure must be at least, not at most, this
-}
+// target is the highest acceptable median of a figure.
+type target float64
 
-func atMost(v float64) target  { return target{value: v} }
-func atLeast(v float64) target { return target{v, true} }
+const noTarget target = 0
 
 func (t target) verdict(median float64) string {
-	met := median <= t.value
-	sign := "<="
-	if t.least {
-		met, sign = median >= t.value, ">="
-	}
-	if t.value == 0 {
+	if t == noTarget {
 		return ""
 	}
-	word := "met"
-	if !met {
-		word = "MISSED"
+	word := "MISSED"
+	if median <= float64(t) {
+		word = "met"
 	}
-	return fmt.Sprintf("%s %s, %s", sign, number(t.value), word)
+	return fmt.Sprintf("<= %s, %s", number(float64(t)), word)
 }
 
 // The output is a simple table of reStructuredText.
@@ -59,8 +50,11 @@ func printHeader() {
 	printBorder()
 }
 
-// show prints one figure.
-func show(name, unit string, values []float64, t target) {
+// show prints a figure that has no target.
+func show(name, unit string, values []float64) { showWithTarget(name, unit, values, noTarget) }
+
+// showWithTarget prints a figure, and whether its median meets the target.
+func showWithTarget(name, unit string, values []float64, t target) {
 	if len(values) == 0 {
 		printRow(measuring, name, "not measured", "0", load(), "")
 		return

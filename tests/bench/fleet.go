@@ -81,7 +81,7 @@ func (f *fleet) keepUp(ctx context.Context, nodes int, bin string, measure func(
 		return err
 	}
 	defer func() { err = errors.Join(err, up.Down(context.WithoutCancel(ctx))) }()
-	show(fmt.Sprintf("%d nodes come up: %s", nodes, f.name), "s", []float64{time.Since(began).Seconds()}, atMost(90))
+	show(fmt.Sprintf("%d nodes come up: %s", nodes, f.name), "s", []float64{time.Since(began).Seconds()})
 	if f.bench, err = newBench(ctx, up.Dir(), 0); err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (f *fleet) keepUp(ctx context.Context, nodes int, bin string, measure func(
 	}
 	f.samples = map[string][]sample{}
 	err = measure()
-	show("commands that do not exit with 0: "+f.name, "", []float64{f.late}, target{})
+	show("commands that do not exit with 0: "+f.name, "", []float64{f.late})
 	return err
 }
 

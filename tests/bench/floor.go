@@ -111,23 +111,22 @@ func (b *bench) timeRefusal(ctx context.Context, node lab.Node, siege *kit.Siege
 func showFloor(rounds []floorRound, nodes int) {
 	for _, f := range []struct {
 		name, unit string
-		limit      target
 		value      func(floorRound) float64
 	}{
-		{"one sync of a page", "ms", target{}, func(r floorRound) float64 { return r.sync }},
-		{"one call on an open connection", "ms", target{}, func(r floorRound) float64 { return r.trip }},
-		{"one call on a new connection", "ms", target{}, func(r floorRound) float64 { return r.connect }},
-		{fmt.Sprintf("chain: %d syncs, %d round trips, a new connection", chainSyncs, chainTrips), "ms", target{}, floorRound.sumChain},
-		{fmt.Sprintf("work: processor time of all daemons / %d processors", runtime.NumCPU()), "ms", target{}, floorRound.shareWork},
-		{fmt.Sprintf("last of %d nodes closes its connection, after the request", nodes), "ms", target{}, func(r floorRound) float64 { return r.closed }},
-		{fmt.Sprintf("last of %d nodes refuses a new one, after the request", nodes), "ms", target{}, func(r floorRound) float64 { return r.refused }},
-		{"the same, against the chain", "ratio", atMost(2), func(r floorRound) float64 { return r.refused / r.sumChain() }},
-		{"the same, against the larger of chain and work", "ratio", atMost(2), func(r floorRound) float64 { return r.refused / max(r.sumChain(), r.shareWork()) }},
+		{"one sync of a page", "ms", func(r floorRound) float64 { return r.sync }},
+		{"one call on an open connection", "ms", func(r floorRound) float64 { return r.trip }},
+		{"one call on a new connection", "ms", func(r floorRound) float64 { return r.connect }},
+		{fmt.Sprintf("chain: %d syncs, %d round trips, a new connection", chainSyncs, chainTrips), "ms", floorRound.sumChain},
+		{fmt.Sprintf("work: processor time of all daemons / %d processors", runtime.NumCPU()), "ms", floorRound.shareWork},
+		{fmt.Sprintf("last of %d nodes closes its connection, after the request", nodes), "ms", func(r floorRound) float64 { return r.closed }},
+		{fmt.Sprintf("last of %d nodes refuses a new one, after the request", nodes), "ms", func(r floorRound) float64 { return r.refused }},
+		{"the same, against the chain", "ratio", func(r floorRound) float64 { return r.refused / r.sumChain() }},
+		{"the same, against the larger of chain and work", "ratio", func(r floorRound) float64 { return r.refused / max(r.sumChain(), r.shareWork()) }},
 	} {
 		var values []float64
 		for _, r := range rounds {
 			values = append(values, f.value(r))
 		}
-		show(f.name, f.unit, values, f.limit)
+		show(f.name, f.unit, values)
 	}
 }

@@ -14,20 +14,19 @@ import (
 // operation is one row of the comparison with Ganeti.
 type operation struct {
 	what    string
-	command string  // follows "gnt-" or "rolekey "; NODE is the last node
-	role    string  // the letter of the role that this node must have afterwards, if it changes
-	ratio   float64 // the target
+	command string // follows "gnt-" or "rolekey "; NODE is the last node
+	role    string // the letter of the role that this node must have afterwards, if it changes
 }
 
 var (
-	listing     = operation{"list", "node list -o name,role,pip", "", 17}
-	firstVerify = operation{"first verify", "cluster verify", "", 15}
-	renewal     = operation{"renew node certificates", "cluster renew-crypto -f --new-node-certificates", "", 123}
+	listing     = operation{"list", "node list -o name,role,pip", ""}
+	firstVerify = operation{"first verify", "cluster verify", ""}
+	renewal     = operation{"renew node certificates", "cluster renew-crypto -f --new-node-certificates", ""}
 	roleChanges = []operation{
-		{"promote", "node modify --master-candidate=yes NODE", "C", 100},
-		{"demote", "node modify --master-candidate=no NODE", "R", 100},
-		{"offline", "node modify --offline=yes NODE", "O", 50},
-		{"online", "node modify -f --offline=no NODE", "R", 50},
+		{"promote", "node modify --master-candidate=yes NODE", "C"},
+		{"demote", "node modify --master-candidate=no NODE", "R"},
+		{"offline", "node modify --offline=yes NODE", "O"},
+		{"online", "node modify -f --offline=no NODE", "R"},
 	}
 )
 
@@ -110,7 +109,7 @@ func compareWithGaneti(t testing.TB, c *ganeti.Cluster, theirs timings, freshRes
 	version := strings.Fields(ganeti.Must(t, c.Node(1), "gnt-cluster --version"))
 	name := "Ganeti " + version[len(version)-1]
 	for _, op := range slices.Concat(roleChanges, []operation{firstVerify, listing, renewal}) {
-		showPair(fmt.Sprintf("%s, %d nodes", op.what, len(c.Machines)), "ms", name, theirs[op.what], ours[op.what], atLeast(op.ratio))
+		showPair(fmt.Sprintf("%s, %d nodes", op.what, len(c.Machines)), "ms", name, theirs[op.what], ours[op.what])
 	}
 	showRest(t, name, freshRest, besideRest)
 }

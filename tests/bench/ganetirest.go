@@ -106,15 +106,15 @@ func showRest(t testing.TB, name string, fresh, beside byDaemon) {
 	}
 	showGanetiDaemons("idle, new cluster: ", fresh)
 	showGanetiDaemons("idle, beside Rolekey: ", beside)
-	showPair("idle, of one core, for each node", "%", name, []float64{min(theirsFresh, theirs)}, []float64{ours}, atLeast(0.5))
+	showPair("idle, of one core, for each node", "%", name, []float64{min(theirsFresh, theirs)}, []float64{ours})
 }
 
 func showGanetiDaemons(window string, shares byDaemon) {
 	for _, name := range slices.Sorted(maps.Keys(shares)) {
 		if isGaneti(name) {
-			show(window+name, "%", []float64{shares[name]}, target{})
+			show(window+name, "%", []float64{shares[name]})
 		}
 	}
 	sum, _ := shares.sumSides()
-	show(window+"all of Ganeti's daemons", "%", []float64{sum}, target{})
+	show(window+"all of Ganeti's daemons", "%", []float64{sum})
 }

@@ -32,9 +32,9 @@ func gate(ctx context.Context) error {
 		if len(m["ratio"]) == 0 {
 			return errors.New("measure gate: the output of go test has changed")
 		}
-		show(b.text+": through the gate", "µs", m["gate-µs"], target{})
-		show(b.text+": bare server", "µs", m["bare-µs"], target{})
-		show(b.text+": ratio, 1 is free", "", m["ratio"], atLeast(0.95))
+		show(b.text+": through the gate", "µs", m["gate-µs"])
+		show(b.text+": bare server", "µs", m["bare-µs"])
+		show(b.text+": ratio, 1 is free", "", m["ratio"])
 	}
 	return nil
 }

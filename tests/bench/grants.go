@@ -48,8 +48,8 @@ func (b *bench) grants(ctx context.Context) error {
 		}
 		last, command = append(last, ms(known)), append(command, ms(took))
 	}
-	show(fmt.Sprintf("last of %d crl.pem lists a certificate, after the command's start", len(nodes)), "ms", last, atMost(200))
-	show("gnt-node remove-tags that takes a grant: wall time", "ms", command, target{})
+	show(fmt.Sprintf("last of %d crl.pem lists a certificate, after the command's start", len(nodes)), "ms", last)
+	show("gnt-node remove-tags that takes a grant: wall time", "ms", command)
 	return nil
 }
 

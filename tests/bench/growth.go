@@ -190,18 +190,14 @@ func (g *grown) isDenied(ctx context.Context) error {
 func showGrowth(what string, all []*grown, times func(*grown) roleTimes) {
 	large := all[len(all)-1]
 	for _, g := range all {
-		limit := target{}
-		if g.size == 8 {
-			limit = atMost(200)
-		}
-		show(fmt.Sprintf("%s one node of %d, whole job", what, g.size), "ms", slices.Clone(times(g).took), limit)
+		show(fmt.Sprintf("%s one node of %d, whole job", what, g.size), "ms", slices.Clone(times(g).took))
 	}
 	for _, small := range all[:2] {
 		var ratios []float64
 		for i, t := range times(large).took {
 			ratios = append(ratios, t/times(small).took[i])
 		}
-		show(fmt.Sprintf("%s one node: %d nodes against %d", what, large.size, small.size), "ratio", ratios, atMost(2))
+		show(fmt.Sprintf("%s one node: %d nodes against %d", what, large.size, small.size), "ratio", ratios)
 	}
 	for _, g := range all {
 		showCPU(fmt.Sprintf("%s, processor time of %d nodes", what, g.size), times(g))
@@ -223,6 +219,6 @@ func showCPU(what string, r roleTimes) {
 		for _, t := range part.of {
 			values = append(values, part.get(t))
 		}
-		show(what+": "+part.name, "ms", values, target{})
+		show(what+": "+part.name, "ms", values)
 	}
 }

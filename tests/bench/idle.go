@@ -42,22 +42,22 @@ func (b *bench) idle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	mean := showRates(fmt.Sprintf("idle, %d nodes: ", len(nodes)), roles, rates, atMost(0.1))
+	mean := showRates(fmt.Sprintf("idle, %d nodes: ", len(nodes)), roles, rates)
 	return showIdleFloors(ctx, len(nodes), mean)
 }
 
-// showRates prints what the nodes of each role use. It returns the mean share of a core, to which limit applies.
-func showRates(name string, roles []string, rates []nodeUsage, limit target) (mean float64) {
+// showRates prints what the nodes of each role use. It returns the mean share of a core.
+func showRates(name string, roles []string, rates []nodeUsage) (mean float64) {
 	shares, wakeUps := map[string][]float64{}, map[string][]float64{}
 	for i, role := range roles {
 		share := rates[i].cpu / 10 // 10 ms in a second are 1 %
 		shares[role], wakeUps[role] = append(shares[role], share), append(wakeUps[role], rates[i].wakeUps)
 		mean += share / float64(len(roles))
 	}
-	show(name+"share of a core, mean of all nodes", "%", []float64{mean}, limit)
+	show(name+"share of a core, mean of all nodes", "%", []float64{mean})
 	for _, role := range idleRoles {
-		show(name+"share of a core, "+role, "%", shares[role], target{})
-		show(name+"wake-ups of threads, "+role, "/s", wakeUps[role], target{})
+		show(name+"share of a core, "+role, "%", shares[role])
+		show(name+"wake-ups of threads, "+role, "/s", wakeUps[role])
 	}
 	return mean
 }

@@ -32,10 +32,10 @@ func showIdleFloors(ctx context.Context, nodes int, daemons float64) error {
 		return fmt.Errorf("measure the floors: %w", err)
 	}
 	roles := slices.Concat(idleRoles[:1], slices.Repeat(idleRoles[1:2], modelVoters-1), slices.Repeat(idleRoles[2:], nodes-modelVoters))
-	bare := showRates("floor, bare sockets: ", roles, rates[:nodes], target{})
-	libraries := showRates("floor, memberlist and HTTP/2: ", roles, rates[nodes:], target{})
-	show("the daemons, against bare sockets", "ratio", []float64{daemons / bare}, target{})
-	show("the daemons, against memberlist and HTTP/2", "ratio", []float64{daemons / libraries}, target{})
+	bare := showRates("floor, bare sockets: ", roles, rates[:nodes])
+	libraries := showRates("floor, memberlist and HTTP/2: ", roles, rates[nodes:])
+	show("the daemons, against bare sockets", "ratio", []float64{daemons / bare})
+	show("the daemons, against memberlist and HTTP/2", "ratio", []float64{daemons / libraries})
 	return nil
 }
 

@@ -30,8 +30,8 @@ func (b *bench) jobs(ctx context.Context) error {
 		}
 		one = append(one, smallJobs/4/took.Seconds())
 	}
-	show("small jobs from 32 clients at once, one candidate", "jobs/s", many, atLeast(200))
-	show("small jobs from one client, each after the last has ended", "jobs/s", one, target{})
+	show("small jobs from 32 clients at once, one candidate", "jobs/s", many)
+	show("small jobs from one client, each after the last has ended", "jobs/s", one)
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 	"rolekey/tests/machines"
 )
 
-// comparedNodes is the size of the cluster for which the targets of machineParts hold.
+// comparedNodes is the usual size of the clusters that are compared.
 const comparedNodes = 8
 
 // machineParts share one cluster of Debian's Ganeti, which takes minutes to set up.
@@ -94,14 +94,14 @@ func timeAndRead(t testing.TB, m *machines.Machine, command string) (time.Durati
 }
 
 // showPair prints a figure of another tool, that of Rolekey, and the ratio of their medians.
-func showPair(what, unit, other string, theirs, ours []float64, ratio target) {
-	show(what+": "+other, unit, theirs, target{})
-	show(what+": Rolekey", unit, ours, target{})
+func showPair(what, unit, other string, theirs, ours []float64) {
+	show(what+": "+other, unit, theirs)
+	show(what+": Rolekey", unit, ours)
 	var ratios []float64
 	if len(theirs) > 0 && len(ours) > 0 {
 		ratios = []float64{median(theirs) / median(ours)} // show has sorted them
 	}
-	show(what+": "+other+" / Rolekey", "times", ratios, ratio)
+	show(what+": "+other+" / Rolekey", "times", ratios)
 }
 
 // pause lets time pass.

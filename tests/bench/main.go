@@ -2,7 +2,7 @@
 // that depends on the cluster's size, the cost of the gate and of the daemons, how long the
 // cluster is without a master, and how it compares with Ganeti and Ansible. It prints a table in
 // reStructuredText with one row for each figure: the median, the smallest and the largest value,
-// the number of values, the load of the machine at that moment, and the target.
+// the number of values, the load of the machine at that moment, and the target, if any.
 //
 //	bench [-n ROUNDS] [-only PART,PART...] [-machines NODES]
 //

@@ -51,7 +51,7 @@ func (b *bench) memory(ctx context.Context) error {
 			}
 			values = append(values, mib)
 		}
-		show(daemon+" at rest: its own memory", "MiB", values, target{})
+		show(daemon+" at rest: its own memory", "MiB", values)
 	}
 	return nil
 }

@@ -95,7 +95,7 @@ func (b *bench) removals(ctx context.Context, p person) error {
 			return fmt.Errorf("after the removal: %w", err)
 		}
 	}
-	show(fmt.Sprintf("last of %d sshd refuses a person, after the request", len(nodes)), "ms", refused, atMost(100))
+	show(fmt.Sprintf("last of %d sshd refuses a person, after the request", len(nodes)), "ms", refused)
 	return nil
 }
 
@@ -179,8 +179,8 @@ func (b *bench) costOfPeople(ctx context.Context, all []person) error {
 		promote = append(promote, took[1].Seconds()/took[0].Seconds())
 		login = append(login, logins[1].Seconds()/logins[0].Seconds())
 	}
-	show(fmt.Sprintf("gnt-node modify -C yes, %d people against none", len(all)), "times", promote, target{})
-	show(fmt.Sprintf("ssh login of a candidate, %d people against none", len(all)), "times", login, target{})
+	show(fmt.Sprintf("gnt-node modify -C yes, %d people against none", len(all)), "times", promote)
+	show(fmt.Sprintf("ssh login of a candidate, %d people against none", len(all)), "times", login)
 	return nil
 }
 

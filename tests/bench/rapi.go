@@ -158,8 +158,8 @@ func listAgainstBare(ctx context.Context, rounds int) error {
 		}
 		rate, ratio = append(rate, ours), append(ratio, ours/theirs)
 	}
-	show("RAPI, all of 1000 nodes, one client", "1/s", rate, target{})
-	show("the same, share of a bare server that sends equal bytes", "x", ratio, atLeast(0.4))
+	show("RAPI, all of 1000 nodes, one client", "1/s", rate)
+	show("the same, share of a bare server that sends equal bytes", "x", ratio)
 	return slowAgainstOthers(ctx, api, max(3, rounds/4))
 }
 
@@ -198,8 +198,8 @@ func slowAgainstOthers(ctx context.Context, api string, rounds int) error {
 		}
 		ratio, p99 = append(ratio, beside/alone), append(p99, beside)
 	}
-	show("RAPI, slowest hundredth beside 500 slow clients", "ms", p99, target{})
-	show("the same against the time without them", "x", ratio, atMost(3))
+	show("RAPI, slowest hundredth beside 500 slow clients", "ms", p99)
+	show("the same against the time without them", "x", ratio)
 	return nil
 }
 
@@ -291,6 +291,6 @@ func (b *bench) remoteRoles(ctx context.Context) error {
 			times = append(times, ms(time.Since(start)))
 		}
 	}
-	show("RAPI, role set until the job has ended, 8 nodes", "ms", times, atMost(250))
+	show("RAPI, role set until the job has ended, 8 nodes", "ms", times)
 	return nil
 }

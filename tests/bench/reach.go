@@ -38,7 +38,7 @@ func (b *bench) reach(ctx context.Context) error {
 		}
 	}
 	for _, w := range ways {
-		show(fmt.Sprintf("only the new master's key opens %d nodes, after %s", b.nodes, w.what), "ms", w.took, target{})
+		show(fmt.Sprintf("only the new master's key opens %d nodes, after %s", b.nodes, w.what), "ms", w.took)
 	}
 	return nil
 }

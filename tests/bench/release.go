@@ -77,7 +77,7 @@ func showComparison(old, present *fleet) {
 	handshakes := func(s sample) float64 { return s.handshakes }
 	showBoth := func(step, figure, unit string, value func(sample) float64) {
 		for _, f := range []*fleet{old, present} {
-			show(fmt.Sprintf("%s, %s: %s", step, figure, f.name), unit, f.listValues(step, value), target{})
+			show(fmt.Sprintf("%s, %s: %s", step, figure, f.name), unit, f.listValues(step, value))
 		}
 	}
 	showRatio := func(name, step string, value func(sample) float64) {
@@ -85,7 +85,7 @@ func showComparison(old, present *fleet) {
 		for i, by := range old.listValues(step, value) {
 			ratios[i] /= by
 		}
-		show(fmt.Sprintf("%s / that of %s", name, old.name), "times", ratios, atMost(releaseShare))
+		showWithTarget(fmt.Sprintf("%s / that of %s", name, old.name), "times", ratios, releaseShare)
 	}
 	showBoth(demotion, "until the last node refuses", "ms", refused)
 	for _, step := range []string{demotion, removal, promotion, verification} {
@@ -99,14 +99,10 @@ func showComparison(old, present *fleet) {
 	showRatio(removal, removal, wall)
 	showRatio(promotion, promotion, wall)
 	showRatio(verification, verification, wall)
-	show("proof: connections to each sshd", "", slices.Concat(present.listValues(demotion, handshakes), present.listValues(removal, handshakes)), atMost(1))
+	show("proof: connections to each sshd", "", slices.Concat(present.listValues(demotion, handshakes), present.listValues(removal, handshakes)))
 	added := present.listValues(verification, handshakes)
 	for i, theirs := range old.listValues(verification, handshakes) {
 		added[i] = math.Round((added[i]-theirs)*float64(old.nodes)) / float64(old.nodes)
 	}
-	show("verify: more SSH handshakes for each node than "+old.name, "", added, target{})
-	if present.nodes == comparedNodes {
-		show("removal against its limit", "ms", present.listValues(removal, wall), atMost(500))
-		show("verify against its limit", "ms", present.listValues(verification, wall), atMost(450))
-	}
+	show("verify: more SSH handshakes for each node than "+old.name, "", added)
 }

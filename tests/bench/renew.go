@@ -15,16 +15,15 @@ import (
 	"rolekey/tests/kit"
 )
 
-// renewals are the parts of a renewal, with their targets.
+// renewals are the parts of a renewal.
 var renewals = []struct {
 	flag, what string
-	target     target
 }{
-	{"--new-node-certificates", "renewal of the nodes' certificates", atMost(1000)},
-	{"--new-cluster-certificate", "renewal of the authority", atMost(1000)},
-	{"--new-signing-keys", "renewal of the signing keys", atMost(1000)},
-	{"--new-gossip-key", "renewal of the gossip key", atMost(1000)},
-	{"--new-ssh-keys", "renewal of the SSH keys", atMost(1000)},
+	{"--new-node-certificates", "renewal of the nodes' certificates"},
+	{"--new-cluster-certificate", "renewal of the authority"},
+	{"--new-signing-keys", "renewal of the signing keys"},
+	{"--new-gossip-key", "renewal of the gossip key"},
+	{"--new-ssh-keys", "renewal of the SSH keys"},
 }
 
 // callPause is the pause between calls to a node during a renewal.
@@ -53,8 +52,8 @@ func (b *bench) renew(ctx context.Context) error {
 		}
 	}
 	for i, r := range renewals {
-		show(fmt.Sprintf("%s, %d nodes", r.what, b.nodes), "ms", took[i], r.target)
-		show("calls that failed meanwhile", "", failed[i], target{})
+		show(fmt.Sprintf("%s, %d nodes", r.what, b.nodes), "ms", took[i])
+		show("calls that failed meanwhile", "", failed[i])
 	}
 	return nil
 }

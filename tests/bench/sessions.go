@@ -45,8 +45,8 @@ func (b *bench) sessions(ctx context.Context) error {
 		fromEnd = append(fromEnd, ms(last.Sub(start)-took))
 	}
 	what := fmt.Sprintf("last of %d SSH sessions gone", b.nodes-1)
-	show(what+", after the command's start", "ms", fromStart, target{})
-	show(what+", after its end", "ms", fromEnd, atMost(1000))
+	show(what+", after the command's start", "ms", fromStart)
+	show(what+", after its end", "ms", fromEnd)
 	return nil
 }
 

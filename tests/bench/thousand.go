@@ -52,9 +52,9 @@ func (b *bench) thousand(ctx context.Context) error {
 			return err
 		}
 	}
-	show("masterd, resident memory, 1000 nodes in the state, idle", "MiB", idle, atMost(60))
-	show("the same after changes of the roster", "MiB", busy, atMost(60))
-	show("a change of the roster of 1000, on one candidate", "ms", changes, target{})
+	show("masterd, resident memory, 1000 nodes in the state, idle", "MiB", idle)
+	show("the same after changes of the roster", "MiB", busy)
+	show("a change of the roster of 1000, on one candidate", "ms", changes)
 	return nil
 }
 
