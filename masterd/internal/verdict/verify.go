@@ -66,8 +66,10 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 			Code:     codeVerifyFailed,
 			Severity: finding.Error,
 			Text:     "there were errors, which may be resolved by now",
-			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").
-				WithCondition("to check again"), finding.RunInCluster(showJob).WithCondition("to read them")},
+			Remedies: []finding.Remedy{
+				finding.RunInCluster("gnt-cluster verify").WithCondition("to check again"),
+				finding.RunInCluster(showJob).WithCondition("to read them"),
+			},
 		})
 	}
 

@@ -162,9 +162,8 @@ func describeWaiting(w grants.Rotation) finding.Finding {
 	case w.IsStuck() && !w.NeedsStep:
 		text, remedy = "the renewal is not finished, and cannot continue by itself", finding.RunInCluster("gnt-cluster grants status").WithCondition("then")
 	case !w.NeedsStep:
-		text, remedy = "the renewal is not finished, and continues automatically", finding.RunInCluster(
-			"gnt-cluster grants status").
-			WithCondition("to follow it")
+		text = "the renewal is not finished, and continues automatically"
+		remedy = finding.RunInCluster("gnt-cluster grants status").WithCondition("to follow it")
 	case w.Recovered:
 		remedy.Condition = "to replace the roots, after which you must restart the services"
 	default:
