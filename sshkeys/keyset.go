@@ -88,13 +88,13 @@ func (d KeyDir) write(name string, private cluster.Secret, key cluster.SSHKey, n
 	if err := errors.Join(d.erase(name+".pub"), d.removeBlockingFolder(name)); err != nil {
 		return err
 	}
-	if err := d.step("ssh key is written"); err != nil {
+	if err := d.reportStep("ssh key is written"); err != nil {
 		return err
 	}
 	if err := atomicfile.Write(filepath.Join(d.Path, name), private.Reveal(), atomicfile.Durable(0o600)); err != nil {
 		return err
 	}
-	if err := d.step("its public half is written"); err != nil {
+	if err := d.reportStep("its public half is written"); err != nil {
 		return err
 	}
 	return d.writePublicOf(name, key, node)
@@ -105,7 +105,7 @@ func (d KeyDir) erase(names ...string) error {
 	return errors.Join(remains...)
 }
 
-func (d KeyDir) step(name string) error {
+func (d KeyDir) reportStep(name string) error {
 	if d.Step == nil {
 		return nil
 	}
@@ -150,7 +150,7 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 			names = append(names, filepath.Base(h.Path), filepath.Base(h.Path)+".pub")
 		} // else the rename below replaces it
 
-		if err := d.step("ssh key is removed"); err != nil {
+		if err := d.reportStep("ssh key is removed"); err != nil {
 			return removed, append(remains, err)
 		}
 		gone, left := atomicfile.Erase(d.Path, names...)
@@ -178,7 +178,7 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 // private key only when the server asks for it. So a login that is under way must
 // still find the key at the path that ssh offered.
 func (d KeyDir) promote(h Held, node cluster.NodeID) error {
-	if err := d.step("public half of the old ssh key is removed"); err != nil {
+	if err := d.reportStep("public half of the old ssh key is removed"); err != nil {
 		return err
 	}
 
@@ -190,7 +190,7 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 		link = h.Path // a file system without links
 	}
 
-	if err := d.step("ssh key takes the place of the old one"); err != nil {
+	if err := d.reportStep("ssh key takes the place of the old one"); err != nil {
 		return err
 	}
 	if err := os.Rename(link, d.PrivateFile()); err != nil {
@@ -200,7 +200,7 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 		return err
 	}
 
-	if err := d.step("its public half is written anew"); err != nil {
+	if err := d.reportStep("its public half is written anew"); err != nil {
 		return err
 	}
 	return d.writePublicOf(privateName, h.Key, node)

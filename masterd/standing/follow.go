@@ -153,7 +153,7 @@ func (f *Follower) update(ctx context.Context, v *rpc.LocalViewReply) (*Node, er
 			f.Daemon.AuthoritiesChanged()
 		}
 		err = self.deliver(ctx, v)
-		if !vouched(self.Keeper, v, err) {
+		if !isTrustedByRoot(self.Keeper, v, err) {
 			return self, err
 		}
 	}
@@ -164,10 +164,10 @@ func (f *Follower) update(ctx context.Context, v *rpc.LocalViewReply) (*Node, er
 	return self, err
 }
 
-// vouched reports whether the keeper refused a map that noded took because local root
+// isTrustedByRoot reports whether the keeper refused a map that noded took because local root
 // vouched for it. A new Node then begins with that map. If the keeper only lacks maps
 // in between, that takes a whole view.
-func vouched(k *candmap.Keeper, v *rpc.LocalViewReply, err error) bool {
+func isTrustedByRoot(k *candmap.Keeper, v *rpc.LocalViewReply, err error) bool {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeTrustExpired:
 		return true

@@ -153,7 +153,7 @@ func (r *Revocations) limitPartial() {
 		k := &r.Partial[i]
 		byKey[k.Fingerprint] = append(byKey[k.Fingerprint], k)
 		if len(byKey[k.Fingerprint]) > maxPartialOfKey {
-			byKey[k.Fingerprint] = mergePartial(byKey[k.Fingerprint], waiting)
+			byKey[k.Fingerprint] = mergeTwoRecords(byKey[k.Fingerprint], waiting)
 		}
 	}
 	r.Partial = dropRecords(r.Partial, func(k RevokedKey) bool { return k.isEmpty() })
@@ -165,10 +165,10 @@ func (r *Revocations) limitPartial() {
 	}
 }
 
-// mergePartial moves the nodes of one record of a key into another, and returns the remaining
+// mergeTwoRecords moves the nodes of one record of a key into another, and returns the remaining
 // records. That must never make a revocation seem complete. So only nodes that have completed it
 // may move to an earlier map. All others move to a later one, which they must then confirm.
-func mergePartial(records []*RevokedKey, waiting unclearedNodes) []*RevokedKey {
+func mergeTwoRecords(records []*RevokedKey, waiting unclearedNodes) []*RevokedKey {
 	slices.SortStableFunc(records, func(a, b *RevokedKey) int { return a.Version.Compare(b.Version) })
 	from, into := 0, 1
 	if i := slices.IndexFunc(records[1:], waiting.isCleared); i >= 0 {

@@ -59,15 +59,15 @@ func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port
 		return err
 	}
 
-	w.heard(n, verdict, own.keys)
+	w.recordVerdict(n, verdict, own.keys)
 	if !w.open && len(own.ports) > 0 {
 		w.agree(own.ports) // the roster will follow
 	}
 	return nil
 }
 
-// heard notes and logs the master's verdict.
-func (w *Watch) heard(n *candmap.RosterNode, verdict string, keys []cluster.SSHKey) {
+// recordVerdict notes and logs the master's verdict.
+func (w *Watch) recordVerdict(n *candmap.RosterNode, verdict string, keys []cluster.SSHKey) {
 	w.open = verdict == "pending" || verdict == "waits" || verdict == "rejected"
 	fields := []zap.Field{zap.String("verdict", verdict), zap.String("host_keys", fingerprints(keys))}
 	switch {

@@ -85,8 +85,8 @@ func (s *status) plan(p *plan) {
 	}
 }
 
-// lose notes that there are no files.
-func (s *status) lose(want Want) {
+// recordNoFiles notes that there are no files.
+func (s *status) recordNoFiles(want Want) {
 	s.change(func() {
 		s.known = nil
 		s.list = cluster.Digest{}

@@ -198,7 +198,7 @@ func (f *Follower) loseAll() error {
 		err = f.removeNow(names)
 	}
 	if err == nil {
-		f.status.lose(f.cfg.Want())
+		f.status.recordNoFiles(f.cfg.Want())
 		f.cfg.Units.Only()
 		f.releaseReserve()
 		f.writeNote()

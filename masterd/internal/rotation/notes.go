@@ -23,7 +23,7 @@ func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.
 		case a.Rotation != nil || (!noted && len(a.Roots) == 1 && !WantsRoot(&a, s.LimitDate(now)) && s.Grants.Held.IsZero()):
 			continue
 		case !noted:
-			note = deriveNote(s, &a, now)
+			note = reconstructRotation(s, &a, now)
 		case a.Known:
 			note = addLosses(note, s, &a)
 		}
@@ -32,8 +32,8 @@ func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.
 	return next
 }
 
-// deriveNote reconstructs a rotation from the roots. One that age does not explain counts as exposed.
-func deriveNote(s *state.State, a *state.GrantAuthority, now time.Time) state.GrantRotation {
+// reconstructRotation derives a rotation from the roots. One that age does not explain counts as exposed.
+func reconstructRotation(s *state.State, a *state.GrantAuthority, now time.Time) state.GrantRotation {
 	note := state.GrantRotation{Since: now.UTC().Truncate(time.Second)}
 	made := listMade(a)
 	if len(made) > 1 && made[1].Before(now) {
