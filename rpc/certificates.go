@@ -21,9 +21,11 @@ type CertPrepareRequest struct {
 // CertPrepareReply has the authorities and the roster that the node uses, and the
 // requests for certificates.
 type CertPrepareReply struct {
-	Requests []CertRequest    `json:"requests"`
-	Roots    []cluster.Digest `json:"roots"`  // SHA-256 of the authorities that it trusts
-	Roster   cluster.Digest   `json:"roster"` // the one that it uses; zero: none
+	Requests []CertRequest `json:"requests"`
+	// Roots has the SHA-256 hashes of the authorities that the node trusts.
+	Roots []cluster.Digest `json:"roots"`
+	// Roster is the hash of the roster that the node uses, or zero if it has none.
+	Roster cluster.Digest `json:"roster"`
 }
 
 // CertRequest asks for one certificate. Used identifies the certificate in use: by

@@ -52,12 +52,14 @@ type CheckOmission struct {
 
 // CheckReply is the result of all checks.
 type CheckReply struct {
-	OK        bool            `json:"ok"`     // Findings and Unchecked are empty
-	Member    bool            `json:"member"` // the machine is a node
-	Passed    []CheckName     `json:"passed"`
-	Findings  []CheckFinding  `json:"findings"`
-	Unchecked []CheckOmission `json:"unchecked"` // they apply, but could not run
-	Skipped   []CheckOmission `json:"skipped"`   // they do not apply to this machine
+	OK       bool           `json:"ok"`     // Findings and Unchecked are empty
+	Member   bool           `json:"member"` // the machine is a node
+	Passed   []CheckName    `json:"passed"`
+	Findings []CheckFinding `json:"findings"`
+	// Unchecked lists the checks that apply to this machine, but could not run.
+	Unchecked []CheckOmission `json:"unchecked"`
+	// Skipped lists the checks that do not apply to this machine.
+	Skipped []CheckOmission `json:"skipped"`
 	// Report has one item for each of Findings, in the common form. Releases up to 0.3.0 send none.
 	Report finding.List `json:"report"`
 	// Inventory names sshd's listeners and root's SSH sessions on a node, for people.

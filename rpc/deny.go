@@ -26,9 +26,10 @@ func IsDenied(denials []Denial, fingerprint string) bool {
 
 // DenyRequest makes this node refuse the keys that the map lists for a person, or ends that.
 type DenyRequest struct {
-	Name    string `json:"name"`
-	Undo    bool   `json:"undo,omitempty"`
-	Certain bool   `json:"certain,omitempty"` // also if no other person can log in then
+	Name string `json:"name"`
+	Undo bool   `json:"undo,omitempty"`
+	// Certain denies the person even if no other person can log in afterwards.
+	Certain bool `json:"certain,omitempty"`
 }
 
 // DenyReply lists the people whom this node refuses.

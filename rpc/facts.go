@@ -28,24 +28,29 @@ const SymbolicLink = textform.NodeSymbolicLink
 
 // NodeFacts is what a node finds out about its disk and its surroundings.
 type NodeFacts struct {
-	Files  map[string]cluster.Digest `json:"files"`  // SHA-256 of each derived file that is there, by name
-	Modes  []string                  `json:"modes"`  // for people: files whose mode or owner is not as it should be
-	Copies []KeyCopy                 `json:"copies"` // private halves of Keys that lie where Rolekey did not put them
+	Files map[string]cluster.Digest `json:"files"` // SHA-256 of each derived file that is there, by name
+	Modes []string                  `json:"modes"` // for people: files whose mode or owner is not as it should be
+	// Copies lists private halves of FactsRequest.Keys in places where Rolekey did not put them.
+	Copies []KeyCopy `json:"copies"`
 	// Unsearched are folders with more files than the search looks at.
 	Unsearched []string         `json:"unsearched,omitempty"`
 	Gossip     []cluster.NodeID `json:"gossip"` // nodes that gossip considers alive, including this one
 
 	Unreached []cluster.NodeID `json:"unreached,omitempty"` // nodes of the roster that gossip does not consider alive
 
-	Unsaved []string `json:"unsaved,omitempty"` // for people: why map or roster are not on its disk
-	Derived []string `json:"derived,omitempty"` // for people: files of ssh that are not as the roster says
+	// Unsaved explains why the map or the roster is not on the node's disk.
+	Unsaved []string `json:"unsaved,omitempty"`
+	// Derived describes the SSH files that do not match the roster.
+	Derived []string `json:"derived,omitempty"`
 
-	Shut  []ShutKey `json:"shut,omitempty"`  // keys of candidates that sshd here refuses from some or all of their addresses
-	Plain []string  `json:"plain,omitempty"` // for people: what keeps ssh(1), without options, from reaching other nodes
+	Shut []ShutKey `json:"shut,omitempty"` // keys of candidates that sshd here refuses from some or all of their addresses
+	// Plain explains what keeps ssh(1), run without options, from reaching other nodes.
+	Plain []string `json:"plain,omitempty"`
 
 	ModeFaults fault.List `json:"mode_faults,omitempty"` // Modes with codes; read it with ListModeFaults
 
-	NoHooks bool `json:"no_hooks,omitempty"` // it has no scripts for HookClusterVerify
+	// NoHooks is true if the node has no scripts for HookClusterVerify.
+	NoHooks bool `json:"no_hooks,omitempty"`
 
 	// Machine has the findings of noded check that no other member covers. They have no
 	// remedies, because nobody should run on the master what a node has written.
@@ -58,7 +63,8 @@ type NodeFacts struct {
 // ShutKey is a candidate's key that authorized_keys does not accept from one of the
 // candidate's addresses.
 type ShutKey struct {
-	Node    cluster.NodeID `json:"node"` // whose it is
+	// Node is the candidate that owns the key.
+	Node    cluster.NodeID `json:"node"`
 	Key     cluster.SSHKey `json:"key"`
 	Address netip.Addr     `json:"address"`
 	Why     string         `json:"why"` // for people

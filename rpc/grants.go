@@ -39,7 +39,8 @@ func (GrantValue) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("[redacted
 // GrantCertsRequest asks for certificates for grants of this node. The master takes only the
 // keys from the requests: names and dates follow from its own state.
 type GrantCertsRequest struct {
-	List     cluster.Digest `json:"list"` // of the grants for which the node asks
+	// List is the hash of the list of grants on which the request is based.
+	List     cluster.Digest `json:"list"`
 	Requests []GrantCSR     `json:"requests"`
 }
 
@@ -78,10 +79,13 @@ const MaxAskedUnits = 64
 
 // GrantsReport says what the services of a node have.
 type GrantsReport struct {
-	Trust  cluster.Digest `json:"trust"` // that the files follow
-	List   cluster.Digest `json:"list"`  // that the files follow, but for what Grants says
+	// Trust is the hash of the trust document that the node's files match.
+	Trust cluster.Digest `json:"trust"`
+	// List is the hash of the list of grants that the files match, except as reported in Grants.
+	List   cluster.Digest `json:"list"`
 	Grants []GrantReport  `json:"grants"`
-	Units  []UnitReport   `json:"units"` // that have not loaded their files: see UnitReport
+	// Units lists the units that have not loaded their files yet.
+	Units []UnitReport `json:"units"`
 	// Problem says why the files do not follow what the map says; "" if they do.
 	Problem string `json:"problem,omitempty"`
 	// Services has every unit that the node's grants name. Releases before 0.3.0 send none.
@@ -95,14 +99,18 @@ type GrantsReport struct {
 // GrantReport says how one grant is on the node's disk. There is also one for each grant whose
 // files are still there although the node does not get it.
 type GrantReport struct {
-	Name     string    `json:"name"`
-	Missing  bool      `json:"missing,omitempty"`  // the node has nothing of it
-	Outdated bool      `json:"outdated,omitempty"` // the files are those of an earlier list
-	Ends     time.Time `json:"ends,omitzero"`      // of the certificate
-	Renews   time.Time `json:"renews,omitzero"`    // when the node renews it
-	Serial   string    `json:"serial,omitempty"`
-	Problem  string    `json:"problem,omitempty"` // why something is not as it should be
-	Cause    string    `json:"cause,omitempty"`   // what Problem is about; empty: something else
+	Name string `json:"name"`
+	// Missing is true if the node has none of the grant's files.
+	Missing  bool `json:"missing,omitempty"`
+	Outdated bool `json:"outdated,omitempty"` // the files are those of an earlier list
+	// Ends is when the certificate expires.
+	Ends time.Time `json:"ends,omitzero"`
+	// Renews is when the node will renew the certificate.
+	Renews  time.Time `json:"renews,omitzero"`
+	Serial  string    `json:"serial,omitempty"`
+	Problem string    `json:"problem,omitempty"` // why something is not as it should be
+	// Cause classifies Problem. It is empty if no known cause applies.
+	Cause string `json:"cause,omitempty"`
 	// Value is the grants.Commitment of the secret or file that the node has.
 	Value cluster.Digest `json:"value,omitzero"`
 	// Presented is the serial number of the certificate at the address in the grant's key check.
@@ -123,9 +131,11 @@ const (
 // RootsReport says which roots the files of one grant have. Only Requested and
 // ServiceReport.Confirmed prove that the grant's service uses them.
 type RootsReport struct {
-	Grant   string           `json:"grant"`
-	Trusted []cluster.Digest `json:"trusted"`         // of the certificates in ca.pem, in DER
-	Issuer  cluster.Digest   `json:"issuer,omitzero"` // of the root that signed cert.pem; zero: there is none, or it is not trusted
+	Grant string `json:"grant"`
+	// Trusted has the hashes of the DER form of the certificates in ca.pem.
+	Trusted []cluster.Digest `json:"trusted"`
+	// Issuer is the hash of the root that signed cert.pem. It is zero if there is none, or if it is not trusted.
+	Issuer cluster.Digest `json:"issuer,omitzero"`
 	// Requested has the subjects, as in x509.Certificate.RawSubject, that the server named in its request
 	// for a client certificate, in the handshake of GrantReport.Presented. They may be those of dropped
 	// roots and of other authorities. An empty list proves nothing. Releases up to 0.4.0 send none.
@@ -158,7 +168,8 @@ type ServiceReport struct {
 
 	Failed     bool `json:"failed,omitempty"`      // it is stopped because it has failed
 	StartLimit bool `json:"start_limit,omitempty"` // systemd refuses to start it so often
-	Watched    bool `json:"watched,omitempty"`     // the node reports Unopened
+	// Watched is true if the node watches whether the service opens its files, and reports that in Unopened.
+	Watched bool `json:"watched,omitempty"`
 	// Unopened has the changes for which the unit was reloaded, without evidence that it uses them.
 	Unopened []UnopenedPart `json:"unopened,omitempty"`
 
@@ -194,7 +205,8 @@ type UnopenedPart struct {
 	Grant string        `json:"grant"`
 	Part  grants.Part   `json:"part"`
 	State UnopenedState `json:"state"`
-	Since time.Time     `json:"since"` // of the first such change
+	// Since is the time of the first change that the service has not opened.
+	Since time.Time `json:"since"`
 }
 
 // UnopenedState says what a missing confirmation means.
@@ -218,7 +230,9 @@ type RestartTurnRequest struct {
 type RestartTurnReply struct {
 	Granted bool   `json:"granted"`
 	Reason  string `json:"reason,omitempty"`
-	Blocked bool   `json:"blocked,omitempty"` // the unit is down or unknown on another node; otherwise another node has the turn
+	// Blocked is true if the unit is down or in an unknown state on another node. A refusal without it means that
+	// another node has the turn.
+	Blocked bool `json:"blocked,omitempty"`
 }
 
 // UnitReport says why a unit has not loaded its files yet. A unit is listed from before the first
@@ -231,5 +245,6 @@ type UnitReport struct {
 	// Pending is set if nothing has failed: the reload or restart is due, runs, or waits for its turn.
 	Pending bool `json:"pending,omitempty"`
 	Restart bool `json:"restart,omitempty"` // the unit is restarted, not reloaded
-	Blocked bool `json:"blocked,omitempty"` // as the last RestartTurnReply said; Problem has its reason
+	// Blocked repeats the last RestartTurnReply.Blocked. Problem has the reason.
+	Blocked bool `json:"blocked,omitempty"`
 }

@@ -103,7 +103,8 @@ type JoinReply struct {
 	Node    cluster.NodeID  `json:"node"`
 	Name    cluster.Name    `json:"name"`
 	Version cluster.Version `json:"version"`
-	Lacks   string          `json:"lacks,omitempty"` // what the services of the node should have and have not, and why; one per line
+	// Lacks says what the node's services are still missing, and why, with one item on each line.
+	Lacks string `json:"lacks,omitempty"`
 	// Unreached is where the master has not reached the node in time; zero: it has.
 	Unreached netip.AddrPort `json:"unreached,omitzero"`
 	// Ports are the node's ports, if Unreached is set. Releases up to 0.4.0 do not send them.
@@ -118,17 +119,22 @@ type TrustRequest struct {
 
 // TrustReply says which map is in force.
 type TrustReply struct {
-	Version  cluster.Version `json:"version"`
-	Previous cluster.Version `json:"previous"`       // what was held before; zero: none. Equal to Version: it was held already
-	From     cluster.Name    `json:"from,omitempty"` // who gave it; "" if it was held already
-	Fresh    bool            `json:"fresh"`
-	Durable  bool            `json:"durable"`
-	Problems []string        `json:"problems"` // in force, but something else went wrong
+	Version cluster.Version `json:"version"`
+	// Previous identifies the map that the node held before, or is zero if it had none. It equals Version if the
+	// node already held this map.
+	Previous cluster.Version `json:"previous"`
+	// From is the node that supplied the map. It is empty if this node already held it.
+	From    cluster.Name `json:"from,omitempty"`
+	Fresh   bool         `json:"fresh"`
+	Durable bool         `json:"durable"`
+	// Problems lists what went wrong although the map is in force.
+	Problems []string `json:"problems"`
 }
 
 // PeersRequest says where other nodes are, as long as the map does not.
 type PeersRequest struct {
-	Clear bool       `json:"clear"` // forget what was said before
+	// Clear discards the addresses from earlier requests.
+	Clear bool       `json:"clear"`
 	Peers []PeerHint `json:"peers"`
 }
 
@@ -155,36 +161,43 @@ type LocalStatusReply struct {
 	Version cluster.Version `json:"version"`
 	Hash    cluster.Digest  `json:"hash"`
 	Fresh   bool            `json:"fresh"`
-	Problem string          `json:"problem"` // for people: why all is not well; "" if it is
+	// Problem explains what is wrong with the node. It is empty if nothing is.
+	Problem string `json:"problem"`
 
 	MasterdLocked bool `json:"masterd_locked,omitempty"` // somebody must unlock this candidate
 	NeedsUpgrade  bool `json:"needs_upgrade,omitempty"`  // a daemon has met state of a newer release; Problem names it
 
-	MasterAddress netip.Addr `json:"master_address,omitzero"` // the first one
+	// MasterAddress is the first of the master's own addresses, not the cluster address.
+	MasterAddress netip.Addr `json:"master_address,omitzero"`
 }
 
 // LocalViewReply is what masterd needs to know about the cluster. noded, which runs
 // as root on the same machine, has verified it.
 type LocalViewReply struct {
-	Cluster     cluster.UUID       `json:"cluster"`
-	Node        cluster.NodeID     `json:"node"`
-	Incarnation uint64             `json:"incarnation"`
-	Addresses   []netip.Addr       `json:"addresses"`
-	Ports       cluster.Ports      `json:"ports"`
-	CA          []byte             `json:"ca"`     // DER; the first of CAs
-	Map         candmap.Envelope   `json:"map"`    // the current one
-	Chain       []candmap.Envelope `json:"chain"`  // authority changes and recent maps before it
-	Beacon      *candmap.Envelope  `json:"beacon"` // the newest one heard
-	Docs        [][]byte           `json:"docs"`
-	Fresh       bool               `json:"fresh"`
-	LastHeard   time.Time          `json:"last_heard"`
-	Term        uint64             `json:"term"` // of the newest stamp obeyed
-	Serial      uint64             `json:"serial"`
-	Evicted     []Eviction         `json:"evicted,omitempty"`
+	Cluster     cluster.UUID   `json:"cluster"`
+	Node        cluster.NodeID `json:"node"`
+	Incarnation uint64         `json:"incarnation"`
+	Addresses   []netip.Addr   `json:"addresses"`
+	Ports       cluster.Ports  `json:"ports"`
+	CA          []byte         `json:"ca"` // DER; the first of CAs
+	// Map is the map in force.
+	Map candmap.Envelope `json:"map"`
+	// Chain has maps that precede Map: those that changed the authority, and the recent ones.
+	Chain []candmap.Envelope `json:"chain"`
+	// Beacon is the newest beacon that the node has received.
+	Beacon    *candmap.Envelope `json:"beacon"`
+	Docs      [][]byte          `json:"docs"`
+	Fresh     bool              `json:"fresh"`
+	LastHeard time.Time         `json:"last_heard"`
+	// Term is the raft term of the newest Stamp that the node has obeyed.
+	Term    uint64     `json:"term"`
+	Serial  uint64     `json:"serial"`
+	Evicted []Eviction `json:"evicted,omitempty"`
 
 	Hints map[cluster.NodeID][]netip.Addr `json:"hints,omitempty"` // see PeersRequest
 
-	CAs [][]byte `json:"cas,omitempty"` // DER: all that are trusted, if more than one is
+	// CAs has the DER certificates of all trusted authorities, if there is more than one.
+	CAs [][]byte `json:"cas,omitempty"`
 
 	Whole bool `json:"whole,omitempty"` // Chain has every map that noded holds, and not only the latest ones
 
@@ -196,9 +209,10 @@ type LocalViewReply struct {
 // BootstrapRequest asks masterd to found a cluster with only this node. The same
 // request again gets the same answer.
 type BootstrapRequest struct {
-	Cluster  cluster.UUID     `json:"cluster"`
-	Node     cluster.NodeID   `json:"node"`
-	Init     InitRequest      `json:"init"` // recipients are not needed
+	Cluster cluster.UUID   `json:"cluster"`
+	Node    cluster.NodeID `json:"node"`
+	// Init has the settings of the new cluster. Its recovery recipients may be left out.
+	Init     InitRequest      `json:"init"`
 	Ports    cluster.Ports    `json:"ports"`
 	Server   []byte           `json:"server"`   // PKCS#10, DER
 	Identity []byte           `json:"identity"` // PKCS#10, DER
@@ -228,17 +242,21 @@ type LocalKeysRequest struct {
 
 	Next    bool          `json:"next,omitempty"` // asks for the client key that is to be used next
 	Signing *SigningOrder `json:"signing,omitempty"`
-	Lock    *LockOrder    `json:"lock,omitempty"` // for a keyring that is made now
+	// Lock says how to lock the keyring if this request creates one.
+	Lock *LockOrder `json:"lock,omitempty"`
 }
 
 // LocalKeysReply tells whether masterd holds candidate keys.
 type LocalKeysReply struct {
-	Present  bool             `json:"present"`
-	Locked   bool             `json:"locked,omitempty"`   // masterd waits for somebody to unlock them
-	Starting bool             `json:"starting,omitempty"` // masterd does not know yet whether they are locked
+	Present bool `json:"present"`
+	// Locked is true while masterd waits for somebody to unlock the keys.
+	Locked bool `json:"locked,omitempty"`
+	// Starting is true while masterd does not know yet whether the keys are locked.
+	Starting bool             `json:"starting,omitempty"`
 	Client   []cluster.Digest `json:"client"`
 
-	NeedsUpgrade string `json:"needs_upgrade,omitempty"` // for people: the state of a newer release that masterd has met
+	// NeedsUpgrade describes state of a newer release that masterd has encountered.
+	NeedsUpgrade string `json:"needs_upgrade,omitempty"`
 
 	Pending []pending.Work `json:"pending,omitempty"` // only if the request has the parameter pending=1
 
@@ -256,18 +274,20 @@ type FailoverRequest struct {
 
 // FailoverReply says who is the master.
 type FailoverReply struct {
-	Master   cluster.Name    `json:"master"`
-	Previous cluster.Name    `json:"previous"`
-	Version  cluster.Version `json:"version"` // of the map that names it
-	Steps    []string        `json:"steps"`   // for people: what was done
+	Master   cluster.Name `json:"master"`
+	Previous cluster.Name `json:"previous"`
+	// Version identifies the map that names the new master.
+	Version cluster.Version `json:"version"`
+	Steps   []string        `json:"steps"` // for people: what was done
 }
 
 // Eviction is a candidate that local root has evicted, in one incarnation.
 type Eviction struct {
 	Node        cluster.NodeID `json:"node"`
 	Incarnation uint64         `json:"incarnation"`
-	Name        cluster.Name   `json:"name,omitempty"` // when it was evicted
-	Since       time.Time      `json:"since"`
+	// Name is the name that the node had when it was evicted.
+	Name  cluster.Name `json:"name,omitempty"`
+	Since time.Time    `json:"since"`
 }
 
 // EvictRequest evicts a candidate on this node, or cancels that.
@@ -280,13 +300,15 @@ type EvictRequest struct {
 // follow yet, Problem says why, for people; noded tries again.
 type EvictReply struct {
 	Evicted []Eviction `json:"evicted"`
-	Changed bool       `json:"changed"` // by this request
-	Problem string     `json:"problem,omitempty"`
+	// Changed is true if this request changed the list.
+	Changed bool   `json:"changed"`
+	Problem string `json:"problem,omitempty"`
 }
 
 // EvictionsReply lists the evictions that each voter reports.
 type EvictionsReply struct {
-	Voters []VoterEvictions `json:"voters"` // of the map in force
+	// Voters has an entry for each voter of the map in force.
+	Voters []VoterEvictions `json:"voters"`
 }
 
 // VoterEvictions is the answer of one voter.
@@ -295,5 +317,6 @@ type VoterEvictions struct {
 	Name    cluster.Name     `json:"name"`
 	Self    bool             `json:"self"`
 	Evicted []cluster.NodeID `json:"evicted"`
-	Problem string           `json:"problem,omitempty"` // why it says nothing
+	// Problem explains why the voter's evictions are not known.
+	Problem string `json:"problem,omitempty"`
 }

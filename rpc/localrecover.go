@@ -28,18 +28,21 @@ const (
 // cluster in a backup. Like RecoverRequest it takes two calls. It says which node
 // the machine becomes: one from the backup, in its next incarnation, or a new one.
 type RestoreRequest struct {
-	Cluster     cluster.UUID       `json:"cluster"`
-	Node        cluster.NodeID     `json:"node"`
-	Incarnation uint64             `json:"incarnation"`
-	Name        cluster.Name       `json:"name"`
-	Addresses   []netip.Addr       `json:"addresses"` // empty: from noded.toml
-	SSHSetup    bool               `json:"ssh_setup"`
-	NoSSHReach  bool               `json:"no_ssh_reach,omitempty"` // the backup says ssh_reach=none
-	Backup      []byte             `json:"backup"`                 // in clear: it goes over this socket only
-	Maps        []candmap.Envelope `json:"maps"`                   // newer ones, from the disk of a node, oldest first
-	Docs        [][]byte           `json:"docs"`                   // of the newest one's roster
-	IgnoreNewer bool               `json:"ignore_newer,omitempty"`
-	NoRecovery  bool               `json:"no_recovery_key,omitempty"` // the cluster has no recovery key, and all nodes will be added again
+	Cluster     cluster.UUID   `json:"cluster"`
+	Node        cluster.NodeID `json:"node"`
+	Incarnation uint64         `json:"incarnation"`
+	Name        cluster.Name   `json:"name"`
+	Addresses   []netip.Addr   `json:"addresses"` // empty: from noded.toml
+	SSHSetup    bool           `json:"ssh_setup"`
+	NoSSHReach  bool           `json:"no_ssh_reach,omitempty"` // the backup says ssh_reach=none
+	// Backup is the decrypted backup. It is sent only over local sockets.
+	Backup []byte `json:"backup"`
+	// Maps has maps from a node's disk that are newer than the backup, oldest first.
+	Maps []candmap.Envelope `json:"maps"`
+	// Docs has the roster documents of the newest of Maps.
+	Docs        [][]byte `json:"docs"`
+	IgnoreNewer bool     `json:"ignore_newer,omitempty"`
+	NoRecovery  bool     `json:"no_recovery_key,omitempty"` // the cluster has no recovery key, and all nodes will be added again
 	RecoverRequest
 
 	IgnoreRunningMaster bool `json:"ignore_running_master,omitempty"`
@@ -85,7 +88,8 @@ type BackupReply struct {
 	Index   uint64          `json:"index"`
 	Fresh   bool            `json:"fresh"` // the candidate has heard of the master within the lease
 
-	Readers *BackupReaders `json:"readers,omitempty"` // if the request named no keys
+	// Readers says who can open the backup. It is set only if the request named no keys.
+	Readers *BackupReaders `json:"readers,omitempty"`
 	// Note is what the caller sends to readiness.NotePath when it has stored the backup.
 	Note *readiness.BackupNote `json:"note,omitempty"`
 }
@@ -101,49 +105,60 @@ type BackupReaders struct {
 // recovery keys, and puts the map in force. The keys themselves never reach a
 // daemon.
 type RecoverRequest struct {
-	DryRun     bool                `json:"dry_run,omitempty"` // only look: nothing may be signed
+	// DryRun asks only for a description of the recovery. Nothing may be signed.
+	DryRun     bool                `json:"dry_run,omitempty"`
 	Payload    []byte              `json:"payload,omitempty"`
 	Signatures []candmap.Signature `json:"signatures,omitempty"`
 }
 
 // RecoverReply describes what the recovery will do, or has done.
 type RecoverReply struct {
-	Cluster  cluster.UUID     `json:"cluster"`
-	Node     cluster.Name     `json:"node"`
-	From     cluster.Version  `json:"from"` // the newest map that could be verified
-	FromHash cluster.Digest   `json:"from_hash"`
-	Version  cluster.Version  `json:"version"`
-	Hash     cluster.Digest   `json:"hash"`
-	Payload  []byte           `json:"payload"`
-	Recovery candmap.Recovery `json:"recovery"` // who must sign it
+	Cluster  cluster.UUID    `json:"cluster"`
+	Node     cluster.Name    `json:"node"`
+	From     cluster.Version `json:"from"` // the newest map that could be verified
+	FromHash cluster.Digest  `json:"from_hash"`
+	Version  cluster.Version `json:"version"`
+	Hash     cluster.Digest  `json:"hash"`
+	Payload  []byte          `json:"payload"`
+	// Recovery names the recovery keys that must sign Payload.
+	Recovery candmap.Recovery `json:"recovery"`
 	Nodes    []RecoverNode    `json:"nodes"`
 	Revived
-	Durable  bool     `json:"durable"`  // it is in force here, and on disk
-	Problems []string `json:"problems"` // in force, but something else went wrong
+	// Durable is true if the new map is in force on this node, and saved on its disk.
+	Durable bool `json:"durable"`
+	// Problems lists what went wrong although the map is in force.
+	Problems []string `json:"problems"`
 
 	Restore *restoreplan.Report `json:"restore,omitempty"` // nil for a recovery
 }
 
 // RecoverNode is what one node answered.
 type RecoverNode struct {
-	Name    cluster.Name    `json:"name"`
-	UUID    cluster.NodeID  `json:"uuid"`
-	Role    string          `json:"role"`
-	Voter   bool            `json:"voter"`
-	Version cluster.Version `json:"version"` // zero: it did not answer
-	Problem string          `json:"problem"` // why it did not, or why its map was not taken
+	Name  cluster.Name   `json:"name"`
+	UUID  cluster.NodeID `json:"uuid"`
+	Role  string         `json:"role"`
+	Voter bool           `json:"voter"`
+	// Version identifies the node's map. It is zero if the node did not answer.
+	Version cluster.Version `json:"version"`
+	// Problem explains why the node did not answer, or why its map was not accepted.
+	Problem string `json:"problem"`
 
-	Hash cluster.Digest `json:"hash,omitzero"` // of its map, if it told that to a restore
+	// Hash is the hash of the node's map, if the node reported it during a restore.
+	Hash cluster.Digest `json:"hash,omitzero"`
 }
 
 // Revived lists how the recovered state differs from the former one.
 type Revived struct {
-	Behind  bool           `json:"behind"`          // the newest map overruled the state
-	Removed []cluster.Name `json:"removed"`         // nodes of the state that the newest roster does not have
-	Again   []cluster.Name `json:"again"`           // candidates that will be promoted again; if Locks, by root
-	Jobs    int            `json:"jobs"`            // that end with an error
-	Strings int            `json:"strings"`         // open join tokens that are revoked
-	Locks   bool           `json:"locks,omitempty"` // the candidates lock their data
+	// Behind is true if the former state did not contain the newest map, which takes precedence.
+	Behind  bool           `json:"behind"`
+	Removed []cluster.Name `json:"removed"` // nodes of the state that the newest roster does not have
+	// Again lists the former candidates that are to be promoted again. If Locks is true, root must promote them.
+	Again []cluster.Name `json:"again"`
+	// Jobs is the number of jobs that fail because the recovery interrupts them.
+	Jobs int `json:"jobs"`
+	// Strings is the number of open join tokens that the recovery revokes.
+	Strings int  `json:"strings"`
+	Locks   bool `json:"locks,omitempty"` // the candidates lock their data
 	// StayOut names the nodes that lost the candidate role after the state was stored. They are not
 	// promoted automatically.
 	StayOut []cluster.Name `json:"stay_out,omitempty"`
@@ -186,5 +201,6 @@ type LocalViewAnswer struct {
 	Locked    bool         `json:"locked,omitempty"`   // masterd waits for somebody to unlock its keys
 	Starting  bool         `json:"starting,omitempty"` // masterd does not know yet whether they are locked
 	Recovered *MapDelivery `json:"recovered,omitempty"`
-	News      *MapPull     `json:"news,omitempty"` // for a noded that is stale: what masterd heard last
+	// News has what masterd received last, for a noded whose map is stale.
+	News *MapPull `json:"news,omitempty"`
 }

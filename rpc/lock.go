@@ -38,8 +38,9 @@ func (s TPMState) Broken() bool { return s.Status == TPMStale || s.Status == TPM
 
 // LockOrder says how a candidate locks its keyring.
 type LockOrder struct {
-	On         bool            `json:"on"`
-	Generation uint64          `json:"generation"` // another one than before means another lock key
+	On bool `json:"on"`
+	// Generation changes when the candidate must replace its lock key.
+	Generation uint64          `json:"generation"`
 	Recipients []LockRecipient `json:"recipients"`
 }
 
@@ -69,5 +70,6 @@ type UnlockRequest struct {
 
 // UnlockReply says whether the candidate was locked.
 type UnlockReply struct {
-	Unlocked bool `json:"unlocked"` // false: it was open already, and the key fits
+	// Unlocked is false if the key is correct, but the candidate was already unlocked.
+	Unlocked bool `json:"unlocked"`
 }

@@ -9,8 +9,10 @@ import (
 // MapDelta is a map that is described by its difference from one that the receiver has. The
 // signatures are those of the whole map, so a wrong delta yields a map that is refused.
 type MapDelta struct {
-	Base     cluster.Digest   `json:"base"`     // of the other map's payload
-	Envelope candmap.Envelope `json:"envelope"` // its payload is the difference
+	// Base is the hash of the payload to which the difference applies.
+	Base cluster.Digest `json:"base"`
+	// Envelope has the difference in place of the map's payload.
+	Envelope candmap.Envelope `json:"envelope"`
 }
 
 // MakeMapDelta describes a map by its difference from base.

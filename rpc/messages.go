@@ -22,7 +22,8 @@ type VersionReply struct {
 	// HoldsLevel is true while the node has the file hold-feature-level. Masters of earlier
 	// releases do not read it, so Features may then be lower than what noded knows.
 	HoldsLevel bool `json:"holds_level,omitempty"`
-	Knows      int  `json:"knows,omitempty"` // the highest feature level that noded knows; 0: Features
+	// Knows is the highest feature level that noded knows. If it is 0, Features has that level.
+	Knows int `json:"knows,omitempty"`
 	// NeedsUpgrade is true if noded has met a map or a roster of a newer release.
 	NeedsUpgrade bool `json:"needs_upgrade,omitempty"`
 	// Instance is the ID of this start of noded. Only nodes are told.
@@ -90,7 +91,8 @@ type MapAck struct {
 	LeaseUntil time.Time        `json:"lease_until"` // when its trust in this map ends
 	SSHUntil   time.Time        `json:"ssh_until"`   // expiry-time written to authorized_keys; zero: none
 	Missing    []cluster.Digest `json:"missing"`     // roster documents that it lacks
-	Problems   []string         `json:"problems"`    // Faults, as masters up to 0.3.0 read them
+	// Problems repeats Faults as text, for masters up to 0.3.0.
+	Problems []string `json:"problems"`
 
 	// Enforced is true if key files, sessions and masterd follow the map. Read it with EnforcesMap.
 	Enforced bool       `json:"enforced"`
@@ -201,19 +203,23 @@ type SSHKeyOrder struct {
 // SealedKey is a private key that only the node can open that made the recipient
 // key (HPKE, RFC 9180), and only until its daemon restarts.
 type SealedKey struct {
-	Recipient []byte `json:"recipient"` // as the node sent it
-	Sealed    []byte `json:"sealed"`    // encapsulated key and ciphertext
+	// Recipient is the public key that the node sent in CandidateKeys.Recipient.
+	Recipient []byte `json:"recipient"`
+	Sealed    []byte `json:"sealed"` // encapsulated key and ciphertext
 }
 
 // CandidateKeys are the public halves of the keys that a candidate has.
 type CandidateKeys struct {
-	CSR        []byte             `json:"csr"`                 // PKCS#10 of the client key, DER
-	Signing    candmap.SigningKey `json:"signing"`             // Ed25519
-	Possession []byte             `json:"possession"`          // pki.ProvePossession by the signing key
-	SSH        []cluster.SSHKey   `json:"ssh"`                 // root's key; empty with --no-ssh-setup
-	Recipient  []byte             `json:"recipient,omitempty"` // the node lacks the shared key: seal it to this
-	Installed  cluster.Digest     `json:"installed"`           // of the installed client certificate; zero: none
-	Features   int                `json:"features,omitempty"`  // highest feature level that the node's masterd knows; 0 means 1
+	CSR        []byte             `json:"csr"`        // PKCS#10 of the client key, DER
+	Signing    candmap.SigningKey `json:"signing"`    // Ed25519
+	Possession []byte             `json:"possession"` // pki.ProvePossession by the signing key
+	SSH        []cluster.SSHKey   `json:"ssh"`        // root's key; empty with --no-ssh-setup
+	// Recipient is set if the node lacks the shared SSH key. It is the public key to which that key must be
+	// sealed.
+	Recipient []byte `json:"recipient,omitempty"`
+	// Installed identifies the installed client certificate. It is zero if there is none.
+	Installed cluster.Digest `json:"installed"`
+	Features  int            `json:"features,omitempty"` // highest feature level that the node's masterd knows; 0 means 1
 }
 
 // KeyDestroyReply lists the files that were removed and those that could not be.
@@ -279,13 +285,14 @@ type SecurityKeyLine struct {
 
 // NodeState is what a node reports about itself for verify and for gnt-node info.
 type NodeState struct {
-	Node          cluster.NodeID   `json:"node"`
-	Name          cluster.Name     `json:"name,omitempty"`
-	Software      string           `json:"software"`
-	Time          time.Time        `json:"time"`
-	Version       cluster.Version  `json:"version"`
-	Hash          cluster.Digest   `json:"hash"`
-	Roster        cluster.Digest   `json:"roster"` // of the roster in force
+	Node     cluster.NodeID  `json:"node"`
+	Name     cluster.Name    `json:"name,omitempty"`
+	Software string          `json:"software"`
+	Time     time.Time       `json:"time"`
+	Version  cluster.Version `json:"version"`
+	Hash     cluster.Digest  `json:"hash"`
+	// Roster is the hash of the roster in force.
+	Roster        cluster.Digest   `json:"roster"`
 	LeaseSeconds  uint32           `json:"lease_seconds"`
 	LeaseUntil    time.Time        `json:"lease_until"`
 	Policy        cluster.Policy   `json:"policy,omitempty"`
@@ -298,21 +305,25 @@ type NodeState struct {
 	Client        []cluster.Digest `json:"client"` // installed candidate certificates
 	ServerEnds    time.Time        `json:"server_ends"`
 	IdentityEnds  time.Time        `json:"identity_ends"`
-	PrivateKey    bool             `json:"private_key"`              // root's key lies on this node
-	PublicKey     *cluster.SSHKey  `json:"public_key"`               // of it
-	MasterKeys    bool             `json:"master_keys"`              // masterd holds candidate keys
-	MasterdLocked bool             `json:"masterd_locked,omitempty"` // they are locked, and masterd waits for somebody to unlock them
-	KeyFiles      []string         `json:"key_files,omitempty"`      // of a node that is no candidate: what lies there of the role
-	Authorized    []cluster.SSHKey `json:"authorized"`               // keys in the managed block
-	Foreign       []string         `json:"foreign"`                  // fingerprints of former candidates' keys in foreign lines
-	BlockProblems []string         `json:"block_problems"`           // why sshd would not honour the block
+	PrivateKey    bool             `json:"private_key"` // root's key lies on this node
+	// PublicKey is the public half of root's key.
+	PublicKey  *cluster.SSHKey `json:"public_key"`
+	MasterKeys bool            `json:"master_keys"` // masterd holds candidate keys
+	// MasterdLocked is true while masterd waits for somebody to unlock the candidate keys.
+	MasterdLocked bool `json:"masterd_locked,omitempty"`
+	// KeyFiles lists the files of candidate keys that remain on a node that is not a candidate.
+	KeyFiles      []string         `json:"key_files,omitempty"`
+	Authorized    []cluster.SSHKey `json:"authorized"`     // keys in the managed block
+	Foreign       []string         `json:"foreign"`        // fingerprints of former candidates' keys in foreign lines
+	BlockProblems []string         `json:"block_problems"` // why sshd would not honour the block
 	SSHUntil      time.Time        `json:"ssh_until"`
 	SSHSetup      bool             `json:"ssh_setup"`
 	SSHCommand    bool             `json:"ssh_command,omitempty"` // sshd asks noded at each login
 	// StrictPenalties says that sshd would block an address for the failed logins of verify.
-	StrictPenalties bool             `json:"strict_penalties,omitempty"`
-	MasterAddress   *AddressState    `json:"master_address,omitempty"` // absent: the cluster has none
-	Refusals        map[string]int64 `json:"refusals"`                 // by reason, since start
+	StrictPenalties bool          `json:"strict_penalties,omitempty"`
+	MasterAddress   *AddressState `json:"master_address,omitempty"` // absent: the cluster has none
+	// Refusals counts the refused calls since noded started, by reason.
+	Refusals map[string]int64 `json:"refusals"`
 
 	BlockFaults fault.List `json:"block_faults,omitempty"` // BlockProblems with codes; read it with ListBlockFaults
 
@@ -322,18 +333,23 @@ type NodeState struct {
 
 	People      []cluster.SSHKey `json:"people,omitempty"`      // keys of people in the managed block; Authorized has those of nodes
 	PeopleUntil time.Time        `json:"people_until,omitzero"` // as in MapAck
-	Denied      []Denial         `json:"denied,omitempty"`      // why keys of the map are not in People
+	// Denied lists the people whom local root has denied. Their keys are not in People.
+	Denied []Denial `json:"denied,omitempty"`
 
-	SecurityKeys []SecurityKeyLine `json:"security_keys,omitempty"` // the options of those in People
+	// SecurityKeys has the options of the security keys in People.
+	SecurityKeys []SecurityKeyLine `json:"security_keys,omitempty"`
 
 	RefusedKeys []RefusedKey `json:"refused_keys,omitempty"` // keys of people that sshd's configuration refuses
 
-	HeldKeys   []HeldSSHKey     `json:"held_keys,omitempty"`   // SSH keys whose private halves are on this node
-	HostKeys   []cluster.SSHKey `json:"host_keys,omitempty"`   // that its sshd is configured with; absent: not known
-	GossipKeys []cluster.Digest `json:"gossip_keys,omitempty"` // of the keys that it understands; it sends with the first
-	Roots      []cluster.Digest `json:"roots,omitempty"`       // SHA-256 of the certificates of the authorities that it trusts
+	HeldKeys []HeldSSHKey `json:"held_keys,omitempty"` // SSH keys whose private halves are on this node
+	// HostKeys has the host keys in sshd's configuration. It is absent if they are not known.
+	HostKeys []cluster.SSHKey `json:"host_keys,omitempty"`
+	// GossipKeys identifies the gossip keys that the node accepts. It sends with the first.
+	GossipKeys []cluster.Digest `json:"gossip_keys,omitempty"`
+	Roots      []cluster.Digest `json:"roots,omitempty"` // SHA-256 of the certificates of the authorities that it trusts
 
-	NoGaneti      bool     `json:"no_ganeti,omitempty"`      // Ganeti is not installed; absent: it is, or that is not known
+	// NoGaneti is true if the node knows that Ganeti is not installed.
+	NoGaneti      bool     `json:"no_ganeti,omitempty"`
 	SSHDUnit      string   `json:"sshd_unit,omitempty"`      // systemd's name for sshd, ssh or sshd; absent: not known
 	MasterdDamage string   `json:"masterd_damage,omitempty"` // LocalKeysReply.Damage
 	SSHPorts      []uint16 `json:"ssh_ports,omitempty"`      // where sshd listens, if that is not the port in the roster
@@ -341,9 +357,11 @@ type NodeState struct {
 	// ProbesOwnSSHD says that the node knows ProbeRequest.OwnSSHD and SSHProbeRequest.OwnKeysOnly.
 	ProbesOwnSSHD bool `json:"probes_own_sshd,omitempty"`
 
-	SSHAccount      string   `json:"ssh_account,omitempty"`       // the account that the cluster's keys open; absent: not known
-	SSHOtherAccount bool     `json:"ssh_other_account,omitempty"` // it is not the account as which noded runs
-	SSHNotes        []string `json:"ssh_notes,omitempty"`         // what is unusual about sshd, and no fault
+	SSHAccount string `json:"ssh_account,omitempty"` // the account that the cluster's keys open; absent: not known
+	// SSHOtherAccount is true if SSHAccount is not the account as which noded runs.
+	SSHOtherAccount bool `json:"ssh_other_account,omitempty"`
+	// SSHNotes describes what is unusual about sshd without being a fault.
+	SSHNotes []string `json:"ssh_notes,omitempty"`
 
 	Readiness readiness.Node `json:"readiness,omitzero"`
 }
@@ -352,15 +370,17 @@ type NodeState struct {
 // candidate logs in with the keys that the map lists. BlockProblems has the same
 // reasons.
 type SSHVerdict struct {
-	Node    cluster.NodeID `json:"node"`
-	Refused []string       `json:"refused,omitempty"` // why it does not let it in, with setting, file and line; empty: it does
-	Forced  string         `json:"forced,omitempty"`  // the ForceCommand that runs instead of what is asked, with file and line
+	Node cluster.NodeID `json:"node"`
+	// Refused explains why sshd refuses the login, with setting, file and line. It is empty if sshd allows it.
+	Refused []string `json:"refused,omitempty"`
+	Forced  string   `json:"forced,omitempty"` // the ForceCommand that runs instead of what is asked, with file and line
 }
 
 // RefusedKey is a key that sshd refuses although it is authorized.
 type RefusedKey struct {
 	Key cluster.SSHKey `json:"key"`
-	Why []string       `json:"why"` // with setting, file and line
+	// Why explains the refusal, with setting, file and line.
+	Why []string `json:"why"`
 }
 
 // RemedyMark stands between one of a node's BlockProblems and its remedy.
@@ -407,14 +427,16 @@ type AdmitBody struct {
 
 // AdmitReply answers both calls; only Maps is set in the first.
 type AdmitReply struct {
-	Maps     []candmap.Envelope `json:"maps"` // from the pinned one to the newest
+	// Maps leads from the map that the join token pins to the newest one.
+	Maps     []candmap.Envelope `json:"maps"`
 	Docs     [][]byte           `json:"docs"` // the roster
 	Beacon   *candmap.Envelope  `json:"beacon"`
 	Node     cluster.NodeID     `json:"node"`
 	CA       []byte             `json:"ca"`       // DER
 	Server   []byte             `json:"server"`   // DER
 	Identity []byte             `json:"identity"` // DER
-	Gossip   []byte             `json:"gossip"`   // the gossip key: a fence, see DESIGN 4.6
+	// Gossip is the key that encrypts gossip. It keeps outsiders away, but grants no authority.
+	Gossip []byte `json:"gossip"`
 }
 
 // CertificateRequest renews a certificate of the caller's own node.
@@ -444,8 +466,9 @@ type SignRequest struct {
 	PayloadType string          `json:"payload_type"`
 	Version     cluster.Version `json:"version"`
 	Hash        cluster.Digest  `json:"hash"`
-	Payload     []byte          `json:"payload"` // of a beacon; empty for a map
-	Term        uint64          `json:"term"`
+	// Payload is the beacon to sign. It is empty in a request for a map.
+	Payload []byte `json:"payload"`
+	Term    uint64 `json:"term"`
 }
 
 // SignReply carries the signature.
@@ -472,18 +495,29 @@ type Seen struct {
 // node.
 type SeenReply struct {
 	Seen
-	Signed  *candmap.Envelope `json:"signed,omitempty"`  // the map Seen.Version with the caller's signature: the proof that it signed it
-	Last    uint64            `json:"last,omitempty"`    // index of its own newest log entry; zero: it does not say
-	Now     uint64            `json:"now,omitempty"`     // raft term that it is in; zero: it does not say
-	Leads   *bool             `json:"leads,omitempty"`   // it is raft's leader; nil: it does not say
-	Led     bool              `json:"led,omitempty"`     // it leads, or follows a leader that is there as far as it knows
-	Disk    string            `json:"disk,omitempty"`    // why it cannot store raft's log; empty: it can, or does not say
-	Evicted []cluster.NodeID  `json:"evicted,omitempty"` // by root there
+	// Signed is the map Seen.Version with the caller's signature. It proves that the caller signed that map.
+	Signed *candmap.Envelope `json:"signed,omitempty"`
+	// Last is the index of the answering node's newest log entry, or zero if not reported.
+	Last uint64 `json:"last,omitempty"`
+	// Now is the node's current raft term, or zero if not reported.
+	Now uint64 `json:"now,omitempty"`
+	// Leads says whether the node is raft's leader. It is nil if not reported.
+	Leads *bool `json:"leads,omitempty"`
+	// Led is true if the node is the leader, or follows one that it believes to be running.
+	Led bool `json:"led,omitempty"`
+	// Disk explains why the node cannot store raft's log. It is empty if the node reports no such fault.
+	Disk string `json:"disk,omitempty"`
+	// Evicted lists the candidates that root has evicted on the node.
+	Evicted []cluster.NodeID `json:"evicted,omitempty"`
 
 	// Daemons of older releases leave these out.
-	Follows *Office `json:"follows,omitempty"` // the leader that it follows, perhaps itself
-	Voted   *Office `json:"voted,omitempty"`   // its last vote
-	Heir    *Office `json:"heir,omitempty"`    // to whom it hands over, and the term that ends
+
+	// Follows is the leader that the node follows, which may be the node itself.
+	Follows *Office `json:"follows,omitempty"`
+	// Voted is the node's last vote.
+	Voted *Office `json:"voted,omitempty"`
+	// Heir names the voter to which the node is transferring leadership, and the term that ends.
+	Heir *Office `json:"heir,omitempty"`
 
 	// VoteRefusal is a code that says why it refuses votes, for display only. Empty: it refuses none, or does not say.
 	VoteRefusal string `json:"vote_refusal,omitempty"`

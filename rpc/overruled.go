@@ -13,10 +13,13 @@ import (
 // newer than the one from which the cluster went on. Its decisions are void.
 // Somebody must check whether they were right.
 type Overruled struct {
-	Version    cluster.Version `json:"version"`
-	Hash       cluster.Digest  `json:"hash"`
-	Candidates []NodeRef       `json:"candidates"` // by that map
-	Unlisted   []NodeRef       `json:"unlisted"`   // members of today that were none: removed there, or added since
+	Version cluster.Version `json:"version"`
+	Hash    cluster.Digest  `json:"hash"`
+	// Candidates lists the candidates of the overruled map.
+	Candidates []NodeRef `json:"candidates"`
+	// Unlisted names current members that the overruled map did not list. Either it had removed them, or they were
+	// added later.
+	Unlisted []NodeRef `json:"unlisted"`
 }
 
 // NodeRef names a node.
@@ -53,15 +56,18 @@ func formatNodeRefs(nodes []NodeRef) string {
 // OverruledClaim names the map that a node held when a recovery that did not know it came into
 // force. Unlike Overruled, it stays when local root trusts the map in force.
 type OverruledClaim struct {
-	Epoch   uint64          `json:"epoch"`            // of the map in force on the node
+	// Epoch is the epoch of the map in force on the node.
+	Epoch   uint64          `json:"epoch"`
 	Version cluster.Version `json:"version,omitzero"` // zero: no map was overruled
 	Hash    cluster.Digest  `json:"hash,omitzero"`
 }
 
 // OverruledProof lets the master verify an OverruledClaim.
 type OverruledProof struct {
-	Maps []candmap.Envelope `json:"maps"` // those that changed the authority, and then the overruled one
-	Docs [][]byte           `json:"docs"` // of its roster; none if the node did not have all
+	// Maps has the maps that changed the authority, followed by the overruled map.
+	Maps []candmap.Envelope `json:"maps"`
+	// Docs has the roster documents of the overruled map. It is empty unless the node had all of them.
+	Docs [][]byte `json:"docs"`
 }
 
 // The methods of noded that tell the master what a recovery overruled.

@@ -33,7 +33,8 @@ type OwnSSHDProbe struct {
 
 // OwnSSHDResult says what the node's own sshd did.
 type OwnSSHDResult struct {
-	Stranger LoginOutcome `json:"stranger"` // with the new key
+	// Stranger is sshd's answer to a newly generated key, which it must refuse.
+	Stranger LoginOutcome `json:"stranger"`
 	// Accepted are the candidates of which it would accept a key. It may accept others from their
 	// own addresses.
 	Accepted []cluster.NodeID `json:"accepted,omitempty"`
@@ -52,10 +53,12 @@ type ProbeReply struct {
 // ProbedCall says how a node answered. The code is ProbeServed if it served the
 // call, which it must not do.
 type ProbedCall struct {
-	Node     cluster.NodeID `json:"node"`
-	Identity cluster.Code   `json:"identity"` // with the identity certificate
-	Nothing  cluster.Code   `json:"nothing"`  // without a certificate
-	Error    string         `json:"error,omitempty"`
+	Node cluster.NodeID `json:"node"`
+	// Identity is the answer to a call with the identity certificate.
+	Identity cluster.Code `json:"identity"`
+	// Nothing is the answer to a call without a certificate.
+	Nothing cluster.Code `json:"nothing"`
+	Error   string       `json:"error,omitempty"`
 }
 
 // ProbeServed is the code of a call that was not refused.

@@ -16,9 +16,10 @@ const LocalRecoveryKeys = "/local/v1/recovery-keys"
 // signatures of the former keys, and puts the map in force. No private key reaches
 // a daemon.
 type RecoveryKeysRequest struct {
-	Recovery   candmap.Recovery    `json:"recovery"`
-	Payload    []byte              `json:"payload,omitempty"`
-	Issued     time.Time           `json:"issued"` // of that payload, as the first reply tells
+	Recovery candmap.Recovery `json:"recovery"`
+	Payload  []byte           `json:"payload,omitempty"`
+	// Issued is the time of Payload, copied from the first reply.
+	Issued     time.Time           `json:"issued"`
 	Signatures []candmap.Signature `json:"signatures,omitempty"`
 	// Recipients has the fingerprints of the keys that open the new key, if the first reply wants them.
 	Recipients []string `json:"recipients,omitempty"`
@@ -26,12 +27,15 @@ type RecoveryKeysRequest struct {
 
 // RecoveryKeysReply is the payload to sign, or the map that is in force.
 type RecoveryKeysReply struct {
-	Payload []byte           `json:"payload,omitempty"`
-	Issued  time.Time        `json:"issued"`
-	Former  candmap.Recovery `json:"former"` // who must sign
+	Payload []byte    `json:"payload,omitempty"`
+	Issued  time.Time `json:"issued"`
+	// Former names the recovery keys that are being replaced, which must sign Payload.
+	Former  candmap.Recovery `json:"former"`
 	Version cluster.Version  `json:"version"`
 	Hash    cluster.Digest   `json:"hash"`
-	Missed  []cluster.Name   `json:"missed"` // nodes that did not answer: they follow
+	// Missed lists the nodes that did not answer. They get the new map later.
+	Missed []cluster.Name `json:"missed"`
 
-	WantsRecipients bool `json:"wants_recipients,omitempty"` // from feature level 9 on
+	// WantsRecipients asks for Recipients in the second request. It is set from feature level 9 on.
+	WantsRecipients bool `json:"wants_recipients,omitempty"`
 }
