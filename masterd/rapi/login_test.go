@@ -394,3 +394,24 @@ func TestRAPIFlood(t *testing.T) {
 		t.Errorf("answers: %v", codes)
 	}
 }
+
+// TestRequestRaisesPermission: these paths need only write, so checkCaller alone refuses.
+func TestRequestRaisesPermission(t *testing.T) {
+	rapi.FastHashes(t)
+	r := newRemote(t, 2)
+	r.user("amy", "the password", cluster.PermissionWrite)
+
+	for _, c := range []struct {
+		path, body string
+		want       int
+	}{
+		{"/2/verify", `{}`, http.StatusOK},
+		{"/2/verify", `{"repair":true}`, http.StatusForbidden},
+		{"/2/nodes/node2.lab.test/modify", `{"drained":true}`, http.StatusOK},
+		{"/2/nodes/node2.lab.test/modify", `{"ndparams":{"ssh_port":2222}}`, http.StatusForbidden},
+	} {
+		if got := r.call("POST", c.path, c.body, "amy", "the password").Code; got != c.want {
+			t.Errorf("%s %s: got status %d, want %d", c.path, c.body, got, c.want)
+		}
+	}
+}
