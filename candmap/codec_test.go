@@ -168,6 +168,26 @@ var badMaps = map[string]func(m *candmap.Map){
 	"threshold over all":   func(m *candmap.Map) { ct.SetRecovery(m, 9, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29) },
 	"recovery key twice":   func(m *candmap.Map) { ct.SetRecovery(m, 1, 8, 8) },
 	"recovery unsorted":    func(m *candmap.Map) { ct.SetRecovery(m, 1, 8, 9); slices.Reverse(m.Recovery.Keys) },
+	"epoch 0 with previous": func(m *candmap.Map) {
+		m.Epoch = 0
+		m.Previous = ct.Pin("x", 1)
+	},
+	"no uuid, other master": func(m *candmap.Map) {
+		m.Candidates[0].UUID = cluster.NodeID{}
+		m.Master = ct.NodeID(2)
+	},
+	"too many candidates": func(m *candmap.Map) {
+		for n := 4; n <= candmap.MaxCandidates+1; n++ {
+			m.Candidates = append(m.Candidates, ct.Candidate(n, false))
+		}
+	},
+	"ssh key twice in one of two entries": func(m *candmap.Map) {
+		m.Candidates[0].SSH = slices.Repeat(sshKeys(1), 2)
+		m.Candidates[1].SSH = nil
+	},
+	"well-formed DSA key": func(m *candmap.Map) {
+		m.Candidates[0].SSH[0] = cluster.SSHKey{Type: "ssh-dss", Blob: []byte("\x00\x00\x00\x07ssh-dss key")}
+	},
 	"17 recovery keys": func(m *candmap.Map) {
 		ct.SetRecovery(m, 1, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36)
 	},
@@ -185,6 +205,10 @@ func TestBadMapsAreNotEncoded(t *testing.T) {
 
 func TestGoodMaps(t *testing.T) {
 	for name, change := range map[string]func(m *candmap.Map){
+		"shared key": func(m *candmap.Map) {
+			m.Candidates[0].SSH = m.Candidates[1].SSH
+			m.Candidates[2].SSH = nil
+		},
 		"no master":      func(m *candmap.Map) { m.Master = cluster.NodeID{} },
 		"two voters":     func(m *candmap.Map) { m.Candidates[0].Voter = false },
 		"seven voters":   func(m *candmap.Map) { ct.SetVoters(m, 1, 2, 3, 4, 5, 6, 7) },

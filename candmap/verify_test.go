@@ -62,6 +62,13 @@ func TestFollow(t *testing.T) {
 			A2: recovery=0: sign=1,2,3 -> bad_signature
 			A3: recovery=1:9 sign=1,2,8 -> ok
 			B: epoch=+1 sign=1,2,8 -> bad_signature`,
+		"a change of the threshold alone needs the old recovery": `
+			G: voters=1 recovery=2:8,9 sign=1 -> ok
+			A1: recovery=1:8,9 sign=1,8 -> bad_signature
+			A2: recovery=1:8,9 sign=1,8,9 -> ok`,
+		"recovery may name another predecessor": `
+			G: voters=1 recovery=1:8 sign=1 -> ok
+			A: epoch=+1 prev=lost sign=1,8 -> ok`,
 		"recovery may be set where there was none": `
 			G: voters=1,2,3 sign=1,2 -> ok
 			A: recovery=2:8,9 sign=1,3 -> ok`,
@@ -175,6 +182,10 @@ func TestG3Fork(t *testing.T) {
 		"the successor of another payload": `
 			G: voters=1,2,3 sign=1,2 -> ok
 			A: prev=other sign=2,3 -> map_fork`,
+		"two payloads for the pinned version": `
+			G: voters=1 version=+2 prev=other sign=1 -> ok
+			A: version=+0 voters=2 sign=1 -> bad_signature
+			B: version=+0 lease=61 sign=1 -> map_fork`,
 		"two recoveries": `
 			G: voters=1,2,3 recovery=1:8 sign=1,2 -> ok
 			A: epoch=+1 voters=3 sign=3,8 -> ok
