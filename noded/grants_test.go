@@ -309,20 +309,32 @@ func TestG4DeletingGrantsDelaysNoRevocation(t *testing.T) {
 func TestG4DepartingNodeAcknowledgesWithoutGrants(t *testing.T) {
 	t.Parallel()
 	for name, depart := range map[string]func(w *world, n int){
-		"removed": func(w *world, n int) { w.nodes = slices.Delete(w.nodes, n, n+1) },
-		"offline": func(w *world, n int) { w.nodes[n].Flags.Offline, w.nodes[n].Grants = true, cluster.Digest{} },
+		"removed":       func(w *world, n int) { w.nodes = slices.Delete(w.nodes, n, n+1) },
+		"admitted anew": func(w *world, n int) { w.nodes[n].Incarnation++ },
+		"offline":       func(w *world, n int) { w.nodes[n].Flags.Offline, w.nodes[n].Grants = true, cluster.Digest{} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, _ := founded(t)
 			s := newSlowDeletion(t, w)
-			id := s.member().id.Node
+			m := s.reopenIdle()
 			w.next(func(*candmap.Map) {
-				depart(w, slices.IndexFunc(w.nodes, func(n candmap.RosterNode) bool { return n.UUID == id }))
+				depart(w, slices.IndexFunc(w.nodes, func(n candmap.RosterNode) bool { return n.UUID == m.id.Node }))
 			})
-			delivery := rpc.MapDelivery{Maps: slices.Clone(w.chain), Docs: w.docs()}
-			go func() { <-s.reached; s.release() }()
-			if _, err := s.member().feed.Deliver(t.Context(), &delivery); err != nil || s.countGrants() > 0 {
-				t.Errorf("%d grants are left, %v", s.countGrants(), err)
+
+			acks := make(chan candmap.Ack, 1)
+			go func() { acks <- w.deliverTo(m) }()
+			select {
+			case ack := <-acks:
+				t.Fatalf("got %+v, want no acknowledgement before the deletion", ack)
+			case <-s.reached:
+			}
+			if len(acks) > 0 {
+				t.Error("got an acknowledgement during the deletion, want none")
+			}
+
+			s.release()
+			if ack := <-acks; !ack.Enforced || s.countGrants() > 0 {
+				t.Errorf("got %d grants and %+v, want none and an enforced map", s.countGrants(), ack)
 			}
 		})
 	}
