@@ -131,11 +131,13 @@ func (o *outgoing) exchange(ctx context.Context, via http.RoundTripper, host, no
 		return false, fmt.Errorf("call %s: %w", o.method.Name, err)
 	}
 	defer answer.Body.Close()
+
 	if answer.StatusCode == http.StatusOK {
 		err = o.decode(answer.Body)
 	} else {
 		err = readRefusal(answer.StatusCode, answer.Body, node)
 	}
+
 	var coded *cluster.Error
 	if err != nil && !errors.As(err, &coded) {
 		return false, fmt.Errorf("call %s: read answer: %w", o.method.Name, err)

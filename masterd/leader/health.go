@@ -41,6 +41,7 @@ func (l *Leader) collectHealthFacts(st *state.State) health.Facts {
 func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.Contact, since time.Time) {
 	l.watch.mu.Lock()
 	defer l.watch.mu.Unlock()
+
 	contacts, now := make(map[cluster.NodeID]health.Contact, len(st.Nodes)), time.Now()
 	for id, n := range st.Nodes {
 		c, seen := l.push.contacts.getContact(id), l.updateWatched(n, l.watch.nodes[id], now)
@@ -48,6 +49,7 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		out.Failed = c.Failures > 0
 		out.Error = c.Err
 		out.Enforced = seen.enforced
+
 		out.Masterd = seen.rateMasterd(now)
 		if seen.answering && now.Sub(seen.raftChanged) > storingWithin && l.cfg.Raft.Stuck(l.findServerID(id)) {
 			out.Masterd = health.MasterdStuck
@@ -55,6 +57,7 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		if n.Flags.MasterCandidate && l.cfg.Raft.RefusesLog(l.findServerID(id)) {
 			out.Masterd = health.MasterdRefusing
 		}
+
 		out.Code = c.code
 		if id == l.cfg.Self {
 			out.Disk = l.cfg.Raft.Disk()

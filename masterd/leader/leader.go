@@ -113,6 +113,7 @@ func New(cfg Config) *Leader {
 			believed:         map[cluster.NodeID]belief{},
 		},
 	}
+
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
 	l.push = newPusher(&l.cfg)
 	l.access = newAccessWatch()

@@ -107,6 +107,7 @@ func nodeObject(s *state.State, n *state.Node, c NodeStatus, h *health.Assessmen
 		Isolation:       string(n.Isolation),
 		UnconfirmedTags: listUnconfirmedTags(n),
 	}
+
 	if !n.Flags.Offline {
 		fillResources(&o, machineOf(c))
 	}

@@ -156,11 +156,13 @@ func planFarewell(s *state.State, r AdminRequest, now time.Time) (AdminPlan, err
 		p.Done = at
 		return p, nil
 	}
+
 	if old != nil {
 		p.Old = *old
 		p.Lost = old.SSH
 		p.Nodes = CompareNodeAccess(s, old, nil, now)
 	}
+
 	p.compare(s)
 	if cert != nil {
 		p.Results = append(p.Results, [2]string{"certificate", "none"})

@@ -18,6 +18,7 @@ func (r *Revocations) followKeyLimits(step *mapStep) {
 	for _, k := range r.Partial {
 		lost[k.Fingerprint] = k.unite(Reach{true, lost[k.Fingerprint].Bits})
 	}
+
 	r.keepLaxestOptions(step)
 	r.Narrowed = nil
 	for _, p := range step.next.ListAllPeople() {
@@ -31,6 +32,7 @@ func (r *Revocations) followKeyLimits(step *mapStep) {
 				}
 			}
 		}
+
 		if len(record.Keys) > 0 {
 			record.Name = p.Name
 			record.Options = selectLaxer(record.Options, &p)

@@ -368,6 +368,7 @@ func forgeMap(held *candmap.Verified, now time.Time) (candmap.Envelope, error) {
 	if err != nil {
 		return candmap.Envelope{}, err
 	}
+
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return candmap.Envelope{}, err
@@ -376,6 +377,7 @@ func forgeMap(held *candmap.Verified, now time.Time) (candmap.Envelope, error) {
 	if err != nil {
 		return candmap.Envelope{}, err
 	}
+
 	env := candmap.MapEnvelope(payload, sig)
 	for _, e := range held.Candidates {
 		if e.Voter {

@@ -20,6 +20,7 @@ func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustR
 	reply.Previous = f.cfg.Keeper.View().At()
 	delivery, end := f.expectMap(hash)
 	defer end()
+
 	var ack candmap.Ack
 	switch got, ferr := f.findMap(ctx, hash); {
 	case ferr != nil && !mayExist(ferr) && !f.wasDelivered(hash):
@@ -37,6 +38,7 @@ func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustR
 		ack, err = f.takeTrusted(ctx, hash, got)
 		reply.From = got.from
 	}
+
 	reply.Version = ack.Version
 	reply.Fresh = f.cfg.Keeper.Fresh()
 	reply.Durable = ack.Durable

@@ -74,11 +74,13 @@ func renderMap(out map[string]string, m *candmap.Map) {
 			primary = c.Addresses[0] // the first candidate's, if there is no master
 		}
 	}
+
 	for _, c := range m.Candidates { // by UUID, as the lines begin
 		for _, d := range c.Client {
 			fmt.Fprintf(&certs, "%s=%s\n", c.UUID, digest(d))
 		}
 	}
+
 	out[MasterCandidates] = names.String()
 	out[MasterCandidatesIPs] = ips.String()
 	out[MasterCandidatesCerts] = certs.String()

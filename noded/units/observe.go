@@ -112,6 +112,7 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 		u.survived = false
 		u.watch.next = time.Now().Add(firstPause)
 	}
+
 	r.update(func() {
 		u.acting++
 		watched = u.status.State != unitctl.Unknown
@@ -124,12 +125,14 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 			_ = r.saveRecords() // Run tries again, and logs a failure
 		}
 	})
+
 	defer r.update(func() {
 		u.acting--
 		if watched && u.Touched != 0 {
 			mark()
 		}
 	})
+
 	return command()
 }
 

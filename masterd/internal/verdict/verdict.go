@@ -45,6 +45,7 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	times := groupFindings(slices.Clone(h.Clocks)) // first, because a wrong clock causes other findings
 	services := groupServices(h.Services)
 	whole.Services, others = services.countServices(), append(others, groupFindings(services.listFindings())...)
+
 	public = whole
 	whole.Findings = slices.Concat(times, nodes, access, others) // a node's condition is often why access remains
 	public.Findings = slices.Concat(times, hideDetails(nodes), hideHolders(access), others)
@@ -52,11 +53,13 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 		whole.Findings = append(whole.Findings, ganeti...)
 		public.Findings = append(public.Findings, redact.NewFilter(h.State).HideInFindings(ganeti)...)
 	}
+
 	if v := whole.Verify; v != nil {
 		public.Verify = new(*v)
 		public.Verify.Open = hideDetails(redact.NewFilter(h.State).HideInFindings(v.Open))
 		whole.Findings, public.Findings = append(whole.Findings, v.Open...), append(public.Findings, public.Verify.Open...)
 	}
+
 	whole.Findings, public.Findings = sortFindings(whole.Findings), sortFindings(public.Findings)
 	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings, describeDoubts(h, whole.Services))
 	public.Level, public.Headline = whole.Level, whole.Headline

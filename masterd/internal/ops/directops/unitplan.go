@@ -36,6 +36,7 @@ func listTouchedItems(s, next *state.State, n *state.Node) (items []*grants.Item
 	for _, i := range had.Items {
 		lost[i.Name] = i
 	}
+
 	hasNewList := func(name string) bool { return s.Grants.Authority(name).Number != next.Grants.Authority(name).Number }
 	for _, i := range gets.Items {
 		if i.LacksValue() {
@@ -48,6 +49,7 @@ func listTouchedItems(s, next *state.State, n *state.Node) (items []*grants.Item
 			items = append(items, i)
 		}
 	}
+
 	for _, i := range lost {
 		if i.Reload != "" && !i.LacksValue() {
 			items = append(items, i)

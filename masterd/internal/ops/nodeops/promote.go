@@ -46,15 +46,18 @@ func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	if err != nil || p.NoOp() {
 		return err
 	}
+
 	n := s.Node(id)
 	keys, der, err := createKeys(ctx, r, id)
 	if err != nil {
 		return err
 	}
+
 	body := p.Change(nil)
 	body.Keys = keys
 	body.Candidate = der
 	body.Premise = s.MakePremise(id)
+
 	defer announcePromotion(r, p)()
 	_, err = r.CommitPhase(ctx, state.KindNodeChange, func(u *state.JobUpdate) any {
 		body.Job = u // it also tells who asked: a request over RAPI brings no grants
@@ -63,6 +66,7 @@ func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	if err != nil {
 		return err
 	}
+
 	r.ReportError(ctx, "candidate-not-ready", installKeys(ctx, r, n, der)) // it is a candidate in any case
 	return nil
 }

@@ -161,6 +161,7 @@ func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command str
 	case i&asOfflineNode != 0:
 		loss = "was set offline"
 	}
+
 	r.ReportWithResult(finding.Finding{
 		Code:     "keys-known",
 		Subjects: about,
