@@ -60,11 +60,16 @@ func (n *Node) findNewestSnapshot() (*raft.SnapshotMeta, error) {
 }
 
 // checkTrusted refuses a server that has recently tried to change a committed entry.
-func (n *Node) checkTrusted(from raft.ServerID) error {
-	if n.liars.isPaused(from, time.Now()) {
-		return cluster.Errorf(cluster.CodeMapFork, "refused for a while: this server's log contradicted what this voter has committed")
+func (n *Node) checkTrusted(m *Message) error {
+	if !n.liars.isPaused(m.from, time.Now()) {
+		return nil
 	}
-	return nil
+
+	code := cluster.CodeConflict
+	if m.name == MessageAppendEntries { // the leader must recognise this refusal; see RefusesLog
+		code = cluster.CodeMapFork
+	}
+	return cluster.Errorf(code, "refused for a while: this server's log contradicted what this voter has committed")
 }
 
 // distrustIfContradicting refuses a server for a while if a message contradicts what is committed.

@@ -40,7 +40,7 @@ func (n *Node) admitMessage(ctx context.Context, m *Message) error {
 	if err := n.transport.terms.checkTerm(m.from, n.Term(), termOf(m)); err != nil {
 		return cluster.Errorf(cluster.CodeConflict, "%s: %v", m.name, err)
 	}
-	if err := n.checkTrusted(m.from); err != nil {
+	if err := n.checkTrusted(m); err != nil {
 		if m.name == MessageRequestVote || m.name == MessageRequestPreVote {
 			n.noteRefusal(m.from, votes.ContradictingLog)
 		}
