@@ -103,7 +103,8 @@ func (k *Keeper) DeliverDocs(ctx context.Context, docs [][]byte) ([]cluster.Dige
 // own time, so expired trust returns as soon as the current authority signs something
 // new.
 func (k *Keeper) follow(held *Verified, d *delivery) ([]*Verified, error) {
-	lease, now := k.Lease(), k.cfg.Clocks()
+	lease := k.Lease()
+	now := k.cfg.Clocks()
 	taken, err := followChain(held, k.chain.dropKnownMaps(d.maps, held.At()), func(v *Verified) bool {
 		if v != held {
 			lease = lease.Heard(v.Issued, now)

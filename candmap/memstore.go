@@ -81,7 +81,8 @@ func (s *MemStore) SaveLast(t time.Time) error {
 func (s *MemStore) SaveRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.saved.Roster, s.docs = index, maps.Clone(docs)
+	s.saved.Roster = index
+	s.docs = maps.Clone(docs)
 	return nil
 }
 

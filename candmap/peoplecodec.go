@@ -41,7 +41,8 @@ func encodePerson(p Person) wirePerson {
 func decodePerson(w wirePerson) Person {
 	p := Person{Name: w.Name, From: w.From}
 	for _, k := range w.SSH {
-		p.SSH, p.Options = append(p.SSH, k.SSHKey), p.Options.With(k.SSHKey, k.KeyOptions)
+		p.SSH = append(p.SSH, k.SSHKey)
+		p.Options = p.Options.With(k.SSHKey, k.KeyOptions)
 	}
 	if w.Until != nil {
 		p.Until = time.Time(*w.Until)

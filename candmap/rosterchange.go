@@ -77,7 +77,8 @@ func (w *wireChange) compare(old, next []RosterNode) {
 		case i < 0 || !sameNode(pins.applyTo(old[i]), n):
 			w.Nodes = append(w.Nodes, n)
 		case !sameNode(old[i], n):
-			w.Type, w.Pins = rosterChangeType2, append(w.Pins, pins)
+			w.Type = rosterChangeType2
+			w.Pins = append(w.Pins, pins)
 		}
 	}
 	for _, n := range old {

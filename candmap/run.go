@@ -44,7 +44,8 @@ func (k *Keeper) watchLease(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 
-	first, was := true, false
+	first := true
+	was := false
 	for {
 		select {
 		case <-ctx.Done():
@@ -55,7 +56,8 @@ func (k *Keeper) watchLease(ctx context.Context) {
 
 		left := k.Left()
 		if stale := left == 0; first || stale != was {
-			first, was = false, stale
+			first = false
+			was = stale
 			k.cfg.Log.Info("freshness changed", zap.Bool("stale", stale))
 			if k.cfg.OnStale != nil {
 				k.cfg.OnStale(stale)

@@ -43,7 +43,8 @@ func (m *Map) AddScopedPerson(p Person, nodes []cluster.NodeID) {
 	}
 	scope := slices.IndexFunc(m.Scopes, func(s NodeSet) bool { return bytes.Equal(s, set) })
 	if scope < 0 {
-		scope, m.Scopes = len(m.Scopes), append(m.Scopes, set)
+		scope = len(m.Scopes)
+		m.Scopes = append(m.Scopes, set)
 	}
 	m.ScopedPeople = append(m.ScopedPeople, ScopedPerson{p, scope})
 }
@@ -70,7 +71,8 @@ func (m *Map) ListNodesOf(p *ScopedPerson) (nodes []cluster.NodeID) {
 // ListPeopleOn returns who logs in to a node: People, and then the scoped people whose scope
 // contains it.
 func (m *Map) ListPeopleOn(node cluster.NodeID) []Person {
-	list, i := slices.Clone(m.People), m.findScopeNode(node)
+	list := slices.Clone(m.People)
+	i := m.findScopeNode(node)
 	for _, p := range m.ScopedPeople {
 		if m.Scopes[p.Scope].Has(i) {
 			list = append(list, p.Person)
@@ -154,7 +156,8 @@ func (m *Map) validateScopes() error {
 	if used != len(m.Scopes) {
 		return newFormatError("%d scopes, but people use %d", len(m.Scopes), used)
 	}
-	sets, n := newSeen(), len(m.ScopeNodes)
+	sets := newSeen()
+	n := len(m.ScopeNodes)
 	for _, s := range m.Scopes {
 		if len(s) != (n+7)/8 || (n%8 != 0 && s[n/8]&(0xff>>(n%8)) != 0) {
 			return newFormatError("a scope is not a bitmap of %d nodes", n)

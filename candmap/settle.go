@@ -112,7 +112,8 @@ type rosterSyncer interface {
 // saveRoster saves the roster of a view. A candidate syncs it: after a power failure the voters need it to
 // find and recognize each other, and before an election nobody could send it.
 func (k *Keeper) saveRoster(v *View) {
-	d, r := &k.done, v.Roster
+	d := &k.done
+	r := v.Roster
 	syncer, canSync := k.cfg.Store.(rosterSyncer)
 	switch {
 	case r == nil:
@@ -193,7 +194,8 @@ func (k *Keeper) Ack() Ack {
 	d := &k.done
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	a.Durable, a.Missing = d.current == v.Map, d.missing
+	a.Durable = d.current == v.Map
+	a.Missing = d.missing
 	for _, code := range []fault.Code{fault.NotApplied, fault.ChainUnsaved, fault.MapUnsaved, fault.RosterUnsaved} {
 		if text, failed := d.problems[code]; failed {
 			a.Faults = append(a.Faults, fault.Fault{Code: code, Text: text})
@@ -201,6 +203,7 @@ func (k *Keeper) Ack() Ack {
 			a.Faults = append(a.Faults, fault.Fault{Code: fault.Unfinished, Text: "it has not finished applying the map"})
 		}
 	}
-	a.Enforced, a.Problems = !a.Faults.WeakensMap(), textform.FormatAckProblems(a.Faults)
+	a.Enforced = !a.Faults.WeakensMap()
+	a.Problems = textform.FormatAckProblems(a.Faults)
 	return a
 }

@@ -19,7 +19,8 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 		return nil
 	}
 
-	want, given := next.Map.Roster, map[cluster.Digest][]byte{}
+	want := next.Map.Roster
+	given := map[cluster.Digest][]byte{}
 	var change []byte
 	for _, d := range docs[:min(len(docs), RosterBuckets+1)] {
 		if next.Roster.isChangeTo(d, want) {

@@ -31,7 +31,8 @@ func (m *Map) validate() error {
 		}
 	}
 
-	voters, master := 0, m.Master.IsZero()
+	voters := 0
+	master := m.Master.IsZero()
 	for i := range m.Candidates {
 		c := &m.Candidates[i]
 		if i > 0 && bytes.Compare(m.Candidates[i-1].UUID[:], c.UUID[:]) >= 0 {
@@ -161,7 +162,8 @@ func (c *Candidate) validate(seen seen) error {
 // key, which every entry with keys has. One node's own key in the entry of another is a
 // mistake or an attack.
 func (m *Map) validateShared() error {
-	count, holders := map[string]int{}, 0
+	count := map[string]int{}
+	holders := 0
 	for i := range m.Candidates {
 		for _, k := range m.Candidates[i].SSH {
 			count[string(k.Blob)]++

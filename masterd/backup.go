@@ -90,7 +90,8 @@ func (d *Daemon) backupNow() (*backup.Backup, bool, error) {
 		return nil, false, err
 	}
 
-	view, stats := m.keeper.View(), m.node.Stats()
+	view := m.keeper.View()
+	stats := m.node.Stats()
 	st, unsure := m.known() // at least what the index says
 	if unsure != nil {      // a cluster without a master is backed up too
 		if st, err = m.latest(); err != nil {

@@ -108,7 +108,8 @@ func (m *candidate) connect() (err error) {
 // replicated state takes its place. Without any, this node knows no address, and where it is the
 // only candidate, no other node could send the roster.
 func (m *candidate) view() *candmap.View {
-	v, raft := m.keeper.View(), m.replicated.Load()
+	v := m.keeper.View()
+	raft := m.replicated.Load()
 	if v.Map == nil || v.Roster != nil || raft == nil {
 		return v
 	}
@@ -165,7 +166,8 @@ func (m *candidate) openRaft(ctx context.Context) error {
 // openStores opens raft's files, and returns how far this disk's log reaches and the
 // newest map that it has signed.
 func (m *candidate) openStores() (at consensus.Position, signed cluster.Version, err error) {
-	d, ring := m.d, m.d.vault.Keyring()
+	d := m.d
+	ring := m.d.vault.Keyring()
 	if ring == nil || d.vault.Signer() == nil {
 		return at, signed, errors.New("start as a candidate: its keys are gone")
 	}

@@ -32,7 +32,8 @@ func mayServe(m *candmap.Verified, self cluster.NodeID, der []byte, now time.Tim
 
 // refuseExpired refuses a new candidate certificate that has expired by this node's clock.
 func (d *Daemon) refuseExpired(der []byte) error {
-	used, now := d.vault.Certificate(), d.cfg.Now()
+	used := d.vault.Certificate()
+	now := d.cfg.Now()
 	installed := used != nil && bytes.Equal(used.Certificate[0], der)
 	if installed || !pki.Expired(der, now) {
 		return nil

@@ -15,7 +15,8 @@ const clocksLimit = 1500 * time.Millisecond
 
 // readClocks asks whether the voters agree with the clock of a node that is, or wants to be, the master.
 func (m *candidate) readClocks(ctx context.Context, master cluster.NodeID) voterclocks.Survey {
-	st, held := m.node.State(), m.keeper.View().Map
+	st := m.node.State()
+	held := m.keeper.View().Map
 	if !st.Founded() || held == nil || held.At().Newer(st.Head().Version) {
 		return voterclocks.Survey{} // an old state may have another allowance
 	}

@@ -94,7 +94,8 @@ func (f *failover) did(format string, args ...any) {
 
 // begin notes the old and the new master for the answer, and refuses if they are the same.
 func (f *failover) begin(st *state.State, to *state.Node) error {
-	f.reply.Master, f.reply.Previous = to.Name, st.NameOf(st.Master)
+	f.reply.Master = to.Name
+	f.reply.Previous = st.NameOf(st.Master)
 	if to.UUID == st.Master && f.m.node.Leads() {
 		return cluster.Errorf(cluster.CodeConflict,
 			"This commands must be run on the node where you want the new master to be. %s is already the master", to.Name)
@@ -298,7 +299,8 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 // awaitSuccessor waits until the map in force on this node names the new master, and that master
 // can work without this node, which led in oldTerm.
 func (f *failover) awaitSuccessor(ctx context.Context, to *state.Node, oldTerm uint64) error {
-	n, old := f.m.node, f.m.self.UUID
+	n := f.m.node
+	old := f.m.self.UUID
 	return task.Until(ctx, electionLook, func() (bool, error) {
 		switch now := f.m.keeper.View().Map.Master; {
 		case n.Term() > oldTerm && n.Leads():

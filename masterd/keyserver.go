@@ -61,7 +61,8 @@ func (m *candidate) Added(ctx context.Context, name cluster.Name, request string
 	if _, err = m.Change(ctx, state.KindJobSubmit, state.SubmitOp(op), "node "+string(name), request); err != nil {
 		return err
 	}
-	l, n := m.office.holder(), m.node.State().NodeByName(name)
+	l := m.office.holder()
+	n := m.node.State().NodeByName(name)
 	if l != nil && n != nil {
 		l.Expect(n.UUID) // it may have been given up while it was set up
 	}

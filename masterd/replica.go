@@ -109,7 +109,8 @@ func (m *candidate) lag(at cluster.Version) time.Duration {
 	m.memory.mu.Lock()
 	defer m.memory.mu.Unlock()
 	if at != m.memory.ahead && at.Newer(m.node.State().Head().Version) {
-		m.memory.ahead, m.memory.until = at, time.Now().Add(lagLimit)
+		m.memory.ahead = at
+		m.memory.until = time.Now().Add(lagLimit)
 	}
 	return time.Until(m.memory.until)
 }

@@ -60,7 +60,8 @@ func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.Acce
 	v := m.view()
 	c := &m.checks
 	// The version comes first, so that the report is at least as new as it says.
-	out, basis := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}, enforced{v.At(), m.upkeep.Follows(v)}
+	out := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}
+	basis := enforced{v.At(), m.upkeep.Follows(v)}
 	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
 
 	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, m.listRootKeys)
@@ -106,7 +107,8 @@ func (m *member) listLostKeys(v *candmap.View) keysearch.Lost {
 
 // searchKeys offers the revoked keys to sshd, and meanwhile looks for them in other accounts.
 func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSource bool) *rpc.KeySearch {
-	v, out := m.view(), &rpc.KeySearch{NodeKeys: true}
+	v := m.view()
+	out := &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
 	canSearch := err == nil && v.Map != nil && !m.cfg.simulated
 	if !canSearch {
@@ -135,7 +137,8 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSo
 	})
 
 	offers.Wait()
-	out.Accounts, out.Unchecked = found.Keys, slices.Concat(out.Unchecked, found.Unchecked)
+	out.Accounts = found.Keys
+	out.Unchecked = slices.Concat(out.Unchecked, found.Unchecked)
 	out.Notes = keysearch.FormatNotes(out.Unchecked)
 	return out
 }

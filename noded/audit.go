@@ -46,7 +46,8 @@ func audited[T any](d *Daemon, act audit.Act, h func(context.Context, *T) (any, 
 	return func(ctx context.Context, req *T) (any, error) {
 		reply, err := h(ctx, req)
 		e := ordered(req, reply)
-		e.Act, e.Caller = act, audit.CallerOf(ctx)
+		e.Act = act
+		e.Caller = audit.CallerOf(ctx)
 		d.audit.Write(e.Of(err))
 		return reply, err
 	}
@@ -61,9 +62,11 @@ func ordered(req, reply any) (e audit.Event) {
 	case *rpc.TrustRequest:
 		e.Target = q.Hash.String()
 	case *rpc.EvictRequest:
-		e.Target, e.After = q.Node, audit.Values{"evicted": strconv.FormatBool(!q.Undo)}
+		e.Target = q.Node
+		e.After = audit.Values{"evicted": strconv.FormatBool(!q.Undo)}
 	case *rpc.DenyRequest:
-		e.Target, e.After = q.Name, audit.Values{"denied": strconv.FormatBool(!q.Undo)}
+		e.Target = q.Name
+		e.After = audit.Values{"denied": strconv.FormatBool(!q.Undo)}
 	}
 
 	switch r := reply.(type) {
@@ -205,12 +208,14 @@ type loggedAccess struct {
 func (m *member) auditAllAccess(isFirstMap bool) {
 	m.logged.mu.Lock()
 	defer m.logged.mu.Unlock()
-	v, begin := m.view(), audit.Event{Act: audit.AccessListed}
+	v := m.view()
+	begin := audit.Event{Act: audit.AccessListed}
 	if v.Map == nil {
 		begin.Outcome, begin.Code = audit.Failed, cluster.CodeNoMap
 	}
 	m.audit.Write(begin)
-	m.logged.people, m.logged.nodes = describePeople(v, m.id.Node, m.denied.List()...), describeNodeKeys(v)
+	m.logged.people = describePeople(v, m.id.Node, m.denied.List()...)
+	m.logged.nodes = describeNodeKeys(v)
 	for _, e := range compareAccess(audit.PersonChanged, nil, m.logged.people) {
 		if !isFirstMap {
 			e.Act, e.Op = audit.PersonListed, ""
@@ -229,11 +234,13 @@ func (m *member) auditAccessChanges(ctx context.Context) {
 	m.logged.mu.Lock()
 	defer m.logged.mu.Unlock()
 	v := m.view()
-	people, nodes := describePeople(v, m.id.Node, m.denied.List()...), describeNodeKeys(v)
+	people := describePeople(v, m.id.Node, m.denied.List()...)
+	nodes := describeNodeKeys(v)
 	for _, e := range append(compareAccess(audit.PersonChanged, m.logged.people, people), compareAccess(audit.NodeAccess, m.logged.nodes, nodes)...) {
 		caller := audit.CallerOf(ctx)
 		caller.Person = e.Person
-		e.Caller, e.Version = caller, v.At()
+		e.Caller = caller
+		e.Version = v.At()
 		m.audit.Write(e)
 	}
 	m.logged.people, m.logged.nodes = people, nodes

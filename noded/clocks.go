@@ -58,10 +58,12 @@ func chooseClockPeers(v *candmap.View, self cluster.NodeID) []candmap.RosterNode
 func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []clocks.Reading {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	began, limit := time.Now(), time.AfterFunc(clockLimit, cancel)
+	began := time.Now()
+	limit := time.AfterFunc(clockLimit, cancel)
 	defer limit.Stop()
 	var mu sync.Mutex
-	readings, majority := []clocks.Reading{{Node: m.name()}}, (len(peers)+1)/2+1
+	readings := []clocks.Reading{{Node: m.name()}}
+	majority := (len(peers)+1)/2 + 1
 	task.ForEach(peers, task.Unlimited, func(_ int, n candmap.RosterNode) {
 		var h rpc.HealthReply
 		if m.client.Call(ctx, rpc.Target{Node: n.UUID, Daemon: rpc.Noded}, rpc.MethodHealth, "", nil, &h) != nil || h.Time.IsZero() {
@@ -80,7 +82,8 @@ func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []c
 
 // isClockConfirmed reports whether a recent beacon of another node agrees with this node's clock.
 func (m *member) isClockConfirmed() bool {
-	lease, now := m.keeper.Lease(), m.cfg.clocks()()
+	lease := m.keeper.Lease()
+	now := m.cfg.clocks()()
 	isRecent := m.keeper.Fresh() && lease.Age(now) <= m.readLease()/2
 	return isRecent && !m.isMaster() && lease.Skew(now).Abs() <= clocks.MinAllowance
 }
@@ -97,7 +100,8 @@ func (m *member) addClockFindings(ctx context.Context, reply *rpc.CheckReply) {
 			for _, s := range f.Subjects {
 				row.Text += "; " + s.Detail
 			}
-			reply.OK, reply.Findings = false, append(reply.Findings, row)
+			reply.OK = false
+			reply.Findings = append(reply.Findings, row)
 		}
 		reply.Report = append(reply.Report, f)
 	}

@@ -86,7 +86,8 @@ func (d *Daemon) join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, e
 	m.awaitContact(ctx)
 	reply.Lacks = strings.Join(m.awaitGrants(ctx), "\n")
 	if n := m.self(); n != nil && rpc.LocalQuery(ctx, "await") != "" && !m.isMaster() && !m.callers.awaitReached(reach, m.readLease()) {
-		reply.Unreached, reply.Ports = netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded), n.Ports
+		reply.Unreached = netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)
+		reply.Ports = n.Ports
 	}
 	return reply, nil
 }

@@ -109,7 +109,8 @@ func (m *member) addInventory(ctx context.Context, reply *rpc.CheckReply) {
 	reply.Inventory = slices.Concat(reply.Inventory, r.RootKeys.Sources, r.RootKeys.Problems, m.describeSessions(r.Logins), r.Search.Notes)
 	for _, o := range r.ListUnexplainedOffers() {
 		f := describeError("check-sshd", fmt.Sprintf("sshd at %s accepts the revoked key %s", o.AcceptedBy, o.Key), adviseOnAccepted)
-		reply.OK, reply.Passed = false, slices.DeleteFunc(reply.Passed, func(c rpc.CheckName) bool { return c == rpc.CheckSSHD })
+		reply.OK = false
+		reply.Passed = slices.DeleteFunc(reply.Passed, func(c rpc.CheckName) bool { return c == rpc.CheckSSHD })
 		reply.Report = append(reply.Report, f)
 		reply.Findings = append(reply.Findings, rpc.CheckFinding{Check: rpc.CheckSSHD, Severity: rpc.CheckError, Text: f.Text, Remedy: adviseOnAccepted.Advice})
 	}

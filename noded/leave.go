@@ -178,7 +178,8 @@ func (m *member) askCandidates(ctx context.Context) (answered int, dropped bool)
 
 // explainNeed says what would be lost, and what to do instead.
 func (m *member) explainNeed(answered int) error {
-	held, others := m.keeper.View().Map, []string{}
+	held := m.keeper.View().Map
+	others := []string{}
 	for _, c := range held.Candidates {
 		if c.UUID != m.id.Node {
 			others = append(others, string(c.Name))

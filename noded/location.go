@@ -103,18 +103,21 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 	f := finding.Finding{Severity: finding.Warning, Advisory: true}
 	switch {
 	case err != nil:
-		f.Code, f.Text = "moved", fmt.Sprintf("this machine has probably moved: "+
+		f.Code = "moved"
+		f.Text = fmt.Sprintf("this machine has probably moved: "+
 			"it lacks the node's address %s, and the master has not reached it lately", n.Addresses[0])
 		f.Remedies = []finding.Remedy{finding.GiveAdvice(fmt.Sprintf("forward TCP port %d", n.Ports.Noded)).WithCondition("if it is behind NAT"), leave}
 		if now := m.guessAddress(); now.IsValid() {
-			command, condition := "gnt-node modify --address "+now.String()+" "+string(n.Name), "if it has moved and is the original, on the master"
+			command := "gnt-node modify --address " + now.String() + " " + string(n.Name)
+			condition := "if it has moved and is the original, on the master"
 			move := finding.RunInCluster(command).WithCondition(condition)
 			f.Remedies = slices.Insert(f.Remedies, 0, move)
 		}
 	case other == m.instance.id:
 		return nil
 	default:
-		f.Code, f.Text = "copy", fmt.Sprintf("this machine is probably a copy of %s: another noded answers with the same keys at %s", n.Name, n.Addresses[0])
+		f.Code = "copy"
+		f.Text = fmt.Sprintf("this machine is probably a copy of %s: another noded answers with the same keys at %s", n.Name, n.Addresses[0])
 		f.Remedies = []finding.Remedy{leave}
 	}
 
@@ -158,7 +161,8 @@ func (d *Daemon) servePeers(_ context.Context, r *rpc.PeersRequest) (any, error)
 // node and where it has it, so that both are right when the roster is lost, and
 // warns when the cluster looks for the node where it does not listen.
 func (m *member) followSelf(ctx context.Context) error {
-	id, told := m.id, ""
+	id := m.id
+	told := ""
 	for {
 		news := m.news.Wait()
 

@@ -72,7 +72,8 @@ func (p *keyProver) signOnce(name string, text []byte) keyProof {
 		public, signature, err := machinekey.Sign(text, p.claim)
 		next := keyProof{text: digest, err: err}
 		if signature != nil {
-			next.key, next.signature = sshkeys.KeyOf(public), signature
+			next.key = sshkeys.KeyOf(public)
+			next.signature = signature
 		}
 		p.proofs[name] = next
 	}

@@ -17,7 +17,8 @@ func (m *member) serveHealth(_ context.Context, q *rpc.Request) (any, error) {
 	v := m.keeper.View()
 	h := rpc.HealthReply{OK: v.Map != nil, Version: v.At(), Fresh: m.keeper.Fresh(), Time: m.cfg.now().UTC()}
 	if v.Map != nil {
-		h.Hash, h.Master = v.Map.Hash, v.Map.Master == m.id.Node
+		h.Hash = v.Map.Hash
+		h.Master = v.Map.Master == m.id.Node
 	}
 	h.MasterdLocked = q.Grant.Tier >= rpc.TierCandidate && m.masterdLocked()
 	return h, nil
@@ -101,7 +102,8 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 
 // addFaults adds faults to an acknowledgement, also in the form that older masters read.
 func addFaults(r *rpc.MapAck, faults fault.List) {
-	r.Faults, r.Problems = append(r.Faults, faults...).LimitSize(), append(r.Problems, textform.FormatAckProblems(faults)...)
+	r.Faults = append(r.Faults, faults...).LimitSize()
+	r.Problems = append(r.Problems, textform.FormatAckProblems(faults)...)
 }
 
 // inform adds what only candidates are told, because strangers need not know it. Without probe it
@@ -111,8 +113,10 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 	if q.Grant.Tier < rpc.TierCandidate {
 		return
 	}
-	r.Forks, r.TooFewAnswers = m.keeper.Forks(), m.keeper.Doubt() != candmap.Sure
-	r.Resources, r.MasterdLocked = report.Resources(m.cfg.Paths.StateDir()), m.masterdLocked()
+	r.Forks = m.keeper.Forks()
+	r.TooFewAnswers = m.keeper.Doubt() != candmap.Sure
+	r.Resources = report.Resources(m.cfg.Paths.StateDir())
+	r.MasterdLocked = m.masterdLocked()
 	r.Software = buildinfo.Version()
 	r.Instance = rpc.Instance{Node: m.id.Node, ID: m.instance.id, AgeMS: time.Since(m.instance.began).Milliseconds()}
 	if m.candidate(m.view()) { // a copy calls once in a lease

@@ -37,7 +37,8 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 		Evicted:     m.evicted.List(),
 	}
 
-	r.Hints, r.Origin = m.listHints(), m.keeper.Lease().Origin()
+	r.Hints = m.listHints()
+	r.Origin = m.keeper.Lease().Origin()
 	if all := m.certs.Roots().Certificates(); len(all) > 1 {
 		for _, c := range all {
 			r.CAs = append(r.CAs, c.Raw)
@@ -58,7 +59,8 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	case since == v:
 		return r
 	case since == nil:
-		r.Chain, r.Whole = m.keeper.Chain(), true
+		r.Chain = m.keeper.Chain()
+		r.Whole = true
 	default:
 		r.Chain = slices.DeleteFunc(m.keeper.Since(since.At()), func(e candmap.Envelope) bool { return bytes.Equal(e.Payload, r.Map.Payload) })
 	}
@@ -132,7 +134,8 @@ func (m *member) followMasterd(ctx context.Context) error {
 	var pacer burst.Pacer
 	for {
 		news := m.news.Wait()
-		serial, v := m.serial.Load(), m.keeper.View()
+		serial := m.serial.Load()
+		v := m.keeper.View()
 		m.evicted.Follow(v)
 
 		if v.Map != nil && (serial != told || m.masterd.Untold(v)) {

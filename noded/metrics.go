@@ -77,7 +77,8 @@ func (d *Daemon) common() monitor.Common {
 	c.Fresh = m.keeper.Fresh()
 	c.Forks = m.keeper.Forks()
 	c.Age = m.keeper.Lease().Age(m.cfg.clocks()())
-	c.Refusals, c.Certificates = m.server.Refusals(), map[string]time.Time{}
+	c.Refusals = m.server.Refusals()
+	c.Certificates = map[string]time.Time{}
 	for kind, pair := range map[string]*identity.Pair{rpc.CertServer: m.certs.Server, rpc.CertIdentity: m.certs.Caller} {
 		if id, err := pair.Identify(); err == nil {
 			c.Certificates[kind] = id.NotAfter

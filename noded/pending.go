@@ -66,7 +66,8 @@ func (m *member) listMapWork(v *candmap.View) []pending.Work {
 }
 
 func (m *member) listAddressWork() []pending.Work {
-	want, got := m.wantAddress(), m.address.Status()
+	want := m.wantAddress()
+	got := m.address.Status()
 	act, _ := masterip.Decide(want)
 	holdsWanted := got.Held && got.Address != nil && want.Address != nil && *got.Address == *want.Address
 	if (act == masterip.Hold && !holdsWanted) || (act == masterip.Drop && got.Held) {

@@ -36,7 +36,8 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 	r.LocalStatusReply, r.Findings, err = d.readCheckedStatus(ctx)
 	wg.Wait()
 	if m := d.runningMember(); m != nil {
-		r.ClusterName, r.Denied = readClusterName(m.view()), m.denied.List()
+		r.ClusterName = readClusterName(m.view())
+		r.Denied = m.denied.List()
 		r.SSHAccount = m.keyHealth.getAccount()
 		compares := rpc.LocalQuery(ctx, "compare") != "" // it may take a second, and all commands read the status
 		if rpc.LocalQuery(ctx, "clocks") != "" || (compares && !m.isClockConfirmed()) {
@@ -95,7 +96,8 @@ func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 		s.State = phase
 	default:
 		state, interrupted := d.entry.Interrupted()
-		s.State, s.Problem = cmp.Or(state, "none"), cmp.Or(interrupted, s.Problem)
+		s.State = cmp.Or(state, "none")
+		s.Problem = cmp.Or(interrupted, s.Problem)
 	}
 
 	if m != nil && id != nil {
@@ -125,9 +127,11 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 		return
 	}
 
-	s.Hash, s.MasterdLocked = v.Map.Hash, m.masterdLocked()
+	s.Hash = v.Map.Hash
+	s.MasterdLocked = m.masterdLocked()
 	if c := v.Map.Candidate(v.Map.Master); c != nil {
-		s.Master, s.MasterAddress = c.Name, c.Addresses[0]
+		s.Master = c.Name
+		s.MasterAddress = c.Addresses[0]
 	}
 	if n := m.self(); n != nil {
 		s.Role = n.Flags.Role(v.Map.Master == n.UUID).String()
@@ -175,7 +179,8 @@ func locks(v *candmap.View) bool {
 
 // describeStaleMap gives the times from which this node concludes that its map is stale.
 func (m *member) describeStaleMap() string {
-	lease, now := m.keeper.Lease(), m.cfg.clocks()()
+	lease := m.keeper.Lease()
+	now := m.cfg.clocks()()
 	since, heard := lease.SinceHeard(now)
 	text := "the map is stale: no beacon has been accepted since noded started"
 	switch date := clocks.FormatTime(lease.Last()); {

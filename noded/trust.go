@@ -34,7 +34,8 @@ const howToTrust = "compare the hash that gnt-cluster map shows on the master, a
 // mayNeedTrust reports whether the trust period has ended, and beacons do not arrive either. While
 // they do, the node knows the voters, and noded trust would change nothing.
 func (m *member) mayNeedTrust() bool {
-	lease, now := m.keeper.Lease(), m.cfg.clocks()()
+	lease := m.keeper.Lease()
+	now := m.cfg.clocks()()
 	since, heard := lease.SinceHeard(now)
 	return lease.TrustExpired(now) && (!heard || since > m.readLease())
 }

@@ -54,7 +54,8 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	s.Denied = m.denied.List()
 	m.stateOfAsking(v, &s)
 
-	s.HostKeys, s.SSHPorts = m.hosts.Seen(), m.listOtherSSHPorts(ctx)
+	s.HostKeys = m.hosts.Seen()
+	s.SSHPorts = m.listOtherSSHPorts(ctx)
 	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
 	s.SSHDUnit = machinecheck.FindSSHDUnit(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()
@@ -117,7 +118,8 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	f.Modes = f.ModeFaults.ListTexts()
 	f.Copies, f.Unsearched = m.keyCopies(req.Keys)
 	f.Derived = m.ssh.Differences(ctx, m.keeper.View())
-	f.Shut, f.Plain = m.shutKeys(ctx), m.reach.Problems(ctx)
+	f.Shut = m.shutKeys(ctx)
+	f.Plain = m.reach.Problems(ctx)
 	f.Machine = m.checkForVerify(ctx)
 	f.StartFiles = m.checkStartFiles(ctx)
 	f.NoHooks = !m.hooks.Has(rpc.HookClusterVerify, rpc.HooksPost)
@@ -128,7 +130,8 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 		}
 	}
 	if req.Unreached {
-		f.Unreached, f.Gossip = without(m.keeper.View().Roster, f.Gossip), []cluster.NodeID{}
+		f.Unreached = without(m.keeper.View().Roster, f.Gossip)
+		f.Gossip = []cluster.NodeID{}
 	}
 
 	return f, nil

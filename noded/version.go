@@ -29,7 +29,8 @@ func (m *member) serveVersion(_ context.Context, q *rpc.Request) (any, error) {
 		v.Instance = m.instance.id
 	}
 	if v.HoldsLevel {
-		v.Features, v.Knows = heldLevel(m.view()), cluster.FeatureLevel
+		v.Features = heldLevel(m.view())
+		v.Knows = cluster.FeatureLevel
 	}
 	return v, nil
 }

@@ -62,10 +62,12 @@ func SignHosts(key crypto.Signer, h Hosts) (SignedHosts, error) {
 	if err != nil {
 		return SignedHosts{}, fmt.Errorf("sign host keys: %w", err)
 	}
-	message, opts := transcript(domainHosts, statement), crypto.SignerOpts(crypto.Hash(0))
+	message := transcript(domainHosts, statement)
+	opts := crypto.SignerOpts(crypto.Hash(0))
 	if _, ok := key.Public().(*ecdsa.PublicKey); ok {
 		sum := sha256.Sum256(message)
-		message, opts = sum[:], crypto.SHA256
+		message = sum[:]
+		opts = crypto.SHA256
 	}
 	sig, err := key.Sign(rand.Reader, message, opts)
 	if err != nil {

@@ -218,7 +218,8 @@ type reader struct {
 
 func (r *reader) take(n int) []byte {
 	if n > len(r.b) {
-		r.b, r.bad = nil, true
+		r.b = nil
+		r.bad = true
 		return nil
 	}
 	out := r.b[:n:n]

@@ -104,7 +104,8 @@ func LocalCaller(r *http.Request, request string) audit.Caller {
 	named := audit.CallerOf(r.Context())
 	c := audit.Caller{Person: named.Person, Remote: named.Remote, RequestID: request}
 	if uid, ok := LocalUID(r.Context()); ok {
-		c.UID, c.Actor = &uid, LocalActor(uid)
+		c.UID = &uid
+		c.Actor = LocalActor(uid)
 	}
 	return c
 }

@@ -65,7 +65,8 @@ func (c *conn) favourCandidate(view *candmap.View) {
 	for i := range view.Map.Candidates {
 		for _, a := range view.Map.Candidates[i].Addresses {
 			if a.Unmap().WithZone("") == c.ip.WithZone("") {
-				c.net, c.favoured = c.ip, true
+				c.net = c.ip
+				c.favoured = true
 				return
 			}
 		}

@@ -49,7 +49,8 @@ func readDelivery(body io.Reader, d *MapDelivery) error {
 		case "maps":
 			return readMaps(dec, in, &d.Maps, true)
 		case "delta":
-			in.left, d.Delta = maxPiece, new(MapDelta)
+			in.left = maxPiece
+			d.Delta = new(MapDelta)
 			return readDelta(dec, d.Delta)
 		case "docs":
 			return readList(dec, in, maxDocs, func() error {

@@ -29,7 +29,8 @@ func (a *MapAck) UnmarshalJSON(text []byte) error {
 	a.Enforced = wire.Enforced.value
 	a.Faults = wire.Faults.value
 	if wire.Problems.present && !wire.Enforced.present && !wire.Faults.present {
-		a.Enforced, a.Faults = true, parseFaults(a.Problems, textform.ParseAckProblem)
+		a.Enforced = true
+		a.Faults = parseFaults(a.Problems, textform.ParseAckProblem)
 	}
 	a.Enforced = a.EnforcesMap() // by all faults, before some are dropped
 	a.Faults = a.Faults.LimitSize()

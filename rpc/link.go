@@ -295,7 +295,8 @@ const silence = time.Second
 // caller gives up, the link has failed only if it brought no data at all meanwhile:
 // after a partition TCP itself would wait for minutes.
 func (l *link) send(ctx context.Context, p *peer, out *outgoing) (failed bool, err error) {
-	before, start := l.raw.reads.Load(), time.Now()
+	before := l.raw.reads.Load()
+	start := time.Now()
 	answered, err := out.exchange(ctx, l.cc, p.host, p.name())
 	if answered || err == nil {
 		return false, err

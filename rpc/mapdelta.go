@@ -42,6 +42,7 @@ func (d *MapDelivery) ExpandDelta(caller Tier, findMap func(cluster.Digest) (can
 	if env.Payload, err = delta.Apply(base.Payload, env.Payload, candmap.MaxMapPayload); err != nil {
 		return cluster.Errorf(cluster.CodeBadFormat, "body: %v", err)
 	}
-	d.Maps, d.Delta = append(d.Maps, env), nil
+	d.Maps = append(d.Maps, env)
+	d.Delta = nil
 	return nil
 }

@@ -287,7 +287,8 @@ func (s *Server) runHandler(q *Request, h Handler, w http.ResponseWriter) (out a
 // boundBody limits the size of the body and the time in which it must arrive. Callers below the tier of
 // candidates get the tightest limits.
 func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
-	r, m := q.HTTP, q.method
+	r := q.HTTP
+	m := q.method
 	if r.ContentLength == 0 || r.Body == http.NoBody {
 		return nil
 	}
@@ -355,7 +356,8 @@ func (s *Server) partingHeader(w http.ResponseWriter, q *Request) {
 // refuse sends the refusal to the peer, counts it and logs it.
 func (s *Server) refuse(w http.ResponseWriter, q *Request, err error) {
 	body := refusalOf(err, q.Grant.Tier >= TierCandidate)
-	body.Node, body.RequestID = string(s.cfg.Node()), q.ID
+	body.Node = string(s.cfg.Node())
+	body.RequestID = q.ID
 	if body.Code == cluster.CodeInternal {
 		s.log.Error("rpc failed", zap.String("method", q.method.Name), zap.String("request_id", q.ID), zap.Error(err))
 	}
@@ -393,7 +395,8 @@ func (s *Server) refuseVerb(w http.ResponseWriter, r *http.Request) {
 func (s *Server) refuseUnknownPath(w http.ResponseWriter, r *http.Request, status int) {
 	c := r.Context().Value(connKey{}).(*conn)
 	e := *cluster.Errorf(cluster.CodeNotFound, "this server has no such call")
-	e.Node, e.RequestID = string(s.cfg.Node()), RequestID(r.Header)
+	e.Node = string(s.cfg.Node())
+	e.RequestID = RequestID(r.Header)
 	s.audit(c, Refusal{
 		Reason:     e.Code,
 		PeerDigest: c.peer.Digest,

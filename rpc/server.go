@@ -99,7 +99,8 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	s.conns = newRegistry(&s.limits)
 	s.slots = newSlots(&s.limits)
 	s.auditor = newAuditor()
-	s.turns, s.shortened = newTurns(), make(chan struct{}, 1)
+	s.turns = newTurns()
+	s.shortened = make(chan struct{}, 1)
 	s.router.NotFoundHandler = http.HandlerFunc(s.notFound)
 	s.router.MethodNotAllowedHandler = http.HandlerFunc(s.refuseVerb)
 	return s, nil

@@ -25,7 +25,8 @@ func newSlots(l *Limits) *slots { return &slots{limits: l, each: map[slotKey]int
 const candidateShare = 8
 
 func (s *slots) acquireSlot(c *conn, g *Grant) (slotKey, bool) {
-	key, most := slotKey{min(g.Tier, TierCandidate), g.Node}, s.limits.LargeCallsEach
+	key := slotKey{min(g.Tier, TierCandidate), g.Node}
+	most := s.limits.LargeCallsEach
 	switch key.tier {
 	case TierOpen:
 		key.who = c.net.As16()

@@ -80,7 +80,8 @@ func splitKeyring(text []byte) (t keyringText, err error) {
 	if t.ctx, err = parseContext(lines[2:headLines]); err != nil {
 		return t, fmt.Errorf("%w: %w", ErrKeyringDamaged, err)
 	}
-	t.head, t.keys = strings.Join(lines[:headLines], ""), lines[headLines]
+	t.head = strings.Join(lines[:headLines], "")
+	t.keys = lines[headLines]
 	if encodeHead(t.ctx, t.lock) != t.head {
 		return t, fmt.Errorf("%w: not in canonical form", ErrKeyringDamaged)
 	}

@@ -86,7 +86,8 @@ func (s *StreamWriter) Write(p []byte) (int, error) {
 		}
 		n := min(len(p), chunkSize-len(s.buf))
 		s.buf = append(s.buf, p[:n]...)
-		p, written = p[n:], written+n
+		p = p[n:]
+		written += n
 	}
 	return written, nil
 }

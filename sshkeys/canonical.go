@@ -57,7 +57,8 @@ func trimNumber(b []byte) []byte {
 func canonicalizeKey(blob []byte) cluster.SSHKey {
 	name := string(trimText([]byte(blobType(blob))))
 	name = cmp.Or(shortNames[strings.ToLower(name)], resolveAlias(name))
-	rest, out := cryptobyte.String(blob), appendField(nil, []byte(name))
+	rest := cryptobyte.String(blob)
+	out := appendField(nil, []byte(name))
 	var value cryptobyte.String
 	ok := readString(&rest, &value)
 	for _, canonicalize := range blobFields[name] {

@@ -102,7 +102,8 @@ var lastIndex atomic.Pointer[keyIndex]
 // findLines returns the indexes of the foreign lines that may have one of the keys.
 func (s searcher) findLines(lines []line, mine []bool) map[int]bool {
 	const manyKeys = 100
-	foreign, digest := make([]int, 0, len(lines)), sha256.New()
+	foreign := make([]int, 0, len(lines))
+	digest := sha256.New()
 	for i, l := range lines {
 		if !mine[i] {
 			foreign = append(foreign, i)
@@ -115,7 +116,8 @@ func (s searcher) findLines(lines []line, mine []bool) map[int]bool {
 		index = &keyIndex{digest: sum}
 		for n, i := range foreign {
 			for _, k := range decodeWords(lines[i].bytes) {
-				index.hashes, index.lines = append(index.hashes, crc32.ChecksumIEEE(k.Blob)), append(index.lines, int32(n))
+				index.hashes = append(index.hashes, crc32.ChecksumIEEE(k.Blob))
+				index.lines = append(index.lines, int32(n))
 			}
 		}
 		if len(index.hashes) > manyKeys {

@@ -18,7 +18,8 @@ var refusal = func() *regexp.Regexp {
 // refusesLogin reports whether a line with these options gives its key nothing: it forces a
 // command that does nothing, and allows no forwarding of ports. If in doubt, it reports false.
 func refusesLogin(options []string) bool {
-	forced, forwards := false, true
+	forced := false
+	forwards := true
 	for _, option := range options {
 		name, value, _ := strings.Cut(option, "=")
 		switch strings.ToLower(name) {

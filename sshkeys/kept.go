@@ -38,7 +38,8 @@ func (o Owner) ListPersonLines(content []byte, zone *time.Location) (found []Per
 		ok := p.Name != ""
 		for _, value := range e.listValues("expiry-time") {
 			until, valid := parseExpiry(value, zone)
-			p.Until, ok = until, ok && valid
+			p.Until = until
+			ok = ok && valid
 		}
 		if ok {
 			found = append(found, p)

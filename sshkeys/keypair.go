@@ -226,7 +226,8 @@ func (d KeyDir) writePublicOf(private string, k cluster.SSHKey, node cluster.Nod
 }
 
 func (d KeyDir) writePublic(name string, k cluster.SSHKey, node cluster.NodeID, mode os.FileMode) error {
-	path, want := filepath.Join(d.Path, name), []byte(keyText(k, node)+"\n")
+	path := filepath.Join(d.Path, name)
+	want := []byte(keyText(k, node) + "\n")
 	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() {
 		if have, err := os.ReadFile(path); err == nil && bytes.Equal(have, want) {
 			return nil

@@ -66,7 +66,8 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 		return err
 	}
 
-	key, name := KeyOf(signer.PublicKey()), privateName
+	key := KeyOf(signer.PublicKey())
+	name := privateName
 	for _, h := range list {
 		if h.Key.Equal(key) {
 			return nil
@@ -154,7 +155,8 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 			return removed, append(remains, err)
 		}
 		gone, left := atomicfile.Erase(d.Path, names...)
-		removed, remains = append(removed, gone...), append(remains, left...)
+		removed = append(removed, gone...)
+		remains = append(remains, left...)
 	}
 
 	last := len(list) - 1

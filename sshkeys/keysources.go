@@ -18,7 +18,8 @@ func (c Config) SampleLogins(user string, ends []netip.AddrPort) (list []Login) 
 			for _, to := range ends {
 				l := Login{User: user, From: from, Host: host, To: to.Addr(), Port: to.Port()}
 				if kind := c.Alike(l); !seen[kind] {
-					seen[kind], list = true, append(list, l)
+					seen[kind] = true
+					list = append(list, l)
 				}
 			}
 		}

@@ -240,7 +240,8 @@ func blobType(blob []byte) string {
 // cutOptions splits a line into its options and the rest at the first blank outside
 // quotes, as sshd does. A quote after a backslash does not count.
 func cutOptions(text string) (options []string, rest string, ok bool) {
-	quoted, start := false, 0
+	quoted := false
+	start := 0
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\' && i+1 < len(text) && text[i+1] == '"':
@@ -248,7 +249,8 @@ func cutOptions(text string) (options []string, rest string, ok bool) {
 		case c == '"':
 			quoted = !quoted
 		case c == ',' && !quoted:
-			options, start = append(options, text[start:i]), i+1
+			options = append(options, text[start:i])
+			start = i + 1
 		case isBlank(rune(c)) && !quoted:
 			return append(options, text[start:i]), text[i+1:], true
 		}

@@ -51,7 +51,8 @@ func (o Owner) claimMoved(lines []line, mine []bool) (found bool) {
 	others := findOtherBlocks(lines)
 	for i, l := range lines {
 		if !mine[i] && !others[i] && l.kind == keyLine && hasExactForm(l) && o.Listed(keyOfBlob(l.key)) {
-			mine[i], found = true, true
+			mine[i] = true
+			found = true
 		}
 	}
 	return found
@@ -60,7 +61,8 @@ func (o Owner) claimMoved(lines []line, mine []bool) (found bool) {
 // findOtherBlocks says which lines stand between a BEGIN of another cluster and its END.
 func findOtherBlocks(lines []line) []bool {
 	inside := make([]bool, len(lines))
-	begins, reach := map[cluster.UUID]int{}, map[int]int{}
+	begins := map[cluster.UUID]int{}
+	reach := map[int]int{}
 	for i, l := range lines {
 		if l.kind == beginOther {
 			begins[l.id] = i

@@ -33,7 +33,8 @@ func readRevoked(path string) (func(cluster.SSHKey) bool, error) {
 		}
 	}
 	return func(k cluster.SSHKey) bool {
-		old, hash := sha1.Sum(k.Blob), sha256.Sum256(k.Blob)
+		old := sha1.Sum(k.Blob)
+		hash := sha256.Sum256(k.Blob)
 		return set[string(k.Blob)] || set[string(old[:])] || set[string(hash[:])]
 	}, nil
 }

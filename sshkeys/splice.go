@@ -143,7 +143,8 @@ func (c *claimer) readBegin(i int) {
 	} else if c.begins > 1 {
 		c.reportDamage(i, "a second block")
 	}
-	c.drop[i], c.ours = true, true
+	c.drop[i] = true
+	c.ours = true
 	switch {
 	case c.other.IsZero():
 	case c.overlaps(i):

@@ -112,7 +112,8 @@ func ProbeKeySource(ctx context.Context, sshd, account string, dropIn bool, args
 // Besides returns the same login from an address to which the drop-in does not
 // apply.
 func (l Login) Besides() Login {
-	l.From, l.Host = netip.MustParseAddr(nobody), ""
+	l.From = netip.MustParseAddr(nobody)
+	l.Host = ""
 	if !l.To.IsValid() {
 		l.To = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}

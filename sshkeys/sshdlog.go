@@ -41,7 +41,8 @@ type criterion struct{ on, patterns string }
 func (c *Config) readLog(log string, args []string) {
 	s := sources{lines: map[string][]string{}}
 	matched := map[string][]string{} // by Match blocks, which go before the rest
-	again, level := false, ""
+	again := false
+	level := ""
 
 	for line := range strings.Lines(log) {
 		line = strings.TrimRight(line, "\r\n")
@@ -52,7 +53,8 @@ func (c *Config) readLog(log string, args []string) {
 		} else if m := logMatch().FindStringSubmatch(line); m != nil {
 			s.addCriteria(m[1])
 		} else if m := logSetting().FindStringSubmatch(line); m != nil {
-			key, at := normalizeKeyword(m[2]), m[1]
+			key := normalizeKeyword(m[2])
+			at := m[1]
 			if number, ok := strings.CutPrefix(at, reprocessed); ok && len(s.files) > 0 {
 				at = s.files[0] + number
 			}

@@ -55,7 +55,8 @@ func splitLine(line string) (zapcore.Level, string) {
 	level := zapcore.InfoLevel
 	if name, rest, ok := strings.Cut(strings.TrimPrefix(line, "["), "]"); ok && strings.HasPrefix(line, "[") {
 		if l, known := logLevels[name]; known {
-			level, line = l, strings.TrimSpace(rest)
+			level = l
+			line = strings.TrimSpace(rest)
 		}
 	}
 	line = strings.TrimPrefix(line, "memberlist: ")

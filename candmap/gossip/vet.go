@@ -122,7 +122,8 @@ func vetParts(b []byte) (timers int, ok bool) {
 		if !ok {
 			return 0, false
 		}
-		timers, parts = timers+more, parts[n:]
+		timers += more
+		parts = parts[n:]
 	}
 	return timers, len(parts) == 0
 }

@@ -51,7 +51,8 @@ func (s *shares) take(e *Event, now time.Time) bool {
 		s.leave(1 + e.Count)
 		return false
 	}
-	e.Count, s.left = e.Count+s.left, 0
+	e.Count += s.left
+	s.left = 0
 	return true
 }
 

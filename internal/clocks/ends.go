@@ -48,10 +48,12 @@ func MakeMargins(others []Reading, allowance time.Duration) Margins {
 		return m
 	}
 	if c := Compare(all, allowance); c.IsWrong(own.Node) {
-		m.Lead, m.Common.Lag = max(c.Common.Offset, 0), max(-c.Common.Offset, 0)
+		m.Lead = max(c.Common.Offset, 0)
+		m.Common.Lag = max(-c.Common.Offset, 0)
 		m.Common.Doubt = "the master's clock is " + FormatOffset(-c.Common.Offset) + " most others"
 	} else {
-		m.Common.Lag, m.Common.Doubt = -c.Readings[0].Offset, "the clocks differ, and no majority agrees with the master's"
+		m.Common.Lag = -c.Readings[0].Offset
+		m.Common.Doubt = "the clocks differ, and no majority agrees with the master's"
 	}
 	return m
 }

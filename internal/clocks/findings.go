@@ -22,13 +22,16 @@ func ListFindings(readings []Reading, allowance time.Duration, now time.Time) (l
 	if !near.Differ {
 		return nil
 	}
-	far, blamed := Compare(readings, allowance), map[Reading]bool{}
+	far := Compare(readings, allowance)
+	blamed := map[Reading]bool{}
 	for _, r := range far.Wrong {
-		list, blamed[r] = append(list, far.blameClock(r, now)), true
+		list = append(list, far.blameClock(r, now))
+		blamed[r] = true
 	}
 	for _, r := range near.Wrong {
 		if !blamed[r] {
-			list, blamed[r] = append(list, lowerToWarning(near.blameClock(r, now))), true
+			list = append(list, lowerToWarning(near.blameClock(r, now)))
+			blamed[r] = true
 		}
 	}
 	rest := slices.DeleteFunc(near.Readings, func(r Reading) bool { return blamed[r] })

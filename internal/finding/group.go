@@ -61,7 +61,8 @@ func mergeFindings(members List) Finding {
 		group.Omitted += f.Omitted
 		group.Until = times.PickLaterOptionalExpiry(group.Until, f.Until)
 	}
-	group.Subjects, group.People = dropDuplicates(group.Subjects), dropDuplicates(group.People)
+	group.Subjects = dropDuplicates(group.Subjects)
+	group.People = dropDuplicates(group.People)
 	group.Remedies = mergeRemedies(members)
 	group.Remedies = joinDismissals(group, members)
 	return group
@@ -81,7 +82,8 @@ func mergeRemedies(members List) (all []Remedy) {
 	for _, f := range members {
 		known := slices.ContainsFunc(named, func(r []Remedy) bool { return slices.EqualFunc(r, f.Remedies, isSameStep) })
 		if len(f.Remedies) > 0 && len(named) < MaxNamed && !known {
-			named, steps = append(named, f.Remedies), max(steps, len(f.Remedies))
+			named = append(named, f.Remedies)
+			steps = max(steps, len(f.Remedies))
 		}
 	}
 	for i := range steps {

@@ -29,7 +29,8 @@ func (l List) Shorten(limit int) List {
 			f = f.limitRemedies()
 		}
 		if size := measureJSON(List{f}); size <= room {
-			kept, room = append(kept, f), room-size
+			kept = append(kept, f)
+			room -= size
 		} else {
 			omitted = append(omitted, f)
 		}

@@ -86,7 +86,8 @@ func (f Finding) indexDetails() (details []Subject, names map[Subject][]string) 
 	names = map[Subject][]string{}
 	for _, s := range f.Subjects {
 		if d := (Subject{Kind: s.Kind, Detail: s.Detail}); d.Detail != "" {
-			details, names[d] = append(details, d), append(names[d], s.Name)
+			details = append(details, d)
+			names[d] = append(names[d], s.Name)
 		}
 	}
 	return dropDuplicates(details), names

@@ -74,7 +74,8 @@ func (c *Config) Check() error {
 
 func (c *Config) checkRenew() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Renew)) {
-		at, mode := []string{keyAuthority, name, keyRenew}, c.Renew[name]
+		at := []string{keyAuthority, name, keyRenew}
+		mode := c.Renew[name]
 		if !slices.Contains(c.Authorities, name) {
 			return wrong(at, "there is no such authority")
 		}

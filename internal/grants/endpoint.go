@@ -10,10 +10,12 @@ import (
 // ResolveCheck returns the address that the key check names on a node with the address own. It
 // resolves no name, so that nothing can direct noded to another machine.
 func ResolveCheck(check string, own netip.Addr) (netip.AddrPort, error) {
-	text, host := check, netip.Addr{}
+	text := check
+	host := netip.Addr{}
 	for name, address := range map[string]netip.Addr{"localhost": netip.AddrFrom4([4]byte{127, 0, 0, 1}), TemplateName: own} {
 		if port, ok := strings.CutPrefix(check, name+":"); ok {
-			text, host = "0.0.0.0:"+port, address
+			text = "0.0.0.0:" + port
+			host = address
 		}
 	}
 	at, err := netip.ParseAddrPort(text)

@@ -63,7 +63,8 @@ func (e *grantTable) fields() map[string]any {
 func isKey(key string) bool { return new(grantTable).fields()[key] != nil }
 
 func (e *grantTable) set(key string, value any) error {
-	fields, ok := e.fields(), false
+	fields := e.fields()
+	ok := false
 	e.keys = append(e.keys, key)
 	switch to := fields[key].(type) {
 	case *bool:
@@ -111,7 +112,8 @@ func (e *grantTable) grant(name string) (*Grant, error) {
 		if e.file == "" {
 			return nil, wrong(at(keyTemplates), "this key needs a file")
 		}
-		g.Verbatim, g.ShortName = !e.templates, e.templates
+		g.Verbatim = !e.templates
+		g.ShortName = e.templates
 	}
 
 	if e.certificate == "" {
@@ -153,7 +155,8 @@ func (e *grantTable) describeCertificate(forPeople bool) *Certificate {
 	for _, n := range names {
 		c.Names = append(c.Names, canonicalName(n))
 	}
-	c.Use, c.Seconds = unique(use, nil), int64(lifetime/time.Second)
+	c.Use = unique(use, nil)
+	c.Seconds = int64(lifetime / time.Second)
 	return c
 }
 

@@ -25,7 +25,8 @@ func likelySelector(wrong string) string {
 		kind, name = "", wrong
 	}
 
-	word, isTag := kind, cluster.CheckTag(name) == nil
+	word := kind
+	isTag := cluster.CheckTag(name) == nil
 	kind = nearest(kind, "tag", "node", "role")
 	if isTag && (kind == "tag" || kind == "node") {
 		return "did you mean " + kind + ":" + name + "?"

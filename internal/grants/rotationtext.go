@@ -63,14 +63,16 @@ func (r Rotation) describeCondition() string {
 // groupAwaited names the first few services, each with its first few nodes.
 func groupAwaited(list []Awaited) string {
 	var services []string
-	nodes, seen := map[string][]string{}, map[Awaited]bool{}
+	nodes := map[string][]string{}
+	seen := map[Awaited]bool{}
 	for _, a := range list {
 		name := a.NameService()
 		if nodes[name] == nil {
 			services = append(services, name)
 		}
 		if key := (Awaited{Node: a.Node, Unit: name}); !seen[key] { // two grants may name one unit
-			seen[key], nodes[name] = true, append(nodes[name], string(a.Node))
+			seen[key] = true
+			nodes[name] = append(nodes[name], string(a.Node))
 		}
 	}
 	for i, name := range services {

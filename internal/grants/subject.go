@@ -113,7 +113,8 @@ func (i *Item) CheckFit(l *List) error {
 	if c == nil || (!c.HasSubject() && !slices.ContainsFunc(c.Names, isComposedName)) {
 		return nil
 	}
-	at, holder := locateGrant(i.Name), "node "+string(l.Name)
+	at := locateGrant(i.Name)
+	holder := "node " + string(l.Name)
 	dns, _ := c.Resolve(l)
 	for _, n := range dns {
 		if err := cluster.Name(strings.TrimPrefix(n, wildcard)).Check(); err != nil {

@@ -78,7 +78,8 @@ type Recipient struct {
 // HidePeople returns the report without names and keys of people.
 func (r Report) HidePeople() Report {
 	public := r
-	public.RecoveryKey.Recipients, public.Notices = nil, finding.List{}
+	public.RecoveryKey.Recipients = nil
+	public.Notices = finding.List{}
 	for _, k := range r.RecoveryKey.Recipients {
 		public.RecoveryKey.Recipients = append(public.RecoveryKey.Recipients, Recipient{Revoked: k.Revoked})
 	}

@@ -110,7 +110,8 @@ func (e Entry) listSubjects() (subjects []finding.Subject) {
 		holder.Kind = KindHolder
 	}
 	if e.Node != "" {
-		subjects, holder.Detail = finding.AboutNode(e.Node, e.Detail), ""
+		subjects = finding.AboutNode(e.Node, e.Detail)
+		holder.Detail = ""
 	}
 	subjects = append(subjects, finding.About(finding.KindNode, e.Nodes...)...)
 	if e.Holder == (Holder{Node, string(e.Node)}) || e.Holder == (Holder{Person, HiddenName}) {

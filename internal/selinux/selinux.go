@@ -75,7 +75,8 @@ func runTool(ctx context.Context, name string, args ...string) (string, error) {
 	}
 	cmd := exec.CommandContext(ctx, path, args...)
 	var complaint strings.Builder
-	cmd.Env, cmd.Stderr = []string{"LC_ALL=C"}, &complaint
+	cmd.Env = []string{"LC_ALL=C"}
+	cmd.Stderr = &complaint
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %.300s", name, err, strings.TrimSpace(complaint.String()))

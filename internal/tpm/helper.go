@@ -54,7 +54,8 @@ func (h Helper) Serve(ctx context.Context, conn net.Conn) error {
 		return err
 	}
 	defer clear(q.Keys)
-	answers, enrolled := json.NewEncoder(conn), h.isEnrolled()
+	answers := json.NewEncoder(conn)
+	enrolled := h.isEnrolled()
 	if err := answers.Encode(presence{enrolled}); err != nil || (!enrolled && q.Op != opEnroll) {
 		return err
 	}

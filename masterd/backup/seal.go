@@ -35,7 +35,8 @@ func Administrators(s *state.State, now time.Time) (Readers, error) {
 			out.Left = append(out.Left, fmt.Sprintf("%s: %v", name, err))
 			continue
 		}
-		out.Keys, out.Names = append(out.Keys, key), append(out.Names, fmt.Sprintf("%s: %s", name, key))
+		out.Keys = append(out.Keys, key)
+		out.Names = append(out.Names, fmt.Sprintf("%s: %s", name, key))
 	}
 	if len(out.Keys) == 0 {
 		return out, cluster.Errorf(cluster.CodeConflict, "no administrator has a recipient key that can be used%s", leftOut(out.Left)).

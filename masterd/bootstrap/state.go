@@ -59,7 +59,8 @@ func FirstNode(ca *pki.CA, r *rpc.BootstrapRequest, keys rpc.CandidateKeys) (sta
 
 // makeParams returns the settings of the new cluster.
 func makeParams(r rpc.InitRequest) state.Params {
-	p, ssh := state.DefaultParams, r.SSHSettings()
+	p := state.DefaultParams
+	ssh := r.SSHSettings()
 	for _, s := range settings.ListIn(settings.InInit) {
 		settings.WriteSparse(s, &p, settings.ReadOrDefault(s, &r))
 	}

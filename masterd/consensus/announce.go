@@ -31,7 +31,8 @@ func (n *Node) AnnounceCommit(ctx context.Context) {
 // buildAnnouncement returns a message without entries that commits the log up to the last applied
 // entry. A follower accepts it only if it has that entry with the same term.
 func (n *Node) buildAnnouncement() *raft.AppendEntriesRequest {
-	index, self := n.fsm.applied.Load(), n.transport.EncodePeer(n.cfg.ID, "")
+	index := n.fsm.applied.Load()
+	self := n.transport.EncodePeer(n.cfg.ID, "")
 	return &raft.AppendEntriesRequest{
 		RPCHeader:         raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self},
 		Term:              n.Term(),

@@ -68,7 +68,8 @@ func (n *Node) Campaigns() bool { return n.raft.State() == raft.Candidate }
 // yieldLeadership starts a leadership transfer to a voter that requested it with AskLeader, and
 // returns the answer. ok is false if raft itself must answer the request; see isHandoverRequest.
 func (n *Node) yieldLeadership(ctx context.Context, v *raft.RequestVoteRequest) (answer []byte, ok bool, err error) {
-	to, rules := raft.ServerID(v.ID), n.readRules()
+	to := raft.ServerID(v.ID)
+	rules := n.readRules()
 	if !n.isHandoverRequest(v) {
 		return nil, false, nil
 	}

@@ -76,7 +76,8 @@ func (b ballot) isTransferTarget(target Office) bool { return target == Office{b
 
 // checkVoteRequest refuses a vote request that this node does not pass to raft.
 func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
-	rules, leader := n.readRules(), n.Leader()
+	rules := n.readRules()
+	leader := n.Leader()
 	switch {
 	case !rules.Majority, b.term < n.Term(), b.from == leader, b.isTransferTarget(*n.transferTarget.Load()):
 		return nil

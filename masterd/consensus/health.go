@@ -44,7 +44,8 @@ func (h *health) endWrite(err error) {
 	defer h.mu.Unlock()
 	h.waiting--
 	h.took = [2]time.Duration{time.Since(h.since), h.took[0]}
-	h.since, h.failed = time.Now(), err
+	h.since = time.Now()
+	h.failed = err
 }
 
 // diskActivity is what a store's writes are doing.

@@ -137,10 +137,13 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 
 	n.votes = newVoteStore(n.newRetryingStore(life))
 	n.votes.stored = n.noteVoteWrite
-	n.transport.allowance, n.transport.keepsTerm = n.allowForWrites, n.keepsTerm
+	n.transport.allowance = n.allowForWrites
+	n.transport.keepsTerm = n.keepsTerm
 	n.setPauses(cfg.Timing.Election)
-	n.transport.hooks, n.transport.terms.refused = cfg.Hooks, cfg.Hooks.TermRefused
-	n.transport.checkHigherTerm, n.transport.handing = n.checkHigherTerm, n.setTransferTarget
+	n.transport.hooks = cfg.Hooks
+	n.transport.terms.refused = cfg.Hooks.TermRefused
+	n.transport.checkHigherTerm = n.checkHigherTerm
+	n.transport.handing = n.setTransferTarget
 
 	logs, err := raft.NewLogCache(logCache, cfg.Logs)
 	if err != nil {

@@ -55,7 +55,8 @@ func (n *Node) adjustTimeouts() {
 	if n.raft == nil {
 		return
 	}
-	times, t := time.Duration(1), n.Timing()
+	times := time.Duration(1)
+	t := n.Timing()
 	if n.raft.State() == raft.Leader {
 		times = calmness
 	}
@@ -67,7 +68,8 @@ func (n *Node) adjustTimeouts() {
 	}
 
 	c := n.raft.ReloadableConfig()
-	c.HeartbeatTimeout, c.ElectionTimeout = times*t.Heartbeat, max(times*n.cfg.Timing.Election, t.Election)
+	c.HeartbeatTimeout = times * t.Heartbeat
+	c.ElectionTimeout = max(times*n.cfg.Timing.Election, t.Election)
 	if c == n.raft.ReloadableConfig() {
 		return
 	}

@@ -47,7 +47,8 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 	look := time.NewTicker(termLook)
 	defer look.Stop()
 
-	term, next := n.Term(), n.LastIndex()+1
+	term := n.Term()
+	next := n.LastIndex() + 1
 	n.Kick()
 
 	stored := map[raft.ServerID]bool{}

@@ -68,7 +68,8 @@ func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
 
 // checkMajority returns an error if no majority supports a leader.
 func (n *Node) checkMajority(ctx context.Context, o Office) error {
-	groups, by := n.listVoterGroups(), map[raft.ServerID]bool{o.Leader: true}
+	groups := n.listVoterGroups()
+	by := map[raft.ServerID]bool{o.Leader: true}
 	by[n.cfg.ID] = *n.votes.last.Load() == o
 	if !hasMajority(groups, by) && !n.askSupport(ctx, o, groups, by) {
 		return cluster.Errorf(cluster.CodeConflict, "no majority of the voters says that it elected this leader in term %d", o.Term)

@@ -126,7 +126,8 @@ func newOrder(n *state.Node, list *grants.List, req rpc.GrantCertsRequest) (*ord
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "%d certificates requested, and the node has %d grants", len(req.Requests), len(list.Items))
 	}
 
-	seen, keys := map[string]bool{}, []any{}
+	seen := map[string]bool{}
+	keys := []any{}
 	for _, r := range req.Requests {
 		i := list.Item(r.Grant)
 		if i == nil || i.Certificate == nil {
@@ -242,7 +243,8 @@ func (o *order) signLines(st *state.State, n *state.Node) ([][]byte, Issued, err
 			}
 
 			q := services.RequestFor(o.list, l.item)
-			q.Serial, q.PublicKey = grants.SerialOf(n.UUID, n.Incarnation, n.Issued.Number, l.item.Name), l.key.PublicKey
+			q.Serial = grants.SerialOf(n.UUID, n.Incarnation, n.Issued.Number, l.item.Name)
+			q.PublicKey = l.key.PublicKey
 			if ders[at], err = roots[name].Issue(q, n.Issued.Time); err == nil {
 				issued[l.item.Name] = q.Serial
 			}

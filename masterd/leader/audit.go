@@ -35,9 +35,11 @@ func (c committed) buildEvent() (audit.Event, bool) {
 	case state.Tick:
 		return e, !c.result.Version.IsZero()
 	case state.AdmissionSpent:
-		e.Act, e.Target = audit.AdmissionSpent, b.ID.String()
+		e.Act = audit.AdmissionSpent
+		e.Target = b.ID.String()
 	case state.NodeAdmit:
-		e.Act, e.Target = audit.AdmissionUsed, string(b.Name)
+		e.Act = audit.AdmissionUsed
+		e.Target = string(b.Name)
 		e.After = audit.Values{"record": b.Record.String(), "uuid": b.Node.String()}
 	case state.ParamsChange:
 		e.Before, e.After = ops.DiffFields(c.before.Params, c.after.Params)
@@ -53,14 +55,16 @@ func (c committed) buildEvent() (audit.Event, bool) {
 			e.Target = b.Only.Name
 		}
 	case state.RestartTurnChange:
-		e.Target, e.After = b.Unit, audit.Values{"node": string(c.before.NameOf(b.Node))}
+		e.Target = b.Unit
+		e.After = audit.Values{"node": string(c.before.NameOf(b.Node))}
 	case state.OverruledReport:
 		e.Target = ops.JoinNodeNames(c.before, b.Heard)
 	case state.SetVoters:
 		e.Before, e.After = audit.Values{"voters": joinVoterNames(c.before)}, audit.Values{"voters": joinVoterNames(c.after)}
 	case state.SetMaster:
 		e.Target = string(c.after.NameOf(b.Node))
-		e.Before, e.After = audit.Values{"master": string(c.before.NameOf(c.before.Master))}, audit.Values{"master": e.Target}
+		e.Before = audit.Values{"master": string(c.before.NameOf(c.before.Master))}
+		e.After = audit.Values{"master": e.Target}
 	default:
 		c.describeNodeChange(&e)
 	}
@@ -76,7 +80,8 @@ func (c committed) describeNodeChange(e *audit.Event) {
 	case state.NodeAddress:
 		id = b.Node
 	case state.NodeCerts:
-		id, e.Op = b.Node, e.Op+" "+b.Kind
+		id = b.Node
+		e.Op += " " + b.Kind
 	case state.NodeRemove:
 		id = b.Node
 	case state.HostKeysClaim:
@@ -124,7 +129,8 @@ func describeNode(s *state.State, id cluster.NodeID) any {
 		joinFingerprints(n.HostKeys), "", 0, n.Isolation, n.WasScoped, n.Ganeti.Held,
 	}
 	if p := n.PendingHostKeys; p != nil {
-		out.Pending, out.PendingPort = joinFingerprints(p.Keys), p.Port
+		out.Pending = joinFingerprints(p.Keys)
+		out.PendingPort = p.Port
 		if p.Rejected {
 			out.Pending = "rejected: " + out.Pending
 		}

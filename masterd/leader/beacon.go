@@ -79,7 +79,8 @@ func (l *Leader) listTimesToConfirm() []time.Time {
 }
 
 func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time.Time) (candmap.Envelope, error) {
-	held, began := l.getPublishedMap(), time.Now()
+	held := l.getPublishedMap()
+	began := time.Now()
 	b := candmap.Beacon{Cluster: held.Cluster, Epoch: held.Epoch, Version: held.Version, Map: held.Hash, Time: candmap.Stamp(now)}
 	payload, err := b.Encode()
 	if err != nil {

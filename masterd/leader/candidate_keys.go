@@ -142,7 +142,8 @@ func (l *Leader) ensureSSHKeys(ctx context.Context) {
 	if l.now().Sub(l.rotationQueued) < l.rotationWait {
 		return
 	}
-	l.rotationQueued, l.rotationWait = l.now(), requeueBackoff.Next(l.rotationWait)
+	l.rotationQueued = l.now()
+	l.rotationWait = requeueBackoff.Next(l.rotationWait)
 	l.cfg.Log.Info("the SSH keys of some candidates are to be replaced")
 	if err := queueJob(ctx, l, rpc.NewRequestID(), ops.ClusterSSHKeys, ops.NoRequest{}); err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("the job that replaces SSH keys is not queued yet", zap.Error(err))

@@ -40,7 +40,8 @@ type certWatch struct {
 // authority, it queues the job that replaces the authority. No date counts while most nodes
 // contradict this master's.
 func (l *Leader) ensureCertificates(ctx context.Context) {
-	st, w := l.cfg.Raft.State(), &l.certs
+	st := l.cfg.Raft.State()
+	w := &l.certs
 	if st.FeatureLevel < state.LevelRenew || len(slices.Collect(st.ActiveJobs())) > 0 {
 		return
 	}
@@ -48,7 +49,8 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 	now := l.now().Round(0) // without the monotonic reading, so that a step of the clock causes a check
 	deep := now.Sub(w.checked).Abs() >= certRound
 	if deep {
-		w.checked, w.postdated = now, listPostdated(st, now)
+		w.checked = now
+		w.postdated = listPostdated(st, now)
 	}
 
 	replaceCA := deep && rotateops.CADue(st, now) && l.IsClockAgreed()
@@ -64,7 +66,8 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 		return
 	}
 
-	w.queued, w.wait = now, requeueBackoff.Next(w.wait)
+	w.queued = now
+	w.wait = requeueBackoff.Next(w.wait)
 	w.checked = time.Time{} // check all dates after the job, so that one that has succeeded delays no other
 	if err := l.queueRenewal(ctx, replaceCA); err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("the job that renews certificates is not queued yet", zap.Error(err))

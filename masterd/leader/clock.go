@@ -52,7 +52,8 @@ func (c *clock) listTimes() []time.Time {
 func (c *clock) noteConfirmed(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.at, c.on = t, time.Now()
+	c.at = t
+	c.on = time.Now()
 }
 
 // checkConfirmed fails if no majority has confirmed the clock within the limit.
@@ -72,7 +73,8 @@ func (c *clock) checkConfirmed(limit time.Duration) error {
 // master whom they evicted. So they are asked about the newest committed map, and what they
 // sign is not used.
 func (l *Leader) confirmClock(ctx context.Context, limit time.Duration, now time.Time, also ...[]cluster.NodeID) error {
-	st, began := l.cfg.Raft.State(), time.Now()
+	st := l.cfg.Raft.State()
+	began := time.Now()
 	head := st.Head()
 	b := candmap.Beacon{Cluster: st.Cluster.UUID, Epoch: head.Version.Epoch, Version: head.Version.Version, Map: head.Hash, Time: candmap.Stamp(now)}
 	payload, err := b.Encode()
@@ -110,7 +112,8 @@ func (l *Leader) awaitClockQuorum(ctx context.Context, limit time.Duration, req 
 	sign := func(ctx context.Context, v cluster.NodeID) ([]candmap.Signature, error) {
 		return l.requestSignature(ctx, v, req)
 	}
-	agreed, errs := map[cluster.NodeID]bool{}, []error{cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters did not confirm this master's clock")}
+	agreed := map[cluster.NodeID]bool{}
+	errs := []error{cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters did not confirm this master's clock")}
 	for a := range task.Stream(ctx, voters, sign) {
 		if a.Err != nil && !errors.Is(a.Err, signer.ErrClockOnly) {
 			errs = append(errs, a.Err)

@@ -59,7 +59,8 @@ func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Ti
 	if self := st.Node(l.cfg.Self); self == nil || !rotateops.HasPostdatedCert(self, date) {
 		return nil
 	}
-	others, later := l.readOtherClocks(ctx, st), 0
+	others := l.readOtherClocks(ctx, st)
+	later := 0
 	for _, r := range others {
 		if r.Offset > wrongDate {
 			later++

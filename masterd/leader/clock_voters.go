@@ -82,7 +82,8 @@ func (l *Leader) checkNextClocks(ctx context.Context, kind string, body any) err
 	if takesRole := p != nil && len(p.RaftVoters) > 0; !takesRole && kind != state.KindParamsChange {
 		return nil
 	}
-	held, next := l.getPublishedMap(), l.previewMap(kind, body)
+	held := l.getPublishedMap()
+	next := l.previewMap(kind, body)
 	if next == nil || (next.Lease() >= held.Lease() && slices.Equal(listVoters(next), listVoters(held.Map))) {
 		return nil
 	}

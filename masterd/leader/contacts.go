@@ -150,7 +150,8 @@ func (r *contactTable) noteFailure(id cluster.NodeID, err error, now time.Time) 
 	c.asked = now
 	c.refused = false
 	c.silence = callerror.ClassifyError(err)
-	c.Err, c.code = sanitizeText(err.Error()), cluster.CodeOf(err)
+	c.Err = sanitizeText(err.Error())
+	c.code = cluster.CodeOf(err)
 	r.nodes[id] = c
 }
 
@@ -286,7 +287,8 @@ func (l *Leader) Expect(node cluster.NodeID) { l.push.contacts.resetFailures(nod
 // Unacknowledged counts the nodes that have not confirmed that they follow the
 // newest map.
 func (l *Leader) Unacknowledged(st *state.State) int {
-	at, n := l.getPublishedMap().At(), 0
+	at := l.getPublishedMap().At()
+	n := 0
 	for id, node := range st.Nodes {
 		c := l.push.contacts.getContact(id)
 		if !node.Flags.Offline && !c.enforcesVersion(at) {

@@ -55,7 +55,8 @@ func (r *contactTable) findLeaseExpiry(
 // describeUnreachable returns until when, at the latest, an unreachable node trusts an older map,
 // and its sshd an older key.
 func (r *contactTable) describeUnreachable(n *state.Node, p state.Params, now time.Time) state.Unreachable {
-	lease, sshLease := time.Duration(p.LeaseSeconds)*time.Second, time.Duration(p.SSHLeaseSeconds)*time.Second
+	lease := time.Duration(p.LeaseSeconds) * time.Second
+	sshLease := time.Duration(p.SSHLeaseSeconds) * time.Second
 	rpcUntil, sshUntil := r.findLeaseExpiry(n.UUID, lease, sshLease, now)
 	u := state.Unreachable{Node: string(n.Name), RPCUntil: stampTime(rpcUntil), SSHUntil: stampTime(sshUntil)}
 	if p.Policy == cluster.PolicyBestEffort {
@@ -94,7 +95,8 @@ func extendSSHExpiry(u *state.Unreachable, longer []state.Expiry) {
 // listPeopleExpiry returns findPeopleExpiry for the nodes that have not confirmed a map, by their
 // names.
 func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
-	st, out := l.cfg.Raft.State(), map[string]time.Time{}
+	st := l.cfg.Raft.State()
+	out := map[string]time.Time{}
 	records := readLeaseRecords(st, o)
 	for _, id := range o.missed {
 		n := st.Node(id)

@@ -42,9 +42,11 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 	l.watch.mu.Lock()
 	defer l.watch.mu.Unlock()
 
-	contacts, now := make(map[cluster.NodeID]health.Contact, len(st.Nodes)), time.Now()
+	contacts := make(map[cluster.NodeID]health.Contact, len(st.Nodes))
+	now := time.Now()
 	for id, n := range st.Nodes {
-		c, seen := l.push.contacts.getContact(id), l.updateWatched(n, l.watch.nodes[id], now)
+		c := l.push.contacts.getContact(id)
+		seen := l.updateWatched(n, l.watch.nodes[id], now)
 		out := describeAnswer(&c.Ack, l.now())
 		out.Failed = c.Failures > 0
 		out.Error = c.Err
@@ -62,8 +64,10 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		if id == l.cfg.Self {
 			out.Disk = l.cfg.Raft.Disk()
 		}
-		out.Silence, out.Unlocking = c.silence, st.Lock.On && seen.isUnlocking(now)
-		out.Clock, out.Evicted = l.recallClock(st, n), n.Flags.MasterCandidate && l.isEvicted(id)
+		out.Silence = c.silence
+		out.Unlocking = st.Lock.On && seen.isUnlocking(now)
+		out.Clock = l.recallClock(st, n)
+		out.Evicted = n.Flags.MasterCandidate && l.isEvicted(id)
 		contacts[id] = out
 	}
 	return contacts, l.watch.began

@@ -89,13 +89,15 @@ func (l *Leader) selectRechecks(st *state.State, now time.Time) (ids []cluster.N
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.nodes == nil {
-		w.nodes, w.began = map[cluster.NodeID]watched{}, l.now()
+		w.nodes = map[cluster.NodeID]watched{}
+		w.began = l.now()
 	}
 	maps.DeleteFunc(w.nodes, func(id cluster.NodeID, _ watched) bool { return st.Node(id) == nil })
 	for id, n := range st.Nodes {
 		seen := l.updateWatched(n, w.nodes[id], now)
 		if seen.isDue(now) && len(ids) < recheckLimit {
-			ids, seen.asked = append(ids, id), now
+			ids = append(ids, id)
+			seen.asked = now
 		}
 		w.nodes[id] = seen
 	}

@@ -28,7 +28,8 @@ func (l *Leader) ensureIsolation(ctx context.Context) {
 	var due []*state.Node
 	for _, n := range st.Nodes {
 		if n.Isolation.IsPending() && l.now().Sub(l.isolationAsked[n.UUID]).Abs() >= isolationPause && l.followsHead(st, n) {
-			l.isolationAsked[n.UUID], due = l.now(), append(due, n)
+			l.isolationAsked[n.UUID] = l.now()
+			due = append(due, n)
 		}
 	}
 	if len(due) > 0 {

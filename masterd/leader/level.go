@@ -78,7 +78,8 @@ func findAllowedLevel(st *state.State, answers []levelAnswer) (level int, holder
 		case a.holds:
 			return 0, string(n.Name)
 		case a.knows < level && !n.Flags.Offline:
-			level, holder = a.knows, string(n.Name)
+			level = a.knows
+			holder = string(n.Name)
 		}
 	}
 	for _, n := range st.SortedNodes() {

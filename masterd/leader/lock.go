@@ -27,7 +27,8 @@ type lockWatch struct {
 // candidates lock their data with new keys. It also finishes what --autolock=yes had to
 // leave, when a candidate that was away has locked its data.
 func (l *Leader) ensureLocks(ctx context.Context) {
-	st, now := l.cfg.Raft.State(), l.now()
+	st := l.cfg.Raft.State()
+	now := l.now()
 	if st.FeatureLevel < state.LevelPeople || now.Sub(l.locks.checked).Abs() < lockRound || len(slices.Collect(st.ActiveJobs())) > 0 {
 		return
 	}
@@ -44,7 +45,8 @@ func (l *Leader) ensureLocks(ctx context.Context) {
 	if !st.Lock.On || wouldFailAgain || now.Sub(l.locks.queued).Abs() < l.locks.wait || !l.hasLateLock(ctx, st) {
 		return
 	}
-	l.locks.queued, l.locks.wait = now, task.Backoff{First: lockRound, Max: time.Hour}.Next(l.locks.wait)
+	l.locks.queued = now
+	l.locks.wait = task.Backoff{First: lockRound, Max: time.Hour}.Next(l.locks.wait)
 	if err := queueJob(ctx, l, rpc.NewRequestID(), ops.ClusterLock, ops.RepeatLock); err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("the job that renews keys after a candidate has locked its data is not queued yet", zap.Error(err))
 	}

@@ -74,10 +74,12 @@ func (l *Leader) prepareLoss(kind string, body any) any {
 
 	switch c := body.(type) {
 	case state.NodeChange:
-		c.Voters, c.Premise = nil, &premise
+		c.Voters = nil
+		c.Premise = &premise
 		return c
 	case state.NodeRemove:
-		c.Voters, c.Premise = nil, &premise
+		c.Voters = nil
+		c.Premise = &premise
 		return c
 	}
 	return body

@@ -59,7 +59,8 @@ func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 		PeopleUntil: w.l.listPeopleExpiry(o),
 	}
 	if len(o.missed) > 0 {
-		s.Allowance, s.HasConfirmed = w.l.FindMargins().Common.Allowance, w.hasConfirmed
+		s.Allowance = w.l.FindMargins().Common.Allowance
+		s.HasConfirmed = w.hasConfirmed
 		s.Slow = w.l.findSlow(o)
 		s.IsWorthWaiting = w.l.isWorthWaiting
 		s.AwaitNode = w.l.awaitSlowNode
@@ -87,7 +88,8 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 		return nil
 	}
 
-	st, margins := l.cfg.Raft.State(), l.FindMargins()
+	st := l.cfg.Raft.State()
+	margins := l.FindMargins()
 	var out []state.Unreachable
 	records := readLeaseRecords(st, o)
 	for _, id := range o.missed {

@@ -86,7 +86,8 @@ func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []st
 			continue
 		}
 		if what[o.Hash] == nil {
-			what[o.Hash], order = o, append(order, o.Hash)
+			what[o.Hash] = o
+			order = append(order, o.Hash)
 		}
 		names[o.Hash] = append(names[o.Hash], string(n.Name))
 	}
@@ -183,7 +184,8 @@ func (h overruledCollector) examineClaim(ctx context.Context, n *state.Node, cla
 }
 
 func (h overruledCollector) commitReport(ctx context.Context, r state.OverruledReport) bool {
-	before, meta := h.cfg.Raft.State(), state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}
+	before := h.cfg.Raft.State()
+	meta := state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}
 	r.Epoch = before.Recovered.Epoch
 	_, _, err := h.Change(ctx, state.KindOverruled, r, meta)
 	h.auditReturned(before, h.cfg.Raft.State(), meta)

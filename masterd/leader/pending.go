@@ -117,7 +117,8 @@ func (l *Leader) listAccessWork() (list []pending.Work) {
 	in := l.observeAccess()
 	open := access.ListQuestions(in)
 	for _, n := range in.State.SortedNodes() {
-		q, a := open[n.UUID], l.access.getAnswers(n)
+		q := open[n.UUID]
+		a := l.access.getAnswers(n)
 		awaitsRetry := q.IsRetry && (a.pause <= minAccessPause || a.busy > 0)
 		if heard := in.Nodes[n.UUID]; (q.Fresh || awaitsRetry) && heard.Answers {
 			list = append(list, pending.Report(pending.Access, n.Name, heard.ReportError)...)

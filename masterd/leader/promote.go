@@ -23,7 +23,8 @@ const promotionPause = time.Minute
 // node may be stolen.
 func (l *Leader) promoteAgain(ctx context.Context) {
 	st := l.cfg.Raft.State()
-	knew, nodes := l.listOverruled(st), st.Again()
+	knew := l.listOverruled(st)
+	nodes := st.Again()
 	nodes = selectWanted(st, nodes)
 	if len(nodes) == 0 || st.Lock.On {
 		return

@@ -157,7 +157,8 @@ func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	d := delivery{env: held.Envelope, at: held.At()}
 	d.nodes, d.offline, d.docs = l.listTargets(before)
 	roster := l.cfg.Raft.State().Roster()
-	d.change, d.moved = before.ChangeTo(roster), listMoved(before, roster)
+	d.change = before.ChangeTo(roster)
+	d.moved = listMoved(before, roster)
 	l.push.noteRosterChange(roster.Hash(), d.change)
 	return d
 }

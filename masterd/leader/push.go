@@ -150,7 +150,8 @@ func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, a
 	answers := make(chan answer, len(d.nodes)+len(d.offline))
 	waits := map[cluster.NodeID]bool{}
 
-	what, listed := d.buildMessage(), map[cluster.NodeID]bool{}
+	what := d.buildMessage()
+	listed := map[cluster.NodeID]bool{}
 	for _, n := range d.nodes {
 		listed[n] = true
 		started := p.startDelivery(ctx, n, d.at, what, answers)
@@ -264,7 +265,8 @@ func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what
 	}
 	// The chain continues after the map that the node acknowledged, because it may be too long for one
 	// delivery. A node whose disk was restored no longer holds that map, and needs the whole chain.
-	acknowledged, beginning := p.contacts.getContact(node).Ack.Version, cluster.Version{}
+	acknowledged := p.contacts.getContact(node).Ack.Version
+	beginning := cluster.Version{}
 	for _, from := range slices.Compact([]cluster.Version{acknowledged, beginning}) {
 		if !needsChain(err) {
 			break

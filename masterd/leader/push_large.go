@@ -103,7 +103,8 @@ func (c *mapCalls) putMaps(ctx context.Context, what rpc.MapDelivery) (rpc.MapAc
 	defer cancel()
 	began := time.Now()
 	ack, err := c.call.PutMap(ctx, c.node, what)
-	c.took, c.answers = c.took+time.Since(began), true // only an answer leads to another call
+	c.took += time.Since(began)
+	c.answers = true // only an answer leads to another call
 	return ack, err
 }
 

@@ -66,7 +66,8 @@ func (l *Leader) publishHead(ctx context.Context) {
 // or do not enforce all of it. It does not wait for nodes that were given up, or are offline. One
 // that is back may know no address of any other node, if it has lost the roster.
 func (l *Leader) updateLagging(ctx context.Context) {
-	st, held := l.cfg.Raft.State(), l.getPublishedMap()
+	st := l.cfg.Raft.State()
+	held := l.getPublishedMap()
 	what := rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}}.Shared() // a node says which documents it lacks
 	var awaited []*state.Node
 	for _, n := range st.SortedNodes() {

@@ -13,7 +13,8 @@ import (
 // the map that names the new keys. The second call brings the signatures of the old
 // keys on that map, and commits it.
 func (l *Leader) ReplaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest) (rpc.RecoveryKeysReply, error) {
-	st, meta := l.cfg.Raft.State(), state.Meta{Time: candmap.Stamp(l.now()), Actor: "gnt-cluster recovery-key", RequestID: rpc.NewRequestID()}
+	st := l.cfg.Raft.State()
+	meta := state.Meta{Time: candmap.Stamp(l.now()), Actor: "gnt-cluster recovery-key", RequestID: rpc.NewRequestID()}
 	reply := rpc.RecoveryKeysReply{Former: st.Recovery, Issued: meta.Time, Missed: []cluster.Name{}}
 	if len(r.Payload) == 0 {
 		var err error

@@ -105,7 +105,8 @@ func (w *accessWatch) listRevocations(st *state.State) state.Revocations {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.derivedFrom != st {
-		w.derived, w.derivedFrom = st.ListRevocations(), st
+		w.derived = st.ListRevocations()
+		w.derivedFrom = st
 	}
 	return w.derived
 }
@@ -131,7 +132,8 @@ func (l *Leader) observeAccess() access.Input {
 
 	in.DemotionHints = l.collectDemotionHints(st)
 	in.Clocks = l.FindMargins()
-	in.Unrecorded, in.Rotations = l.unrecorded.describeRecovery(in), l.Rotations()
+	in.Unrecorded = l.unrecorded.describeRecovery(in)
+	in.Rotations = l.Rotations()
 	in.RootKeys = l.rootKeys.copyKeys(st)
 
 	l.access.mu.Lock()
@@ -152,7 +154,8 @@ func (l *Leader) observeAccess() access.Input {
 }
 
 func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
-	c, a := l.push.contacts.getContact(n.UUID), l.access.getAnswers(n)
+	c := l.push.contacts.getContact(n.UUID)
+	a := l.access.getAnswers(n)
 	out := access.Node{
 		Ack:          c.Ack,
 		Heard:        c.At,

@@ -100,13 +100,15 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	}
 	in := l.observeAccess()
 	l.access.forgetRemoved(in)
-	open, interval := access.ListQuestions(in), l.choosePollInterval(in)
+	open := access.ListQuestions(in)
+	interval := l.choosePollInterval(in)
 
 	settled = true
 	due := map[cluster.NodeID]access.Questions{}
 	for id, n := range in.State.Nodes {
 		q, unsettled := open[id]
-		a, heard := l.access.getAnswers(n), in.Nodes[id]
+		a := l.access.getAnswers(n)
+		heard := in.Nodes[id]
 		hasOtherQuestions := q.Lock || q.Keys || q.Services
 		pause := min(a.pause, maxAccessPause)
 		if q.IsRetry && !hasOtherQuestions {

@@ -54,11 +54,13 @@ func (w worker) SurveyPeople(ctx context.Context, people []string) remaining.Lis
 // SurveyNodes implements access.Prover. It skips nodes whose last delivery failed, because the job has
 // just tried to reach them with its map. Offline nodes get only givenUpTimeout to answer.
 func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
-	l, in := w.l, w.l.observeAccess()
+	l := w.l
+	in := w.l.observeAccess()
 	defer l.access.beginProof(access.ListKeysOfNodes(in, except))()
 
 	q := access.Questions{Report: true, Search: accessquery.Query{Again: true, IsProof: true}}
-	online, offline := map[cluster.NodeID]access.Questions{}, map[cluster.NodeID]access.Questions{}
+	online := map[cluster.NodeID]access.Questions{}
+	offline := map[cluster.NodeID]access.Questions{}
 	for id, n := range in.State.Nodes {
 		switch {
 		case slices.Contains(except, id) || l.push.contacts.getContact(id).Failures > 0:

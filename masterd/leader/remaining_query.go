@@ -111,7 +111,8 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 // contactNode delivers the newest map to a node unless it has acknowledged it and is not locked,
 // and reports whether the node answers. A node that has failed before gets little time.
 func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
-	c, held := l.push.contacts.getContact(n.UUID), l.getPublishedMap()
+	c := l.push.contacts.getContact(n.UUID)
+	held := l.getPublishedMap()
 	upToDate := c.Failures == 0 && c.enforcesKeys(held.At()) && !c.Ack.MasterdLocked
 	if upToDate {
 		return true
@@ -156,7 +157,8 @@ func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, sea
 // askReport fetches a node's access report for the request with this number. Requests may overlap, and
 // the report of an earlier one never replaces that of a later one.
 func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, search accessquery.Query) {
-	before, asked := l.observeNode(n, l.getPublishedMap().At()), l.now()
+	before := l.observeNode(n, l.getPublishedMap().At())
+	asked := l.now()
 	keys := l.access.addProofKeys(search.Keys)
 	search.Keys = keys[:min(len(keys), accessquery.MaxKeys)]
 
@@ -310,7 +312,8 @@ func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaini
 	last := l.access.getAnswers(n).number
 	q := access.Questions{Report: true, Search: accessquery.Query{Again: true}}
 	l.askNodes(ctx, l.observeAccess(), map[cluster.NodeID]access.Questions{n.UUID: q})
-	a, list := l.access.getAnswers(n), access.ListScopedAccess(l.observeAccess(), n)
+	a := l.access.getAnswers(n)
+	list := access.ListScopedAccess(l.observeAccess(), n)
 	if a.stored <= last {
 		return list, errors.New(cmp.Or(a.reportError, "it does not answer"))
 	}

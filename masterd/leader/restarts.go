@@ -127,7 +127,8 @@ func (l *Leader) askUnit(ctx context.Context, q *restartQueue, unit string, node
 		return context.Cause(ctx)
 	}
 	for i, id := range nodes {
-		q.seen[id], q.asked[id] = found[i], l.now()
+		q.seen[id] = found[i]
+		q.asked[id] = l.now()
 	}
 	return nil
 }

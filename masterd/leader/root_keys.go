@@ -106,7 +106,8 @@ func (l *Leader) followRootKeys(ctx context.Context) error {
 
 // beginDueRequests returns the nodes to ask, and forgets those of which the state has no record.
 func (l *Leader) beginDueRequests(st *state.State) (due []cluster.NodeID) {
-	w, now := l.rootKeys, l.now()
+	w := l.rootKeys
+	now := l.now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, n := range st.Nodes {
@@ -114,7 +115,8 @@ func (l *Leader) beginDueRequests(st *state.State) (due []cluster.NodeID) {
 		last, asked := w.requests[id]
 		isOld := last.pause > 0 && now.Sub(last.began).Abs() >= max(last.pause, spreadPolls(len(st.Nodes)))
 		if answers && !last.running && (!asked || last.rootKeyOccasion != o || isOld) {
-			w.requests[id], due = rootKeyRequest{rootKeyOccasion: o, began: now, running: true}, append(due, id)
+			w.requests[id] = rootKeyRequest{rootKeyOccasion: o, began: now, running: true}
+			due = append(due, id)
 		}
 	}
 	if len(due) > 0 {

@@ -28,7 +28,10 @@ func (c *runningClock) readTotal(s *state.State) time.Duration {
 	if s.FeatureLevel < clocks.Level {
 		return 0
 	}
-	c.start.Do(func() { c.base, c.began = s.Running.Total, time.Now() })
+	c.start.Do(func() {
+		c.base = s.Running.Total
+		c.began = time.Now()
+	})
 	return c.base + time.Since(c.began).Truncate(time.Millisecond) + time.Millisecond
 }
 

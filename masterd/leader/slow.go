@@ -76,7 +76,8 @@ func (l *Leader) findSlow(o Outcome) (names []string) {
 
 // isWorthWaiting reports whether a node is slow, or its masterd is, which raft's heartbeats show to run.
 func (l *Leader) isWorthWaiting(node cluster.NodeID) bool {
-	c, at := l.Contact(node), l.getPublishedMap().At()
+	c := l.Contact(node)
+	at := l.getPublishedMap().At()
 	hasSlowMasterd := c.Failures == 0 && c.lagsOnlyInMasterd(at) && (node == l.cfg.Self || l.cfg.Raft.IsAnswering(l.findServerID(node)))
 	return c.isSlow(at) || hasSlowMasterd
 }

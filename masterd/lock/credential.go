@@ -27,13 +27,15 @@ const (
 func (e *Enrollment) Run(ctx context.Context) error {
 	backoff := task.Backoff{First: watchEvery, Max: checkEvery}
 	for retry := time.Duration(0); ; {
-		stamp, pause := e.stampFile(), checkEvery
+		stamp := e.stampFile()
+		pause := checkEvery
 		switch r, ok := e.checkCredential(ctx); {
 		case !ok || r.err != nil || r.sealErr != nil:
 			retry = backoff.Next(retry)
 			pause = retry
 		case !r.enrolled:
-			pause, retry = math.MaxInt64, 0 // a new file changes the stamp
+			pause = math.MaxInt64 // a new file changes the stamp
+			retry = 0
 		default:
 			retry = 0
 		}
@@ -96,7 +98,8 @@ func (e *Enrollment) checkCredential(ctx context.Context) (_ reading, ok bool) {
 	}
 	e.mu.Lock()
 	e.ended = number
-	g, r := e.goal, e.last
+	g := e.goal
+	r := e.last
 	e.mu.Unlock()
 	e.checked.Ring()
 	e.logChange(before, e.State())
@@ -160,7 +163,8 @@ func (e *Enrollment) sealKeys(ctx context.Context, g goal) reading {
 
 // interpretAnswer completes the reading of a call that has ended with err.
 func (e *Enrollment) interpretAnswer(r reading, err error) reading {
-	r.at, r.enrolled = time.Now(), true
+	r.at = time.Now()
+	r.enrolled = true
 	switch {
 	case errors.Is(err, tpm.ErrNotEnrolled):
 		return reading{at: r.at}

@@ -109,7 +109,8 @@ func (e *Enrollment) track(ctx seal.Context, id seal.KeyID, key seal.LockKey) {
 		return
 	}
 	if !g.hasLock() {
-		g, e.last = goal{}, reading{}
+		g = goal{}
+		e.last = reading{}
 	}
 	e.goal = g
 	wake.Poke(e.due)
@@ -171,7 +172,8 @@ func (e *Enrollment) addNext(ctx seal.Context, key, next seal.LockKey) error {
 // seizeTurn sets the goal, and interrupts whoever has the turn.
 func (e *Enrollment) seizeTurn(g goal) (release func()) {
 	e.mu.Lock()
-	e.goal, e.urgent = g, true
+	e.goal = g
+	e.urgent = true
 	if e.interrupt != nil {
 		e.interrupt(errInterrupted)
 	}

@@ -88,7 +88,8 @@ func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 		return err
 	}
 
-	view, at := i.keeper.View(), held.Version
+	view := i.keeper.View()
+	at := held.Version
 	if !held.OK || !view.Complete() || at.Newer(view.At()) {
 		return nil
 	}

@@ -263,7 +263,8 @@ func (p *parser) value(bools bool) (any, error) {
 }
 
 func (p *parser) quoted() (string, error) {
-	begin, mark := p.pos, p.text[p.pos]
+	begin := p.pos
+	mark := p.text[p.pos]
 	var b strings.Builder
 	for p.pos++; p.pos < len(p.text); p.pos++ {
 		switch c := p.text[p.pos]; {
@@ -316,7 +317,8 @@ func (p *parser) regexp(field string, negated bool) (*Filter, error) {
 		return nil, p.fail("want a regular expression such as m/^node/")
 	}
 
-	begin, mark := p.pos, p.text[p.pos+1]
+	begin := p.pos
+	mark := p.text[p.pos+1]
 	p.pos += 2
 
 	var b strings.Builder
@@ -358,7 +360,8 @@ func (p *parser) regexp(field string, negated bool) (*Filter, error) {
 func (p *parser) modifiers() string {
 	var i, s bool
 	for ; p.pos < len(p.text) && (p.text[p.pos] == 'i' || p.text[p.pos] == 's'); p.pos++ {
-		i, s = i || p.text[p.pos] == 'i', s || p.text[p.pos] == 's'
+		i = i || p.text[p.pos] == 'i'
+		s = s || p.text[p.pos] == 's'
 	}
 	switch {
 	case i && s:

@@ -127,7 +127,8 @@ func (a *api) removeAccess(r *http.Request) (any, error) {
 
 // submitAccess completes a request from the path and the query, and submits it.
 func (a *api) submitAccess(r *http.Request, req ops.AdminRequest) (any, error) {
-	req.Name, req.Force = mux.Vars(r)["name"], hasFlag(r, flagForce)
+	req.Name = mux.Vars(r)["name"]
+	req.Force = hasFlag(r, flagForce)
 	req.Closing = opcode.Closing{UnmanagedToo: hasFlag(r, flagUnmanagedToo), KillProcesses: hasFlag(r, flagKillProcesses)}
 	if err := state.CheckRAPIName(req.Name); err != nil {
 		return nil, badRequest(err.Error())

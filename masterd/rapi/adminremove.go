@@ -74,7 +74,8 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 // judgeRemoval reports whether the person is removed or the job is over. The error says that the
 // person stays.
 func judgeRemoval(s *state.State, job int64, name string) (done bool, err error) {
-	j, why := s.Jobs[job], "it was canceled or archived"
+	j := s.Jobs[job]
+	why := "it was canceled or archived"
 	switch {
 	case s.Admin(name) == nil && s.RAPI.AdminNamed(name) == nil, j != nil && j.Status == state.JobSuccess:
 		return true, nil

@@ -28,14 +28,17 @@ func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	m, nodes := s.HeadMap(), s.SortedNodes()
-	people, concerns := m.People, func(*state.Admin) bool { return true }
+	m := s.HeadMap()
+	nodes := s.SortedNodes()
+	people := m.People
+	concerns := func(*state.Admin) bool { return true }
 	if ref, ok := mux.Vars(r)["node"]; ok {
 		n := s.Find(ref)
 		if n == nil {
 			return nil, cluster.Errorf(cluster.CodeNotFound, "Node '%.64s' not known", ref).WithHint("gnt-node list shows all")
 		}
-		nodes, people = []*state.Node{n}, m.ListPeopleOn(n.UUID)
+		nodes = []*state.Node{n}
+		people = m.ListPeopleOn(n.UUID)
 		concerns = func(p *state.Admin) bool { return s.IsInScope(p, n) }
 	}
 

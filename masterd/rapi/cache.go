@@ -71,7 +71,8 @@ type confirmed struct {
 }
 
 func (l *nodeList) getAnswer(a *api, s *state.State) (prepared, error) {
-	known, h := a.mapNodeStatus(), a.findAssessor().AssessNodes(s)
+	known := a.mapNodeStatus()
+	h := a.findAssessor().AssessNodes(s)
 	seen := make([]confirmed, len(h.Nodes))
 	for i, n := range h.Nodes {
 		c := known[n.ID]

@@ -20,7 +20,8 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	c, head := a.mapNodeStatus()[n.UUID], s.Head().Version
+	c := a.mapNodeStatus()[n.UUID]
+	head := s.Head().Version
 	d := wire.NodeDetails{
 		Certificates: describeCertificates(n),
 		Client:       []cluster.Digest{},
@@ -42,7 +43,8 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 	if !c.Version.IsZero() {
 		d.LastContact = omitZeroTime(a.now().Add(-c.Age))
 	}
-	d.Isolation, d.WasScoped = string(n.Isolation), n.WasScoped
+	d.Isolation = string(n.Isolation)
+	d.WasScoped = n.WasScoped
 
 	d.PendingHostKeys = pendingHostKeys(n.PendingHostKeys)
 	d.Pending = append(d.Pending, pendingOf(s, n, c, d.Certificates)...)

@@ -89,7 +89,8 @@ func errorBody(err error) wire.Error {
 		body.Unsure = true
 	}
 
-	body.Message, body.Explain = escape.Replace(body.Message), explanations[body.Code]
+	body.Message = escape.Replace(body.Message)
+	body.Explain = explanations[body.Code]
 	return body
 }
 

@@ -41,7 +41,8 @@ func (a *api) readAuditLog(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Lines, out.More = append(out.Lines, lines...), more
+	out.Lines = append(out.Lines, lines...)
+	out.More = more
 	return out, nil
 }
 

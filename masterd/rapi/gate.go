@@ -115,7 +115,8 @@ func (g *gate) auditRequest(r *http.Request, id string, err error) {
 	}.Of(err)
 	var plain *statusError
 	if errors.As(err, &plain) {
-		e.Outcome, e.Code = audit.Refused, reasons[plain.status]
+		e.Outcome = audit.Refused
+		e.Code = reasons[plain.status]
 	}
 	switch e.Outcome {
 	case audit.OK:

@@ -91,7 +91,8 @@ func (a *api) checkPersonCertificate(r *http.Request) (any, error) {
 
 // judgeFreshness compares a certificate with the one that the person would get now.
 func judgeFreshness(e *state.Entitlement, c *state.PersonCertificate, now time.Time) wire.Freshness {
-	next, life := e.PlanCertificate(now), c.Until.Sub(c.Issued)
+	next := e.PlanCertificate(now)
+	life := c.Until.Sub(c.Issued)
 	isTrusted := slices.ContainsFunc(e.Authority.Roots, func(r state.GrantRoot) bool { return cluster.DigestOf(r.Cert) == c.Root })
 	isOld := c.Until.Sub(now) < life/3 && next.Until.After(c.Until)
 	switch {

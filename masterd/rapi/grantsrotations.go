@@ -27,7 +27,8 @@ func (a *api) describeAuthorities(ctx context.Context, lister RotationLister, s 
 	for _, authority := range s.Grants.Authorities {
 		status := wire.AuthorityStatus{Name: authority.Name, Renew: s.Grants.Config.ResolveRenewMode(authority.Name)}
 		if at := slices.IndexFunc(rotations, func(r grants.Rotation) bool { return r.Authority == authority.Name }); at >= 0 {
-			status.Rotation, status.Overdue = &rotations[at], rotations[at].IsOverdue(a.now())
+			status.Rotation = &rotations[at]
+			status.Overdue = rotations[at].IsOverdue(a.now())
 		}
 		out = append(out, status)
 	}

@@ -122,7 +122,8 @@ func lastEnd(n *state.Node) (last time.Time) {
 
 // compareGrants says of each grant of a node whether the node has it.
 func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now time.Time) (out []wire.GrantState) {
-	list, entry := s.GrantsOf(n.UUID), s.Roster().Node(n.UUID)
+	list := s.GrantsOf(n.UUID)
+	entry := s.Roster().Node(n.UUID)
 	// A problem with one grant keeps the node from following the whole list. Then the report says
 	// of each other grant whether it is outdated.
 	follows := entry != nil && (report.List == entry.Grants ||

@@ -70,7 +70,8 @@ func (a *api) checkMaster(r *http.Request, level int) (*state.State, error) {
 
 // submitJob queues a job of one operation and returns its number.
 func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, error) {
-	options, op := readOptions(r), job.Info
+	options := readOptions(r)
+	op := job.Info
 	op.Needs = job.NeedsOf(req, options)
 	if err := checkCaller(r, op); err != nil {
 		return 0, err
@@ -95,7 +96,8 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 		return 0, err
 	}
 
-	bodies, summaries := []json.RawMessage{encoded.Body}, []string{encoded.Summary}
+	bodies := []json.RawMessage{encoded.Body}
+	summaries := []string{encoded.Summary}
 	id, err = a.b.Submit(r.Context(), bodies, summaries, nameActor(r), requestID(r))
 	return id, a.explainLostLeadership(err)
 }

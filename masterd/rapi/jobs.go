@@ -139,7 +139,8 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	limit, look := time.NewTimer(maxWait), time.NewTicker(checkQuorum)
+	limit := time.NewTimer(maxWait)
+	look := time.NewTicker(checkQuorum)
 	defer limit.Stop()
 	defer look.Stop()
 

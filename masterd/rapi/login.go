@@ -88,7 +88,8 @@ func (l *Logins) Identify(r *http.Request) (Caller, error) {
 // byCertificate accepts a certificate whose digest the replicated state lists, while the
 // certificate is valid and the access of its owner has not ended.
 func (l *Logins) byCertificate(s *state.State, r *http.Request) (Caller, error) {
-	cert, now := r.TLS.PeerCertificates[0], l.now()
+	cert := r.TLS.PeerCertificates[0]
+	now := l.now()
 	a := s.RAPI.Admin(cluster.DigestOf(cert.Raw))
 	if a == nil || now.Before(cert.NotBefore) || now.After(cert.NotAfter) || now.After(a.NotAfter) {
 		return Caller{}, errUnauthorized
@@ -208,7 +209,8 @@ func (l *Logins) recordFailure(p netip.Prefix) {
 		d = &debt{}
 		l.failed[p] = d
 	}
-	d.count, d.at = d.computeRemainder(now)+1, now
+	d.count = d.computeRemainder(now) + 1
+	d.at = now
 }
 
 func (d *debt) computeRemainder(now time.Time) float64 {

@@ -141,7 +141,8 @@ func fillResources(o *wire.Node, has rpc.Resources) {
 	o.MNode = part(has.MemTotal-has.MemFree, has.MemTotal)
 	o.DTotal, o.DFree = part(has.DiskTotal, has.DiskTotal), part(has.DiskFree, has.DiskTotal)
 	o.CTotal, o.CNOS = part(has.CPUs, has.CPUs), part(has.CPUs, has.CPUs)
-	o.CNodes, o.CSockets = part(has.NUMANodes, has.NUMANodes), part(has.Sockets, has.Sockets)
+	o.CNodes = part(has.NUMANodes, has.NUMANodes)
+	o.CSockets = part(has.Sockets, has.Sockets)
 }
 
 // chooseSecondaryAddress is Ganeti's secondary address: the primary one where there is no other.

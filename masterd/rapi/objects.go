@@ -91,7 +91,8 @@ func writeSettings(info *wire.Info, p state.Params) {
 	}
 	info.SSHKeyBits = cmp.Or(info.SSHKeyBits, 256)
 	if a := p.MasterAddress; a != nil {
-		info.MasterNetdev, info.MasterNetmask = a.Netdev, a.Address.Bits()
+		info.MasterNetdev = a.Netdev
+		info.MasterNetmask = a.Address.Bits()
 		info.Rolekey.MasterIP = a.Address.String()
 	}
 }
@@ -202,7 +203,8 @@ func mapNode(s *state.State, n *state.Node, c NodeStatus) wire.MapNode {
 	}
 	if !c.Version.IsZero() {
 		age := math.Round(c.Age.Seconds()*1000) / 1000
-		out.Hash, out.AgeSeconds = c.Hash.String(), &age
+		out.Hash = c.Hash.String()
+		out.AgeSeconds = &age
 	}
 	return out
 }

@@ -27,7 +27,8 @@ type resource struct {
 var resources = map[string]resource{
 	"node": resourceOf(query.Nodes, func(a *api, _ *http.Request, s *state.State) []wire.Node {
 		var list []wire.Node
-		confirmed, h := a.mapNodeStatus(), a.findAssessor().AssessNodes(s)
+		confirmed := a.mapNodeStatus()
+		h := a.findAssessor().AssessNodes(s)
 		for _, n := range s.SortedNodes() {
 			list = append(list, nodeObject(s, n, confirmed[n.UUID], h))
 		}

@@ -32,13 +32,15 @@ func (a *api) describeRootAccess(ref string) (*wire.RootAccess, error) {
 	}
 	h := a.findAssessor().AssessNodes(s)
 	out := &wire.RootAccess{Node: n.Name, Problem: explainOldMap(h, n), Denied: safetext.Line(h.Contacts[n.UUID].Denied)}
-	out.Entries, out.Current = append(listRootPeople(s, n, a.now()), listRootNodes(s.HeadMap())...), out.Problem == ""
+	out.Entries = append(listRootPeople(s, n, a.now()), listRootNodes(s.HeadMap())...)
+	out.Current = out.Problem == ""
 	return out, nil
 }
 
 // explainOldMap says why a node may admit others than the newest map does, or returns "".
 func explainOldMap(h *health.Assessment, n *state.Node) string {
-	head, c := h.State.Head().Version, h.Contacts[n.UUID]
+	head := h.State.Head().Version
+	c := h.Contacts[n.UUID]
 	switch {
 	case !h.Leads:
 		return "only the master knows which map the node enforces"
@@ -54,10 +56,12 @@ func explainOldMap(h *health.Assessment, n *state.Node) string {
 
 // listRootPeople lists the people whose record selects a node. The map decides who of them is root.
 func listRootPeople(s *state.State, n *state.Node, now time.Time) []wire.RootEntry {
-	list, admitted := []wire.RootEntry{}, s.HeadMap().ListPeopleOn(n.UUID)
+	list := []wire.RootEntry{}
+	admitted := s.HeadMap().ListPeopleOn(n.UUID)
 	for i := range s.Admins {
 		a := &s.Admins[i]
-		match, selected := state.ScopeMatch{Node: n}, true
+		match := state.ScopeMatch{Node: n}
+		selected := true
 		if a.Scope != nil {
 			match, selected = a.Scope.MatchNode(n)
 		}
@@ -83,9 +87,11 @@ func explainRootPerson(e *wire.RootEntry, match state.ScopeMatch, expired bool) 
 	case e.Root && match.Selector == "":
 		e.Reason, e.Detail = wire.RootUnscoped, "root on all nodes"
 	case e.Root:
-		e.Reason, e.Detail = wire.RootScoped, "the scope has "+match.Selector
+		e.Reason = wire.RootScoped
+		e.Detail = "the scope has " + match.Selector
 	case match.Excluded != "":
-		e.Reason, e.Detail = wire.RootReason(match.Excluded), fmt.Sprintf("the scope has %s, but the node is excluded (%s)",
+		e.Reason = wire.RootReason(match.Excluded)
+		e.Detail = fmt.Sprintf("the scope has %s, but the node is excluded (%s)",
 			match.Selector, match.Excluded.Describe())
 		e.Remedy = match.Excluded.FormatRemedy(match.Node.Name)
 	case expired:

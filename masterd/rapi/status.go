@@ -20,7 +20,8 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 	v, public := verdict.Judge(h)
 	ready := h.AssessReadiness()
 	if !seesPeople(r) {
-		v, ready = public, ready.HidePeople()
+		v = public
+		ready = ready.HidePeople()
 	}
 
 	out := wire.Status{

@@ -70,7 +70,8 @@ func (c *certificates) reached(s *state.State) ([]cluster.Name, []netip.Addr) {
 	var names []cluster.Name
 	addrs := c.self.Addresses
 	if n := s.Node(c.self.UUID); n != nil {
-		names, addrs = append(names, n.Name), n.Addresses
+		names = append(names, n.Name)
+		addrs = n.Addresses
 	}
 	if a := s.Params.MasterAddress; a != nil {
 		addrs = append(addrs[:len(addrs):len(addrs)], a.Address.Addr())

@@ -95,7 +95,8 @@ func (s *server) followAddress(ctx context.Context, serve func(context.Context, 
 		changed := s.Raft.Watch() // before State, so that no change is missed
 		if now := s.clusterAddress(); now != at {
 			end()
-			at, end = now, func() {}
+			at = now
+			end = func() {}
 			if at.IsValid() {
 				end = begin(ctx, func(ctx context.Context) { serve(ctx, at) })
 			}

@@ -111,7 +111,8 @@ func openArchive(r *rpc.RefoundRequest) (*archive, error) {
 		return a, nil
 	}
 
-	a.newest, a.maps = newest, append(slices.Clone(a.maps), taken...)
+	a.newest = newest
+	a.maps = append(slices.Clone(a.maps), taken...)
 	broken := err
 	if a.roster, err = assemble(newest, r.Docs); err != nil && broken != nil {
 		return nil, fmt.Errorf("the maps that were given follow from the backup's only up to %s: %w", newest.At(), broken)

@@ -88,7 +88,8 @@ func (a *archive) listReplacedKeys() (replaced []cluster.Digest) {
 		}
 		for _, k := range m.Recovery.Keys {
 			if d := cluster.DigestOf(k); !seen[d] {
-				seen[d], replaced = true, append(replaced, d)
+				seen[d] = true
+				replaced = append(replaced, d)
 			}
 		}
 	}
@@ -98,7 +99,8 @@ func (a *archive) listReplacedKeys() (replaced []cluster.Digest) {
 // comparePeople lists all who have access in one of the states, by name.
 func comparePeople(old, next *state.State) []restoreplan.Person {
 	had, has := old.Access(), next.Access()
-	all, lost := maps.Clone(had), had.Without(has)
+	all := maps.Clone(had)
+	lost := had.Without(has)
 	maps.Copy(all, has)
 
 	list := []restoreplan.Person{}
@@ -119,7 +121,8 @@ func comparePeople(old, next *state.State) []restoreplan.Person {
 		case has[name] == nil:
 			p.Change = restoreplan.Removed
 		case len(p.Lost)+len(p.NewKeys)+len(p.RemovedKeys) > 0 || !sameLimits:
-			p.Change, p.OtherLimits = restoreplan.Changed, !sameLimits
+			p.Change = restoreplan.Changed
+			p.OtherLimits = !sameLimits
 		}
 		list = append(list, p)
 	}

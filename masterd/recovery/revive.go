@@ -156,7 +156,8 @@ func (b *basis) readView() (err error) {
 			return err
 		}
 		if m.At().Newer(last) {
-			b.maps, last = append(b.maps, env.Payload), m.At()
+			b.maps = append(b.maps, env.Payload)
+			last = m.At()
 		}
 	}
 	return nil

@@ -101,7 +101,8 @@ func (t *teamPlanner) collectRefusals(judge func(teamfile.Person) error) error {
 			return err
 		}
 
-		first, refused = cmp.Or(first, refusal), refused+1
+		first = cmp.Or(first, refusal)
+		refused++
 		if refusal.Class == first.Class && refusal.Hint == first.Hint && len(lines) < maxRefusals {
 			lines = append(lines, refusal.Msg)
 		}
@@ -139,7 +140,8 @@ func (t *teamPlanner) describeChange(name string, next *state.Admin) MemberPlan 
 	p.Nodes = CompareNodeAccess(t.s, old, next, t.now)
 	p.Results = [][2]string{}
 	if old != nil {
-		p.Old, p.Lost = *old, old.SSH
+		p.Old = *old
+		p.Lost = old.SSH
 	}
 	if next != nil {
 		p.Lost = WithoutSSHKeys(p.Lost, next.SSH)
@@ -162,7 +164,8 @@ func (t *teamPlanner) noteRenames() {
 			continue
 		}
 		from := &t.plan.People[j]
-		to.Rename, from.Renamed = new(t.describeChange(from.Name, to.Next).AdminPlan), true
+		to.Rename = new(t.describeChange(from.Name, to.Next).AdminPlan)
+		from.Renamed = true
 		if c := t.s.RAPI.AdminNamed(from.Name); c != nil {
 			t.addMessage(warnOfFile("The certificate of %s has that name in it, "+
 				"so the remote API refuses it after the rename. For another one: "+

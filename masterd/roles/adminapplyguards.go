@@ -27,7 +27,8 @@ func (t *teamPlanner) checkList() error {
 
 // checkNames refuses a name that is there twice, or is new and differs from another only in case.
 func (t *teamPlanner) checkNames() error {
-	known, seen := t.s.AdminNames(), map[string]string{}
+	known := t.s.AdminNames()
+	seen := map[string]string{}
 	for _, p := range t.People {
 		other, ok := seen[strings.ToLower(p.Name)]
 		if ok && (other == p.Name || !slices.Contains(known, other) || !slices.Contains(known, p.Name)) {
@@ -43,7 +44,8 @@ func (t *teamPlanner) checkNames() error {
 
 // checkKeyOwners refuses an SSH key that is there twice, or that a candidate has.
 func (t *teamPlanner) checkKeyOwners() error {
-	nodes, places := map[string]string{}, map[string]teamfile.Place{}
+	nodes := map[string]string{}
+	places := map[string]teamfile.Place{}
 	for _, n := range t.s.Candidates() {
 		for _, k := range n.Keys.SSH {
 			nodes[k.Fingerprint()] = string(n.Name)

@@ -142,7 +142,8 @@ func (t *teamPlanner) findRemovedNode(text string) (cluster.Name, bool) {
 
 // buildRecord returns the record for a table, by a request for what differs from the present one.
 func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, error) {
-	r, next := AdminRequest{Name: p.Name}, state.Admin{Name: p.Name}
+	r := AdminRequest{Name: p.Name}
+	next := state.Admin{Name: p.Name}
 	if old := t.s.Admin(p.Name); old != nil {
 		next = *old
 	}
@@ -167,7 +168,8 @@ func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, err
 }
 
 func (r *AdminRequest) setKeys(keys []teamfile.Key) {
-	r.SSH, r.Comments = new([]cluster.SSHKey), map[string]string{}
+	r.SSH = new([]cluster.SSHKey)
+	r.Comments = map[string]string{}
 	for _, k := range keys {
 		*r.SSH = append(*r.SSH, k.SSHKey)
 		r.Comments[k.Fingerprint()] = k.Comment

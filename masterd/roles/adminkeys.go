@@ -152,10 +152,12 @@ func (r AdminRequest) mergeComments(s *state.State, a *state.Admin) map[string]s
 
 // checkRoom refuses a record for which the list of administrators has no room.
 func checkRoom(s *state.State, next *state.Admin) error {
-	people, size := 1, sizeOfKeys(next.SSH)
+	people := 1
+	size := sizeOfKeys(next.SSH)
 	for _, a := range s.Admins {
 		if a.Name != next.Name {
-			people, size = people+1, size+sizeOfKeys(a.SSH)
+			people++
+			size += sizeOfKeys(a.SSH)
 		}
 	}
 	switch {

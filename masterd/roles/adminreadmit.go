@@ -52,7 +52,8 @@ type endedKeys struct {
 }
 
 func (t *teamPlanner) listEndedKeys() endedKeys {
-	r, e := t.s.ListRevocations(), endedKeys{map[string]string{}, map[cluster.Digest]string{}, map[string]string{}}
+	r := t.s.ListRevocations()
+	e := endedKeys{map[string]string{}, map[cluster.Digest]string{}, map[string]string{}}
 	for _, k := range r.Keys {
 		if k.IsRevoked(t.now) {
 			e.ssh[k.Fingerprint] = "was taken from " + k.Holder.Name + " on " + k.Time.Format(time.DateOnly)
@@ -78,7 +79,8 @@ func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place,
 	for i, k := range m.Next.SSH {
 		has := func(a state.Admin) bool { return HasSSHKey(a.SSH, k) }
 		if why := t.explainReturn(m, has, ended.ssh[k.Fingerprint()]); why != "" {
-			at.Field, at.Item = teamfile.FieldKeys, i+1
+			at.Field = teamfile.FieldKeys
+			at.Item = i + 1
 			return at, refuse(WrongState, "The SSH key %s %s", k.Fingerprint(), why)
 		}
 	}

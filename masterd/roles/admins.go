@@ -102,7 +102,8 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 		return p, err
 	}
 
-	p.Next, p.Lost = &next, WithoutSSHKeys(p.Old.SSH, next.SSH)
+	p.Next = &next
+	p.Lost = WithoutSSHKeys(p.Old.SSH, next.SSH)
 	if next.Expired(now) {
 		p.Messages = append(p.Messages,
 			warnOfPerson("access-expired", r.Name,
@@ -147,7 +148,8 @@ func (p *AdminPlan) warnOfEnd(s *state.State, now time.Time) {
 // planFarewell plans the removal of a person.
 func planFarewell(s *state.State, r AdminRequest, now time.Time) (AdminPlan, error) {
 	p := AdminPlan{Results: [][2]string{}}
-	old, cert := s.Admin(r.Name), s.RAPI.AdminNamed(r.Name)
+	old := s.Admin(r.Name)
+	cert := s.RAPI.AdminNamed(r.Name)
 	if old == nil && cert == nil {
 		at, ok := removedAdmin(s, r.Name)
 		if !ok {

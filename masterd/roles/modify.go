@@ -115,7 +115,8 @@ func (m *modification) addInfo(format string, args ...any) {
 
 // checkPrereq refuses a request that the node's role, the caller or the size of the pool rules out.
 func (m *modification) checkPrereq() error {
-	r, n := m.req, m.n
+	r := m.req
+	n := m.n
 	setsRole := r.MasterCandidate != nil || r.Drained != nil || r.Offline != nil
 	if setsRole && n.UUID == m.s.Master {
 		return refuse(WrongInput, "The master role can be changed only via master-failover")
@@ -141,7 +142,8 @@ func (m *modification) checkPrereq() error {
 // checkRAPI refuses changes that a RAPI user may not make, because they give the root
 // keys of the whole cluster to another machine.
 func (m *modification) checkRAPI() error {
-	r, p := m.req, m.s.Params
+	r := m.req
+	p := m.s.Params
 	changesCapability := r.MasterCapable != nil && *r.MasterCapable != m.n.Flags.MasterCapable
 	promotes := is(r.MasterCandidate, true) && !m.n.Flags.MasterCandidate
 	switch {
@@ -188,7 +190,8 @@ func (m *modification) ignoreUnset() {
 // Unlike Ganeti (issue 1682), it does not promote a node that is not master capable, that
 // remains drained or offline, or that the same request demotes or puts into another state.
 func (m *modification) promoteIfWanted() {
-	r, f := &m.req, m.n.Flags
+	r := &m.req
+	f := m.n.Flags
 	returns := is(r.Drained, false) || is(r.Offline, false)
 	becomesCapable := is(r.MasterCapable, true) && !f.MasterCapable
 	regainsRole := is(r.Offline, false) && m.n.WasCandidate
@@ -239,7 +242,8 @@ func (m *modification) demoteIncapable() error {
 // computeFlags returns the flags after the request. The request sets at most one of the three
 // states, and setting one unsets the others.
 func (m *modification) computeFlags() cluster.Flags {
-	r, f := m.req, m.n.Flags
+	r := m.req
+	f := m.n.Flags
 	setIfGiven(&f.MasterCapable, r.MasterCapable)
 	setIfGiven(&f.VMCapable, r.VMCapable)
 	entersState := is(r.MasterCandidate, true) || is(r.Drained, true) || is(r.Offline, true)

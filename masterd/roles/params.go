@@ -19,7 +19,8 @@ const rootChangesHint = "On the master, as root, gnt-cluster modify changes them
 // the declaration of a setting allows. With other changes, a RAPI user could give root's keys to
 // any machine, or take any address of the network.
 func CheckParams(s *state.State, c state.ParamsPatch, rapi bool) error {
-	changed, next := settings.ListChanged(&c), s.Params.Patch(c)
+	changed := settings.ListChanged(&c)
+	next := s.Params.Patch(c)
 	if len(changed) == 0 {
 		return refuse(WrongInput, "Please pass at least one modification")
 	}

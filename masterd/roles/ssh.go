@@ -79,7 +79,8 @@ func SSHBehind(s *state.State) (nodes []cluster.NodeID, any bool) {
 	}
 
 	p := s.Params
-	shared, spec := p.SSHKeyMode == cluster.KeyShared, p.SSH().KeySpec()
+	shared := p.SSHKeyMode == cluster.KeyShared
+	spec := p.SSH().KeySpec()
 	for _, n := range s.Candidates() {
 		keys := n.Keys.SSH
 		good := len(keys) == 1 && sshkeys.IsOf(keys[0], spec)

@@ -72,7 +72,8 @@ func (f *Follower) Told() bool {
 func (f *Follower) set(n *Node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.node, f.told = n, true
+	f.node = n
+	f.told = true
 }
 
 // Hints returns the addresses at which local root says that a node is.

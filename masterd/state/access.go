@@ -58,13 +58,15 @@ func (s *State) setAccess(out *candmap.Settings) {
 // the people of that map. A map of format 1 lists no people, and confirms nothing.
 func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 	if m.People == nil || set == nil {
-		d.Admins, d.Lock.Shared = nil, ""
+		d.Admins = nil
+		d.Lock.Shared = ""
 		d.adoptLock(nil)
 		return
 	}
 
 	d.FeatureLevel = max(d.FeatureLevel, LevelPeople)
-	old, known := *d.State, readHashes(set)
+	old := *d.State
+	known := readHashes(set)
 	d.Admins, d.RAPI.Admins = nil, nil
 
 	for _, name := range old.AdminNames() {
@@ -94,7 +96,8 @@ func (d *draft) makeAdmin(p *candmap.Person, scope *Scope) Admin {
 
 // adoptPerson keeps those parts of a person's access that the hashes of the newest map confirm.
 func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
-	old, certified := p.whole.Admin, p.whole.Cert != nil && known.has(p.whole, p.cert)
+	old := p.whole.Admin
+	certified := p.whole.Cert != nil && known.has(p.whole, p.cert)
 	if certified {
 		d.RAPI.Admins = append(d.RAPI.Admins, *p.whole.Cert)
 	}
@@ -107,7 +110,8 @@ func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 		return
 	}
 
-	a, listed := Admin{Name: old.Name, Until: old.Until, Changed: d.now}, findPerson(m, old.Name)
+	a := Admin{Name: old.Name, Until: old.Until, Changed: d.now}
+	listed := findPerson(m, old.Name)
 	if listed != nil {
 		a = d.makeAdmin(listed, adoptScope(m, old.Name, old, known))
 	} else {
@@ -130,7 +134,8 @@ func (d *draft) adoptLock(newest *candmap.Lock) {
 		newest = new(candmap.Lock)
 	}
 	changed := newest.On || d.Lock.On
-	d.Lock.On, d.Lock.Generation = newest.On, max(d.Lock.Generation, newest.Generation)
+	d.Lock.On = newest.On
+	d.Lock.Generation = max(d.Lock.Generation, newest.Generation)
 	if changed {
 		d.Lock.Generation++
 	}

@@ -78,7 +78,8 @@ type personAccess struct{ whole, record, recipient, cert accessItem }
 // describeAccess returns the forms for a person. If the map lists the person, it says when the
 // access ends. Otherwise the hashes do.
 func (s *State) describeAccess(name string, listed bool) personAccess {
-	a, c := s.Admin(name), s.RAPI.AdminNamed(name)
+	a := s.Admin(name)
+	c := s.RAPI.AdminNamed(name)
 	p := personAccess{whole: accessItem{Admin: a, Cert: c}, record: accessItem{Admin: a}, cert: accessItem{Cert: c}}
 	if a == nil {
 		return p

@@ -118,7 +118,8 @@ func (c *AdminChange) apply(d *draft) error {
 		return err
 	}
 
-	d.Admins, d.mapped = notEmpty(kept), true
+	d.Admins = notEmpty(kept)
+	d.mapped = true
 	d.recordRecipientOwner(d.Admin(c.Name))
 	if old != nil && old.Recipient != "" && (c.Set == nil || c.Set.Recipient != old.Recipient) {
 		d.Lock.renew()

@@ -61,7 +61,8 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 	if err := d.CheckAdminsVersion(c.Was); err != nil {
 		return err
 	}
-	names, had := c.ListNames(), d.Recipients()
+	names := c.ListNames()
+	had := d.Recipients()
 	if len(slices.Compact(slices.Clone(names))) < len(names) {
 		return badFormat("the change names a person twice")
 	}
@@ -85,7 +86,8 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 		}
 	}
 
-	d.Admins, d.mapped = notEmpty(kept), true
+	d.Admins = notEmpty(kept)
+	d.mapped = true
 	has := d.Recipients()
 	if slices.ContainsFunc(had, func(r Recipient) bool { return !slices.Contains(has, r) }) {
 		d.Lock.renew()

@@ -153,7 +153,8 @@ type NodeCount struct{ Open, Excluded int }
 
 // CountNodes returns the counts of everybody who has a record, by name.
 func (s *State) CountNodes(at time.Time) map[string]NodeCount {
-	counts, byScope := map[string]NodeCount{}, map[string]NodeCount{"": {Open: len(s.Nodes)}}
+	counts := map[string]NodeCount{}
+	byScope := map[string]NodeCount{"": {Open: len(s.Nodes)}}
 	for i := range s.Admins {
 		a := &s.Admins[i]
 		key := strings.Join(s.ListSelectors(a.Scope), " ")

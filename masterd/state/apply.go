@@ -231,7 +231,8 @@ func (d *draft) node(id cluster.NodeID) (*Node, error) {
 		return nil, cluster.Errorf(cluster.CodeNotFound, "node %s is not in the cluster", id)
 	}
 	c := *n
-	c.MTime, c.Serial = d.now, n.Serial+1
+	c.MTime = d.now
+	c.Serial = n.Serial + 1
 	d.putNode(&c)
 	d.res.Node = id
 	return &c, nil
@@ -239,7 +240,8 @@ func (d *draft) node(id cluster.NodeID) (*Node, error) {
 
 func (d *draft) putNode(n *Node) {
 	if !d.ownNodes {
-		d.Nodes, d.ownNodes = maps.Clone(d.Nodes), true
+		d.Nodes = maps.Clone(d.Nodes)
+		d.ownNodes = true
 	}
 	d.Nodes[n.UUID] = n
 	d.mapped = true
@@ -247,7 +249,8 @@ func (d *draft) putNode(n *Node) {
 
 func (d *draft) putJob(j *Job) {
 	if !d.ownJobs {
-		d.Jobs, d.ownJobs = maps.Clone(d.Jobs), true
+		d.Jobs = maps.Clone(d.Jobs)
+		d.ownJobs = true
 	}
 	d.Jobs[j.ID] = j
 	d.index.put(j)
@@ -256,7 +259,8 @@ func (d *draft) putJob(j *Job) {
 // dropJob removes a job that has ended.
 func (d *draft) dropJob(id int64) {
 	if !d.ownJobs {
-		d.Jobs, d.ownJobs = maps.Clone(d.Jobs), true
+		d.Jobs = maps.Clone(d.Jobs)
+		d.ownJobs = true
 	}
 	delete(d.Jobs, id)
 	d.index.ended = withoutID(d.index.ended, id)

@@ -106,7 +106,8 @@ func (c *AdmissionSpent) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
-	d.Admissions, d.res.Node = table, r.Node
+	d.Admissions = table
+	d.res.Node = r.Node
 	n := d.Nodes[r.Node]
 	if n == nil {
 		return conflict("node %s of admission record %s is not in the cluster", r.Node, r.ID)

@@ -85,7 +85,8 @@ func (d *draft) setVoters(voters *[]cluster.NodeID) error {
 }
 
 func (c *ParamsChange) apply(d *draft) error {
-	d.Params, d.mapped = d.Params.Patch(c.Params), true
+	d.Params = d.Params.Patch(c.Params)
+	d.mapped = true
 	return d.linkJob(c.Job)
 }
 
@@ -96,7 +97,8 @@ func (c *FeatureLevel) apply(d *draft) error {
 	if d.FeatureLevel < LevelGrants && c.Level >= LevelGrants {
 		d.doubtOpen()
 	}
-	d.FeatureLevel, d.mapped = c.Level, true
+	d.FeatureLevel = c.Level
+	d.mapped = true
 	return nil
 }
 
@@ -115,7 +117,8 @@ func (d *draft) doubtOpen() {
 
 func (c *ClusterChange) apply(d *draft) error {
 	if c.Name != nil {
-		d.Cluster.Name, d.mapped = *c.Name, true
+		d.Cluster.Name = *c.Name
+		d.mapped = true
 	}
 	d.Cluster.Tags = mergeTags(d.Cluster.Tags, c.AddTags, c.DelTags)
 	if len(d.Cluster.Tags) == 0 {

@@ -129,7 +129,8 @@ func (g *Grants) followAuthorities(fresh []newRootWire, now time.Time) error {
 	held := cluster.Digest{} // new authorities have revoked nothing that a recovery did not know
 	for _, name := range g.Config.Authorities {
 		if a := g.Authority(name); a != nil {
-			out, held = append(out, *a), g.Held
+			out = append(out, *a)
+			held = g.Held
 			continue
 		}
 		at := slices.IndexFunc(fresh, func(r newRootWire) bool { return r.Authority == name })
@@ -176,7 +177,8 @@ func (c *grantValueWire) apply(d *draft) error {
 		return badFormat("%s: %v", c.Kind, err)
 	}
 	d.ownGrants()
-	g, old := d.Grants, d.Grants.Value(c.Kind, c.Name)
+	g := d.Grants
+	old := d.Grants.Value(c.Kind, c.Name)
 	g.Values = slices.DeleteFunc(g.Values, func(v GrantValue) bool { return v.Kind == c.Kind && v.Name == c.Name })
 	if len(c.Content) == 0 {
 		if old == nil {
@@ -185,12 +187,14 @@ func (c *grantValueWire) apply(d *draft) error {
 	} else if err := g.put(c, d.now); err != nil {
 		return err
 	}
-	g.catalog, d.mapped = nil, true
+	g.catalog = nil
+	d.mapped = true
 	return nil
 }
 
 func (g *Grants) put(c *grantValueWire, now time.Time) error {
-	size, all := len(c.Content)-grants.SaltSize, 0
+	size := len(c.Content) - grants.SaltSize
+	all := 0
 	if size < 0 || size > grants.MaxValue {
 		return cluster.Errorf(cluster.CodeTooLarge, "%s %s has %d bytes, the limit is %d", c.Kind, c.Name, size, grants.MaxValue)
 	}
@@ -263,7 +267,8 @@ func (c *GrantIssue) apply(d *draft) error {
 			WithHint("it gets more when some of them have expired; look for the reason in the log of its noded")
 	}
 
-	n, mapped := *old, d.mapped
+	n := *old
+	mapped := d.mapped
 	n.Issued = next
 	d.putNode(&n)
 	d.mapped = mapped // neither map nor roster contain it
@@ -279,7 +284,8 @@ func (i *Issued) add(s IssuedSpan) {
 	if len(i.Live) <= maxSpans {
 		return
 	}
-	at, best := 0, i.Live[0].join(i.Live[1])
+	at := 0
+	best := i.Live[0].join(i.Live[1])
 	for n := 1; n < len(i.Live)-1; n++ {
 		if j := i.Live[n].join(i.Live[n+1]); j.width() < best.width() {
 			at, best = n, j

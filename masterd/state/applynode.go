@@ -30,7 +30,8 @@ func (c *NodeChange) apply(d *draft) error {
 
 	if c.Keys != nil {
 		keys := *c.Keys
-		n.Keys, n.Certs.Candidate = &keys, c.Candidate
+		n.Keys = &keys
+		n.Certs.Candidate = c.Candidate
 	} else if len(c.Candidate) > 0 {
 		return badFormat("node %s: a candidate certificate without its keys", n.Name)
 	}

@@ -76,7 +76,8 @@ func (c *authoritiesWire) apply(d *draft) error {
 		return err
 	}
 	if c.Step != AuthoritiesRequest && c.Step != AuthoritiesFinish {
-		d.Grants.catalog, d.mapped = nil, true
+		d.Grants.catalog = nil
+		d.mapped = true
 	}
 	return d.linkJob(c.Job)
 }
@@ -125,7 +126,8 @@ func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) er
 		if a.Next {
 			return conflict("authority %s is being renewed already", a.Name)
 		}
-		a.Roots, a.Next = append(a.Roots[:min(len(a.Roots), maxRoots-1)], root), true
+		a.Roots = append(a.Roots[:min(len(a.Roots), maxRoots-1)], root)
+		a.Next = true
 		a.Known = false
 		a.clearRequest()
 	case AuthoritiesSwitch:
@@ -134,7 +136,8 @@ func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) er
 		}
 		end := len(a.Roots) - 1
 		a.Roots[0].Ends = last
-		a.Roots, a.Next = append([]GrantRoot{a.Roots[end]}, a.Roots[:end]...), false
+		a.Roots = append([]GrantRoot{a.Roots[end]}, a.Roots[:end]...)
+		a.Next = false
 	case AuthoritiesRetire:
 		keep := 1
 		if a.Next {

@@ -53,7 +53,8 @@ func scrub(err error) error {
 
 // checkDepth limits the nesting before the decoder recurses.
 func checkDepth(b []byte) error {
-	depth, quoted := 0, false
+	depth := 0
+	quoted := false
 	for i := 0; i < len(b); i++ {
 		switch c := b[i]; {
 		case quoted && c == '\\':

@@ -63,7 +63,8 @@ func (s *State) deriveSettings() *candmap.Settings {
 	out := &candmap.Settings{Name: s.Cluster.Name, Address: s.Params.MasterAddress}
 	if s.FeatureLevel >= LevelSSH {
 		out.SSH = new(s.Params.SSH())
-		out.CA, out.Gossip = s.CA.Roots(), s.gossipDigests()
+		out.CA = s.CA.Roots()
+		out.Gossip = s.gossipDigests()
 	}
 	if s.FeatureLevel >= LevelPeople {
 		s.setAccess(out)

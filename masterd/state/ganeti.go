@@ -113,7 +113,8 @@ func (d *draft) changeGanetiMode(c *GanetiChange) error {
 
 // endAdoption gives a node that Ganeti has removed no grant back before root confirms it.
 func (d *draft) endAdoption() {
-	d.Ganeti, d.remote = nil, true
+	d.Ganeti = nil
+	d.remote = true
 	for _, n := range d.SortedNodes() {
 		d.setGanetiNode(n, GanetiNode{})
 	}
@@ -132,7 +133,8 @@ func (d *draft) setGanetiNode(n *Node, to GanetiNode) {
 func (d *draft) recoverGanetiRecord() {
 	if d.Ganeti != nil {
 		next := *d.Ganeti
-		next.Recovered, next.Report = true, GanetiReport{}
+		next.Recovered = true
+		next.Report = GanetiReport{}
 		d.Ganeti = &next
 	}
 

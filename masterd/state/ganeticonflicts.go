@@ -91,7 +91,8 @@ func refuseAdoption(list []GanetiConflict) error {
 	}
 	var texts, remedies []string
 	for _, c := range list {
-		texts, remedies = append(texts, fmt.Sprintf("%s (%s)", c.Subject, c.Reason)), append(remedies, c.Remedy)
+		texts = append(texts, fmt.Sprintf("%s (%s)", c.Subject, c.Reason))
+		remedies = append(remedies, c.Remedy)
 	}
 	return conflict("this cluster cannot run beside Ganeti with %s", strings.Join(texts, ", or with ")).WithHint("first: %s", strings.Join(remedies, "; "))
 }

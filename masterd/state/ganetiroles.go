@@ -41,8 +41,10 @@ func (c *GanetiRoles) apply(d *draft) error {
 		d.storeGanetiRole(n, roles[n.Name], d.Ganeti.Recovered || c.Replaces != 0)
 	}
 	next := *d.Ganeti
-	next.Serial, next.Recovered = c.Serial, false
-	d.Ganeti, d.remote = &next, true // whoever sends the roles, they are Ganeti's, and confirm no grant
+	next.Serial = c.Serial
+	next.Recovered = false
+	d.Ganeti = &next
+	d.remote = true // whoever sends the roles, they are Ganeti's, and confirm no grant
 	return nil
 }
 

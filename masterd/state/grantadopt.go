@@ -31,7 +31,8 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 		}
 
 		wasHeld := !n.HeldGrants.IsZero()
-		n.HeldGrants, n.KeepsRevoked = cluster.Digest{}, !r.Grants.IsZero() && (n.KeepsRevoked || r.Flags.Offline)
+		n.HeldGrants = cluster.Digest{}
+		n.KeepsRevoked = !r.Grants.IsZero() && (n.KeepsRevoked || r.Flags.Offline)
 		if r.Grants == keepFiles && len(d.GrantsOf(n.UUID).Items) == 0 && d.FeatureLevel >= LevelVerbatim && !wasHeld {
 			continue // this recovery, too, has it keep its files until it is heard
 		}
@@ -73,7 +74,8 @@ func (s *State) skipIssues(now time.Time) *State {
 	if s.Grants == nil || len(s.Grants.Authorities) == 0 {
 		return s
 	}
-	out, until := *s, s.Grants.longestEnd(now)
+	out := *s
+	until := s.Grants.longestEnd(now)
 	out.Grants = s.assumePersonIssues(now)
 	out.Nodes = make(map[cluster.NodeID]*Node, len(s.Nodes))
 	for id, n := range s.Nodes {

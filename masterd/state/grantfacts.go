@@ -61,7 +61,8 @@ func (d *draft) confirmTags(n *Node, tags []string) {
 	if d.FeatureLevel < LevelScopes || d.isRemote() || n.Confirmed == nil || !slices.Contains(n.Confirmed.Selectors, grants.ToAll) {
 		return
 	}
-	next, selectors := *n.Confirmed, make([]string, len(tags))
+	next := *n.Confirmed
+	selectors := make([]string, len(tags))
 	for i, t := range tags {
 		selectors[i] = grants.ToTag + t
 	}

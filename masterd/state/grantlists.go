@@ -108,7 +108,8 @@ func (d *draft) ownGrants() {
 		*g = *d.Grants
 	}
 	g.Authorities, g.Values = slices.Clone(g.Authorities), slices.Clone(g.Values)
-	d.Grants, d.ownsGrants = g, true
+	d.Grants = g
+	d.ownsGrants = true
 }
 
 // Withheld returns the grants that a node does not get until root confirms it, and whether

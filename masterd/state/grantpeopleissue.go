@@ -129,7 +129,8 @@ func (d *draft) followPeople() error {
 		return nil
 	}
 
-	people, lost := d.prunePeople(), map[string][]Revoked{} // by authority
+	people := d.prunePeople()
+	lost := map[string][]Revoked{} // by authority
 	for i := range people {
 		c := &people[i]
 		if !c.Revoked.IsZero() || d.mayHold(c) {

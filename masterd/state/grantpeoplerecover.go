@@ -77,7 +77,8 @@ func (d *draft) suspendUnconfirmedGrants(newest *candmap.Map, known hashSet) {
 		if d.Recovered == nil {
 			d.Recovered = new(Recovered) // recordRecovery completes it
 		}
-		r.Map, r.Marks = newest.At(), nil
+		r.Map = newest.At()
+		r.Marks = nil
 		next := d.copyRecovered()
 		next.Returned = append(next.Returned, r)
 	}

@@ -37,6 +37,7 @@ func (c *GrantRenewal) apply(d *draft) error {
 		return conflict("grant %s was renewed meanwhile", g.Name)
 	}
 	d.Grants.Renewals = append(selectRecords(d.Grants.Renewals, func(r GrantRenewal) bool { return r.Grant != c.Grant }), *c)
-	d.Grants.catalog, d.mapped = nil, true
+	d.Grants.catalog = nil
+	d.mapped = true
 	return nil
 }

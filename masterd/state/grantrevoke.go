@@ -53,9 +53,11 @@ func (g *Grants) countRevoked() (sum int) {
 // revokeLost revokes the certificates of all nodes for grants that they have lost.
 func (d *draft) revokeLost(before *State) {
 	type step struct{ had, gets *grants.Selection }
-	known, lost := map[step][]*grants.Item{}, map[string][]Revoked{} // by authority
+	known := map[step][]*grants.Item{}
+	lost := map[string][]Revoked{} // by authority
 	for id, had := range before.lists {
-		node, now := before.Nodes[id], d.lists[id]
+		node := before.Nodes[id]
+		now := d.lists[id]
 		if had == now || node.Issued == nil || node.Issued.Incarnation != node.Incarnation {
 			continue
 		}
@@ -135,7 +137,8 @@ func (d *draft) shareRevocations() {
 	for again := true; again; {
 		again = false
 		for _, g := range d.Grants.Config.Grants {
-			own, other := d.Grants.Authority(g.Authority()), d.Grants.Authority(g.AlsoTrust)
+			own := d.Grants.Authority(g.Authority())
+			other := d.Grants.Authority(g.AlsoTrust)
 			if own == nil || other == nil {
 				continue
 			}

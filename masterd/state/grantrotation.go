@@ -136,7 +136,8 @@ func (c *authoritiesWire) makeRoom(a *GrantAuthority) error {
 	case len(c.New) != 1 || c.New[0].Authority != a.Name:
 		return badFormat("authority %s would get no next root", a.Name)
 	case a.Next:
-		a.Roots, a.Next = a.Roots[:len(a.Roots)-1], false
+		a.Roots = a.Roots[:len(a.Roots)-1]
+		a.Next = false
 	case !a.HasRoom():
 		return conflict("authority %s has %d roots, which services may use", a.Name, len(a.Roots))
 	}
@@ -157,7 +158,8 @@ func (d *draft) finishRotation(a *GrantAuthority) error {
 func (a *GrantAuthority) clearRequest() {
 	if a.Rotation != nil {
 		next := *a.Rotation
-		next.Requested, a.Rotation = false, &next
+		next.Requested = false
+		a.Rotation = &next
 	}
 }
 
@@ -178,7 +180,8 @@ func (d *draft) followLostRoles(before *State) {
 		case n.WasCandidate && !n.Flags.Offline: // a recovery takes the role only until the node answers
 			known = true
 		default:
-			known, lost = true, append(lost, LostRole{n.UUID, n.Incarnation, d.now})
+			known = true
+			lost = append(lost, LostRole{n.UUID, n.Incarnation, d.now})
 		}
 	}
 	if known {

@@ -194,7 +194,8 @@ func (s *State) takeGrants(w grantSecrets) error {
 		return nil
 	}
 
-	g, keys := s.Grants, w.Keys
+	g := s.Grants
+	keys := w.Keys
 	for _, a := range g.Authorities {
 		if len(a.Roots) == 0 || len(a.Roots) > len(keys) {
 			return fmt.Errorf("authority %.80q lacks a root or its key", a.Name)

@@ -39,7 +39,8 @@ func (d *draft) followReturnedRoles() {
 	d.ownGrants()
 	for i := range d.Grants.Values {
 		if v := &d.Grants.Values[i]; isAffected(*v) {
-			v.KnownTo, v.Exposed = dropRecords(v.KnownTo, hasReturned), time.Time{}
+			v.KnownTo = dropRecords(v.KnownTo, hasReturned)
+			v.Exposed = time.Time{}
 			if len(v.KnownTo) > 0 {
 				v.Exposed = v.KnownTo[len(v.KnownTo)-1].Time
 			}

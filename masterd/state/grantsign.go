@@ -26,7 +26,8 @@ func (a *GrantAuthority) Issuer() (*services.Root, error) {
 // in DER. Equal states give equal bytes. The lists are valid until the given time; if that is
 // zero, as long as the root.
 func (a *GrantAuthority) SignLists(until time.Time) ([][]byte, error) {
-	rev, lists := a.revocations(), make([][]byte, len(a.Roots))
+	rev := a.revocations()
+	lists := make([][]byte, len(a.Roots))
 	for i, r := range a.Roots {
 		root, err := services.ParseRoot(r.Cert, r.Key)
 		if err != nil {

@@ -53,7 +53,8 @@ func (c *NodeChange) followIsolation(d *draft, n *Node) error {
 	case n.WasScoped && !c.Unmark:
 		return refuseMarked(n.Name)
 	case n.WasScoped:
-		n.Isolation, n.WasScoped = IsolationEnding, false
+		n.Isolation = IsolationEnding
+		n.WasScoped = false
 	case n.Isolation != IsolationEnding:
 		n.Isolation = ""
 	}

@@ -49,7 +49,8 @@ func (u *JobUpdate) storeFindings(j *Job, d *draft) error {
 		return cluster.Errorf(cluster.CodeTooLarge, "job %d: findings over %d bytes", j.ID, maxFindings)
 	}
 	if j.Findings != nil {
-		j.Findings, j.FindingsFinal = u.Findings, u.Status.Ended()
+		j.Findings = u.Findings
+		j.FindingsFinal = u.Status.Ended()
 	}
 	return nil
 }

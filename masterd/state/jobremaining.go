@@ -37,7 +37,8 @@ func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
 		return nil
 	}
 	data, err := marshal(shortenRemaining(list, MaxData))
-	u.Step, u.Data = new(stepRemaining), data
+	u.Step = new(stepRemaining)
+	u.Data = data
 	return err
 }
 
@@ -91,10 +92,12 @@ func shortenRemaining(list remaining.List, limit int) remaining.List {
 	if measureJSON(list) <= limit {
 		return list
 	}
-	room, fits := limit-summaryRoom, make([]bool, len(list))
+	room := limit - summaryRoom
+	fits := make([]bool, len(list))
 	for _, i := range orderByTurns(list) {
 		if size := measureJSON(list[i]) + len(","); size <= room {
-			room, fits[i] = room-size, true
+			room -= size
+			fits[i] = true
 		}
 	}
 	var kept, omitted remaining.List
@@ -115,7 +118,8 @@ func orderByTurns(list remaining.List) []int {
 	turn := make([]int, len(list))
 	seen := map[string]int{}
 	for i, e := range list {
-		order[i], turn[i] = i, seen[string(e.Node)]
+		order[i] = i
+		turn[i] = seen[string(e.Node)]
 		seen[string(e.Node)]++
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return turn[a] - turn[b] })

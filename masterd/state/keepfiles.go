@@ -23,7 +23,8 @@ func (d *draft) recordEmptyNodes(next *Recovered) {
 		if next.Unheard[n.UUID] != 0 && !n.Flags.Offline && n.HeldGrants.IsZero() && len(d.GrantsOf(n.UUID).Items) == 0 {
 			r := Returned{Kind: ReturnedGrants, Node: n.UUID}
 			r.Value = d.identify(&r)
-			next.Empty[n.UUID], next.Carried = true, append(next.Carried, r)
+			next.Empty[n.UUID] = true
+			next.Carried = append(next.Carried, r)
 		}
 	}
 }

@@ -148,7 +148,8 @@ func dropScopesAndDates(m *candmap.Map) {
 // countBitmaps returns how many bitmaps the map may need: one for each scope, because removing a tag
 // may make two equal ones differ, one for no node, and one for each suspended scope.
 func (s *State) countBitmaps() int {
-	scopes, none := s.indexScopes(), new(Scope)
+	scopes := s.indexScopes()
+	none := new(Scope)
 	scopes[none.makeKey()] = none
 	return len(scopes) + len(selectRecords(s.ListReturned(), func(r Returned) bool { return r.Kind == ReturnedScope }))
 }

@@ -159,7 +159,8 @@ func (c comparison) findRevoked(r *Returned) bool {
 	}
 
 	if c.Roster == nil {
-		r.Spared, r.Grants = exemptNoRoster, cluster.Digest{}
+		r.Spared = exemptNoRoster
+		r.Grants = cluster.Digest{}
 		return r.Kind != ReturnedMember
 	}
 	if r.Kind.Holder() == HolderNode {

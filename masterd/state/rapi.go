@@ -131,7 +131,8 @@ func (c *rapiUserWire) apply(d *draft) error {
 		users = append(users, RAPIUser{c.Name, c.Permission, d.now, cluster.NewSecret(c.Hash)})
 		slices.SortFunc(users, func(a, b RAPIUser) int { return strings.Compare(a.Name, b.Name) })
 	}
-	d.RAPI.Users, d.mapped = notEmpty(users), true
+	d.RAPI.Users = notEmpty(users)
+	d.mapped = true
 	return d.RAPI.check()
 }
 
@@ -147,7 +148,8 @@ func (c *RAPIAdminChange) apply(d *draft) error {
 		admins = append(admins, RAPIAdmin{c.Name, c.Permission, c.Digest, c.NotAfter, d.now})
 		slices.SortFunc(admins, func(a, b RAPIAdmin) int { return strings.Compare(a.Name, b.Name) })
 	}
-	d.RAPI.Admins, d.mapped = notEmpty(admins), true
+	d.RAPI.Admins = notEmpty(admins)
+	d.mapped = true
 	return d.RAPI.check()
 }
 

@@ -131,7 +131,8 @@ type mapReach map[string]Reach
 // readReach returns the nodes of the scoped people. The others are not in the result, and so
 // have all nodes.
 func (p NodePlaces) readReach(m *candmap.Map) mapReach {
-	byName, byScope := mapReach{}, map[int]Reach{}
+	byName := mapReach{}
+	byScope := map[int]Reach{}
 	for i, person := range m.ScopedPeople {
 		if _, ok := byScope[person.Scope]; !ok {
 			byScope[person.Scope] = p.makeReach(m.ListNodesOf(&m.ScopedPeople[i]))

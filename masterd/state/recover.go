@@ -72,7 +72,8 @@ func Recover(s *State, r Revival) (*State, error) {
 	}
 
 	head := s.Head().Version
-	m.Epoch, m.Previous = newest.Epoch+1, cluster.DigestOf(r.Maps[len(r.Maps)-1])
+	m.Epoch = newest.Epoch + 1
+	m.Previous = cluster.DigestOf(r.Maps[len(r.Maps)-1])
 	m.Version = max(newest.Version+1, r.Version)
 	if head.Epoch == newest.Epoch {
 		m.Version = max(m.Version, head.Version+1)
@@ -120,7 +121,8 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	d.Gossip = r.Gossip
 	d.GossipToo = cluster.Secret{}
 	d.CA.Next = nil // an unfinished renewal is abandoned
-	d.Nodes, d.ownNodes = maps.Clone(d.Nodes), true
+	d.Nodes = maps.Clone(d.Nodes)
+	d.ownNodes = true
 
 	if !contained {
 		d.adopt(newest, r.Roster)
@@ -156,7 +158,8 @@ func joinChain(chain []ChainEntry, r Revival) (joined []ChainEntry, contained bo
 		if prev != nil && !m.At().Newer(prev.At()) {
 			return nil, false, errors.New("the maps are not in order")
 		}
-		links[i], prev = newEntry(m, payload, prev, r.Term), m
+		links[i] = newEntry(m, payload, prev, r.Term)
+		prev = m
 	}
 	if slices.ContainsFunc(chain, links[len(links)-1].same) {
 		return chain, true, nil
@@ -173,7 +176,8 @@ func (e ChainEntry) same(o ChainEntry) bool { return e.Version == o.Version && e
 
 // adopt replaces nodes and parameters with those of a map and its roster.
 func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
-	old, later := maps.Clone(d.Nodes), d.listLaterMaps()
+	old := maps.Clone(d.Nodes)
+	later := d.listLaterMaps()
 	for _, n := range d.SortedNodes() {
 		if roster.Node(n.UUID) == nil {
 			d.removeNode(markRemoved(n, later))
@@ -248,10 +252,12 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 		c := *old
 		n = &c
 		if old.Incarnation != r.Incarnation || !slices.Equal(old.Server, r.Server) || !slices.Equal(old.Identity, r.Identity) {
-			n.Certs, n.Joined = Certs{}, true
+			n.Certs = Certs{}
+			n.Joined = true
 		}
 		if old.Incarnation != r.Incarnation {
-			n.HostKeysIssued, n.PendingHostKeys = time.Time{}, nil
+			n.HostKeysIssued = time.Time{}
+			n.PendingHostKeys = nil
 		}
 	}
 
@@ -266,12 +272,14 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 	n.Identity = r.Identity
 
 	n.WasCandidate = n.WasCandidate && r.Flags.Offline
-	n.MTime, n.Serial = d.now, n.Serial+1
+	n.MTime = d.now
+	n.Serial++
 
 	n.Keys, n.Voter = nil, false
 	if i := slices.IndexFunc(m.Candidates, func(c candmap.Candidate) bool { return c.UUID == r.UUID }); i >= 0 {
 		c := m.Candidates[i]
-		n.Keys, n.Voter = &CandidateKeys{Client: c.Client, Signing: c.Signing, SSH: c.SSH}, c.Voter
+		n.Keys = &CandidateKeys{Client: c.Client, Signing: c.Signing, SSH: c.SSH}
+		n.Voter = c.Voter
 	}
 	if n.Keys == nil || !slices.Contains(n.Keys.Client, cluster.DigestOf(n.Certs.Candidate)) {
 		n.Certs.Candidate = nil
@@ -341,7 +349,8 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 		}
 
 		n := *old
-		n.MTime, n.Serial = d.now, n.Serial+1
+		n.MTime = d.now
+		n.Serial++
 		n.Voter = id == r.Self
 		if id != r.Self {
 			n.Keys = nil
@@ -372,7 +381,8 @@ func (d *draft) replace(n Node) error {
 		n.CTime = old.CTime
 		n.Serial = old.Serial + 1
 		n.Tags = old.Tags
-		n.Flags.VMCapable, n.Ganeti.Role = old.Flags.VMCapable, old.Ganeti.Role
+		n.Flags.VMCapable = old.Flags.VMCapable
+		n.Ganeti.Role = old.Ganeti.Role
 		n.Confirmed = old.Confirmed
 		if !old.HeldGrants.IsZero() {
 			n.distrust()

@@ -25,14 +25,16 @@ func hasCert(list [][]byte, der []byte) bool {
 // state's CA may then have leaked, and that of the other one is lost. roster is that of the map.
 func (s *State) IsCAReplaced(newest *candmap.Verified, roster *candmap.Roster) bool {
 	e, ok := s.Entry(newest.At())
-	contained, trusted := ok && e.Hash == newest.Hash, listRosterCAs(roster)
+	contained := ok && e.Hash == newest.Hash
+	trusted := listRosterCAs(roster)
 	return !contained && len(trusted) > 0 && !bytes.Equal(trusted[0], s.CA.Cert)
 }
 
 // adoptCAs trusts the CAs of the newest roster until their certificates are renewed, and no CA that was
 // retired. That gives nobody access, because map and roster pin every key.
 func (d *draft) adoptCAs(r Revival) {
-	trusted, own := listRosterCAs(r.Roster), d.CA.Cert
+	trusted := listRosterCAs(r.Roster)
+	own := d.CA.Cert
 	if len(trusted) == 0 {
 		return
 	}

@@ -23,10 +23,12 @@ func (d *draft) adoptMarks(m *candmap.Map, old map[cluster.NodeID]*Node) {
 		}
 	}
 	for id, n := range d.Nodes { // copies, made by adoptNode
-		marked, same := m.IsScopeNode(id), old[id] != nil && old[id].Incarnation == n.Incarnation
+		marked := m.IsScopeNode(id)
+		same := old[id] != nil && old[id].Incarnation == n.Incarnation
 		hadPeople := n.mayHaveScopedPeople()
 		n.WasScoped = marked || (n.WasScoped && !n.Flags.MasterCapable)
-		n.WasCandidate, n.Isolation = n.WasCandidate && !n.WasScoped, ""
+		n.WasCandidate = n.WasCandidate && !n.WasScoped
+		n.Isolation = ""
 		switch {
 		case inScope[id] || (marked && same):
 			n.Isolation = IsolationComplete
@@ -149,9 +151,11 @@ func (s *State) findMarkedMachine(next *State, newest *candmap.Map) (_ cluster.N
 
 // describePinned tells root how to give a person selectors again. old may be nil.
 func (s *State) describePinned(a, old *Admin, newest *candmap.Map) string {
-	why, selectors := "the older state does not have the selectors", []string{"SELECTOR"}
+	why := "the older state does not have the selectors"
+	selectors := []string{"SELECTOR"}
 	if old != nil && old.Scope != nil {
-		why, selectors = "the selectors or tags of the older state are outdated", s.ListSelectors(old.Scope)
+		why = "the selectors or tags of the older state are outdated"
+		selectors = s.ListSelectors(old.Scope)
 	}
 	if len(selectors) > MaxScopeTags {
 		selectors = []string{"SELECTOR"}

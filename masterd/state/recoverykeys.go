@@ -26,7 +26,8 @@ func (c *RecoveryChange) level() int {
 }
 
 func (c *RecoveryChange) apply(d *draft) error {
-	d.Recovery, d.mapped = c.Recovery, true
+	d.Recovery = c.Recovery
+	d.mapped = true
 	return d.setRecoveryRecipients(c.Recipients)
 }
 

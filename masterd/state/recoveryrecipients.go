@@ -65,7 +65,8 @@ func (d *draft) recordRecipientOwner(a *Admin) {
 	if a == nil || len(d.RecoveryRecipients.Keys) == 0 {
 		return
 	}
-	keys, own := slices.Clone(d.RecoveryRecipients.Keys), a.ListFingerprints()
+	keys := slices.Clone(d.RecoveryRecipients.Keys)
+	own := a.ListFingerprints()
 	for i, k := range keys {
 		if slices.Contains(own, k.Fingerprint) {
 			keys[i].Person = a.Name

@@ -52,7 +52,8 @@ type caWire struct {
 func (c CAChange) wire() any {
 	w := caWire{Step: c.Step, Job: c.Job}
 	if c.Next != nil {
-		w.Cert, w.Key = c.Next.Cert, c.Next.Key.Reveal()
+		w.Cert = c.Next.Cert
+		w.Key = c.Next.Key.Reveal()
 	}
 	return w
 }
@@ -220,7 +221,8 @@ func (c *gossipKeysWire) apply(d *draft) error {
 	if !known {
 		return conflict("the first gossip key is one that no node has yet")
 	}
-	d.Gossip, d.GossipToo = cluster.NewSecret(c.Keys[0]), cluster.Secret{}
+	d.Gossip = cluster.NewSecret(c.Keys[0])
+	d.GossipToo = cluster.Secret{}
 	if len(c.Keys) == 2 {
 		if bytes.Equal(c.Keys[0], c.Keys[1]) {
 			return badFormat("one gossip key is listed twice")

@@ -211,7 +211,8 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 // The connections of a person outlast the key. That counts only if confirmations are stored,
 // because without them every old key would seem open.
 func (r *Revocations) mayStillWork(k *RevokedKey, cleared Clearance, at time.Time) bool {
-	end, mayBeConnected := r.FindExpiry(k, cleared.Version), k.Holder.Kind == remaining.Person && len(r.Cleared) > 0
+	end := r.FindExpiry(k, cleared.Version)
+	mayBeConnected := k.Holder.Kind == remaining.Person && len(r.Cleared) > 0
 	return end.IsZero() || end.After(at) || mayBeConnected || slices.Contains(cleared.Except, k.Fingerprint)
 }
 

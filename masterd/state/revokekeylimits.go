@@ -14,7 +14,8 @@ import (
 // them. It forgets those whose limits are lifted, or that are not listed. It must run before the
 // records of keys that are given back are dropped.
 func (r *Revocations) followKeyLimits(step *mapStep) {
-	earlier, lost := r.indexEarlierAccess(step), map[string]Reach{}
+	earlier := r.indexEarlierAccess(step)
+	lost := map[string]Reach{}
 	for _, k := range r.Partial {
 		lost[k.Fingerprint] = k.unite(Reach{true, lost[k.Fingerprint].Bits})
 	}
@@ -45,7 +46,8 @@ func (r *Revocations) followKeyLimits(step *mapStep) {
 // indexEarlierAccess returns, by fingerprint, what earlier maps allowed a key. The Version of each
 // record is that of the map that ends this access.
 func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPerson {
-	index, narrowed := map[string][]NarrowedPerson{}, map[string]NarrowedPerson{}
+	index := map[string][]NarrowedPerson{}
+	narrowed := map[string]NarrowedPerson{}
 	for _, p := range r.Narrowed {
 		narrowed[p.Name] = p
 	}
@@ -117,6 +119,7 @@ func (p NarrowedPerson) addKey(key string, was NarrowedPerson) NarrowedPerson {
 		}
 		p.Options[key] = options
 	}
-	p.Readmitted, was.Options = p.Readmitted || was.Readmitted, nil
+	p.Readmitted = p.Readmitted || was.Readmitted
+	was.Options = nil
 	return p.merge(was)
 }

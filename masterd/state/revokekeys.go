@@ -19,10 +19,12 @@ func listKeys(m *candmap.Map, reach mapReach) (list []*listedKey, index map[stri
 	index = map[string]*listedKey{}
 	add := func(k listedKey) {
 		if first := index[k.Fingerprint]; first != nil {
-			first.Holder, first.Node = remaining.SharedSSHKey, cluster.NodeID{}
+			first.Holder = remaining.SharedSSHKey
+			first.Node = cluster.NodeID{}
 			return
 		}
-		list, index[k.Fingerprint] = append(list, &k), &k
+		list = append(list, &k)
+		index[k.Fingerprint] = &k
 	}
 
 	for _, p := range m.ListAllPeople() {
@@ -86,7 +88,8 @@ func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuth
 
 // followKeys keeps the records of keys that end on all their nodes.
 func (r *Revocations) followKeys(step *mapStep, level int) {
-	next, expiry := step.next, step.expiry
+	next := step.next
+	expiry := step.expiry
 	var changed []RevokedKey
 	for _, k := range step.had {
 		if step.hasIndex[k.Fingerprint] == nil {
@@ -117,8 +120,10 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 
 // revokeKey makes the record of a key that a map does not list any more.
 func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
-	k.Version, k.Time = next.At(), next.Issued
-	k.Expires, k.Ends = times.PickEarlierExpiry(e.SelectTime(&k), k.Ends), time.Time{}
+	k.Version = next.At()
+	k.Time = next.Issued
+	k.Expires = times.PickEarlierExpiry(e.SelectTime(&k), k.Ends)
+	k.Ends = time.Time{}
 	k.Renewed = k.Holder == remaining.SharedSSHKey || slices.ContainsFunc(next.Candidates, func(c candmap.Candidate) bool { return c.UUID == k.Node })
 	if k.Credential == remaining.SSHKey && next.SSHReach == cluster.ReachNone {
 		k.Renewed = false

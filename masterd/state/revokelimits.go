@@ -70,7 +70,8 @@ func (r *Revocations) followLimits(step *mapStep) {
 			record, known = limit, true
 		}
 
-		record.Name, record.Options = p.Name, selectLaxer(record.Options, &p)
+		record.Name = p.Name
+		record.Options = selectLaxer(record.Options, &p)
 		record.Reach = record.unite(Reach{true, lost[name].Bits}).intersect(step.hasReach[p.Name])
 		if known && record.isLimitedBy(&p) {
 			r.Narrowed = append(r.Narrowed, record)

@@ -81,7 +81,8 @@ func limitReach[T any](list []T, nodes Reach, reachOf func(*T) *Reach) []T {
 	for i := range list {
 		if old := *reachOf(&list[i]); old.Scoped && !nodes.covers(old) {
 			if !isCopy {
-				list, isCopy = slices.Clone(list), true
+				list = slices.Clone(list)
+				isCopy = true
 			}
 			*reachOf(&list[i]) = old.intersect(nodes)
 		}
@@ -148,7 +149,8 @@ func (r *Revocations) followSchedules(step *mapStep) {
 // limitPartial merges the records of keys that have too many, and then drops the oldest ones
 // beyond the limit. The list must be a copy.
 func (r *Revocations) limitPartial() {
-	byKey, waiting := map[string][]*RevokedKey{}, r.indexUncleared()
+	byKey := map[string][]*RevokedKey{}
+	waiting := r.indexUncleared()
 	for i := range r.Partial {
 		k := &r.Partial[i]
 		byKey[k.Fingerprint] = append(byKey[k.Fingerprint], k)
@@ -191,14 +193,16 @@ type clearedReach struct {
 
 func (r *Revocations) indexUncleared() unclearedNodes {
 	places := r.Nodes.IndexPlaces()
-	list, others := unclearedNodes{}, clearedReach{nodes: places.makeReach(r.Nodes)}
+	list := unclearedNodes{}
+	others := clearedReach{nodes: places.makeReach(r.Nodes)}
 	for _, g := range r.Cleared {
 		if len(g.Nodes) == 0 {
 			others.Clearance = g.Clearance
 			continue
 		}
 		named := places.makeReach(g.Nodes)
-		list, others.nodes = append(list, clearedReach{g.Clearance, named}), others.nodes.subtract(named)
+		list = append(list, clearedReach{g.Clearance, named})
+		others.nodes = others.nodes.subtract(named)
 	}
 	return append(list, others)
 }

@@ -28,7 +28,8 @@ func (c *ReturnedConfirm) apply(d *draft) error {
 			WithHint("gnt-cluster suspended lists what does, each with its command")
 	}
 	next := d.copyRecovered()
-	next.Returned, d.mapped = slices.DeleteFunc(next.Returned, covers), true
+	next.Returned = slices.DeleteFunc(next.Returned, covers)
+	d.mapped = true
 	return nil
 }
 

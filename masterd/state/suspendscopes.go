@@ -92,7 +92,8 @@ func (r *Returned) restrictOptions(p *candmap.Person) cluster.OptionsByKey {
 		return p.Options
 	}
 	o := p.Options.Find(p.SSH[i])
-	o.NoTouchRequired, o.VerifyRequired = o.NoTouchRequired && r.Options.NoTouchRequired, o.VerifyRequired || r.Options.VerifyRequired
+	o.NoTouchRequired = o.NoTouchRequired && r.Options.NoTouchRequired
+	o.VerifyRequired = o.VerifyRequired || r.Options.VerifyRequired
 	return p.Options.With(p.SSH[i], o)
 }
 
@@ -114,7 +115,8 @@ func (s *State) ResolveNodes(a *Admin) (nodes []cluster.NodeID, scoped bool) {
 		}
 		allowed := s.listReached(r.Reach)
 		if !scoped {
-			nodes, scoped = s.ResolveScope(&Scope{Nodes: allowed}), true
+			nodes = s.ResolveScope(&Scope{Nodes: allowed})
+			scoped = true
 		}
 		nodes = selectRecords(nodes, func(id cluster.NodeID) bool {
 			_, ok := slices.BinarySearchFunc(allowed, id, CompareID)
@@ -190,7 +192,8 @@ func (d *draft) takeOverMarks(found []Returned) {
 		if n.Isolation == IsolationEnding {
 			n.Isolation = ""
 		}
-		n.MTime, n.Serial = d.now, n.Serial+1
+		n.MTime = d.now
+		n.Serial++
 		d.putNode(&n)
 		found[i].Spared = ""
 	}

@@ -26,14 +26,16 @@ func people(s *state.State, now time.Time) []Person {
 
 	counts := s.CountNodes(now)
 	for i := range s.Admins {
-		a, p := &s.Admins[i], of(s.Admins[i].Name)
+		a := &s.Admins[i]
+		p := of(s.Admins[i].Name)
 		if len(a.SSH) > 0 {
 			p.Access = append(p.Access, describeRoot(s, a, counts[a.Name]))
 		}
 		if a.Recipient != "" {
 			p.Access = append(p.Access, "unlock candidates and backups")
 		}
-		p.From, p.Ended = append(p.From, s.Origins(a)...), a.Expired(now)
+		p.From = append(p.From, s.Origins(a)...)
+		p.Ended = a.Expired(now)
 		if !a.Until.IsZero() {
 			p.Until = &a.Until
 		}

@@ -42,7 +42,8 @@ type Facts struct {
 
 // Build makes the data of the page for callers with the permission admin.
 func Build(f *Facts) *Status {
-	s, h := f.State, f.assessHealth()
+	s := f.State
+	h := f.assessHealth()
 	out := &Status{
 		Now:         f.Now.UTC(),
 		Cluster:     s.Cluster.Name,
@@ -112,7 +113,8 @@ func (f *Facts) assessHealth() *health.Assessment {
 
 // describeNode describes a node, and counts it in the spread of the map.
 func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Node {
-	node, c := h.FindNode(n.UUID), h.Contacts[n.UUID]
+	node := h.FindNode(n.UUID)
+	c := h.Contacts[n.UUID]
 	out := Node{Name: n.Name, Role: f.State.Role(n.UUID), Voter: n.Voter, Health: string(node.Condition()), Level: levels[node.Condition().Describe().Level]}
 	out.State, out.Problem = describeFindings(node.Findings)
 	if !h.Leads && node.Condition() == health.Unknown {

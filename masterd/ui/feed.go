@@ -85,7 +85,8 @@ func (f *Feed) News() News {
 		return f.news
 	}
 
-	f.steady, f.sent = string(steady), now
+	f.steady = string(steady)
+	f.sent = now
 	f.publish(false, s, s.ForReaders())
 	return f.news
 }
@@ -112,7 +113,8 @@ func (f *Feed) publish(trouble bool, admin, reader any) {
 // steady returns the data without times that change all the time.
 func (s *Status) steady() *Status {
 	out := *s
-	out.Now, out.Nodes = time.Time{}, slices.Clone(s.Nodes)
+	out.Now = time.Time{}
+	out.Nodes = slices.Clone(s.Nodes)
 	for i := range out.Nodes {
 		out.Nodes[i].Lease = nil
 	}

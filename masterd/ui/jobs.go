@@ -15,7 +15,8 @@ import (
 // listJobs returns the jobs that have not ended, and those after which a node may still trust
 // what was changed.
 func listJobs(h *health.Assessment) []Job {
-	out, progress := []Job{}, confirmations{h, map[string]time.Time{}}
+	out := []Job{}
+	progress := confirmations{h, map[string]time.Time{}}
 	for _, j := range h.State.SortedJobs() {
 		if len(out) == mostJobs {
 			break
@@ -54,7 +55,8 @@ func (c confirmations) listWaiting(j *state.Job) []Waiting {
 			w.Until = nil
 		}
 		if u.EndUnknown != "" {
-			w.Until, mayTrust = nil, true
+			w.Until = nil
+			mayTrust = true
 			w.Why = cmp.Or(w.Why, "it does not answer") + "; the end of its trust is not known, because " + safetext.Line(u.EndUnknown)
 		}
 		if !j.Status.Ended() || (mayTrust && c.isUnconfirmed(j, u.Node)) {

@@ -116,7 +116,8 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 	s := stream{w: w, conn: http.NewResponseController(w), may: p.allow(r)}
 	_ = s.conn.SetReadDeadline(time.Time{}) // not supported: the server ends the stream, and the browser comes again
 
-	ticks, end := time.NewTicker(look), time.NewTimer(streamLife)
+	ticks := time.NewTicker(look)
+	end := time.NewTimer(streamLife)
 	defer ticks.Stop()
 	defer end.Stop()
 
@@ -151,10 +152,12 @@ func (s *stream) tell(news *News) error {
 	}
 	s.wrote = time.Now()
 	_ = s.conn.SetWriteDeadline(s.wrote.Add(patience)) // not supported: the server's own limit counts
-	event, text := "status", news.For(s.may)
+	event := "status"
+	text := news.For(s.may)
 	switch {
 	case news.Serial == s.seen:
-		event, text = "alive", []byte("{}")
+		event = "alive"
+		text = []byte("{}")
 	case news.Trouble:
 		event = "trouble"
 	}

@@ -31,7 +31,8 @@ type shownRemedy finding.Step
 
 // showVerdict replaces all members that follow from the verdict.
 func (s *Status) showVerdict(v verdict.Verdict) {
-	s.Level, s.Headline = cmp.Or(levels[v.Level], s.Level), cmp.Or(v.Headline, s.Headline)
+	s.Level = cmp.Or(levels[v.Level], s.Level)
+	s.Headline = cmp.Or(v.Headline, s.Headline)
 	s.Findings = []shownFinding{}
 	s.Problems = listProblems(v.Findings)
 	s.Verify = describeVerify(v.Verify)

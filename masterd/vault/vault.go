@@ -115,7 +115,8 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 	}
 
 	if next != nil && next.Equal(signing) { // its retirement was interrupted
-		next, err = nil, atomicfile.Remove(v.at.NextSigningKey())
+		next = nil
+		err = atomicfile.Remove(v.at.NextSigningKey())
 		if err != nil {
 			return fmt.Errorf("read signing key: %w", err)
 		}

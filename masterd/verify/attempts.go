@@ -71,7 +71,8 @@ func (c *check) chooseLoginProbes(a *attempts, turn int) {
 	n := (len(c.answers) + nodesPerLogin - 1) / nodesPerLogin
 	for i, p := range a.probes {
 		p.login = c.opts.AllPairs || !tried[p.to] || (i-turn*n%len(a.probes)+len(a.probes))%len(a.probes) < n
-		p.login, tried[p.to] = p.login && !c.hasStrictPenalties(p.to), true
+		p.login = p.login && !c.hasStrictPenalties(p.to)
+		tried[p.to] = true
 	}
 }
 

@@ -78,7 +78,8 @@ func (c *check) checkClocks() {
 func (c *check) compareWithMaster(n *state.Node) clocks.Reading {
 	r, ok := c.readings[n.UUID]
 	if master := c.readings[c.s.Master]; ok {
-		r.Offset, r.Error = r.Offset-master.Offset, r.Error+master.Error
+		r.Offset -= master.Offset
+		r.Error += master.Error
 	}
 	return r
 }

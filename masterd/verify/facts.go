@@ -156,7 +156,8 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 		}
 	}
 
-	found, failed := map[cluster.NodeID]rpc.NodeFacts{}, map[cluster.NodeID]error{}
+	found := map[cluster.NodeID]rpc.NodeFacts{}
+	failed := map[cluster.NodeID]error{}
 	for _, r := range task.Collect(c.listAnswering(), task.Unlimited, func(n *state.Node) (rpc.NodeFacts, error) {
 		f, err := c.ask.Facts(ctx, n.UUID, req)
 		f.Files = selectDerivedFiles(f) // at once, so that the excess of many nodes is not kept

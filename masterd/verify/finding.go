@@ -104,7 +104,8 @@ func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	if n := c.s.NodeByName(cluster.Name(name)); n != nil && kind == "node" {
 		f.Node = n.UUID
 	}
-	c.findings, c.pending = append(c.findings, f), f
+	c.findings = append(c.findings, f)
+	c.pending = f
 	return f
 }
 

@@ -137,7 +137,8 @@ func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) 
 	defer cancel()
 
 	var mu sync.Mutex
-	c.answers, c.readings = map[cluster.NodeID]rpc.NodeState{}, map[cluster.NodeID]clocks.Reading{}
+	c.answers = map[cluster.NodeID]rpc.NodeState{}
+	c.readings = map[cluster.NodeID]clocks.Reading{}
 	failed := map[cluster.NodeID]error{}
 	for _, n := range c.listOnline() {
 		if isSilence(before[n.UUID]) {
@@ -146,7 +147,8 @@ func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) 
 	}
 
 	task.ForEach(c.listNotSilent(before), task.Unlimited, func(_ int, n *state.Node) {
-		began, sent := time.Now(), c.clock()
+		began := time.Now()
+		sent := c.clock()
 		a, err := c.ask.State(ctx, n.UUID)
 		got := c.clock()
 

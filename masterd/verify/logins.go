@@ -74,7 +74,8 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 		gone[l.from] = gone[l.from] || l.err != nil
 	}
 
-	sources, byTarget := c.listSources(), indexByTarget(made)
+	sources := c.listSources()
+	byTarget := indexByTarget(made)
 	for _, to := range c.listAnswering() {
 		t := groupLogins(byTarget[to])
 		want := loginsToFail - len(t.failed)
@@ -222,8 +223,10 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 	case len(reply.Results) != 1 || reply.Results[0].Node != l.to.UUID:
 		l.problem, l.obstacle = "there was no attempt", fault.Unreachable
 	default:
-		l.problem, l.unknownKey = joinLines(reply.Results[0].Error), reply.Results[0].Stranger
-		l.ownKey, l.obstacle = reply.Results[0].Forbidden, reply.Results[0].ClassifyError()
+		l.problem = joinLines(reply.Results[0].Error)
+		l.unknownKey = reply.Results[0].Stranger
+		l.ownKey = reply.Results[0].Forbidden
+		l.obstacle = reply.Results[0].ClassifyError()
 	}
 	if l.isTimeout(time.Since(began)) {
 		c.silentSSHD.addNode(l.to.UUID)

@@ -89,7 +89,8 @@ func (c *check) checkKeyOptions(n *state.Node, p candmap.Person, lines []rpc.Sec
 		if !k.IsSecurityKey() {
 			continue
 		}
-		fingerprint, want := k.Fingerprint(), p.Options.Find(k)
+		fingerprint := k.Fingerprint()
+		want := p.Options.Find(k)
 		if i := slices.IndexFunc(lines, func(l rpc.SecurityKeyLine) bool { return l.Fingerprint == fingerprint && l.KeyOptions != want }); i >= 0 {
 			c.reportNode(n, CodeNodeSSH,
 				"The SSH key %s of administrator '%s' has the options '%s' "+
@@ -112,15 +113,18 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 	if p.Until.IsZero() || p.Until.Sub(c.readExpiryClock()) > peopleNotice {
 		return
 	}
-	until, extend := p.Until.UTC().Format(time.RFC3339), runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name))
-	text, cleanup := "access expires "+until, ""
+	until := p.Until.UTC().Format(time.RFC3339)
+	extend := runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name))
+	text := "access expires " + until
+	cleanup := ""
 	remedies := []finding.Remedy{
 		extend.WithCondition("if the person is to keep the access"),
 		giveAdvice("set another time, or give somebody else access, too").WithCondition("or"),
 	}
 	if p.Expired(c.readExpiryClock()) {
 		remove := runInCluster("gnt-cluster admin remove %s", quoteWord(p.Name))
-		text, cleanup = "access expired "+until, "; if the person has left: "+remove.Command
+		text = "access expired " + until
+		cleanup = "; if the person has left: " + remove.Command
 		remedies = []finding.Remedy{remove.WithCondition("if the person has left"), extend.WithCondition("or to give access again")}
 	}
 	if last := c.listLastKeyKinds(p); len(last) > 0 {

@@ -175,7 +175,8 @@ func (c *check) reportStrayKey(lines []strayLine) {
 	if len(lines) == 0 {
 		return
 	}
-	name, text := lines[0].name, "an SSH key would outlast a removal of the person"
+	name := lines[0].name
+	text := "an SSH key would outlast a removal of the person"
 	if p := c.s.Admin(name); p != nil && p.IsLimited() {
 		text += ", and is not limited by --from and --until"
 	}

@@ -74,9 +74,11 @@ func (c *check) fetchClaims(ctx context.Context) map[cluster.NodeID]rpc.Overrule
 // has no record. Root cannot confirm anything then. So what is not about people and users is
 // reported only until root trusts the map in force.
 func (c *check) examineClaims(ctx context.Context, claims map[cluster.NodeID]rpc.OverruledClaim) (all []state.Returned) {
-	examined, told := map[cluster.Digest]bool{}, map[string]bool{}
+	examined := map[cluster.Digest]bool{}
+	told := map[string]bool{}
 	for _, n := range c.listOnline() {
-		claim, trusts := claims[n.UUID], c.answers[n.UUID].Overruled == nil
+		claim := claims[n.UUID]
+		trusts := c.answers[n.UUID].Overruled == nil
 		if claim.Version.IsZero() || examined[claim.Hash] {
 			continue
 		}
@@ -87,7 +89,8 @@ func (c *check) examineClaims(ctx context.Context, claims map[cluster.NodeID]rpc
 		examined[claim.Hash] = proven && !trusts
 		for _, r := range found {
 			if key := fmt.Sprint(r.Kind, r.Name, r.Node, r.Value); !told[key] && isReportedWithoutRecord(r.Kind, trusts) {
-				told[key], all = true, append(all, r)
+				told[key] = true
+				all = append(all, r)
 			}
 		}
 	}

@@ -67,7 +67,8 @@ func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[st
 		var prints, reasons []string
 		for _, k := range p.SSH {
 			if i := slices.IndexFunc(a.RefusedKeys, func(r rpc.RefusedKey) bool { return r.Key.Equal(k) }); i >= 0 {
-				prints, reasons = append(prints, sshkeys.Fingerprint(k)), append(reasons, a.RefusedKeys[i].Why...)
+				prints = append(prints, sshkeys.Fingerprint(k))
+				reasons = append(reasons, a.RefusedKeys[i].Why...)
 			}
 		}
 		if len(prints) == 0 {

@@ -13,7 +13,8 @@ import (
 // checkExpiry reports a certificate that expires soon, and returns the finding, or nil if it is
 // still good for long.
 func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Finding {
-	left, severity := ends.Sub(c.readExpiryClock()), "WARNING"
+	left := ends.Sub(c.readExpiryClock())
+	severity := "WARNING"
 	if left >= certWarning {
 		return nil
 	}

@@ -15,10 +15,12 @@ func (c *check) checkRotations() {
 	}
 	var running []grants.Rotation
 	for _, r := range c.ask.Rotations() {
-		shared, severity := health.DescribeRotation(r, c.now), "ERROR"
+		shared := health.DescribeRotation(r, c.now)
+		severity := "ERROR"
 		if shared.Severity == finding.Busy {
 			shared.Advisory = true
-			running, c.notices = append(running, r), append(c.notices, shared)
+			running = append(running, r)
+			c.notices = append(c.notices, shared)
 			continue
 		}
 		if shared.Severity == finding.Warning {

@@ -15,7 +15,8 @@ import (
 
 // checkServices compares what a node says of its services with what they should have.
 func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc.GrantsReport) {
-	list, told := c.s.GrantsOf(n.UUID), len(c.findings)
+	list := c.s.GrantsOf(n.UUID)
+	told := len(c.findings)
 	if n.HeldGrants.IsZero() {
 		c.reportStrayGrants(n, list, r)
 		for _, i := range list.Items {
@@ -87,7 +88,8 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 
 	at := slices.IndexFunc(r.Grants, func(g rpc.GrantReport) bool { return g.Name == i.Name })
 	if at < 0 {
-		at, r.Grants = 0, []rpc.GrantReport{{Name: i.Name, Missing: true}}
+		at = 0
+		r.Grants = []rpc.GrantReport{{Name: i.Name, Missing: true}}
 	}
 	g := r.Grants[at]
 
@@ -159,7 +161,8 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 	const overdue = "the renewal of certificates for services is late"
 	remedies := []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(n.Name, "rolekey-noded")}
 	now := c.now.Add(-c.masterLead)
-	window, late := g.Ends.Sub(g.Renews), now.Sub(g.Renews)-c.findAllowance()
+	window := g.Ends.Sub(g.Renews)
+	late := now.Sub(g.Renews) - c.findAllowance()
 	switch {
 	case !now.Before(g.Ends):
 		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, formatTime(g.Ends)).
@@ -196,7 +199,8 @@ func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 		action, patience = "restart", restartGrace
 	}
 	text := fmt.Sprintf("unit %s is not %sed since %s, so it uses former files: %s", u.Unit, action, formatTime(u.Since), cmp.Or(u.Problem, "it is due"))
-	cause, detail := "services use former files until their "+action, u.Unit+": "+cmp.Or(u.Problem, "it is due")
+	cause := "services use former files until their " + action
+	detail := u.Unit + ": " + cmp.Or(u.Problem, "it is due")
 
 	switch {
 	case u.Blocked:

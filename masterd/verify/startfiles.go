@@ -55,7 +55,8 @@ func (c *check) hasFaultyMasterdFiles(n *state.Node) bool {
 // restart, or nil. It prefers a voter, which can become the master.
 func (c *check) findIntactCandidate(n *state.Node) (intact *state.Node) {
 	for _, other := range c.s.Candidates() {
-		report, entry := c.facts[other.UUID].StartFiles, c.held.Candidate(other.UUID)
+		report := c.facts[other.UUID].StartFiles
+		entry := c.held.Candidate(other.UUID)
 		if other.UUID == n.UUID || entry == nil || report == nil || !report.Intact || len(report.Faults) > 0 {
 			continue
 		}

@@ -154,7 +154,8 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 	trying, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	a := c.startAttempts(trying)
-	keys, services := c.findKeys(trying), c.askGrants(trying)
+	keys := c.findKeys(trying)
+	services := c.askGrants(trying)
 
 	c.checkConsistency(ctx)
 	c.runEach(

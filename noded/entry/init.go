@@ -250,7 +250,8 @@ func (i *Installer) recovery(f founding, recipients []string) (candmap.Recovery,
 		return candmap.Recovery{Keys: []candmap.SigningKey{}}, "", nil
 	}
 
-	path, note := i.recoveryFile(f.Cluster), filepath.Join(i.initDir(), recoveryNote)
+	path := i.recoveryFile(f.Cluster)
+	note := filepath.Join(i.initDir(), recoveryNote)
 	var kept candmap.Recovery
 	if ok, err := atomicfile.ReadJSON(note, &kept); err != nil || ok {
 		return kept, path, err

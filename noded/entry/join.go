@@ -113,7 +113,8 @@ func (i *Installer) join(ctx context.Context, t pki.TokenFields, addrs []netip.A
 		return reply, fmt.Errorf("this node has joined, but does not serve yet: %w", err)
 	}
 
-	reply.Node, reply.Version = in.id.Node, w.newest.At()
+	reply.Node = in.id.Node
+	reply.Version = w.newest.At()
 	return reply, nil
 }
 

@@ -91,7 +91,8 @@ func (e *Evictions) keep(of func(rpc.Eviction) bool) (changed bool, err error) {
 	defer e.mu.Unlock()
 	next := slices.DeleteFunc(slices.Clone(e.List()), func(x rpc.Eviction) bool { return !of(x) })
 	if len(next) != len(e.List()) {
-		changed, e.saved = true, false
+		changed = true
+		e.saved = false
 		e.held.Store(&next)
 	}
 	return changed, e.save(next)

@@ -86,7 +86,8 @@ func (f folder) read(generation string) (map[string][]byte, error) {
 			path = filepath.Join(other(generation), name) // see LocateCurrent
 		}
 		b, readErr := f.root.ReadFile(path)
-		files[name], err = b, errors.Join(err, readErr)
+		files[name] = b
+		err = errors.Join(err, readErr)
 	}
 	return files, err
 }

@@ -144,10 +144,12 @@ func (w *Watch) look(ctx context.Context) {
 		return
 	}
 
-	port, input := w.port(n.Ports.SSH, own.ports), describeInput(own, n)
+	port := w.port(n.Ports.SSH, own.ports)
+	input := describeInput(own, n)
 	same := port == n.Ports.SSH && sameKeys(own.keys, n.HostKeys)
 	if same && (!w.open || (!n.Flags.MasterCandidate && !n.Flags.Offline && w.said == "")) {
-		w.logged, w.open = "", false
+		w.logged = ""
+		w.open = false
 		w.progress.Finish(input, nil)
 		return
 	}
@@ -172,7 +174,8 @@ func (w *Watch) look(ctx context.Context) {
 		return
 	}
 
-	w.said, w.saidAt = what, w.cfg.Now()
+	w.said = what
+	w.saidAt = w.cfg.Now()
 }
 
 // describeInput returns what decides whether the master must be told of sshd.
@@ -217,7 +220,8 @@ func (w *Watch) failed(err error) {
 	if refused(err) {
 		w.pause = askEvery
 	}
-	w.hold, w.pause = w.cfg.Now().Add(w.pause), task.Backoff{First: lookEvery, Max: askEvery}.Next(w.pause)
+	w.hold = w.cfg.Now().Add(w.pause)
+	w.pause = task.Backoff{First: lookEvery, Max: askEvery}.Next(w.pause)
 }
 
 // refused reports whether the master has understood a statement and rejects it.

@@ -29,7 +29,8 @@ const (
 // the keyserver that a new node has joined, which invalidates the node's admission
 // string.
 func (c *Certificates) Renew(ctx context.Context) error {
-	wait, told := renewFirst, false
+	wait := renewFirst
+	told := false
 	for {
 		news := c.cfg.News.Wait() // the roster may have a new name or address
 		next, err := c.renewDue(ctx)

@@ -130,7 +130,8 @@ func (s *Sessions) auditEnd(l *login, v verdict) {
 		case v.cause == byKey:
 			e.Person, e.Before["key"] = v.person, v.key
 		case len(keys) > 0:
-			e.Person, e.Before["key"] = s.findOwner(keys[0]).Person, strings.Join(keys, ",")
+			e.Person = s.findOwner(keys[0]).Person
+			e.Before["key"] = strings.Join(keys, ",")
 		}
 		s.cfg.Audit.Write(e)
 	}

@@ -72,7 +72,8 @@ func readBirthTime(f *os.File, otherwise time.Time) time.Time {
 // parseText reads lines like "publickey ssh-ed25519 AAAA..." and "password". It reports whether
 // there are lines and sshd could have written all of them.
 func (a *authFile) parseText(text string) (valid bool) {
-	valid, a.plain = text != "", true
+	valid = text != ""
+	a.plain = true
 	for line := range strings.Lines(text) {
 		method, about, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		switch a.method = method; method {

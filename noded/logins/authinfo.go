@@ -103,7 +103,8 @@ func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out 
 
 		out.keys = append(out.keys, f.keys...)
 		if len(out.files) == 1 && f.intact && wasMadeAtLogin(f.changed, l.findStartTime(), oldest) {
-			out.own, out.trusted = f, unanimous && f.plain
+			out.own = f
+			out.trusted = unanimous && f.plain
 		}
 	}
 

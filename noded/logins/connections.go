@@ -77,7 +77,8 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 			l := at[c.Link()]
 			if l == nil {
 				l = &login{conn: c}
-				at[c.Link()], found = l, append(found, l)
+				at[c.Link()] = l
+				found = append(found, l)
 			}
 			l.serves = append(l.serves, p)
 		}
@@ -93,7 +94,8 @@ func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process, hasTCP func(p
 	for _, p := range serve {
 		if len(s.cfg.Local) == 0 && !hasTCP(p) && s.proc.ServesWithoutTCP(p) && s.proc.SharesRoot(p) {
 			l := &login{serves: append([]processes.Process{p}, processes.Descendants(p.PID, serve)...)}
-			found, rest = append(found, l), slices.DeleteFunc(rest, func(p processes.Process) bool { return l.isServedBy(p.PID) })
+			found = append(found, l)
+			rest = slices.DeleteFunc(rest, func(p processes.Process) bool { return l.isServedBy(p.PID) })
 		}
 	}
 	return found, rest
@@ -156,7 +158,8 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 	if err != nil {
 		return nil, err
 	}
-	found, isHeld := map[string]processes.Connection{}, map[string]bool{}
+	found := map[string]processes.Connection{}
+	isHeld := map[string]bool{}
 	for _, link := range slices.Concat(slices.Collect(maps.Values(links))...) {
 		isHeld[link] = true
 	}

@@ -264,7 +264,8 @@ func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
 		for _, child := range s.proc.OmitGaneti(s.root, processes.Descendants(p.PID, list)) {
 			sig := syscall.SIGHUP
 			if processes.IsSSHD(child.Title) {
-				sig, s.ended[child.Name()] = syscall.SIGKILL, true
+				sig = syscall.SIGKILL
+				s.ended[child.Name()] = true
 			}
 			s.proc.SendSignal(child, sig)
 		}

@@ -67,7 +67,8 @@ func (a *authInfo) deriveIdentity() (id identity) {
 	case slices.ContainsFunc(a.possible, func(f *authFile) bool { return !f.saysSame(a.possible[0]) }):
 		id.certainty = narrowed
 	default:
-		id.certainty, id.method = exact, a.possible[0].method
+		id.certainty = exact
+		id.method = a.possible[0].method
 	}
 	return id
 }

@@ -37,7 +37,8 @@ func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time)
 		}
 	}
 	slices.SortFunc(idle, func(a, b *login) int { return cmp.Compare(b.findEarliestFileTime(), a.findEarliestFileTime()) })
-	folders, candidates := authFolders{uid, map[fileID][]*authFile{}}, make([][]*authFile, len(idle))
+	folders := authFolders{uid, map[fileID][]*authFile{}}
+	candidates := make([][]*authFile, len(idle))
 	for i, l := range idle {
 		candidates[i] = l.selectCandidates(folders.listFiles(s.translatePath(l.serves[0].PID, "/tmp")), taken, listed)
 	}
@@ -77,7 +78,8 @@ func numberFiles(candidates [][]*authFile) (files []*authFile, numbered [][]int)
 	for i, list := range candidates {
 		for _, f := range list {
 			if _, ok := numbers[f]; !ok {
-				numbers[f], files = len(files), append(files, f)
+				numbers[f] = len(files)
+				files = append(files, f)
 			}
 			numbered[i] = append(numbered[i], numbers[f])
 		}

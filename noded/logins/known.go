@@ -94,7 +94,8 @@ func (s *Sessions) recordLogin(l *login) {
 		}
 	}
 	if k.Session == "" && s.cfg.Logind != nil && l.isAuthenticated() {
-		k.Session, k.Latest = systemd.FindSessionID(s.proc, l.findOldestProcess().PID), systemd.ReadMonotonic()
+		k.Session = systemd.FindSessionID(s.proc, l.findOldestProcess().PID)
+		k.Latest = systemd.ReadMonotonic()
 		k.Earliest = k.Latest - (processes.SinceBoot() - l.findStartTime()) - startSlack
 		k.From = l.conn.Remote
 	}
@@ -115,7 +116,8 @@ func (r *record) setLogin(name string, k knownLogin) {
 	old, ok := r.data.Logins[name]
 	isSame := ok && old.Session == k.Session && old.From == k.From && old.Logged == k.Logged && slices.Equal(old.Keys, k.Keys)
 	if !isSame {
-		r.data.Logins[name], r.unsaved = k, true
+		r.data.Logins[name] = k
+		r.unsaved = true
 	}
 }
 
@@ -128,7 +130,8 @@ func (r *record) findOpener(one systemd.Session) (opener knownLogin, ok bool) {
 		switch {
 		case !k.hasOpened(one):
 		case ok && one.Unscoped:
-			opener.Keys, opener.Partial = union(slices.Clone(opener.Keys), k.Keys), opener.Partial && k.Partial
+			opener.Keys = union(slices.Clone(opener.Keys), k.Keys)
+			opener.Partial = opener.Partial && k.Partial
 		case !ok || opener.Partial:
 			opener, ok = k, true
 		}

@@ -83,7 +83,8 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 	}
 	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.hangups.until), v.hangups.includes)
 	if errors.Is(err, systemd.ErrHidden) {
-		out.unchecked, err = []unchecked.Check{{Kind: unchecked.Processes, Reason: safetext.Line(err.Error())}}, nil
+		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: safetext.Line(err.Error())}}
+		err = nil
 	}
 	if err == nil {
 		s.forgetEndedSessions(v, sessions)
@@ -150,7 +151,8 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 
 	unlogged := map[sessionID]bool{}
 	for _, one := range sessions {
-		left, id := describeLeftover(one), sessionID{one.ID, one.Began}
+		left := describeLeftover(one)
+		id := sessionID{one.ID, one.Began}
 		if len(left.Processes) == 0 {
 			continue
 		}
@@ -229,7 +231,8 @@ func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversReque
 			problems = append(problems, safetext.Line(err.Error()))
 		}
 	}
-	out.Ended, out.Problems = append(out.Ended, list...), problems
+	out.Ended = append(out.Ended, list...)
+	out.Problems = problems
 	return out
 }
 

@@ -68,10 +68,12 @@ func (m *matching) findAvailable(l int) (map[int]bool, bool) {
 	if !ok {
 		return nil, false
 	}
-	queue, available := []int{own}, map[int]bool{own: true}
+	queue := []int{own}
+	available := map[int]bool{own: true}
 	for f := range m.wanted {
 		if m.isFree(f) {
-			queue, available[f] = append(queue, f), true
+			queue = append(queue, f)
+			available[f] = true
 		}
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
@@ -81,7 +83,8 @@ func (m *matching) findAvailable(l int) (map[int]bool, bool) {
 				return nil, false
 			}
 			if !available[f] {
-				queue, available[f] = append(queue, f), true
+				queue = append(queue, f)
+				available[f] = true
 			}
 		}
 	}

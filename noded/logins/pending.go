@@ -27,7 +27,8 @@ func (s *Sessions) add(r revocation) bool {
 		s.pending.limit(key, from)
 	}
 	s.pending.people = s.pending.people || r.people
-	s.clean, s.pending.refused = 0, 0
+	s.clean = 0
+	s.pending.refused = 0
 	return s.pending.size() > before
 }
 
@@ -107,7 +108,8 @@ func (s *Sessions) recordSweep(found int) {
 	case s.clean > 0 && time.Since(s.last) < sweepPause:
 		return
 	}
-	s.clean, s.last = s.clean+1, time.Now()
+	s.clean++
+	s.last = time.Now()
 	if s.clean >= 2 && s.pending.refused != 0 {
 		s.pending = revocation{}
 	}
@@ -151,6 +153,7 @@ func (s *Sessions) save() error {
 	if err != nil {
 		return fmt.Errorf("record which SSH sessions are to be ended: %w", err)
 	}
-	s.filed, s.unread = left, false
+	s.filed = left
+	s.unread = false
 	return nil
 }

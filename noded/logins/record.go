@@ -36,7 +36,8 @@ func (r *record) addDoubts(connection string, keys owners) {
 	maps.Copy(all, r.data.Doubts[connection])
 	maps.Copy(all, keys)
 	if !maps.Equal(all, r.data.Doubts[connection]) {
-		r.data.Doubts[connection], r.unsaved = all, true
+		r.data.Doubts[connection] = all
+		r.unsaved = true
 	}
 }
 
@@ -76,7 +77,8 @@ func (r *record) markAudited(at time.Duration) {
 	defer r.save()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.data.Audited, r.unsaved = at, true
+	r.data.Audited = at
+	r.unsaved = true
 }
 
 func (r *record) lastAudited() time.Duration {

@@ -97,10 +97,12 @@ const saveWait = time.Second
 func (r *record) save() {
 	r.mu.Lock()
 	if r.unsaved && r.path != "" && r.written == nil {
-		r.written, r.writeBegan = make(chan struct{}), time.Now()
+		r.written = make(chan struct{})
+		r.writeBegan = time.Now()
 		go r.writeChanges()
 	}
-	written, left := r.written, slack.Add(saveWait)-time.Since(r.writeBegan)
+	written := r.written
+	left := slack.Add(saveWait) - time.Since(r.writeBegan)
 	r.mu.Unlock()
 	if written != nil {
 		_ = wake.Pause(context.Background(), left, written)
@@ -123,7 +125,8 @@ func (r *record) writeChanges() {
 		if err != nil && !r.failing {
 			r.log.Warn("cannot write the record of SSH connections", zap.Error(err))
 		}
-		r.unsaved, r.failing = r.unsaved || err != nil, err != nil
+		r.unsaved = r.unsaved || err != nil
+		r.failing = err != nil
 	}
 	close(r.written)
 	r.written = nil

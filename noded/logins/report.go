@@ -134,7 +134,8 @@ func (s *Sessions) endAndSurvey(ctx context.Context) (survey, error) {
 	if err == nil {
 		s.endRevoked(ctx, s.copyPending(), v)
 		v.logins = slices.DeleteFunc(v.logins, s.isDying)
-		v.dying, v.hangups = len(s.ended), s.hangups
+		v.dying = len(s.ended)
+		v.hangups = s.hangups
 	}
 	return v, err
 }

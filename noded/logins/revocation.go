@@ -124,7 +124,8 @@ func (s *Sessions) Expire(list []sshkeys.Authorized, ago time.Duration) {
 // does not tell whose session it is. The node that lost it is known by its addresses
 // alone.
 func findLostAccess(old, next []sshkeys.Authorized) (r revocation) {
-	after, kept := map[cluster.NodeID]sshkeys.Authorized{}, map[string]bool{}
+	after := map[cluster.NodeID]sshkeys.Authorized{}
+	kept := map[string]bool{}
 	keep := func(a sshkeys.Authorized) {
 		for _, k := range a.Keys {
 			kept[keyText(k)] = true

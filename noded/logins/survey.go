@@ -31,7 +31,8 @@ func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v surve
 	}
 
 	listed := time.Now()
-	v.taken, v.started = processes.SinceBoot()-startSlack, systemd.ReadMonotonic()
+	v.taken = processes.SinceBoot() - startSlack
+	v.started = systemd.ReadMonotonic()
 	if v.list, err = s.listProcesses(look); err != nil {
 		return v, err
 	}
@@ -122,7 +123,8 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 // findEntries gives each login its entry of the journal, and marks those that must wait for one.
 func (s *Sessions) findEntries(v survey) {
 	for _, l := range v.logins {
-		l.several, l.journaled = v.sshd.SeveralMethods, s.cfg.Journal != nil && !v.sshd.Quiet
+		l.several = v.sshd.SeveralMethods
+		l.journaled = s.cfg.Journal != nil && !v.sshd.Quiet
 		hasPassed := s.logged.hasPassed(l) // first, because the entry may come in between
 		l.logged = s.logged.findEntry(l)
 

@@ -165,7 +165,8 @@ func (h *Holder) drop() (held bool, err error) {
 	} else if stood {
 		h.cfg.Tell(*h.mine, false)
 	}
-	h.mine, h.taken = nil, time.Time{}
+	h.mine = nil
+	h.taken = time.Time{}
 	if err := removeRecord(h.cfg.File); err != nil {
 		h.cfg.Log.Warn("cannot remove the record of an address that was removed", zap.Error(err)) // the address itself is gone
 	}
@@ -222,7 +223,8 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 		h.cfg.Tell(m, true)
 	}
 	if here == nil || h.taken.IsZero() {
-		h.taken, h.told = time.Now(), 0
+		h.taken = time.Now()
+		h.told = 0
 	}
 
 	return true, h.announce(m)

@@ -73,7 +73,8 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 			return err
 		}
 
-		held, wanted := f.cfg.Keeper.View().Map, f.announcements.popNewest()
+		held := f.cfg.Keeper.View().Map
+		wanted := f.announcements.popNewest()
 		if held == nil || !wanted.Newer(held.At()) {
 			continue
 		}
@@ -120,7 +121,8 @@ func (f *Feed) awaitOtherMap(ctx context.Context, d time.Duration, held *candmap
 	end := time.Now().Add(d)
 	for {
 		news := f.cfg.Changes.Wait()
-		changed, left := f.cfg.Keeper.View().Map != held, time.Until(end)
+		changed := f.cfg.Keeper.View().Map != held
+		left := time.Until(end)
 		if changed || left <= 0 {
 			return changed, nil
 		}
@@ -135,7 +137,8 @@ func (f *Feed) awaitOtherMap(ctx context.Context, d time.Duration, held *candmap
 func (f *Feed) askPeers(ctx context.Context, wanted cluster.Version) {
 	ctx, cancel := context.WithTimeout(ctx, fetchRound)
 	defer cancel()
-	held, nodes := f.cfg.Keeper.View().At(), f.chooseSources()
+	held := f.cfg.Keeper.View().At()
+	nodes := f.chooseSources()
 	askInTurn(ctx, nodes, f.askPeer, func(error) bool { return !wanted.Newer(f.cfg.Keeper.View().At()) })
 	if now := f.cfg.Keeper.View().At(); now.Newer(held) {
 		f.log.Info("asked other nodes for a map that gossip told of", zap.Stringer("before", held), zap.Stringer("version", now))

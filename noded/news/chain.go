@@ -43,7 +43,8 @@ func (f *Feed) keepChain(ctx context.Context) error {
 			}
 		}
 		if held := f.cfg.Keeper.View().Map; f.holdsAllSince(complete, held.Map) || f.fillChain(ctx, complete, held.At()) {
-			complete, pause = held.At(), chainPause
+			complete = held.At()
+			pause = chainPause
 		} else {
 			pause = retry.Next(pause)
 		}

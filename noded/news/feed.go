@@ -70,7 +70,8 @@ type Feed struct {
 // New reads the gossip keys. Run starts everything else.
 func New(cfg Config) (*Feed, error) {
 	f := &Feed{cfg: cfg, log: cfg.Log, nodeGone: make(chan struct{}, 1), skipped: make(chan *candmap.Verified, maxSkips)}
-	f.away.turn, f.away.news = make(chan struct{}, 1), make(chan struct{}, 1)
+	f.away.turn = make(chan struct{}, 1)
+	f.away.news = make(chan struct{}, 1)
 	f.announcements.news = make(chan struct{}, 1)
 	f.otherKey = make(chan struct{}, 1)
 	return f, f.openGossip()

@@ -59,7 +59,8 @@ func (f *Feed) openGossip() error {
 	c.Key = keys[0]
 	c.Holder = f.cfg.Keeper
 	c.Log = f.log.Named("gossip")
-	c.OnNews, c.OnRumour = func(candmap.Envelope) { f.heardByGossip() }, f.announcements.noteVersion
+	c.OnNews = func(candmap.Envelope) { f.heardByGossip() }
+	c.OnRumour = f.announcements.noteVersion
 	c.OnUnknownKey = f.noteUnknownKey
 	if f.gossip, err = gossip.New(c); err != nil {
 		return err
@@ -82,7 +83,8 @@ func (f *Feed) Members() []gossip.Member { return f.gossip.Members() }
 // ListPending reports gossip keys that differ from the roster, and the nodes that gossip still
 // tries to join.
 func (f *Feed) ListPending() []pending.Work {
-	wanted, roster := f.wantedKeys(), f.cfg.Keeper.View().Roster
+	wanted := f.wantedKeys()
+	roster := f.cfg.Keeper.View().Roster
 	list := pending.ReportIf(wanted != nil && !slices.Equal(wanted, f.ring.listDigests()), pending.GossipKeys)
 	if roster == nil {
 		return list

@@ -44,7 +44,8 @@ func (f *Feed) correctLearnedTime(ctx context.Context) error {
 // seemsLate reports whether the newest verified time was older at its arrival, by the learned time,
 // than a difference between the voters' clocks explains.
 func (f *Feed) seemsLate() bool {
-	held, lease := f.cfg.Keeper.View().Map, f.cfg.Keeper.Lease()
+	held := f.cfg.Keeper.View().Map
+	lease := f.cfg.Keeper.Lease()
 	if held == nil || f.cfg.Clocks == nil {
 		return false
 	}

@@ -155,7 +155,8 @@ func (p *poll) countLost() (lost int) {
 // findMapBeforeRecovery returns a last map of the previous epoch, or nil unless the map in force still
 // has the authority that the recovery keys appointed.
 func (p *poll) findMapBeforeRecovery() *candmap.Map {
-	keeper, first := p.feed.cfg.Keeper, p.held.Map.Map
+	keeper := p.feed.cfg.Keeper
+	first := p.held.Map.Map
 	if first.Epoch == 1 {
 		return nil
 	}

@@ -103,7 +103,8 @@ func (f *Feed) sortAnswers(asked map[cluster.NodeID]rpc.RecoverNode) []rpc.Recov
 	for id, a := range asked {
 		a.UUID, a.Role = id, "removed"
 		if n := rosterEntry(v, id); n != nil {
-			a.Name, a.Role = n.Name, n.Flags.Role(v.Map != nil && v.Map.Master == id).String()
+			a.Name = n.Name
+			a.Role = n.Flags.Role(v.Map != nil && v.Map.Master == id).String()
 		}
 		if v.Map != nil {
 			if c := v.Map.Candidate(id); c != nil {

@@ -149,7 +149,8 @@ func decisions(m *candmap.Map) ([]byte, error) {
 	c.Version = 1
 	c.Previous = cluster.Digest{}
 	c.Issued = time.Unix(1e9, 0)
-	c.Master, c.Candidates = cluster.NodeID{}, slices.Clone(m.Candidates)
+	c.Master = cluster.NodeID{}
+	c.Candidates = slices.Clone(m.Candidates)
 	for i := range c.Candidates {
 		c.Candidates[i].Voter = i == 0 // a map has at least one
 	}

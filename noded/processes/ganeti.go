@@ -61,7 +61,8 @@ func (d Dir) OmitGaneti(root string, list []Process) []Process {
 	if _, err := os.Lstat(root + ganetiNoded); err != nil || len(list) == 0 {
 		return list
 	}
-	recorded, omitted := d.readGanetiPIDs(root), map[int]bool{}
+	recorded := d.readGanetiPIDs(root)
+	omitted := map[int]bool{}
 	for _, p := range list {
 		if !omitted[p.PID] && (recorded[p.PID] || d.runsGanetiProgram(root, p) || d.isInGanetiChroot(root, p)) {
 			for _, member := range append(Descendants(p.PID, list), p) {

@@ -72,7 +72,8 @@ func (d Dir) Describe(n ID) Process { return d.describe(n, d.read(n.PID, "stat")
 
 func (d Dir) describe(n ID, stat []byte) Process {
 	p := parseStat(stat)
-	p.ID, p.Title = n, d.Title(n.PID)
+	p.ID = n
+	p.Title = d.Title(n.PID)
 	p.script = strings.HasPrefix(p.program, "sshd") && d.isScript(p)
 	return p
 }
@@ -168,7 +169,8 @@ func parseStat(stat []byte) (p Process) {
 	p.Parent, _ = strconv.Atoi(fields[1])
 	ticks, _ := strconv.ParseUint(fields[19], 10, 64)
 	p.caught, _ = strconv.ParseUint(fields[31], 10, 64)
-	p.Began, p.program = time.Duration(ticks)*(time.Second/userHZ), programOf(stat)
+	p.Began = time.Duration(ticks) * (time.Second / userHZ)
+	p.program = programOf(stat)
 	return p
 }
 

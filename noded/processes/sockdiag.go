@@ -150,7 +150,8 @@ func parseDiag(m syscall.NetlinkMessage) (s socket, done bool, err error) {
 	}
 
 	inode := binary.NativeEndian.Uint32(m.Data[diagMessage-4:])
-	s.state, s.uid = m.Data[1]&31, binary.NativeEndian.Uint32(m.Data[diagMessage-8:])
+	s.state = m.Data[1] & 31
+	s.uid = binary.NativeEndian.Uint32(m.Data[diagMessage-8:])
 	s.Connection = Connection{end(4, 8), end(6, 24), strconv.FormatUint(uint64(inode), 10), s.state == tcpListen}
 	return s, false, nil
 }

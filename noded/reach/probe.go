@@ -124,7 +124,8 @@ func (r *Reach) probeCall(ctx context.Context, stranger *rpc.Client, id cluster.
 		}
 		return code
 	}
-	p.Identity, p.Nothing = attempt(r.cfg.Client), attempt(stranger)
+	p.Identity = attempt(r.cfg.Client)
+	p.Nothing = attempt(stranger)
 	return p
 }
 

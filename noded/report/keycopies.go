@@ -36,7 +36,8 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 	if len(keys) == 0 {
 		return out, nil
 	}
-	seen, buf := map[string]bool{}, make([]byte, searchSize)
+	seen := map[string]bool{}
+	buf := make([]byte, searchSize)
 	for _, dir := range keyPlaces(at, home) {
 		left := searchFiles
 		walk(dir, searchDepth, &left, func(path string) {
@@ -57,7 +58,8 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 
 // ListPrivateKeys returns the public halves of the private keys in the folder .ssh of an account.
 func ListPrivateKeys(home string) (out []rpc.KeyCopy) {
-	left, buf := searchFiles, make([]byte, searchSize)
+	left := searchFiles
+	buf := make([]byte, searchSize)
 	walk(filepath.Join(home, ".ssh"), searchDepth, &left, func(path string) {
 		if k, ok := privateKeyIn(path, buf); ok && len(k.Blob) <= candmap.MaxSSHBlob && len(out) < rpc.MaxPrivateKeys {
 			out = append(out, rpc.KeyCopy{Path: path, Key: k})

@@ -91,13 +91,15 @@ func DestroyAll(ctx context.Context, ssh *rootkey.Set, masterd interface {
 func (k *Keys) Run(ctx context.Context) error {
 	retry := sweepRetry
 	for {
-		pause, input := sweepRound, k.readSweepInput()
+		pause := sweepRound
+		input := k.readSweepInput()
 		if k.sweep(ctx) {
 			k.progress.Finish(input, nil)
 			retry = sweepRetry
 		} else {
 			k.progress.Finish(input, errSweepFailed)
-			pause, retry = retry, task.Backoff{First: sweepRetry, Max: sweepRound}.Next(retry)
+			pause = retry
+			retry = task.Backoff{First: sweepRetry, Max: sweepRound}.Next(retry)
 		}
 		if err := wake.Pause(ctx, pause, k.look); err != nil {
 			return err

@@ -64,7 +64,8 @@ func (s *Set) drop(gone func(Key) bool, node cluster.NodeID) (removed []string, 
 
 	if files > 0 {
 		out, left := s.dir.Keep(keep, node)
-		removed, problems = append(removed, out...), append(problems, left...)
+		removed = append(removed, out...)
+		problems = append(problems, left...)
 	}
 
 	_, _ = s.readKeys()

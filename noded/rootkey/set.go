@@ -188,7 +188,8 @@ func (s *Set) Identities(node cluster.NodeID, listed []cluster.SSHKey) (files []
 			case k.Path != "":
 				files = append(files, k.Path)
 			case i >= 0:
-				files, agent = append(files, named[i]), s.socket
+				files = append(files, named[i])
+				agent = s.socket
 			}
 		}
 	}

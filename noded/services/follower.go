@@ -86,7 +86,8 @@ func New(cfg Config) *Follower {
 		cfg.Tracker = &reloadsOnly{Units: cfg.Units}
 	}
 	f := &Follower{cfg: cfg, mend: make(chan chan<- error)}
-	f.status.made, f.signatures.byGrant = map[string]made{}, map[string]signature{}
+	f.status.made = map[string]made{}
+	f.signatures.byGrant = map[string]signature{}
 	f.readNote()
 	return f
 }
@@ -146,7 +147,8 @@ func (f *Follower) Run(ctx context.Context) error {
 	var pause retry
 	for {
 		look := f.look.Wait()
-		want, began := f.cfg.Want(), f.cfg.Now().Round(0)
+		want := f.cfg.Want()
+		began := f.cfg.Now().Round(0)
 		err := f.updateFiles(ctx, want)
 		switch {
 		case ctx.Err() != nil:
@@ -186,7 +188,8 @@ func (f *Follower) rest(ctx context.Context, was Want, latest time.Time, d time.
 
 	over := f.cfg.Now().Round(0).Add(d) // the timer stands still while the machine is suspended
 	for {
-		news, now := f.cfg.News.Wait(), f.cfg.Want()
+		news := f.cfg.News.Wait()
+		now := f.cfg.Want()
 		switch clock := f.cfg.Now().Round(0); {
 		case latest.Sub(clock) > maxStepBack:
 			return true, nil

@@ -83,7 +83,8 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 	changes, err := f.receive(k, due, reply.Certificates)
 	isOld := err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
 	if errors.Is(err, errDates) && !reply.Time.IsZero() { // other keys would get the same dates
-		isOld, err = false, fmt.Errorf("%w; the master's clock shows %s", err, formatTime(reply.Time))
+		isOld = false
+		err = fmt.Errorf("%w; the master's clock shows %s", err, formatTime(reply.Time))
 	}
 
 	useless := errors.Is(err, errRevoked) || errors.Is(err, errNotIssued) || isOld

@@ -84,7 +84,8 @@ func (k *known) complete(self Self, want *Want) error {
 		return err
 	}
 	if !k.certified() {
-		k.Trust, k.CRLs = grants.Trust{}, nil
+		k.Trust = grants.Trust{}
+		k.CRLs = nil
 		return nil
 	}
 	return k.checkCRLs()

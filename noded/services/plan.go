@@ -53,7 +53,8 @@ type cut struct {
 // cut compares the disk with what is known.
 func (k *known) cut(disk map[string]held) (c cut, err error) {
 	for _, name := range slices.Sorted(maps.Keys(disk)) {
-		i, have := k.List.Item(name), disk[name]
+		i := k.List.Item(name)
+		have := disk[name]
 		switch {
 		case i == nil, valueless(i), have.ofOtherKind(i):
 			c.lost = append(c.lost, name)
@@ -127,7 +128,8 @@ type plan struct {
 func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now time.Time) *plan {
 	p := newPlan()
 	for _, i := range k.List.Items {
-		have, to := disk[i.Name], p
+		have := disk[i.Name]
+		to := p
 		if have.barred != nil {
 			to = newPlan() // of which only the report counts
 		}
@@ -158,7 +160,8 @@ func newPlan() *plan { return &plan{right: map[string]made{}, reports: map[strin
 // bar leaves out a grant that can have no new files. The master is not asked for them.
 func (p *plan) bar(r rpc.GrantReport, why error) {
 	r.Problem, r.Cause = problemOf(why)
-	p.reports[r.Name], p.urgent = r, true
+	p.reports[r.Name] = r
+	p.urgent = true
 	p.barred = append(p.barred, fmt.Errorf("grant %s: %w", r.Name, why))
 }
 
@@ -174,18 +177,22 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 
 	if err := i.CheckFit(&k.List); err != nil { // the master would refuse it
 		if pair != nil {
-			r, p.right[i.Name] = pair.report(i.Name), k.describeKeptPair(i, have)
+			r = pair.report(i.Name)
+			p.right[i.Name] = k.describeKeptPair(i, have)
 		}
-		r.Outdated, r.Problem = pair != nil, "it can get no certificate: "+err.Error()
+		r.Outdated = pair != nil
+		r.Problem = "it can get no certificate: " + err.Error()
 		return
 	}
 
 	if pair == nil {
-		p.due, p.urgent = append(p.due, i), true
+		p.due = append(p.due, i)
+		p.urgent = true
 		return
 	}
 
-	r, p.right[i.Name] = pair.report(i.Name), k.describeKeptPair(i, have)
+	r = pair.report(i.Name)
+	p.right[i.Name] = k.describeKeptPair(i, have)
 	err := pair.check(k, i, now)
 	if err == nil && have.made.Renewal != i.Renewal {
 		err = errors.New("root has ordered its renewal")
@@ -218,13 +225,15 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 		return
 	}
 
-	made, text := k.madeOf(i), have.files[valueFile(i)]
+	made := k.madeOf(i)
+	text := have.files[valueFile(i)]
 	made.Sum = cluster.DigestOf(text)
 	r.Outdated = !r.Missing && !made.sameContent(&have.made)
 	if r.Missing || r.Outdated || have.faults {
 		var ok bool
 		if text, ok = values[i.Value]; !ok {
-			p.absent, p.urgent = append(p.absent, i.Value), true
+			p.absent = append(p.absent, i.Value)
+			p.urgent = true
 			return
 		}
 		if i.HasTemplates() {

@@ -43,7 +43,8 @@ func (s *status) change(do func()) {
 func (s *status) begin() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.busy, s.failed = true, map[string]rpc.GrantReport{}
+	s.busy = true
+	s.failed = map[string]rpc.GrantReport{}
 }
 
 // end notes its end.
@@ -55,7 +56,8 @@ func (s *status) follow(k *known, want Want, gone bool) {
 		if want.List != s.list {
 			s.outdate()
 		}
-		s.known, s.full = k, false
+		s.known = k
+		s.full = false
 		if gone {
 			s.list = want.List
 			s.trust = want.Trust
@@ -156,7 +158,8 @@ func (s *status) ended(err error) (news bool) {
 		if err != nil { // two steps may say the same
 			s.trouble = strings.Join(slices.Compact(strings.Split(err.Error(), "\n")), "\n")
 		}
-		news, s.full = s.trouble != was, err == nil && s.sure
+		news = s.trouble != was
+		s.full = err == nil && s.sure
 		if err == nil {
 			s.urgent = false
 		}

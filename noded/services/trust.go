@@ -32,7 +32,8 @@ func (k *known) addTrusted(a *authority, i *grants.Item) *authority {
 	all := &authority{new(*a.Authority), a.crls}
 	for _, name := range i.ListAuthorities() {
 		if other := k.authority(func(o *grants.Authority) bool { return o.Name == name }); other != nil && name != a.Name {
-			all.Roots, all.crls = slices.Concat(all.Roots, other.Roots), slices.Concat(all.crls, other.crls)
+			all.Roots = slices.Concat(all.Roots, other.Roots)
+			all.crls = slices.Concat(all.crls, other.crls)
 		}
 	}
 	return all
@@ -72,5 +73,6 @@ func (p *plan) addTrust(k *known, i *grants.Item, have held) {
 		p.bar(r, err)
 		return
 	}
-	p.values, p.urgent = append(p.values, *next), true
+	p.values = append(p.values, *next)
+	p.urgent = true
 }

@@ -52,7 +52,8 @@ func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.Node
 	defer cancel()
 	next := authInfo{answer: set.Answer}
 	if next.problem, err = c.applyAuthInfo(ctx, set); err != nil {
-		next.problem, next.retry = err, c.cfg.Now().Add(retryAfter)
+		next.problem = err
+		next.retry = c.cfg.Now().Add(retryAfter)
 	}
 	next.dropIn = c.hasAuthInfo(set)
 	c.settleAuthInfo(next)

@@ -120,11 +120,13 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 		c.startOver()
 	}
 	if set.Answer != c.answer { // a new sshd may have other options; noded's own reloads cause that, too
-		c.answer, c.proven = set.Answer, false
+		c.answer = set.Answer
+		c.proven = false
 	}
 
 	if !c.loaded {
-		c.loaded, c.asks = true, right && !atomicfile.Exists(c.note())
+		c.loaded = true
+		c.asks = right && !atomicfile.Exists(c.note())
 	}
 	if (c.asks || c.installed) && !right {
 		c.asks = false

@@ -29,7 +29,8 @@ import (
 func Reload(pidFile string, all bool) error {
 	all = all && len(sshd.Listeners(pidFile, false)) == 0
 	for _, pid := range sshd.Listeners(pidFile, all) {
-		signal, before := syscall.SIGHUP, processes.System.ListeningSockets(pid)
+		signal := syscall.SIGHUP
+		before := processes.System.ListeningSockets(pid)
 		if borrowsSocket(pid) {
 			signal = syscall.SIGTERM
 		}

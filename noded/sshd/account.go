@@ -31,7 +31,8 @@ func (s *Server) ListAccountFaults() fault.List {
 
 // chooseAccount also says why it does not follow noded.toml.
 func (s *Server) chooseAccount() (a sshkeys.Account, why string, err error) {
-	name, kept := s.cfg.Overrides.User, sshkeys.Account(s.recallRecord().Account)
+	name := s.cfg.Overrides.User
+	kept := sshkeys.Account(s.recallRecord().Account)
 	u, err := lookUpUser(name)
 	_, isUnknown := errors.AsType[user.UnknownUserError](err)
 	if onlySSHDKnows := isUnknown && s.cfg.Paths.Root != "" && cmp.Or(kept.Name, name) == name; onlySSHDKnows { // a development cluster

@@ -42,7 +42,8 @@ func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login, groups []
 	s.askingAboutAccounts.Lock()
 	defer s.askingAboutAccounts.Unlock()
 	s.mu.Lock()
-	kind, answers := s.found.conf.ClassifyAccount(l.User, groups)+":"+s.found.conf.Alike(l), s.askedForPeople
+	kind := s.found.conf.ClassifyAccount(l.User, groups) + ":" + s.found.conf.Alike(l)
+	answers := s.askedForPeople
 	c, ok := answers[kind]
 	s.mu.Unlock()
 	if ok {

@@ -103,7 +103,8 @@ func describeProcess(pid int, command string) (list []Endpoint) {
 	for _, l := range processes.System.ListListenersOf(pid) {
 		e := Endpoint{Name: l.Local.String(), Address: l.Local, Persistent: true, command: command}
 		if elsewhere {
-			e.Name, e.Address = fmt.Sprintf("%s in the network namespace of process %d", e.Name, pid), netip.AddrPort{}
+			e.Name = fmt.Sprintf("%s in the network namespace of process %d", e.Name, pid)
+			e.Address = netip.AddrPort{}
 		}
 		list = append(list, e)
 	}
@@ -112,7 +113,8 @@ func describeProcess(pid int, command string) (list []Endpoint) {
 
 func describeSocket(unit systemd.SSHSocket, address string) Endpoint {
 	e := Endpoint{Name: address, Persistent: !unit.Accepts, command: unit.Command}
-	e.isIdle, e.isIncomplete = unit.IsStandard() && !unit.Accepts, unit.LacksValue
+	e.isIdle = unit.IsStandard() && !unit.Accepts
+	e.isIncomplete = unit.LacksValue
 	e.Address, _ = netip.ParseAddrPort(address)
 	if strings.HasPrefix(address, "/") {
 		e.Path = address

@@ -56,7 +56,8 @@ func (s *Server) addOwnSources(ctx context.Context, set *Settings, out *KeySourc
 func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
 	for _, server := range append(s.others.list(), s) {
 		found, askErr := server.askForKeyFiles(ctx, a, groups)
-		files, err = appendNonEmpty(files, found...), cmp.Or(err, askErr)
+		files = appendNonEmpty(files, found...)
+		err = cmp.Or(err, askErr)
 	}
 	if err != nil {
 		files = appendNonEmpty(files, listDefaultFiles(a)...)

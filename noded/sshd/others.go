@@ -35,7 +35,8 @@ func (o *otherServers) keepOnly(running []*Server) {
 
 // findServer returns the sshd that serves an endpoint. Mostly that is s itself.
 func (s *Server) findServer(e Endpoint) *Server {
-	file, options := cmp.Or(sshkeys.FindConfigFile(e.command), s.cfg.Paths.SSHDConfig()), sshkeys.RunningOptions(e.command)
+	file := cmp.Or(sshkeys.FindConfigFile(e.command), s.cfg.Paths.SSHDConfig())
+	options := sshkeys.RunningOptions(e.command)
 	s.mu.Lock()
 	own := s.runningOptions()
 	s.mu.Unlock()

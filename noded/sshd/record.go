@@ -146,7 +146,8 @@ func (s *Server) RecordSettings(set *Settings) {
 	if err != nil && !s.store.unsaved {
 		s.cfg.Log.Warn("the record of sshd's settings cannot be saved", zap.Error(err))
 	}
-	s.store.current, s.store.unsaved = &r, err != nil
+	s.store.current = &r
+	s.store.unsaved = err != nil
 }
 
 func writeRecord(path string, r record) error {

@@ -54,7 +54,8 @@ func (s *Server) isInForce(set *Settings) bool {
 	if len(loads) == 0 && s.mayHaveUnknownOptions() {
 		return false
 	}
-	changed, now := s.findLastChange(set), time.Now()
+	changed := s.findLastChange(set)
+	now := time.Now()
 	stale := slices.ContainsFunc(loads, func(at time.Time) bool { return !at.After(changed) || at.After(now) })
 	return known && !stale && set.Answer == s.answers && s.stamp == s.newStamp()
 }
@@ -64,7 +65,8 @@ func (s *Server) isInForce(set *Settings) bool {
 func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
 	all, err := proctable.System.ListInvolved(proctable.BeginFull())
 	named, _ := listener(pidFile)
-	boot, ownMachine := time.Now().Add(-processes.SinceBoot()), s.cfg.Paths.Root == ""
+	boot := time.Now().Add(-processes.SinceBoot())
+	ownMachine := s.cfg.Paths.Root == ""
 	for _, p := range all {
 		listens := !p.ServesConnection() && processes.System.IsOwnSSHD(p)
 		if p.PID == named {

@@ -133,7 +133,8 @@ func (s *Server) update(ctx context.Context) error {
 	}
 	next := *s.found
 	next.Logins = l
-	s.found, s.judged = &next, true
+	s.found = &next
+	s.judged = true
 	return nil
 }
 

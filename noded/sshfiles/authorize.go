@@ -196,7 +196,8 @@ func (f *Files) recordSSHDState(set *sshd.Settings) {
 
 // chooseExpiry returns the expiry time to write, and the options to write it with.
 func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
-	now, options := f.cfg.Now(), set.Options
+	now := f.cfg.Now()
+	options := set.Options
 	options.MinRSABits = v.Map.MinRSABits
 	until := computeExpiry(v.Map.Map, f.keys.until, now, f.dateByOwnClock(t), changed)
 	if !options.ExpiryZ {
@@ -217,7 +218,8 @@ func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Blo
 	f.quick.Lock()
 	defer f.quick.Unlock()
 	if err == nil {
-		f.keys.wrote, f.keys.text = slices.Sorted(maps.Keys(reports)), text
+		f.keys.wrote = slices.Sorted(maps.Keys(reports))
+		f.keys.text = text
 		f.keys.until, f.keys.keys = until, keys
 	} else if until.After(f.keys.until) {
 		f.keys.until = until // one of the files may have it, so the cluster has to know

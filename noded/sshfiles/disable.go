@@ -52,7 +52,8 @@ func (f *Files) DisableLines(ctx context.Context, v *candmap.View, q *rpc.Disabl
 	d.last = !d.hasOtherKey(set, sources)
 	for _, s := range sources {
 		lines, err := d.disableIn(ctx, s)
-		out.Lines, out.Problems = append(out.Lines, lines...), appendProblem(out.Problems, err)
+		out.Lines = append(out.Lines, lines...)
+		out.Problems = appendProblem(out.Problems, err)
 	}
 
 	if slices.ContainsFunc(out.Lines, func(l rpc.DisabledLine) bool { return l.Skipped == notRevoked }) {
@@ -168,7 +169,8 @@ func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
 		if slices.Contains(files, s.file.Path) && s.file.Fit() == nil && len(sshd.ListUnreadable(s.file)) == 0 {
 			text, _ := readKeys(s.file.Path) // disableIn reports the error
 			u, h := d.listUsable(s, text)
-			usable, hidden = append(usable, u...), append(hidden, h...)
+			usable = append(usable, u...)
+			hidden = append(hidden, h...)
 		}
 	}
 

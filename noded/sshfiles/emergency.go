@@ -15,7 +15,8 @@ import (
 // false if an unreadable file may have the only one, or if the running sshd may read only an earlier
 // file that has none.
 func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fingerprints []string, isCertain bool) {
-	fingerprints, isCertain = []string{}, true
+	fingerprints = []string{}
+	isCertain = true
 	isRevoked := f.newRevocationCheck(set)
 	var personal []string
 	for _, path := range set.Reads() {

@@ -73,7 +73,8 @@ type said struct {
 // New returns the files. It changes nothing yet.
 func New(cfg Config) *Files {
 	f := &Files{cfg: cfg, repairs: repairs{now: cfg.Now, audit: cfg.Audit}}
-	f.history, f.places = sync.OnceValue(f.openHistory), sync.OnceValue(f.openPlaces)
+	f.history = sync.OnceValue(f.openHistory)
+	f.places = sync.OnceValue(f.openPlaces)
 	f.presenceKeeper = presenceKeeper{cfg: &f.cfg, renewed: map[string]time.Time{}, seen: map[presenceFile]sighting{}}
 	return f
 }

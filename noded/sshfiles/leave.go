@@ -51,7 +51,8 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	}
 	f.noteRevokedKeys(revokedKeys)
 
-	reply.Kept, reply.Deleted = describeKeys(kept, nil), describeKeys(present, kept)
+	reply.Kept = describeKeys(kept, nil)
+	reply.Deleted = describeKeys(present, kept)
 	holders := f.listHolders(set)
 	if len(holders) > 0 {
 		reply.File = holders[0]

@@ -25,7 +25,8 @@ func (f *Files) PreviewLeave(ctx context.Context) (rpc.LeaveReply, error) {
 	} else if reply.NoOwnKey {
 		kept, err = f.currentPeople(set)
 	}
-	reply.Kept, reply.Deleted = describeKeys(kept, nil), describeKeys(f.listPresentPeople(set, false), kept)
+	reply.Kept = describeKeys(kept, nil)
+	reply.Deleted = describeKeys(f.listPresentPeople(set, false), kept)
 	return reply, err
 }
 

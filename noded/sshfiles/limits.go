@@ -33,7 +33,8 @@ func listLimits(people []sshkeys.Person) limitsByKey {
 // readLimits returns the limits of people's keys in the cluster's lines of a file.
 func (f *Files) readLimits(path string) (limitsByKey, error) {
 	text, err := readKeys(path)
-	out, own := limitsByKey{}, f.owner().ListOwnKeys(text)
+	out := limitsByKey{}
+	own := f.owner().ListOwnKeys(text)
 	for _, p := range f.owner().ListPersonLines(text, f.cfg.SSHD.Zone()) {
 		k := own[slices.IndexFunc(own, func(k sshkeys.OwnKey) bool { return k.Key.Equal(p.Key) })]
 		out[sshkeys.Fingerprint(p.Key)] = limits{k.From, p.Until, k.Options}
@@ -47,7 +48,8 @@ func (l limits) narrowKey(p sshkeys.Person, k cluster.SSHKey) (_ sshkeys.Person,
 	o := p.Options.Find(k)
 	o.NoTouchRequired = o.NoTouchRequired && l.Options.NoTouchRequired
 	o.VerifyRequired = o.VerifyRequired || l.Options.VerifyRequired
-	p.Keys, p.Options = []cluster.SSHKey{k}, p.Options.With(k, o)
+	p.Keys = []cluster.SSHKey{k}
+	p.Options = p.Options.With(k, o)
 	if !l.Until.IsZero() && l.Until.Before(p.Until) {
 		p.Until = l.Until
 	}

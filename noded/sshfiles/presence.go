@@ -118,7 +118,8 @@ func (k *presenceKeeper) describeOwn(file string) presenceFile {
 func (k *presenceKeeper) keepPresence(file string, first bool) {
 	others, _ := listForeignPresence(filepath.Dir(file), k.cfg.Node) // RootKeys reports the error
 	k.deleteUnrenewed(others, first)
-	path, now := k.describeOwn(file).path(), k.cfg.Now()
+	path := k.describeOwn(file).path()
+	now := k.cfg.Now()
 	_, err := os.Lstat(path)
 	if due := len(others) > 0 && now.Sub(k.renewed[file]).Abs() >= presenceRenewal; err == nil && !due {
 		return

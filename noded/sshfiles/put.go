@@ -30,7 +30,8 @@ type putting struct {
 func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (map[string]sshkeys.Report, error) {
 	b.Listed = f.history().HasKey
 	p := putting{Files: f, set: set, block: b, reports: map[string]sshkeys.Report{}}
-	before, earlier := f.places().list(), f.listEarlier(set)
+	before := f.places().list()
+	earlier := f.listEarlier(set)
 	all := appendMissing(slices.Clone(before), earlier...)
 	if b.Len() > 0 {
 		all = appendMissing(all, listPaths(set.Targets)...)
@@ -66,7 +67,8 @@ func (p *putting) writeTargets() (accepted bool, err error) {
 	accepted = true
 	for _, file := range p.set.Targets {
 		report, applyErr := p.asWriter(file).Apply(p.block)
-		p.reports[file.Path], err = report, errors.Join(err, applyErr)
+		p.reports[file.Path] = report
+		err = errors.Join(err, applyErr)
 		accepted = accepted && applyErr == nil && len(report.Unsafe) == 0
 		if p.block.Len() > 0 && !errors.Is(applyErr, sshkeys.ErrUnsafe) {
 			p.marked = append(p.marked, file.Path)
@@ -82,7 +84,8 @@ func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 		return nil
 	}
 
-	b, had := p.block, p.hasBlock(file.Path)
+	b := p.block
+	had := p.hasBlock(file.Path)
 	if unused {
 		b = b.Without()
 	}
@@ -93,7 +96,8 @@ func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 	report, err := p.asWriter(file).Apply(b)
 	if err == nil && b.Len() > 0 {
 		report.Unsafe = nil // the modes of a file that sshd may not read keep nobody out
-		p.reports[file.Path], p.marked = report, append(p.marked, file.Path)
+		p.reports[file.Path] = report
+		p.marked = append(p.marked, file.Path)
 	}
 
 	if !had {

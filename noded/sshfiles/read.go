@@ -98,7 +98,8 @@ func (f *Files) readWrittenKeys(set *sshd.Settings) (nodes []sshkeys.Authorized,
 		text, readErr := readKeys(path)
 		err = errors.Join(err, readErr)
 		own := f.owner().ListOwnKeys(text)
-		nodes, people = append(nodes, groupNodes(own)...), append(people, selectPeople(own)...)
+		nodes = append(nodes, groupNodes(own)...)
+		people = append(people, selectPeople(own)...)
 	}
 	return nodes, people, err
 }
@@ -123,7 +124,8 @@ func groupNodes(keys []sshkeys.OwnKey) (list []sshkeys.Authorized) {
 		}
 		i := slices.IndexFunc(list, func(a sshkeys.Authorized) bool { return a.Node == k.Node })
 		if i < 0 {
-			i, list = len(list), append(list, sshkeys.Authorized{Node: k.Node})
+			i = len(list)
+			list = append(list, sshkeys.Authorized{Node: k.Node})
 		}
 		list[i].Keys = append(list[i].Keys, k.Key)
 		for _, p := range k.From {

@@ -67,7 +67,8 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	}
 
 	if len(unlisted) > 0 {
-		out.OtherKeys, out.SourcesDigest = true, cluster.DigestOf(fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(unlisted))))
+		out.OtherKeys = true
+		out.SourcesDigest = cluster.DigestOf(fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(unlisted))))
 	}
 
 	out.Shared, err = selectShared(f.listFiles(set), f.cfg.Cluster, f.cfg.Node)
@@ -196,6 +197,7 @@ func (f *Files) truncateKeys(out *rpc.RootKeysReply, all int) {
 			others = append(others, k)
 		}
 	}
-	out.Keys, out.Truncated = append(listed, others...)[:rpc.MaxRootKeys], true
+	out.Keys = append(listed, others...)[:rpc.MaxRootKeys]
+	out.Truncated = true
 	out.Problems = append(out.Problems, fmt.Sprintf("there are %d keys, of which the first %d are listed", all, rpc.MaxRootKeys))
 }

@@ -25,7 +25,8 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	defer f.mu.Unlock()
 
 	if account, err := f.cfg.SSHD.Account(); err == nil && sshd.Managed(v) {
-		out.SSHAccount, out.SSHOtherAccount = account.Name, account.UID != os.Geteuid()
+		out.SSHAccount = account.Name
+		out.SSHOtherAccount = account.UID != os.Geteuid()
 	}
 
 	if f.keys.problem != nil {
@@ -49,13 +50,16 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	if block.Cluster().IsZero() || err != nil {
 		block = sshkeys.Block{}
 	}
-	block.Former, block.Listed = f.listForbiddenKeys(v), f.history().HasKey
+	block.Former = f.listForbiddenKeys(v)
+	block.Listed = f.history().HasKey
 	for _, c := range v.Map.Candidates { // also those that ssh_reach=master leaves out
 		block.Former = append(block.Former, c.SSH...)
 	}
 
-	out.PeopleUntil, out.StrictPenalties = f.keys.lease, set.HasStrictPenalties()
-	out.SSHVerdicts, out.SSHNotes = set.Verdicts(f.said.asks), set.ListNotes()
+	out.PeopleUntil = f.keys.lease
+	out.StrictPenalties = set.HasStrictPenalties()
+	out.SSHVerdicts = set.Verdicts(f.said.asks)
+	out.SSHNotes = set.ListNotes()
 	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {
 		out.AddBlockFaults(fault.Fault{Code: fault.SSHDSetup, Text: err.Error()})
 	}

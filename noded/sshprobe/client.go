@@ -44,7 +44,8 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 		return nil // ssh is not installed
 	}
 
-	config, dropIn := at.In("/etc/ssh/ssh_config"), at.SSHDropIn()
+	config := at.In("/etc/ssh/ssh_config")
+	dropIn := at.SSHDropIn()
 	stamp := fmt.Sprint(want)
 	for _, f := range []string{config, filepath.Join(home, ".ssh", "config"), filepath.Dir(dropIn), dropIn} {
 		if info, err := os.Stat(f); err == nil {

@@ -51,7 +51,8 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 			return nil, err
 		}
 		b := &Bait{Signer: publicHalf{public}}
-		baits, signers = append(baits, b), append(signers, b)
+		baits = append(baits, b)
+		signers = append(signers, b)
 	}
 
 	raw, err := openConnection(ctx, func(ctx context.Context, _ netip.AddrPort) (net.Conn, error) { return connect(ctx) }, netip.AddrPort{})

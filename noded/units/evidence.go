@@ -100,7 +100,8 @@ func (e *evidence) noteReload(began, ended time.Duration) {
 		}
 		r.from, r.until = began, ended+staleTime
 		if r.reloaded == 0 { // a program that watches its files opens them before the reload
-			r.reloaded, r.from = ended, max(r.Changed, began-staleTime)
+			r.reloaded = ended
+			r.from = max(r.Changed, began-staleTime)
 		}
 	})
 	e.matchOpens()
@@ -169,7 +170,8 @@ func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 // While systemd is silent, it is not known whether earlier opens belong to a start.
 func (e *evidence) judgePart(part grants.Part, now time.Duration, silent bool) rpc.UnopenedState {
 	r := e.Parts[part]
-	waited, isExpected := now-max(r.Changed, r.reloaded), r.AtStart && e.watched != 0
+	waited := now - max(r.Changed, r.reloaded)
+	isExpected := r.AtStart && e.watched != 0
 	isLoaded := r.Opened && (r.opened == 0 || now-r.opened >= loadTime)
 	switch {
 	case r.Changed == 0, part == grants.PartCRL && !isExpected:

@@ -71,7 +71,8 @@ func (r *Reloader) dropChanges(u *unit, match func(change) bool) {
 	}
 	if !u.Backlog.hasKind(kindRestart) {
 		r.endActivity(u, &u.restart)
-		u.loads, u.turn = u.loads+1, turnWait{}
+		u.loads++
+		u.turn = turnWait{}
 	}
 }
 
@@ -91,7 +92,8 @@ func (r *Reloader) noteDeath(u *unit) {
 	switch age := u.seen - u.Touched; {
 	case u.Touched == 0:
 	case s.State == unitctl.Stopped && (s.Failed || !u.survived):
-		u.Touched, u.Died = 0, u.seen
+		u.Touched = 0
+		u.Died = u.seen
 		r.cfg.Log.Error("A unit has ended after its reload or restart, and noded does not start it", zap.String("unit", u.name))
 	case u.acting > 0:
 	case s.State == unitctl.Active && u.process != 0 && s.Started != u.process:

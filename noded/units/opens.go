@@ -39,7 +39,8 @@ func (r *Reloader) selectWatched(unit string) map[string]*grant {
 
 // watchGrants must be called when the grants or their files have changed.
 func (r *Reloader) watchGrants() {
-	all, folders := r.selectWatched(""), map[string]string{}
+	all := r.selectWatched("")
+	folders := map[string]string{}
 	for name := range all {
 		folders[name] = r.cfg.Locate(name)
 	}
@@ -68,7 +69,8 @@ func (r *Reloader) resumeWatching() {
 // collectOpens notes the files that were opened since its last call.
 func (r *Reloader) collectOpens() {
 	for name, files := range r.opens.TakeOpens() {
-		g, now := r.grants[name], r.readClock()
+		g := r.grants[name]
+		now := r.readClock()
 		if g == nil || !r.needsEvidence(g) {
 			continue
 		}
@@ -113,7 +115,8 @@ func (r *Reloader) pollOpens() (units []*unit, isWatching bool) {
 
 // listUnopened returns nothing while a reload is due, which the report says instead.
 func (r *Reloader) listUnopened(u *unit) (list []rpc.UnopenedPart) {
-	all, now := r.selectWatched(u.name), r.readClock()
+	all := r.selectWatched(u.name)
+	now := r.readClock()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		for _, part := range slices.Sorted(maps.Keys(all[name].Parts)) {
 			if state := all[name].judgePart(part, now, u.silent); state != "" && !u.needsReload() {

@@ -68,7 +68,8 @@ func (r *Reloader) describeRestart(u *unit) rpc.UnitReport {
 		return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: "it is being restarted", Pending: true, Restart: true}
 	}
 	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, textform.UnitDue))
-	report.Restart, report.Blocked = true, report.Pending && u.turn.blocked
+	report.Restart = true
+	report.Blocked = report.Pending && u.turn.blocked
 	return report
 }
 
@@ -108,7 +109,8 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 		if u.seen != 0 {
 			s = u.status // it may be newer
 		}
-		report.Died, report.StaleCRL = u.Died != 0, u.Backlog.listGrants(kindCRL)
+		report.Died = u.Died != 0
+		report.StaleCRL = u.Backlog.listGrants(kindCRL)
 		report.Unopened, report.Confirmed = r.listUnopened(u), r.listConfirmed(u)
 		report.Failure = r.findFailure(u)
 		if report.Failure != "" {
@@ -116,7 +118,8 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 		}
 	}
 	report.NoProcess = s.State == unitctl.Active && s.NoProcess
-	report.State, report.CannotReload = rpc.ServiceState(s.State), s.CannotReload
+	report.State = rpc.ServiceState(s.State)
+	report.CannotReload = s.CannotReload
 	report.Failed = s.Failed
 	report.StartLimit = s.StartLimit
 	report.Watched = r.cfg.Locate != nil

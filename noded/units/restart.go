@@ -42,7 +42,8 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 
 	err := r.restartUnit(ctx, u, before, began)
 	r.update(func() {
-		u.restarting, u.turn = false, (turnWait{})
+		u.restarting = false
+		u.turn = turnWait{}
 		if err != nil && ctx.Err() == nil {
 			r.failRestart(u, err)
 		}

@@ -48,7 +48,8 @@ func (a *activity) postpone(longest time.Duration) {
 // noteProblem notes why an attempt has failed. It logs each problem once.
 func (r *Reloader) noteProblem(u *unit, a *activity, err error) {
 	was := a.problem
-	a.problem, a.manual = err.Error(), errors.Is(err, ErrNoSystemd)
+	a.problem = err.Error()
+	a.manual = errors.Is(err, ErrNoSystemd)
 	if hint := cluster.HintOf(err); hint != "" {
 		a.problem += "; " + hint
 	}
@@ -75,7 +76,8 @@ func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) t
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	pause, started := maxPause, false
+	pause := maxPause
+	started := false
 	for _, u := range r.units {
 		start := func(a *activity, needed bool, attempt func(context.Context, *unit)) {
 			switch wait := time.Until(a.next); {
@@ -83,7 +85,8 @@ func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) t
 			case wait > 0:
 				pause = min(pause, wait)
 			default:
-				a.running, started = true, true
+				a.running = true
+				started = true
 				running.Go(func() {
 					attempt(ctx, u)
 					r.update(func() { a.running = false })

@@ -46,21 +46,25 @@ func (u *unit) measureUptime() time.Duration {
 
 // noteStarts finds out whether the starts of a unit keep failing.
 func (r *Reloader) noteStarts(u *unit) {
-	s, now := u.status, r.readClock()
+	s := u.status
+	now := r.readClock()
 	switch at := max(s.Started, s.Activated); {
 	case s.State == unitctl.Unknown:
 		return
 	case s.State == unitctl.Stopped:
 		u.starts.stopped = u.seen
 	case s.State == unitctl.Active && (at != u.starts.activated || u.starts.since == 0):
-		u.starts.activated, u.starts.since = at, min(cmp.Or(at, now), now)
+		u.starts.activated = at
+		u.starts.since = min(cmp.Or(at, now), now)
 	}
 
 	switch isOff := s.State == unitctl.Absent || (s.State == unitctl.Stopped && !s.Failed); {
 	case isOff && !u.restarting:
-		u.Failing, u.Turn = false, nil
+		u.Failing = false
+		u.Turn = nil
 	case u.measureUptime() >= recoveryTime:
-		u.Failing, u.starts.tolerated = false, s.Restarts+1
+		u.Failing = false
+		u.starts.tolerated = s.Restarts + 1
 	case s.Stopping:
 	case s.Restarts == 0 && !s.Failed:
 		u.starts.tolerated = 0
@@ -106,7 +110,8 @@ func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	var ports []handshake.Target
 	r.update(func() {
 		if isSteady() {
-			turn, ports = u.Turn, r.listPorts(u)
+			turn = u.Turn
+			ports = r.listPorts(u)
 		}
 	})
 	if turn == nil || !r.probePorts(ctx, ports) {

@@ -66,7 +66,8 @@ func (r *Reloader) readRecords() (all records, err error) {
 		return all, nil
 	}
 	if err == nil {
-		r.files.records, err = text, json.Unmarshal(text, &all)
+		r.files.records = text
+		err = json.Unmarshal(text, &all)
 	}
 	return all, err
 }
@@ -228,7 +229,8 @@ func (r *Reloader) saveNewReloads() error {
 
 // saveRecords writes the records if they have changed. Only a death is synced.
 func (r *Reloader) saveRecords() error {
-	all, deaths := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Units: map[string]record{}}, 0
+	all := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Units: map[string]record{}}
+	deaths := 0
 	for name, u := range r.units {
 		rec := u.record
 		rec.Held = u.held > 0

@@ -99,8 +99,10 @@ func parseStatus(block string) unitctl.Status {
 	}
 
 	s := unitctl.Status{CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
-	s.Started, s.Activated = parseMicroseconds(p["InactiveExitTimestampMonotonic"]), parseMicroseconds(p["ActiveEnterTimestampMonotonic"])
-	s.HasMainProcess, s.NoProcess = p["MainPID"] != "" && p["MainPID"] != "0", p["SubState"] == "exited"
+	s.Started = parseMicroseconds(p["InactiveExitTimestampMonotonic"])
+	s.Activated = parseMicroseconds(p["ActiveEnterTimestampMonotonic"])
+	s.HasMainProcess = p["MainPID"] != "" && p["MainPID"] != "0"
+	s.NoProcess = p["SubState"] == "exited"
 	s.Restarts, _ = strconv.Atoi(p["NRestarts"]) // systemd before 235 does not count them
 
 	switch active := p["ActiveState"]; {
@@ -121,7 +123,8 @@ func parseStatus(block string) unitctl.Status {
 	case s.Busy: // its start waits for other units
 		s.State, s.Stopping = unitctl.Starting, true
 	default:
-		s.State, s.Failed = unitctl.Stopped, active == "failed"
+		s.State = unitctl.Stopped
+		s.Failed = active == "failed"
 		s.StartLimit = s.Failed && p["Result"] == "start-limit-hit"
 	}
 
@@ -146,7 +149,8 @@ func (c systemctl) runCommand(ctx context.Context, args []string, units ...strin
 		return "", ErrNoSystemd
 	}
 
-	out, complaint := &head{left: maxOutput * len(units)}, &head{left: maxOutput}
+	out := &head{left: maxOutput * len(units)}
+	complaint := &head{left: maxOutput}
 	cmd := exec.CommandContext(ctx, program, slices.Concat(args, units)...)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 	cmd.Dir = "/"

@@ -103,7 +103,8 @@ func (r *Reloader) trackGrant(next Grant) {
 		r.ensureUnit(next.Unit)
 	}
 	if next.HasFiles && g.Changed == noFiles {
-		g.Changed, g.Older = r.readClock(), nil
+		g.Changed = r.readClock()
+		g.Older = nil
 	}
 
 	if g.Unit == next.Unit && g.Restart == next.Restart {
@@ -146,7 +147,8 @@ func (r *Reloader) noteLoss(name string, g *grant) {
 	if g.Restart && g.Changed != noFiles {
 		r.ensureUnit(g.Unit).Backlog.addChange(change{Kind: kindLoss, Grant: name, At: r.readClock()})
 	}
-	g.Changed, g.Lost = noFiles, g.Lost || g.Changed != noFiles
+	g.Lost = g.Lost || g.Changed != noFiles
+	g.Changed = noFiles
 }
 
 // hasGrant reports whether a matching grant names a unit.
@@ -181,7 +183,8 @@ func (r *Reloader) AnnounceChanges(changes ...Change) (finish func(changed ...st
 			if g.Restart {
 				r.markDue(r.ensureUnit(g.Unit))
 			}
-			g.Writing, restarts = &c, restarts || (g.Restart && c.Content)
+			g.Writing = &c
+			restarts = restarts || (g.Restart && c.Content)
 		}
 	}
 	if err := r.saveRecords(); err != nil && restarts { // a revocation is not held back

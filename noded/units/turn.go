@@ -42,7 +42,10 @@ func (u *unit) awaitTurn(reason string, blocked bool) {
 // obtainTurn asks the master once, and reports whether a unit may be restarted.
 func (r *Reloader) obtainTurn(ctx context.Context, u *unit) (ok bool) {
 	request := rpc.RestartTurnRequest{Unit: u.name}
-	r.update(func() { request.Urgent, u.turn.busySince = u.Backlog.isUrgent(r.cfg.Now()), time.Time{} })
+	r.update(func() {
+		request.Urgent = u.Backlog.isUrgent(r.cfg.Now())
+		u.turn.busySince = time.Time{}
+	})
 	asking, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	reply, err := r.cfg.AskTurn(asking, request)

@@ -42,7 +42,8 @@ func (c *Config) setDefaults() {
 	switch {
 	case c.Manager != nil:
 	case c.Reload != nil:
-		c.Manager, c.Locate = noManager{}, nil
+		c.Manager = noManager{}
+		c.Locate = nil
 	default:
 		c.Manager = NewManager(paths.Layout{})
 	}

@@ -92,7 +92,8 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 	u.authorizing.Lock()
 	defer u.authorizing.Unlock()
 
-	v, t := u.cfg.View(), u.cfg.Trust()
+	v := u.cfg.View()
+	t := u.cfg.Trust()
 	admitted := u.cfg.Files.People(v, t)
 	revoked := u.revokeWritten(ctx, v, admitted)
 	err := u.cfg.Files.Authorize(ctx, v, t)
@@ -126,7 +127,8 @@ func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []
 	nodes, people, _ := u.cfg.Files.Written(ctx) // what cannot be read is reported when it is written
 	if !u.began {
 		// An earlier run may have stopped after writing the file and before ending the sessions.
-		u.began, people = true, append(people, u.cfg.Files.ListPossiblePeople(v.Map.Map)...)
+		u.began = true
+		people = append(people, u.cfg.Files.ListPossiblePeople(v.Map.Map)...)
 	}
 	// The last call has withdrawn the marks of all keys that its view allowed. A newer map may have set one
 	// of them a moment before, and the file need not have that key.
@@ -180,7 +182,8 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 
 	var due time.Time // when all files are read again
 	for onlyNews := false; ; {
-		news, repairs := u.cfg.News.Wait(), u.cfg.Files.Repairs()
+		news := u.cfg.News.Wait()
+		repairs := u.cfg.Files.Repairs()
 		v := u.cfg.View()
 		isForced := u.lookNow.Swap(false) || u.followed.Load() == nil
 		checkAll := isForced || (!onlyNews && !time.Now().Before(due))
@@ -191,7 +194,8 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 			err := u.followKeys(ctx, v, check)
 			if delay == 0 || checkAll {
 				checkClient := (check && u.haveClientFilesChanged()) || checkAll
-				err, delay = errors.Join(err, u.followRoster(ctx, v, checkClient)), 0
+				err = errors.Join(err, u.followRoster(ctx, v, checkClient))
+				delay = 0
 			}
 
 			isComplete := !calm.hasEvents() && delay == 0

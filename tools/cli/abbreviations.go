@@ -19,7 +19,8 @@ func allowAbbreviations(program *cobra.Command, args []string) {
 		return
 	}
 	cmd.InitDefaultHelpFlag() // and all that it inherits
-	names, released := listOptionNames(cmd.Flags()), parseReleasedOptions(cmd.CommandPath())
+	names := listOptionNames(cmd.Flags())
+	released := parseReleasedOptions(cmd.CommandPath())
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(expandOption(name, names, released))
 	})

@@ -17,7 +17,8 @@ const (
 // adaptGCPercent sets GOGC by the size of the live heap, at once and after each collection. last is
 // the value that GOGC has at the call.
 func adaptGCPercent(last int) {
-	live, percent := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, defaultGCPercent
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	percent := defaultGCPercent
 	metrics.Read(live)
 	if live[0].Value.Uint64() > largeHeap {
 		percent = largeHeapGCPercent

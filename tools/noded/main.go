@@ -194,7 +194,8 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	}
 	wake.StartTicks()
 
-	cfg.Log, cfg.Program = newLogger(log, cfg.LogLevel), ownLink()
+	cfg.Log = newLogger(log, cfg.LogLevel)
+	cfg.Program = ownLink()
 	defer func() { _ = cfg.Log.Sync() }() // stderr may not be syncable
 	for _, warning := range strictoml.ListWarnings(cfg.Paths.NodedConfig()) {
 		cfg.Log.Warn(warning)
@@ -253,7 +254,8 @@ func reload(ctx context.Context, d *noded.Daemon) error {
 // newLogger writes JSON lines.
 func newLogger(to io.Writer, level zapcore.Level) *zap.Logger {
 	enc := zap.NewProductionEncoderConfig()
-	enc.TimeKey, enc.EncodeTime = "time", zapcore.RFC3339NanoTimeEncoder
+	enc.TimeKey = "time"
+	enc.EncodeTime = zapcore.RFC3339NanoTimeEncoder
 	core := zapcore.NewCore(zapcore.NewJSONEncoder(enc), zapcore.Lock(zapcore.AddSync(to)), level)
 	return zap.New(core).Named("noded")
 }

@@ -116,7 +116,8 @@ func (l List) LimitSize() List {
 	l = slices.Clone(l[:min(len(l), maxFaults)])
 	for i := range l {
 		f := &l[i]
-		f.Text, f.Place = safetext.Shorten(strings.ReplaceAll(f.Text, "\n", "; "), maxText), safetext.Shorten(f.Place, maxPlace)
+		f.Text = safetext.Shorten(strings.ReplaceAll(f.Text, "\n", "; "), maxText)
+		f.Place = safetext.Shorten(f.Place, maxPlace)
 		f.Code = Code(safetext.Shorten(string(f.Code), maxWord))
 		f.Setting = safetext.Shorten(f.Setting,
 			maxWord)

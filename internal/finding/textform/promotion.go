@@ -42,7 +42,8 @@ func parseNotice(text string) finding.Finding {
 	for _, verb := range []string{Promoted, WouldPromote} {
 		if rest, ok := strings.CutPrefix(text, verb); ok {
 			node, _, _ := strings.Cut(rest, ": ")
-			f.Code, f.Subjects = CodePromotion, finding.AboutNode(node, "")
+			f.Code = CodePromotion
+			f.Subjects = finding.AboutNode(node, "")
 		}
 	}
 	return f

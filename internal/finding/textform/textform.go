@@ -30,7 +30,8 @@ func FormatRemedies(remedies []finding.Remedy) string {
 		if use := r.DescribeUse(); use != "" {
 			part = use + ": " + part
 		}
-		parts, remedies = append(parts, part), rest
+		parts = append(parts, part)
+		remedies = rest
 	}
 	return strings.Join(parts, "; ")
 }
@@ -384,7 +385,8 @@ func (l *VerifyLog) AddLine(line string) bool {
 	case isRemedy && len(l.Rows) > 0:
 		l.Rows[len(l.Rows)-1].Remedy = remedy
 	case strings.HasPrefix(line, VerifySectionPrefix):
-		l.InSummary, l.result = line == VerifySummaryTitle, ""
+		l.InSummary = line == VerifySummaryTitle
+		l.result = ""
 	case l.InSummary:
 		l.addSummaryLine(line)
 	}
@@ -396,7 +398,8 @@ func (l *VerifyLog) IsAtSummaryTitle() bool { return l.InSummary && l.result == 
 
 // addSummaryLine also gives the worst row its remedy, which a log may have nowhere else.
 func (l *VerifyLog) addSummaryLine(line string) {
-	l.Summary, l.result = append(l.Summary, strings.TrimSpace(line)), cmp.Or(l.result, strings.TrimSpace(line))
+	l.Summary = append(l.Summary, strings.TrimSpace(line))
+	l.result = cmp.Or(l.result, strings.TrimSpace(line))
 	if worst, ok := strings.CutPrefix(line, VerifyWorstPrefix); ok {
 		l.worst = worst
 	}

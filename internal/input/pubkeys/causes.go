@@ -158,13 +158,15 @@ const maxFolded = 4096
 
 // isFolded reports whether the first line begins a key that line breaks or blanks interrupt.
 func isFolded(lines []line) bool {
-	joined, parts := "", 0
+	joined := ""
+	parts := 0
 	for i, l := range lines {
 		for word := range strings.FieldsSeq(l.text) {
 			if joined == "" && (!strings.HasPrefix(word, "AAAA") || i > 1) {
 				continue
 			}
-			joined, parts = joined+strings.TrimSuffix(word, `\`), parts+1
+			joined += strings.TrimSuffix(word, `\`)
+			parts++
 			if len(joined) > maxFolded {
 				return false
 			}

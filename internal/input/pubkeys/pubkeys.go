@@ -59,7 +59,8 @@ func Parse(text []byte) ([]Key, error) {
 			return nil, &LineError{Line: lines[0].number, Err: err}
 		}
 		key.Line = lines[0].number
-		keys, lines = append(keys, key), lines[used:]
+		keys = append(keys, key)
+		lines = lines[used:]
 	}
 	if len(keys) == 0 {
 		return nil, ErrEmpty

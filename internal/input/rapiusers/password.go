@@ -92,10 +92,12 @@ func CheckHash(kept cluster.Secret) error {
 // MatchesPassword reports whether a password matches the stored hash. The time that it takes does
 // not depend on how much of the password is right.
 func MatchesPassword(kept cluster.Secret, user, password string) bool {
-	h, text := kept.Reveal(), []byte(password)
+	h := kept.Reveal()
+	text := []byte(password)
 	if rest, ok := bytes.CutPrefix(h, []byte(ha1Scheme)); ok {
 		sum := md5.Sum([]byte(user + ":" + Realm + ":" + password))
-		h, text = rest, []byte(hex.EncodeToString(sum[:]))
+		h = rest
+		text = []byte(hex.EncodeToString(sum[:]))
 	}
 	return bcrypt.CompareHashAndPassword(h, text) == nil
 }

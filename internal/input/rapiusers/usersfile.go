@@ -48,7 +48,8 @@ func ReadLines(text []byte) (users []Line, warnings, problems []string) {
 		if len(u.password.Reveal()) < minPassword {
 			warnings = append(warnings, fmt.Sprintf("line %d: the password has less than %d bytes", n, minPassword))
 		}
-		u.Number, seen[u.Name] = n, n
+		u.Number = n
+		seen[u.Name] = n
 		users = append(users, u)
 	}
 	return users, warnings, problems
@@ -107,7 +108,8 @@ func (l *Line) setPassword(password string) error {
 		return l.setClearText(rest)
 	case "ha1":
 		ha1, err := parseHA1(rest)
-		l.scheme, l.password = ha1Scheme, cluster.NewSecret(ha1)
+		l.scheme = ha1Scheme
+		l.password = cluster.NewSecret(ha1)
 		return err
 	}
 	return errors.New("the password scheme is not known: want {cleartext} or {HA1}")

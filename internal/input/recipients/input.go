@@ -187,7 +187,8 @@ func (l *keyList) readLines(text string) error {
 	var found []lineKey
 	for n, line := range usertext.Lines([]byte(text)) {
 		if word := usertext.Word([]byte(line)); isKeyWord(word) {
-			found, lines[n-1] = append(found, lineKey{n, func() (Recipient, error) { return parseLoneWord(line, word) }}), ""
+			found = append(found, lineKey{n, func() (Recipient, error) { return parseLoneWord(line, word) }})
+			lines[n-1] = ""
 		}
 	}
 

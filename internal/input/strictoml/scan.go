@@ -68,7 +68,8 @@ func findStatement(text string, n int) statement {
 
 // findMissingComma returns the line of a string that another one follows in line n, or 0.
 func (s statement) findMissingComma(n int) int {
-	line, previous := s.line, 0
+	line := s.line
+	previous := 0
 	for _, token := range scanTokens(s.text) {
 		isString := token[0] == '"' || token[0] == '\''
 		if line == n && isString {
@@ -86,7 +87,8 @@ func (s statement) findMissingComma(n int) int {
 
 // findItem returns the offset of item n, from 1, of the first list in a text; 0 if there is none.
 func findItem(text string, n int) int {
-	depth, isNext := 0, false
+	depth := 0
+	isNext := false
 	for at, token := range scanTokens(text) {
 		if token == "\n" {
 			continue

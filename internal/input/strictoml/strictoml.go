@@ -31,7 +31,8 @@ func Decode(path, text string, into any) error {
 // unknownKey returns the error for an unknown key, with its line.
 func unknownKey(path, text string, key toml.Key) error {
 	table := strings.Join(key[:len(key)-1], ".")
-	here, n := table == "", 0
+	here := table == ""
+	n := 0
 	for l := range strings.Lines(text) {
 		n++
 		name, isTable, ok := word(l)

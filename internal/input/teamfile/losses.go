@@ -62,7 +62,8 @@ func (f *File) findTable(m Member, members []Member) *Person {
 func compareTables(m Member, want Person, nodes nodeList) (Loss, bool) {
 	after := m.Person
 	l := Loss{Before: m.Person, After: &after, IsListed: true}
-	after.Keys, after.Until = intersectKeys(m.Keys, want.Keys), times.PickEarlierExpiry(m.Until, want.Until)
+	after.Keys = intersectKeys(m.Keys, want.Keys)
+	after.Until = times.PickEarlierExpiry(m.Until, want.Until)
 	if !isSameRecipient(m.Recipient, want.Recipient) {
 		after.Recipient = ""
 	}

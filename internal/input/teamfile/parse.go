@@ -87,7 +87,8 @@ func (f *File) readPeople() error {
 		err := f.checkKey(key)
 		owner := toml.Key(key[:min(len(key), 2)]).String()
 		if isTold := told[owner] || told[toml.Key(key[:1]).String()]; err != nil && !isTold && len(errs) < maxUnread {
-			told[owner], errs = true, append(errs, errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err))))
+			told[owner] = true
+			errs = append(errs, errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err))))
 		}
 
 		if len(key) < 2 || key[0] != table {
@@ -95,7 +96,8 @@ func (f *File) readPeople() error {
 		}
 		unread[key[1]] = unread[key[1]] || err != nil
 		if !seen[key[1]] {
-			seen[key[1]], f.People = true, append(f.People, Person{Name: key[1]})
+			seen[key[1]] = true
+			f.People = append(f.People, Person{Name: key[1]})
 		}
 	}
 
@@ -108,7 +110,8 @@ func (f *File) readPeople() error {
 		if unread[p.Name] || len(f.Unread) >= maxUnread {
 			f.Unread = append(f.Unread, p.Name)
 		} else if err := f.readPerson(p); err != nil {
-			f.Unread, errs = append(f.Unread, p.Name), append(errs, err)
+			f.Unread = append(f.Unread, p.Name)
+			errs = append(errs, err)
 		}
 	}
 

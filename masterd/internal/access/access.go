@@ -48,7 +48,8 @@ type Input struct {
 // ListRemaining returns every revoked credential that may still work, except the entries that
 // root has dismissed. The result is never nil.
 func ListRemaining(in Input) remaining.List {
-	a, out := newAssessment(in), entries{}
+	a := newAssessment(in)
+	out := entries{}
 	for _, n := range in.State.Nodes {
 		a.examineNode(n).addEntries(out)
 	}

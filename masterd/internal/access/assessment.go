@@ -87,7 +87,8 @@ func newAssessment(in Input) *assessment {
 }
 
 func (a *assessment) addKey(k *state.RevokedKey) {
-	a.keys, a.versions = append(a.keys, k), append(a.versions, k.Version)
+	a.keys = append(a.keys, k)
+	a.versions = append(a.versions, k.Version)
 	if !k.Ends.IsZero() {
 		a.ends = append(a.ends, k.Ends)
 	}

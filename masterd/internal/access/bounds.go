@@ -49,7 +49,8 @@ func limitReport(r rpc.AccessReport) rpc.AccessReport {
 		logins.Ended = nil
 	}
 
-	r.Denied, r.Search = cutList(r.Denied, maxDenials, nil), limitSearch(r.Search)
+	r.Denied = cutList(r.Denied, maxDenials, nil)
+	r.Search = limitSearch(r.Search)
 	return r
 }
 

@@ -65,7 +65,8 @@ func mergeExposures(all []exposure) remaining.Entry {
 
 	var details []string
 	for _, f := range lead {
-		details, e.EndUnknown = lists.AppendNew(details, f.detail), cmp.Or(e.EndUnknown, f.doubt)
+		details = lists.AppendNew(details, f.detail)
+		e.EndUnknown = cmp.Or(e.EndUnknown, f.doubt)
 	}
 
 	for _, f := range all {
@@ -136,7 +137,8 @@ func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 // computeID returns the ID of an entry. The state stores dismissed IDs, so the hashed text is a
 // stored format: a change would bring dismissed entries back.
 func computeID(all []exposure) string {
-	c, r := all[0].entryKey, all[0].revocation
+	c := all[0].entryKey
+	r := all[0].revocation
 	for _, f := range all {
 		if f.revocation.replaces(r) {
 			r = f.revocation

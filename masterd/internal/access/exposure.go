@@ -57,7 +57,8 @@ type entryKey struct {
 func (f *exposure) setEnd(expiry time.Time, m clocks.Margin) {
 	if !expiry.IsZero() {
 		f.expiry = expiry
-		f.until, f.doubt = m.StateEnd(expiry), m.Doubt
+		f.until = m.StateEnd(expiry)
+		f.doubt = m.Doubt
 	}
 }
 

@@ -29,7 +29,8 @@ func (in Input) listLostCertificates() (list []*state.RevokedKey) {
 		k := &in.Revocations.Keys[i]
 		isLastLoss := k.Credential == remaining.Certificate && !k.Renewed && !seen[k.Node]
 		if isLastLoss {
-			seen[k.Node], list = true, append(list, k)
+			seen[k.Node] = true
+			list = append(list, k)
 		}
 	}
 	return list
@@ -37,7 +38,8 @@ func (in Input) listLostCertificates() (list []*state.RevokedKey) {
 
 // describeFormerCandidate reads the map that precedes the one which took a certificate away.
 func (in Input) describeFormerCandidate(certificate *state.RevokedKey) formerCandidate {
-	f, chain := formerCandidate{certificate: certificate}, in.State.Chain
+	f := formerCandidate{certificate: certificate}
+	chain := in.State.Chain
 	i, _ := slices.BinarySearchFunc(chain, certificate.Version, func(e state.ChainEntry, v cluster.Version) int {
 		return e.Version.Compare(v)
 	})
@@ -55,7 +57,8 @@ func (in Input) describeFormerCandidate(certificate *state.RevokedKey) formerCan
 	}
 	for _, c := range m.Candidates {
 		if c.UUID == certificate.Node {
-			f.keys, f.isKnown = listFingerprints(c.SSH), true
+			f.keys = listFingerprints(c.SSH)
+			f.isKnown = true
 		}
 	}
 	return f
@@ -84,7 +87,8 @@ func (a *assessment) addUnrecordedKeys() {
 		return
 	}
 
-	isRecorded, listed := map[cluster.Version]bool{}, a.listCandidateKeys()
+	isRecorded := map[cluster.Version]bool{}
+	listed := a.listCandidateKeys()
 	for _, k := range a.keys {
 		isLostWithRole := k.Credential == remaining.SSHKey && k.Holder.Kind == remaining.Node && !k.Renewed
 		if isLostWithRole {

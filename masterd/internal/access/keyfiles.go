@@ -30,7 +30,8 @@ func (m *member) checkUnmanagedLines() {
 		f.detail = fmt.Sprintf("the key %s is in %s, which Rolekey did not write", k.Fingerprint, place)
 		f.brief = new(k.Fingerprint + " is in " + place)
 		if line.ForcesCommand() {
-			f.detail, f.brief = f.detail+", for a forced command", nil
+			f.detail += ", for a forced command"
+			f.brief = nil
 		}
 
 		remedy := m.adviseDeletion(k, line)
@@ -110,7 +111,8 @@ func (m *member) checkSharedFiles() {
 
 // mayWriteKey reports whether a node that shares a key file may write a revoked key into it.
 func (a *assessment) mayWriteKey(id cluster.NodeID, k *state.RevokedKey) bool {
-	n, own := a.State.Node(id), a.findKeyOn(id, k.Fingerprint)
+	n := a.State.Node(id)
+	own := a.findKeyOn(id, k.Fingerprint)
 	switch {
 	case n == nil:
 		return !a.hasPassedOn(id, k.Expires)

@@ -30,7 +30,8 @@ func (m *member) checkLeftovers() {
 			continue
 		}
 
-		cause, stop := m.identifySession(l.Session+" "+l.Key), adviseStop(m.node.Name, l)
+		cause := m.identifySession(l.Session + " " + l.Key)
+		stop := adviseStop(m.node.Name, l)
 		if !l.Unscoped {
 			stop = cmp.Or(m.adviseOption(k, "--kill-processes"), stop)
 		}
@@ -72,7 +73,8 @@ func (m *member) checkUnknownSessions() {
 func (m *member) addLeftover(
 	k *state.RevokedKey, l rpc.Leftover, reason remaining.Reason, cause string, remedies ...finding.Remedy,
 ) {
-	f, session := describeKey(k, reason, remaining.Process), quote(l.Session)
+	f := describeKey(k, reason, remaining.Process)
+	session := quote(l.Session)
 	if reason == remaining.Unidentified {
 		session += ", whose key is not known,"
 	}

@@ -26,7 +26,8 @@ func (a *assessment) addNarrowedKeys() {
 	}
 	records := map[string]*state.NarrowedPerson{}
 	for i, p := range a.Revocations.Narrowed {
-		records[p.Name], a.versions = &a.Revocations.Narrowed[i], append(a.versions, p.Version)
+		records[p.Name] = &a.Revocations.Narrowed[i]
+		a.versions = append(a.versions, p.Version)
 	}
 	for _, p := range a.State.HeadMap().ListAllPeople() {
 		record := records[p.Name]

@@ -26,7 +26,8 @@ func (in Input) AssumeEnforced(next *state.State) Input {
 	for id, n := range in.Nodes {
 		followsMap := n.Answers && n.Enforces && n.Ack.Version == in.State.Head().Version
 		if followsMap {
-			n.Ack.Version, n.Report = version, n.Report.assumeEnforced(version)
+			n.Ack.Version = version
+			n.Report = n.Report.assumeEnforced(version)
 			if !n.Ack.MasterdLocked {
 				n.Generation = next.Lock.Generation
 			}

@@ -31,7 +31,8 @@ func HasLeftScope(s *state.State, n *state.Node) bool {
 // ListScopedAccess returns the entries by which a scoped person may be root on a node. As a master
 // candidate, the node would make that person root on all others.
 func ListScopedAccess(in Input, n *state.Node) remaining.List {
-	holders, report := indexScopedHolders(&in.Revocations, n), in.Nodes[n.UUID].Report
+	holders := indexScopedHolders(&in.Revocations, n)
+	report := in.Nodes[n.UUID].Report
 	return slices.DeleteFunc(ListRemaining(in), func(e remaining.Entry) bool {
 		hadNode, isScoped := holders[e.Holder]
 		if e.Reason == remaining.OtherSource { // it is about several nodes

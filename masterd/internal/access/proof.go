@@ -149,7 +149,8 @@ func (p *prover) findCredentials() {
 	for _, k := range p.assessment.keys {
 		isLostWithRole := k.Node == p.Loss.Node && k.Credential == remaining.SSHKey && k.Version == lost[i].Version
 		if isLostWithRole {
-			p.Proof.keys, hasOwnKey = lists.AppendNew(p.Proof.keys, k.Fingerprint), true
+			p.Proof.keys = lists.AppendNew(p.Proof.keys, k.Fingerprint)
+			hasOwnKey = true
 		}
 	}
 	p.hadSharing = !hasOwnKey

@@ -38,7 +38,8 @@ func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.in
 
 // ListQuestions returns the questions for the nodes that have something left to confirm.
 func ListQuestions(in Input) map[cluster.NodeID]Questions {
-	a, out := newAssessment(in), map[cluster.NodeID]Questions{}
+	a := newAssessment(in)
+	out := map[cluster.NodeID]Questions{}
 	if in.NeedsReports() {
 		newest := a.roundDownClearance(state.Clearance{Version: in.State.Head().Version, Time: in.findLaterTime()})
 		for id, n := range in.State.Nodes {

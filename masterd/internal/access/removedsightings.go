@@ -109,7 +109,8 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 	isUnknown := func(s remaining.Sighting) bool { return s.Reason == remaining.Unknown }
 
 	for i := range a.Revocations.Machines {
-		machine, own := &a.Revocations.Machines[i], entries{}
+		machine := &a.Revocations.Machines[i]
+		own := entries{}
 		a.addRemovedMachine(own, machine)
 		list := own.list(a.dismissed)
 		if len(list) == 0 || len(keys) == 0 {

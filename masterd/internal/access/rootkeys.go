@@ -39,7 +39,8 @@ func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[c
 		if some == nil {
 			some = map[cluster.NodeID]remaining.RootKeys{}
 		}
-		some[id], room = remaining.RootKeys(keys), room-1-len(keys.Files)
+		some[id] = remaining.RootKeys(keys)
+		room -= 1 + len(keys.Files)
 	}
 	return some
 }
@@ -145,9 +146,11 @@ func (in Input) indexLostKeys() map[string][]lostKey {
 		for fingerprint, file := range in.RootKeys[id].Files {
 			k := lostKey{fingerprint: fingerprint, file: file, member: in.State.Node(id)}
 			if k.member != nil {
-				k.name, k.revocation.version = k.member.Name, demoted[id]
+				k.name = k.member.Name
+				k.revocation.version = demoted[id]
 			} else if t, ok := in.State.WasRemoved(id); ok {
-				k.name, k.revocation.number = t.Name, t.Removed.Unix()
+				k.name = t.Name
+				k.revocation.number = t.Removed.Unix()
 				n := in.State.NodeByName(t.Name)
 				hasRejoined := n != nil && in.RootKeys[n.UUID].hasKey(fingerprint)
 				if hasRejoined {

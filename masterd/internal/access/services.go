@@ -39,7 +39,8 @@ func (a *assessment) visitStaleServices(visit func(exposure)) {
 		return
 	}
 	for id, n := range a.State.Nodes {
-		list, heard := a.State.GrantsOf(id), a.Nodes[id].Services
+		list := a.State.GrantsOf(id)
+		heard := a.Nodes[id].Services
 		for _, i := range list.Items {
 			end, revoked := ends[i.Authority()]
 			needsRestart := revoked && i.Restart != ""

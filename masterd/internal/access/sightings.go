@@ -125,7 +125,8 @@ func (a *assessment) selectUnstoredSightings(
 		return nil
 	}
 
-	all, room := members, maxAllSightings
+	all := members
+	room := maxAllSightings
 	for id, stored := range a.Revocations.Sightings {
 		room -= len(stored)
 		if a.State.Node(id) == nil {
@@ -138,7 +139,8 @@ func (a *assessment) selectUnstoredSightings(
 		}
 	}
 
-	changed, size := map[cluster.NodeID][]remaining.Sighting{}, 0
+	changed := map[cluster.NodeID][]remaining.Sighting{}
+	size := 0
 	for id, list := range all {
 		stored := a.Revocations.Sightings[id]
 		growth := len(list) - len(stored)

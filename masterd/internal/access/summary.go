@@ -22,7 +22,8 @@ func DescribeSearch(in Input, people []string) (list finding.List) {
 	if len(people) == 0 {
 		unchecked := gaps{}
 		if in.HasRevokedSSHKeys() {
-			list, unchecked = a.describeNotes(), a.findGaps(a.keys, false)
+			list = a.describeNotes()
+			unchecked = a.findGaps(a.keys, false)
 		}
 		a.noteRootKeyGaps(unchecked)
 		return append(list, unchecked.listFindings()...)

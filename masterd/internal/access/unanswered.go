@@ -23,7 +23,8 @@ func (m *member) listUnanswered() []remaining.Sighting {
 
 // isAnswered reports whether the node's report would show the access of a sighting if it still existed.
 func (m *member) isAnswered(s remaining.Sighting) bool {
-	r, k := m.heard.Report, m.findSSHKey(s.Key)
+	r := m.heard.Report
+	k := m.findSSHKey(s.Key)
 	hasKeyFiles := len(r.RootKeys.Problems) == 0
 	hasLogins := len(r.Logins.Problems) == 0
 	hasAccount := hasKeyFiles && r.Search != nil && !r.isSearchCut && !r.hasGap(unchecked.Home, s.Account)

@@ -117,7 +117,8 @@ func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, r
 // date of the revocation, but the node from when it last had a fresh map, by its own clock. If that
 // is much later, one of the clocks was wrong, and the recorded expiry is too early.
 func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
-	margin, early := m.Clocks.FindMargin(m.node.UUID), m.heard.FreshAt.Sub(k.Time)
+	margin := m.Clocks.FindMargin(m.node.UUID)
+	early := m.heard.FreshAt.Sub(k.Time)
 	lacksMap := k.Version.Newer(m.heard.Ack.Version) && !k.Time.IsZero()
 	isDatedTooEarly := lacksMap && early > m.State.HeadMap().Lease()+margin.Allowance
 	if isDatedTooEarly {
@@ -129,7 +130,8 @@ func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
 
 // findExpiry returns when the node stops accepting a key whose revocation it lacks; zero: never.
 func (m *member) findExpiry(k *state.RevokedKey) time.Time {
-	ack, held := m.heard.Ack, m.cleared.Version
+	ack := m.heard.Ack
+	held := m.cleared.Version
 	isMapUncertain := ack.Version.IsZero() || !m.heard.Enforces
 	if isMapUncertain {
 		return m.Revocations.FindExpiry(k, held)
@@ -144,7 +146,8 @@ func (m *member) findExpiry(k *state.RevokedKey) time.Time {
 // addUnknown lists a key because evidence about it is missing.
 func (m *member) addUnknown(k *state.RevokedKey, detail string) {
 	f := describeKey(k, remaining.Unknown, remaining.SSHKey)
-	f.detail, f.remedies = detail, m.adviseCheck("gnt-cluster remaining")
+	f.detail = detail
+	f.remedies = m.adviseCheck("gnt-cluster remaining")
 	if !m.heard.Answers {
 		f.remedies = m.adviseContact()
 	}
@@ -155,7 +158,8 @@ func (m *member) addUnknown(k *state.RevokedKey, detail string) {
 // added at any time, so that concerns all people. Connections concern recent revocations only.
 func (m *member) checkCompleteness() {
 	r := m.heard.Report
-	problems, keys := slices.Concat(r.RootKeys.Problems, r.Logins.Problems), m.pending
+	problems := slices.Concat(r.RootKeys.Problems, r.Logins.Problems)
+	keys := m.pending
 	if len(problems) == 0 {
 		return
 	}

@@ -122,7 +122,8 @@ func (r *Runner) watchTurn(ctx context.Context, id int64) (turn context.Context,
 // awaitYield waits until a running job must be suspended, or ctx ends.
 func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 	for graced := false; ; {
-		changed, s := r.master.Watch(), r.master.State()
+		changed := r.master.Watch()
+		s := r.master.State()
 		var err error
 		switch j := s.Jobs[id]; {
 		case j == nil || !MustYield(s, j):
@@ -130,7 +131,8 @@ func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 		case graced || !j.HasCommitted() || isRenewal(j):
 			return nil
 		default:
-			graced, err = true, task.Pause(ctx, SuspendGrace)
+			graced = true
+			err = task.Pause(ctx, SuspendGrace)
 		}
 		if err != nil {
 			return err

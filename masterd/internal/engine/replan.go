@@ -29,7 +29,8 @@ type planState struct {
 func (r *Run) runPlans(ctx context.Context, op Operation) (json.RawMessage, error) {
 	defer func() { r.repeated = nil }()
 	for plans := 1; ; plans++ {
-		r.Planned, r.outdated = r.State(), false
+		r.Planned = r.State()
+		r.outdated = false
 		result, err := op.plan(ctx, r)
 		if err == nil || !r.outdated || plans == MaxPlans || ctx.Err() != nil || r.HasCommitted() || r.IsCanceling() || r.hasEnded() {
 			return result, err

@@ -146,7 +146,8 @@ func (s *reportState) addReport(next report) bool {
 	if s.known == nil {
 		s.known = map[string]int{}
 	}
-	s.known[key], s.reports = len(s.reports), append(s.reports, next)
+	s.known[key] = len(s.reports)
+	s.reports = append(s.reports, next)
 	return true
 }
 
@@ -173,7 +174,8 @@ func (r *Run) listInterimFindings() (list finding.List) {
 
 // listFinalFindings returns the findings to store with the end of the job.
 func (r *Run) listFinalFindings() (list finding.List) {
-	late, others := r.ListUnreachable(), -1 // the online nodes without the master
+	late := r.ListUnreachable()
+	others := -1 // the online nodes without the master
 	for _, n := range r.State().Nodes {
 		if !n.Flags.Offline {
 			others++

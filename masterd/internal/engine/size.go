@@ -92,7 +92,8 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 	}
 	rest := list[at]
 	for _, u := range list[at:] {
-		rest.RPCUntil, rest.SSHUntil = times.PickLaterOptionalExpiry(rest.RPCUntil, u.RPCUntil), times.PickLaterOptionalExpiry(rest.SSHUntil, u.SSHUntil)
+		rest.RPCUntil = times.PickLaterOptionalExpiry(rest.RPCUntil, u.RPCUntil)
+		rest.SSHUntil = times.PickLaterOptionalExpiry(rest.SSHUntil, u.SSHUntil)
 		if u.GrantsUntil != nil && (rest.GrantsUntil == nil || u.GrantsUntil.After(*rest.GrantsUntil)) {
 			rest.GrantsUntil = u.GrantsUntil
 		}

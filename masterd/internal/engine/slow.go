@@ -36,7 +36,8 @@ func (r *Run) explainSlowNodes() {
 	list := slices.Clone(r.ListUnreachable())
 	for i, u := range list {
 		if slices.Contains(r.LastSpread.Slow, u.Node) {
-			list[i].Answer, r.Update.Unreachable = health.SlowText, &list
+			list[i].Answer = health.SlowText
+			r.Update.Unreachable = &list
 		}
 	}
 }

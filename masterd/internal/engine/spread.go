@@ -150,7 +150,8 @@ func (r *Run) recordUnreachable(s Spread) {
 	for i := range list { // the state would cut within a word; the job's progress has the whole text
 		list[i].Answer = safetext.Shorten(list[i].Answer, state.MaxAnswer)
 	}
-	r.Update.Unreachable, r.counted = &list, true
+	r.Update.Unreachable = &list
+	r.counted = true
 	for _, text := range s.Unsaved {
 		r.ReportWarning("cannot-store", nil, text)
 	}
@@ -163,7 +164,8 @@ func (r *Run) recordUnreachable(s Spread) {
 // RecordLateServices replaces the list of unreachable nodes with one that also has the nodes whose
 // services lag. ClearConfirmed leaves that list alone: a confirmed map proves nothing about services.
 func (r *Run) RecordLateServices(list []state.Unreachable) {
-	r.Update.Unreachable, r.hasSkippedWork = &list, true
+	r.Update.Unreachable = &list
+	r.hasSkippedWork = true
 }
 
 // NoteSkippedWork records that the nodes which are unreachable at this moment miss a step that the change
@@ -176,7 +178,8 @@ func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 	if r.LastSpread.HasConfirmed == nil || r.hasSkippedWork {
 		return
 	}
-	left, cleared := []state.Unreachable{}, []string{}
+	left := []state.Unreachable{}
+	cleared := []string{}
 	for _, u := range r.ListUnreachable() {
 		n := r.State().NodeByName(cluster.Name(u.Node))
 		hasCaughtUp := n != nil && r.LastSpread.HasConfirmed(n.UUID) && isProved(n)

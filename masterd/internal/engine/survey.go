@@ -86,9 +86,11 @@ func (r *Runner) finishSurveys(ctx context.Context) error {
 	defer all.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	turn, begun := make(chan struct{}, 1), map[int64]bool{}
+	turn := make(chan struct{}, 1)
+	begun := map[int64]bool{}
 	for {
-		changed, active := r.master.Watch(), map[int64]bool{}
+		changed := r.master.Watch()
+		active := map[int64]bool{}
 		for j := range r.master.State().ActiveJobs() {
 			active[j.ID] = hasLeftQueue(j)
 			if active[j.ID] && !begun[j.ID] {

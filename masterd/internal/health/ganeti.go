@@ -40,7 +40,8 @@ func CompareGaneti(s *state.State, now time.Time) (list []GanetiDifference) {
 		}
 	}
 
-	report, recorded := s.Ganeti.Report, len(list)
+	report := s.Ganeti.Report
+	recorded := len(list)
 	if now.Sub(report.Time).Abs() > maxReportAge {
 		return append(list, describeStaleReport(report.Time))
 	}
@@ -74,7 +75,8 @@ func compareGanetiRole(s *state.State, n *state.Node) (d GanetiDifference, diffe
 
 	switch role, isCandidate := n.Ganeti.Role, n.Flags.MasterCandidate; {
 	case role == cluster.GanetiRemoved:
-		d.Code, d.Text = string(wire.GanetiNodeRemoved), "Ganeti has removed the node, and it is still a member of this cluster"
+		d.Code = string(wire.GanetiNodeRemoved)
+		d.Text = "Ganeti has removed the node, and it is still a member of this cluster"
 		d.Remedies = []finding.Remedy{remove.WithCondition(asRootOnMaster)}
 	case isCandidate && role != cluster.GanetiCandidate:
 		d.Text = "is a master candidate here, but not in Ganeti"

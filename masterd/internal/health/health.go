@@ -127,7 +127,8 @@ func Assess(f Facts) *Assessment {
 	}
 	for i, n := range f.State.SortedNodes() {
 		node := f.assessNode(n, wrong[n.Name])
-		a.Nodes, a.byID[n.UUID] = append(a.Nodes, node), i
+		a.Nodes = append(a.Nodes, node)
+		a.byID[n.UUID] = i
 		a.Level = PickWorse(a.Level, node.Condition().Describe().Level)
 	}
 	return a

@@ -77,7 +77,8 @@ func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what str
 	}
 	others, condition := "so can another key", "to replace the recovery key"
 	if len(about) == len(k.Recipients) {
-		others, condition = "no other key can", condition+", which needs that private key once more"
+		others = "no other key can"
+		condition += ", which needs that private key once more"
 	}
 	return makeNotice("recovery-recipient-revoked", about, what+" can open the recovery key, and "+others, AdviseNewRecoveryKey(s).WithCondition(condition))
 }
@@ -85,7 +86,8 @@ func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what str
 // WarnOfRecoveryKey says whether a change revokes a key that opens the recovery key, at once or by an
 // expiry. The findings are advisory.
 func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
-	k, ending := assessRecoveryKey(after, now), listEndingKeys(before, after)
+	k := assessRecoveryKey(after, now)
+	ending := listEndingKeys(before, after)
 	if k.State == readiness.Unknown && len(ending) > 0 {
 		return finding.List{makeNotice(readiness.CodeRecipientsUnknown, nil, "it is unknown whether a key that loses its access can open the recovery key",
 			AdviseNewRecoveryKey(after).WithCondition("if it can"))}

@@ -23,7 +23,8 @@ func compareKeys(before, after *state.State, now time.Time) (list []Loss) {
 		for _, k := range was.SSH {
 			l := Loss{Kind: Key, Person: was.Name}
 			if is := owners[string(k.Blob)]; is != nil {
-				l.Kind, l.NextOwner = c.compareKey(k, was, is), is.Name
+				l.Kind = c.compareKey(k, was, is)
+				l.NextOwner = is.Name
 			}
 			if l.Kind != 0 {
 				l.Fingerprint = k.Fingerprint()

@@ -21,7 +21,8 @@ func PreviewPeople(s *state.State, c state.AdminsChange, now time.Time) *state.S
 			return next
 		}
 	}
-	next, names := *s, c.ListNames()
+	next := *s
+	names := c.ListNames()
 	next.Admins = append(slices.DeleteFunc(slices.Clone(s.Admins), func(a state.Admin) bool { return slices.Contains(names, a.Name) }), c.Set...)
 	next.RAPI.Admins = slices.DeleteFunc(slices.Clone(s.RAPI.Admins), func(a state.RAPIAdmin) bool { return slices.Contains(c.Remove, a.Name) })
 	return &next

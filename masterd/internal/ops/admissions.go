@@ -63,7 +63,8 @@ func checkRemoteAdmission(s *state.State, body wire.Admit) error {
 		return nil // the state never admits it as master capable
 	}
 
-	old, capable := s.NodeByName(body.Name), true
+	old := s.NodeByName(body.Name)
+	capable := true
 	if old != nil {
 		capable = old.Flags.MasterCapable
 	}

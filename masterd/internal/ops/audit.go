@@ -32,7 +32,8 @@ var records = map[string]func(*audit.Event, Commit){}
 
 // attachTo enters the record into records, and returns a declaration that names it.
 func (r record[C]) attachTo(i Info) Info {
-	i.Kind, i.Act = r.kind, cmp.Or(r.act, audit.ChangeCommitted)
+	i.Kind = r.kind
+	i.Act = cmp.Or(r.act, audit.ChangeCommitted)
 	records[r.kind] = func(e *audit.Event, c Commit) {
 		e.Act = i.Act
 		if body, ok := c.Body.(C); ok && r.describe != nil {

@@ -50,7 +50,8 @@ func previewAddresses(s *state.State, r NodeModifyRequest, _ time.Time) *state.S
 func DescribeLastKeys(c losses.Change) (warnings []roles.Message, results []roles.Flag) {
 	add := func(result string, code finding.Code, text string, remedy finding.Remedy) {
 		f := finding.Finding{Code: code, Text: text, Advisory: true, Remedies: []finding.Remedy{remedy}}
-		warnings, results = append(warnings, roles.Message{Warning: true, Text: text, Finding: &f}), append(results, roles.Flag{Name: result, Value: true})
+		warnings = append(warnings, roles.Message{Warning: true, Text: text, Finding: &f})
+		results = append(results, roles.Flag{Name: result, Value: true})
 	}
 	if c.LastLogin {
 		add(opcode.ResultLastLogin, "last-login", "This change takes the last SSH login: after it, no administrator can log in to the master",

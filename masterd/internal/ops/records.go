@@ -42,7 +42,8 @@ var (
 	dismissalRecord = record[state.RemainingDismiss]{
 		kind: state.KindRemainingDismiss,
 		describe: func(e *audit.Event, _ Commit, b state.RemainingDismiss) {
-			e.Target, e.Before = strings.Join(b.IDs, ","), audit.Values{}
+			e.Target = strings.Join(b.IDs, ",")
+			e.Before = audit.Values{}
 			for i, text := range b.Entries[:min(len(b.Entries), len(b.IDs))] {
 				e.Before[b.IDs[i]] = text
 			}
@@ -83,7 +84,8 @@ var (
 			for _, due := range b.Override.Due {
 				nodes = append(nodes, due.Node)
 			}
-			e.Target, e.After = b.Unit, audit.Values{"nodes": JoinNodeNames(c.Before, nodes), "ignored": JoinNodeNames(c.Before, b.Override.Ignored)}
+			e.Target = b.Unit
+			e.After = audit.Values{"nodes": JoinNodeNames(c.Before, nodes), "ignored": JoinNodeNames(c.Before, b.Override.Ignored)}
 		},
 	}
 
@@ -109,7 +111,8 @@ var (
 		kind: state.KindAdmissionCreate,
 		act:  audit.AdmissionCreated,
 		describe: func(e *audit.Event, _ Commit, b state.AdmissionCreate) {
-			e.Target, e.After = string(b.Record.Name), audit.Values{"record": b.Record.ID.String()}
+			e.Target = string(b.Record.Name)
+			e.After = audit.Values{"record": b.Record.ID.String()}
 		},
 	}
 

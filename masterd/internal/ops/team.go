@@ -169,7 +169,8 @@ func describeTeamPlan(s *state.State, p roles.TeamPlan) wire.TeamPlan {
 }
 
 func describeTeamChange(m roles.MemberPlan) wire.TeamChange {
-	c, p := wire.TeamChange{Name: m.Name, Action: wire.TeamModify}, &m.AdminPlan
+	c := wire.TeamChange{Name: m.Name, Action: wire.TeamModify}
+	p := &m.AdminPlan
 	switch {
 	case m.Next == nil:
 		c.Action = wire.TeamRemove
@@ -195,7 +196,8 @@ func (r *TeamRequest) AddOpenSubjects(list remaining.List) {
 		}
 		i := slices.IndexFunc(r.Subjects, func(p opcode.Subject) bool { return p.Name == e.Holder.Name })
 		if i < 0 {
-			i, r.Subjects = len(r.Subjects), append(r.Subjects, opcode.Subject{Name: e.Holder.Name})
+			i = len(r.Subjects)
+			r.Subjects = append(r.Subjects, opcode.Subject{Name: e.Holder.Name})
 		}
 		r.Subjects[i].Open = true
 	}

@@ -16,7 +16,8 @@ import (
 // and Advisory. It goes by the people that findings name. A finding that fails to name one is caught
 // like a line of a log.
 func (f Filter) HideInFindings(list finding.List) finding.List {
-	f, shown := f.addPeople(list), slices.Clone(list)
+	f = f.addPeople(list)
+	shown := slices.Clone(list)
 	for i, one := range list {
 		if f.mustHide(one) {
 			shown[i] = hideFinding(one)
@@ -29,9 +30,11 @@ func (f Filter) HideInFindings(list finding.List) finding.List {
 // findings. Of the change of a person they show only those, and the remaining access.
 func (f Filter) hideInJobFindings(j *state.Job) finding.List {
 	var shown, hidden finding.List
-	isAccess, hasAccess := map[finding.Code]bool{}, map[string]bool{}
+	isAccess := map[finding.Code]bool{}
+	hasAccess := map[string]bool{}
 	for _, e := range j.ListRemaining() {
-		isAccess[e.AsFinding().Code], hasAccess[string(e.Node)] = true, true
+		isAccess[e.AsFinding().Code] = true
+		hasAccess[string(e.Node)] = true
 	}
 
 	secret := changesPerson(j)

@@ -45,10 +45,12 @@ func (f Filter) HideInJob(j *state.Job) *state.Job {
 	f = f.addPeople(j.Findings)
 	out := f.HideInHead(j)
 	if j.FindingsFinal {
-		out.Findings, out.FindingsFinal = f.hideInJobFindings(j), true
+		out.Findings = f.hideInJobFindings(j)
+		out.FindingsFinal = true
 	}
 
-	out.LogSerial, out.Remaining = j.LogSerial, j.ListRemaining().HidePeople()
+	out.LogSerial = j.LogSerial
+	out.Remaining = j.ListRemaining().HidePeople()
 	out.OpResult, out.Unreachable = slices.Clone(j.OpResult), slices.Clone(j.Unreachable)
 	out.Log = make([][]state.LogEntry, len(j.Log))
 

@@ -50,7 +50,8 @@ func shareAuthority(root, subject []byte) bool {
 // compareRequested compares the roots that the server names in its certificate request with those of
 // an authority. The result is unknown if it names no present or former root of that authority.
 func (s Service) compareRequested(g *state.Grants, authority string) Presented {
-	a, requested := g.Authority(authority), s.findRoots().Requested
+	a := g.Authority(authority)
+	requested := s.findRoots().Requested
 	if a == nil || len(requested) == 0 || s.JudgePresented() == PresentsUnknown {
 		return PresentsUnknown
 	}

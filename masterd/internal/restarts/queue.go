@@ -51,7 +51,8 @@ func (q *Queue) NoteTurn(node cluster.NodeID, now time.Time) {
 // NoteRequest records a request, and returns it as Decide takes it.
 func (q *Queue) NoteRequest(turn state.RestartTurn, node cluster.NodeID, urgent bool, now time.Time) Request {
 	if q.holder != turn.Node || now.Sub(q.last).Abs() > urgentPatience {
-		q.holder, q.first = turn.Node, time.Time{}
+		q.holder = turn.Node
+		q.first = time.Time{}
 	}
 	if urgent && node != turn.Node {
 		q.last = now

@@ -31,7 +31,8 @@ func (s Service) mayLackRevocation(g *state.Grants) bool {
 // findPresentedIssueTime returns when the presented certificate was issued. In doubt the result is
 // earlier, or zero.
 func (s Service) findPresentedIssueTime() time.Time {
-	files, issued := s.findFiles(), s.Node.Issued
+	files := s.findFiles()
+	issued := s.Node.Issued
 	switch {
 	case s.JudgePresented() != PresentsCurrent || s.Item.Certificate == nil || issued == nil:
 		return time.Time{}

@@ -129,7 +129,8 @@ func (s Situation) listObstacles() (nodes []cluster.NodeID) {
 
 // listIgnored returns the nodes that root lets the present restart of a node ignore.
 func (s Situation) listIgnored(id cluster.NodeID) []cluster.NodeID {
-	o, status := s.State.FindRestarts(s.Unit).Override, s.Seen[id]
+	o := s.State.FindRestarts(s.Unit).Override
+	status := s.Seen[id]
 	if status.Restart && slices.Contains(o.Due, state.DueRestart{Node: id, Since: status.Since}) {
 		return o.Ignored
 	}
@@ -177,7 +178,8 @@ func (s Situation) PlanOverride() (o state.RestartOverride) {
 	for _, id := range s.ListNodes() {
 		waits := slices.ContainsFunc(obstacles, func(other cluster.NodeID) bool { return other != id })
 		if status := s.Seen[id]; status.Restart && waits && s.State.CheckRestart(id, s.Unit) == nil {
-			o.Due, o.Ignored = append(o.Due, state.DueRestart{Node: id, Since: status.Since}), obstacles
+			o.Due = append(o.Due, state.DueRestart{Node: id, Since: status.Since})
+			o.Ignored = obstacles
 		}
 	}
 	for _, id := range o.Ignored {

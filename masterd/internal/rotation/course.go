@@ -122,7 +122,8 @@ func (c *course) isFormerUnused() bool {
 
 // listAwaited returns the services that the phase waits for, by node and grant.
 func (c *course) listAwaited() []grants.Awaited {
-	list, needsStep := []grants.Awaited{}, c.needsStep()
+	list := []grants.Awaited{}
+	needsStep := c.needsStep()
 	for _, s := range c.open {
 		if s.progress != unprovable || needsStep {
 			list = append(list, s.Awaited)

@@ -13,11 +13,14 @@ func MakePlan(in Input) Plan {
 	if len(ListAuthorities(in.State)) > 0 && !in.State.Grants.Held.IsZero() {
 		return planRecovered(&in)
 	}
-	courses, p := listCourses(&in), Plan{Rotations: []grants.Rotation{}}
+	courses := listCourses(&in)
+	p := Plan{Rotations: []grants.Rotation{}}
 	for _, c := range courses {
 		p.Rotations = append(p.Rotations, c.describe(len(courses) == 1))
-		p.Ask, p.Delaying = append(p.Ask, c.listUnsettled()...), append(p.Delaying, c.listDelaying()...)
-		p.Pending, p.Failed = p.Pending || c.hasOpen(pending, queued) || c.canPrepare(), p.Failed || c.hasOpen(failed)
+		p.Ask = append(p.Ask, c.listUnsettled()...)
+		p.Delaying = append(p.Delaying, c.listDelaying()...)
+		p.Pending = p.Pending || c.hasOpen(pending, queued) || c.canPrepare()
+		p.Failed = p.Failed || c.hasOpen(failed)
 	}
 	p.Ask, p.Delaying = sortNodes(p.Ask), sortNodes(p.Delaying)
 	if in.isShared() {
@@ -80,7 +83,8 @@ func planShared(in *Input, courses []*course) *Change {
 	if len(group) > 0 && (isExpiring || !slices.ContainsFunc(group, func(c *course) bool { return !c.isReady() })) {
 		change := &Change{Step: endings[group[0].phase], Authorities: listNames(group), Shared: true}
 		for _, c := range group {
-			change.Skipped, change.Unconfirmed = append(change.Skipped, c.listSkipped()...), append(change.Unconfirmed, c.silent...)
+			change.Skipped = append(change.Skipped, c.listSkipped()...)
+			change.Unconfirmed = append(change.Unconfirmed, c.silent...)
 		}
 		return change
 	}
@@ -106,8 +110,10 @@ func shareWaits(rotations []grants.Rotation, courses []*course) {
 			continue
 		}
 		for _, b := range blockers {
-			r, other := &rotations[i], b.describe(true)
-			r.Awaited, r.Repairs = append(r.Awaited, other.Awaited...), lists.AppendNew(r.Repairs, other.Repairs...)
+			r := &rotations[i]
+			other := b.describe(true)
+			r.Awaited = append(r.Awaited, other.Awaited...)
+			r.Repairs = lists.AppendNew(r.Repairs, other.Repairs...)
 			if other.NeedsStep {
 				r.NeedsStep, r.Command = true, other.Command
 			}

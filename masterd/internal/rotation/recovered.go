@@ -15,7 +15,8 @@ import (
 // and then rotates as usual. If it lacks the keys for that, only new roots help, and these cut all
 // services off: root decides when.
 func planRecovered(in *Input) Plan {
-	g, p := in.State.Grants, Plan{Ask: ListHolders(in.State)}
+	g := in.State.Grants
+	p := Plan{Ask: ListHolders(in.State)}
 	hopeless := in.isShared() || (in.Newest != nil && !g.CanAdopt(in.Newest))
 	harmless := true
 	mayAnswer := func(id cluster.NodeID) bool { return !in.Answers[id].Silent || in.Answers[id].Missed > 0 }
@@ -23,7 +24,8 @@ func planRecovered(in *Input) Plan {
 
 	for i := range g.Authorities {
 		r := describeRecovered(in, &g.Authorities[i])
-		r.NeedsStep, harmless = hopeless, harmless && len(r.Awaited) == 0
+		r.NeedsStep = hopeless
+		harmless = harmless && len(r.Awaited) == 0
 		if areAllSilent && !hopeless {
 			r.Repairs = adviseOnSilence(in.State.Node(p.Ask[0]))
 		}

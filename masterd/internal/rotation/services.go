@@ -88,7 +88,8 @@ func (c *course) judgeService(s service) service {
 	case answer.Missed > 0:
 		return s.withProgress(pending, "the node is slow to report its services")
 	case answer.Silent:
-		s.remedy, s.repairs = health.FormatOfflineCommand(s.node), adviseOnSilence(s.node)
+		s.remedy = health.FormatOfflineCommand(s.node)
+		s.repairs = adviseOnSilence(s.node)
 		return s.withProgress(failed, "the node does not answer")
 	case answer.Report == nil:
 		return s.withProgress(pending, "the node has not answered yet")
@@ -238,7 +239,8 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 	case u.Manual:
 		return s.withProgress(unprovable, "the node does not run systemd, so reload the service yourself")
 	case u.Blocked:
-		s.blocked, s.repairs = true, []finding.Remedy{
+		s.blocked = true
+		s.repairs = []finding.Remedy{
 			finding.GiveAdvice("get " + s.Unit + " running on all nodes of its grant"),
 			finding.RunInCluster(restarts.FormatOverride(s.Unit)).WithCondition("or, to restart it all the same"),
 		}

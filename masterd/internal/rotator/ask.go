@@ -39,7 +39,8 @@ func (d *Driver) askNodes(ctx context.Context, nodes []cluster.NodeID) map[clust
 
 func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer {
 	d.mu.Lock()
-	last, limit := d.answers[id], answerLimit
+	last := d.answers[id]
+	limit := answerLimit
 	d.mu.Unlock()
 	if last.Missed > 0 {
 		limit = slowAnswerLimit

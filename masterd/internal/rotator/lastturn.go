@@ -26,7 +26,8 @@ func (d *Driver) followPhases(in *rotation.Input) {
 		if stage := a.DigestStage(); record.stage != stage {
 			record = phaseRecord{stage, in.Waited, map[rotation.LastTurn]bool{}}
 		}
-		next[a.Name], in.WaitedEarlier[a.Name] = record, record.waited
+		next[a.Name] = record
+		in.WaitedEarlier[a.Name] = record.waited
 	}
 	d.phases = next
 }
@@ -43,7 +44,8 @@ func (d *Driver) ClaimLastTurn(node cluster.NodeID, unit string) (ok bool) {
 	defer d.mu.Unlock()
 	for _, t := range turns {
 		if given := d.phases[t.Authority].turns; t.Node == node && t.Unit == unit && given != nil && !given[t] {
-			given[t], ok = true, true
+			given[t] = true
+			ok = true
 		}
 	}
 	return ok

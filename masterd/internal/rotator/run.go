@@ -45,7 +45,8 @@ type background struct {
 func (d *Driver) Run(ctx context.Context, watch func() <-chan struct{}, commit Commit, log *zap.Logger) error {
 	b := &background{Driver: d, commit: commit, log: log}
 	for {
-		changed, pause := watch(), shortPause
+		changed := watch()
+		pause := shortPause
 		if bug := task.ContainFunc(func() { pause = b.runRound(ctx) }); bug != nil {
 			b.logTrouble(ctx, bug)
 		}
@@ -87,7 +88,8 @@ func (b *background) runRound(ctx context.Context) time.Duration {
 	}
 
 	if p.Change == nil {
-		b.deferred, b.trouble = time.Time{}, ""
+		b.deferred = time.Time{}
+		b.trouble = ""
 		return b.loading.shortenPause(time.Until(b.nextAsk))
 	}
 	return b.tryStep(ctx, p)

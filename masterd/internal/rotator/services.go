@@ -95,7 +95,8 @@ func (d *Driver) listRefuted() map[cluster.NodeID][]string {
 // NoteServices records a node's answer to a request that included the checks. An empty report stands
 // for no answer.
 func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
-	s, old := d.c.State(), d.findObservation(id)
+	s := d.c.State()
+	old := d.findObservation(id)
 	n := s.Node(id)
 	if n == nil || s.Grants == nil {
 		return
@@ -133,7 +134,8 @@ func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{
 		if err := task.Pause(ctx, shortestInterval); err != nil {
 			return err
 		}
-		changed, s := watch(), d.c.State()
+		changed := watch()
+		s := d.c.State()
 		due, pause := d.listDueNodes(s)
 		task.ForEach(due, askedAtOnce, func(_ int, id cluster.NodeID) {
 			ctx, cancel := slack.WithTimeout(ctx, slowAnswerLimit)
@@ -162,7 +164,8 @@ func (d *Driver) listDueNodes(s *state.State) (due []cluster.NodeID, pause time.
 		case o.files == findFilesVersion(s, id) && time.Now().Before(o.due):
 			pause = min(pause, time.Until(o.due))
 		default:
-			due, pause = append(due, id), 0
+			due = append(due, id)
+			pause = 0
 		}
 	}
 	return due, pause

@@ -91,7 +91,8 @@ func (d *Driver) Replace(ctx context.Context, authority string, commit Commit) e
 		var record state.GrantRotation
 		for _, a := range rotation.ListAuthorities(in.State) {
 			if change.Shared || a.Name == authority {
-				change.Authorities, record = append(change.Authorities, a.Name), beginRecord(&in, &a, state.GrantRotation{Exposed: true})
+				change.Authorities = append(change.Authorities, a.Name)
+				record = beginRecord(&in, &a, state.GrantRotation{Exposed: true})
 				d.putNote(a.Name, new(record))
 			}
 		}

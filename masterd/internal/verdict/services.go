@@ -18,11 +18,13 @@ type serviceNames map[grants.Evidence][]string
 
 // groupServices lists a unit with several grants once, under the worst evidence.
 func groupServices(list []restarts.Observed) serviceNames {
-	names, listed := serviceNames{}, map[string]bool{}
+	names := serviceNames{}
+	listed := map[string]bool{}
 	for _, e := range []grants.Evidence{grants.EvidenceFailed, grants.EvidenceStopped, grants.EvidenceUnconfirmed, grants.EvidenceConfirmed} {
 		for _, s := range list {
 			if name := s.Item.Unit() + " on " + string(s.Node); s.Evidence == e && !listed[name] {
-				names[e], listed[name] = append(names[e], name), true
+				names[e] = append(names[e], name)
+				listed[name] = true
 			}
 		}
 		slices.Sort(names[e])

@@ -44,7 +44,8 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	others := groupFindings(listClusterFindings(h, whole.Expiry))
 	times := groupFindings(slices.Clone(h.Clocks)) // first, because a wrong clock causes other findings
 	services := groupServices(h.Services)
-	whole.Services, others = services.countServices(), append(others, groupFindings(services.listFindings())...)
+	whole.Services = services.countServices()
+	others = append(others, groupFindings(services.listFindings())...)
 
 	public = whole
 	whole.Findings = slices.Concat(times, nodes, access, others) // a node's condition is often why access remains
@@ -57,10 +58,12 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	if v := whole.Verify; v != nil {
 		public.Verify = new(*v)
 		public.Verify.Open = hideDetails(redact.NewFilter(h.State).HideInFindings(v.Open))
-		whole.Findings, public.Findings = append(whole.Findings, v.Open...), append(public.Findings, public.Verify.Open...)
+		whole.Findings = append(whole.Findings, v.Open...)
+		public.Findings = append(public.Findings, public.Verify.Open...)
 	}
 
-	whole.Findings, public.Findings = sortFindings(whole.Findings), sortFindings(public.Findings)
+	whole.Findings = sortFindings(whole.Findings)
+	public.Findings = sortFindings(public.Findings)
 	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings, describeDoubts(h, whole.Services))
 	public.Level, public.Headline = whole.Level, whole.Headline
 	return whole, public

@@ -102,7 +102,8 @@ func (d *Denials) Add(name string, keys []cluster.SSHKey, now time.Time) (change
 	next := slices.Clone(d.List())
 	i := findName(next, name)
 	if i < 0 {
-		i, next = len(next), append(next, rpc.Denial{Name: name})
+		i = len(next)
+		next = append(next, rpc.Denial{Name: name})
 	}
 	prints := slices.Clone(next[i].Keys)
 	for _, k := range keys {

@@ -71,7 +71,8 @@ func (w *Watcher) PopChanged(files ...string) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, f := range files {
-		changed, w.quiet[f] = changed || !w.quiet[f], true
+		changed = changed || !w.quiet[f]
+		w.quiet[f] = true
 	}
 	return changed
 }

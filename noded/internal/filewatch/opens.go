@@ -77,7 +77,8 @@ func (o *Opens) TakeOpens() map[string][]string {
 	if len(o.watches) == 0 {
 		return nil
 	}
-	byID, found := o.readQueue(), map[string][]string{}
+	byID := o.readQueue()
+	found := map[string][]string{}
 	for name, w := range o.watches {
 		if files := byID[w.id]; len(files) > 0 && o.renewWatch(name, w.path) == nil && o.watches[name] == w {
 			found[name] = files
@@ -98,7 +99,8 @@ func (o *Opens) readQueue() map[int][]string {
 			break // it is empty
 		}
 		for rest := buffer[:n]; len(rest) >= unix.SizeofInotifyEvent; {
-			id, end := int(int32(binary.NativeEndian.Uint32(rest))), unix.SizeofInotifyEvent+binary.NativeEndian.Uint32(rest[12:])
+			id := int(int32(binary.NativeEndian.Uint32(rest)))
+			end := unix.SizeofInotifyEvent + binary.NativeEndian.Uint32(rest[12:])
 			if file := unix.ByteSliceToString(rest[unix.SizeofInotifyEvent:end]); file != "" && file[0] != '.' && !slices.Contains(byID[id], file) {
 				byID[id] = append(byID[id], file)
 			}
@@ -113,5 +115,6 @@ func (o *Opens) Close() {
 	if o.watches != nil {
 		_ = unix.Close(o.queue)
 	}
-	o.watches, o.closed = nil, true
+	o.watches = nil
+	o.closed = true
 }

@@ -82,7 +82,8 @@ func (h *History) Save() error {
 func (h *History) takeUnsaved() (d document, due bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	due, h.unsaved = h.unsaved, false
+	due = h.unsaved
+	h.unsaved = false
 	if due {
 		d = document{Format: fileFormat, Cluster: h.cluster, Keys: limitPublicKeys(h.sortRecords())}
 	}

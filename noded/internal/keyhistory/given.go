@@ -32,7 +32,8 @@ func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
 // noteHolders records which candidates have which keys, and marks the keys that a former candidate
 // has had. A map that forbids all logins between nodes also takes away the keys that earlier ones gave.
 func (h *History) noteHolders(m *candmap.Map) {
-	isCandidate, givesKeys := map[cluster.NodeID]bool{}, m.SSHReach != cluster.ReachNone
+	isCandidate := map[cluster.NodeID]bool{}
+	givesKeys := m.SSHReach != cluster.ReachNone
 	for _, c := range m.Candidates {
 		isCandidate[c.UUID] = true
 		if givesKeys {
@@ -41,8 +42,10 @@ func (h *History) noteHolders(m *candmap.Map) {
 
 		for _, k := range c.SSH {
 			if r := h.records[cluster.DigestOf(k.Blob)]; !slices.Contains(r.Holders, c.UUID) {
-				r.Holders, r.Public = append(slices.Clip(r.Holders), c.UUID), &k
-				h.records[r.Key], h.unsaved = r, true
+				r.Holders = append(slices.Clip(r.Holders), c.UUID)
+				r.Public = &k
+				h.records[r.Key] = r
+				h.unsaved = true
 			}
 		}
 	}
@@ -54,7 +57,8 @@ func (h *History) noteHolders(m *candmap.Map) {
 
 		isWithdrawn := !givesKeys && !r.Given.IsZero()
 		if isWithdrawn || slices.ContainsFunc(r.Holders, func(id cluster.NodeID) bool { return !isCandidate[id] }) {
-			r.Exposed, r.Given = true, cmp.Or(r.Given, r.Listed)
+			r.Exposed = true
+			r.Given = cmp.Or(r.Given, r.Listed)
 			h.records[r.Key] = r
 		}
 	}
@@ -90,7 +94,8 @@ func limitPublicKeys(list []record) []record {
 		if r.Public == nil {
 			continue
 		}
-		u, limit := used[r.Origin], publicBudgets[r.Origin]
+		u := used[r.Origin]
+		limit := publicBudgets[r.Origin]
 		u = budget{u.bytes + len(r.Public.Blob) + holderBytes*len(r.Holders), u.keys + 1}
 		used[r.Origin] = u
 		if u.bytes > limit.bytes || u.keys > limit.keys {

@@ -80,7 +80,8 @@ func (s *Accounts) AddSources(r *rpc.RootKeysReply) {
 		return
 	}
 	for i, name := range slices.Sorted(maps.Keys(*found)) {
-		r.OtherKeys, r.SourcesDigest = true, cluster.DigestOf(fmt.Appendln(nil, r.SourcesDigest, name, (*found)[name]))
+		r.OtherKeys = true
+		r.SourcesDigest = cluster.DigestOf(fmt.Appendln(nil, r.SourcesDigest, name, (*found)[name]))
 		if i < maxNamed {
 			r.Sources = append(r.Sources, "sshd also accepts certificates for the account "+name+", which can become root (cert-authority)")
 		}
@@ -105,11 +106,13 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	s.updateContents(ctx, q, accounts)
 
 	var out Found
-	authorities, privilegeOf := map[string]cluster.Digest{}, map[string]string{}
+	authorities := map[string]cluster.Digest{}
+	privilegeOf := map[string]string{}
 	var unread []unchecked.Check
 	for _, a := range accounts {
 		c := s.contents[a.Name]
-		out.Keys, privilegeOf[a.Name] = append(out.Keys, c.keys...), a.privilege
+		out.Keys = append(out.Keys, c.keys...)
+		privilegeOf[a.Name] = a.privilege
 		if hasAuthority := c.authorities != (cluster.Digest{}); hasAuthority && a.privilege != "" {
 			authorities[a.Name] = c.authorities
 		} else if hasAuthority {
@@ -121,7 +124,8 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	}
 	s.authorities.Store(&authorities)
 
-	out.Keys, out.Unchecked = append(out.Keys, q.Connections...), slices.Concat(rights.gaps, summarizeUnread(unread))
+	out.Keys = append(out.Keys, q.Connections...)
+	out.Unchecked = slices.Concat(rights.gaps, summarizeUnread(unread))
 	for i, k := range out.Keys {
 		privilege, isListed := privilegeOf[k.Account]
 		if !isListed {
@@ -212,7 +216,8 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 	lost := indexKeys(slices.Concat(q.Lost.People, q.Lost.Nodes))
 	outdated := q.Again || !maps.Equal(lost, s.lost) || time.Since(s.searched) > maxAge
 	if outdated {
-		s.searched, s.lost = time.Now(), lost
+		s.searched = time.Now()
+		s.lost = lost
 	}
 
 	next := map[string]content{}
@@ -275,11 +280,14 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 		switch {
 		case seen[k.Key]:
 		case lost[k.Key]:
-			c.keys, seen[k.Key] = append(c.keys, k), true
+			c.keys = append(c.keys, k)
+			seen[k.Key] = true
 		case q.IsPersonKey(line.Key):
-			ofPeople, seen[k.Key] = append(ofPeople, k), true
+			ofPeople = append(ofPeople, k)
+			seen[k.Key] = true
 		case a.privilege != "" && len(others) < keysOfAccount:
-			others, seen[k.Key] = append(others, k), true
+			others = append(others, k)
+			seen[k.Key] = true
 		}
 	}
 

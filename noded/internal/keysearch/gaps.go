@@ -54,7 +54,8 @@ func FormatNotes(gaps []unchecked.Check) (notes []string) {
 		case g.Kind == unchecked.SSHD:
 			notes = append(notes, fmt.Sprintf("sshd at %s was not asked: %s", g.Subject, g.Reason))
 		case g.Kind == unchecked.Home && g.Subject != "":
-			accounts, why = append(accounts, g.Subject), cmp.Or(why, g.Reason)
+			accounts = append(accounts, g.Subject)
+			why = cmp.Or(why, g.Reason)
 		default:
 			notes = append(notes, "not checked: "+g.Reason)
 		}

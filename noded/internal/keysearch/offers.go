@@ -92,7 +92,8 @@ func (o *Offers) updateAnswers(ctx context.Context, lost Lost, q accessquery.Que
 
 	for _, k := range slices.Concat(lost.People, lost.Nodes) {
 		if a, ok := o.answers[k.Fingerprint()]; ok {
-			offers, gaps = append(offers, a.KeyOffer), o.gaps
+			offers = append(offers, a.KeyOffer)
+			gaps = o.gaps
 		}
 	}
 	return offers, gaps

@@ -92,7 +92,8 @@ func (p *privileges) readAccounts() {
 		uid, errUID := strconv.Atoi(f[2])
 		gid, errGID := strconv.Atoi(f[3])
 		if errUID == nil && errGID == nil && !seen[f[0]] {
-			p.local, seen[f[0]] = append(p.local, sshkeys.Account{Name: f[0], UID: uid, GID: gid, Home: cmp.Or(f[5], "/")}), true
+			p.local = append(p.local, sshkeys.Account{Name: f[0], UID: uid, GID: gid, Home: cmp.Or(f[5], "/")})
+			seen[f[0]] = true
 		}
 	}
 }
@@ -132,7 +133,8 @@ func (p *privileges) noteDirectory(database, service string) {
 	p.noteDoubt("a directory service may give rights: " + service)
 	gap := unchecked.Check{Kind: unchecked.Directory, Subject: service, Reason: "the accounts of the directory service " + service + " cannot be listed"}
 	if database == "passwd" && !slices.Contains(p.gaps, gap) {
-		p.hasDirectory, p.gaps = true, append(p.gaps, gap)
+		p.hasDirectory = true
+		p.gaps = append(p.gaps, gap)
 	}
 }
 
@@ -142,7 +144,8 @@ func (p *privileges) describeAccount(a sshkeys.Account) account {
 	for _, id := range append([]string{strconv.Itoa(a.GID)}, p.memberOf[a.Name]...) {
 		words = append(words, "%#"+id)
 		if p.groupNames[id] != "" {
-			out.groups, words = append(out.groups, p.groupNames[id]), append(words, "%"+p.groupNames[id])
+			out.groups = append(out.groups, p.groupNames[id])
+			words = append(words, "%"+p.groupNames[id])
 		}
 	}
 	switch i := slices.IndexFunc(out.groups, func(g string) bool { return slices.Contains(adminGroups, g) }); {

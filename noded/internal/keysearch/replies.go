@@ -39,7 +39,8 @@ func (t target) countRefusals() int {
 // connections to sshd are the largest cost of a proof. The valid key comes last, since an accepted
 // key ends the connection.
 func (t target) offerFirstKeys(ctx context.Context, keys []cluster.SSHKey) (reply, error) {
-	lost, valid := keys[:min(len(keys), t.countRefusals())], t.chooseValidKey()
+	lost := keys[:min(len(keys), t.countRefusals())]
+	valid := t.chooseValidKey()
 	answers, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, slices.Concat(lost, valid))
 	n := min(len(answers), len(lost))
 	if slices.Contains(answers[n:], false) {
@@ -58,7 +59,8 @@ func (t target) completeReply(ctx context.Context, keys []cluster.SSHKey, r *rep
 	}
 	accepted, err := t.offerInGroups(ctx, keys[len(r.accepted):])
 	control.Wait()
-	r.accepted, r.credible = append(r.accepted, accepted...), controlErr == nil
+	r.accepted = append(r.accepted, accepted...)
+	r.credible = controlErr == nil
 	return cmp.Or(err, controlErr)
 }
 

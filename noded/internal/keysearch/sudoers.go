@@ -46,7 +46,8 @@ func (p *privileges) readSudoers() map[string]bool {
 	named := map[string]bool{}
 	for i := 0; i < len(users); i++ {
 		if !named[users[i]] {
-			named[users[i]], users = true, append(users, aliases[users[i]]...)
+			named[users[i]] = true
+			users = append(users, aliases[users[i]]...)
 		}
 	}
 

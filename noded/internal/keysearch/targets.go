@@ -40,7 +40,8 @@ func listTargets(ctx context.Context, server *sshd.Server, listValid func() []cl
 		endpoints, err = server.ListEndpoints(ctx, set)
 	}
 	if err != nil {
-		list.partial, list.gaps = true, []unchecked.Check{describeUnasked("", err)}
+		list.partial = true
+		list.gaps = []unchecked.Check{describeUnasked("", err)}
 	}
 
 	for _, e := range endpoints {

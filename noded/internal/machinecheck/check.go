@@ -130,7 +130,8 @@ func (r *result) addFinding(severity rpc.CheckSeverity, text string, cure remedi
 	case rpc.CheckFatal:
 		f.Subjects[0].Detail = "this machine cannot become a node"
 	}
-	r.reply.Findings, r.reply.Report = append(r.reply.Findings, row), append(r.reply.Report, f)
+	r.reply.Findings = append(r.reply.Findings, row)
+	r.reply.Report = append(r.reply.Report, f)
 }
 
 // addUnchecked names something that applies to this machine and could not be checked.

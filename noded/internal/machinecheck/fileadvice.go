@@ -30,7 +30,8 @@ func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 	}
 	for _, path := range []string{dir, f.Path} {
 		if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 {
-			link, copied := safetext.QuoteWord(path), safetext.QuoteWord(path+".copy")
+			link := safetext.QuoteWord(path)
+			copied := safetext.QuoteWord(path + ".copy")
 			return runHere("cp -RL "+link+" "+copied, "chmod go-rwx "+copied, "rm "+link, "mv "+copied+" "+link).addCondition("to replace the link by a copy")
 		}
 	}
@@ -92,7 +93,8 @@ func (m *Machine) adviseOnWrite(dir string, err error) remedies {
 	case errors.As(err, &attribute):
 		return runHere("chattr -" + attribute.flag + " " + safetext.QuoteWord(attribute.path))
 	case errors.Is(err, errMountPoint) && errors.As(err, &at):
-		file, copied := safetext.QuoteWord(at.Path), safetext.QuoteWord(at.Path+".copy")
+		file := safetext.QuoteWord(at.Path)
+		copied := safetext.QuoteWord(at.Path + ".copy")
 		return runHere("cp -p "+file+" "+copied, "umount "+file, "mv -b "+copied+" "+file, restartNoded).addCondition("if you will not mount it again")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return giveAdvice("free space or inodes on the file system of " + findExisting(dir) + "; df and df -i show which")

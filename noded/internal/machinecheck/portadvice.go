@@ -42,7 +42,8 @@ func planMoves(conflicts []conflict, all []endpoint, table *socketTable) (moves 
 		for used[to] {
 			to += 10
 		}
-		used[to], moves = true, append(moves, move{c.endpoint, to})
+		used[to] = true
+		moves = append(moves, move{c.endpoint, to})
 	}
 	return moves
 }

@@ -115,7 +115,8 @@ func (m *Machine) findConflict(e endpoint, table *socketTable) (*conflict, error
 	case err != nil:
 		return nil, err
 	case c.ganeti:
-		c.text, c.latent = fmt.Sprintf("%s is that of %s, and Ganeti is installed here", e, user), true
+		c.text = fmt.Sprintf("%s is that of %s, and Ganeti is installed here", e, user)
+		c.latent = true
 	default:
 		return nil, nil
 	}

@@ -100,7 +100,8 @@ func checkAccount(m *Machine, r *result) bool {
 func (m *Machine) adviseOnAccount(name string) remedies {
 	path := m.Paths.NodedConfig()
 	text, _ := os.ReadFile(path) // a missing file is created
-	setting, lines := fmt.Sprintf("user = %q", name), strings.Split(string(text), "\n")
+	setting := fmt.Sprintf("user = %q", name)
+	lines := strings.Split(string(text), "\n")
 	_, err := user.Lookup(name)
 	switch {
 	case err != nil:

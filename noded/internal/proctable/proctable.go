@@ -130,7 +130,8 @@ func (t *Table) ListAll(look Look) (*List, error) {
 			e = t.readEntry(id, e, now)
 		}
 		if e != nil {
-			list.Entries, list.ByPID[id.PID] = append(list.Entries, e), e
+			list.Entries = append(list.Entries, e)
+			list.ByPID[id.PID] = e
 		}
 	}
 
@@ -187,7 +188,8 @@ func (t *Table) involveRelatives(list *List, now time.Duration) {
 	connections, parents := map[int]bool{}, map[int]bool{}
 	for _, e := range list.Entries {
 		if !e.IsBystander && e.BelongsToSSHD() {
-			connections[e.PID], parents[e.Parent] = e.ServesConnection(), true
+			connections[e.PID] = e.ServesConnection()
+			parents[e.Parent] = true
 		}
 	}
 	descends := func(e *Entry) bool {

@@ -76,7 +76,8 @@ func parseLogin(line []byte, boot string) (Login, bool) {
 	from, ok := parseEndpoint(m[3], m[4])
 	l := Login{PID: e.PID, Monotonic: e.monotonic(), Time: time.UnixMicro(e.Realtime), Account: m[2], From: from, Method: m[1]}
 	if key := acceptedKey().FindStringSubmatch(m[5]); key != nil && l.Method == "publickey" {
-		l.Key, l.Certified = key[1], key[2] != ""
+		l.Key = key[1]
+		l.Certified = key[2] != ""
 	}
 	return l, ok
 }

@@ -52,7 +52,8 @@ func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, e
 		return nil, err
 	}
 
-	began, listed := map[string]time.Duration{}, map[int]bool{}
+	began := map[string]time.Duration{}
+	listed := map[int]bool{}
 	for id, members := range found.sessions {
 		since, mayBeSSH := h.findStart(id)
 		hasJustEnded := since == 0 && !slices.ContainsFunc(members, func(p processes.Process) bool { return h.proc.Describe(p.ID).IsRunning() })

@@ -50,7 +50,8 @@ func (h *Host) ListSSHSockets(ctx context.Context) ([]SSHSocket, error) {
 // connections to its unix sockets, and when it reloads its units.
 func (h *Host) stampSockets() string {
 	const listening = "00010000"
-	held, connections := h.proc.Sockets(1), map[string]bool{}
+	held := h.proc.Sockets(1)
+	connections := map[string]bool{}
 	table, _ := os.ReadFile(h.proc.File(1, "net/unix")) // then the text changes more often
 	for line := range strings.Lines(string(table)) {
 		if f := strings.Fields(line); len(f) > 6 && f[3] != listening {

@@ -41,7 +41,8 @@ var ErrHidden = errors.New("cannot examine all processes")
 func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []Session, hidden error) {
 	for _, p := range h.listSuspects(found, listed, uid) {
 		user, exists := h.proc.User(p.PID)
-		isOurs, inUnit := user == 0 || user == uid, found.facts[p.PID].inUnit
+		isOurs := user == 0 || user == uid
+		inUnit := found.facts[p.PID].inUnit
 		if !exists || (!inUnit && (!isOurs || h.isInContainer(p))) {
 			continue
 		}
@@ -76,7 +77,8 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 		isSuspect[e.PID] = true
 		for _, p := range lineage {
 			if !isRelative[p.PID] {
-				isRelative[p.PID], relatives = true, append(relatives, h.describeEntry(found.ByPID[p.PID]))
+				isRelative[p.PID] = true
+				relatives = append(relatives, h.describeEntry(found.ByPID[p.PID]))
 			}
 		}
 	}

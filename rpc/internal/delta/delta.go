@@ -22,7 +22,8 @@ var ErrInvalid = errors.New("the delta is not valid")
 func splitPieces(text []byte) iter.Seq[[]byte] { return bytes.SplitAfterSeq(text, []byte("}")) }
 
 func indexPieces(base []byte) map[string]int {
-	offsets, at := map[string]int{}, 0
+	offsets := map[string]int{}
+	at := 0
 	for piece := range splitPieces(base) {
 		if _, known := offsets[string(piece)]; !known {
 			offsets[string(piece)] = at
@@ -48,7 +49,8 @@ func (w *writer) flushCopy() {
 
 // Make returns the delta that turns base into next.
 func Make(base, next []byte) []byte {
-	offsets, w := indexPieces(base), writer{}
+	offsets := indexPieces(base)
+	w := writer{}
 	for piece := range splitPieces(next) {
 		if bytes.HasPrefix(base[w.to:], piece) {
 			w.to += len(piece)
@@ -73,7 +75,8 @@ func Apply(base, delta []byte, limit int) ([]byte, error) {
 		if !ok || len(piece) > limit-len(out) {
 			return nil, ErrInvalid
 		}
-		out, delta = append(out, piece...), rest
+		out = append(out, piece...)
+		delta = rest
 	}
 	return out, nil
 }
@@ -84,7 +87,8 @@ func readInstruction(base, delta []byte) (piece, rest []byte, ok bool) {
 	if size <= 0 {
 		return nil, nil, false
 	}
-	length, rest := n>>1, delta[size:]
+	length := n >> 1
+	rest = delta[size:]
 	if n&1 == 0 {
 		if length > uint64(len(rest)) {
 			return nil, nil, false

@@ -151,7 +151,8 @@ func (f configFile) convertNodes() (nodes []Node, master cluster.Name, err error
 		if id == f.Cluster.Master {
 			master = n.Name
 		}
-		nodes, seen[n.Name] = append(nodes, n), true
+		nodes = append(nodes, n)
+		seen[n.Name] = true
 	}
 	if master == "" {
 		return nil, "", errors.New("master_node is none of the nodes")

@@ -23,13 +23,15 @@ func wrapWords(first string, words []string, indent int, mark string) string {
 	if len(words) == 0 {
 		return ""
 	}
-	text, line := "", first+words[0]
+	text := ""
+	line := first + words[0]
 	for _, word := range words[1:] {
 		if measureText(line+" "+word+mark) <= Width {
 			line += " " + word
 			continue
 		}
-		text, line = text+line+mark+"\n", strings.Repeat(" ", indent)+word
+		text += line + mark + "\n"
+		line = strings.Repeat(" ", indent) + word
 	}
 	return text + line + "\n"
 }
@@ -49,15 +51,16 @@ func formatEntry(term, text string, column int) string {
 
 // reflowParagraphs wraps paragraphs and the items of lists. Other indented lines stay as they are.
 func reflowParagraphs(text string) (out string) {
-	open, indent := "", 0
+	open := ""
+	indent := 0
 	for line := range strings.Lines(strings.Trim(strings.ReplaceAll(text, "\t", "  "), "\n")) {
 		switch line = strings.TrimRight(line, " \n"); {
 		case strings.HasPrefix(line, "- "):
-			out = out + wrapText("", open, indent)
+			out += wrapText("", open, indent)
 			open = line
 			indent = 2
 		case line == "" || (line[0] == ' ' && indent == 0):
-			out = out + wrapText("", open, indent) + line + "\n"
+			out += wrapText("", open, indent) + line + "\n"
 			open = ""
 			indent = 0
 		default:

@@ -100,7 +100,8 @@ func AdviseGrantsStatus() finding.Remedy {
 // unconfirmed node, or if the results call the job incomplete where the access remains.
 func (j *Job) deriveAccess() finding.List {
 	entries := j.Remaining.OmitReason(remaining.KnownRoot) // the log has these
-	list, incomplete := append(finding.List{}, entries.ListFindings()...), j.ListIncomplete()
+	list := append(finding.List{}, entries.ListFindings()...)
+	incomplete := j.ListIncomplete()
 	for i, e := range entries {
 		isLate := slices.ContainsFunc(j.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
 		isPersonOnLateNode := isLate && e.Holder.Kind == remaining.Person

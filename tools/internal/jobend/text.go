@@ -199,7 +199,8 @@ type paragraph struct {
 func listParagraphs(list finding.List) (paragraphs []paragraph) {
 	late := list.SelectCode(CodeUnconfirmed)
 	for _, group := range slices.DeleteFunc(slices.Clone(list), isUnconfirmed).GroupByCause() {
-		p, nodes := paragraph{Finding: group}, group.ListNames(finding.KindNode)
+		p := paragraph{Finding: group}
+		nodes := group.ListNames(finding.KindNode)
 		late = slices.DeleteFunc(late, func(f finding.Finding) bool {
 			belongs := isCausedByLateNode(group) && len(f.Subjects) == 1 && slices.Contains(nodes, f.Subjects[0].Name)
 			if belongs {

@@ -23,7 +23,8 @@ const (
 // machine has no keys of administrators.
 func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	if deleteAdminKeys {
-		r.Deleted, r.Kept = slices.Concat(r.Deleted, r.Kept), nil
+		r.Deleted = slices.Concat(r.Deleted, r.Kept)
+		r.Kept = nil
 	}
 	var b strings.Builder
 	if len(r.Deleted) > 0 {

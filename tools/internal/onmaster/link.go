@@ -110,7 +110,8 @@ func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) 
 		_ = s.Close() // the relay has exited
 		return g, nil, err
 	}
-	l.sessions, l.key = append(l.sessions, s), g.SessionKey
+	l.sessions = append(l.sessions, s)
+	l.key = g.SessionKey
 	return g, s, nil
 }
 

@@ -44,7 +44,8 @@ func NewVia(via string) (*Link, error) {
 		if len(v.given) > 0 && cmp.Or(m[1], root) != cmp.Or(v.user, root) {
 			return nil, errors.New("all hosts must have the same user")
 		}
-		v.user, v.given = cmp.Or(v.user, m[1]), append(v.given, m[2])
+		v.user = cmp.Or(v.user, m[1])
+		v.given = append(v.given, m[2])
 	}
 	v.search = v.findMaster
 	return v.Link, nil

@@ -111,7 +111,8 @@ func (s *Screen) ShowWait(what string) (stop func()) {
 	if !s.IsTerminal() {
 		return func() {}
 	}
-	began, tick := time.Now(), time.NewTicker(time.Second)
+	began := time.Now()
+	tick := time.NewTicker(time.Second)
 	end, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)

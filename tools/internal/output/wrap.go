@@ -60,7 +60,8 @@ func wrapLine(line string, width int) string {
 		case utf8.RuneCountInString(current+" "+piece) <= width:
 			current += " " + piece
 		default:
-			lines, current = append(lines, current), "   "+piece
+			lines = append(lines, current)
+			current = "   " + piece
 		}
 	}
 	return strings.Join(append(lines, current), "\n")
@@ -88,10 +89,12 @@ func splitAtBreaks(line string) (pieces []string) {
 
 // splitClauses returns the words of a line, divided at punctuation. A quotation is one word.
 func splitClauses(line string) (clauses [][]string) {
-	words, begin := wordPattern().FindAllString(line, -1), 0
+	words := wordPattern().FindAllString(line, -1)
+	begin := 0
 	for i, word := range words {
 		if strings.ContainsAny(word[len(word)-1:], ".,;:") || i == len(words)-1 {
-			clauses, begin = append(clauses, words[begin:i+1]), i+1
+			clauses = append(clauses, words[begin:i+1])
+			begin = i + 1
 		}
 	}
 	return clauses

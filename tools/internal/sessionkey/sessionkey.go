@@ -103,14 +103,16 @@ func (p Proc) listAncestors(pid int) (line []process) {
 		if a.name == "sshd" || a.name == "sshd-session" {
 			break
 		}
-		line, pid = append(line, a), a.parent
+		line = append(line, a)
+		pid = a.parent
 	}
 	return line
 }
 
 // describe reads the file stat. The name is in parentheses, and may contain any character.
 func (p Proc) describe(pid int) process {
-	stat, out := readFile(p.path(pid, "stat")), process{pid: pid}
+	stat := readFile(p.path(pid, "stat"))
+	out := process{pid: pid}
 	from, to := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
 	if from < 0 || to < from {
 		return out

@@ -130,7 +130,8 @@ func repeatAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.
 
 // dryRunAdmin says what an operation would do, and what access would remain.
 func dryRunAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.AdminPlan, change state.AdminChange) (json.RawMessage, error) {
-	left, next := planAdminSteps(r, op, p), r.State()
+	left := planAdminSteps(r, op, p)
+	next := r.State()
 	if !p.NoOp() {
 		if _, err := r.DryRunCluster(state.KindAdmin, left, change); err != nil {
 			return nil, err
@@ -151,7 +152,8 @@ func dryRunAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.
 
 // planAdminSteps returns what is left to do when the change of a person is committed.
 func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine.Checkpoint {
-	left, note := &engine.Checkpoint{Op: r.Index, Results: p.Results}, accessNote{Admin: op.former}
+	left := &engine.Checkpoint{Op: r.Index, Results: p.Results}
+	note := accessNote{Admin: op.former}
 	if p.Next != nil && p.Next.Scope != nil {
 		text, _ := json.Marshal(ops.DescribeScope(p.Nodes, maxScopeResult)) // plain values marshal
 		left.Results = append(slices.Clip(left.Results), [2]string{opcode.ResultScope, string(text)})
@@ -178,7 +180,8 @@ func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine
 // issueCertificate makes the certificate of a person, which ends with the person's access. It adds
 // the certificate to the results.
 func issueCertificate(s *state.State, c *wire.AdministratorSet, p *roles.AdminPlan, now time.Time) (*state.RAPIAdminChange, error) {
-	name, old := p.Next.Name, s.RAPI.AdminNamed(p.Next.Name)
+	name := p.Next.Name
+	old := s.RAPI.AdminNamed(p.Next.Name)
 	if len(c.CSR) == 0 {
 		if old == nil {
 			return nil, ops.Prereq(roles.WrongInput, "%s has no certificate, so there is no permission to change", name)

@@ -34,7 +34,8 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 		warnOfPersonGrants(r, describeSubject(req, subject))
 	}
 
-	left, change := planTeamSteps(r, &p), p.MakeCommand(s)
+	left := planTeamSteps(r, &p)
+	change := p.MakeCommand(s)
 	left.Results = append(left.Results, announceLastKeys(r, losses.Compare(s, losses.PreviewPeople(s, change, r.Now()), r.Now()))...)
 	switch {
 	case r.DryRun:
@@ -79,7 +80,8 @@ func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
 
 // dryRunTeam says what an operation would do, and what access would remain.
 func dryRunTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, p *roles.TeamPlan, left *engine.Checkpoint) (json.RawMessage, error) {
-	next, change := r.State(), p.MakeCommand(r.State())
+	next := r.State()
+	change := p.MakeCommand(r.State())
 	if len(p.People) > 0 {
 		checked := r.NewCheckpoint()
 		if r.State().Lock.On && slices.ContainsFunc(p.People, func(m roles.MemberPlan) bool { return m.LostRecipient() }) {

@@ -98,7 +98,8 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 		} else if a.Reply.done == len(a.Reply.items) {
 			dropFromPreview(r, a.Node.Name, c.closes)
 		}
-		items, total = append(items, labelItems(a.Node.Name, a.Reply.items)), total+a.Reply.done
+		items = append(items, labelItems(a.Node.Name, a.Reply.items))
+		total += a.Reply.done
 	}
 
 	if len(missed) > 0 {
@@ -141,7 +142,8 @@ func auditClosing(r *engine.Run, c closingOption, person string, total int, miss
 	e := audit.Event{Act: audit.AccessClosed, Op: c.option, Target: person, After: audit.Values{"closed": strconv.Itoa(total)}}
 	e.Caller = audit.Caller{Actor: r.Job.Actor, Person: r.Job.Person, RequestID: r.Job.RequestID}
 	if len(missed) > 0 {
-		e.Outcome, e.After["incomplete"] = audit.Failed, strings.Join(engine.LimitNames(missed, engine.MaxNamed), ",")
+		e.Outcome = audit.Failed
+		e.After["incomplete"] = strings.Join(engine.LimitNames(missed, engine.MaxNamed), ",")
 	}
 	r.Master.Audit(e)
 }

@@ -117,7 +117,8 @@ func keepInMemory(ctx context.Context, r *engine.Run) error {
 // were made. The candidates that have not may have the new keys readable on their disks.
 func renewExposed(ctx context.Context, r *engine.Run, left *engine.Checkpoint, missed map[cluster.NodeID]error) error {
 	s := r.State()
-	exposed, due := []cluster.NodeID{}, false
+	exposed := []cluster.NodeID{}
+	due := false
 	for _, n := range s.Candidates() {
 		if missed[n.UUID] != nil {
 			exposed = append(exposed, n.UUID)

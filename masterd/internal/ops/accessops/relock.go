@@ -65,7 +65,8 @@ func warnOfOldCopies(r *engine.Run, owners string, again bool) {
 			WithCondition("when all candidates have new data keys"))
 	}
 
-	key, about := "the recipient key", finding.About(finding.KindPerson, owners)
+	key := "the recipient key"
+	about := finding.About(finding.KindPerson, owners)
 	if owners == state.SharedRecipient { // for the key of a person, health.WarnOfRecoveryKey gives this advice
 		key, about = "the earlier unlock key", nil
 		remedies = append(remedies, health.AdviseNewRecoveryKey(r.State()).WithCondition("if it also opens the recovery key"))
@@ -97,7 +98,8 @@ func adviseUnlock(node cluster.Name, why error) []finding.Remedy {
 func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error {
 	ctx, cancel := context.WithTimeout(ctx, lockLimit)
 	defer cancel()
-	s, missed := r.State(), map[cluster.NodeID]error{}
+	s := r.State()
+	missed := map[cluster.NodeID]error{}
 	answers := task.Collect(s.Candidates(), task.Unlimited, func(n *state.Node) (rpc.LockReply, error) {
 		return awaitLock(ctx, r, n, rpc.LockRequest{Generation: s.Lock.Generation, On: s.Lock.On})
 	})
@@ -106,7 +108,8 @@ func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error 
 	for _, a := range answers {
 		credentials = append(credentials, a.Value.TPM)
 		if a.Err != nil {
-			missed[a.Item.UUID], names = a.Err, append(names, string(a.Item.Name))
+			missed[a.Item.UUID] = a.Err
+			names = append(names, string(a.Item.Name))
 		}
 	}
 	what := "data keys: locked"

@@ -105,7 +105,8 @@ func listRevokedPeople(r *engine.Run, request opcode.Request) []string {
 		return nil
 	}
 
-	people, record := request.ListRemovedPeople(), r.State().Revocations
+	people := request.ListRemovedPeople()
+	record := r.State().Revocations
 	for _, k := range slices.Concat(record.Keys, record.Partial) {
 		isAffected := request.Name == "" || k.Holder.Name == request.Name
 		if k.Holder.Kind == remaining.Person && k.Ends.IsZero() && isAffected && r.HasCommitted() && !k.Time.Before(r.Job.Received) {

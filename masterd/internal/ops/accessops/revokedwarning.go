@@ -20,7 +20,8 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 	if p.Next == nil {
 		return
 	}
-	added, hasNewRecipient := roles.WithoutSSHKeys(p.Next.SSH, p.Old.SSH), p.Next.Recipient != "" && p.Next.Recipient != p.Old.Recipient
+	added := roles.WithoutSSHKeys(p.Next.SSH, p.Old.SSH)
+	hasNewRecipient := p.Next.Recipient != "" && p.Next.Recipient != p.Old.Recipient
 	if len(added) == 0 && !hasNewRecipient {
 		return
 	}

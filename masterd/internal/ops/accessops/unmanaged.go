@@ -41,7 +41,8 @@ func (d lineDisabler) disableLines(ctx context.Context, node cluster.NodeID) (cl
 		var again rpc.DisableLinesReply
 		if again, err = d.nodes.DisableLines(ctx, node, rpc.DisableLinesRequest{Keys: []string{key}, Maps: d.proofs()[key], DryRun: d.dry}); err == nil {
 			reply.Lines = slices.DeleteFunc(reply.Lines, func(l rpc.DisabledLine) bool { return isSkipped(l) || containsLine(again.Lines, l) })
-			reply.Lines, reply.Problems = append(reply.Lines, again.Lines...), append(reply.Problems, again.Problems...)
+			reply.Lines = append(reply.Lines, again.Lines...)
+			reply.Problems = append(reply.Problems, again.Problems...)
 		}
 	}
 	return describeLines(reply), err
@@ -59,7 +60,8 @@ func describeLines(reply rpc.DisableLinesReply) closingResult {
 			c.items = append(c.items, [2]string{opcode.ResultLineSkipped, place + ": " + l.Skipped})
 			continue
 		}
-		c.items, c.done = append(c.items, [2]string{opcode.ResultLineDisabled, place + ", key " + sshkeys.Fingerprint(l.Key)}), c.done+1
+		c.items = append(c.items, [2]string{opcode.ResultLineDisabled, place + ", key " + sshkeys.Fingerprint(l.Key)})
+		c.done++
 	}
 	return c
 }
@@ -75,7 +77,8 @@ func findProofs(chain []state.ChainEntry, keys []string) map[string][][]byte {
 		if err != nil || (later != nil && later.Previous != e.Hash) {
 			break
 		}
-		payloads, later = append([][]byte{e.Payload}, payloads...), m
+		payloads = append([][]byte{e.Payload}, payloads...)
+		later = m
 		for _, p := range m.ListAllPeople() {
 			for _, k := range p.SSH {
 				if key := sshkeys.Fingerprint(k); slices.Contains(keys, key) && proofs[key] == nil {

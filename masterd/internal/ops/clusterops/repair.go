@@ -45,7 +45,8 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 		if m.reportRepair(f) {
 			cured = append(cured, f.AsFinding())
 		} else {
-			left, whole = append(left, f.AsFinding()), whole && (!f.Error() || m.isQueued(f))
+			left = append(left, f.AsFinding())
+			whole = whole && (!f.Error() || m.isQueued(f))
 		}
 		if err := r.FlushLog(ctx); err != nil {
 			return false, nil, err

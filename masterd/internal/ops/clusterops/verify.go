@@ -40,7 +40,8 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 		return nil, err
 	}
 
-	ok, found := report.OK(), finding.List{}
+	ok := report.OK()
+	found := finding.List{}
 	for _, f := range report.Findings {
 		found = append(found, f.AsFinding())
 	}

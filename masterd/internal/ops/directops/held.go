@@ -44,7 +44,8 @@ func planForNodes(ask AskNode, before, after *state.State, explain bool) wire.Gr
 		case staysHeld(held[i]):
 			plan.Warnings = append(plan.Warnings, p.describeWaiting())
 		case len(p.Added)+len(p.Changed)+len(p.Removed)+len(p.losses) > 0:
-			plan.Nodes, plan.Losses = append(plan.Nodes, p.GrantsNodePlan), append(plan.Losses, p.losses...)
+			plan.Nodes = append(plan.Nodes, p.GrantsNodePlan)
+			plan.Losses = append(plan.Losses, p.losses...)
 		}
 	}
 	plan.Losses = append(plan.Losses, describeUnheardLosses(before, after)...)
@@ -94,7 +95,8 @@ func newHeldPlan(node cluster.Name) heldPlan {
 }
 
 func compareHeld(node cluster.Name, report *rpc.GrantsReport, gets *grants.List) heldPlan {
-	p, has := newHeldPlan(node), map[string]*rpc.GrantReport{}
+	p := newHeldPlan(node)
+	has := map[string]*rpc.GrantReport{}
 	for i, g := range report.Grants {
 		if !g.Missing && grants.CheckName(g.Name) == nil && has[g.Name] == nil && len(has) < maxHeldGrants {
 			has[g.Name] = &report.Grants[i]

@@ -52,7 +52,8 @@ func signForPerson(e *state.Entitlement, csr pki.CSR, now time.Time) (state.Pers
 	if err != nil {
 		return record, nil, err
 	}
-	record.Serial, record.Until = q.Serial, cert.NotAfter.UTC() // the root may end first
+	record.Serial = q.Serial
+	record.Until = cert.NotAfter.UTC() // the root may end first
 	return record, der, nil
 }
 

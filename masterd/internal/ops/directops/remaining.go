@@ -21,7 +21,8 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 		name := strings.TrimPrefix(ref, string(c.Holder)+":")
 		matches := name == c.Name || (c.Holder == state.HolderNode && s.Find(name) == s.Node(r.Node))
 		if matches && !slices.Contains(found, c) {
-			found, words = append(found, c), append(words, string(c.Holder)+":"+c.Name)
+			found = append(found, c)
+			words = append(words, string(c.Holder)+":"+c.Name)
 		}
 	}
 	switch len(found) {
@@ -53,7 +54,8 @@ func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Comma
 			if !isDismissed(e.ID) {
 				e.Detail = describeCauses(e, isDismissed)
 			}
-			chosen, change.Entries = append(chosen, e), append(change.Entries, e.String())
+			chosen = append(chosen, e)
+			change.Entries = append(change.Entries, e.String())
 		}
 	}
 	if len(change.IDs) == 0 {

@@ -18,7 +18,8 @@ func addScopedPeople(plan *wire.GrantsPlan, before, after *state.State) {
 		}
 		i := slices.IndexFunc(plan.Nodes, func(p wire.GrantsNodePlan) bool { return p.Node == string(n.Name) })
 		if i < 0 {
-			i, plan.Nodes = len(plan.Nodes), append(plan.Nodes, newHeldPlan(n.Name).GrantsNodePlan)
+			i = len(plan.Nodes)
+			plan.Nodes = append(plan.Nodes, newHeldPlan(n.Name).GrantsNodePlan)
 		}
 		plan.Nodes[i].People = people
 	}

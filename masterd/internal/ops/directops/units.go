@@ -90,7 +90,8 @@ func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unkno
 		return checkReloads(ctx, askUnits, n.UUID, s.GrantsOf(n.UUID))
 	})
 
-	unable, silent := map[string][]string{}, []string{}
+	unable := map[string][]string{}
+	silent := []string{}
 	for i, c := range checks {
 		for _, unit := range c.unable {
 			unable[unit] = append(unable[unit], string(nodes[i].Name))

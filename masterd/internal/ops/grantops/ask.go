@@ -92,7 +92,8 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 	for pause := engine.FollowBackoff.First; ; pause = engine.FollowBackoff.Next(pause) {
 		s := g.State() // the newest one, which the node follows, too
 		want := MakeSettleRequest(s, n.UUID)
-		want.Full, want.WaitMS = g.full, min(servicesRound, max(limit-time.Since(began), 0)/2).Milliseconds() // the answer needs time, too
+		want.Full = g.full
+		want.WaitMS = min(servicesRound, max(limit-time.Since(began), 0)/2).Milliseconds() // the answer needs time, too
 
 		asking, cancel := context.WithTimeout(ctx, servicesRound+servicesAnswer)
 		reply, err := g.Master.GrantsSettle(asking, n.UUID, want)

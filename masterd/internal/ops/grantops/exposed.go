@@ -87,7 +87,8 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 		switch w := rotations[slices.Index(names, e.Holder.Name)]; {
 		case w.NeedsStep:
 			f := e.AsFinding()
-			f.Code, f.Text = "root-needs-step", opening+f.Text
+			f.Code = "root-needs-step"
+			f.Text = opening + f.Text
 			r.Report(f)
 		case w.IsStuck():
 			r.ReportWarning("roots-rotating", []finding.Subject{{Kind: finding.KindAuthority, Name: w.Authority, Detail: w.SummarizeWait()}},

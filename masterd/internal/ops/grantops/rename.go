@@ -19,7 +19,8 @@ func WarnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
 	}
 	online := n.Flags
 	online.Offline = false // an offline node would miss the grants when it returns
-	was, is := grants.FactsOf(n.Name, n.Addresses, online, n.Tags), grants.FactsOf(name, n.Addresses, online, n.Tags)
+	was := grants.FactsOf(n.Name, n.Addresses, online, n.Tags)
+	is := grants.FactsOf(name, n.Addresses, online, n.Tags)
 	if lost := listOnlyFor(s, &was, &is); lost != "" {
 		r.ReportWarning("rename-loses-grants", finding.AboutNode(n.Name, lost), "with the new name, it loses these grants and their files",
 			finding.RunInCluster("gnt-cluster grants edit").WithCondition("to keep them, add "+grants.ToNode+string(name)+" to them"))

@@ -57,7 +57,8 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	warnOfUnpublished(r, before, s)
 
 	if before != nil && failed == nil && mustServicesFollow(r) && before.Head().Version == s.Head().Version {
-		before, changed = nil, false // an earlier job may not have reached all nodes
+		before = nil // an earlier job may not have reached all nodes
+		changed = false
 	}
 	nodes := slices.DeleteFunc(listNodesBehind(before, s), func(n *state.Node) bool { return string(n.Name) == r.Rejoining })
 	g := newServicesWait(r, false, servicesLimit)
@@ -80,7 +81,8 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 // warnOfUnpublished lists the nodes that accept certificates which the job has revoked, because a
 // recovered state that is older than what they trust publishes no list.
 func warnOfUnpublished(r *engine.Run, before, s *state.State) {
-	until, now := FindRevokedExpiry(before, s), r.Now()
+	until := FindRevokedExpiry(before, s)
+	now := r.Now()
 	if s.Grants == nil || s.Grants.Held.IsZero() || !mustServicesFollow(r) || !until.After(now) {
 		return
 	}
@@ -114,7 +116,8 @@ func (g *servicesWait) reportManual(revoked bool) {
 	}
 	f := finding.Finding{Code: "reload-by-hand", Severity: finding.OK, Text: "reload these services yourself, because their nodes do not run systemd"}
 	if revoked {
-		f.Severity, f.Text = finding.Warning, f.Text+"; until then they accept the revoked certificates"
+		f.Severity = finding.Warning
+		f.Text += "; until then they accept the revoked certificates"
 	}
 	reportServices(g.Run, manual, f)
 }

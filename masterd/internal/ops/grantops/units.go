@@ -120,7 +120,8 @@ func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
 func reportServices(r *engine.Run, services []string, f finding.Finding) {
 	slices.Sort(services)
 	if len(services) > 0 {
-		f.Subjects, f.Advisory = finding.About(restarts.KindService, slices.Compact(services)...), true
+		f.Subjects = finding.About(restarts.KindService, slices.Compact(services)...)
+		f.Advisory = true
 		r.Report(f)
 	}
 }

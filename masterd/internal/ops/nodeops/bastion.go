@@ -30,7 +30,8 @@ func planRemoval(s *state.State, op ops.NodeRemoveRequest, now time.Time) (roles
 		return roles.Plan{}, refuseLastBastion(p)
 	}
 	warnings, results := ops.DescribeLastKeys(lost)
-	p.Messages, p.Results = append(p.Messages, warnings...), append(p.Results, results...)
+	p.Messages = append(p.Messages, warnings...)
+	p.Results = append(p.Results, results...)
 	return p, nil
 }
 
@@ -48,7 +49,8 @@ func refuseLastBastion(p roles.Plan) error {
 
 // warnOfLostAddresses names the people who cannot log in from an address that a node gives up.
 func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
-	s, moved := r.State(), *n
+	s := r.State()
+	moved := *n
 	moved.Addresses = addrs
 	lost := losses.Compare(s, losses.PreviewNode(s, n.UUID, &moved), r.Now())
 	for _, a := range s.Admins {

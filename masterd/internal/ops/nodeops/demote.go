@@ -74,7 +74,8 @@ const (
 func checkLoss(ctx context.Context, r *engine.Run, id cluster.NodeID) (v roles.View, err error) {
 	tries := 0
 	err = task.Retry(ctx, task.Backoff{First: lossPause, Max: lossPause}, func() (bool, error) {
-		v, tries = r.Master.Voting(ctx), tries+1
+		v = r.Master.Voting(ctx)
+		tries++
 		err := roles.CheckLoss(v, id, r.NameNode)
 		if err == nil || tries == lossTries {
 			return true, err

@@ -108,7 +108,8 @@ func (n *renewal) listOldAuthorities(s *state.State) (names []string) {
 // renewAuthorities gives the order, unless an earlier master has, and accompanies the rotations.
 func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	d := r.Master.Rotator()
-	order, old := &left.Renew.Rotation, left.Renew.listOldAuthorities(r.State())
+	order := &left.Renew.Rotation
+	old := left.Renew.listOldAuthorities(r.State())
 	if r.IsCanceling() && !left.Renew.hasBegun(r.State(), old) {
 		return engine.ErrCanceled
 	}
@@ -230,7 +231,8 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 
 		waiting := order.selectRotations(p.Rotations)
 		if n := countAwaited(waiting); err == nil && n < fewest { // three restarts in turn take longer than phaseLimit
-			moved, fewest = time.Now(), n
+			moved = time.Now()
+			fewest = n
 		}
 
 		stalled := !p.Pending && err == nil && (!p.Failed || time.Since(busy) >= grantops.ServicesFailed)

@@ -110,7 +110,8 @@ func warnOfUnprovable(r *engine.Run, n *renewal, waiting []grants.Rotation) {
 // dryRunRotation says what the order would do.
 func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 	d := r.Master.Rotator()
-	in, old := d.Survey(ctx), n.listOldAuthorities(r.State())
+	in := d.Survey(ctx)
+	old := n.listOldAuthorities(r.State())
 	defer warnOfUnconfirmed(r, old, n.Rotation.selectRotations(d.Rotations()))
 	if n.Rotation.Steps != nil {
 		dryRunStep(r, in, &n.Rotation)
@@ -157,10 +158,12 @@ func dryRunStep(r *engine.Run, in rotation.Input, order *rotationOrder) {
 // describeWaiting returns the finding for a rotation that a renewal leaves unfinished. Only one that
 // needs root offers its command, because that of the others cuts services off.
 func describeWaiting(w grants.Rotation) finding.Finding {
-	text, remedy := "the renewal is not finished, and needs a step by root", finding.RunInCluster(w.Command)
+	text := "the renewal is not finished, and needs a step by root"
+	remedy := finding.RunInCluster(w.Command)
 	switch {
 	case w.IsStuck() && !w.NeedsStep:
-		text, remedy = "the renewal is not finished, and cannot continue by itself", finding.RunInCluster("gnt-cluster grants status").WithCondition("then")
+		text = "the renewal is not finished, and cannot continue by itself"
+		remedy = finding.RunInCluster("gnt-cluster grants status").WithCondition("then")
 	case !w.NeedsStep:
 		text = "the renewal is not finished, and continues automatically"
 		remedy = finding.RunInCluster("gnt-cluster grants status").WithCondition("to follow it")

@@ -42,7 +42,8 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 
 // warnOfWorkstations names the clients of the remote API that need the new authority, and their commands.
 func warnOfWorkstations(ctx context.Context, r *engine.Run) {
-	s, now := r.State(), r.Now()
+	s := r.State()
+	now := r.Now()
 	if len(s.RAPI.Cert) > 0 {
 		return
 	}

@@ -55,7 +55,8 @@ func renewCertificates(ctx context.Context, r *engine.Run, left *checkpoint) err
 }
 
 func (g *certRotation) runPasses(ctx context.Context) error {
-	g.missed, g.issued = map[cluster.NodeID]error{}, map[cluster.Digest]bool{}
+	g.missed = map[cluster.NodeID]error{}
+	g.issued = map[cluster.Digest]bool{}
 	for range certPasses {
 		if err := g.runPass(ctx); err != nil {
 			return err

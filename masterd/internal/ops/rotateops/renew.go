@@ -133,9 +133,11 @@ func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left
 		left.Renew.SSHWas = new(s.Params.SSH().KeySpec())
 	}
 
-	kind, body := state.KindJobUpdate, func(u *state.JobUpdate) any { return *u }
+	kind := state.KindJobUpdate
+	body := func(u *state.JobUpdate) any { return *u }
 	if patch.SSHKey != nil {
-		kind, body = state.KindParamsChange, func(u *state.JobUpdate) any { return state.ParamsChange{Params: patch, Job: u} }
+		kind = state.KindParamsChange
+		body = func(u *state.JobUpdate) any { return state.ParamsChange{Params: patch, Job: u} }
 	}
 
 	if r.DryRun && patch.SSHKey != nil {

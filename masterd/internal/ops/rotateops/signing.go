@@ -108,7 +108,8 @@ func prepareSigning(ctx context.Context, r *engine.Run, left *checkpoint) (fresh
 	ctx, cancel := context.WithTimeout(ctx, prepareLimit)
 	defer cancel()
 	s := r.State()
-	fresh, missed = map[cluster.NodeID]candmap.SigningKey{}, map[cluster.NodeID]error{}
+	fresh = map[cluster.NodeID]candmap.SigningKey{}
+	missed = map[cluster.NodeID]error{}
 	answers := task.Collect(listOldSigners(r, left), task.Unlimited, func(n *state.Node) (candmap.SigningKey, error) { return askSigningKey(ctx, r, s, n) })
 	for _, a := range answers {
 		switch {

@@ -247,7 +247,8 @@ func (g *SSHRotation) commitKeys(ctx context.Context, want func(*state.State, *s
 	s := g.State()
 	var body state.SSHKeysChange
 	for _, n := range s.Candidates() {
-		next, old := want(s, n), n.Keys.SSH
+		next := want(s, n)
+		old := n.Keys.SSH
 		if slices.EqualFunc(next, old, cluster.SSHKey.Equal) {
 			continue
 		}
@@ -350,7 +351,8 @@ func (g *SSHRotation) reportResult() {
 
 // logRenewedKeys counts the candidates that have answered with a new key which the map lists.
 func (g *SSHRotation) logRenewedKeys() {
-	s, what := g.State(), "the SSH key"
+	s := g.State()
+	what := "the SSH key"
 	if g.shared != nil {
 		what = "the shared SSH key"
 	}

@@ -80,7 +80,8 @@ func (f *initFlags) addFlags(cmd *cobra.Command) {
 }
 
 func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
-	req.NoRecoveryKey, req.SSHSetup = f.noRecovery, !f.noSSH
+	req.NoRecoveryKey = f.noRecovery
+	req.SSHSetup = !f.noSSH
 	if f.noRecovery == (len(f.recipients) > 0) {
 		return req, core.UsageErrorf("%s", chooseRecovery)
 	}

@@ -129,7 +129,8 @@ func (flags settingFlags) fillInitRequest(req *rpc.InitRequest) error {
 
 // parseAddress returns the cluster address, or nil if its options are not set.
 func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
-	netdev, ip := flags.findFlag(settings.MasterNetdev).text, flags.findFlag(settings.MasterIP).text
+	netdev := flags.findFlag(settings.MasterNetdev).text
+	ip := flags.findFlag(settings.MasterIP).text
 	switch {
 	case netdev == "" && ip == "":
 		return nil, nil

@@ -55,7 +55,8 @@ func (a *App) preferUpgrade(ctx context.Context, err error) error {
 // OpenOutput begins a run. Notes are held back unless stderr is a terminal.
 func (a *App) OpenOutput(ctx context.Context, stdout, stderr io.Writer) {
 	a.Out, a.Err = &safetext.Writer{Out: stdout}, &safetext.Writer{Out: stderr}
-	a.Now, a.Done = time.Now, ctx.Done()
+	a.Now = time.Now
+	a.Done = ctx.Done()
 	a.Notes = &safetext.Writer{Out: &a.held}
 	if a.IsInteractive() {
 		a.Notes = a.Err

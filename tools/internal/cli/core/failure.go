@@ -57,7 +57,8 @@ func PrintError(w io.Writer, err error) {
 	}
 	f := describeFailure(err)
 	if output.IsTerminal(w) {
-		f.preamble, f.text = "Error: ", shortenCallError(f.text, err)
+		f.preamble = "Error: "
+		f.text = shortenCallError(f.text, err)
 	}
 	fmt.Fprintln(w, output.AdaptProse(w, f.preamble+f.text))
 	if hint := strings.TrimSpace(f.hint); hint != "" {

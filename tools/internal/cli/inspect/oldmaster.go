@@ -72,7 +72,8 @@ func (p *oldPage) convertToStatus() wire.Status {
 		s.Level = finding.Unknown
 	}
 	if len(s.Findings) > 0 {
-		s.Level, s.Headline = append(finding.List{{Severity: s.Level}}, s.Findings...).FindWorst(), "The cluster needs attention."
+		s.Level = append(finding.List{{Severity: s.Level}}, s.Findings...).FindWorst()
+		s.Headline = "The cluster needs attention."
 	}
 
 	for _, n := range p.Nodes {
@@ -95,7 +96,8 @@ func (p *oldPage) convertToStatus() wire.Status {
 
 // listFindings adds what the page's verdict ignores.
 func (p *oldPage) listFindings() finding.List {
-	problems, list := p.Problems, finding.List{}
+	problems := p.Problems
+	list := finding.List{}
 	if p.Verify != nil && p.Verify.OK {
 		for _, problem := range p.Verify.Findings {
 			problem.Text += " (last verify)"

@@ -123,7 +123,8 @@ func newDismissCommand(a *core.App) *cobra.Command {
 func dismissEntries(ctx context.Context, a *core.App, ids []string, dryRun bool) error {
 	path, verb := "/2/remaining/dismiss", "Dismissed"
 	if dryRun {
-		path, verb = path+"?dry-run=1", "Would dismiss"
+		path += "?dry-run=1"
+		verb = "Would dismiss"
 	}
 	var r wire.RemainingDismissed
 	if err := a.Client.Call(ctx, http.MethodPost, path, wire.RemainingDismiss{IDs: ids}, &r); err != nil {

@@ -164,7 +164,8 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 		unlock := finding.RunOnWorkstation("gnt-cluster unlock " + safetext.QuoteWord(string(own.Name)) + " --identity FILE")
 		f.Remedies = []finding.Remedy{unlock}
 	case code == cluster.CodeNoMap && direct:
-		f.Text, f.Remedies = "this machine is in no cluster", []finding.Remedy{
+		f.Text = "this machine is in no cluster"
+		f.Remedies = []finding.Remedy{
 			finding.RunOnNode("", "gnt-cluster status --via HOST").WithCondition("to ask a cluster from a workstation"),
 			finding.RunOnNode("", "gnt-cluster init --help").WithCondition("to learn how to create one"),
 		}
@@ -185,7 +186,8 @@ var askMaster = finding.RunInCluster("gnt-cluster status --on-master").WithCondi
 // describeOtherNode says how to ask the master. The option --on-master needs a login there, and only
 // noded knows whether this node has one.
 func describeOtherNode(ctx context.Context, a *core.App, f finding.Finding, own rpc.LocalStatusReply) finding.Finding {
-	f.Subjects, f.Text = finding.AboutNode(own.Name, ""), fmt.Sprintf("has the role %s; by its map, the master is %s", own.Role, own.Master)
+	f.Subjects = finding.AboutNode(own.Name, "")
+	f.Text = fmt.Sprintf("has the role %s; by its map, the master is %s", own.Role, own.Master)
 	ask := askMaster
 	if _, err := a.FetchSSHRoute(ctx, string(own.Master)); err != nil {
 		ask = finding.RunOnNode(own.Master, "gnt-cluster status").WithCondition(ask.Condition)

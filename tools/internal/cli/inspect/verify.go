@@ -61,7 +61,8 @@ func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
 	r.Errors = r.selectRows(textform.VerifyError)
 	r.Warnings = r.selectRows(textform.VerifyWarning)
 	r.Repaired = r.selectRows(textform.VerifyRepaired)
-	r.Remaining, r.Summary = j.Remaining, append([]string{}, r.log.Summary...)
+	r.Remaining = j.Remaining
+	r.Summary = append([]string{}, r.log.Summary...)
 }
 
 func (r *VerifyReport) selectRows(level string) []VerifyRow {
@@ -116,7 +117,8 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 	}
 
 	refreshGanetiReport(cmd.Context(), a)
-	body.ErrorCodes, body.Remedies = body.ErrorCodes || a.AsJSON, a.AsJSON
+	body.ErrorCodes = body.ErrorCodes || a.AsJSON
+	body.Remedies = a.AsJSON
 	r := VerifyReport{Lines: []string{}}
 	if err := a.Client.Call(cmd.Context(), http.MethodPost, "/2/verify", body, &r.Job); err != nil {
 		printClocks(cmd.Context(), a, err)

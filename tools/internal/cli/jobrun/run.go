@@ -100,7 +100,8 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 		mayBeOlderMaster := cluster.CodeOf(err) == cluster.CodeBadFormat && len(fields) > 1
 		if mayBeOlderMaster { // ask again with the fields of the previous release
 			fields = fields[1:]
-			req.Fields, req.PreviousJobInfo = fields[0], nil
+			req.Fields = fields[0]
+			req.PreviousJobInfo = nil
 			continue
 		}
 

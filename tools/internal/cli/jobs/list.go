@@ -41,7 +41,8 @@ func NewListJobsCommand(a *core.App) *cobra.Command {
 			"  gnt-job list -F 'summary =~ m/node3/ and end_ts > \"2026-11-22T00:00:00Z\"'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if l.Filter == "" && len(args) == 1 && listing.IsFilter(args[0]) {
-				l.Filter, args = args[0], nil
+				l.Filter = args[0]
+				args = nil
 			}
 
 			filter, err := l.ParseFilter()

@@ -92,7 +92,8 @@ func (d *decrypter) listKeys() (keys []age.Identity) {
 
 // explainFailure adds to an error of decryption what the user can do.
 func (d *decrypter) explainFailure(path string, err error) error {
-	name, gpg := usertext.NameFile(path), gpgError{}
+	name := usertext.NameFile(path)
+	gpg := gpgError{}
 	otherKey := errors.Is(err, recipients.ErrOtherIdentity) || errors.Is(err, age.ErrIncorrectIdentity)
 	switch {
 	case errors.As(err, &gpg):

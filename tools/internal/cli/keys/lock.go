@@ -143,7 +143,8 @@ func decryptOne(a *core.App, messages []wire.LockMessage, file string) (string, 
 	defer key.ClearKeys()
 	var sealed, owners []string
 	for _, m := range messages {
-		sealed, owners = append(sealed, m.Sealed), append(owners, fmt.Sprintf("%s (%s)", ownerOf(m), m.Key))
+		sealed = append(sealed, m.Sealed)
+		owners = append(owners, fmt.Sprintf("%s (%s)", ownerOf(m), m.Key))
 	}
 	code, err := key.DecryptFile(sealed)
 	switch {

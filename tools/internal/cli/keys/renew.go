@@ -239,7 +239,8 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		out.Incomplete, out.Waiting = e.Job.ListIncomplete(), e.Job.ListWaiting()
 		e.JSON = out
 		if !jobrun.ShortenEnding(a, e) && !e.Job.ListFindings().LeavesOpen() {
-			e.Result, e.Quiet = f.describeSuccess(), true
+			e.Result = f.describeSuccess()
+			e.Quiet = true
 		}
 		return nil
 	})

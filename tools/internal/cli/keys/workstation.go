@@ -106,7 +106,8 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (strin
 	user, node, hasUser := strings.Cut(target, "@")
 	accounts := []string{user}
 	if !hasUser {
-		node, accounts = target, onmaster.ListAccounts(ctx, target, "")
+		node = target
+		accounts = onmaster.ListAccounts(ctx, target, "")
 	}
 
 	var failures []error

@@ -97,7 +97,8 @@ func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time
 		}
 	}
 
-	req.Name, req.TTLSeconds = name, int64(life)
+	req.Name = name
+	req.TTLSeconds = int64(life)
 	if req.Addresses, err = flagvalue.ParseAddresses(at.addresses); err != nil {
 		return err
 	}

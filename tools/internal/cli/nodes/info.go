@@ -78,7 +78,8 @@ func inspectNodes(ctx context.Context, a *core.App, nodes []wire.Node) []nodeRep
 		} else if n.Offline {
 			r.Error = "the node is set offline"
 		} else if err := a.Client.Get(ctx, core.BuildNodePath(n.UUID.String(), "/state"), &r.State); err != nil {
-			r.State, r.Error = json.RawMessage("null"), err.Error()
+			r.State = json.RawMessage("null")
+			r.Error = err.Error()
 		}
 	})
 	return reports

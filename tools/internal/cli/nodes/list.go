@@ -39,7 +39,8 @@ func NewListNodesCommand(a *core.App) *cobra.Command {
 			"  gnt-node list --json | jq -r '.[] | select(.voter) | .name'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if l.Filter == "" && len(args) == 1 && listing.IsFilter(args[0]) {
-				l.Filter, args = args[0], nil
+				l.Filter = args[0]
+				args = nil
 			}
 
 			filter, err := l.ParseFilter()

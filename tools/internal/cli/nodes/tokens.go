@@ -56,7 +56,8 @@ func newListTokensCommand(a *core.App) *cobra.Command {
 		{Name: "node", Title: "NodeUUID", Value: func(r r) any { return r.Node }},
 		{Name: "actor", Title: "By", Value: func(r r) any { return r.Actor }},
 	}}
-	t.JSONDefaults, t.Defaults = t.ListNames(), t.ListNames()[:5]
+	t.JSONDefaults = t.ListNames()
+	t.Defaults = t.ListNames()[:5]
 
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "list",

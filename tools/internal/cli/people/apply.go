@@ -225,7 +225,8 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Su
 	out.Incomplete = done.Incomplete
 	out.Canceled = done.Canceled
 	out.LastKeys = done.LastKeys
-	out.Unreachable, out.Remaining = append(out.Unreachable, job.Unreachable...), append(out.Remaining, job.Remaining...)
+	out.Unreachable = append(out.Unreachable, job.Unreachable...)
+	out.Remaining = append(out.Remaining, job.Remaining...)
 	out.Results = slices.DeleteFunc(done.Changes, func(c [2]string) bool { return c[0] == opcode.ResultPeopleChanged })
 	describeTeam(a, e, out, s)
 	var removed []string
@@ -242,7 +243,8 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Su
 
 // describeTeam adds the plan to the ending, and prints it unless the JSON has it.
 func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) {
-	e.JSON, e.Findings = out, append(convertKeptAccess(out.NotRevoked, s), jobend.ConvertWarnings(out.Warnings...)...)
+	e.JSON = out
+	e.Findings = append(convertKeptAccess(out.NotRevoked, s), jobend.ConvertWarnings(out.Warnings...)...)
 	if len(out.NotRevoked) > 0 {
 		e.Verdict = "Not all access that the file takes away was taken."
 	}
@@ -280,7 +282,8 @@ var teamVerbs = map[string][2]string{
 }
 
 func printTeamChange(a *core.App, c wire.TeamChange, s jobrun.Submission) {
-	verb, name := teamVerbs[c.Action], c.Name
+	verb := teamVerbs[c.Action]
+	name := c.Name
 	if c.RenamedFrom != "" {
 		name = c.RenamedFrom + " to " + c.Name
 	}

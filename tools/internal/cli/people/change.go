@@ -46,7 +46,8 @@ func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, action
 		if err != nil {
 			return err
 		}
-		e.JSON, e.Findings = out, f.listIgnoredOptions(e.Job)
+		e.JSON = out
+		e.Findings = f.listIgnoredOptions(e.Job)
 		describeAccessChange(a, e, out, action, f.s)
 		var removed []string
 		if action == wire.TeamRemove {
@@ -149,7 +150,8 @@ func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, acti
 
 	switch {
 	case len(out.Changes) == 0:
-		e.Result, e.Quiet = "Nothing had to be changed.", true
+		e.Result = "Nothing had to be changed."
+		e.Quiet = true
 	case a.AsJSON:
 		e.Result = lines[0]
 	case isRemoval || out.Certificate != "":
@@ -186,7 +188,10 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 // does so only if a check gave no answer.
 func summarizeAccess(e *jobend.Ending, removed []string, s jobrun.Submission) {
 	list := e.Job.ListFindings()
-	addLine := func(text string) { e.Details, e.Quiet = append(e.Details, text), false }
+	addLine := func(text string) {
+		e.Details = append(e.Details, text)
+		e.Quiet = false
+	}
 
 	switch summaries := list.SelectCode(remaining.CodeSummary); {
 	case len(removed)+len(list.SelectCode(remaining.CodeNotChecked)) == 0:

@@ -251,7 +251,8 @@ func describeRevoked(k wire.FoundKey, r wire.FoundKeys) (whose, disable string) 
 		whose = fmt.Sprintf("by its comment %s, who was REMOVED at %s; the cluster has no record of this key", p.Holder.Name, output.FormatTime(p.Time))
 		return whose, "if it is that person's key, " + byHand
 	}
-	holder, at := k.Revoked.Holder, output.FormatTime(k.Revoked.Time)
+	holder := k.Revoked.Holder
+	at := output.FormatTime(k.Revoked.Time)
 	switch name := sanitizeName(holder.Name); {
 	case holder.Kind != remaining.Person:
 		return fmt.Sprintf("%s %s; the key was REVOKED at %s", holder.Kind, holder.Name, at), byHand
@@ -266,7 +267,8 @@ func describeRevoked(k wire.FoundKey, r wire.FoundKeys) (whose, disable string) 
 // It works in a shell as it is, whatever a node reports. None gives back access that was revoked.
 func addCommands(r wire.FoundKeys) []string {
 	var names []string
-	administrators, of := r.Administrators, map[string][]string{}
+	administrators := r.Administrators
+	of := map[string][]string{}
 	for _, k := range r.Keys {
 		mayBeRevoked := r.Removed == nil || k.Revoked != nil || findRemovedPerson(k, r.Removed) != nil
 		if mayBeRevoked || k.Administrator != "" || k.Node != "" || len(k.Machines) > 0 ||

@@ -122,7 +122,8 @@ func newAdminTable(a *core.App) *output.Table[wire.Person] {
 		{Name: "unlocks", Title: "Unlocks", Value: func(d admin) any { return d.Recipient != "" }},
 	}}
 
-	t.Defaults, t.JSONDefaults = []string{"name", "permission", "not_after", "digest", "ssh", "from", "until"}, t.ListNames()
+	t.Defaults = []string{"name", "permission", "not_after", "digest", "ssh", "from", "until"}
+	t.JSONDefaults = t.ListNames()
 	return t
 }
 

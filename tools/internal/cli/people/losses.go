@@ -65,7 +65,8 @@ func fetchLosses(ctx context.Context, a *core.App, file *teamfile.File) (t teamL
 		nodes[i] = teamfile.Node{Name: n.Name, UUID: n.UUID, Tags: n.Tags, Addresses: n.Addresses}
 	}
 
-	t.version, t.losses = team.Version, file.ListLosses(t.members, nodes)
+	t.version = team.Version
+	t.losses = file.ListLosses(t.members, nodes)
 	return t, nil
 }
 
@@ -119,7 +120,8 @@ func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string
 
 	var parts []string
 	add := func(part, option string, values ...string) {
-		parts, words = append(parts, part), append(words, repeatOption(option, values)...)
+		parts = append(parts, part)
+		words = append(words, repeatOption(option, values)...)
 	}
 
 	for _, k := range was.Keys {

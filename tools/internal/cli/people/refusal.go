@@ -35,7 +35,8 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 
 	if file != nil && (!core.MayLackMaster(cause) || isAnsweredHere(a)) {
 		if t, err := fetchLosses(ctx, a, file); err == nil {
-			out.NotRevoked, out.Unread = listKeptAccess(a, t.losses, nil), t.selectMembers(file.Unread)
+			out.NotRevoked = listKeptAccess(a, t.losses, nil)
+			out.Unread = t.selectMembers(file.Unread)
 			a.Deniable = listLeavers(t.losses, a.Deniable)
 		}
 	}

@@ -78,7 +78,8 @@ func newRootTable(format output.Format) *output.Table[wire.RootEntry] {
 		},
 		{Name: "detail", Title: "Why", Value: func(e entry) any { return e.Detail }},
 	}}
-	t.Defaults, t.JSONDefaults = []string{"name", "kind", "root", "from", "until", "detail"}, t.ListNames()
+	t.Defaults = []string{"name", "kind", "root", "from", "until", "detail"}
+	t.JSONDefaults = t.ListNames()
 	return t
 }
 

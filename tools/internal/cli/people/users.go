@@ -260,7 +260,8 @@ func newRAPIUserListCommand(a *core.App) *cobra.Command {
 		{Name: "changed", Title: "Changed", Value: func(u wire.User) any { return u.Changed }},
 		{Name: "suspended", Title: "Suspended", Value: func(u wire.User) any { return u.Suspended }},
 	}}
-	t.Defaults, t.JSONDefaults = t.ListNames()[:3], t.ListNames()
+	t.Defaults = t.ListNames()[:3]
+	t.JSONDefaults = t.ListNames()
 
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "list",

@@ -117,10 +117,12 @@ func listEvicted(ctx context.Context, a *core.App) error {
 	if err != nil {
 		return err
 	}
-	reports, lists := []EvictReport{}, [][]output.Item{}
+	reports := []EvictReport{}
+	lists := [][]output.Item{}
 	for _, e := range r.Evicted {
 		report := buildEvictReport(ctx, a, e)
-		reports, lists = append(reports, report), append(lists, report.listItems())
+		reports = append(reports, report)
+		lists = append(lists, report.listItems())
 	}
 	if a.AsJSON {
 		return a.PrintJSON(reports)

@@ -205,7 +205,8 @@ func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, e
 		return req, err
 	}
 
-	req.Cluster, req.SSHSetup = b.Header.Cluster, b.State.Params.SSHSetup
+	req.Cluster = b.Header.Cluster
+	req.SSHSetup = b.State.Params.SSHSetup
 	req.NoSSHReach = b.State.Params.SSHReach == cluster.ReachNone
 	req.IgnoreNewer = f.ignoreNewer
 	req.IgnoreRunningMaster = f.ignoreMaster
@@ -331,7 +332,8 @@ const followLimit = 30 * time.Second
 
 // finishDryRestore prints the plan. It fails unless backup, recovery key and nodes fit together.
 func finishDryRestore(a *core.App, h backup.Header, plan rpc.RecoverReply) error {
-	r, printf := plan.Restore, a.PrintData
+	r := plan.Restore
+	printf := a.PrintData
 	if a.AsJSON {
 		if err := a.PrintJSON(plan); err != nil {
 			return err

@@ -109,7 +109,8 @@ func followGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *outp
 
 // awaitGrants ends a change whose plan is printed, unless the command prints JSON.
 func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wire.GrantsPlan) error {
-	out, warnings := GrantsChanged{plan, []wire.Unreachable{}}, jobend.ConvertWarnings(plan.Warnings...)
+	out := GrantsChanged{plan, []wire.Unreachable{}}
+	warnings := jobend.ConvertWarnings(plan.Warnings...)
 	if plan.Job == 0 || (s.Submit && a.AsJSON) {
 		e := jobend.Ending{JSON: out, Printed: warnings}
 		if plan.Job == 0 && len(plan.Nodes) > 0 && !s.DryRun { // a warning says why no job waits

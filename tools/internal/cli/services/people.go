@@ -56,7 +56,8 @@ func (n heldCount) listDoubts(p wire.PersonGrant) (texts []string) {
 // listPersonRows returns the lines of gnt-cluster grants status that are about people.
 func listPersonRows(people []wire.PersonGrant) (rows []grantRow) {
 	for _, p := range people {
-		n, status := countHeld(p), "allowed"
+		n := countHeld(p)
+		status := "allowed"
 		if p.Problem != "" {
 			status = "refused"
 		} else if n.valid > 0 {
@@ -106,6 +107,7 @@ func AwaitRevoked(ctx context.Context, a *core.App, got wire.AdministratorCert) 
 	state, err := jobrun.AwaitJob(ctx, a, id, jobrun.NewOwnFollower(a, id))
 	err = cmp.Or(err, state.DecodeError(id))
 	state.OnlyServices = true
-	e.Job, e.Failed = state.Job, err != nil
+	e.Job = state.Job
+	e.Failed = err != nil
 	return cmp.Or(err, a.End(ctx, e)) // the JSON has the only copy of the certificate, also if the job fails
 }

@@ -90,7 +90,8 @@ func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
 	})
 
 	if k.word == fileValue.word {
-		cmd.Use, cmd.Args = "set NAME [FILE]", core.ArgsBetween(1, 2)
+		cmd.Use = "set NAME [FILE]"
+		cmd.Args = core.ArgsBetween(1, 2)
 	}
 	cmd.ValidArgsFunction = fetchValueNames(a, k)
 

@@ -119,7 +119,8 @@ func (c *sshConfig) chooseAccounts(a *core.App, hosts []wire.SSHHost) {
 	var unknown []string
 	for _, h := range c.hosts {
 		if c.accounts[h.Name] == "" {
-			c.accounts[h.Name], unknown = assumed, append(unknown, string(h.Name))
+			c.accounts[h.Name] = assumed
+			unknown = append(unknown, string(h.Name))
 		}
 	}
 	if hasSharedAccount := assumed != "root" || len(known) > 1; hasSharedAccount && len(unknown) > 0 {

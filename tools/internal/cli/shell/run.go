@@ -138,10 +138,12 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 
 	d.output = strings.ReplaceAll(out.Kept.String(), "\r\n", "\n")
 	if d.err == nil && d.code != sshNoExitCode {
-		d.code, d.err = max(d.code, 1), errNotRun
+		d.code = max(d.code, 1)
+		d.err = errNotRun
 	}
 	if why := explainBarredLogin(refusal); why != "" && d.err == nil {
-		d.output, d.isBarred = why+" With root's own keys, ssh says: "+d.output, true
+		d.output = why + " With root's own keys, ssh says: " + d.output
+		d.isBarred = true
 	}
 	return d
 }

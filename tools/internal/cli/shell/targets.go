@@ -106,7 +106,8 @@ func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, dou
 		if err != nil {
 			return nil, nil, err
 		}
-		selected, doubtful = append(selected, sure...), append(doubtful, unsure...)
+		selected = append(selected, sure...)
+		doubtful = append(doubtful, unsure...)
 	}
 	slices.SortFunc(selected, func(x, y wire.Node) int { return strings.Compare(string(x.Name), string(y.Name)) })
 	return selected, doubtful, nil

@@ -23,7 +23,8 @@ func (s *survey) explainNoPersonKey() Problem {
 
 // hasPersonKey reports whether one emergency key opens all inspected nodes.
 func (s *survey) hasPersonKey() bool {
-	nodes, count := s.selectNodes(node.hasFacts), map[string]int{}
+	nodes := s.selectNodes(node.hasFacts)
+	count := map[string]int{}
 	for _, n := range nodes {
 		for _, key := range s.keys.ListEmergencyKeys(n.facts) {
 			count[key]++
@@ -111,7 +112,8 @@ func (s *survey) checkMode() []Problem {
 // checkMembers finds the roles that sync cannot or must not copy.
 func (s *survey) checkMembers() (problems []Problem) {
 	for _, m := range s.state.Nodes {
-		l, n := problemList{node: m.Name}, s.findNode(m.Name)
+		l := problemList{node: m.Name}
+		n := s.findNode(m.Name)
 		foreign := n.Name == ""
 		l.addIf(foreign && m.MasterCandidate && (s.state.Record.Mode == "" || m.Name == s.state.Info.Master),
 			"it is a candidate in Rolekey, but no node of Ganeti",

@@ -54,7 +54,8 @@ func (s *survey) checkNode(n node) []Problem {
 }
 
 func (s *survey) checkSoftware(n node) []Problem {
-	l, own := problemList{node: n.Name}, s.findNode(s.self)
+	l := problemList{node: n.Name}
+	own := s.findNode(s.self)
 	if n.versionErr != nil {
 		l.addIf(true, n.versionErr.Error(), "use a release of Rolekey that knows this version of Ganeti")
 	}
@@ -103,7 +104,8 @@ func (s *survey) checkMembership(n node) []Problem {
 		return []Problem{{n.Name, "its node daemon does not answer: " + n.statusErr.Error(), "on the node: systemctl start rolekey-noded rolekey-masterd"}}
 	}
 
-	l, own := problemList{node: n.Name}, s.findNode(s.self)
+	l := problemList{node: n.Name}
+	own := s.findNode(s.self)
 	member, listed := s.findMember(n.Name)
 	switch knowsOwn := own.hasFacts() && own.statusErr == nil; {
 	case n.status.State == stateRemoved:
@@ -137,7 +139,8 @@ func (s *survey) describeOneVoter() string {
 // Ganeti passes through states with fewer candidates, and an adoption that has taken over must be able to finish.
 func (s *survey) checkCandidateCount() []Problem {
 	var l problemList
-	text, remedy := s.describeOneVoter(), "promote nodes: /usr/sbin/gnt-node modify --master-candidate=yes NODE"
+	text := s.describeOneVoter()
+	remedy := "promote nodes: /usr/sbin/gnt-node modify --master-candidate=yes NODE"
 	if len(s.nodes) < leastCandidates {
 		remedy = "add nodes, or adopt with --people-only"
 	}

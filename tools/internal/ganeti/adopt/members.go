@@ -100,7 +100,8 @@ func (s *survey) chooseFirstMode() cluster.GanetiMode {
 
 // listSettings returns the options of "cluster modify" that an existing cluster needs.
 func (s *survey) listSettings() (options []string) {
-	info, begins := s.state.Info, s.state.Record.Mode == ""
+	info := s.state.Info
+	begins := s.state.Record.Mode == ""
 	beginsFull := begins && s.chooseFirstMode() == cluster.GanetiFull
 	for option, needed := range map[string]bool{
 		"--candidate-pool-size=1": info.PoolSize != 1,

@@ -55,7 +55,8 @@ func (f verifyRow) String() string {
 func (r *run) verifyCluster(ctx context.Context) error {
 	info := r.state.Info
 	r.result.Cluster, r.result.UUID = info.Name, info.UUID
-	r.result.SSHLeaseSeconds, r.result.PeopleLeaseSeconds = info.Rolekey.SSHLeaseSeconds, info.Rolekey.PeopleLease
+	r.result.SSHLeaseSeconds = info.Rolekey.SSHLeaseSeconds
+	r.result.PeopleLeaseSeconds = info.Rolekey.PeopleLease
 	r.result.Open = append(r.result.Open, r.openRoles...)
 	if err := r.reportMachineKeys(ctx); err != nil {
 		return err

@@ -48,7 +48,8 @@ func (a *app) newAdoptCommand() *cobra.Command {
 }
 
 func (a *app) newAdopter(opts adopt.Options) (*adopt.Adopter, error) {
-	local, ssh := host.NewLocal(a.layout), host.SSHOptions{Layout: a.layout}
+	local := host.NewLocal(a.layout)
+	ssh := host.SSHOptions{Layout: a.layout}
 	self, master, err := local.ReadNames()
 	if err != nil {
 		return nil, err
@@ -109,7 +110,8 @@ func (a *app) runAdoption(ctx context.Context, adopter *adopt.Adopter, f adoptFl
 
 func (a *app) applyAdoption(ctx context.Context, adopter *adopt.Adopter, report adoptionJSON) error {
 	result, err := adopter.Apply(ctx)
-	report.Result, report.Changed = &result, len(result.Steps) > 0
+	report.Result = &result
+	report.Changed = len(result.Steps) > 0
 	if err != nil {
 		report.Error = err.Error()
 		if refused := (*adopt.RefusedError)(nil); errors.As(err, &refused) {

@@ -48,7 +48,8 @@ func (l *Local) listAuthorized() (lines []ganeti.KeyLine, err error) {
 	owner, err := l.findOwner()
 	for _, name := range l.listAuthorizedFiles() {
 		text, readErr := readOptional(l.inRootSSH(name))
-		lines, err = append(lines, describeLines(owner, l.inRootSSH(name), text)...), errors.Join(err, readErr)
+		lines = append(lines, describeLines(owner, l.inRootSSH(name), text)...)
+		err = errors.Join(err, readErr)
 	}
 	return lines, err
 }
@@ -57,7 +58,8 @@ func (l *Local) listAuthorized() (lines []ganeti.KeyLine, err error) {
 func (l *Local) listSaved(names ...string) (lines []ganeti.KeyLine, err error) {
 	for _, name := range names {
 		text, readErr := readOptional(l.inState(name))
-		lines, err = append(lines, describeLines(sshkeys.Owner{}, "", text)...), errors.Join(err, readErr)
+		lines = append(lines, describeLines(sshkeys.Owner{}, "", text)...)
+		err = errors.Join(err, readErr)
 	}
 	return lines, err
 }
@@ -136,7 +138,8 @@ func appendLines(owner sshkeys.Owner, text []byte, lines []string) []byte {
 	}
 	for _, line := range lines {
 		if k, ok := parsePlainKey(line); ok && !slices.ContainsFunc(have, k.Key.Equal) {
-			text, have = append(slices.Clip(endLine(text)), line+"\n"...), append(have, k.Key)
+			text = append(slices.Clip(endLine(text)), line+"\n"...)
+			have = append(have, k.Key)
 		}
 	}
 	return text
@@ -155,7 +158,8 @@ func parsePlainKey(line string) (sshkeys.ForeignKey, bool) {
 // file open for writing, and repeats a change that a simultaneous write of noded has undone.
 func (l *Local) editAuthorized(ctx context.Context, name string, change func([]byte) ([]byte, error)) error {
 	account := sshkeys.Account{Name: findAccount(), UID: os.Geteuid(), GID: os.Getegid(), Home: l.layout.RootHome()}
-	file, err := sshkeys.File{Path: l.inRootSSH(name), Account: account}, sshkeys.ErrBusy
+	file := sshkeys.File{Path: l.inRootSSH(name), Account: account}
+	err := sshkeys.ErrBusy
 	for range editTries {
 		done := false
 		editErr := file.Edit(func(text []byte) ([]byte, error) {
@@ -164,7 +168,8 @@ func (l *Local) editAuthorized(ctx context.Context, name string, change func([]b
 			return want, err
 		})
 		if errors.Is(editErr, sshkeys.ErrWriting) {
-			err, editErr = sshkeys.ErrWriting, task.Pause(ctx, editPause)
+			err = sshkeys.ErrWriting
+			editErr = task.Pause(ctx, editPause)
 		}
 		if done || editErr != nil {
 			return editErr

@@ -20,7 +20,8 @@ const agentKeyFile = "agent.pub"
 // appendClusterName adds the settings with which "ssh CLUSTERNAME" reaches Ganeti's master. Any node may
 // become that, so the host keys of all count, as did the key that Ganeti copies to all of them.
 func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
-	master, from := pin{hosts: l.listClusterHosts()}, l.findPrimaryAddress()
+	master := pin{hosts: l.listClusterHosts()}
+	from := l.findPrimaryAddress()
 	for _, p := range pins {
 		master.keys = append(master.keys, p.keys...)
 		master.hosts = slices.DeleteFunc(master.hosts, func(host string) bool { return slices.Contains(p.hosts, host) })

@@ -20,7 +20,8 @@ import (
 // configuration names, and those that it takes by default. Rolekey's drop-in hides the latter only on
 // candidates.
 func (l *Local) listIdentityFiles(s sshSettings) (files []string) {
-	named, home := slices.Clone(s["identityfile"]), l.layout.RootHome()
+	named := slices.Clone(s["identityfile"])
+	home := l.layout.RootHome()
 	for _, name := range defaultKeyFiles {
 		named = append(named, l.inRootSSH(name))
 	}

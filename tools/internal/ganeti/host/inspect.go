@@ -130,7 +130,8 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 	case "member":
 		f.Member = status.Cluster.String()
 	case "removed":
-		f.Member, f.Obstacles = status.Cluster.String(), []string{
+		f.Member = status.Cluster.String()
+		f.Obstacles = []string{
 			textform.FormatObstacle("the machine was removed from its Rolekey cluster", "noded leave --yes"),
 		}
 	default:

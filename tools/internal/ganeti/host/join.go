@@ -33,7 +33,8 @@ func (l *Local) PrepareJoin(ctx context.Context) error {
 }
 
 func (l *Local) restrictHostKeys() error {
-	path, key := l.layout.NodedConfig(), l.layout.In(ownHostKey)
+	path := l.layout.NodedConfig()
+	key := l.layout.In(ownHostKey)
 	if l.readHostKey() == "" {
 		return fmt.Errorf("%s has no Ed25519 key; make one with \"ssh-keygen -A\", and reload sshd", key)
 	}

@@ -43,7 +43,8 @@ func (l *Local) proveLogin(ctx context.Context, name cluster.Name, with ganeti.K
 	if err := to.Name.Check(); err != nil {
 		return err
 	}
-	options, destination := l.listGanetiOptions(name, to), nameDestination(to)
+	options := l.listGanetiOptions(name, to)
+	destination := nameDestination(to)
 	settings, err := evaluateConfig(ctx, slices.Concat(l.selectConfig(), options, destination)...)
 	if err != nil {
 		return err

@@ -94,7 +94,8 @@ func appendMissingLines(text, lines []byte) []byte {
 	}
 	for line := range bytes.Lines(endLine(lines)) {
 		if !have[string(line)] {
-			text, have[string(line)] = slices.Concat(endLine(text), line), true
+			text = slices.Concat(endLine(text), line)
+			have[string(line)] = true
 		}
 	}
 	return text

@@ -50,7 +50,8 @@ func checkRestoration(r ganeti.Restoration) error {
 	words := slices.Collect(maps.Keys(r.Listed))
 	for _, line := range r.KnownHosts {
 		host, key, _ := strings.Cut(line, " ")
-		words, keys = append(words, host), append(keys, key)
+		words = append(words, host)
+		keys = append(keys, key)
 	}
 	for _, line := range keys {
 		if _, ok := parsePlainKey(line); !ok {

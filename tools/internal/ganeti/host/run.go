@@ -45,7 +45,8 @@ type boundedBuffer struct {
 
 func (b *boundedBuffer) Write(p []byte) (int, error) {
 	room := min(len(p), maxOutput-len(b.text))
-	b.text, b.overflow = append(b.text, p[:room]...), b.overflow || room < len(p)
+	b.text = append(b.text, p[:room]...)
+	b.overflow = b.overflow || room < len(p)
 	return len(p), nil
 }
 
@@ -55,7 +56,8 @@ func captureOutput(ctx context.Context, cmd *exec.Cmd, input []byte) (ganeti.Res
 	cmd.Stdin = bytes.NewReader(input)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
-	err, name := cmd.Run(), filepath.Base(cmd.Path)
+	err := cmd.Run()
+	name := filepath.Base(cmd.Path)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return ganeti.Result{}, fmt.Errorf("run %s: %w", name, context.Cause(ctx))

@@ -41,7 +41,8 @@ type Result struct {
 // Find compares the machine keys of all nodes with the key files of those that have facts, and asks
 // their sshd about the keys that no file has. It leaves out the lines that an adoption retires.
 func Find(ctx context.Context, cfg ganeti.Config, facts map[cluster.Name]ganeti.Facts, machines map[cluster.Name]ganeti.Machine) Result {
-	keys, known := collectKeys(cfg, facts), ganeti.CollectKeys(cfg, facts)
+	keys := collectKeys(cfg, facts)
+	known := ganeti.CollectKeys(cfg, facts)
 	names := slices.Sorted(maps.Keys(facts))
 	r := Result{Keys: []Key{}, Unknown: map[cluster.Name]string{}}
 	for _, s := range task.Map(names, maxParallel, func(name cluster.Name) *search {

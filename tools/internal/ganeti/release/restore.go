@@ -108,7 +108,8 @@ func (r *run) collectKeys(ctx context.Context) (keyPlan, error) {
 
 // removeUnwanted runs before any ganeti_pub_keys is rewritten, which may be the last trace of a key.
 func (r *run) removeUnwanted(ctx context.Context, plan keyPlan) error {
-	known, unwanted := ganeti.CollectKeys(r.cfg, r.facts), map[cluster.Name][]ganeti.KeyLine{}
+	known := ganeti.CollectKeys(r.cfg, r.facts)
+	unwanted := map[cluster.Name][]ganeti.KeyLine{}
 	for _, n := range r.listReached() {
 		unwanted[n.Name] = plan.listUnwanted(n.Name, r.facts[n.Name].Authorized, known)
 		for _, line := range unwanted[n.Name] {

@@ -104,7 +104,8 @@ func selectFailures(failed map[cluster.Name][]ganeti.LoginFailure, to cluster.Na
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
 		for _, f := range failed[name] {
 			if f.To == to && f.UnknownHost == unknownHost {
-				from, reason = append(from, name), f.Reason
+				from = append(from, name)
+				reason = f.Reason
 			}
 		}
 	}
@@ -117,7 +118,8 @@ func (r *run) nameKeys(nodes []cluster.Name) string {
 	seen := map[string]bool{}
 	for _, name := range nodes {
 		if id := r.facts[name].Identities[0]; !seen[id.Key.Fingerprint()] {
-			names, seen[id.Key.Fingerprint()] = append(names, fmt.Sprintf("%s (%s on %s)", id.Key.Fingerprint(), id.File, name)), true
+			names = append(names, fmt.Sprintf("%s (%s on %s)", id.Key.Fingerprint(), id.File, name))
+			seen[id.Key.Fingerprint()] = true
 		}
 	}
 	return ganeti.JoinFirst(names)
@@ -126,7 +128,8 @@ func (r *run) nameKeys(nodes []cluster.Name) string {
 // printRegainedAccess names each node that the retired lines let in although it is no candidate of
 // Rolekey's, and the lines whose keys no node tells of.
 func (r *run) printRegainedAccess() {
-	opens, isHeld := map[string][]cluster.Name{}, map[string]bool{}
+	opens := map[string][]cluster.Name{}
+	isHeld := map[string]bool{}
 	for _, n := range r.listReached() {
 		for _, key := range ganeti.ListFingerprints(r.facts[n.Name].Retired) {
 			opens[key] = append(opens[key], n.Name)
@@ -141,7 +144,8 @@ func (r *run) printRegainedAccess() {
 		}
 
 		for _, key := range keys {
-			others, isHeld[key] = append(others, opens[key]...), true
+			others = append(others, opens[key]...)
+			isHeld[key] = true
 		}
 		others = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(others))), func(name cluster.Name) bool { return name == n.Name })
 

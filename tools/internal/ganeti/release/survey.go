@@ -50,7 +50,8 @@ func (r *run) inspectNodes(ctx context.Context) (err error) {
 	if r.cfg, err = r.readConfig(ctx); err != nil {
 		return err
 	}
-	r.machines, r.missing = r.Connect(r.cfg), map[cluster.Name]error{}
+	r.machines = r.Connect(r.cfg)
+	r.missing = map[cluster.Name]error{}
 	r.facts, err = collectAnswers(ctx, r, r.cfg.Nodes, func(n ganeti.Node, m ganeti.Machine) (ganeti.Facts, error) {
 		f, err := m.Inspect(ctx)
 		if err == nil && (f.Name != n.Name || f.ClusterName != r.cfg.Name) {

@@ -41,7 +41,8 @@ func PlanOlder(cfg ganeti.Config, v View) Plan {
 		n.Held = !m.Candidate
 		nodes = append(nodes, n)
 	}
-	v.Record.Serial, v.Record.Nodes = cfg.Serial, nodes
+	v.Record.Serial = cfg.Serial
+	v.Record.Nodes = nodes
 	return MakePlan(cfg, v)
 }
 

@@ -117,7 +117,8 @@ func (c *comparison) runOnMaster(command string) finding.Remedy {
 }
 
 func (c *comparison) checkMember(m rolesync.Member) {
-	node, name := finding.AboutNode(m.Name, ""), safetext.QuoteWord(string(m.Name))
+	node := finding.AboutNode(m.Name, "")
+	name := safetext.QuoteWord(string(m.Name))
 	remove := finding.RunInCluster("rolekey node remove " + name).WithCondition("if it is not in use")
 	role := rolesync.FindRole(c.Config, c.View.FindRecord(m.Name))
 
@@ -147,7 +148,8 @@ func (c *comparison) checkMember(m rolesync.Member) {
 
 func (c *comparison) checkUnpromoted(m rolesync.Member) {
 	const text = "it is a master candidate in Ganeti, but not in Rolekey, so it cannot serve as Ganeti's master"
-	why, name := rolesync.ExplainBlock(c.View, m), safetext.QuoteWord(string(m.Name))
+	why := rolesync.ExplainBlock(c.View, m)
+	name := safetext.QuoteWord(string(m.Name))
 	promote := finding.RunInCluster("rolekey node promote " + name).WithCondition("if you trust it")
 	demote := c.runOnMaster(gntNode + " modify --master-candidate=no " + name).WithCondition("otherwise")
 	hasFailed := slices.ContainsFunc(c.View.Record.Report.Findings, func(f wire.GanetiFinding) bool {

@@ -70,7 +70,8 @@ func (c *comparison) checkCerts(n ganeti.Node, certs map[string]string) {
 	if len(certs) > 0 && maps.Equal(certs, c.Config.CandidateCerts) {
 		return
 	}
-	node, text := finding.AboutNode(n.Name, ""), c.describeCerts(certs)
+	node := finding.AboutNode(n.Name, "")
+	text := c.describeCerts(certs)
 	stop := finding.GiveAdvice("stop Ganeti's daemons there")
 	readd := c.runOnMaster(gntNode + " add --readd " + safetext.QuoteWord(string(n.Name))).WithCondition("to bring it back instead")
 	switch {

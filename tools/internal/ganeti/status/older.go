@@ -60,9 +60,11 @@ func (c *comparison) addOlder() {
 // addKeptAccess reports an ignored demotion. Below the feature level, root demotes the node by hand
 // after the steps in first, and the master may not know the newer code.
 func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
-	code, remedies := wire.GanetiDemotionIgnored, []finding.Remedy{c.adviseAcceptance()}
+	code := wire.GanetiDemotionIgnored
+	remedies := []finding.Remedy{c.adviseAcceptance()}
 	if !c.View.CanAcceptOlder() {
-		code, remedies = wire.GanetiRoleDiffers, append(first, runHere("on Rolekey's master", "rolekey node demote "+safetext.QuoteWord(string(name))))
+		code = wire.GanetiRoleDiffers
+		remedies = append(first, runHere("on Rolekey's master", "rolekey node demote "+safetext.QuoteWord(string(name))))
 	}
 	c.addError(code, finding.AboutNode(name, ""), "it keeps its access as a master candidate of Rolekey, although it is none in Ganeti", remedies...)
 }

@@ -111,7 +111,8 @@ func (src Source) readConfigWithin(ctx context.Context) (ganeti.Config, error) {
 }
 
 func (s *Survey) inspectNodes(ctx context.Context, machines map[cluster.Name]ganeti.Machine, failed map[cluster.Name]string) {
-	s.Facts, s.Failures = map[cluster.Name]ganeti.Facts{}, map[cluster.Name]string{}
+	s.Facts = map[cluster.Name]ganeti.Facts{}
+	s.Failures = map[cluster.Name]string{}
 	maps.Copy(s.Failures, failed)
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(machines)), func(n cluster.Name) bool { return failed[n] != "" })
 	results := task.Collect(names, maxParallel, func(n cluster.Name) (ganeti.Facts, error) {
