@@ -54,6 +54,7 @@ func SignHosts(key crypto.Signer, h Hosts) (SignedHosts, error) {
 	if err := h.check(); err != nil {
 		return SignedHosts{}, fmt.Errorf("sign host keys: %w", err)
 	}
+
 	statement, err := json.Marshal(wireHosts{HostsType, h.Cluster, h.Node, h.Incarnation, h.Issued, h.Port, h.Keys})
 	if err != nil {
 		return SignedHosts{}, fmt.Errorf("sign host keys: %w", err)
@@ -62,6 +63,7 @@ func SignHosts(key crypto.Signer, h Hosts) (SignedHosts, error) {
 	if err != nil {
 		return SignedHosts{}, fmt.Errorf("sign host keys: %w", err)
 	}
+
 	message := transcript(domainHosts, statement)
 	opts := crypto.SignerOpts(crypto.Hash(0))
 	if _, ok := key.Public().(*ecdsa.PublicKey); ok {

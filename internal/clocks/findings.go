@@ -22,6 +22,7 @@ func ListFindings(readings []Reading, allowance time.Duration, now time.Time) (l
 	if !near.Differ {
 		return nil
 	}
+
 	far := Compare(readings, allowance)
 	blamed := map[Reading]bool{}
 	for _, r := range far.Wrong {
@@ -34,6 +35,7 @@ func ListFindings(readings []Reading, allowance time.Duration, now time.Time) (l
 			blamed[r] = true
 		}
 	}
+
 	rest := slices.DeleteFunc(near.Readings, func(r Reading) bool { return blamed[r] })
 	if c := Compare(rest, allowance); c.Differ {
 		list = append(list, c.reportDifference(now))

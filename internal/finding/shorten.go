@@ -21,6 +21,7 @@ func (l List) Shorten(limit int) List {
 	if measureJSON(l) <= limit {
 		return l
 	}
+
 	var kept, omitted List
 	room := limit - summaryRoom
 	for _, f := range l.GroupByCause() {
@@ -35,6 +36,7 @@ func (l List) Shorten(limit int) List {
 			omitted = append(omitted, f)
 		}
 	}
+
 	summary := Finding{Code: CodeShortened, Severity: omitted.FindWorst(), Advisory: !omitted.LeavesOpen(), Text: "the list of findings is shortened"}
 	if len(omitted) > 0 {
 		summary.Text = fmt.Sprintf("there is no room for %d more findings", len(omitted))

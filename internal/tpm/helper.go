@@ -49,16 +49,19 @@ func (h Helper) Serve(ctx context.Context, conn net.Conn) error {
 	if err := conn.SetDeadline(time.Now().Add(Limit)); err != nil {
 		return err
 	}
+
 	q, err := readRequest(conn)
 	if err != nil {
 		return err
 	}
 	defer clear(q.Keys)
+
 	answers := json.NewEncoder(conn)
 	enrolled := h.isEnrolled()
 	if err := answers.Encode(presence{enrolled}); err != nil || (!enrolled && q.Op != opEnroll) {
 		return err
 	}
+
 	defer cancelOnHangup(conn, cancel)()
 	keys, err := h.execute(ctx, conn, q)
 	defer clear(keys)

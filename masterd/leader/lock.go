@@ -32,19 +32,23 @@ func (l *Leader) ensureLocks(ctx context.Context) {
 	if st.FeatureLevel < state.LevelPeople || now.Sub(l.locks.checked).Abs() < lockRound || len(slices.Collect(st.ActiveJobs())) > 0 {
 		return
 	}
+
 	l.locks.checked = now
 	if len(st.Lock.Exposed) == 0 {
 		l.locks.wait = 0
 	}
+
 	for _, a := range st.Admins {
 		if a.Recipient != "" && a.Expired(now) {
 			l.removeRecipient(ctx, st, a)
 		}
 	}
+
 	wouldFailAgain := l.locks.wait > 0 && len(st.CA.Old) > 0 && !st.HasRoomForCA()
 	if !st.Lock.On || wouldFailAgain || now.Sub(l.locks.queued).Abs() < l.locks.wait || !l.hasLateLock(ctx, st) {
 		return
 	}
+
 	l.locks.queued = now
 	l.locks.wait = task.Backoff{First: lockRound, Max: time.Hour}.Next(l.locks.wait)
 	if err := queueJob(ctx, l, rpc.NewRequestID(), ops.ClusterLock, ops.RepeatLock); err != nil && ctx.Err() == nil {

@@ -58,6 +58,7 @@ func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 		Notes:       describeOverruled(w.State(), o.acks),
 		PeopleUntil: w.l.listPeopleExpiry(o),
 	}
+
 	if len(o.missed) > 0 {
 		s.Allowance = w.l.FindMargins().Common.Allowance
 		s.HasConfirmed = w.hasConfirmed
@@ -65,6 +66,7 @@ func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 		s.IsWorthWaiting = w.l.isWorthWaiting
 		s.AwaitNode = w.l.awaitSlowNode
 	}
+
 	s.NotAskingNodes = listNotAsking(w.State(), o.acks)
 	s.Faults = map[cluster.Name]fault.List{}
 	for id, ack := range o.acks {

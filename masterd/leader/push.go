@@ -263,6 +263,7 @@ func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what
 		what = rpc.MapDelivery{Maps: what.Maps} // the map alone revokes roles; the roster follows in parts
 		ack, err = calls.putNewestMap(parent, what)
 	}
+
 	// The chain continues after the map that the node acknowledged, because it may be too long for one
 	// delivery. A node whose disk was restored no longer holds that map, and needs the whole chain.
 	acknowledged := p.contacts.getContact(node).Ack.Version
@@ -275,6 +276,7 @@ func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what
 			ack, err = calls.putMaps(parent, rpc.MapDelivery{Maps: maps, Docs: what.Docs})
 		}
 	}
+
 	if err == nil {
 		ack, err = p.deliverMissingDocs(parent, node, ack)
 	}

@@ -171,6 +171,7 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 		Features:     a.features,
 		MissedReport: a.ended > a.stored,
 	}
+
 	code, text := c.explainLag(head)
 	refusesOrLags := code != "" || (out.Answers && !out.Enforces)
 	if refusesOrLags {

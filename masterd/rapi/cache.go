@@ -78,11 +78,13 @@ func (l *nodeList) getAnswer(a *api, s *state.State) (prepared, error) {
 		c := known[n.ID]
 		seen[i] = confirmed{n.ID, c.Version, c.Fresh, c.Reachable, c.Locked, machineOf(c), n.Condition()}
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.of == s && slices.Equal(l.seen, seen) {
 		return l.ready, nil
 	}
+
 	list := []wire.Node{}
 	for _, n := range s.SortedNodes() {
 		list = append(list, nodeObject(s, n, known[n.UUID], h))

@@ -65,6 +65,7 @@ func listRootPeople(s *state.State, n *state.Node, now time.Time) []wire.RootEnt
 		if a.Scope != nil {
 			match, selected = a.Scope.MatchNode(n)
 		}
+
 		if selected && len(a.SSH) > 0 {
 			isAdmitted := func(p candmap.Person) bool { return p.Name == a.Name && (p.Until.IsZero() || now.Before(p.Until)) }
 			e := wire.RootEntry{

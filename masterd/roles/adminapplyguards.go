@@ -51,6 +51,7 @@ func (t *teamPlanner) checkKeyOwners() error {
 			nodes[k.Fingerprint()] = string(n.Name)
 		}
 	}
+
 	for _, p := range t.People {
 		for i, k := range p.Keys {
 			at := teamfile.Place{Name: p.Name, Field: teamfile.FieldKeys, Item: i + 1}

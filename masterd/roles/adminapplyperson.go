@@ -147,6 +147,7 @@ func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, err
 	if old := t.s.Admin(p.Name); old != nil {
 		next = *old
 	}
+
 	if !hasSameKeys(p.Keys, present.Keys) {
 		r.setKeys(p.Keys)
 		next.Comments = nil
@@ -163,6 +164,7 @@ func (t *teamPlanner) buildRecord(p, present teamfile.Person) (*state.Admin, err
 	if p.Recipient != present.Recipient {
 		r.Recipient = &p.Recipient
 	}
+
 	next.Until = p.Until // into would refuse one that has passed
 	return &next, r.into(t.s, &next, t.now)
 }

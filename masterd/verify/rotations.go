@@ -13,6 +13,7 @@ func (c *check) checkRotations() {
 			"so the nodes keep those that they trust, and get no new certificates").
 			setRemedies(RepairNone, runInCluster("gnt-cluster grants apply FILE").WithCondition("describe the grants again"))
 	}
+
 	var running []grants.Rotation
 	for _, r := range c.ask.Rotations() {
 		shared := health.DescribeRotation(r, c.now)
@@ -30,6 +31,7 @@ func (c *check) checkRotations() {
 		f.setRemedy(RepairNone, "%s", r.DescribeRemedy())
 		f.adoptFinding(shared)
 	}
+
 	c.writeRunningRotations(running)
 }
 

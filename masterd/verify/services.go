@@ -158,11 +158,13 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 	if g.Ends.IsZero() {
 		return
 	}
+
 	const overdue = "the renewal of certificates for services is late"
 	remedies := []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(n.Name, "rolekey-noded")}
 	now := c.now.Add(-c.masterLead)
 	window := g.Ends.Sub(g.Renews)
 	late := now.Sub(g.Renews) - c.findAllowance()
+
 	switch {
 	case !now.Before(g.Ends):
 		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, formatTime(g.Ends)).

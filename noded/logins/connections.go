@@ -149,6 +149,7 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 	if found := s.lookUpLogged(serve, links); found != nil {
 		return found, nil
 	}
+
 	list, err := s.proc.Connections(processes.Filter{All: true})
 	if err == nil && len(s.cfg.Local) == 0 { // no other node shares this machine
 		var more []processes.Connection
@@ -158,6 +159,7 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 	if err != nil {
 		return nil, err
 	}
+
 	found := map[string]processes.Connection{}
 	isHeld := map[string]bool{}
 	for _, link := range slices.Concat(slices.Collect(maps.Values(links))...) {

@@ -81,6 +81,7 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 	if s.cfg.Logind == nil {
 		return out
 	}
+
 	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.hangups.until), v.hangups.includes)
 	if errors.Is(err, systemd.ErrHidden) {
 		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: safetext.Line(err.Error())}}
@@ -93,6 +94,7 @@ func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out 
 	if err != nil {
 		out.problems = append(out.problems, "cannot list what SSH sessions left running: "+safetext.Line(err.Error()))
 	}
+
 	if n := len(out.list); n > maxLeftovers {
 		out.list = out.list[:maxLeftovers]
 		out.problems = append(out.problems, fmt.Sprintf("only %d of %d sessions with processes are listed", maxLeftovers, n))

@@ -68,6 +68,7 @@ func (m *matching) findAvailable(l int) (map[int]bool, bool) {
 	if !ok {
 		return nil, false
 	}
+
 	queue := []int{own}
 	available := map[int]bool{own: true}
 	for f := range m.wanted {
@@ -76,6 +77,7 @@ func (m *matching) findAvailable(l int) (map[int]bool, bool) {
 			available[f] = true
 		}
 	}
+
 	for ; len(queue) > 0; queue = queue[1:] {
 		for _, other := range m.wanted[queue[0]] {
 			f, ok := m.file[other]

@@ -40,14 +40,17 @@ func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.Node
 		}
 		return
 	}
+
 	set, err := c.cfg.SSHD.CurrentFor(ctx, v, node)
 	if err != nil || !set.Told() {
 		return // the files of keys report an error
 	}
+
 	last := c.authInfo()
 	if (last.answer == set.Answer && last.dropIn == c.hasAuthInfo(set) && (last.retry.IsZero() || c.cfg.Now().Before(last.retry))) || c.postponeReload() {
 		return
 	}
+
 	ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), changeTime)
 	defer cancel()
 	next := authInfo{answer: set.Answer}

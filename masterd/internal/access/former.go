@@ -46,11 +46,13 @@ func (in Input) describeFormerCandidate(certificate *state.RevokedKey) formerCan
 	if i == 0 {
 		return f
 	}
+
 	last := chain[i-1].Version
 	isMapMissing := last.Epoch == certificate.Version.Epoch && last.Version+1 != certificate.Version.Version
 	if isMapMissing {
 		return f
 	}
+
 	m, err := candmap.DecodeMap(chain[i-1].Payload)
 	if err != nil {
 		return f

@@ -22,6 +22,7 @@ func (in Input) AssumeEnforced(next *state.State) Input {
 		Now:         in.Now,
 		Clocks:      in.Clocks,
 	}
+
 	version := next.Head().Version
 	for id, n := range in.Nodes {
 		followsMap := n.Answers && n.Enforces && n.Ack.Version == in.State.Head().Version

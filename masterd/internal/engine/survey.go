@@ -86,6 +86,7 @@ func (r *Runner) finishSurveys(ctx context.Context) error {
 	defer all.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+
 	turn := make(chan struct{}, 1)
 	begun := map[int64]bool{}
 	for {
@@ -101,6 +102,7 @@ func (r *Runner) finishSurveys(ctx context.Context) error {
 				})
 			}
 		}
+
 		begun = active
 		if AwaitChannel(ctx, changed) != nil {
 			return context.Cause(ctx)

@@ -13,6 +13,7 @@ func MakePlan(in Input) Plan {
 	if len(ListAuthorities(in.State)) > 0 && !in.State.Grants.Held.IsZero() {
 		return planRecovered(&in)
 	}
+
 	courses := listCourses(&in)
 	p := Plan{Rotations: []grants.Rotation{}}
 	for _, c := range courses {
@@ -23,11 +24,13 @@ func MakePlan(in Input) Plan {
 		p.Failed = p.Failed || c.hasOpen(failed)
 	}
 	p.Ask, p.Delaying = sortNodes(p.Ask), sortNodes(p.Delaying)
+
 	if in.isShared() {
 		p.Change = planShared(&in, courses)
 		shareWaits(p.Rotations, courses)
 		return p
 	}
+
 	for _, c := range courses {
 		p.Change = c.planStep()
 		if p.Change != nil {

@@ -99,12 +99,14 @@ func (d *Denials) Filter(people []sshkeys.Person) []sshkeys.Person {
 func (d *Denials) Add(name string, keys []cluster.SSHKey, now time.Time) (changed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	next := slices.Clone(d.List())
 	i := findName(next, name)
 	if i < 0 {
 		i = len(next)
 		next = append(next, rpc.Denial{Name: name})
 	}
+
 	prints := slices.Clone(next[i].Keys)
 	for _, k := range keys {
 		if p := sshkeys.Fingerprint(k); !slices.Contains(prints, p) {
@@ -114,6 +116,7 @@ func (d *Denials) Add(name string, keys []cluster.SSHKey, now time.Time) (change
 		}
 	}
 	next[i].Keys = prints
+
 	if countKeys(next) > maxKeys {
 		return false, cluster.Errorf(cluster.CodeTooLarge, "this node cannot deny more than %d keys", maxKeys).
 			WithHint("end the denials of people who were removed: noded deny --undo NAME")

@@ -101,6 +101,7 @@ func (m *Machine) findConflict(e endpoint, table *socketTable) (*conflict, error
 	c := &conflict{endpoint: e}
 	user, reserved := ganetiPorts[e.port]
 	c.ganeti = reserved && HasGaneti(m.Paths)
+
 	listeners := table.findOverlapping(e)
 	mayHold := m.isMember() || e.key == metricsKey || e.daemon == "masterd" // which needs a moment after a leave
 	foreign := slices.DeleteFunc(slices.Clone(listeners), func(s socket) bool { return mayHold && table.belongsTo(s, e.daemon) })
@@ -108,6 +109,7 @@ func (m *Machine) findConflict(e endpoint, table *socketTable) (*conflict, error
 	if len(foreign) == len(listeners) && (len(foreign) > 0 || !m.isMember()) {
 		err = tryListening(e)
 	}
+
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		c.holder = findHolder(foreign)

@@ -158,6 +158,7 @@ func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine
 		text, _ := json.Marshal(ops.DescribeScope(p.Nodes, maxScopeResult)) // plain values marshal
 		left.Results = append(slices.Clip(left.Results), [2]string{opcode.ResultScope, string(text)})
 	}
+
 	if op.closesAccess() {
 		left.AddStep(stepClose)
 	}
@@ -173,6 +174,7 @@ func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine
 	if op.touchesSSH() {
 		left.AddStep(stepOtherLines)
 	}
+
 	left.AddNote(note)
 	return left
 }

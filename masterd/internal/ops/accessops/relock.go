@@ -98,11 +98,13 @@ func adviseUnlock(node cluster.Name, why error) []finding.Remedy {
 func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error {
 	ctx, cancel := context.WithTimeout(ctx, lockLimit)
 	defer cancel()
+
 	s := r.State()
 	missed := map[cluster.NodeID]error{}
 	answers := task.Collect(s.Candidates(), task.Unlimited, func(n *state.Node) (rpc.LockReply, error) {
 		return awaitLock(ctx, r, n, rpc.LockRequest{Generation: s.Lock.Generation, On: s.Lock.On})
 	})
+
 	var names []string
 	var credentials []rpc.TPMState
 	for _, a := range answers {
@@ -112,6 +114,7 @@ func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error 
 			names = append(names, string(a.Item.Name))
 		}
 	}
+
 	what := "data keys: locked"
 	if !s.Lock.On {
 		what = "data keys: unlocked"

@@ -47,6 +47,7 @@ func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Comma
 		}
 		change.IDs = append(change.IDs, stored...)
 	}
+
 	isDismissed := func(id string) bool { return slices.Contains(change.IDs, id) }
 	chosen := remaining.List{}
 	for _, e := range list {
@@ -58,6 +59,7 @@ func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Comma
 			change.Entries = append(change.Entries, e.String())
 		}
 	}
+
 	if len(change.IDs) == 0 {
 		return ops.Command{}, chosen, nil
 	}

@@ -113,15 +113,18 @@ func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 	in := d.Survey(ctx)
 	old := n.listOldAuthorities(r.State())
 	defer warnOfUnconfirmed(r, old, n.Rotation.selectRotations(d.Rotations()))
+
 	if n.Rotation.Steps != nil {
 		dryRunStep(r, in, &n.Rotation)
 		return nil
 	}
+
 	r.LogDryRun("replace " + findPart(StepRenewAuthorities).what)
 	if n.Rotation.Now {
 		warnOfCutOff(r, in, old)
 		return nil
 	}
+
 	if n.Rotation.Vouched {
 		warnOfVouched(r, in, old)
 	}
