@@ -88,6 +88,7 @@ func Serve(ctx context.Context, cfg Config) error {
 	case <-ctx.Done():
 	}
 
+	wasStopped := ctx.Err() != nil
 	cancel()
 	err = errors.Join(ignoreClosed(err), ignoreClosed(server.Close()))
 	for range left {
@@ -95,7 +96,7 @@ func Serve(ctx context.Context, cfg Config) error {
 	}
 	calls.wait()
 
-	if err != nil && ctx.Err() == nil {
+	if err != nil && !wasStopped {
 		return fmt.Errorf("serve HTTPS: %w", err)
 	}
 	return err

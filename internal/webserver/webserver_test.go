@@ -279,3 +279,25 @@ func (s *site) reset(buffer int, streams uint32) {
 		s.t.Error("others are not served")
 	}
 }
+
+var errAccept = errors.New("accept failed")
+
+// brokenListener accepts no connection.
+type brokenListener struct{ net.Listener }
+
+func (brokenListener) Accept() (net.Conn, error) { return nil, errAccept }
+
+func (brokenListener) Close() error { return nil }
+
+func TestFailedListenerIsNamed(t *testing.T) {
+	err := Serve(t.Context(), Config{
+		Listeners:   []net.Listener{brokenListener{}},
+		Log:         zap.NewNop(),
+		Certificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, nil },
+	})
+
+	const want = "serve HTTPS: accept failed"
+	if !errors.Is(err, errAccept) || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
