@@ -153,6 +153,8 @@ func ProbeSSHD(ctx context.Context, path string) (Version, error) {
 
 // ProbeConfig asks sshd for the configuration that holds for a login. args, such as
 // -f FILE, go before the other arguments.
+//
+// Deprecated: Use the methods of [SSHD].
 func ProbeConfig(ctx context.Context, path string, l Login, args ...string) (Config, error) {
 	return SSHD{Path: path, Args: args}.Ask(ctx, l)
 }

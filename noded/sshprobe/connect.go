@@ -29,6 +29,8 @@ import (
 type Network func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 
 // Offer is [Network.Offer] on this machine's network.
+//
+// Deprecated: Call [Network.Offer] on the nil Network.
 func Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Signer, from netip.Addr) error {
 	return Network(nil).Offer(ctx, t, user, signers, from)
 }
