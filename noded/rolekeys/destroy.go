@@ -60,7 +60,7 @@ func (k *Keys) destroy(ctx context.Context) (rpc.KeyDestroyReply, error) {
 		}
 	}
 	reply, err := DestroyAll(ctx, k.cfg.SSH, k.cfg.Masterd)
-	if len(reply.Removed) > 0 || err != nil {
+	if len(reply.Removed) > 0 || len(reply.Problems) > 0 || err != nil {
 		failed := err
 		if len(reply.Problems) > 0 {
 			failed = errors.Join(err, fmt.Errorf("%q", reply.Problems))

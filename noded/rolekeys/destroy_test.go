@@ -89,6 +89,28 @@ func TestG5FailedDestructionIsRepeated(t *testing.T) {
 	}
 }
 
+func TestG5DestructionIsAudited(t *testing.T) {
+	for name, c := range map[string]struct {
+		masterd failingMasterd
+		want    []bool // for each line, whether it reports a failure
+	}{
+		"no keys":       {},
+		"removed":       {failingMasterd{removed: []string{"a file"}}, []bool{false}},
+		"only problems": {failingMasterd{problems: []string{"a file"}}, []bool{true}},
+		"only an error": {failingMasterd{err: fs.ErrClosed}, []bool{true}},
+	} {
+		var got []bool
+		w := newWorld(t, 1)
+		w.cfg.Masterd = c.masterd
+		w.cfg.Audit = func(_ context.Context, _ audit.Act, _ []string, err error) { got = append(got, err != nil) }
+
+		_, _ = w.destroy(t.Context())
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got lines with the failures %v, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestG5WhichKeysAreStrays(t *testing.T) {
 	for name, c := range map[string]struct {
 		view                   *candmap.View
