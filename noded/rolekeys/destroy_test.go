@@ -152,6 +152,21 @@ func TestG5WhichKeysAreStrays(t *testing.T) {
 	}
 }
 
+func TestG5VanishedFileSparesNoStray(t *testing.T) {
+	w := newWorld(t, 1)
+	private := w.ensure(t)
+	w.cfg.FileTime = func(path string) (time.Time, error) {
+		if path != private {
+			return time.Time{}, fs.ErrNotExist
+		}
+		return time.Time{}, nil
+	}
+
+	if !w.hasStrays() {
+		t.Error("got no strays, want the old private key to count")
+	}
+}
+
 // advanceClock makes all keys older than strayAge.
 func (w *world) advanceClock() { w.cfg.Now = func() time.Time { return time.Now().Add(2 * strayAge) } }
 
