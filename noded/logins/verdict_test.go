@@ -5,8 +5,10 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/audit"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 	"rolekey/sshkeys"
@@ -222,6 +225,28 @@ func TestVerdictIsCounted(t *testing.T) {
 		s.endLogin(placeLogin(login{logged: c.logged}, time.Hour), nil, c.why)
 		if !maps.Equal(s.endedByKey, c.want) || len(s.hangups.from) != 1 {
 			t.Errorf("%s: got %v and %d hangups, want %v and one", name, s.endedByKey, len(s.hangups.from), c.want)
+		}
+	}
+}
+
+func TestVerdictIsAudited(t *testing.T) {
+	for want, why := range map[string]verdict{
+		`"person":"bob"`:          {byKey, "a", "bob"},
+		`"possible_person":"bob"`: {byDoubt, "a", "bob"},
+		`"op":"address"`:          {cause: byAddress},
+	} {
+		s := newSweeper(t, nil)
+		s.proc = processes.Dir(t.TempDir())
+		path := filepath.Join(t.TempDir(), "audit.log")
+		s.cfg.Audit = audit.New(audit.Config{Path: path, Daemon: "noded", Now: time.Now})
+
+		stop := s.cfg.Audit.Start(t.Context(), "test")
+		s.endLogin(placeLogin(login{}, time.Hour), nil, why)
+		stop()
+
+		text, err := os.ReadFile(path)
+		if got := string(text); strings.Count(got, string(audit.SessionsEnded)) != 1 || !strings.Contains(got, want) {
+			t.Errorf("%s: got %s (%v), want one ended session with %s", why.cause, got, err, want)
 		}
 	}
 }
