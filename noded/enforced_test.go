@@ -183,6 +183,9 @@ func TestG4SweepDoesNotWaitForTheDisk(t *testing.T) {
 	m := h.reopenIdle()
 	withAlice := ct.Map(1)
 	ct.SetPeople(withAlice, ct.Person("alice", 1))
+	makeView := func(of *candmap.Map) *candmap.View {
+		return &candmap.View{Map: &candmap.Verified{Map: of}, Roster: m.view().Roster}
+	}
 
 	for lost, old := range map[string]*candmap.Map{"a node": ct.Map(1, 2), "a person": withAlice, "nobody": ct.Map(1)} {
 		synctest.Test(t, func(t *testing.T) {
@@ -196,7 +199,7 @@ func TestG4SweepDoesNotWaitForTheDisk(t *testing.T) {
 			go func() { _ = m.logins.Run(t.Context()) }()
 			synctest.Wait()
 
-			m.markRevokedLogins(old, ct.Map(1))
+			m.Revoke(t.Context(), makeView(old), makeView(ct.Map(1)))
 			<-time.After(earlySweep)
 			synctest.Wait()
 			if got, want := swept.Load(), lost != "nobody"; got != want {
