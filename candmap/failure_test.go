@@ -174,5 +174,8 @@ func TestG4ApplyWaitsForRevoke(t *testing.T) {
 		if got := n.take(); got != "apply:1.3 announce" {
 			t.Errorf("after Revoke: %q", got)
 		}
+
+		// The delivery that waited has returned its turn.
+		n.mustDeliver(n.next(1))
 	})
 }
