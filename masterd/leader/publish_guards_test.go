@@ -139,22 +139,26 @@ func TestOnlyAShorterLeaseNeedsABeacon(t *testing.T) {
 
 func TestNodesThatMayBeServing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newReign(t, labOf(t, 1, 120))
-		n := r.l.cfg.Raft.State().Node(statetest.ID(2))
+		r := newReign(t, labOf(t, 2, 120))
+		r.l.push.contacts.noteAnswer(statetest.ID(3), rpc.MapAck{}, r.l.now(), 0)
 
 		for name, c := range map[string]struct {
 			node         int
 			incarnation  uint64
 			joined, want bool
 		}{
-			"new":         {2, 1, false, false},
-			"joined":      {2, 1, true, true},
-			"added again": {2, 2, false, true},
-			"removed":     {3, 1, false, true},
+			"new":          {2, 1, false, false},
+			"joined":       {2, 1, true, true},
+			"added again":  {2, 2, false, true},
+			"has answered": {3, 1, false, true},
+			"removed":      {4, 1, false, true},
 		} {
 			synctest.Wait()
-			n.Joined = c.joined
-			n.Incarnation = c.incarnation
+			if n := r.l.cfg.Raft.State().Node(statetest.ID(c.node)); n != nil {
+				n.Joined = c.joined
+				n.Incarnation = c.incarnation
+			}
+
 			if got := r.l.mayBeServing(statetest.ID(c.node)); got != c.want {
 				t.Errorf("%s: got %t, want %t", name, got, c.want)
 			}
