@@ -25,6 +25,7 @@ func TestEachRuleOfModify(t *testing.T) {
 	modifiable := func(s *state.State, _ *state.Node) { s.Params.MasterCapabilityRAPIModifiable = true }
 	mayPromote := func(s *state.State, _ *state.Node) { s.Params.RAPIMayPromote = true }
 	replaced := func(s *state.State, n *state.Node) { n.WasCandidate = true; s.Params.CandidatePoolSize = 1 }
+	adopted := func(s *state.State, _ *state.Node) { s.Ganeti = &state.Ganeti{Mode: cluster.GanetiFull} }
 	oldLevel := func(s *state.State, _ *state.Node) { s.FeatureLevel = state.LevelAnswers - 1 }
 
 	for name, c := range map[string]struct {
@@ -57,6 +58,8 @@ func TestEachRuleOfModify(t *testing.T) {
 		"capable after a demotion":        {setup{demoted, incapable}, request{MasterCapable: yes}, "candidate"},
 		"capable already":                 {nil, request{MasterCapable: yes}, "regular"},
 		"demotion":                        {setup{candidate}, request{MasterCandidate: no}, "kept out"},
+		"demotion beside Ganeti":          {setup{candidate, adopted}, request{MasterCandidate: no}, "kept out"},
+		"demotion by sync":                {setup{candidate, adopted}, request{MasterCandidate: no, GanetiSync: true}, "regular"},
 		"demotion at an old level":        {setup{candidate, oldLevel}, request{MasterCandidate: no}, "regular"},
 	} {
 		l := statetest.New(t)
