@@ -6,12 +6,14 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -121,6 +123,38 @@ func TestEachCheckStopsAWrite(t *testing.T) {
 			if err := w.send(kind); w.isDone != c.isDone || !errors.Is(err, c.want) {
 				t.Errorf("%s, as a %s: got done %t, error %v; want %t, %v", name, kind, w.isDone, err, c.isDone, c.want)
 			}
+		}
+	}
+}
+
+// checkedOffice is a backend with CheckOffice, as masterd's is.
+type checkedOffice struct {
+	Backend
+	err error
+}
+
+func (b checkedOffice) CheckOffice(context.Context) error { return b.err }
+
+func TestOfficeCheckerDecidesWhoIsMaster(t *testing.T) {
+	refusal := errors.New("refused")
+	wrongClock := &voterclocks.Error{Readings: "an hour ahead", Outcome: "nothing has changed"}
+
+	for name, c := range map[string]struct {
+		method       string
+		answer, want error
+	}{
+		"a write to the master":      {http.MethodPost, nil, nil},
+		"a read from the master":     {http.MethodGet, nil, nil},
+		"a write to another node":    {http.MethodPost, refusal, refusal},
+		"a read from another node":   {http.MethodGet, refusal, refusal},
+		"a write with a wrong clock": {http.MethodPost, wrongClock, wrongClock},
+		"a read with a wrong clock":  {http.MethodGet, wrongClock, &voterclocks.Error{Readings: wrongClock.Readings}},
+	} {
+		a := &api{b: checkedOffice{newGuardedWrite(state.New()), c.answer}}
+
+		_, err := a.checkMaster(httptest.NewRequest(c.method, "/", nil), 0)
+		if !reflect.DeepEqual(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
 }
