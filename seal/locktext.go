@@ -109,7 +109,8 @@ func lockChecksum(node, key []byte) []byte {
 // lockLetters removes hyphens of all kinds, and replaces letters that look like digits.
 func lockLetters(s string) string {
 	return strings.Map(func(r rune) rune {
-		switch r = unicode.ToLower(r); {
+		r = unicode.ToLower(r)
+		switch {
 		case unicode.Is(unicode.Pd, r):
 			return -1
 		case r == 'o':

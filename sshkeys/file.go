@@ -354,7 +354,8 @@ func (f File) checkUnchanged(old state) error {
 			return errChanged
 		}
 
-		switch rest = rest[n:]; {
+		rest = rest[n:]
+		switch {
 		case errors.Is(err, io.EOF) && len(rest) == 0:
 			return nil
 		case errors.Is(err, io.EOF):

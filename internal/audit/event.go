@@ -65,7 +65,8 @@ type Event struct {
 
 // Of sets outcome and code from an error, which may be nil.
 func (e Event) Of(err error) Event {
-	switch e.Code = cluster.CodeOf(err); e.Code {
+	e.Code = cluster.CodeOf(err)
+	switch e.Code {
 	case "":
 		e.Outcome = OK
 	case cluster.CodeInternal, cluster.CodeUnavailable, cluster.CodeNoQuorum:

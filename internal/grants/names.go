@@ -83,7 +83,8 @@ func strange(s, allowed string) string {
 // checkSelector checks one element of Grant.To.
 func checkSelector(s string) error {
 	kind, name, found := strings.Cut(s, ":")
-	switch kind += ":"; {
+	kind += ":"
+	switch {
 	case s == ToAll, s == ToCandidates, s == ToRegular:
 		return nil
 	case found && kind == ToTag:

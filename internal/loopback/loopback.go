@@ -13,7 +13,8 @@ import (
 // PickAddress returns a random address in 127.254.0.0/16, or ::1, the only loopback address of IPv6.
 // It returns the zero address if to is not known to be this machine's.
 func PickAddress(to netip.Addr) netip.Addr {
-	switch to = to.Unmap(); {
+	to = to.Unmap()
+	switch {
 	case !isLocal(to):
 		return netip.Addr{}
 	case to.Is4():

@@ -138,7 +138,8 @@ func (w *rootKeyWatch) endRequest(id cluster.NodeID, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := w.requests[id]
-	switch r.running = false; {
+	r.running = false
+	switch {
 	case err == nil:
 		r.pause = rootKeysInterval
 	case cluster.CodeOf(err) != cluster.CodeNotFound && !errors.Is(err, required.ErrMissing):

@@ -96,7 +96,8 @@ func Source(to netip.AddrPort) netip.Addr {
 // reachable returns the addresses that other machines can know.
 func reachable(found []netip.Addr) (four, six []netip.Addr) {
 	for _, a := range found {
-		switch a = a.Unmap().WithZone(""); {
+		a = a.Unmap().WithZone("")
+		switch {
 		case !a.IsGlobalUnicast():
 		case a.Is4():
 			four = append(four, a)

@@ -76,7 +76,8 @@ func (a *authFile) parseText(text string) (valid bool) {
 	a.plain = true
 	for line := range strings.Lines(text) {
 		method, about, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-		switch a.method = method; method {
+		a.method = method
+		switch method {
 		case "publickey":
 			valid = a.parseKey(about) && valid
 		case "password", "keyboard-interactive", "keyboard-interactive/pam":

@@ -107,7 +107,8 @@ func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
 		k := keyLine{key: cluster.SSHKey{Type: key.Type(), Blob: key.Marshal()}}
 		for _, o := range options {
 			name, value, _ := strings.Cut(o, "=")
-			switch value = strings.Trim(value, `"`); strings.ToLower(name) {
+			value = strings.Trim(value, `"`)
+			switch strings.ToLower(name) {
 			case "from":
 				k.from = value
 			case "expiry-time":

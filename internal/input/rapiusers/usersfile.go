@@ -86,7 +86,8 @@ func cutBlank(s string) (first, rest string) {
 func permissionOf(options string) (cluster.Permission, error) {
 	p := cluster.PermissionRead
 	for o := range strings.SplitSeq(options, ",") {
-		switch o = strings.TrimSpace(o); o {
+		o = strings.TrimSpace(o)
+		switch o {
 		case "", "read":
 		case "write":
 			p = cluster.PermissionWrite

@@ -44,7 +44,8 @@ func newCourse(in *Input, a *state.GrantAuthority, record state.GrantRotation) *
 		c.phase = grants.PhaseTrust
 	}
 	for _, s := range listServices(in.State, a.Name) {
-		switch s = c.judgeService(s); {
+		s = c.judgeService(s)
+		switch {
 		case s.progress == confirmed:
 		case s.progress == unconfirmed:
 			c.silent = append(c.silent, s.Awaited)

@@ -161,7 +161,8 @@ func restrictsFolder(line, dir string) bool {
 	key, value, _ := strings.Cut(line, "=")
 	return slices.ContainsFunc(strings.Fields(value), func(word string) bool {
 		path, _, _ := strings.Cut(strings.TrimLeft(word, "-+"), ":")
-		switch path = filepath.Clean(path); strings.TrimSpace(key) {
+		path = filepath.Clean(path)
+		switch strings.TrimSpace(key) {
 		case "ReadOnlyPaths", "BindReadOnlyPaths":
 			return path == dir
 		case "InaccessiblePaths", "TemporaryFileSystem":

@@ -60,7 +60,8 @@ func parseStat(text []byte) (s stat) {
 
 	number := 2
 	for field := range bytes.SplitSeq(bytes.TrimSpace(text[end:]), []byte(" ")) {
-		switch number++; number {
+		number++
+		switch number {
 		case 3:
 			s.isZombie = string(field) == "Z" || string(field) == "X"
 		case 4:

@@ -54,7 +54,8 @@ func reflowParagraphs(text string) (out string) {
 	open := ""
 	indent := 0
 	for line := range strings.Lines(strings.Trim(strings.ReplaceAll(text, "\t", "  "), "\n")) {
-		switch line = strings.TrimRight(line, " \n"); {
+		line = strings.TrimRight(line, " \n")
+		switch {
 		case strings.HasPrefix(line, "- "):
 			out += wrapText("", open, indent)
 			open = line

@@ -106,7 +106,8 @@ func FormatDuration(d time.Duration) string {
 
 // FormatHours formats a duration in hours, minutes and whole seconds, without zero parts at its end.
 func FormatHours(d time.Duration) string {
-	switch d = d.Truncate(time.Second); {
+	d = d.Truncate(time.Second)
+	switch {
 	case d == 0 || d%time.Minute != 0:
 		return d.String()
 	case d%time.Hour != 0:
