@@ -86,14 +86,23 @@ func (l *Leader) publishMap(
 
 		term := rpc.WithRequestID(l.term, request)
 		var d delivery
-		d, err = l.signMaps(term, v)
+		err = task.Contain(func() (err error) {
+			d, err = l.signMaps(term, v)
+			return err
+		})
 		l.signing.Add(-1)
-
-		if err == nil && admission {
-			o = l.deliverAdmission(term, v, before)
-		} else if err == nil {
-			o = l.push.deliverToAll(term, d, nil)
+		if err != nil {
+			return
 		}
+
+		// A panic must reach the caller, to whom an empty outcome says that no node was missed.
+		err = task.ContainFunc(func() {
+			if admission {
+				o = l.deliverAdmission(term, v, before)
+			} else {
+				o = l.push.deliverToAll(term, d, nil)
+			}
+		})
 		l.announceIfMissed(o)
 	})
 	if !started {

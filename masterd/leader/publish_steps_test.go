@@ -60,10 +60,14 @@ func TestG3OnlyAdmissionsWait(t *testing.T) {
 				ended <- err
 			}()
 
+			type progress struct {
+				signing, waiting int32
+				isDelivered      bool
+			}
 			check := func(when string, signing, waiting int32, isDelivered bool) {
 				time.Sleep(time.Second)
-				got := []any{r.l.signing.Load(), r.l.admissions.waiting.Load(), r.version(1).Newer(lab.S.Head().Version)}
-				if want := []any{signing, waiting, isDelivered}; !slices.Equal(got, want) {
+				got := progress{r.l.signing.Load(), r.l.admissions.waiting.Load(), r.version(1).Newer(lab.S.Head().Version)}
+				if want := (progress{signing, waiting, isDelivered}); got != want {
 					t.Errorf("%s, %s: got signing, waiting and delivered %v, want %v", kind, when, got, want)
 				}
 			}
@@ -382,6 +386,21 @@ func TestDeliveryAfterAMove(t *testing.T) {
 		}
 		if r.l.push.latest.Load() == nil {
 			t.Error("got no change of the roster for nodes that lag, want one")
+		}
+	})
+}
+
+// TestPanicFailsThePublication: success without missed nodes would say that a revocation is in force.
+func TestPanicFailsThePublication(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lab := labOf(t, 1, 120)
+		r := newIdleReign(t, lab)
+		r.l.cfg.Raft = nil
+
+		_, err := r.l.publishMap(t.Context(), lab.S.Head().Version, "", false, nil)
+
+		if signing := r.l.signing.Load(); err == nil || signing != 0 {
+			t.Errorf("got the error %v, and %d maps being signed; want an error and 0", err, signing)
 		}
 	})
 }
