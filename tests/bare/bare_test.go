@@ -12,6 +12,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 // TestReadmeCommands covers each condition that CI leaves out. CI runs "trixie user archive online" as a
 // step of its own, because it needs the results.

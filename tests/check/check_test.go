@@ -10,6 +10,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 // releasedSandbox has the settings of release 0.2, with which systemd 257 leaves /root read-only.
 const releasedSandbox = "ProtectHome=tmpfs\nBindPaths=-/root\nBindReadOnlyPaths=-/home"

@@ -12,6 +12,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 // world is a cluster under test.
 type world struct {

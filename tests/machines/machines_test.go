@@ -3,6 +3,7 @@ package machines
 import "testing"
 
 //testsum:alone these tests boot machines
+//testsum:noquick
 
 // TestMachines: each machine has its own identity. They reach each other by name, and come back
 // after a reboot with what was written.

@@ -22,6 +22,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 const limit = 90 * time.Second
 

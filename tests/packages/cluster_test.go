@@ -11,6 +11,7 @@ import (
 )
 
 //testsum:long these tests start real daemons
+//testsum:noquick
 
 // TestPackage: three machines get the package and become a cluster, which then lives through
 // upgrades, a reboot, and the removal of the package, and ends. The parts build on each other.

@@ -13,6 +13,7 @@ import (
 )
 
 //testsum:norace these tests only run other programs
+//testsum:noquick
 
 func TestProgramsBuild(t *testing.T) {
 	suite.Require(t, suite.Slow)

@@ -15,6 +15,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 func TestMain(m *testing.M) {
 	lab.Main(nil)

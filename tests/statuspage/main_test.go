@@ -16,6 +16,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 // clusterDir is the folder of the cluster, in the process that runs the tests.
 var clusterDir string

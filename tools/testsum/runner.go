@@ -49,7 +49,7 @@ const lessGC = "GOGC=400"
 
 // runPackages runs the packages that match the patterns, each as its mode says.
 func (r *runner) runPackages(patterns []string) error {
-	packages, tests, err := listPackages(patterns)
+	packages, tests, err := r.listPackages(patterns)
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,8 @@ func (r *runner) runBatch(b batch) error {
 }
 
 // listPackages returns the packages that match the patterns, by their mode, and the tests of each.
-func listPackages(patterns []string) (packages map[mode][]string, tests map[string][]string, err error) {
+// It counts the tests of packages that this suite does not build as skipped.
+func (r *runner) listPackages(patterns []string) (packages map[mode][]string, tests map[string][]string, err error) {
 	cmd := exec.Command("go", append([]string{"list", "-buildvcs=false", "-find", "-f={{.ImportPath}} {{.Dir}}"}, patterns...)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
@@ -167,6 +168,12 @@ func listPackages(patterns []string) (packages map[mode][]string, tests map[stri
 		if err != nil {
 			return nil, nil, err
 		}
+		if source.noQuick && r.suite == suite.Quick {
+			r.skipped += len(source.tests)
+			r.unbuilt += len(source.tests)
+			continue
+		}
+
 		packages[source.mode] = append(packages[source.mode], name)
 		tests[name] = source.tests
 	}

@@ -57,12 +57,13 @@ func TestEachSuiteRunsItsTests(t *testing.T) {
 		"p/p_test.go": testsOfAllSuites,
 		"a/a_test.go": testFile(modePrefix + "alone for a reason\n\nfunc TestA(*testing.T) {}"),
 		"s/s_test.go": testFile(modePrefix + "split for a reason\n\nfunc TestA(*testing.T) {}\nfunc TestAB(*testing.T) {}"),
+		"q/q_test.go": testFile(noQuickComment + "\n\nfunc TestA(*testing.T) {}"),
 		"n/n_test.go": testFile(modePrefix + "norace for a reason\n\nfunc TestA(*testing.T) {}"),
 	})
 	for s, want := range map[suite.Suite]string{
-		suite.Quick:   "\n5 passed, 0 failed, 3 skipped\n",
-		suite.Slow:    "\n7 passed, 0 failed, 1 skipped\n",
-		suite.Systems: "\n8 passed, 0 failed, 0 skipped\n",
+		suite.Quick:   "\n5 passed, 0 failed, 4 skipped\n",
+		suite.Slow:    "\n8 passed, 0 failed, 1 skipped\n",
+		suite.Systems: "\n9 passed, 0 failed, 0 skipped\n",
 	} {
 		out, results := runSuite(t, s)
 		if !strings.HasSuffix(out, want) || strings.LastIndex(out, "PASS ") != strings.Index(out, "PASS rolekey/a ") {

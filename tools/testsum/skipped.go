@@ -39,6 +39,9 @@ func (s *summary) printSkips() {
 			s.printf("%5d that %s runs\n", n, larger.FormatCommand())
 		}
 	}
+	if s.unbuilt > 0 {
+		s.printf("%5d in packages that only %s and %s build\n", s.unbuilt, suite.Slow.FormatCommand(), suite.Systems.FormatCommand())
+	}
 	for _, reason := range slices.Sorted(maps.Keys(s.skipsByReason)) {
 		tests, more := s.skipsByReason[reason], ""
 		if len(tests) > 1 {

@@ -38,10 +38,15 @@ const (
 
 const modePrefix = "//testsum:"
 
+// noQuickComment marks a package without a quick test. The quick suite does not build it, which would
+// take longer than most tests.
+const noQuickComment = modePrefix + "noquick"
+
 // testSource is what the test files of one directory declare.
 type testSource struct {
-	mode  mode
-	tests []string // tests, fuzz targets, and examples with output
+	mode    mode
+	noQuick bool
+	tests   []string // tests, fuzz targets, and examples with output
 }
 
 // testName matches the functions that go test runs, and TestMain.
@@ -58,7 +63,7 @@ func readTestSource(dir string) (source testSource, err error) {
 		if err != nil {
 			return source, err
 		}
-		if err := source.readMode(file); err != nil {
+		if err := source.readComments(file); err != nil {
 			return source, fmt.Errorf("%s: %w", path, err)
 		}
 		source.tests = append(source.tests, listTests(file)...)
@@ -66,9 +71,14 @@ func readTestSource(dir string) (source testSource, err error) {
 	return source, nil
 }
 
-func (s *testSource) readMode(file *ast.File) error {
+func (s *testSource) readComments(file *ast.File) error {
 	for _, group := range file.Comments {
 		for _, comment := range group.List {
+			if comment.Text == noQuickComment {
+				s.noQuick = true
+				continue
+			}
+
 			directive, found := strings.CutPrefix(comment.Text, modePrefix)
 			if !found {
 				continue

@@ -32,6 +32,7 @@ type summary struct {
 	out                     io.Writer
 	skips                   *skipList
 	passed, failed, skipped int
+	unbuilt                 int      // the skipped tests of packages with noQuickComment
 	failures                []string // names of failed tests, which end prints
 	slowest                 []timing
 	results                 []result

@@ -10,6 +10,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 // TestDistUpgrade: a voter goes from Debian 12 to 13 while it is a member. It revokes access before
 // and after its reboot, also for a session that the old sshd has opened.

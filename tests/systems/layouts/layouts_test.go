@@ -13,6 +13,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 // layout is what a system does differently from Debian.
 type layout struct {

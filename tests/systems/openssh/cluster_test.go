@@ -16,6 +16,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 // limit bounds every wait. It is long enough for a busy machine.
 const limit = time.Minute

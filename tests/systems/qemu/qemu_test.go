@@ -3,6 +3,7 @@ package qemu
 import "testing"
 
 //testsum:alone these tests boot machines
+//testsum:noquick
 
 // A power cut keeps the disk and the TPM, and loses what the kernel had only cached.
 func TestPowerCut(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 const (
 	grants = "/var/lib/rolekey/grants"

@@ -10,6 +10,7 @@ import (
 )
 
 //testsum:alone these tests start real daemons
+//testsum:noquick
 
 const (
 	credential = "/etc/credstore.encrypted/rolekey-lock"
