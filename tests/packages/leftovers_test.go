@@ -75,6 +75,7 @@ func TestG4LeftoversAndLateJournal(t *testing.T) {
 		run  func(site)
 	}{
 		{"paused journal", site.pauseJournal},
+		{"paused reader", site.pauseReader},
 		{"slow exit", site.exitSlowly},
 		{"another scope", site.leaveScope},
 		{"without PAM", site.leaveWithoutPAM},
@@ -89,15 +90,30 @@ func TestG4LeftoversAndLateJournal(t *testing.T) {
 	}
 }
 
+// pauseJournal: until journald answers, noded cannot tell the two idle connections apart.
 func (s site) pauseJournal() {
-	const reader = " -x journalctl -P $(systemctl show -P MainPID rolekey-noded)"
-	s.want(0, "pkill -STOP"+reader)
+	const journald = " $(systemctl show -P MainPID systemd-journald)"
+	s.want(0, "kill -STOP"+journald)
+	defer s.want(0, "kill -CONT"+journald)
+
 	openIdle(s.t, s.Machine, "alice")
 	s.want(0, "$ssh -M -S $p.sock -N -f 127.0.0.1 >/dev/null 2>&1")
 	s.want(3, "gnt-cluster admin remove $p")
-	s.want(0, "pkill -CONT"+reader)
+
+	s.want(0, "kill -CONT"+journald)
 	s.Await(s.t, "! ssh -S "+s.person+".sock -O check x && gnt-cluster remaining")
 	s.want(0, "ssh -S alice.sock -o ProxyCommand=false x true")
+}
+
+// pauseReader: if only the journalctl that follows the journal is late, noded looks the login up.
+func (s site) pauseReader() {
+	s.want(0, "kill -STOP $(follower)")
+	defer s.want(0, "kill -CONT $(follower)")
+
+	openIdle(s.t, s.Machine, s.person)
+	s.await("gnt-cluster sessions | grep -w $p")
+	s.want(0, "gnt-cluster admin remove $p", "1 session ended")
+	s.want(255, "ssh -S $p.sock -o ProxyCommand=false x true")
 }
 
 // exitSlowly: like rsync, the program needs a moment after its connection has ended.
