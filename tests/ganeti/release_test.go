@@ -121,6 +121,7 @@ func (w *world) releaseWithoutMajority(t *testing.T) {
 func (w *world) awaitRolekeyMaster(t *testing.T) {
 	t.Helper()
 	waittest.Wait{Limit: limit}.UntilTrue(t, "Rolekey's master", func() bool {
-		return Run(t, w.findRolekeyMaster(t), "rolekey cluster master-ping").Code == 0
+		isConfirmed := Run(t, w.master, "rolekey cluster getmaster").Code == 0
+		return isConfirmed && Run(t, w.findRolekeyMaster(t), "rolekey cluster master-ping").Code == 0
 	})
 }
