@@ -11,6 +11,11 @@ import (
 // onDemand leaves the port to the unit ssh.socket of the system.
 const onDemand = "systemctl disable --now ssh.service && systemctl enable --now ssh.socket"
 
+// keepRunDir is the remedy of docs/troubleshooting.rst for Debian 11. There the end of each connection
+// removes /run/sshd, which the others still need.
+const keepRunDir = `mkdir /etc/systemd/system/ssh@.service.d &&
+	printf '[Service]\nRuntimeDirectoryPreserve=yes\n' >/etc/systemd/system/ssh@.service.d/override.conf && systemctl daemon-reload`
+
 // perConnection starts one sshd for each connection.
 const perConnection = `systemctl disable --now ssh.service
 	printf '[Socket]\nListenStream=22\nAccept=yes\n' >/etc/systemd/system/each.socket
@@ -31,6 +36,9 @@ func runOnDemand(t *testing.T, system machines.System) {
 	set := system.Start(t, "node1", "node2", "node3")
 	master := set.Machines[0]
 	for i, m := range set.Machines {
+		if system.Name == machines.Debian11.Name {
+			m.Must(t, keepRunDir)
+		}
 		m.Must(t, []string{onDemand, onDemand, perConnection}[i])
 		m.Install(t, deb)
 	}
