@@ -108,8 +108,7 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 			"it lacks the node's address %s, and the master has not reached it lately", n.Addresses[0])
 		f.Remedies = []finding.Remedy{finding.GiveAdvice(fmt.Sprintf("forward TCP port %d", n.Ports.Noded)).WithCondition("if it is behind NAT"), leave}
 		if now := m.guessAddress(); now.IsValid() {
-			command := "gnt-node modify --address " + now.String() + " " + string(n.Name)
-			condition := "if it has moved and is the original, on the master"
+			command, condition := "gnt-node modify --address "+now.String()+" "+string(n.Name), "if it has moved and is the original, on the master"
 			move := finding.RunInCluster(command).WithCondition(condition)
 			f.Remedies = slices.Insert(f.Remedies, 0, move)
 		}
