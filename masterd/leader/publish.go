@@ -86,7 +86,7 @@ func (l *Leader) publishMap(
 
 		term := rpc.WithRequestID(l.term, request)
 		var d delivery
-		err = task.Contain(func() (err error) {
+		err = l.push.containPanic(func() (err error) {
 			d, err = l.signMaps(term, v)
 			return err
 		})
@@ -95,13 +95,14 @@ func (l *Leader) publishMap(
 			return
 		}
 
-		// A panic must reach the caller, to whom an empty outcome says that no node was missed.
-		err = task.ContainFunc(func() {
+		// Without an error, the caller would read an empty outcome as "no node was missed".
+		err = l.push.containPanic(func() error {
 			if admission {
 				o = l.deliverAdmission(term, v, before)
 			} else {
 				o = l.push.deliverToAll(term, d, nil)
 			}
+			return nil
 		})
 		l.announceIfMissed(o)
 	})

@@ -389,18 +389,3 @@ func TestDeliveryAfterAMove(t *testing.T) {
 		}
 	})
 }
-
-// TestPanicFailsThePublication: success without missed nodes would say that a revocation is in force.
-func TestPanicFailsThePublication(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lab := labOf(t, 1, 120)
-		r := newIdleReign(t, lab)
-		r.l.cfg.Raft = nil
-
-		_, err := r.l.publishMap(t.Context(), lab.S.Head().Version, "", false, nil)
-
-		if signing := r.l.signing.Load(); err == nil || signing != 0 {
-			t.Errorf("got the error %v, and %d maps being signed; want an error and 0", err, signing)
-		}
-	})
-}

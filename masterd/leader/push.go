@@ -74,11 +74,22 @@ func (p *pusher) startBackground(f func()) bool {
 		return false
 	}
 	p.pending.Go(func() {
-		if err := task.ContainFunc(f); err != nil {
-			p.log.Error("a delivery to a node has failed", zap.Error(err))
-		}
+		_ = p.containPanic(func() error {
+			f()
+			return nil
+		})
 	})
 	return true
+}
+
+// containPanic is task.Contain for work in the background. It also logs the panic, because the error
+// may reach nobody.
+func (p *pusher) containPanic(f func() error) (err error) {
+	if bug := task.ContainFunc(func() { err = f() }); bug != nil {
+		p.log.Error("a delivery to a node has failed", zap.Error(bug))
+		return bug
+	}
+	return err
 }
 
 // delivery is one map, and the nodes that get it.

@@ -91,7 +91,10 @@ func (l *Leader) followRootKeys(ctx context.Context) error {
 	for {
 		if due := l.beginDueRequests(l.cfg.Raft.State()); len(due) > 0 {
 			l.push.startBackground(func() {
-				task.ForEach(due, accessAtOnce, func(_ int, id cluster.NodeID) { l.rootKeys.endRequest(id, l.askRootKeys(ctx, id)) })
+				task.ForEach(due, accessAtOnce, func(_ int, id cluster.NodeID) {
+					err := l.push.containPanic(func() error { return l.askRootKeys(ctx, id) })
+					l.rootKeys.endRequest(id, err)
+				})
 			})
 		}
 		// A revocation stores the keys together with its survey, and must not wait for another commit.
