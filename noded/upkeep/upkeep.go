@@ -127,8 +127,8 @@ func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []
 	nodes, people, _ := u.cfg.Files.Written(ctx) // what cannot be read is reported when it is written
 	if !u.began {
 		// An earlier run may have stopped after writing the file and before ending the sessions.
-		u.began = true
 		people = append(people, u.cfg.Files.ListPossiblePeople(v.Map.Map)...)
+		u.began = true
 	}
 	// The last call has withdrawn the marks of all keys that its view allowed. A newer map may have set one
 	// of them a moment before, and the file need not have that key.
