@@ -38,8 +38,8 @@ const (
 
 const modePrefix = "//testsum:"
 
-// noQuickComment marks a package without a quick test. The quick suite does not build it, which would
-// take longer than most tests.
+// noQuickComment marks a package without a quick test. The quick suite saves time by not
+// building it.
 const noQuickComment = modePrefix + "noquick"
 
 // testSource is what the test files of one directory declare.
