@@ -187,6 +187,7 @@ func TestRenewalInstallsItsOwnCertificate(t *testing.T) {
 			r.world.up(members(1, 3)...)
 			r.lead()
 			time.Sleep(5 * time.Second)
+			synctest.Wait() // a round that saw the change halfway would queue a job of its own
 			if hasJob {
 				if err := queueJob(t.Context(), r.l, rpc.NewRequestID(), ops.ClusterSSHKeys, ops.NoRequest{}); err != nil {
 					t.Fatal(err)
