@@ -189,7 +189,11 @@ var ofSSH = []fault{
 	},
 	{
 		name: "sshd lets anybody in", node: "node4", cure: byRemedy, asRoot: true, // sshd runs only what is root's
-		says: []say{{code: "ENODESSH", node: "node4", text: "log in here as root"}},
+		says: []say{
+			{code: "ENODESSH", node: "node4", text: "log in here as root"},
+			// sshd also accepts revoked keys, which exist only after some of the other faults.
+			{code: "ENODESSH", node: "node4", text: "which no known file has", may: true},
+		},
 		inject: func(w *world) error {
 			return w.configure("node4", "AuthorizedKeysCommand /bin/echo %t %k\nAuthorizedKeysCommandUser root")
 		},
