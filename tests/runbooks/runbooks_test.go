@@ -79,7 +79,8 @@ func (w *world) reinstall(node string) {
 	w.Check(w.Start(w.Ctx, node))
 }
 
-// wipe removes all state of Rolekey from a node, as a new disk would, and installs the emergency key.
+// wipe removes all state of Rolekey from a node, as a new disk would. If the test has an operator,
+// it installs that person's emergency key.
 func (w *world) wipe(node string) {
 	w.T.Helper()
 	n, err := w.Node(w.Ctx, node)
@@ -89,8 +90,10 @@ func (w *world) wipe(node string) {
 	}
 	w.Check(emptied(filepath.Join(n.Root, "root/.ssh")))
 
-	w.appendKey(n, "emergency")
-	w.useEmergencyKey(node)
+	if w.operator != nil {
+		w.appendKey(n, "emergency")
+		w.useEmergencyKey(node)
+	}
 }
 
 // emptied removes the content of a folder, but keeps the folder and its owner.
