@@ -111,6 +111,8 @@ func (n *node) configure() {
 	n.hostKey = key
 	text := fmt.Sprintf("ListenAddress %s\nHostKey %s\nStrictModes yes\nUsePAM no\nPasswordAuthentication no\nKbdInteractiveAuthentication no\nPermitRootLogin prohibit-password\nPidFile none\nLogLevel VERBOSE\n",
 		n.addr, hostKey.PrivateFile())
+	// The default key exchange of OpenSSH 9 takes several times the processor time.
+	text += "KexAlgorithms ecdh-sha2-nistp256\n"
 	// From OpenSSH 9.8 on, sshd drops all connections from an address after a few refused logins.
 	const noPenalties = "PerSourcePenalties no"
 	if exec.Command(n.sshd, "-G", "-f", os.DevNull, "-o", noPenalties).Run() == nil {
