@@ -89,7 +89,7 @@ func TestUndecidedLogins(t *testing.T) {
 	s.wants(t, "it is let in, and does nothing", 0)
 	c.Forwards()
 	s.wants(t, "it forwards", 0)
-	c.Runs("echo; sleep 600")
+	c.Runs("echo; exec cat")
 	s.wants(t, "it has a session", 0)
 	if _, err := d.Connect(candidateAt.String(), ssh.PublicKeys(sshdtest.NewKey(t))); err == nil {
 		t.Error("a key that nobody has is let in")
