@@ -28,4 +28,5 @@ package cluster
 //	10 the default SSH keys of root on each machine; the incarnation that had a
 //	   revoked key; the nodes that know a secret
 //	11 the access that each machine has reported, and that no map can end
-const FeatureLevel = 11
+//	12 the former machine of a node that was added again on other hardware
+const FeatureLevel = 12
