@@ -1,13 +1,10 @@
 package verdict
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
-	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/restarts"
 )
 
@@ -58,23 +55,4 @@ func (n serviceNames) listFindings() (list finding.List) {
 	add(grants.EvidenceStopped, restarts.CodeStopped, finding.OK, "stopped")
 	add(grants.EvidenceUnconfirmed, restarts.CodeUnconfirmed, finding.OK, "unconfirmed: not known to use the newest files")
 	return list
-}
-
-// describeDoubts counts the unconfirmed and the stopped services, and says whether a check for revoked
-// access gave no answer. Without any of these it returns "".
-func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
-	var clauses []string
-	add := func(count int, e grants.Evidence) {
-		if count == 1 {
-			clauses = append(clauses, fmt.Sprintf("1 service is %s", e))
-		} else if count > 1 {
-			clauses = append(clauses, fmt.Sprintf("%d services are %s", count, e))
-		}
-	}
-	add(c.Unconfirmed, grants.EvidenceUnconfirmed)
-	add(c.Stopped, grants.EvidenceStopped)
-	if len(h.NotChecked) > 0 {
-		clauses = append(clauses, "revoked access was not checked everywhere")
-	}
-	return strings.Join(clauses, " and ")
 }
