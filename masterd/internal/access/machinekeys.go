@@ -1,0 +1,234 @@
+package access
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// IndexRootKeys returns the sorted names of the present and removed nodes that have each key, by fingerprint.
+func (in Input) IndexRootKeys() map[string][]cluster.Name {
+	holders := map[string][]cluster.Name{}
+	for id, keys := range in.RootKeys {
+		name := in.State.NameOf(id)
+		if in.State.Node(id) == nil {
+			t, ok := in.State.WasRemoved(id)
+			if !ok {
+				continue
+			}
+			name = t.Name
+		}
+		for fingerprint := range keys.Files {
+			holders[fingerprint] = append(holders[fingerprint], name)
+		}
+	}
+	for fingerprint, names := range holders {
+		slices.Sort(names)
+		holders[fingerprint] = slices.Compact(names)
+	}
+	return holders
+}
+
+// lostKey is a default key of a machine that has lost its role.
+type lostKey struct {
+	fingerprint, file string
+	name              cluster.Name // of the machine
+	member            *state.Node  // the machine as a node; nil if it is outside the cluster
+	revocation        revocation
+}
+
+// indexLostKeys returns the keys of former candidates, and of drained, offline and removed nodes, by fingerprint.
+func (in Input) indexLostKeys() map[string][]lostKey {
+	demoted := map[cluster.NodeID]cluster.Version{}
+	for i := range in.Revocations.Keys { // the newest come last
+		k := &in.Revocations.Keys[i]
+		isNodeCertificate := k.Holder.Kind == remaining.Node && k.Credential == remaining.Certificate
+		if isNodeCertificate {
+			demoted[k.Node] = k.Version
+		}
+	}
+
+	lost := map[string][]lostKey{}
+	for _, id := range slices.SortedFunc(maps.Keys(in.RootKeys), state.CompareID) {
+		for fingerprint, file := range in.RootKeys[id].Files {
+			k := lostKey{fingerprint: fingerprint, file: file, member: in.State.Node(id)}
+			if k.member != nil {
+				k.name = k.member.Name
+				k.revocation.version = demoted[id]
+			} else if t, ok := in.State.WasRemoved(id); ok {
+				k.name = t.Name
+				k.revocation.number = t.Removed.Unix()
+				n := in.State.NodeByName(t.Name)
+				hasRejoined := n != nil && in.RootKeys[n.UUID].hasKey(fingerprint)
+				if hasRejoined {
+					k.member = n
+				}
+			}
+
+			if k.hasLostRole() && !k.isOnCandidate() {
+				lost[fingerprint] = append(lost[fingerprint], k)
+			}
+		}
+	}
+	return lost
+}
+
+// hasLostRole reports whether the key's machine was demoted or removed, or is drained or offline.
+func (k lostKey) hasLostRole() bool {
+	wasRevoked := k.revocation != (revocation{})
+	return wasRevoked || (k.member != nil && isOutOfService(k.member))
+}
+
+func (k lostKey) isOnCandidate() bool { return k.member != nil && k.member.Flags.MasterCandidate }
+
+func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offline }
+
+// checkRootKeys lists the lines and connections by which machines that have lost their role can
+// still log in with their default keys.
+func (m *member) checkRootKeys() {
+	if s := m.getRootKeySearch(); len(s.lost) > 0 {
+		s.addLines(m, m.heard.Report.RootKeys)
+		s.addConnections(m, m.heard.Report.Logins.Connections)
+	}
+}
+
+// getRootKeySearch indexes the lost keys on first use. A key that the cluster has revoked has its own entries.
+func (a *assessment) getRootKeySearch() *rootKeySearch {
+	if a.rootKeySearch != nil {
+		return a.rootKeySearch
+	}
+
+	s := &rootKeySearch{assessment: a, lost: a.indexLostKeys(), owners: map[netip.Addr]*state.Node{}}
+	maps.DeleteFunc(s.lost, func(fingerprint string, _ []lostKey) bool { return a.byFingerprint[fingerprint] != nil })
+	a.rootKeySearch = s
+	if len(s.lost) == 0 {
+		return s
+	}
+
+	s.holders = a.IndexRootKeys()
+	for _, n := range a.State.SortedNodes() {
+		for _, address := range n.Addresses {
+			s.owners[address] = n
+		}
+	}
+	return s
+}
+
+// rootKeySearch looks for the lost keys in the nodes' reports.
+type rootKeySearch struct {
+	*assessment
+	lost    map[string][]lostKey       // by fingerprint
+	holders map[string][]cluster.Name  // all machines that have a key, by fingerprint
+	owners  map[netip.Addr]*state.Node // the member that has an address
+}
+
+func (s rootKeySearch) addLines(m *member, r rpc.RootKeysReply) {
+	n := m.node
+	for _, line := range r.Keys {
+		admitsRoot := r.NoLogin == "" && s.isLineInForce(n.UUID, line)
+		if !admitsRoot {
+			continue
+		}
+		for _, k := range s.lost[line.Key.Fingerprint()] {
+			admitsOtherMachine := k.member != n && s.mayComeFrom(k, line.From)
+			if admitsOtherMachine {
+				m.addListed(s.describeLine(k, n, line))
+			}
+		}
+	}
+}
+
+// mayComeFrom reports whether a machine may pass a line's from=. A machine can have addresses that
+// the cluster does not know, so only those of other nodes are certainly not its own.
+func (s rootKeySearch) mayComeFrom(k lostKey, from []netip.Addr) bool {
+	mayBeOwn := func(address netip.Addr) bool { return s.findOtherOwner(k, address) == nil }
+	return len(from) == 0 || slices.ContainsFunc(from, mayBeOwn)
+}
+
+// findOtherOwner returns the node that has an address, unless that is the machine with the key.
+func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node {
+	address = address.Unmap().WithZone("")
+	isOwn := k.member != nil && slices.Contains(k.member.Addresses, address)
+	if isOwn {
+		return nil
+	}
+	return s.owners[address]
+}
+
+func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) exposure {
+	f := k.placeOn(n, remaining.SSHKey)
+	f.setEnd(line.Expires, s.Clocks.FindMargin(n.UUID))
+	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s",
+		line.Line, quote(line.File), k.fingerprint, k.name, k.file)
+	if line.ForcesCommand() {
+		f.detail += ", for a forced command"
+	}
+	deletion := adviseOnNode(n.Name, "delete the line with the key "+k.fingerprint)
+	if plainPath().MatchString(line.File) {
+		deletion.Advice += " from " + quote(line.File)
+	}
+	isSameMachine := func(name cluster.Name) bool { return name == k.name }
+	others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), isSameMachine)
+	if len(others) > 0 {
+		f.detail += "; the same key is on " + safetext.JoinItems(others, maxNames, ", ")
+	}
+	f.remedies = []finding.Remedy{
+		deletion.WithCondition("if nobody needs it"),
+		adviseDismissal("or if the machine may keep this access"),
+	}
+	return f
+}
+
+// addConnections lists a node's connections that have the lost key of another machine. It leaves out
+// those that come from a node which has the same key.
+func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection) {
+	n := m.node
+	for _, c := range connections {
+		for _, k := range s.lost[c.Key] {
+			if k.member == n {
+				continue
+			}
+			other := s.findOtherOwner(k, c.From.Addr())
+			isFromOtherHolder := other != nil && s.RootKeys[other.UUID].hasKey(c.Key)
+			if isFromOtherHolder {
+				continue
+			}
+			f := k.placeOn(n, remaining.Connection)
+			f.detail = fmt.Sprintf("the connection from %s since %s has the key %s, which %s had in %s",
+				quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), k.fingerprint, k.name, k.file)
+			f.remedies = []finding.Remedy{
+				m.adviseKill(c),
+				adviseDismissal("or if the machine may keep this access"),
+			}
+			m.addListed(f)
+		}
+	}
+}
+
+// placeOn returns an exposure on a node. Each key has its own entry, so that a dismissal hides no other key.
+func (k lostKey) placeOn(n *state.Node, credential remaining.Credential) exposure {
+	holder := remaining.Holder{Kind: remaining.Node, Name: string(k.name)}
+	return exposure{
+		entryKey: entryKey{
+			holder:    holder,
+			node:      n.UUID,
+			reason:    remaining.MachineKey,
+			class:     credential,
+			qualifier: " " + k.fingerprint,
+		},
+		name:       n.Name,
+		severity:   remaining.Listed,
+		credential: credential,
+		keys:       []string{k.fingerprint},
+		revocation: k.revocation,
+	}
+}
