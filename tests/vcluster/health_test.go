@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/ui"
 	"rolekey/rpc"
+	"rolekey/tests/internal/agreement"
 )
 
 const (
@@ -192,6 +194,7 @@ func (w *ward) checkFault(f healthFault) {
 	w.Await(f.within, func() error { return master.checkListed(n, f.health) })
 	w.t.Logf("known after %s", time.Since(began))
 	w.Await(time.Second, func() error { return master.checkPage(f.level, string(n.Name)+": "+f.page) })
+	w.WantAgreement(agreement.Failure{Code: finding.Code(f.health), Node: n.Short()})
 	w.checkVerify(n, f.verify)
 	if f.level == ui.LevelError {
 		f.alerts = append(slices.Clone(f.alerts), "StatusError")
