@@ -1868,6 +1868,7 @@ components:
         port: {type: integer, minimum: 0, maximum: 65535}
         host_keys: {type: array, items: {type: string}, description: "as in a .pub file; none: the node has not joined yet"}
         user: {type: string, description: "the account in which people log in; absent: not known"}
+        unaccepted: {type: boolean, description: "the node reports other host keys or another port, which root has not accepted"}
     Sessions:
       description: "Sessions lists root's SSH connections on all nodes."
       type: object

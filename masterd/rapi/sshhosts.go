@@ -19,6 +19,7 @@ func (a *api) listSSHHosts(*http.Request) (any, error) {
 	contacts := a.findAssessor().AssessNodes(s).Contacts
 	for _, n := range s.SortedNodes() {
 		h := wire.SSHHost{Name: n.Name, Addresses: n.Addresses, Port: n.Ports.SSH, HostKeys: []string{}, User: contacts[n.UUID].Readiness.GetAccount()}
+		h.Unaccepted = n.PendingHostKeys != nil
 		for _, k := range n.HostKeys {
 			h.HostKeys = append(h.HostKeys, publicLine(k))
 		}

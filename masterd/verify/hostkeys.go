@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -72,9 +73,9 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 	f := c.reportNode(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it until then: gnt-node accept-host-keys %s",
 		what, joinFingerprints(p.Keys), p.Port, joinFingerprints(n.HostKeys), n.Ports.SSH, n.Name).
 		setCause(what, fmt.Sprintf("%s, port %d", joinFingerprints(p.Keys), p.Port))
-	f.setRemedies(RepairNone,
-		runInCluster("gnt-node accept-host-keys %s", n.Name).WithCondition("if you changed them on that machine"),
-		runInCluster("gnt-node accept-host-keys --reject %s", n.Name).WithCondition("if nobody did"))
+	condition := health.ClassifyHostKeys(p)
+	f.setCondition(condition).setRemedies(RepairNone, condition.ListRemedies(n)...)
+
 	c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	if p.Port != n.Ports.SSH {
 		c.noteCause(f, fault.Unreachable, n.UUID, cluster.NodeID{})

@@ -40,11 +40,15 @@ func adviseOnNodeKey(owner cluster.Name) []finding.Remedy {
 	}
 }
 
-// noteHostKeyChanges names the host keys that wait for a decision. Only workstations use the
+// noteHostKeyChanges names the host keys that root has not accepted. Only workstations use the
 // roster's host keys if no node logs in to another.
 func (c *check) noteHostKeyChanges() {
 	for _, n := range c.s.SortedNodes() {
-		if p := n.PendingHostKeys; p != nil && !p.Rejected {
+		switch p := n.PendingHostKeys; {
+		case p == nil:
+		case p.Rejected:
+			c.reportNotice(string(n.Name) + " still has host keys that were rejected; gnt-cluster status says what to do.")
+		default:
 			c.reportNotice(string(n.Name) + " has new host keys; gnt-cluster ssh-config prints them after: gnt-node accept-host-keys " + string(n.Name))
 		}
 	}

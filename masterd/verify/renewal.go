@@ -5,7 +5,7 @@ import (
 	"encoding/pem"
 	"time"
 
-	"rolekey/internal/finding"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )
@@ -100,21 +100,16 @@ func (c *check) reportMissedRenewal(n *state.Node) {
 		setRemedies(RepairNone, giveAdvice("start it, and the master renews them within seconds"), adviseRemoval(n))
 }
 
-var rapiRemedies = []finding.Remedy{
-	runInCluster("gnt-cluster renew-crypto --rapi-certificate FILE"),
-	runInCluster("gnt-cluster renew-crypto --new-rapi-certificate").WithCondition("or, for one from the cluster's CA"),
-}
-
 // checkRAPICertificate checks the administrator's own certificate, which is not renewed
 // automatically.
 func (c *check) checkRAPICertificate(der []byte) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		c.reportError(CodeClusterCert, "cluster", "", "the remote API's own certificate is not readable: %v", err).
-			setRemedies(RepairNone, rapiRemedies...)
+			setCode(health.CodeRAPICertificate).setRemedies(RepairNone, health.AdviseRAPICertificate()...)
 		return
 	}
 	if f := c.checkExpiry(CodeClusterCert, "cluster", "", "the remote API's own certificate", cert.NotAfter); f != nil {
-		f.setRemedies(RepairNone, rapiRemedies...)
+		f.setCode(health.CodeRAPICertificate).setRemedies(RepairNone, health.AdviseRAPICertificate()...)
 	}
 }

@@ -53,8 +53,8 @@ type Asker interface {
 const (
 	askTimeout  = 5 * time.Second
 	perNode     = 5 * time.Millisecond // the master speaks with all nodes at once
-	certWarning = 30 * 24 * time.Hour
-	certError   = 7 * 24 * time.Hour
+	certWarning = health.CertWarning
+	certError   = health.CertError
 )
 
 // options are the fields of the opcode.

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/agreement"
 )
 
 // newHostKeys gives a machine new host keys, as an administrator would, and returns the
@@ -113,6 +114,7 @@ func TestMachinesHostKeyOfACandidate(t *testing.T) {
 		key := w.newHostKeys(to)
 		w.reloadSSHD(to)
 		all := w.listFingerprints(to) // noded may tell of the first key before the second one is made
+		w.WantAgreement(agreement.Failure{Code: "new-host-keys", Node: to.Name})
 		w.WaitUntil("the host keys of "+to.Short()+" wait", func(ctx context.Context) error {
 			r, err := w.tryAdmin("gnt-cluster", "verify")
 			waiting := regexp.MustCompile(`has new host keys .* gnt-node accept-host-keys ` + regexp.QuoteMeta(to.Name)).FindString(r.Stdout)
@@ -126,6 +128,8 @@ func TestMachinesHostKeyOfACandidate(t *testing.T) {
 			t.Errorf("asks: %s", r.Stderr)
 		}
 		w.admin(0, "gnt-node", "accept-host-keys", "-f", to.Short())
+		w.WaitUntilIdle()
+		w.admin(0, "gnt-cluster", "status") // nothing is left of the last verify
 		w.trusts(from, to, key)
 		w.VerifyCluster()
 	}

@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/internal/agreement"
 )
 
 // newHostKey replaces the host key of the node's sshd, and returns the new one.
@@ -58,6 +61,8 @@ func TestHostKeysSurviveFailover(t *testing.T) {
 			return digest
 		}
 		key, other := candidate.newHostKey(), normal.newHostKey()
+		waiting := agreement.Failure{Code: "new-host-keys", Severity: finding.Warning, Text: "gnt-node accept-host-keys " + string(candidate.Name)}
+		c.WantAgreement(waiting)
 		digest := pending()
 		c.Await(time.Minute, func() error { return c.trusted(other) })
 		first.Crash()
@@ -70,7 +75,22 @@ func TestHostKeysSurviveFailover(t *testing.T) {
 		if c.trusted(key) == nil {
 			t.Error("it is believed before anybody decided")
 		}
+
+		c.WantAgreement(waiting)
+		c.Do(Change{ID: opcode.ClusterVerify})
+		c.wantHostKeyFindings("after a verify", 1)
+
 		c.Must(Change{ID: opcode.NodeAcceptHostKeys, Node: string(candidate.Name), Digest: digest})
+		c.wantHostKeyFindings("after the acceptance", 0)
 		c.Await(Limit, func() error { return c.trusted(key) })
 	})
+}
+
+func (c *Cluster) wantHostKeyFindings(when string, want int) {
+	c.t.Helper()
+	status, err := readJSON[wire.Status](c.Master(), "/2/status")
+	c.must(err)
+	if got := strings.Count(fmt.Sprint(status.Findings), "has new host keys"); got != want {
+		c.t.Errorf("%s: got %d findings about host keys, want %d: %+v", when, got, want, status.Findings)
+	}
 }

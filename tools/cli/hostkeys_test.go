@@ -22,6 +22,9 @@ func TestAcceptHostKeys(t *testing.T) {
 	m.b.Do(state.KindHostKeysClaim, state.HostKeysClaim{
 		Node: statetest.ID(1), Incarnation: 1, Issued: statetest.Epoch.Add(time.Hour), Keys: []cluster.SSHKey{statetest.SSHKey(1, "new")}, Port: 2222,
 	})
+	if r := m.run(Cluster, "ssh-config", "--known-hosts"); r.code != ExitOK || !strings.Contains(r.err, "gnt-node accept-host-keys node1") {
+		t.Errorf("ssh-config: got %+v, want a warning that names the missing step", r)
+	}
 	var ops []map[string]any
 	m.b.OnSubmit = func(id int64, op map[string]any) {
 		ops = append(ops, op)

@@ -178,6 +178,7 @@ var Topics = []Topic{
 		"not-master":             "Only the master knows the status, and this node is not the master.",
 		"local-problem":          "The noded on this machine reports a problem.",
 		"reported-by-old-master": "The master runs an older release, which reports problems without codes.",
+		"rapi-certificate":       "Your own certificate for the remote API expires within 30 days, has expired, or is not readable.",
 		"verify-failed":          `The last run of "gnt-cluster verify" found errors.`,
 		"verify-notice":          "A message from verify for your information.",
 		"verify-repaired":        "Verify repaired a problem.",

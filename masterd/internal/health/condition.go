@@ -34,6 +34,8 @@ const (
 	Overruled      Condition = "overruled"
 	Denying        Condition = "denying"
 	GrantsWithheld Condition = "grants-withheld"
+	NewHostKeys    Condition = "new-host-keys"
+	WrongHostKeys  Condition = "wrong-host-keys"
 	NotJoined      Condition = "not-joined"
 	Offline        Condition = "offline"
 	Unknown        Condition = "unknown"
@@ -50,7 +52,8 @@ type Description struct {
 	Text      string // follows the name of a node
 }
 
-// descriptions lists the conditions, the worst first. Each has the level that verify gives it.
+// descriptions lists the conditions, the worst first. Each has the level that verify gives it,
+// except those about host keys, whose severity in verify depends on ssh_reach.
 var descriptions = []Description{
 	{Fork, finding.Error, "has seen two branches of the candidate map, so revoked access may be back"},
 	{Evicted, finding.Error, "is evicted, but keeps the access of a master candidate"},
@@ -72,6 +75,8 @@ var descriptions = []Description{
 	{WrongClock, finding.Error, "has a clock that differs from most others"},
 	{Denying, finding.Warning, "denies people locally"},
 	{GrantsWithheld, finding.Warning, "waits for root to confirm its grants"},
+	{NewHostKeys, finding.Warning, "has new host keys or a new SSH port that you must accept or reject"},
+	{WrongHostKeys, finding.Warning, "still has host keys or an SSH port that you rejected"},
 	{NotJoined, finding.Warning, "has not joined"},
 	{Offline, finding.Warning, "is set offline"},
 	{Unknown, finding.Unknown, "is in an unknown state"},

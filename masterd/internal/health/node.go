@@ -83,7 +83,7 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		list = slices.Concat(f.examineMap(c), examineMachine(c), examineCandidate(n, c))
 	}
 
-	return append(list, f.examineGrants(n)...)
+	return slices.Concat(list, f.examineGrants(n), f.examineHostKeys(n))
 }
 
 func (f *Facts) examineMap(c *Contact) (list symptoms) {

@@ -77,6 +77,16 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 		return list{adviseInCluster("to see what that map had", "gnt-cluster verify")}
 	case GrantsHeld, GrantsWithheld:
 		return list{adviseInCluster("if its grants are right", "gnt-cluster grants confirm "+name)}
+	case NewHostKeys:
+		return list{
+			adviseInCluster("if you changed them on that machine", "gnt-node accept-host-keys "+name),
+			adviseInCluster("if nobody did", "gnt-node accept-host-keys --reject "+name),
+		}
+	case WrongHostKeys:
+		return list{
+			finding.GiveAdvice("restore the former host keys and port on that machine, and restart its sshd and noded"),
+			adviseInCluster("if the rejection was a mistake", "gnt-node accept-host-keys "+name),
+		}
 	case Locked:
 		return list{finding.RunOnWorkstation("gnt-cluster unlock " + name + " --identity FILE").WithCondition("if you know that the machine is not stolen")}
 	case CannotStore:

@@ -137,5 +137,5 @@ func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List)
 	for _, r := range h.Rotations {
 		list = append(list, health.DescribeRotation(r, h.Now))
 	}
-	return list
+	return append(list, h.CheckRAPICertificate()...)
 }

@@ -100,7 +100,7 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 	if f.Code == codeNodeTime {
 		return areClocksKnown(f, h)
 	}
-	if slices.Contains(wire.GanetiCodes, wire.GanetiCode(f.Code)) {
+	if slices.Contains(wire.GanetiCodes, wire.GanetiCode(f.Code)) || f.Code == health.CodeRAPICertificate {
 		return true
 	}
 	family, _, _ := strings.Cut(string(f.Code), "-")

@@ -21,6 +21,8 @@ type SSHHost struct {
 	Port      uint16       `json:"port"`
 	HostKeys  []string     `json:"host_keys"`      // as in a .pub file; none: the node has not joined yet
 	User      string       `json:"user,omitempty"` // the account in which people log in; absent: not known
+	// Unaccepted says that the node reports other host keys or another port, which root has not accepted.
+	Unaccepted bool `json:"unaccepted,omitempty"`
 }
 
 // FoundKeys lists the SSH keys that open root's account although Rolekey did not write their

@@ -13,8 +13,13 @@ const (
 	sshKilled = -1
 
 	configHint  = "gnt-cluster ssh-config prints the names, addresses and host keys of the nodes for your ssh; give it --via with any node that ssh reaches"
+	hostKeyHint = configHint + ". " + AcceptanceHint
 	accountHint = "For an account with sudo, use --via ACCOUNT@HOST"
 )
+
+// AcceptanceHint names the step without which ssh-config keeps printing a candidate's former keys.
+const AcceptanceHint = "If a master candidate has new host keys or a new SSH port, first log in to the master, " +
+	"for example at its console, and run gnt-node accept-host-keys NODE"
 
 // accountError is a failure that another account of the host may not have.
 type accountError struct{ cause *cluster.Error }
@@ -56,7 +61,9 @@ func describeFailure(to login, exit int, said string) *cluster.Error {
 	case isLoginRefused(said):
 		return failed.WithHint("the key must give root access to that node: a removed or replaced key does not, " +
 			"nor that of a person with a scope (--on) or from another place (--from); see gnt-cluster admin list. " + accountHint)
-	case strings.Contains(said, "Host key verification failed"), strings.Contains(said, "Could not resolve hostname"):
+	case strings.Contains(said, "Host key verification failed"):
+		return failed.WithHint(hostKeyHint)
+	case strings.Contains(said, "Could not resolve hostname"):
 		return failed.WithHint(configHint)
 	case strings.Contains(said, "KnownHostsCommand failed"):
 		return failed

@@ -1,6 +1,11 @@
 package onmaster
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+)
 
 // TestOnlyPassingFailuresAreAwaited: a wait for a failure that stays would hide what ssh has said.
 func TestOnlyPassingFailuresAreAwaited(t *testing.T) {
@@ -13,5 +18,12 @@ func TestOnlyPassingFailuresAreAwaited(t *testing.T) {
 		if err := explainFailure(login{host: "node2", account: root}, sshFailed, said); isPassing(err) != want {
 			t.Errorf("passing is not %t: %v", want, err)
 		}
+	}
+}
+
+func TestRefusedHostKeyNamesAcceptance(t *testing.T) {
+	hint := cluster.HintOf(explainFailure(login{}, sshFailed, "Host key verification failed."))
+	if want := "gnt-node accept-host-keys"; !strings.Contains(hint, want) {
+		t.Errorf("got the hint %q, want one with %q", hint, want)
 	}
 }

@@ -97,6 +97,7 @@ func (a *App) FetchSSHHosts(ctx context.Context) (hosts *wire.SSHHosts, isFromRo
 		if known, from := a.link.FetchHosts(ctx); known != nil {
 			a.PrintWarning("The master was not reached, so this is what %s knows, which may be outdated. %s",
 				from, strings.Join(strings.Fields(failed.Error()), " "))
+			a.PrintNote("%s", onmaster.AcceptanceHint)
 			return known, true, nil
 		}
 	}

@@ -142,6 +142,11 @@ func (c *sshConfig) setHosts(a *core.App, got *wire.SSHHosts) error {
 			return fmt.Errorf("read how ssh reaches %s: %w", h.Name, err)
 		}
 		c.hosts = append(c.hosts, host)
+
+		if h.Unaccepted {
+			a.PrintWarning("%s reports new host keys or a new SSH port. This output has the former ones until you run: "+
+				"gnt-node accept-host-keys %s", h.Name, h.Name)
+		}
 	}
 	if len(absent) > 0 {
 		a.PrintWarning("Left out, because they have not joined yet: %s", strings.Join(absent, ", "))
