@@ -34,6 +34,14 @@ func TestLevel10Vector(t *testing.T) {
 	checkReleasedLog(t, "0.6.0", `"root_keys":{`, `"complete":true`, `"known_to":[`, `"last_revoked":`, `Z","incarnation":1}`)
 }
 
+// TestLevel11Vector is the same for release 0.7.0.
+//
+// The log stores the sightings of three machines, removes one of them, and adds another again at a new
+// address. It also holds a node for a maintenance in Ganeti.
+func TestLevel11Vector(t *testing.T) {
+	checkReleasedLog(t, "0.7.0", `"sightings":{`, `"account":"deploy"`, `"maintenance":true`, `"incarnation":2`)
+}
+
 // checkReleasedLog replays the vector of a release, whose second snapshot must have the members.
 func checkReleasedLog(t *testing.T, release string, members ...string) {
 	read := func(name string) []byte {

@@ -78,6 +78,7 @@ var releasedPages = map[string][]string{
 		"architecture.rst", "index.rst", "limits.rst", "monitoring.rst#health", "monitoring.rst#metrics-and-health-checks",
 		"remaining-access.rst#close-remaining-access",
 	},
+	"0.7.0": {"runbooks.rst"},
 }
 
 func TestPagesThatReleasesNameExist(t *testing.T) {
