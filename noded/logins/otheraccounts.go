@@ -40,13 +40,13 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 			s.awaitEntry(limit, l)
 		}
 
-		// These files exist only if the site has set ExposeAuthInfo for the account.
-		if slices.ContainsFunc(logins, func(l *login) bool { return !l.isFullyLogged() }) {
-			s.readAuthInfo(logins, all, uid)
-			s.findPossibleFiles(logins, uid, listed)
-		}
+		// These files exist only if the site has set ExposeAuthInfo for the account. They are read even if
+		// the journal has the login, because the account may need a second factor that root does not.
+		s.readAuthInfo(logins, all, uid)
+		s.findPossibleFiles(logins, uid, listed)
 
 		for _, l := range logins {
+			l.several = l.several || l.mayHaveUnloggedKey()
 			list = append(list, s.listAccountKeys(l)...)
 		}
 	}
@@ -95,6 +95,13 @@ func (s *Sessions) awaitEntry(ctx context.Context, l *login) {
 			return
 		}
 	}
+}
+
+// mayHaveUnloggedKey reports whether a file that may be the login's has a key that its entry in the
+// journal lacks.
+func (l *login) mayHaveUnloggedKey() bool {
+	isUnlogged := func(key string) bool { return key != l.logged.Key }
+	return l.logged != nil && slices.ContainsFunc(l.auth.deriveIdentity().keys, isUnlogged)
 }
 
 // isFullyLogged reports whether the journal names the only key of a login, or shows that it has none.
