@@ -71,6 +71,9 @@ type KeyOffer struct {
 	// Refused says that all listeners that the node can reach have refused it, and none a valid key.
 	// That proves nothing about logins from other addresses, or with a certificate.
 	Refused bool `json:"refused,omitempty"`
+	// Inconclusive says that all listeners have refused it, but that one of them refuses a valid key, too.
+	// Another offer would prove no more. Releases up to 0.7.0 never set it.
+	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
 // AccountKey is a key in a key file of a local account, or that of an open connection to it.

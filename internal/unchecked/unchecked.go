@@ -22,6 +22,30 @@ const (
 	Connection Kind = "connection"
 )
 
+// Property is a lasting property of a site that keeps a check from giving an answer. It is no fault, and
+// repeating the check does not help.
+type Property string
+
+// The lasting properties.
+const (
+	// DirectoryService: the machine takes accounts from a service such as LDAP.
+	DirectoryService Property = "directory-service"
+	// RefusesProbe: sshd refuses even a valid key when noded offers it, as with AllowUsers.
+	RefusesProbe Property = "refuses-probe"
+	// CertAuthority: an account that cannot become root has a line with cert-authority. Its key files
+	// were read in full.
+	CertAuthority Property = "cert-authority"
+	// NoSystemd: the machine does not run systemd.
+	NoSystemd Property = "no-systemd"
+)
+
+var kindOfProperty = map[Property]Kind{
+	DirectoryService: Directory,
+	RefusesProbe:     SSHD,
+	CertAuthority:    Home,
+	NoSystemd:        Processes,
+}
+
 // Check is one check whose result is not known.
 type Check struct {
 	Kind Kind `json:"kind"`
@@ -29,4 +53,13 @@ type Check struct {
 	Subject string `json:"subject,omitempty"`
 	// Reason is for people. Like Subject it is the node's text, and may not be printable.
 	Reason string `json:"reason,omitempty"`
+	// Lasting is set if such a property is the only reason. Releases up to 0.7.0 never set it.
+	Lasting Property `json:"lasting,omitempty"`
+}
+
+// IsLasting reports whether a lasting property of the site explains the check. A property that this
+// release does not know, or that belongs to another kind of check, explains nothing.
+func (c Check) IsLasting() bool {
+	kind, isKnown := kindOfProperty[c.Lasting]
+	return isKnown && kind == c.Kind
 }

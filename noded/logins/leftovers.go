@@ -76,7 +76,7 @@ type leftovers struct {
 // and with an empty key if they may have an unknown one. With open it also returns the others.
 func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out leftovers) {
 	if s.cfg.NoSystemd {
-		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: "systemd does not run"}}
+		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: "systemd does not run", Lasting: unchecked.NoSystemd}}
 	}
 	if s.cfg.Logind == nil {
 		return out

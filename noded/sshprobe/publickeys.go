@@ -73,7 +73,7 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	case err == nil:
 		return nil, errors.Join(ErrNoKeyNeeded, conn.Close())
 	case isRefusal(err) && !baits[0].Offered.Load():
-		return nil, errors.New("it takes no key as the first method")
+		return nil, errors.New("it takes no key as the first method (AuthenticationMethods, PubkeyAuthentication)")
 	}
 	return readAnswers(baits, isRefusal(err) || tooMany(err)), raw.explainFailure(ctx, "authentication", err)
 }

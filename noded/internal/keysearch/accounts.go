@@ -28,7 +28,7 @@ const (
 	accountsTime   = 3 * time.Second
 	accountsAtOnce = 8
 	maxBlocked     = 64 // reads that have not returned; each holds a thread. Privileged accounts get as many more
-	keysOfAccount  = 16
+	keysOfAccount  = 16 // limit for the keys of present people, and again for unknown keys
 	// maxAge is how long a result is used unless the master asks for a new one. Reading homes may mount them.
 	maxAge = time.Hour
 )
@@ -61,13 +61,15 @@ type Accounts struct {
 type content struct {
 	keys        []rpc.AccountKey // without their privileges
 	authorities cluster.Digest   // of the keys in lines with cert-authority; zero without such a line
+	authority   rpc.AccountKey   // the first line with cert-authority
+	privilege   string           // the account's privilege when it was read, which decides whether unknown keys are kept
 	err         error            // why there may be more
 }
 
 // Found is the result of a search in other accounts.
 type Found struct {
 	// Keys has the lost keys, and then some other keys of privileged accounts, which may have been
-	// revoked before this node joined.
+	// revoked before this node joined, or belong to a machine that has lost its role.
 	Keys      []rpc.AccountKey
 	Unchecked []unchecked.Check
 }
@@ -88,8 +90,6 @@ func (s *Accounts) AddSources(r *rpc.RootKeysReply) {
 	}
 }
 
-var errAuthority = errors.New("a line with cert-authority admits keys that no file lists")
-
 // Search looks for lost keys in other accounts. It always reads those that it could not read last time.
 func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	s.mu.Lock()
@@ -108,24 +108,26 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	var out Found
 	authorities := map[string]cluster.Digest{}
 	privilegeOf := map[string]string{}
-	var unread []unchecked.Check
+	var unread, certified []unchecked.Check
 	for _, a := range accounts {
 		c := s.contents[a.Name]
 		out.Keys = append(out.Keys, c.keys...)
 		privilegeOf[a.Name] = a.privilege
-		if hasAuthority := c.authorities != (cluster.Digest{}); hasAuthority && a.privilege != "" {
+
+		hasAuthority := c.authorities != (cluster.Digest{})
+		if hasAuthority && a.privilege != "" {
 			authorities[a.Name] = c.authorities
-		} else if hasAuthority {
-			c.err = cmp.Or(c.err, errAuthority)
 		}
 		if c.err != nil {
 			unread = append(unread, describeUnread(a.Name, c.err))
+		} else if hasAuthority && a.privilege == "" {
+			certified = append(certified, describeAuthority(c.authority))
 		}
 	}
 	s.authorities.Store(&authorities)
 
 	out.Keys = append(out.Keys, q.Connections...)
-	out.Unchecked = slices.Concat(rights.gaps, summarizeUnread(unread))
+	out.Unchecked = slices.Concat(rights.gaps, summarizeUnread(unread), summarizeUnread(certified))
 	for i, k := range out.Keys {
 		privilege, isListed := privilegeOf[k.Account]
 		if !isListed {
@@ -161,10 +163,12 @@ func (f *Found) separateUnidentified() {
 	f.Unchecked = append(f.Unchecked, gaps...)
 }
 
-// truncateKeys keeps the keys that matter most.
+// truncateKeys keeps the keys that matter most. Among keys that are not lost, connections come first,
+// because the homes of a directory service alone may have more lines than fit.
 func (f *Found) truncateKeys(lost, ofPerson map[string]bool) {
 	rank := func(k rpc.AccountKey) int {
-		return 4*rankFirst(lost[k.Key]) + 2*rankFirst(k.Privilege != "") + rankFirst(ofPerson[k.Key])
+		isPreferred := ofPerson[k.Key] || (!lost[k.Key] && k.File == "")
+		return 4*rankFirst(lost[k.Key]) + 2*rankFirst(k.Privilege != "") + rankFirst(isPreferred)
 	}
 	slices.SortStableFunc(f.Keys, func(a, b rpc.AccountKey) int { return rank(a) - rank(b) })
 	if len(f.Keys) > rpc.MaxAccountKeys && lost[f.Keys[rpc.MaxAccountKeys].Key] {
@@ -189,7 +193,7 @@ func indexKeys(keys []cluster.SSHKey) map[string]bool {
 }
 
 // guessDirectoryAccounts returns an account for each folder in /home that is no local account's. If
-// /home cannot be listed, it returns those of the last search.
+// /home cannot be listed, it adds a gap to rights, and returns those of the last search.
 func (s *Accounts) guessDirectoryAccounts(ctx context.Context, rights *privileges) (list []account) {
 	ctx, cancel := slack.WithTimeout(ctx, accountTime)
 	defer cancel()
@@ -199,7 +203,8 @@ func (s *Accounts) guessDirectoryAccounts(ctx context.Context, rights *privilege
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
-	if err != nil { // the directory is reported as not checked in any case
+	if err != nil && !isMissing(err) {
+		rights.gaps = append(rights.gaps, describeUnread("", fmt.Errorf("/home cannot be listed: %w", err)))
 		names = slices.Sorted(maps.Keys(s.contents))
 	}
 	for _, name := range names {
@@ -225,7 +230,7 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 	for _, a := range accounts {
 		c, ok := s.contents[a.Name]
 		next[a.Name] = c
-		if outdated || !ok || c.err != nil {
+		if outdated || !ok || c.err != nil || c.privilege != a.privilege {
 			due = append(due, a)
 		}
 	}
@@ -233,7 +238,11 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 	begin := func(a account) awaitFunc[content] { return s.beginAccount(ctx, q, a, lost) }
 	for i, await := range task.Map(due, accountsAtOnce, begin) {
 		c, err := await(ctx)
+		if errors.Is(err, errNoAnswer) {
+			err = fmt.Errorf("%s: %w", due[i].Home, err)
+		}
 		c.err = err
+		c.privilege = due[i].privilege
 		if err != nil {
 			c.addEarlier(next[due[i].Name])
 		}
@@ -267,7 +276,8 @@ func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost ma
 	return await
 }
 
-// readAccount returns the first line of each key: all lost ones, and some others, people's first.
+// readAccount returns the first line of each key: all lost ones, some of present people, and in a
+// privileged account some unknown ones, among which the master looks for the keys of machines.
 func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
 
@@ -276,6 +286,7 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 	add := func(line sshkeys.ForeignKey, k rpc.AccountKey) {
 		if slices.Contains(line.Options, "cert-authority") {
 			c.authorities = cluster.DigestOf(fmt.Appendln(nil, c.authorities, k.Key))
+			c.authority = cmp.Or(c.authority, k)
 		}
 		switch {
 		case seen[k.Key]:
@@ -301,7 +312,6 @@ func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) 
 		}))
 	}
 
-	others = append(ofPeople, others...)
-	c.keys = append(c.keys, others[:min(len(others), keysOfAccount)]...)
+	c.keys = slices.Concat(c.keys, ofPeople[:min(len(ofPeople), keysOfAccount)], others)
 	return c, err
 }

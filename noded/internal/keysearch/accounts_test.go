@@ -209,7 +209,7 @@ func TestAccountsOfDirectory(t *testing.T) {
 		if len(found.Keys) != 2 || found.Keys[0].Privilege != notLocal || found.Keys[1].Privilege != notLocal {
 			t.Errorf("keys %+v", found.Keys)
 		}
-		if len(found.Unchecked) != 1 || found.Unchecked[0].Kind != unchecked.Directory {
+		if len(found.Unchecked) != 1 || found.Unchecked[0].Lasting != unchecked.DirectoryService {
 			t.Errorf("not checked: %+v", found.Unchecked)
 		}
 	})

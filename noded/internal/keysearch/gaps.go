@@ -2,6 +2,7 @@ package keysearch
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -14,7 +15,18 @@ import (
 const maxNamed = 5
 
 func describeUnasked(endpoint string, err error) unchecked.Check {
-	return unchecked.Check{Kind: unchecked.SSHD, Subject: endpoint, Reason: sshprobe.OneLine(err)}
+	c := unchecked.Check{Kind: unchecked.SSHD, Subject: endpoint, Reason: sshprobe.OneLine(err)}
+	if errors.Is(err, errRefusesValid) {
+		c.Lasting = unchecked.RefusesProbe
+	}
+	return c
+}
+
+// describeAuthority returns the gap for a line with cert-authority in an account that cannot become root.
+func describeAuthority(line rpc.AccountKey) unchecked.Check {
+	c := describeUnread(line.Account, fmt.Errorf("line %d of %s has cert-authority", line.Line, line.File))
+	c.Lasting = unchecked.CertAuthority
+	return c
 }
 
 func describeUnread(account string, err error) unchecked.Check {

@@ -163,6 +163,11 @@ func TestRefusalNeedsAcceptedValidKey(t *testing.T) {
 		if got[0].Refused != c.refused || (got[0].AcceptedBy != "") != c.accepted || len(gaps) != c.gaps {
 			t.Errorf("%s: %+v, not checked %+v", name, got, gaps)
 		}
+
+		isLasting := len(gaps) > 0 && gaps[0].IsLasting()
+		if want := c.gaps > 0 && c.failures == 0; isLasting != want || got[0].Inconclusive != (want && !c.accepted) {
+			t.Errorf("%s: got %+v and %+v, want lasting to be %t", name, got, gaps, want)
+		}
 	}
 }
 

@@ -131,7 +131,12 @@ func (p *privileges) isDirectory(service string) bool {
 
 func (p *privileges) noteDirectory(database, service string) {
 	p.noteDoubt("a directory service may give rights: " + service)
-	gap := unchecked.Check{Kind: unchecked.Directory, Subject: service, Reason: "the accounts of the directory service " + service + " cannot be listed"}
+	gap := unchecked.Check{
+		Kind:    unchecked.Directory,
+		Subject: service,
+		Reason:  "the accounts of " + service + " in /etc/nsswitch.conf cannot be listed",
+		Lasting: unchecked.DirectoryService,
+	}
 	if database == "passwd" && !slices.Contains(p.gaps, gap) {
 		p.hasDirectory = true
 		p.gaps = append(p.gaps, gap)

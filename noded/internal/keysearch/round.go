@@ -155,5 +155,17 @@ func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]a
 		}
 	}
 
+	markInconclusive(offers, gaps)
 	return outcome{offers: offers, gaps: slices.Clip(gaps)}
+}
+
+// markInconclusive marks the offers without an answer, if lasting properties explain all gaps of their round.
+func markInconclusive(offers []rpc.KeyOffer, gaps []unchecked.Check) {
+	hasFailure := slices.ContainsFunc(gaps, func(c unchecked.Check) bool { return !c.IsLasting() })
+	if len(gaps) == 0 || hasFailure {
+		return
+	}
+	for i, o := range offers {
+		offers[i].Inconclusive = !o.Refused && o.AcceptedBy == ""
+	}
 }
