@@ -11,7 +11,7 @@ import (
 // The findings that say what the list rests on. They leave nothing open.
 const (
 	CodeReceipt     finding.Code = "receipt"      // what the nodes have done about removed keys
-	CodeNotSearched finding.Code = "not-searched" // an sshd that was not asked, or files that were not read
+	CodeNotSearched finding.Code = "not-searched" // why a check gave no answer, and what to do about it
 	CodeNotChecked  finding.Code = "not-checked"  // a check that gave no answer
 	CodeKeyComment  finding.Code = "key-comment"  // an unknown key whose comment names a removed person
 	// CodeSummary says in one line what remains of the access of a node or of people, and what was not checked.

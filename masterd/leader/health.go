@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -22,7 +23,10 @@ func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
 	f.Remaining = l.Remaining()
 	f.Rotations = l.Rotations()
 	f.Services = l.rotator.ListServices(st)
-	f.NotChecked = l.DescribeSearch(nil).SelectCode(remaining.CodeNotChecked)
+
+	gaps, areLasting := access.DescribeGaps(l.observeAccess())
+	f.NotChecked = gaps.SelectCode(remaining.CodeNotSearched)
+	f.HasOnlyLastingGaps = areLasting
 	return health.Assess(f)
 }
 

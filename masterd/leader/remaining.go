@@ -135,6 +135,7 @@ func (l *Leader) observeAccess() access.Input {
 	in.Unrecorded = l.unrecorded.describeRecovery(in)
 	in.Rotations = l.Rotations()
 	in.RootKeys = l.rootKeys.copyKeys(st)
+	in.RootKeyProblems = l.rootKeys.copyProblems()
 
 	l.access.mu.Lock()
 	defer l.access.mu.Unlock()
@@ -189,6 +190,7 @@ func (l *Leader) Remaining() remaining.List {
 
 // RefreshRemaining implements access.Lister.
 func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
+	l.askForMissingRootKeys(ctx)
 	return l.refreshRemaining(ctx, l.observeAccess(), false)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,9 @@ const (
 	rootKeysRetry    = 10 * time.Second // after a failure
 )
 
+// missingKeysTimeout is the longest time for which askForMissingRootKeys delays a command.
+const missingKeysTimeout = 2 * time.Second
+
 // rootKeysStoreDelay is the longest time for which a revocation delays the storing of newly proved keys.
 const rootKeysStoreDelay = 5 * time.Second
 
@@ -37,6 +41,7 @@ type rootKeyWatch struct {
 	mu       sync.Mutex
 	first    cluster.Version // of a map that names this node master
 	keys     map[cluster.NodeID]access.RootKeys
+	problems map[cluster.NodeID]string // why a node's last reply lacked a key; the state does not store that
 	requests map[cluster.NodeID]rootKeyRequest
 }
 
@@ -55,7 +60,19 @@ type rootKeyOccasion struct {
 }
 
 func newRootKeyWatch() *rootKeyWatch {
-	return &rootKeyWatch{changed: make(chan struct{}, 1), keys: map[cluster.NodeID]access.RootKeys{}, requests: map[cluster.NodeID]rootKeyRequest{}}
+	return &rootKeyWatch{
+		changed:  make(chan struct{}, 1),
+		keys:     map[cluster.NodeID]access.RootKeys{},
+		problems: map[cluster.NodeID]string{},
+		requests: map[cluster.NodeID]rootKeyRequest{},
+	}
+}
+
+// copyProblems returns why the last replies of nodes lacked a key.
+func (w *rootKeyWatch) copyProblems() map[cluster.NodeID]string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.problems)
 }
 
 // copyKeys returns the keys that this master knows, with those that earlier ones have stored.
@@ -134,6 +151,7 @@ func (w *rootKeyWatch) forgetNodes(st *state.State) {
 		removed[t.UUID] = true
 	}
 	maps.DeleteFunc(w.keys, func(id cluster.NodeID, _ access.RootKeys) bool { return st.Node(id) == nil && !removed[id] })
+	maps.DeleteFunc(w.problems, func(id cluster.NodeID, _ string) bool { return st.Node(id) == nil && !removed[id] })
 	maps.DeleteFunc(w.requests, func(id cluster.NodeID, r rootKeyRequest) bool { return st.Node(id) == nil && !r.running })
 }
 
@@ -195,12 +213,30 @@ func (w *rootKeyWatch) addReply(st *state.State, id cluster.NodeID, reply rpc.Ma
 		isUnchanged := len(w.keys[id].Files) == len(before.Files) // keys are only added
 		if isUnchanged {
 			w.keys[id] = after
+			delete(w.problems, id)
+			if reply.Problem != "" {
+				w.problems[id] = sanitizeText(reply.Problem)
+			}
 		}
 		w.mu.Unlock()
 		if isUnchanged {
 			return before.Complete || !known
 		}
 	}
+}
+
+// askForMissingRootKeys repeats the request to the nodes that could not read one of root's keys, so that
+// a repair shows at once. It leaves out candidates, whose keys nobody looks for.
+func (l *Leader) askForMissingRootKeys(ctx context.Context) {
+	ctx, cancel := slack.WithTimeout(ctx, missingKeysTimeout)
+	defer cancel()
+
+	st := l.cfg.Raft.State()
+	task.ForEach(slices.Collect(maps.Keys(l.rootKeys.copyProblems())), accessAtOnce, func(_ int, id cluster.NodeID) {
+		if n := st.Node(id); n != nil && !n.Flags.MasterCandidate && l.push.contacts.getContact(id).Failures == 0 {
+			_ = l.askRootKeys(ctx, id) // its earlier reply counts
+		}
+	})
 }
 
 // RefreshRootKeys asks the nodes that answer for root's default keys. It returns the present and

@@ -44,7 +44,9 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 
 	if h.Leads {
 		out.Remaining = new(len(h.Remaining))
-		out.NotChecked = a.describeSearch(seesPeople(r)).SelectCode(remaining.CodeNotChecked)
+		gaps := a.describeSearch(seesPeople(r))
+		out.NotChecked = gaps.SelectCode(remaining.CodeNotChecked)
+		out.NotSearched = gaps.SelectCode(remaining.CodeNotSearched)
 	}
 	if v.Verify != nil {
 		out.Verified = v.Verify.Time.UTC()

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/textform"
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -53,15 +55,34 @@ func (c *check) reportRemaining() {
 		f.adoptFinding(shared[i])
 	}
 
-	for _, f := range c.ask.DescribeSearch(nil) {
-		if f.Code == remaining.CodeNotSearched { // its details may name people
-			c.reportNotice(f.Summarize() + "; noded check on the node says what.")
-		} else if access.IsMachineGap(f) {
-			c.reportNotice(f.Summarize() + ".")
-		}
+	for _, f := range c.ask.DescribeSearch(nil).SelectCode(remaining.CodeNotSearched) {
+		c.reportGap(f)
 	}
 
 	c.forEachAnswer(c.reportDenials)
+}
+
+// reportGap records a notice about a check that gave no answer, with its reasons and remedies.
+func (c *check) reportGap(f finding.Finding) {
+	f.Code = textform.CodeVerifyNotice
+	c.notices = append(c.notices, f)
+
+	line := f.Summarize()
+	if details := f.ListDetails(); len(details) > 0 {
+		line += ": " + strings.Join(details, "; ")
+	}
+	for rest := f.Remedies; len(rest) > 0; {
+		var remedy finding.Remedy
+		remedy, rest = finding.JoinNodes(rest, finding.MaxNamed)
+		line += ". Remedy: " + textform.FormatRemedies([]finding.Remedy{remedy})
+	}
+
+	// Readers without the permission admin get no line that begins with people, so they need one of their own.
+	if len(f.People) > 0 {
+		c.writeRemark(f.Summarize() + ".")
+		line = textform.FormatIncompletePerson(strings.Join(f.People, ", ")) + ": " + line
+	}
+	c.writeRemark(line + ".")
 }
 
 // classifyEntry returns the error code of an entry, and the object that it is reported for.

@@ -58,9 +58,11 @@ func TestUnusableRootKeyIsNotChecked(t *testing.T) {
 	says(t, r.Stdout+r.Stderr, gap)
 
 	w.WaitUntilIdle()
+	for _, command := range []string{"status", "remaining", "verify"} {
+		says(t, w.admin(0, "gnt-cluster", command).Stdout, filepath.Base(file))
+	}
+
 	w.Check(os.Remove(file))
-	w.admin(0, "gnt-cluster", "admin", "found")
-	w.WaitUntilIdle()
 	if got := w.admin(0, "gnt-cluster", "verify").Stdout; strings.Contains(got, gap) {
 		t.Errorf("without the file, got\n%s\nwant no gap", got)
 	}

@@ -36,7 +36,8 @@ var Topics = []Topic{
 	{"Administrators", map[finding.Code]string{
 		"receipt": "A summary of what the nodes did to enforce the removal of a person's SSH keys, or a node's loss of its role.",
 		"not-searched": "The search for remaining access may be incomplete. For example, " +
-			"noded did not test whether an sshd still accepts the revoked key, or did not read the key files of some accounts.",
+			"noded did not test whether an sshd still accepts the revoked key, or did not read the key files of some accounts. " +
+			"The detail of a node names the file or setting, if there is one.",
 		"access-expired":  "The person's expiry time has passed, so their keys do not work.",
 		"access-kept":     "The team file was applied only in part (--revoke-only), and a person still has access that the file does not allow.",
 		"access-unlisted": "The master runs an older release that cannot list remaining access.",

@@ -38,6 +38,8 @@ type Input struct {
 	RootKeys   map[cluster.NodeID]RootKeys // also of removed nodes
 	Unrecorded Unrecorded
 	Rotations  []grants.Rotation // of the roots of the services' certificate authorities
+	// RootKeyProblems says why the last reply of a machine lacked one of its keys, in its own words.
+	RootKeyProblems map[cluster.NodeID]string
 	// DemotionHints has the hints with which jobs would refuse those of ListUncopiedDemotions.
 	DemotionHints map[cluster.NodeID]string
 

@@ -3,9 +3,9 @@ package access
 import (
 	"cmp"
 	"slices"
+	"strings"
 
-	"rolekey/internal/finding"
-	"rolekey/internal/lists"
+	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/internal/unchecked"
 	"rolekey/masterd/state"
@@ -52,20 +52,49 @@ var gapOfCheck = map[unchecked.Kind]gap{
 	unchecked.Processes:  gapProcesses,
 }
 
-// gaps has the nodes of each gap that applies. A node's detail is the directory, account or listener.
-// A gap that is about no particular node is present with a nil value.
-type gaps map[gap][]finding.Subject
+// gapPlace is one place at which a check gave no answer.
+type gapPlace struct {
+	node    cluster.Name
+	subject string             // the directory service, account or listener; it may be empty
+	reason  string             // why there is no answer, with the file or setting; mostly the node's own words
+	lasting unchecked.Property // empty unless a lasting property of the site is the only reason
+}
+
+// gaps has the places of each gap that applies. A gap that is about no particular node is present with a
+// nil value.
+type gaps map[gap][]gapPlace
+
+func (all gaps) notePlace(g gap, place gapPlace) { all[g] = append(all[g], place) }
 
 func (all gaps) noteNode(m *member, g gap, applies bool) {
 	if applies {
-		all[g] = append(all[g], finding.AboutNode(m.node.Name, "")...)
+		all.notePlace(g, gapPlace{node: m.node.Name})
 	}
+}
+
+// noteCheck notes a check to which a node got no answer.
+func (all gaps) noteCheck(m *member, c unchecked.Check) {
+	place := gapPlace{node: m.node.Name, subject: c.Subject, reason: c.Reason}
+	if c.IsLasting() {
+		place.lasting = c.Lasting
+	}
+	all.notePlace(cmp.Or(gapOfCheck[c.Kind], gapOtherCheck), place)
 }
 
 // noteReport notes a report that is missing or incomplete.
 func (all gaps) noteReport(m *member, r *Report) {
-	isIncomplete := r == nil || r.hasProblems()
-	all.noteNode(m, gapNoReport, isIncomplete)
+	place := gapPlace{node: m.node.Name}
+	switch {
+	case r == nil && !m.heard.Answers:
+		place.reason = "the node does not answer"
+	case r == nil:
+		place.reason = cmp.Or(quote(m.heard.ReportError), "its report has not arrived yet")
+	case r.hasProblems():
+		place.reason = quote(strings.Join(slices.Concat(r.RootKeys.Problems, r.Logins.Problems), "; "))
+	default:
+		return
+	}
+	all.notePlace(gapNoReport, place)
 }
 
 // noteSearch notes the checks for revoked keys to which a report has no answer. isUnasked says that it
@@ -73,16 +102,43 @@ func (all gaps) noteReport(m *member, r *Report) {
 func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 	search := cmp.Or(r.Search, &rpc.KeySearch{})
 	all.noteNode(m, gapOlderNode, !search.NodeKeys)
-	for _, c := range slices.Concat(search.Unchecked, r.Logins.Unchecked) {
-		g := cmp.Or(gapOfCheck[c.Kind], gapOtherCheck)
-		all[g] = append(all[g], finding.AboutNode(m.node.Name, c.Subject)...)
-		if g == gapSSHD { // it explains the missing answer
+
+	for _, c := range r.listChecks() {
+		all.noteCheck(m, c)
+		explainsSilence := c.Kind == unchecked.SSHD && (!c.IsLasting() || !r.awaitsAnswer())
+		if explainsSilence {
 			isUnasked = false
 		}
 	}
-	hasOnlyNotes := len(search.Notes) > 0 && len(search.Unchecked) == 0
-	hasUnnamedGap := isUnasked || hasOnlyNotes || r.isSearchCut
-	all.noteNode(m, gapNotSearched, hasUnnamedGap)
+
+	if hasOnlyNotes := len(search.Notes) > 0 && len(search.Unchecked) == 0; hasOnlyNotes {
+		all.notePlace(gapNotSearched, gapPlace{node: m.node.Name, reason: quote(strings.Join(search.Notes, "; "))})
+	} else {
+		all.noteNode(m, gapNotSearched, isUnasked || r.isSearchCut)
+	}
+}
+
+// noteAccountSearch notes the checks for a machine's own keys to which a report has no answer. These keys
+// are not offered to sshd, and count only in accounts that can become root.
+func (all gaps) noteAccountSearch(m *member, r *Report) {
+	all.noteNode(m, gapOlderNode, r.Search == nil || !r.Search.NodeKeys)
+	all.noteNode(m, gapNotSearched, r.isSearchCut)
+	for _, c := range r.listChecks() {
+		isUnrelated := c.Kind == unchecked.SSHD || c.Kind == unchecked.Processes || c.Lasting == unchecked.CertAuthority
+		if !isUnrelated {
+			all.noteCheck(m, c)
+		}
+	}
+}
+
+// areLasting reports whether lasting properties of the site explain all gaps.
+func (all gaps) areLasting() bool {
+	for _, places := range all {
+		if len(places) == 0 || slices.ContainsFunc(places, func(p gapPlace) bool { return p.lasting == "" }) {
+			return false
+		}
+	}
+	return true
 }
 
 // noteEntries notes the entries that put every removal in doubt.
@@ -93,28 +149,9 @@ func (all gaps) noteEntries(list remaining.List) {
 		case isAboutRecovery:
 			all[gapRecovery] = nil
 		case e.Reason == remaining.CopiedMachine:
-			all[gapCopy] = append(all[gapCopy], finding.AboutNode(e.Node, "")...)
+			all.notePlace(gapCopy, gapPlace{node: e.Node})
 		}
 	}
-}
-
-// listFindings returns one finding for each gap. The names of accounts count as those of people.
-func (all gaps) listFindings() (list finding.List) {
-	for _, g := range gapOrder {
-		nodes, ok := all[g]
-		if !ok {
-			continue
-		}
-		f := remaining.DescribeUnchecked(string(g), nodes)
-		for _, n := range nodes {
-			namesAccount := (g == gapHome || g == gapConnection) && n.Detail != ""
-			if namesAccount && len(f.People) < maxNames {
-				f.People = lists.AppendNew(f.People, n.Detail)
-			}
-		}
-		list = append(list, f)
-	}
-	return list
 }
 
 // lacksAnswer reports whether sshd has neither accepted nor refused the offer of a key that matters.
@@ -177,6 +214,9 @@ func (p *prover) noteGaps(m *member) {
 		return
 	}
 	note(gapOtherSource, r.RootKeys.OtherKeys)
+	if len(p.RootKeys[p.Loss.Node].Files) > 0 {
+		p.unchecked.noteAccountSearch(m, r)
+	}
 	if !p.wasCandidate() { // the other checks are about the keys of a candidate
 		return
 	}
@@ -211,5 +251,8 @@ func (p *prover) noteOwnGaps() {
 	}
 	if !p.knowsRootKeys(p.Loss.Node) {
 		p.unchecked[gapRootKeys] = nil
+		if problem := p.RootKeyProblems[p.Loss.Node]; problem != "" { // the job prints only the summary
+			p.unchecked.notePlace(gapRootKeys, gapPlace{node: p.Loss.Name, subject: quote(problem)})
+		}
 	}
 }

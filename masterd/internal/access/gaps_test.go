@@ -65,7 +65,7 @@ func TestPeopleAndNodesHaveTheSameGaps(t *testing.T) {
 		}
 		_, ofNode, _ := d.prove(t)
 		in := d.observe()
-		if !slices.ContainsFunc(DescribeSearch(in, nil), IsMachineGap) {
+		if !strings.Contains(remaining.FormatUnchecked(DescribeSearch(in, nil)), string(gapRootKeys)) {
 			t.Error("no notice of the demoted node whose own keys are not known")
 		}
 		in.RootKeys = map[cluster.NodeID]RootKeys{statetest.ID(3): {Complete: true}}

@@ -3,7 +3,6 @@ package access
 import (
 	"slices"
 
-	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -117,7 +116,7 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 			continue
 		}
 		if slices.ContainsFunc(list, isUnchecked) || slices.ContainsFunc(a.examineMachine(machine).listSightings(), isUnknown) {
-			all[gapRemoved] = append(all[gapRemoved], finding.AboutNode(machine.Name, "")...)
+			all.notePlace(gapRemoved, gapPlace{node: machine.Name})
 		}
 	}
 }

@@ -158,12 +158,24 @@ func (r *Report) hasConnection(id connection) bool {
 // hasProblems reports whether the lists of key files or of logins may be incomplete.
 func (r *Report) hasProblems() bool { return len(r.RootKeys.Problems)+len(r.Logins.Problems) > 0 }
 
+// listChecks returns the checks to which the node has reported that it got no answer.
+func (r *Report) listChecks() []unchecked.Check {
+	return slices.Concat(cmp.Or(r.Search, &rpc.KeySearch{}).Unchecked, r.Logins.Unchecked)
+}
+
 // IsIncomplete reports whether a check has failed that may succeed later.
 func (r *Report) IsIncomplete() bool {
-	hasGap := func(kind unchecked.Kind) bool { return r.hasGap(kind, "") }
-	return r.hasProblems() ||
-		r.lacksAnswer(func(string) bool { return true }) ||
-		slices.ContainsFunc([]unchecked.Kind{unchecked.SSHD, unchecked.Home, unchecked.Processes, unchecked.Connection}, hasGap)
+	maySucceed := func(c unchecked.Check) bool {
+		namesDirectory := c.Kind == unchecked.Directory && c.Subject != "" // older releases do not mark it
+		return !c.IsLasting() && !namesDirectory
+	}
+	return r.hasProblems() || r.awaitsAnswer() || slices.ContainsFunc(r.listChecks(), maySucceed)
+}
+
+// awaitsAnswer reports whether sshd has yet to answer the offer of some key.
+func (r *Report) awaitsAnswer() bool {
+	isAwaited := func(o rpc.KeyOffer) bool { return !o.Refused && o.AcceptedBy == "" && !o.Inconclusive }
+	return r.Search != nil && slices.ContainsFunc(r.Search.Offers, isAwaited)
 }
 
 // DropRefusals makes sshd's refusals of these keys count as no answer.
@@ -171,6 +183,7 @@ func (r *Report) DropRefusals(keys []string) {
 	for i, o := range cmp.Or(r.Search, &rpc.KeySearch{}).Offers {
 		if slices.Contains(keys, o.Key) {
 			r.Search.Offers[i].Refused = false
+			r.Search.Offers[i].Inconclusive = false
 		}
 	}
 }

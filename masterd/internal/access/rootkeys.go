@@ -1,10 +1,10 @@
 package access
 
 import (
+	"cmp"
 	"maps"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/machinekey"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -78,18 +78,35 @@ func (a *assessment) noteRootKeyGaps(all gaps) {
 	for _, k := range a.listLostCertificates() {
 		wasCandidate[k.Node] = true
 	}
-	needsReports := all[gapNoReport] == nil && len(a.indexLostKeys()) > 0
+
+	holders := map[cluster.Name]bool{}
+	for _, keys := range a.indexLostKeys() {
+		for _, k := range keys {
+			holders[k.name] = true
+		}
+	}
+
 	for _, n := range a.State.SortedNodes() {
-		m := a.describeMember(n)
 		hasLostRole := !n.Flags.MasterCandidate && (wasCandidate[n.UUID] || isOutOfService(n))
-		all.noteNode(m, gapRootKeys, hasLostRole && !a.knowsRootKeys(n.UUID))
-		all.noteNode(m, gapNoReport, needsReports && m.heard.Report == nil)
+		if hasLostRole && !a.knowsRootKeys(n.UUID) {
+			reason := cmp.Or(quote(a.RootKeyProblems[n.UUID]), "the node has not proved which keys root has in .ssh")
+			all.notePlace(gapRootKeys, gapPlace{node: n.Name, reason: reason})
+		}
+
+		isOnlyHolder := len(holders) == 1 && holders[n.Name] && hasLostRole
+		if len(holders) > 0 && !isOnlyHolder {
+			all.noteRootKeySearch(a.describeMember(n))
+		}
 	}
 }
 
-// IsMachineGap reports whether a finding is about machines whose default keys are not known, or about
-// removed ones. No node's note or silence explains these gaps.
-func IsMachineGap(f finding.Finding) bool {
-	isSame := func(g gap) bool { return f.Text == remaining.DescribeUnchecked(string(g), nil).Text }
-	return isSame(gapRootKeys) || isSame(gapRemoved)
+// noteRootKeySearch notes what a node has left out of the search for the keys of other machines.
+func (all gaps) noteRootKeySearch(m *member) {
+	r := m.heard.Report
+	if r == nil || !m.heard.Answers || m.heard.MissedReport {
+		all.noteReport(m, nil)
+		return
+	}
+	all.noteReport(m, r)
+	all.noteAccountSearch(m, r)
 }

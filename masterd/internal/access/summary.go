@@ -16,19 +16,14 @@ import (
 
 // DescribeSearch says what the list of remaining access rests on: what the nodes have done about the
 // SSH keys that these people have lost last, what they have not checked, and the summary. Without people
-// it returns only what was not checked, for all revoked keys.
+// it returns the findings of [DescribeGaps].
 func DescribeSearch(in Input, people []string) (list finding.List) {
-	a := newAssessment(in)
 	if len(people) == 0 {
-		unchecked := gaps{}
-		if in.HasRevokedSSHKeys() {
-			list = a.describeNotes()
-			unchecked = a.findGaps(a.keys, false)
-		}
-		a.noteRootKeyGaps(unchecked)
-		return append(list, unchecked.listFindings()...)
+		list, _ = DescribeGaps(in)
+		return list
 	}
 
+	a := newAssessment(in)
 	keys := a.selectLatestKeys(people)
 	var r receipt
 	for _, n := range in.State.SortedNodes() {
@@ -44,6 +39,20 @@ func DescribeSearch(in Input, people []string) (list finding.List) {
 		list = append(list, a.describeNotes()...)
 	}
 	return append(list, a.summarizePeople(people, a.findGaps(keys, true))...)
+}
+
+// DescribeGaps returns what was not checked, for all revoked keys. Each gap has a finding with
+// remaining.CodeNotChecked for the summary, and one with remaining.CodeNotSearched that has its reasons and
+// remedies. areLasting reports whether lasting properties of the site explain all gaps.
+func DescribeGaps(in Input) (list finding.List, areLasting bool) {
+	a := newAssessment(in)
+	all := gaps{}
+	if in.HasRevokedSSHKeys() {
+		all = a.findGaps(a.keys, false)
+	}
+	a.noteRootKeyGaps(all)
+
+	return append(all.listExplanations(), all.listFindings()...), all.areLasting()
 }
 
 // describeNotes returns the nodes' reasons for what they have not checked.

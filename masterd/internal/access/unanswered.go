@@ -55,9 +55,9 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 // hasGap reports whether a kind of check gave no answer for an account; "" means for any. A check that
 // names no single account concerns all.
 func (r *Report) hasGap(kind unchecked.Kind, account string) bool {
-	search := cmp.Or(r.Search, &rpc.KeySearch{})
-	return slices.ContainsFunc(slices.Concat(search.Unchecked, r.Logins.Unchecked), func(c unchecked.Check) bool {
-		return c.Kind == kind && (account == "" || c.Subject == account || !userName().MatchString(c.Subject))
+	return slices.ContainsFunc(r.listChecks(), func(c unchecked.Check) bool {
+		wasRead := c.Lasting == unchecked.CertAuthority
+		return c.Kind == kind && !wasRead && (account == "" || c.Subject == account || !userName().MatchString(c.Subject))
 	})
 }
 

@@ -31,8 +31,10 @@ type Facts struct {
 	Contacts   map[cluster.NodeID]Contact
 	Remaining  remaining.List
 	NotChecked finding.List // the checks for remaining access that gave no answer
-	Rotations  []grants.Rotation
-	Services   []restarts.Observed
+	// HasOnlyLastingGaps says that lasting properties of the site explain all of NotChecked.
+	HasOnlyLastingGaps bool
+	Rotations          []grants.Rotation
+	Services           []restarts.Observed
 }
 
 // Contact is what the master knows of a node. The zero value means that it knows nothing.

@@ -57,7 +57,8 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 }
 
 // describeDoubts counts the unconfirmed and the stopped services, and says whether a check for revoked
-// access gave no answer. Without any of these it returns "".
+// access gave no answer for another reason than a lasting property of the site.
+// Without any of these it returns "".
 func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
 	var clauses []string
 	add := func(count int, e grants.Evidence) {
@@ -69,7 +70,7 @@ func describeDoubts(h *health.Assessment, c grants.ServiceCounts) string {
 	}
 	add(c.Unconfirmed, grants.EvidenceUnconfirmed)
 	add(c.Stopped, grants.EvidenceStopped)
-	if len(h.NotChecked) > 0 {
+	if len(h.NotChecked) > 0 && !h.HasOnlyLastingGaps {
 		clauses = append(clauses, "revoked access was not checked everywhere")
 	}
 	return strings.Join(clauses, " and ")

@@ -23,6 +23,8 @@ type Status struct {
 	Verified   time.Time        `json:"last_verify,omitzero"` // zero: no such job is stored
 	// NotChecked has the checks that gave no answer, so that Remaining may be too low. It has no part in Level.
 	NotChecked finding.List `json:"not_checked,omitempty"`
+	// NotSearched has the reasons and remedies for NotChecked. Releases up to 0.7.0 omit it.
+	NotSearched finding.List `json:"not_searched,omitempty"`
 	// Services is zero if no grant names a unit. Unconfirmed and stopped services have no part in Level.
 	Services grants.ServiceCounts `json:"services,omitzero"`
 	// Readiness has no part in Level. It is nil unless a master of release 0.5.0 or later has answered.

@@ -56,11 +56,14 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 	case showEntries:
 		printEntries(a, r.Remaining)
 		a.PrintNote("Without --entries, the remedies are printed as commands that you can paste.")
-		a.PrintFindings(ctx, a.Out, r.Findings.SelectCode(remaining.CodeNotSearched, remaining.CodeNotChecked))
+		if unchecked := remaining.FormatUnchecked(r.Findings); unchecked != "" {
+			a.PrintData("The list may be incomplete; %s.", unchecked)
+		}
+		a.PrintFindings(ctx, a.Out, r.Findings.SelectCode(remaining.CodeNotSearched))
 	default:
 		a.PrintData("%s", summarizeRemaining(r))
 		a.PrintFindings(ctx, a.Out, shown)
-		if len(shown) < len(r.Remaining) {
+		if len(shown)-len(shown.SelectCode(remaining.CodeNotSearched)) < len(r.Remaining) {
 			a.PrintData("The option --entries shows each of the %d entries.", len(r.Remaining))
 		}
 	}

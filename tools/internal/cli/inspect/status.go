@@ -119,6 +119,7 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	}
 	a.PrintData("Remaining access: %s", access)
 	a.PrintData("Last verify:      %s", verified)
+	a.PrintFindings(ctx, a.Out, s.NotSearched)
 
 	printReadiness(ctx, a, s.Readiness)
 }

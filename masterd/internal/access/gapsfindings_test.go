@@ -1,0 +1,101 @@
+package access
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/internal/unchecked"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+var lastingChecks = []unchecked.Check{
+	{Kind: unchecked.Directory, Subject: "sss", Lasting: unchecked.DirectoryService},
+	{Kind: unchecked.SSHD, Subject: "[::]:22", Lasting: unchecked.RefusesProbe},
+	{Kind: unchecked.Home, Subject: "git", Lasting: unchecked.CertAuthority},
+	{Kind: unchecked.Processes, Lasting: unchecked.NoSystemd},
+}
+
+func TestOnlyMarkedGapsAreLasting(t *testing.T) {
+	for name, edit := range map[string]func(*rpc.AccessReport){
+		"alone":                func(*rpc.AccessReport) {},
+		"from an older node":   func(r *rpc.AccessReport) { r.Search.Unchecked[0].Lasting = "" },
+		"with an unknown mark": func(r *rpc.AccessReport) { r.Search.Unchecked[0].Lasting = "future" },
+		"on another kind":      func(r *rpc.AccessReport) { r.Search.Unchecked[0].Kind = unchecked.Connection },
+		"beside a failure":     func(r *rpc.AccessReport) { r.Logins.Unchecked = []unchecked.Check{{Kind: r.Search.Unchecked[0].Kind}} },
+		"beside a problem":     func(r *rpc.AccessReport) { r.Logins.Problems = []string{"why"} },
+		"beside an open offer": func(r *rpc.AccessReport) { r.Search.Offers[1].Refused = false },
+	} {
+		for _, c := range lastingChecks {
+			d := newRemoval(t, func(r *rpc.AccessReport) {
+				r.Search.Unchecked = []unchecked.Check{c}
+				if c.Kind == unchecked.SSHD {
+					r.Search.Offers[0] = rpc.KeyOffer{Key: r.Search.Offers[0].Key, Inconclusive: true}
+				}
+				edit(r)
+			})
+			in := d.observe()
+			in.RootKeys = d.rootKeys
+
+			want := name == "alone"
+			if list, got := DescribeGaps(in); got != want || remaining.FormatUnchecked(list) == "" || d.summarizeBob() == "none" {
+				t.Errorf("%s %s: got %+v with lasting %t, want a gap with lasting %t", c.Lasting, name, list, got, want)
+			}
+			if want && in.Nodes[statetest.ID(4)].Report.IsIncomplete() {
+				t.Errorf("%s: the master repeats the check", c.Lasting)
+			}
+		}
+	}
+}
+
+func TestGapsHaveReasonsAndRemedies(t *testing.T) {
+	const file = "/some/file"
+	d := newRemoval(t, func(r *rpc.AccessReport) {
+		r.RootKeys.Problems = []string{file}
+		r.Search.Unchecked = []unchecked.Check{{Kind: "future", Reason: file}}
+		for kind := range gapOfCheck {
+			r.Search.Unchecked = append(r.Search.Unchecked, unchecked.Check{Kind: kind, Subject: "carol", Reason: file})
+		}
+	})
+	in := d.observe()
+	in.RootKeyProblems = map[cluster.NodeID]string{statetest.ID(3): file}
+
+	list := DescribeSearch(in, nil).SelectCode(remaining.CodeNotSearched)
+	if want := len(gapOfCheck) + 3; len(list) != want {
+		t.Errorf("got %+v, want %d findings", list, want)
+	}
+	for _, f := range list {
+		if !strings.Contains(fmt.Sprint(f.ListDetails()), file) || len(f.Remedies) == 0 {
+			t.Errorf("got %+v, want the file and a remedy", f)
+		}
+		if public := fmt.Sprint(remaining.HideAccounts(f)); strings.Contains(public, file) || strings.Contains(public, "carol") {
+			t.Errorf("a reader gets %s, want none of the node's words", public)
+		}
+	}
+}
+
+// No key is revoked in this cluster, because the node never was a candidate.
+func TestG4MachineKeyHasTheGapsOfAccounts(t *testing.T) {
+	w := newKeyWorld(t, state.LevelEvidence)
+	w.prove(4, "own")
+	w.setFlags(4, state.FlagPatch{Drained: new(true)})
+	for i := 1; i <= 3; i++ {
+		w.report(i, rpc.AccessReport{Search: &rpc.KeySearch{NodeKeys: true}})
+	}
+	w.report(2, rpc.AccessReport{Search: &rpc.KeySearch{NodeKeys: true, Unchecked: lastingChecks}})
+
+	const want = "not checked: a directory of accounts (sss on node2.lab.test)"
+	ofJob := remaining.FormatUnchecked(ProveLoss(w.observe(), Loss{Node: statetest.ID(4), Name: statetest.Name(4)}).Findings)
+	if ofAll := remaining.FormatUnchecked(DescribeSearch(w.observe(), nil)); ofJob != want || ofAll != want {
+		t.Errorf("the job has %q and the status %q, want %q", ofJob, ofAll, want)
+	}
+
+	w.silence(3)
+	if list, areLasting := DescribeGaps(w.observe()); areLasting {
+		t.Errorf("got %+v, want a gap for the silent node", list)
+	}
+}
