@@ -46,6 +46,7 @@ func TestRoles(t *testing.T) {
 		step{"voter down", (*world).demoteWithVoterDown},
 		step{"demotion by root", (*world).demoteInRolekey},
 		step{"own key", (*world).demoteWithOwnKey},
+		step{"simultaneous commands", (*world).demoteBesideAnotherCommand},
 		step{"release and adopt", (*world).releaseAndAdopt},
 		step{"demotion by command", (*world).demoteByCommand},
 		step{"demotion by RAPI", (*world).demoteByRAPI},
@@ -54,6 +55,7 @@ func TestRoles(t *testing.T) {
 		step{"failover of Rolekey", (*world).failRolekeyOver},
 		step{"failover of Ganeti", (*world).failGanetiOver},
 		step{"reboot", (*world).reboot},
+		step{"removed node", (*world).demoteAfterRemoval},
 		step{"release and leave", (*world).releaseAndLeave},
 	)
 }

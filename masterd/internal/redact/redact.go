@@ -15,7 +15,7 @@ import (
 )
 
 // Hidden replaces a text about a person.
-const Hidden = "(about an administrator; only the permission admin shows it)"
+const Hidden = textform.HiddenText
 
 // Filter hides what is about the people whom a state knows.
 type Filter struct{ names map[string]bool }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -93,7 +92,8 @@ func (s *syncRun) makePass() rolesync.Pass {
 		MayDemote:   s.isNodeHook(),
 		Timer:       s.timer,
 		AcceptOlder: s.acceptOlder,
-		Unreported:  rolesync.Unreported(filepath.Join(s.layout.RunDir(), "ganeti-unreported")),
+		Target:      s.findTarget(),
+		Unreported:  rolesync.Unreported(s.layout.RunDir()),
 	}
 }
 

@@ -17,6 +17,14 @@ func (s *syncRun) isNodeHook() bool {
 	return s.hook && strings.HasPrefix(os.Getenv("GANETI_HOOKS_PATH"), "node-")
 }
 
+// findTarget returns the node that Ganeti's command is about, or the zero value outside a node hook.
+func (s *syncRun) findTarget() rolesync.Target {
+	if !s.isNodeHook() {
+		return rolesync.Target{}
+	}
+	return rolesync.Target{Name: cluster.Name(os.Getenv("GANETI_OP_TARGET")), IsAdded: os.Getenv("GANETI_HOOKS_PATH") == "node-add"}
+}
+
 // listTargetTasks returns the tasks for the node that Ganeti's command is about. It asks only this
 // node's masterd; status reports the rest.
 func (s *syncRun) listTargetTasks(ctx context.Context, cfg ganeti.Config) []string {
@@ -26,7 +34,7 @@ func (s *syncRun) listTargetTasks(ctx context.Context, cfg ganeti.Config) []stri
 	if err != nil || !confirmed {
 		return nil
 	}
-	return rolesync.ListNodeTasks(cfg, v, cluster.Name(os.Getenv("GANETI_OP_TARGET")))
+	return rolesync.ListNodeTasks(cfg, v, s.findTarget().Name)
 }
 
 // reportTasks says what root has to do. Only a hook fails for that, because Ganeti shows no other output.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
@@ -130,7 +131,7 @@ func (c *Conn) SubmitRole(ctx context.Context, node cluster.Name, candidate bool
 // ListRemaining implements Cluster.
 func (c *Conn) ListRemaining(ctx context.Context) (remaining.List, error) {
 	var answer wire.Remaining
-	err := c.GetOnce(ctx, "/2/remaining", &answer)
+	err := c.Get(ctx, "/2/remaining", &answer)
 	return answer.Remaining, err
 }
 
@@ -160,12 +161,23 @@ func (c *Conn) AwaitJob(ctx context.Context, job int64) (JobEnd, error) {
 			return end, err
 		} else if ended {
 			end.Findings, end.Unread = c.readFindings(ctx, job)
+			end.explainHidden(job)
 			return end, nil
 		}
 		request.PreviousJobInfo = reply.JobInfo
 		for _, entry := range reply.LogEntries {
 			request.PreviousLogSerial = &entry.Serial
 		}
+	}
+}
+
+// explainHidden says how root can read the texts that the master has hidden. Sync does not fetch them
+// with root's rights, because all users of Ganeti's remote API can read the output of a hook.
+func (end *JobEnd) explainHidden(job int64) {
+	explain := strings.NewReplacer(textform.HiddenText, fmt.Sprintf("a message of the job may name a person; to see it: rolekey job info %d", job))
+	end.Failure = explain.Replace(end.Failure)
+	for i, f := range end.Findings {
+		end.Findings[i].Text = explain.Replace(f.Text)
 	}
 }
 

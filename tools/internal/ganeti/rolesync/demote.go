@@ -1,7 +1,6 @@
 package rolesync
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,14 +91,12 @@ func (r *run) moveMaster(ctx context.Context) (failure string) {
 // demoteNodes submits all jobs before it waits, so that the master completes them if this process is killed.
 func (r *run) demoteNodes(ctx context.Context) (refused []Issue, err error) {
 	err = callWithin(ctx, demotionLimit, func(ctx context.Context) error {
-		jobs := make([]int64, len(r.plan.Demote))
+		jobs := make([]syncJob, len(r.plan.Demote))
 		for i, node := range r.plan.Demote {
-			if jobs[i], err = r.cluster.SubmitRole(ctx, node, false); isUnreached(err) {
+			if jobs[i], err = r.submitRole(ctx, demotionJob, node); isUnreached(err) {
 				return err
 			} else if err != nil {
 				refused = append(refused, newDemotionIssue(node, Describe(err)))
-			} else {
-				r.noteIn.noteJob(notedJob{jobs[i], "the demotion of " + string(node)})
 			}
 		}
 		more, err := r.awaitDemotions(ctx, jobs)
@@ -109,13 +106,12 @@ func (r *run) demoteNodes(ctx context.Context) (refused []Issue, err error) {
 	return refused, err
 }
 
-func (r *run) awaitDemotions(ctx context.Context, jobs []int64) (refused []Issue, err error) {
+func (r *run) awaitDemotions(ctx context.Context, jobs []syncJob) (refused []Issue, err error) {
 	for i, node := range r.plan.Demote {
-		if jobs[i] == 0 {
+		if jobs[i].ID == 0 {
 			continue
 		}
-		end, err := r.cluster.AwaitJob(ctx, jobs[i])
-		switch err := r.recordEnd(jobs[i], "the demotion of "+string(node), end, err); {
+		switch end, err := r.awaitJob(ctx, jobs[i], false); {
 		case errors.Is(err, errStillRunning):
 		case err != nil:
 			return refused, err
@@ -130,50 +126,61 @@ func (r *run) awaitDemotions(ctx context.Context, jobs []int64) (refused []Issue
 
 // awaitOtherJobs waits for the job that takes the grants of removed nodes, and for the jobs of a run that
 // was killed. If one of those has failed, this run has seen the difference and acted itself.
-// It also reports on the jobs that other passes have noted.
-func (r *run) awaitOtherJobs(ctx context.Context, noted []notedJob) error {
+// A node hook also reads the jobs that other passes have noted for it.
+func (r *run) awaitOtherJobs(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, demotionLimit)
 	defer cancel()
 
-	for _, id := range r.awaited {
-		if !slices.ContainsFunc(noted, func(j notedJob) bool { return j.ID == id }) {
-			noted = append(noted, notedJob{id, otherChange})
-		}
-	}
-
-	for _, job := range noted {
-		end, err := r.cluster.AwaitJob(ctx, job.ID)
-		if err == nil && !slices.Contains(r.awaited, job.ID) {
-			end = r.omitClosed(ctx, end)
-		}
-		if job.Revocation == "" {
-			end.Late = nil
-		}
-		if err := r.recordEnd(job.ID, cmp.Or(job.Revocation, otherChange), end, err); err != nil && !errors.Is(err, errStillRunning) {
+	for _, job := range r.listOtherJobs() {
+		isPast := !slices.Contains(r.awaited, job.ID)
+		switch _, err := r.awaitJob(ctx, job, isPast); {
+		case err == nil || errors.Is(err, errStillRunning):
+		case isPast && cluster.CodeOf(err) == cluster.CodeNotFound: // it was archived, or lost in a restore
+			r.unreported.removeNote(job)
+		default:
 			return err
 		}
 	}
 	return nil
 }
 
-const otherChange = "a change of roles or grants"
+// listOtherJobs returns each job of awaitOtherJobs once.
+func (r *run) listOtherJobs() (jobs []syncJob) {
+	noted := r.unreported.listJobs()
+	for _, job := range noted {
+		if r.target.ownsJob(r.cfg, job) && !slices.Contains(r.submitted, job) {
+			jobs = append(jobs, job)
+		}
+	}
+
+	for _, id := range r.awaited {
+		hasID := func(job syncJob) bool { return job.ID == id }
+		switch i := slices.IndexFunc(noted, hasID); {
+		case slices.ContainsFunc(jobs, hasID):
+		case i >= 0:
+			jobs = append(jobs, noted[i])
+		default:
+			jobs = append(jobs, syncJob{ID: id})
+		}
+	}
+	return jobs
+}
 
 var errStillRunning = errors.New("the job has not ended")
 
-// recordEnd takes the results of AwaitJob, and records as open what is not in force.
-func (r *run) recordEnd(job int64, what string, end JobEnd, err error) error {
+// awaitJob keeps the result of a job for the report. A job that does not end in time is recorded as open.
+func (r *run) awaitJob(ctx context.Context, job syncJob, isPast bool) (JobEnd, error) {
+	end, err := r.cluster.AwaitJob(ctx, job.ID)
 	if errors.Is(err, context.DeadlineExceeded) {
-		r.Open = append(r.Open, Issue{Revocation: true, Text: fmt.Sprintf("%s has not ended, and continues: rolekey job watch %d", what, job)})
-		return errStillRunning
+		text := fmt.Sprintf("%s has not ended, and continues: rolekey job watch %d", job.describeRevocation(), job.ID)
+		r.Open = append(r.Open, Issue{Revocation: true, Text: text})
+		return end, errStillRunning
 	}
-	r.addTasks(job, end)
-	if late := selectOnline(r, end.Late); len(late) > 0 {
-		r.Open = append(r.Open, Issue{
-			Revocation: true,
-			Text:       fmt.Sprintf("%s is not yet in force on %s: rolekey job info %d", what, strings.Join(late, ", "), job),
-		})
+
+	if err == nil {
+		r.ended = append(r.ended, endedJob{job, end, isPast})
 	}
-	return err
+	return end, err
 }
 
 // selectOnline omits the nodes that Ganeti has set offline or removed. Nobody expects them to answer.

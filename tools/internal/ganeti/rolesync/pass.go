@@ -48,12 +48,12 @@ type Pass struct {
 	Timer bool
 	// AcceptOlder is set if root accepts a configuration with a lower serial number.
 	AcceptOlder bool
-	// Unreported is read by a pass with MayDemote, and written by all others.
-	Unreported Unreported
+	Target      Target
+	Unreported  Unreported
 }
 
 // Run takes the lock, reads the configuration, and calls the master unless this node's masterd
-// shows that nothing differs.
+// shows that nothing differs, and there is nothing to report about the Target.
 //
 // A hook goes on without the lock if that is not free soon. It then stores the serial number in any
 // case, so the master refuses what the holder of the lock may do by an older configuration.
@@ -64,11 +64,13 @@ func (p Pass) Run(ctx context.Context) (ganeti.Config, Result, error) {
 	} else if !p.Hook || ctx.Err() != nil {
 		return ganeti.Config{}, Result{}, err
 	}
-	opts := Options{OnlyNew: p.Hook, SkipSilent: p.Hook || p.Timer, AlwaysStore: err != nil}
-	if p.MayDemote {
-		opts.reportFrom = p.Unreported
-	} else {
-		opts.noteIn = p.Unreported
+
+	opts := Options{
+		OnlyNew:     p.Hook,
+		SkipSilent:  p.Hook || p.Timer,
+		AlwaysStore: err != nil,
+		target:      p.Target,
+		unreported:  p.Unreported,
 	}
 
 	cfg, err := p.Machine.ReadConfig(ctx)
@@ -105,7 +107,8 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 	}
 
 	plan := MakePlan(cfg, v)
-	switch settled := p.isSettled(plan, v) && !opts.reportFrom.isPending(); {
+	mustReport := p.Target.mayHaveLostRole(cfg) || p.Target.hasChanged(cfg, plan, p.Unreported.listJobs())
+	switch settled := p.isSettled(plan, v) && !mustReport; {
 	case plan.Ignored != "" && confirmed:
 		return Result{Ignored: plan.Ignored}, nil
 	case settled && !confirmed && (!p.Hook || p.MayDemote):

@@ -8,21 +8,14 @@ import (
 	"rolekey/cluster"
 )
 
-// promotion is a job whose end is not known yet.
-type promotion struct {
-	node cluster.Name
-	job  int64
-}
-
 func (r *run) submitPromotions(ctx context.Context, nodes []cluster.Name) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	for _, node := range nodes {
-		if job, err := r.cluster.SubmitRole(ctx, node, true); err != nil {
+		if job, err := r.submitRole(ctx, promotionJob, node); err != nil {
 			r.Open = append(r.Open, newPromotionIssue(node, Describe(err)))
 		} else {
-			r.noteIn.noteJob(notedJob{ID: job})
-			r.pending = append(r.pending, promotion{node, job})
+			r.pending = append(r.pending, job)
 		}
 	}
 }
@@ -33,14 +26,17 @@ func (r *run) awaitPromotions(ctx context.Context, limit time.Duration) {
 	defer cancel()
 	for ; len(r.pending) > 0; r.pending = r.pending[1:] {
 		p := r.pending[0]
-		switch end, err := r.cluster.AwaitJob(ctx, p.job); {
-		case err != nil:
+		end, err := r.cluster.AwaitJob(ctx, p.ID)
+		if err != nil {
 			return
-		case end.Failure != "":
-			r.Open = append(r.Open, newPromotionIssue(p.node, end.Failure))
-		default:
-			r.Promoted = append(r.Promoted, p.node)
-			r.addTasks(p.job, end)
+		}
+
+		if end.Failure != "" {
+			r.unreported.removeNote(p) // the node's hook tries again
+			r.Open = append(r.Open, newPromotionIssue(p.Node, end.Failure))
+		} else {
+			r.Promoted = append(r.Promoted, p.Node)
+			r.ended = append(r.ended, endedJob{syncJob: p, JobEnd: end})
 		}
 	}
 }
@@ -51,12 +47,13 @@ func (r *run) finishPromotions(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, cancelLimit)
 	defer cancel()
 	for _, p := range r.pending {
-		if r.cluster.CancelJob(ctx, p.job) == nil {
-			r.Open = append(r.Open, newPromotionIssue(p.node, fmt.Sprintf("job %d did not end in time, and is canceled", p.job)))
+		if r.cluster.CancelJob(ctx, p.ID) == nil {
+			r.unreported.removeNote(p)
+			r.Open = append(r.Open, newPromotionIssue(p.Node, fmt.Sprintf("job %d did not end in time, and is canceled", p.ID)))
 		} else {
 			r.Open = append(r.Open, Issue{
-				Node: p.node,
-				Text: fmt.Sprintf("the promotion of %s is not known to have ended: rolekey job watch %d", p.node, p.job),
+				Node: p.Node,
+				Text: fmt.Sprintf("the promotion of %s is not known to have ended: rolekey job watch %d", p.Node, p.ID),
 			})
 		}
 	}

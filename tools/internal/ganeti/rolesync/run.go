@@ -59,8 +59,8 @@ type Options struct {
 	// can have a higher serial number than the present one.
 	PollNodes func(context.Context, ganeti.Config) Poll
 
-	noteIn     Unreported
-	reportFrom Unreported
+	target     Target
+	unreported Unreported
 }
 
 // Result says what a run has done.
@@ -83,13 +83,18 @@ func (r Result) HasChanges() bool { return len(r.Removed)+len(r.Promoted)+len(r.
 // run is one call of Run.
 type run struct {
 	Result
-	cluster Cluster
-	cfg     ganeti.Config
-	view    View
-	plan    Plan
-	awaited []int64 // jobs that the run has not submitted itself
-	pending []promotion
-	noteIn  Unreported
+	cluster   Cluster
+	cfg       ganeti.Config
+	view      View
+	before    View // the view before the run stored any roles
+	plan      Plan
+	submitted []syncJob
+	awaited   []int64   // jobs that the run has not submitted itself
+	pending   []syncJob // promotions whose end is not known yet
+	ended     []endedJob
+
+	target     Target
+	unreported Unreported
 }
 
 // Run gives Rolekey the roles of a configuration. The caller has read that after it took the lock.
@@ -100,8 +105,16 @@ func Run(ctx context.Context, c Cluster, cfg ganeti.Config, opts Options) (Resul
 }
 
 func (r *run) finishRun(ctx context.Context, opts Options) (Result, error) {
-	r.noteIn = opts.noteIn
+	r.target = opts.target
+	r.unreported = opts.unreported
+
 	err := r.copyRoles(ctx, opts)
+	if r.target.Name != "" && err == nil && r.Ignored == "" {
+		r.reportTarget(ctx)
+	} else {
+		r.reportJobs(r.ended)
+	}
+
 	slices.SortStableFunc(r.Open, func(a, b Issue) int { return preferTrue(a.Revocation, b.Revocation) })
 	return r.Result, err
 }
@@ -121,8 +134,9 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 		}
 	}
 
+	r.before = r.view
 	r.awaited = append(r.awaited, r.view.ActiveJobs...)
-	promotes := !opts.OnlyNew || r.plan.Store || r.plan.TakesRoles() || opts.reportFrom.isPending()
+	promotes := !opts.OnlyNew || r.plan.Store || r.plan.TakesRoles() || r.hasTargetChanged()
 	if r.plan.Store || opts.AlwaysStore {
 		if err := r.storeRoles(ctx, ListRoles(r.cfg)); err != nil || r.Ignored != "" {
 			return err
@@ -130,7 +144,7 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 	}
 
 	if !promotes {
-		return r.awaitOtherJobs(ctx, nil)
+		return r.awaitOtherJobs(ctx)
 	}
 	return r.changeRoles(ctx, opts)
 }
@@ -143,7 +157,7 @@ func (r *run) changeRoles(ctx context.Context, opts Options) error {
 	r.submitPromotions(ctx, r.plan.Promote)
 	r.awaitPromotions(ctx, headStart)
 
-	isRepeated := opts.SkipSilent && !r.Stored && len(r.Promoted) == 0 && !opts.reportFrom.isPending()
+	isRepeated := opts.SkipSilent && !r.Stored && len(r.Promoted) == 0 && !r.hasTargetChanged()
 	refused, err := r.takeRoles(ctx, isRepeated)
 	if err != nil {
 		return err
@@ -155,11 +169,28 @@ func (r *run) changeRoles(ctx context.Context, opts Options) error {
 		}
 	}
 	r.Open = append(r.Open, refused...)
-	if err := r.awaitOtherJobs(ctx, opts.reportFrom.takeJobs()); err != nil {
+	if err := r.awaitOtherJobs(ctx); err != nil {
 		return err
 	}
 	r.promoteSilent(ctx, silent, opts.SkipSilent && !r.Stored)
 	return ctx.Err()
+}
+
+func (r *run) hasTargetChanged() bool {
+	return r.target.hasChanged(r.cfg, r.plan, r.unreported.listJobs())
+}
+
+// submitRole submits a promotion or a demotion, and notes it for the hook of its node.
+func (r *run) submitRole(ctx context.Context, kind jobKind, node cluster.Name) (syncJob, error) {
+	id, err := r.cluster.SubmitRole(ctx, node, kind == promotionJob)
+	if err != nil {
+		return syncJob{}, err
+	}
+
+	job := syncJob{id, kind, node}
+	r.unreported.noteJob(job)
+	r.submitted = append(r.submitted, job)
+	return job, nil
 }
 
 func (r *run) observeCluster(ctx context.Context) error {
@@ -179,10 +210,6 @@ func (r *run) replan(ctx context.Context) error {
 }
 
 func (r *run) storeRoles(ctx context.Context, roles wire.GanetiRoles) error {
-	if r.plan.Store {
-		r.noteIn.noteChange()
-	}
-
 	var stored wire.GanetiRolesStored
 	err := callWithin(ctx, callLimit, func(ctx context.Context) (err error) {
 		stored, err = r.cluster.StoreRoles(ctx, roles)
@@ -199,8 +226,10 @@ func (r *run) storeRoles(ctx context.Context, roles wire.GanetiRoles) error {
 		r.Open = append(r.Open, Issue{Text: text, Revocation: true})
 	}
 	if stored.Job != 0 {
-		r.noteIn.noteJob(notedJob{stored.Job, otherChange})
 		r.awaited = append(r.awaited, stored.Job)
+		for _, node := range r.Removed {
+			r.unreported.noteJob(syncJob{stored.Job, removalJob, node})
+		}
 	}
 	return nil
 }

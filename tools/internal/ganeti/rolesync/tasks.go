@@ -13,7 +13,7 @@ import (
 
 // A task is one line that says what root has to do in Rolekey after a change in Ganeti.
 
-// needsRoot reports whether a finding of a job is passed on. Every warning and error is, with these exceptions.
+// needsRoot reports whether a finding is passed on. Every warning and error is, with these exceptions.
 func (r *run) needsRoot(f finding.Finding) bool {
 	switch f.Code {
 	case "reload-by-hand": // also as a notice
@@ -21,6 +21,8 @@ func (r *run) needsRoot(f finding.Finding) bool {
 	case "node-unconfirmed": // JobEnd.Late has these nodes
 		return false
 	case "remaining-can-only-expire", "remaining-known-root": // they end by themselves, or the rotation has its own finding
+		return false
+	case "remaining-removed-machine": // the status has it as a notice, and nothing is expected of such a machine
 		return false
 	case "remaining-unreachable", "remaining-offline", "hooks-not-run", "revoked-accepted", "certificates-kept":
 		nodes := f.ListNames(finding.KindNode)
@@ -31,20 +33,30 @@ func (r *run) needsRoot(f finding.Finding) bool {
 	return f.Severity != finding.OK && f.Severity != finding.Busy
 }
 
-// addTasks records the findings of a job that need root. In Ganeti's output, gnt-cluster would mean Ganeti's program.
-func (r *run) addTasks(job int64, end JobEnd) {
-	if end.Unread != nil {
-		r.Tasks = append(r.Tasks, fmt.Sprintf("the warnings of a job are not known; to see them: rolekey job info %d", job))
+// selectTasks returns the findings that need root. It omits that the late nodes do not answer, because
+// reportJobs names these nodes.
+func (r *run) selectTasks(list finding.List, late []cluster.Name) (tasks finding.List) {
+	isUnnamed := func(node string) bool { return !slices.Contains(late, cluster.Name(node)) }
+	for _, f := range list {
+		isNamed := f.Code == "remaining-unreachable" && len(late) > 0 && !slices.ContainsFunc(f.ListNames(finding.KindNode), isUnnamed)
+		if !isNamed && r.needsRoot(f) {
+			tasks = append(tasks, f)
+		}
 	}
+	return tasks
+}
+
+// addTasks records findings as tasks. In Ganeti's output, gnt-cluster would mean Ganeti's program.
+func (r *run) addTasks(list finding.List) {
 	rename := strings.NewReplacer("gnt-cluster ", "rolekey cluster ", "gnt-node ", "rolekey node ", "gnt-job ", "rolekey job ")
-	isUnnamed := func(node string) bool { return !slices.Contains(end.Late, cluster.Name(node)) }
-	for _, f := range end.Findings {
-		if f.Code == "remaining-unreachable" && len(end.Late) > 0 && !slices.ContainsFunc(f.ListNames(finding.KindNode), isUnnamed) {
-			continue // recordEnd names these nodes
-		}
-		if text := rename.Replace(FormatFinding(f)); r.needsRoot(f) && !slices.Contains(r.Tasks, text) {
-			r.Tasks = append(r.Tasks, text)
-		}
+	for _, f := range list {
+		r.addTask(rename.Replace(FormatFinding(f)))
+	}
+}
+
+func (r *run) addTask(text string) {
+	if !slices.Contains(r.Tasks, text) {
+		r.Tasks = append(r.Tasks, text)
 	}
 }
 

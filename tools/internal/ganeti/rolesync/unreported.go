@@ -1,90 +1,89 @@
 package rolesync
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
+	"fmt"
+	"net/url"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/finding"
 )
 
-// Unreported is the path of a file that exists from the time a pass copies new roles until a node
-// hook reports on them. It lists the jobs as they are submitted, because a hook does not wait for the
-// end of another pass. A failure to write it must not stop a demotion. The empty path stores nothing.
+// Unreported is a folder in which every pass notes the jobs that it submits, so that the hook of a
+// job's node finds the job's warnings. Each note is a file of its own, because hooks may run without
+// the lock. The empty path stores nothing.
 type Unreported string
 
-// maxUnreportedAge expires the changes of commands that have no node hook.
-const maxUnreportedAge = 15 * time.Minute
+const (
+	notePrefix = "ganeti-job-"
+	// maxNoteAge expires the notes of changes for which Ganeti runs no node hook.
+	maxNoteAge = 15 * time.Minute
+)
 
-// notedJob is a line of that file.
-type notedJob struct {
-	ID         int64  `json:"id"`
-	Revocation string `json:"revocation"` // what messages call it; empty for a promotion
+// jobKind says what a job does to its node.
+type jobKind string
+
+const (
+	promotionJob jobKind = "promotion"
+	demotionJob  jobKind = "demotion"
+	removalJob   jobKind = "removal" // takes the grants of a node that Ganeti has removed
+)
+
+// syncJob is a job of sync. Only the ID is known of another pass's job that has no note.
+type syncJob struct {
+	ID   int64        `json:"id"`
+	Kind jobKind      `json:"kind"`
+	Node cluster.Name `json:"node"`
 }
 
-func (u Unreported) isPending() bool {
-	info, err := os.Stat(string(u))
-	return err == nil && time.Since(info.ModTime()) < maxUnreportedAge
+// describeRevocation returns what messages call the job.
+func (j syncJob) describeRevocation() string {
+	if j.Kind == demotionJob {
+		return "the demotion of " + string(j.Node)
+	}
+	return "a change of roles or grants"
 }
 
-func (u Unreported) noteChange() {
-	if u.isPending() {
-		_ = os.Chtimes(string(u), time.Time{}, time.Now())
-	} else if u != "" {
-		_ = atomicfile.Write(string(u), nil, atomicfile.Derived(0o600))
+func (u Unreported) locateNote(job syncJob) string {
+	return filepath.Join(string(u), fmt.Sprintf("%s%d-%s", notePrefix, job.ID, url.PathEscape(string(job.Node))))
+}
+
+// noteJob ignores a failure to write, which must not stop a demotion.
+func (u Unreported) noteJob(job syncJob) {
+	if u != "" {
+		text, _ := json.Marshal(job) // it has only plain types
+		_ = atomicfile.Write(u.locateNote(job), text, atomicfile.Derived(0o600))
 	}
 }
 
-func (u Unreported) noteJob(job notedJob) {
-	if !u.isPending() {
-		return
-	}
-
-	if f, err := os.OpenFile(string(u), os.O_WRONLY|os.O_APPEND, 0); err == nil {
-		_ = json.NewEncoder(f).Encode(job)
-		_ = f.Close()
+func (u Unreported) removeNote(job syncJob) {
+	if u != "" {
+		_ = os.Remove(u.locateNote(job)) // otherwise it expires
 	}
 }
 
-// takeJobs removes the file, and returns its jobs.
-func (u Unreported) takeJobs() (jobs []notedJob) {
-	if !u.isPending() {
-		return nil
-	}
+// listJobs returns the noted jobs, and deletes the notes that have expired.
+func (u Unreported) listJobs() (jobs []syncJob) {
+	files, _ := os.ReadDir(string(u))
+	for _, file := range files {
+		if !strings.HasPrefix(file.Name(), notePrefix) {
+			continue
+		}
 
-	text, _ := atomicfile.ReadSmall(string(u))
-	_ = os.Remove(string(u)) // otherwise it expires
-	for line := range bytes.Lines(text) {
-		var job notedJob
-		if json.Unmarshal(line, &job) == nil {
+		path := filepath.Join(string(u), file.Name())
+		if info, err := file.Info(); err == nil && time.Since(info.ModTime()) > maxNoteAge {
+			_ = os.Remove(path)
+			continue
+		}
+
+		var job syncJob
+		if text, err := atomicfile.ReadSmall(path); err == nil && json.Unmarshal(text, &job) == nil {
 			jobs = append(jobs, job)
 		}
 	}
 	return jobs
-}
-
-// omitClosed omits the remaining access that is known to have ended since a job did.
-func (r *run) omitClosed(ctx context.Context, end JobEnd) JobEnd {
-	if len(end.Late) == 0 && !slices.ContainsFunc(end.Findings, r.needsRoot) {
-		return end
-	}
-	list, err := r.cluster.ListRemaining(ctx)
-	if err != nil {
-		return end
-	}
-
-	present := list.ListFindings()
-	end.Late = slices.DeleteFunc(end.Late, func(node cluster.Name) bool {
-		return r.view.FindMember(node).Reachable && !slices.Contains(present.ListNames(finding.KindNode), string(node))
-	})
-	end.Findings = slices.DeleteFunc(end.Findings, func(f finding.Finding) bool {
-		return strings.HasPrefix(string(f.Code), "remaining-") && len(present.SelectCode(f.Code, "remaining-unknown")) == 0
-	})
-	return end
 }

@@ -2,7 +2,6 @@ package rolesync
 
 import (
 	"net/http"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -12,17 +11,26 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// makePasses returns functions that run the timer and a node hook of one machine.
-func (w *world) makePasses() (timer, hook func() Result) {
-	file := Unreported(filepath.Join(w.t.TempDir(), "unreported"))
-	runAs := func(isHook bool) Result {
-		_, r, err := Pass{Machine: w, Self: w.cfg.Master, Timer: !isHook, Hook: isHook, MayDemote: isHook, Unreported: file}.Run(w.t.Context())
+// makePasses returns functions that run the timer of one machine, and its hook for a command about a node.
+func (w *world) makePasses() (timer func() Result, hook func(node int) Result) {
+	notes := Unreported(w.t.TempDir())
+	runPass := func(p Pass) Result {
+		p.Machine = w
+		p.Self = w.cfg.Master
+		p.Unreported = notes
+
+		_, r, err := p.Run(w.t.Context())
 		if err != nil {
 			w.t.Fatal(err)
 		}
 		return r
 	}
-	return func() Result { return runAs(false) }, func() Result { return runAs(true) }
+
+	timer = func() Result { return runPass(Pass{Timer: true}) }
+	hook = func(node int) Result {
+		return runPass(Pass{Hook: true, MayDemote: true, Target: Target{Name: w.Node(node).Name}})
+	}
+	return timer, hook
 }
 
 func (w *world) expectSilence(r Result) {
@@ -38,7 +46,7 @@ func TestHookReportsWhatTheTimerHasCopied(t *testing.T) {
 		timer, hook := w.makePasses()
 		w.setCandidates(1, 2, 4)
 		w.expectSilence(timer())
-		w.expectSilence(hook())
+		w.expectSilence(hook(3))
 		w.Settle()
 
 		down := w.Node(3)
@@ -47,10 +55,10 @@ func TestHookReportsWhatTheTimerHasCopied(t *testing.T) {
 		w.setCandidates(1, 2, 3)
 		timer()
 		timer()
-		r := hook()
+		r := hook(4)
 		w.expectOpen(r, true, "the demotion of "+string(w.Node(4).Name)+" is not yet in force on "+string(down.Name))
 		w.expectOpen(r, false, "rolekey node modify --drained=no "+string(down.Name))
-		w.expectSilence(hook())
+		w.expectSilence(hook(2))
 
 		w.setCandidates(1)
 		w.expectOpen(timer(), true, "not yet in force")
@@ -58,7 +66,7 @@ func TestHookReportsWhatTheTimerHasCopied(t *testing.T) {
 		down.Start()
 		w.Settle()
 		w.Pass(25 * time.Second) // until the master has heard of it
-		w.expectSilence(hook())
+		w.expectSilence(hook(2))
 	})
 }
 
@@ -74,7 +82,7 @@ func TestTimerChecksARefusedDemotionWithoutAJob(t *testing.T) {
 				stop(w)
 				w.Pass(25 * time.Second)
 				w.setCandidates(1, 2)
-				w.expectOpen(hook(), true, "hint: Bring "+string(w.Node(2).Name)+" back")
+				w.expectOpen(hook(3), true, "hint: Bring "+string(w.Node(2).Name)+" back")
 
 				before, _ := w.State()
 				w.expectOpen(timer(), true, "bring "+string(w.Node(2).Name)+" back")
