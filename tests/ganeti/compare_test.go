@@ -1,9 +1,14 @@
 package ganeti
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
+
+	"rolekey/internal/finding"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/internal/agreement"
 )
 
 const (
@@ -61,6 +66,33 @@ func (w *world) wantStatuses(t *testing.T, clusterCode, ganetiCode int, texts ..
 	Must(t, w.master, finishPass)
 	w.wantOutput(t, clusterCode, "rolekey cluster status --on-master", texts...)
 	w.wantOutput(t, ganetiCode, status, texts...)
+	if ganetiCode != 0 {
+		w.wantFailuresShown(t)
+	}
+}
+
+// wantFailuresShown checks that the cluster's status, its page and its metric have each finding of
+// "rolekey ganeti status" after sync's next report. That command must have failures, and no notices.
+func (w *world) wantFailuresShown(t *testing.T) {
+	t.Helper()
+	Must(t, w.master, "rm -f "+reportStamp+"; "+finishPass)
+
+	var report wire.GanetiReport
+	if err := json.Unmarshal([]byte(Run(t, w.master, status+" --json").Stdout), &report); err != nil || len(report.Findings) == 0 {
+		t.Fatalf("got %+v, %v; want findings", report, err)
+	}
+
+	master := w.findRolekeyMaster(t)
+	for _, f := range report.Findings {
+		want := agreement.Failure{Code: finding.Code(f.Code), Text: string(f.Node)}
+		if !f.Warning && f.Code != wire.GanetiUnchecked {
+			want.Severity = finding.Error
+		}
+		if !f.Warning && (f.Code == wire.GanetiRoleDiffers || f.Code == wire.GanetiDemotionIgnored) {
+			want.Code = "" // a demotion that is not copied appears as remaining access
+		}
+		master.WantAgreement(t, want)
+	}
 }
 
 // wantAgreement checks that only these candidates can log in, and that both status commands exit with the code.

@@ -56,6 +56,7 @@ func (w *world) failOverToOlder(t *testing.T) {
 	w.wantOutput(t, 0, "gnt-node modify -C no --auto-promote node1", kept, acceptOlder)
 	wantTexts(t, Run(t, w.master, "rolekey cluster remaining --on-master").Stdout, "demotion in Ganeti is not copied", "node1.example.com", acceptOlder)
 	w.wantOutput(t, 1, status, kept, acceptOlder)
+	w.wantFailuresShown(t)
 	wantFailure(t, w.findRolekeyMaster(t), 1, "rolekey cluster verify", kept, acceptOlder)
 	wantLogin(t, w.Node(1), "copy", w.master)
 
@@ -94,6 +95,7 @@ func (w *world) repairDeadNode(t *testing.T) {
 	w.wantOutput(t, 0, offline+" --on-master")
 	Must(t, dead, "systemctl start rolekey-noded rolekey-masterd; "+daemonUtil+"start-all")
 	w.wantOutput(t, 0, "gnt-node add --readd node2.example.com", "still offline in Rolekey", online)
+	w.wantFailuresShown(t)
 	dead.Await(t, "{ "+status+" 2>&1 || true; } | tee /dev/stderr | grep 'demoted or offline in Rolekey'")
 	w.wantOutput(t, 0, online+" --on-master")
 	w.master.Await(t, secondVotes)

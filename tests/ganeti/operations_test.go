@@ -111,6 +111,7 @@ func (w *world) removeNode(t *testing.T) {
 	w.startTimer(t)
 	w.nodes = slices.DeleteFunc(w.nodes, func(m *machines.Machine) bool { return m == gone })
 	w.wantCandidates(t, "node1 node2 node5")
+	w.wantFailuresShown(t)
 	wantFailure(t, w.findRolekeyMaster(t), 1, "rolekey cluster verify --error-codes", "EGANETIREMOVED", "rolekey node remove node3.example.com")
 	Must(t, w.master, "rolekey node remove --on-master node3.example.com")
 	Must(t, gone, "noded leave --yes")

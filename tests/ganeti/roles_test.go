@@ -76,6 +76,7 @@ func (w *world) repairStaleCertificates(t *testing.T) {
 	w.modifyNode(t, "-C no node4")
 	Must(t, w.Node(3), "/usr/lib/ganeti/daemon-util start ganeti-noded")
 	w.Node(3).Await(t, "ss -Hltn sport 1811 | grep .")
+	w.wantFailuresShown(t)
 	for _, command := range []string{"rolekey ganeti status --json", "rolekey cluster verify --error-codes"} {
 		wantFailure(t, w.findRolekeyMaster(t), 1, command, "EGANETICERTS", "node3.example.com", "redist-conf")
 	}

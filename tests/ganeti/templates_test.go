@@ -63,6 +63,7 @@ func TestSiteWithTemplates(t *testing.T) {
 		w.modifyNode(t, "-C no --auto-promote node3")
 		Must(t, w.Node(3), plainSSH+"node2 true")
 		w.wantOutput(t, 3, status, key)
+		w.wantFailuresShown(t)
 
 		data.Machines, data.ServerLast = "", ownFileRecipe.FindString(out)
 		data.applyTo(t, w.Cluster)

@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/tests/internal/agreement"
 )
 
 // wantGanetiStatus compares the severities and codes of the status's findings about Ganeti.
@@ -50,6 +51,7 @@ func TestStatusFollowsGaneti(t *testing.T) {
 		c.wantGanetiStatus("before sync", "busy EGANETIROLE")
 		storeReport(wire.GanetiFinding{Code: wire.GanetiRoleDiffers, Node: n4.Name, Text: "is not promoted"})
 		c.wantGanetiStatus("after a failed promotion", "error EGANETIROLE")
+		c.WantAgreement(agreement.Failure{Code: "EGANETIROLE", Severity: finding.Error, Node: n4.Short()})
 		c.Settle()
 		c.syncRole(n4, true, state.JobSuccess)
 		c.wantGanetiStatus("after the promotion")
@@ -65,6 +67,43 @@ func TestStatusFollowsGaneti(t *testing.T) {
 
 		c.mustStoreRoles(13, c.Nodes[:3])
 		c.wantGanetiStatus("after a removal", "error EGANETIREMOVED")
+		c.WantAgreement(agreement.Failure{Code: "EGANETIREMOVED", Severity: finding.Error, Node: n4.Short()})
+	})
+}
+
+func TestStatusShowsEveryFindingOfGanetisReport(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	recoverable(t, 4, Options{}, func(_ *testing.T, c *Cluster, _ age.Identity) {
+		wantShown := func(f wire.GanetiFinding, level finding.Severity) {
+			f.Text = "is at fault"
+			c.must(c.callAsSync(http.MethodPut, "/2/ganeti/report", wire.GanetiReport{Findings: []wire.GanetiFinding{f}}, new(any)))
+
+			want := agreement.Failure{Code: finding.Code(f.Code), Severity: level, Text: string(f.Node)}
+			if f.Code == wire.GanetiDemotionIgnored {
+				want.Code = "remaining-demotion-ignored"
+			}
+			c.WantAgreement(want)
+		}
+
+		c.adoptGaneti()
+		c.Settle()
+		for _, code := range wire.GanetiCodes {
+			level := finding.Error
+			if code == wire.GanetiUnchecked {
+				level = finding.Warning
+			}
+			wantShown(wire.GanetiFinding{Code: code, Node: c.Node(2).Name}, level)
+		}
+		for _, code := range []wire.GanetiCode{wire.GanetiKeyAuthorized, wire.GanetiCertsStale, wire.GanetiSetupDeficient, wire.GanetiUnchecked} {
+			wantShown(wire.GanetiFinding{Code: code, Warning: true}, finding.Warning)
+		}
+
+		// The node is offline only in Rolekey, first as a regular node of Ganeti, and then as a candidate.
+		offline := wire.GanetiFinding{Code: wire.GanetiRoleDiffers, Warning: true, Node: c.Node(4).Name}
+		c.Must(Offline(c.Node(4), true))
+		wantShown(offline, finding.Warning)
+		c.mustStoreRoles(11, c.Nodes)
+		wantShown(offline, finding.Warning)
 	})
 }
 
@@ -86,6 +125,7 @@ func TestUncopiedDemotionIsRemainingAccess(t *testing.T) {
 			}
 			return nil
 		})
+		c.WantAgreement(agreement.Failure{Code: "remaining-demotion-ignored", Severity: finding.Error})
 
 		down.Start()
 		c.Heal()

@@ -59,6 +59,8 @@ func CompareGaneti(s *state.State, now time.Time) (list []GanetiDifference) {
 			list = append(list, d)
 		case !f.Warning && list[i].Level != finding.Error: // a promotion has failed, or the held node is Ganeti's master
 			list[i] = d
+		case d.Level.Rank() > list[i].Level.Rank(): // the held node is offline only in Rolekey
+			list[i].Level = d.Level
 		}
 	}
 	return list
@@ -128,7 +130,7 @@ func isOutdated(s *state.State, f state.GanetiFinding) bool {
 	case f.Node == "": // the warning about one voter
 		return len(s.Voters()) > 1
 	case f.Warning: // the record lacks only whether Ganeti has a node offline, too
-		return n == nil || !n.Flags.Offline
+		return n == nil || !n.Flags.Offline || n.Ganeti.Role == ""
 	default:
 		return n != nil && n.Joined && n.MTime.After(s.Ganeti.Report.Time)
 	}
