@@ -54,6 +54,9 @@ type accessAnswers struct {
 	services    access.Services
 	features    int
 
+	keyFiles      *rpc.RootKeysReply // see access.Node.KeyFiles
+	keyFilesAfter int                // the value of number when the master asked for keyFiles
+
 	number int             // of the last request that has begun
 	stored int             // of the request that report answers
 	ended  int             // of the last request for a report that has ended, with or without one
@@ -147,7 +150,7 @@ func (l *Leader) observeAccess() access.Input {
 	}
 	for _, m := range in.Revocations.Machines {
 		if a, ok := l.access.nodes[m.Node]; ok && st.Node(m.Node) == nil {
-			in.Nodes[m.Node] = access.Node{Erased: a.erased, Report: a.report}
+			in.Nodes[m.Node] = access.Node{Erased: a.erased, Report: a.report, KeyFiles: a.keyFiles}
 		}
 	}
 
@@ -165,6 +168,7 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 		Enforces:     !c.At.IsZero() && c.enforcesKeys(c.Ack.Version),
 		Answers:      !c.At.IsZero() && c.Failures == 0,
 		Report:       a.report,
+		KeyFiles:     a.keyFiles,
 		ReportError:  a.reportError,
 		Generation:   a.generation,
 		Erased:       a.erased,

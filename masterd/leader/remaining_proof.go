@@ -63,7 +63,13 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	offline := map[cluster.NodeID]access.Questions{}
 	for id, n := range in.State.Nodes {
 		switch {
-		case slices.Contains(except, id) || l.push.contacts.getContact(id).Failures > 0:
+		case slices.Contains(except, id):
+		case l.push.contacts.getContact(id).Failures > 0:
+			// Count the request as failed, so that the node is asked when it is back.
+			l.access.updateAnswers(n, func(a *accessAnswers) {
+				a.number++
+				a.ended = a.number
+			})
 		case n.Flags.Offline:
 			offline[id] = q
 		default:

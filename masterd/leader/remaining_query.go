@@ -197,6 +197,7 @@ func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *acce
 		}
 
 		heard.Report = a.report
+		heard.KeyFiles = a.keyFiles
 		report.Earlier = w.listSightings(n, heard)
 
 		wasComplete := a.report == nil || !a.report.IsIncomplete()
@@ -207,6 +208,9 @@ func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *acce
 		a.report = report
 		a.reportError = ""
 		a.stored = number
+		if number > a.keyFilesAfter && len(report.RootKeys.Problems) == 0 {
+			a.keyFiles = nil
+		}
 	})
 }
 

@@ -245,6 +245,11 @@ func (l *Leader) RefreshRootKeys(ctx context.Context) map[string][]cluster.Name 
 	task.ForEach(l.cfg.Raft.State().SortedNodes(), accessAtOnce, func(_ int, n *state.Node) {
 		if l.push.contacts.getContact(n.UUID).Failures == 0 && !n.Flags.Offline {
 			_ = l.askRootKeys(ctx, n.UUID) // its earlier keys count
+
+			// The caller shows root's lines beside these keys, so the list of remaining access must know them, too.
+			ctx, cancel := slack.WithTimeout(ctx, accessTimeout)
+			defer cancel()
+			_, _ = l.fetchKeyFiles(ctx, n.UUID)
 		}
 	})
 	st := l.cfg.Raft.State()

@@ -39,6 +39,7 @@ type assessment struct {
 	uncovered     map[position][]*state.RevokedKey // see listUncovered
 	successors    map[cluster.NodeID]*state.Node   // see findSuccessor
 	rootKeySearch *rootKeySearch                   // see getRootKeySearch
+	fullKeySearch *rootKeySearch                   // see getFullKeySearch
 }
 
 // position is a Clearance without its exceptions.

@@ -20,6 +20,11 @@ func (m *member) checkConnections() {
 		switch {
 		case c.Key != "":
 			k := m.findSSHKey(c.Key)
+			if k != nil && !m.hasEnforced(k) && !m.isJudgedByReport(k) {
+				m.addEarlierConnection(k, c)
+				continue
+			}
+
 			i := slices.IndexFunc(excluded, func(k *state.RevokedKey) bool { return k.Fingerprint == c.Key })
 			isOnlyExcluded := k == nil && i >= 0 // the key is valid, but not from this address
 			if isOnlyExcluded {
@@ -40,6 +45,21 @@ func (m *member) checkConnections() {
 	if r.Partial {
 		m.addUnreportedConnections(r.RootKeys.Sessions)
 	}
+}
+
+// addEarlierConnection lists a connection that the node reported before the revocation of its key, which
+// the node has not enforced. The expiry of the key does not end that connection.
+func (m *member) addEarlierConnection(k *state.RevokedKey, c rpc.SSHConnection) {
+	if k.Node == m.node.UUID || m.outlivesRenewal(k, c) {
+		return
+	}
+
+	reason, _, remedies := m.explainUnconfirmed()
+	f := describeKey(k, reason, remaining.Connection)
+	f.remedies = remedies
+	f.detail = fmt.Sprintf("the connection from %s since %s had the key, and may still be open",
+		quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339))
+	m.add(f)
 }
 
 // listPossibleKeys returns the revoked keys among those that a connection may have.

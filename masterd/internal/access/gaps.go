@@ -244,6 +244,8 @@ func (p *prover) noteOwnGaps() {
 		p.unchecked[gapNoSetup] = nil
 		return
 	}
+	p.noteUnsearchedMachines(p.unchecked, p.Loss.Name)
+
 	hasNoKnownKey := p.wasCandidate() && len(p.Proof.keys) == 0
 	isKeyForgotten := hasNoKnownKey && !p.former.isKnown && len(p.State.Shared) == 0
 	if isKeyForgotten {

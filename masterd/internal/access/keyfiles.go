@@ -17,7 +17,7 @@ import (
 // checkUnmanagedLines lists the revoked keys in lines that Rolekey did not write.
 func (m *member) checkUnmanagedLines() {
 	emergency := m.findRevokedEmergencyKeys()
-	for _, line := range m.heard.Report.RootKeys.Keys {
+	for _, line := range m.heard.listUnmanagedLines() {
 		k := m.findSSHKey(sshkeys.Fingerprint(line.Key))
 		admitsRevokedKey := k != nil && m.isLineInForce(m.node.UUID, line)
 		if !admitsRevokedKey {
@@ -55,7 +55,7 @@ func (m *member) checkUnmanagedLines() {
 // --unmanaged-too disables all keys of a holder, so the advice for each of them must name it.
 func (m *member) findRevokedEmergencyKeys() map[remaining.Holder]string {
 	found := map[remaining.Holder]string{}
-	for _, line := range m.heard.Report.RootKeys.Keys {
+	for _, line := range m.heard.listUnmanagedLines() {
 		if !pubkeys.IsEmergencyComment(line.Comment) || !m.isLineInForce(m.node.UUID, line) {
 			continue
 		}

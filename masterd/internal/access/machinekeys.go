@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -38,9 +39,10 @@ func (in Input) IndexRootKeys() map[string][]cluster.Name {
 	return holders
 }
 
-// lostKey is a default key of a machine that has lost its role.
+// lostKey is a default key of root on a machine that has lost its role, or may lose it later.
 type lostKey struct {
 	fingerprint, file string
+	machine           cluster.NodeID
 	name              cluster.Name // of the machine
 	member            *state.Node  // the machine as a node; nil if it is outside the cluster
 	revocation        revocation
@@ -48,6 +50,11 @@ type lostKey struct {
 
 // indexLostKeys returns the keys of former candidates, and of drained, offline and removed nodes, by fingerprint.
 func (in Input) indexLostKeys() map[string][]lostKey {
+	return in.indexMachineKeys(func(k lostKey) bool { return k.hasLostRole() && !k.isOnCandidate() })
+}
+
+// indexMachineKeys returns the keys for which isWanted is true, by fingerprint.
+func (in Input) indexMachineKeys(isWanted func(lostKey) bool) map[string][]lostKey {
 	demoted := map[cluster.NodeID]cluster.Version{}
 	for i := range in.Revocations.Keys { // the newest come last
 		k := &in.Revocations.Keys[i]
@@ -57,10 +64,10 @@ func (in Input) indexLostKeys() map[string][]lostKey {
 		}
 	}
 
-	lost := map[string][]lostKey{}
+	index := map[string][]lostKey{}
 	for _, id := range slices.SortedFunc(maps.Keys(in.RootKeys), state.CompareID) {
 		for fingerprint, file := range in.RootKeys[id].Files {
-			k := lostKey{fingerprint: fingerprint, file: file, member: in.State.Node(id)}
+			k := lostKey{fingerprint: fingerprint, file: file, machine: id, member: in.State.Node(id)}
 			if k.member != nil {
 				k.name = k.member.Name
 				k.revocation.version = demoted[id]
@@ -74,12 +81,18 @@ func (in Input) indexLostKeys() map[string][]lostKey {
 				}
 			}
 
-			if k.hasLostRole() && !k.isOnCandidate() {
-				lost[fingerprint] = append(lost[fingerprint], k)
+			if isWanted(k) {
+				index[fingerprint] = append(index[fingerprint], k)
 			}
 		}
 	}
-	return lost
+	return index
+}
+
+// belongsTo reports whether the key is that of the node's own machine. The name does not say that,
+// because a replaced machine has the name of its successor.
+func (k lostKey) belongsTo(n *state.Node) bool {
+	return k.machine == n.UUID || (k.member != nil && k.member.UUID == n.UUID)
 }
 
 // hasLostRole reports whether the key's machine was demoted or removed, or is drained or offline.
@@ -92,24 +105,43 @@ func (k lostKey) isOnCandidate() bool { return k.member != nil && k.member.Flags
 
 func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offline }
 
-// checkRootKeys lists the lines and connections by which machines that have lost their role can
-// still log in with their default keys.
-func (m *member) checkRootKeys() {
-	if s := m.getRootKeySearch(); len(s.lost) > 0 {
-		s.addLines(m, m.heard.Report.RootKeys)
-		s.addConnections(m, m.heard.Report.Logins.Connections)
+// checkRootKeys lists the lines and connections by which other machines can become root on the node
+// with the keys of a search.
+func (m *member) checkRootKeys(s *rootKeySearch) {
+	if len(s.lost) == 0 {
+		return
+	}
+
+	for _, files := range m.heard.listKeyFiles() {
+		s.addLines(m, files)
+	}
+	if r := m.heard.Report; r != nil {
+		s.addConnections(m, r.Logins.Connections)
+		s.addAccounts(m, cmp.Or(r.Search, &rpc.KeySearch{}).Accounts)
 	}
 }
 
-// getRootKeySearch indexes the lost keys on first use. A key that the cluster has revoked has its own entries.
+// getRootKeySearch returns the search for the keys of the machines that have lost their role.
 func (a *assessment) getRootKeySearch() *rootKeySearch {
-	if a.rootKeySearch != nil {
-		return a.rootKeySearch
+	if a.rootKeySearch == nil {
+		a.rootKeySearch = a.newRootKeySearch(a.indexLostKeys())
 	}
+	return a.rootKeySearch
+}
 
-	s := &rootKeySearch{assessment: a, lost: a.indexLostKeys(), owners: map[netip.Addr]*state.Node{}}
+// getFullKeySearch returns the search for the keys of all machines, whatever their role.
+func (a *assessment) getFullKeySearch() *rootKeySearch {
+	if a.fullKeySearch == nil {
+		a.fullKeySearch = a.newRootKeySearch(a.indexMachineKeys(func(k lostKey) bool { return k.name != "" }))
+	}
+	return a.fullKeySearch
+}
+
+// newRootKeySearch returns a search for these keys. It leaves out those that the cluster has revoked,
+// because they have entries of their own.
+func (a *assessment) newRootKeySearch(keys map[string][]lostKey) *rootKeySearch {
+	s := &rootKeySearch{assessment: a, lost: keys, owners: map[netip.Addr]*state.Node{}}
 	maps.DeleteFunc(s.lost, func(fingerprint string, _ []lostKey) bool { return a.byFingerprint[fingerprint] != nil })
-	a.rootKeySearch = s
 	if len(s.lost) == 0 {
 		return s
 	}
@@ -131,7 +163,7 @@ type rootKeySearch struct {
 	owners  map[netip.Addr]*state.Node // the member that has an address
 }
 
-func (s rootKeySearch) addLines(m *member, r rpc.RootKeysReply) {
+func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
 	n := m.node
 	for _, line := range r.Keys {
 		admitsRoot := r.NoLogin == "" && s.isLineInForce(n.UUID, line)
@@ -139,7 +171,7 @@ func (s rootKeySearch) addLines(m *member, r rpc.RootKeysReply) {
 			continue
 		}
 		for _, k := range s.lost[line.Key.Fingerprint()] {
-			admitsOtherMachine := k.member != n && s.mayComeFrom(k, line.From)
+			admitsOtherMachine := !k.belongsTo(n) && s.mayComeFrom(k, line.From)
 			if admitsOtherMachine {
 				m.addListed(s.describeLine(k, n, line))
 			}
@@ -165,7 +197,7 @@ func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node
 }
 
 func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) exposure {
-	f := k.placeOn(n, remaining.SSHKey)
+	f := k.placeOn(n, remaining.SSHKey, "")
 	f.setEnd(line.Expires, s.Clocks.FindMargin(n.UUID))
 	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s",
 		line.Line, quote(line.File), k.fingerprint, k.name, k.file)
@@ -176,16 +208,44 @@ func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) 
 	if plainPath().MatchString(line.File) {
 		deletion.Advice += " from " + quote(line.File)
 	}
-	isSameMachine := func(name cluster.Name) bool { return name == k.name }
-	others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), isSameMachine)
-	if len(others) > 0 {
-		f.detail += "; the same key is on " + safetext.JoinItems(others, maxNames, ", ")
-	}
+	f.detail += s.describeOtherHolders(k)
 	f.remedies = []finding.Remedy{
 		deletion.WithCondition("if nobody needs it"),
 		adviseDismissal("or if the machine may keep this access"),
 	}
 	return f
+}
+
+// describeOtherHolders returns the end of a detail that names the other machines with the same key, or "".
+func (s rootKeySearch) describeOtherHolders(k lostKey) string {
+	isSameMachine := func(name cluster.Name) bool { return name == k.name }
+	others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), isSameMachine)
+	if len(others) == 0 {
+		return ""
+	}
+	return "; the same key is on " + safetext.JoinItems(others, maxNames, ", ")
+}
+
+// addAccounts lists the lines and connections of a node's other accounts that have the key of another
+// machine. It leaves out the accounts that cannot become root, such as one that receives backups.
+func (s rootKeySearch) addAccounts(m *member, found []rpc.AccountKey) {
+	for _, a := range found {
+		for _, k := range s.lost[a.Key] {
+			if a.Privilege == "" || k.belongsTo(m.node) {
+				continue
+			}
+
+			credential, advice := classifyAccountKey(a)
+			f := k.placeOn(m.node, credential, a.Account)
+			f.detail = fmt.Sprintf("%s had %s in %s; %s", k.name, k.fingerprint, k.file, quote(a.Describe()))
+			f.detail += s.describeOtherHolders(k)
+			f.remedies = []finding.Remedy{
+				adviseOnNode(m.node.Name, advice).WithCondition("if nobody needs it"),
+				adviseDismissal("or if the machine may keep this access"),
+			}
+			m.addListed(f)
+		}
+	}
 }
 
 // addConnections lists a node's connections that have the lost key of another machine. It leaves out
@@ -194,7 +254,7 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 	n := m.node
 	for _, c := range connections {
 		for _, k := range s.lost[c.Key] {
-			if k.member == n {
+			if k.belongsTo(n) {
 				continue
 			}
 			other := s.findOtherOwner(k, c.From.Addr())
@@ -202,7 +262,7 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 			if isFromOtherHolder {
 				continue
 			}
-			f := k.placeOn(n, remaining.Connection)
+			f := k.placeOn(n, remaining.Connection, "")
 			f.detail = fmt.Sprintf("the connection from %s since %s has the key %s, which %s had in %s",
 				quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), k.fingerprint, k.name, k.file)
 			f.remedies = []finding.Remedy{
@@ -214,8 +274,14 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 	}
 }
 
-// placeOn returns an exposure on a node. Each key has its own entry, so that a dismissal hides no other key.
-func (k lostKey) placeOn(n *state.Node, credential remaining.Credential) exposure {
+// placeOn returns an exposure in an account of a node; "" is root's account. Each key and account has
+// its own entry, so that a dismissal hides no other one.
+func (k lostKey) placeOn(n *state.Node, credential remaining.Credential, account string) exposure {
+	qualifier := " " + k.fingerprint
+	if account != "" {
+		qualifier += " " + account
+	}
+
 	holder := remaining.Holder{Kind: remaining.Node, Name: string(k.name)}
 	return exposure{
 		entryKey: entryKey{
@@ -223,9 +289,10 @@ func (k lostKey) placeOn(n *state.Node, credential remaining.Credential) exposur
 			node:      n.UUID,
 			reason:    remaining.MachineKey,
 			class:     credential,
-			qualifier: " " + k.fingerprint,
+			qualifier: qualifier,
 		},
 		name:       n.Name,
+		account:    account,
 		severity:   remaining.Listed,
 		credential: credential,
 		keys:       []string{k.fingerprint},

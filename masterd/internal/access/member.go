@@ -52,9 +52,13 @@ func (a *assessment) examineNode(n *state.Node) *member {
 	}
 	m.checkNarrowedKeys()
 
+	if len(a.keys) > 0 {
+		m.checkUnmanagedLines()
+		m.checkAcknowledgedLines()
+	}
+
 	hasReportToCheck := m.heard.Report != nil && len(a.keys)+len(m.narrowed) > 0
 	if hasReportToCheck {
-		m.checkUnmanagedLines()
 		m.checkManagedLines()
 		m.checkSharedFiles()
 		m.checkConnections()
@@ -65,10 +69,8 @@ func (a *assessment) examineNode(n *state.Node) *member {
 		m.checkCompleteness()
 	}
 
-	if m.heard.Report != nil {
-		m.checkRootKeys()
-		m.noteSightings()
-	}
+	m.checkRootKeys(a.getRootKeySearch())
+	m.noteSightings()
 	m.checkUnanswered()
 	return m
 }

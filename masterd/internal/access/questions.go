@@ -78,6 +78,9 @@ func (m *member) planReport(newest state.Clearance) (q Questions) {
 	q.IsRetry = !q.Fresh && !hasEntry && mayRetry && (m.heard.MissedReport || r.IsIncomplete())
 	q.Report = q.Fresh || hasEntry || q.IsRetry
 
+	// The node does not know which machines have lost their role, so it would answer from its cache.
+	q.Search.Again = m.heard.MissedReport && len(m.getRootKeySearch().lost) > 0
+
 	// A node that has restarted offers only the latest keys by itself.
 	for _, s := range m.unanswered {
 		if s.Reason == remaining.SSHDAccepts {

@@ -79,7 +79,8 @@ func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy
 	formatCommand := func(command string) string {
 		return command + " " + safetext.QuoteWord(k.Holder.Name) + " " + option
 	}
-	isSupported := k.Holder.Kind == remaining.Person && !m.heard.Report.Partial && !m.node.Flags.Offline
+	hasFullReport := m.heard.Report != nil && !m.heard.Report.Partial
+	isSupported := k.Holder.Kind == remaining.Person && hasFullReport && !m.node.Flags.Offline
 	switch {
 	case !isSupported:
 		return finding.Remedy{}

@@ -1,8 +1,11 @@
 package access
 
 import (
+	"maps"
 	"slices"
+	"sync"
 
+	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -17,6 +20,7 @@ func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 		node:       &state.Node{UUID: machine.Node, Name: machine.Name},
 		heard:      Node{Report: r, Answers: true, Enforces: true, Ack: rpc.MapAck{Durable: true}},
 	}
+	m.heard.KeyFiles = a.Nodes[machine.Node].KeyFiles
 
 	if r != nil {
 		m.reported = state.Clearance{Version: r.enforced, Time: r.Time}
@@ -25,21 +29,26 @@ func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 				m.pending = append(m.pending, k)
 			}
 		}
+	}
 
-		// The machine reports nothing more, so the keys that may be revoked later count, too.
-		m.assumedRevoked = machine.Keys
-		m.checkUnmanagedLines()
+	// The machine reports nothing more, so the keys that may lose their access later count, too.
+	m.assumedRevoked = machine.Keys
+	m.checkUnmanagedLines()
+	m.checkRootKeys(a.getFullKeySearch())
+	if r != nil {
 		m.checkAccounts()
-		m.assumedRevoked = nil
-
 		m.checkConnections()
+	}
+	m.assumedRevoked = nil
+
+	if r != nil {
 		m.checkLeftovers()
 		m.checkUnknownSessions()
 		m.checkOffers()
-		m.checkRootKeys()
-		m.noteSightings()
 	}
 
+	m.noteSightings()
+	m.noteSource()
 	m.unanswered = m.listUnanswered()
 	return m
 }
@@ -48,8 +57,13 @@ func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 // It joins the holder's entry for that machine, which thereby loses its date.
 func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMachine) {
 	m := a.examineMachine(machine)
+	routine := sync.OnceValue(a.indexRoutineKeys)
 	var all []exposure
 	for _, s := range m.listSightings() {
+		if s.Credential == remaining.Connection && routine()[m.findSSHKey(s.Key)] {
+			continue // a routine renewal leaves the connections of the old key open on purpose
+		}
+
 		all = append(all, m.restoreExposures(s)...)
 		if s.Reason == remaining.OtherSource {
 			all = append(all, a.describeSourceOnMachine(machine, s.Cause)...)
@@ -109,9 +123,7 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 
 	for i := range a.Revocations.Machines {
 		machine := &a.Revocations.Machines[i]
-		own := entries{}
-		a.addRemovedMachine(own, machine)
-		list := own.list(a.dismissed)
+		list := a.listEntriesOn(machine)
 		if len(list) == 0 || len(keys) == 0 {
 			continue
 		}
@@ -119,4 +131,25 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 			all.notePlace(gapRemoved, gapPlace{node: machine.Name})
 		}
 	}
+}
+
+// noteUnsearchedMachines notes the removed machines on which nobody can look for the keys that other
+// machines have lost. If holder is not empty, only the keys of the machine with that name count. As in
+// noteMachineGaps, a removed machine without an entry is left out.
+func (a *assessment) noteUnsearchedMachines(all gaps, holder cluster.Name) {
+	keys := slices.Concat(slices.Collect(maps.Values(a.getRootKeySearch().lost))...)
+	for i := range a.Revocations.Machines {
+		machine := &a.Revocations.Machines[i]
+		isSought := func(k lostKey) bool { return k.name != machine.Name && (holder == "" || k.name == holder) }
+		if slices.ContainsFunc(keys, isSought) && len(a.listEntriesOn(machine)) > 0 {
+			all.notePlace(gapRemoved, gapPlace{node: machine.Name})
+		}
+	}
+}
+
+// listEntriesOn returns the entries of a removed machine that root has not dismissed.
+func (a *assessment) listEntriesOn(machine *state.RemovedMachine) remaining.List {
+	own := entries{}
+	a.addRemovedMachine(own, machine)
+	return own.list(a.dismissed)
 }

@@ -33,6 +33,10 @@ type Node struct {
 	ReportError  string  // why the last request failed
 	MissedReport bool    // Report is older than a request that failed, or did not reach the node
 
+	// KeyFiles is the node's last list of root's hand-written lines, if the master has asked for it after
+	// it asked for Report. Otherwise it is nil.
+	KeyFiles *rpc.RootKeysReply
+
 	// From other calls.
 	Services   Services
 	Features   int             // the newest feature level that its noded knew when last asked; 0 if not known

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/rpc"
 )
 
 // checkOffers lists the revoked keys that sshd says it accepts, unless another exposure says why.
@@ -47,17 +48,13 @@ func (m *member) checkAccounts() {
 			continue
 		}
 		isRoutine := k.Renewed && routine()[k]
-		isConnection := a.File == ""
-		mayStayOpen := isRoutine && isConnection // a renewal ends no connections
+		credential, advice := classifyAccountKey(a)
+		mayStayOpen := isRoutine && credential == remaining.Connection // a renewal ends no connections
 		if mayStayOpen {
 			continue
 		}
-		f := describeKey(k, remaining.OtherAccount, remaining.SSHKey)
-		advice := "take the key out of that account's file"
-		if isConnection {
-			f = describeKey(k, remaining.OtherAccount, remaining.Connection)
-			advice = "end that account's connection"
-		}
+
+		f := describeKey(k, remaining.OtherAccount, credential)
 		f.detail = quote(a.Describe())
 		f.remedies = []finding.Remedy{adviseOnNode(m.node.Name, advice)}
 		if k.Holder.Kind == remaining.Person {
@@ -77,6 +74,15 @@ func (m *member) checkAccounts() {
 			m.addListed(f)
 		}
 	}
+}
+
+// classifyAccountKey says whether a key is in an account's file or has opened a connection to the account,
+// and how to close that access.
+func classifyAccountKey(a rpc.AccountKey) (credential remaining.Credential, advice string) {
+	if a.File == "" {
+		return remaining.Connection, "end that account's connection"
+	}
+	return remaining.SSHKey, "take the key out of that account's file"
 }
 
 // placeInAccount gives an exposure an entry for its account. If the severity says that the account can

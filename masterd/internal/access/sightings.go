@@ -41,12 +41,14 @@ func MakeSightingsFunc(in Input) SightingsFunc {
 }
 
 // listSightings returns what the node's report shows, and what it leaves unanswered. If there is not
-// room for all, new logins to root's account go first.
+// room for all, new logins to root's account go first, and the keys of machines that have their role last.
 func (m *member) listSightings() (list []remaining.Sighting) {
 	rank := func(s remaining.Sighting) int {
 		switch {
 		case s.Key == "":
 			return 0
+		case s.Reason == remaining.MachineKey && m.getRootKeySearch().lost[s.Key] == nil:
+			return 4
 		case s.Credential != remaining.SSHKey:
 			return 3
 		case s.Account != "":
@@ -75,15 +77,22 @@ func (m *member) noteSightings() {
 	}
 
 	r := m.heard.Report
+	if r == nil {
+		return
+	}
+
 	if r.RootKeys.OtherKeys {
-		m.sighted = append(m.sighted, remaining.Sighting{
-			Reason:     remaining.OtherSource,
-			Credential: remaining.SSHKey,
-			Cause:      identifySources(&r.RootKeys),
-		})
+		m.noteSource()
 	}
 	if r.hasGap(unchecked.Connection, "") {
 		m.sighted = append(m.sighted, remaining.Sighting{Reason: remaining.Unknown, Credential: remaining.Connection})
+	}
+}
+
+// noteSource notes that the node's sshd has another source of keys, if the node has said so.
+func (m *member) noteSource() {
+	if cause := m.heard.findSourceID(); cause != "" {
+		m.sighted = append(m.sighted, remaining.Sighting{Reason: remaining.OtherSource, Credential: remaining.SSHKey, Cause: cause})
 	}
 }
 

@@ -69,11 +69,7 @@ func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string
 // findSourceID returns the cause for the other sources of keys that a node has reported last, or "".
 func (a *assessment) findSourceID(n *state.Node) string {
 	m := a.describeMember(n)
-	if r := m.heard.Report; r != nil && r.RootKeys.OtherKeys {
-		return identifySources(&r.RootKeys)
-	}
-
-	var cause string
+	cause := m.heard.findSourceID()
 	for _, s := range m.listUnanswered() {
 		if s.Reason == remaining.OtherSource {
 			cause = cmp.Or(cause, s.Cause)

@@ -51,6 +51,7 @@ func DescribeGaps(in Input) (list finding.List, areLasting bool) {
 		all = a.findGaps(a.keys, false)
 	}
 	a.noteRootKeyGaps(all)
+	a.noteUnsearchedMachines(all, "")
 
 	return append(all.listExplanations(), all.listFindings()...), all.areLasting()
 }

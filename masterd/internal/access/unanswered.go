@@ -13,11 +13,13 @@ import (
 // listUnanswered returns the earlier sightings whose check has not run since.
 func (m *member) listUnanswered() []remaining.Sighting {
 	r := m.heard.Report
-	if r == nil {
-		return m.Revocations.Sightings[m.node.UUID]
+	earlier := m.Revocations.Sightings[m.node.UUID]
+	if r != nil {
+		earlier = r.Earlier
 	}
-	return slices.DeleteFunc(slices.Clone(r.Earlier), func(s remaining.Sighting) bool {
-		return m.isAnswered(s) || slices.ContainsFunc(m.sighted, s.Matches)
+
+	return slices.DeleteFunc(slices.Clone(earlier), func(s remaining.Sighting) bool {
+		return (r != nil && m.isAnswered(s)) || slices.ContainsFunc(m.sighted, s.Matches)
 	})
 }
 
@@ -25,6 +27,7 @@ func (m *member) listUnanswered() []remaining.Sighting {
 func (m *member) isAnswered(s remaining.Sighting) bool {
 	r := m.heard.Report
 	k := m.findSSHKey(s.Key)
+	isInAccount := s.Reason == remaining.OtherAccount || s.Account != ""
 	hasKeyFiles := len(r.RootKeys.Problems) == 0
 	hasLogins := len(r.Logins.Problems) == 0
 	hasAccount := hasKeyFiles && r.Search != nil && !r.isSearchCut && !r.hasGap(unchecked.Home, s.Account)
@@ -38,9 +41,9 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 		}
 		isJudged := k != nil && m.reported.Covers(k)
 		return offer.Refused || (offer.AcceptedBy != "" && isJudged)
-	case s.Reason == remaining.OtherAccount && s.Credential == remaining.SSHKey:
+	case isInAccount && s.Credential == remaining.SSHKey:
 		return hasAccount
-	case s.Reason == remaining.OtherAccount, s.Reason == remaining.Unknown:
+	case isInAccount, s.Reason == remaining.Unknown:
 		return hasAccount && hasLogins && !r.hasGap(unchecked.Connection, s.Account)
 	case s.Credential == remaining.SSHKey:
 		return hasKeyFiles
@@ -118,8 +121,8 @@ func (m *member) restoreExposures(s remaining.Sighting) (list []exposure) {
 	case m.hasPassedOn(m.node.UUID, expiry):
 	case s.Reason == remaining.MachineKey:
 		for _, lost := range m.getRootKeySearch().lost[s.Key] {
-			if lost.name != m.node.Name {
-				list = append(list, lost.placeOn(m.node, s.Credential))
+			if !lost.belongsTo(m.node) {
+				list = append(list, lost.placeOn(m.node, s.Credential, s.Account))
 			}
 		}
 	case k == nil:
