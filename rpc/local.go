@@ -8,6 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/pending"
+	"rolekey/internal/remaining"
 	"rolekey/internal/startfiles"
 )
 
@@ -109,6 +110,8 @@ type JoinReply struct {
 	Unreached netip.AddrPort `json:"unreached,omitzero"`
 	// Ports are the node's ports, if Unreached is set. Releases up to 0.4.0 do not send them.
 	Ports cluster.Ports `json:"ports,omitzero"`
+	// Replaced is the node's former machine, if the node was added again without any of its addresses.
+	Replaced *remaining.ReplacedMachine `json:"replaced,omitempty"`
 }
 
 // TrustRequest names a map that local root trusts, by the hash of its payload. The

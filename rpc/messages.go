@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/textform"
 	"rolekey/internal/readiness"
+	"rolekey/internal/remaining"
 )
 
 // VersionReply answers MethodVersion.
@@ -437,6 +438,8 @@ type AdmitReply struct {
 	Identity []byte             `json:"identity"` // DER
 	// Gossip is the key that encrypts gossip. It keeps outsiders away, but grants no authority.
 	Gossip []byte `json:"gossip"`
+	// Replaced is the node's former machine, if the node was added again without any of its addresses.
+	Replaced *remaining.ReplacedMachine `json:"replaced,omitempty"`
 }
 
 // CertificateRequest renews a certificate of the caller's own node.

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -223,5 +224,17 @@ func (s *Server) welcome(body rpc.AdmitBody, pin cluster.Digest) (rpc.AdmitReply
 	reply.CA = st.CA.Cert
 	reply.Gossip = st.Gossip.Reveal()
 	reply.Server, reply.Identity = n.Certs.Server, n.Certs.Identity
+	reply.Replaced = findReplacedMachine(st, n)
 	return reply, nil
+}
+
+// findReplacedMachine returns the machine that the node's last admission has replaced, or nil.
+func findReplacedMachine(st *state.State, n *state.Node) *remaining.ReplacedMachine {
+	id := remaining.DeriveMachineID(n.UUID, n.Incarnation-1)
+	for _, m := range st.Revocations.Machines {
+		if m.Node == id {
+			return &remaining.ReplacedMachine{ID: remaining.IdentifyMachine(id), Addresses: m.Addresses}
+		}
+	}
+	return nil
 }

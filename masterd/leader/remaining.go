@@ -78,6 +78,7 @@ func newAccessWatch() *accessWatch {
 func (w *accessWatch) getAnswers(n *state.Node) accessAnswers {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.followIncarnation(n)
 	if a := w.nodes[n.UUID]; a.incarnation == n.Incarnation {
 		return a
 	}
@@ -88,16 +89,26 @@ func (w *accessWatch) getAnswers(n *state.Node) accessAnswers {
 func (w *accessWatch) updateAnswers(n *state.Node, change func(*accessAnswers)) accessAnswers {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.followIncarnation(n)
 	a := w.nodes[n.UUID]
 	if a.incarnation > n.Incarnation {
 		return accessAnswers{}
 	}
-	if a.incarnation < n.Incarnation {
-		a = accessAnswers{incarnation: n.Incarnation}
-	}
+
+	a.incarnation = n.Incarnation
 	change(&a)
 	w.nodes[n.UUID] = a
 	return a
+}
+
+// followIncarnation moves the answers of a node's earlier incarnation to the ID of its former machine.
+// forgetRemoved drops them unless that machine was replaced. The caller holds mu.
+func (w *accessWatch) followIncarnation(n *state.Node) {
+	if a, ok := w.nodes[n.UUID]; ok && a.incarnation < n.Incarnation {
+		a.busy = 0 // the requests in progress cannot change these answers any more
+		w.nodes[remaining.DeriveMachineID(n.UUID, a.incarnation)] = a
+		w.nodes[n.UUID] = accessAnswers{incarnation: n.Incarnation}
+	}
 }
 
 // listRevocations returns st.ListRevocations, and derives it only once for a state.

@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/pending"
+	"rolekey/internal/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
@@ -43,6 +44,9 @@ type rootKeyWatch struct {
 	keys     map[cluster.NodeID]access.RootKeys
 	problems map[cluster.NodeID]string // why a node's last reply lacked a key; the state does not store that
 	requests map[cluster.NodeID]rootKeyRequest
+
+	// incarnations has the incarnation of each node for which keys was last changed or checked.
+	incarnations map[cluster.NodeID]uint64
 }
 
 // rootKeyRequest is the last request to a node.
@@ -65,6 +69,8 @@ func newRootKeyWatch() *rootKeyWatch {
 		keys:     map[cluster.NodeID]access.RootKeys{},
 		problems: map[cluster.NodeID]string{},
 		requests: map[cluster.NodeID]rootKeyRequest{},
+
+		incarnations: map[cluster.NodeID]uint64{},
 	}
 }
 
@@ -83,13 +89,46 @@ func (w *rootKeyWatch) copyKeys(st *state.State) map[cluster.NodeID]access.RootK
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.followReplacements(st)
 	maps.Copy(all, w.keys)
 	return all
+}
+
+// followReplacements gives the keys of replaced machines the IDs that they have in the state, so that the
+// new machines do not inherit them. The caller holds the lock.
+func (w *rootKeyWatch) followReplacements(st *state.State) {
+	for id := range w.incarnations {
+		w.followReplacement(st, id)
+	}
+}
+
+// followReplacement does the work of followReplacements for one node.
+func (w *rootKeyWatch) followReplacement(st *state.State, id cluster.NodeID) {
+	n := st.Node(id)
+	if n == nil {
+		delete(w.incarnations, id)
+		return
+	}
+
+	for ; w.incarnations[id] < n.Incarnation; w.incarnations[id]++ {
+		keys, hasKeys := w.keys[id]
+		if !hasKeys {
+			continue
+		}
+
+		former := remaining.DeriveMachineID(id, w.incarnations[id])
+		if _, isReplaced := st.WasRemoved(former); isReplaced {
+			w.keys[former] = keys
+			delete(w.keys, id)
+			delete(w.problems, id)
+		}
+	}
 }
 
 func (w *rootKeyWatch) hasUnstored(st *state.State) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.followReplacements(st)
 	return access.SelectUnstored(st, w.keys) != nil
 }
 
@@ -202,6 +241,7 @@ func (l *Leader) askRootKeysAt(ctx context.Context, id cluster.NodeID, to rpc.Ta
 func (w *rootKeyWatch) addReply(st *state.State, id cluster.NodeID, reply rpc.MachineKeysReply) (wasComplete bool) {
 	for {
 		w.mu.Lock()
+		w.followReplacement(st, id)
 		before, known := w.keys[id]
 		w.mu.Unlock()
 		after := before

@@ -90,7 +90,8 @@ type LostGrant struct {
 	Roots   []IssuingRoot    `json:"roots,omitempty"` // that services may trust; empty: not known
 }
 
-// RemovedMachine is a former node. It gets no maps, so it keeps accepting the keys that it had.
+// RemovedMachine is a former node, or the former machine of a node that was added again on other hardware.
+// It gets no maps, so it keeps accepting the keys that it had.
 type RemovedMachine struct {
 	Node      cluster.NodeID  `json:"node"`
 	Name      cluster.Name    `json:"name"`

@@ -32,7 +32,12 @@ func (d *draft) recordRevocations(before *State) {
 		r.followMap(prev, m, before.Params.SSH().Authorize, d.Params.SSH().Authorize, places, d.FeatureLevel)
 		prev = m
 	}
+
 	r.followMachines(before, d.State)
+	for _, old := range d.listReplaced(before) {
+		d.recordReplaced(old, before)
+	}
+
 	r.followDisks(before, d.State)
 	r.followRecipients(before, d.State)
 	r.followGrants(d.lostGrants, d.State)
@@ -57,14 +62,27 @@ func (r *Revocations) followMachines(before, after *State) {
 		r.takeBackMachine(n)
 	}
 	for _, n := range before.sortedIDs(func(n *Node) bool { return after.Nodes[n.UUID] == nil }) {
-		m := RemovedMachine{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Version: after.headMap.At()}
-		m.Expiry = computeExpiry(before.headMap, after.headMap.Issued, before.Params.SSH().Authorize)
-		r.addMachine(m, after.headMap, listScopedOn(before.headMap, n.UUID), after.headMap.Issued, after.FeatureLevel)
-		if last := len(r.Machines) - 1; after.FeatureLevel >= LevelInventory && last >= 0 &&
-			r.Machines[last].Version == m.Version && r.Machines[last].Node == m.Node {
-			r.noteEnds(&r.Machines[last])
-		}
+		r.recordMachine(n, before, after)
 	}
+}
+
+// recordMachine records the machine of a node of the earlier state as removed. It returns the new record,
+// or nil if the machine accepts no key and needs none.
+func (r *Revocations) recordMachine(n *Node, before, after *State) *RemovedMachine {
+	m := RemovedMachine{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Version: after.headMap.At()}
+	m.Expiry = computeExpiry(before.headMap, after.headMap.Issued, before.Params.SSH().Authorize)
+	r.addMachine(m, after.headMap, listScopedOn(before.headMap, n.UUID), after.headMap.Issued, after.FeatureLevel)
+
+	last := len(r.Machines) - 1
+	isAdded := last >= 0 && r.Machines[last].Version == m.Version && r.Machines[last].Node == m.Node
+	if !isAdded {
+		return nil
+	}
+
+	if after.FeatureLevel >= LevelInventory {
+		r.noteEnds(&r.Machines[last])
+	}
+	return &r.Machines[last]
 }
 
 // noteEnds completes a new record with the ends that the machine's last map gives to keys. It drops a
@@ -157,8 +175,11 @@ func (r *Revocations) listRevokedOn(machines []RemovedMachine) (list []string) {
 
 // isSame reports whether a node that joins is this machine.
 func (m *RemovedMachine) isSame(n *Node) bool {
-	sharesAddress := slices.ContainsFunc(n.Addresses, func(a netip.Addr) bool { return slices.Contains(m.Addresses, a) })
-	return m.Node == n.UUID || (m.Name == n.Name && sharesAddress)
+	return m.Node == n.UUID || (m.Name == n.Name && sharesAddress(m.Addresses, n.Addresses))
+}
+
+func sharesAddress(some, others []netip.Addr) bool {
+	return slices.ContainsFunc(some, func(a netip.Addr) bool { return slices.Contains(others, a) })
 }
 
 // addMachine records a removed machine with the keys that it may accept: those of its last map,

@@ -115,6 +115,7 @@ func (i *Installer) join(ctx context.Context, t pki.TokenFields, addrs []netip.A
 
 	reply.Node = in.id.Node
 	reply.Version = w.newest.At()
+	reply.Replaced = w.reply.Replaced
 	return reply, nil
 }
 

@@ -107,6 +107,7 @@ func joinCommand(root *string, std streams) *cobra.Command {
 			if err := printJoined(cmd.Context(), *root, reply, asJSON, std); err != nil {
 				return err
 			}
+			warnOfReplaced(std.err, reply)
 			printLacks(std.err, reply.Lacks)
 			warnAfterJoin(cmd.Context(), *root, before, std.err)
 			return explainUnreached(reply)
@@ -135,6 +136,23 @@ func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool,
 		fmt.Fprintf(std.err, "Next, check its role and health on %s:  gnt-node info %s\n", cmp.Or(s.Master, "the master"), r.Name)
 	}
 	return nil
+}
+
+// warnOfReplaced says what to do about the node's former machine, if the join has replaced one.
+func warnOfReplaced(w io.Writer, r rpc.JoinReply) {
+	if r.Replaced == nil || len(r.Replaced.Addresses) == 0 {
+		return
+	}
+
+	const text = "WARNING: %s has joined without its former address %s, so the machine at that address counts as removed. " +
+		"It still accepts the cluster's SSH keys, and gets no revocations.\n" +
+		"  If that is another machine than this one, and root has another way to log in, run there:\n" +
+		"    noded leave --yes --delete-admin-keys\n" +
+		"  When it has left or is erased, or if only the address has changed, run on the master:\n" +
+		"    %s\n"
+	address := safetext.Line(r.Replaced.Addresses[0].String())
+	dismissal := remaining.FormatDismissal(safetext.QuoteWord(r.Replaced.ID))
+	fmt.Fprint(w, output.AdaptProse(w, fmt.Sprintf(text, r.Name, address, dismissal)))
 }
 
 // printLacks tells what the services of a new node should have and have not.

@@ -23,7 +23,7 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 
 	for _, fingerprint := range m.Keys {
 		k := a.byFingerprint[fingerprint]
-		isForeignSSHKey := k != nil && k.Credential == remaining.SSHKey && k.Node != m.Node
+		isForeignSSHKey := k != nil && k.Credential == remaining.SSHKey && !wasHeldBy(k, m)
 		if isForeignSSHKey {
 			a.addKeyOnMachine(out, m, k)
 		}
@@ -38,6 +38,11 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 			})
 		}
 	}
+}
+
+// wasHeldBy reports whether a key is one that a removed or replaced machine had as a candidate.
+func wasHeldBy(k *state.RevokedKey, m *state.RemovedMachine) bool {
+	return k.Node == m.Node || (k.Incarnation > 0 && remaining.DeriveMachineID(k.Node, k.Incarnation) == m.Node)
 }
 
 // describeMachine returns the exposure about the machine as a whole.
@@ -90,6 +95,12 @@ func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposur
 	f.severity = remaining.Listed
 	f.remedies = a.adviseLeave(m.Node, m.Name)
 	f.cause = remaining.IdentifyMachine(m.Node)
+
+	// If a member has the same name, only the address says which machine is meant.
+	if a.State.NodeByName(m.Name) != nil && len(m.Addresses) > 0 {
+		f.detail = "former machine at " + m.Addresses[0].String() + ": " + f.detail
+	}
+
 	f.setEnd(f.until, a.Clocks.FindMargin(m.Node))
 	return f
 }

@@ -2,6 +2,7 @@ package directops
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -87,7 +88,7 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 		return nil, nil
 	case i < 0 && slices.ContainsFunc(s.Removed, isMachine): // later revocations would give it entries
 	case i < 0:
-		return nil, cluster.Errorf(cluster.CodeNotFound, "the list of remaining access has no entry %.64q", id).WithHint("gnt-cluster remaining shows the IDs")
+		return nil, cluster.Errorf(cluster.CodeNotFound, "the list of remaining access has no entry %.64q", id).WithHint("%s", adviseOnUnknownID(s, id))
 	case list[i].ID != id:
 	case !list[i].Severity.IsDismissible():
 		return nil, cluster.Errorf(cluster.CodeConflict,
@@ -97,4 +98,19 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 		return append([]string{id}, list[i].Causes...), nil
 	}
 	return []string{id}, nil
+}
+
+// adviseOnUnknownID returns the hint for an ID that the list lacks. "noded leave" on a replaced machine
+// prints the ID of its node. That ID must dismiss nothing, because the node's present machine prints it, too.
+func adviseOnUnknownID(s *state.State, id string) string {
+	for _, m := range slices.Backward(s.Revocations.Machines) {
+		n := s.NodeByName(m.Name)
+		own := remaining.IdentifyMachine(m.Node)
+		isOfSuccessor := n != nil && remaining.IdentifyMachine(n.UUID) == id
+		if isOfSuccessor && len(m.Addresses) > 0 && !slices.Contains(s.Revocations.Dismissed, own) {
+			return fmt.Sprintf("%s is a member; to dismiss its former machine at %s: %s",
+				n.Name, m.Addresses[0], remaining.FormatDismissal(own))
+		}
+	}
+	return "gnt-cluster remaining shows the IDs"
 }
