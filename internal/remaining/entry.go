@@ -119,15 +119,17 @@ const (
 	// last candidate map until they expire. Run "noded leave --yes --delete-admin-keys" there, unless the
 	// machine has joined again. Then dismiss the entry, because the master cannot see that you ran the
 	// command. An entry without a date is about access that neither expires nor ends with that command, such
-	// as a hand-written line: close it first.
+	// as a hand-written line: close it first. A node's former machine also counts as removed if the node was
+	// added again with other addresses.
 	RemovedMachine Reason = "removed-machine"
 	// A second machine runs noded with this node's identity. That machine receives revocations late and never
 	// confirms them to the master. This entry does not make a revoking command exit with status 3. Dismiss it,
 	// or see docs/nodes.rst#clear-a-cloned-machine.
 	CopiedMachine Reason = "copied-machine"
 	// A machine that was removed or is no longer a master candidate has an SSH key of its own, such as
-	// /root/.ssh/id_ed25519, that opens root's account on this node. Rolekey did not authorize the key, and
-	// does not revoke it. Delete the line and end the connections, or dismiss the entry if the machine may
+	// /root/.ssh/id_ed25519, that opens root's account on this node, or an account that can become root.
+	// Rolekey did not authorize the key, and does not revoke it.
+	// Delete the line and end the connections, or dismiss the entry if the machine may
 	// keep this access. The entry changes no exit status.
 	MachineKey Reason = "machine-key"
 	// A revocation does not restart services. A service that needs a restart to load new files ("restart" in

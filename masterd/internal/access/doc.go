@@ -75,6 +75,7 @@
 //  2. assessment.go and member.go: which revocations a node has yet to complete.
 //  3. unconfirmed.go: what follows from missing evidence. keyfiles.go, connections.go, leftovers.go
 //     and search.go: what follows from a report. sightings.go and unanswered.go: what outlasts it.
+//     keylines.go: what other answers show. machinekeys.go: the search for the machines' own keys.
 //  4. exposure.go, entries.go and causes.go: entries, their IDs, and dismissals.
 //  5. gaps.go, summary.go and proof.go: the summary.
 //  6. questions.go and clearance.go: what the master does next.

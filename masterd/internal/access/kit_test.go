@@ -77,6 +77,7 @@ func (w *world) report(i int, r rpc.AccessReport) {
 			report.Earlier = MakeSightingsFunc(w.observe())(node, *n)
 		}
 		n.Report, n.Generation = report, w.S.Lock.Generation
+		n.KeyFiles = nil
 	})
 }
 
@@ -84,6 +85,24 @@ func (w *world) edit(i int, change func(*Node)) {
 	n := w.heard[statetest.ID(i)]
 	change(&n)
 	w.heard[statetest.ID(i)] = n
+}
+
+// readKeyFiles gives the master root's key files on a node, as verify and "admin found" do.
+func (w *world) readKeyFiles(i int, r rpc.RootKeysReply) {
+	w.edit(i, func(n *Node) { n.KeyFiles = LimitKeyFiles(r) })
+}
+
+// readd lets node i join again at the address of another number, or at its own.
+func (w *world) readd(i, address int) {
+	record, n := w.Record(i), statetest.Node(address)
+	n.Record = record.ID
+	n.Node, n.Name = record.Node, record.Name
+	n.Incarnation = w.S.NextIncarnation(n.Node)
+	w.Do(state.KindAdmissionCreate, state.AdmissionCreate{Record: record})
+	w.Do(state.KindNodeAdmit, n)
+
+	w.heard[remaining.DeriveMachineID(n.Node, n.Incarnation-1)] = w.heard[n.Node]
+	delete(w.heard, n.Node)
 }
 
 func (w *world) silence(i int) { w.edit(i, func(n *Node) { n.Answers = false }) }

@@ -47,6 +47,14 @@ func listWays() map[string]way {
 		"connection of root":      {reportConnections(rpc.SSHConnection{PID: 7, Key: bob}), noLogins},
 		"process":                 {process, reportGap(unchecked.Processes, "")},
 		"machine key":             {reportLine(rpc.RootKey{Key: makeKey("machine")}), noFiles},
+		"machine key with sudo": {
+			reportMachineKeyIn(rpc.AccountKey{Account: "deploy", File: "/f", Privilege: "sudo"}),
+			reportGap(unchecked.Home, "deploy"),
+		},
+		"connection of a machine with sudo": {
+			reportMachineKeyIn(rpc.AccountKey{Account: "deploy", Privilege: "sudo"}),
+			reportGap(unchecked.Connection, "deploy"),
+		},
 		"connection of a machine": {
 			reportConnections(rpc.SSHConnection{PID: 7, Key: makeFingerprint("machine")}),
 			reportConnections(rpc.SSHConnection{PID: 7}),
