@@ -14,36 +14,54 @@ import (
 	"rolekey/tests/upgrade"
 )
 
-// falseClaims are scripts after which release 0.6.0 says more than it knows, and the rules that it breaks.
+// falseClaims are scripts after which a release says more than it knows, and the rules that it breaks.
 var falseClaims = []struct {
-	name   string
-	script trialScript
-	broken []string
+	name    string
+	release string
+	script  trialScript
+	broken  []string
 }{
 	{
-		name:   "old refusal",
-		script: newTrialScript(keyCommand, regular, revoke, grantAgain, plantWay, revoke),
-		broken: []string{judge.RuleRefuses, judge.RuleNone},
+		name:    "old refusal",
+		release: "0.6.0",
+		script:  newTrialScript(keyCommand, regular, revoke, grantAgain, plantWay, revoke),
+		broken:  []string{judge.RuleRefuses, judge.RuleNone},
 	},
 	{
-		name:   "connection that is not logged",
-		script: newTrialScript(unloggedConnection, regular, plantWay, revoke),
-		broken: []string{judge.RuleNone, judge.RuleHeadline},
+		name:    "connection that is not logged",
+		release: "0.6.0",
+		script:  newTrialScript(unloggedConnection, regular, plantWay, revoke),
+		broken:  []string{judge.RuleNone, judge.RuleHeadline},
 	},
 	{
-		name:   "missing answer",
-		script: newTrialScript(keyCommand, regular, plantWay, revoke, restartAndRemove, restartAndRemove),
-		broken: []string{judge.RuleStays, judge.RuleHeadline},
+		name:    "missing answer",
+		release: "0.6.0",
+		script:  newTrialScript(keyCommand, regular, plantWay, revoke, restartAndRemove, restartAndRemove),
+		broken:  []string{judge.RuleStays, judge.RuleHeadline},
 	},
 	{
-		name:   "removed machine",
-		script: newTrialScript(handWrittenLine, regular, plantWay, revoke, removeNode, failOver),
-		broken: []string{judge.RuleDate, judge.RuleHeadline},
+		name:    "removed machine",
+		release: "0.6.0",
+		script:  newTrialScript(handWrittenLine, regular, plantWay, revoke, removeNode, failOver),
+		broken:  []string{judge.RuleDate, judge.RuleHeadline},
 	},
 	{
-		name:   "silent node and new master",
-		script: newTrialScript(handWrittenLine, regular, plantWay, askNodes, stopNode, revokeOnTerminal, failOver),
-		broken: []string{judge.RuleDate},
+		name:    "silent node and new master",
+		release: "0.6.0",
+		script:  newTrialScript(handWrittenLine, regular, plantWay, askNodes, stopNode, revokeOnTerminal, failOver),
+		broken:  []string{judge.RuleDate},
+	},
+	{
+		name:    "machine key with sudo",
+		release: "0.7.0",
+		script:  newTrialScript(machineKeyInAccount, standby, plantWay, revoke),
+		broken:  []string{judge.RuleNone, judge.RuleHeadline},
+	},
+	{
+		name:    "replaced machine",
+		release: "0.7.0",
+		script:  newTrialScript(handWrittenLine, regular, plantWay, stopNode, replaceNode, revoke),
+		broken:  []string{judge.RuleNone},
 	},
 }
 
@@ -80,7 +98,7 @@ func TestG4PlantedWays(t *testing.T) {
 	for _, known := range falseClaims {
 		s.runTrial(t, known.name, known.script)
 	}
-	s.playSeed(t, 1, 3, noWay, accountCopy, accountConnection, machineKey)
+	s.playSeed(t, 1, 3, noWay, accountCopy, accountConnection, machineKey, machineConnection)
 }
 
 // TestPlantedWaysOnLostNode takes each way's node out of the cluster step by step, under changing masters.
@@ -118,14 +136,24 @@ func TestRemovalsPlanted(t *testing.T) {
 	}
 }
 
-// TestReleaseIsCaughtWithPlantedWays: with release 0.6.0, each false claim breaks its rules.
+// TestReleaseIsCaughtWithPlantedWays: with its release, each false claim breaks its rules.
 func TestReleaseIsCaughtWithPlantedWays(t *testing.T) {
 	if os.Getenv("ROLEKEY_CHAOS_RELEASE") == "" {
 		t.Skip("make chaos-release runs it")
 	}
 
-	s := startPlantedSite(t, upgrade.Programs(t, checkout.MustFindRoot(t), "0.6.0"))
+	for _, release := range []string{"0.6.0", "0.7.0"} {
+		t.Run(release, func(t *testing.T) { catchFalseClaims(t, release) })
+	}
+}
+
+func catchFalseClaims(t *testing.T, release string) {
+	s := startPlantedSite(t, upgrade.Programs(t, checkout.MustFindRoot(t), release))
 	for _, known := range falseClaims {
+		if known.release != release {
+			continue
+		}
+
 		t.Run(known.name, func(t *testing.T) {
 			s.playTrial(t, known.script, func(faults []judge.Fault) { wantBroken(t, faults, known.broken) })
 		})

@@ -40,6 +40,7 @@ const (
 	stopNode       trialKind = "stop both daemons" // sshd goes on
 	setOffline     trialKind = "set offline"
 	removeNode     trialKind = "remove"
+	replaceNode    trialKind = "add again on the spare machine" // only the regular node
 
 	// restartAndRemove leaves the master little time for a routine report in between. It is not random.
 	restartAndRemove trialKind = "restart the way's noded, and remove another person at once"
@@ -47,7 +48,7 @@ const (
 
 var (
 	revokingKinds = []trialKind{revoke, revokeAsJSON, revokeOnTerminal, expire}
-	nodeKinds     = []trialKind{restartNoded, restartMasterd, stopNode, setOffline, removeNode}
+	nodeKinds     = []trialKind{restartNoded, restartMasterd, stopNode, setOffline, removeNode, replaceNode}
 
 	// randomKinds has a kind more than once to make it more frequent.
 	randomKinds = slices.Concat(revokingKinds, nodeKinds, []trialKind{
@@ -81,6 +82,9 @@ func (a absence) applyEvent(e trialEvent) absence {
 		a.node, a.offline = e.node, true
 	case removeNode:
 		a.node, a.removed = e.node, true
+	case replaceNode:
+		a.node, a.removed = e.node, true
+		a.replaced = true
 	case bringBack:
 		return absence{}
 	}
@@ -160,6 +164,8 @@ func (d *scriptDraft) isPossible(e trialEvent) bool {
 		return d.absent.exists() && !d.absent.removed
 	case restartNoded, restartMasterd:
 		return !d.absent.includes(e.node) || !d.absent.down
+	case replaceNode:
+		return e.node == regular && d.isPossible(trialEvent{removeNode, e.node})
 	case stopNode, setOffline, removeNode:
 		isOnlyAbsence := !d.absent.exists() || d.absent.node == e.node
 		isNew := !d.absent.removed && d.absent.applyEvent(e) != d.absent

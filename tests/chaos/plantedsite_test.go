@@ -19,6 +19,7 @@ import (
 type plantedSite struct {
 	t      *testing.T // of the present trial
 	nodes  []*debian.Machine
+	spare  *debian.Machine // it can replace the machine of the regular node
 	start  time.Time
 	master int
 	keys   int // that were made
@@ -29,6 +30,7 @@ type plantedSite struct {
 type absence struct {
 	node                   int
 	down, offline, removed bool
+	replaced               bool // the spare machine has the name of the removed one
 }
 
 func (a absence) exists() bool           { return a.down || a.offline || a.removed }
@@ -44,7 +46,8 @@ var (
 func formatNode(node int) string { return fmt.Sprintf("node%d.example.com", node+1) }
 
 func startPlantedSite(t *testing.T, bin string) *plantedSite {
-	s := &plantedSite{t: t, nodes: startDebianMachines(t, bin, "node1", "node2", "node3", "node4"), start: time.Now()}
+	all := startDebianMachines(t, bin, "node1", "node2", "node3", "node4", "spare")
+	s := &plantedSite{t: t, nodes: all[:regular+1], spare: all[regular+1], start: time.Now()}
 	emergency := s.makeKey("emergency")
 	for _, m := range s.nodes {
 		m.Must(t, "mkdir -p .ssh; sed s/planted/emergency/ "+emergency+".pub >>.ssh/authorized_keys")
@@ -66,6 +69,12 @@ func startPlantedSite(t *testing.T, bin string) *plantedSite {
 func (s *plantedSite) joinNode(node int) {
 	token := s.nodes[s.master].Must(s.t, "gnt-node add "+formatNode(node))
 	s.nodes[node].Must(s.t, "noded join -", token)
+}
+
+// replaceMachine adds a node again on the spare machine. The former machine keeps running.
+func (s *plantedSite) replaceMachine(node int) {
+	token := s.nodes[s.master].Must(s.t, "gnt-node add --readd "+formatNode(node))
+	s.t.Log(s.spare.Must(s.t, "noded join --node-name "+formatNode(node)+" - 2>&1", token))
 }
 
 func (s *plantedSite) restoreRole(node int) {
@@ -171,6 +180,10 @@ func (s *plantedSite) awaitIdle() {
 		}
 	}
 
+	if s.absent.replaced {
+		present = append(present, s.spare)
+	}
+
 	siteWait.Until(s.t, "no pending work", func() error {
 		return pendingtest.CheckIdle(present, func(m *debian.Machine) (string, error) {
 			return siteRunner.RunCommand(s.t, m, pendingtest.Command).Stdout, nil
@@ -194,6 +207,11 @@ func (s *plantedSite) endAbsence() {
 	a, m := s.absent, s.nodes[s.absent.node]
 	if a.down {
 		m.Must(s.t, "systemctl start rolekey-noded rolekey-masterd")
+	}
+
+	if a.replaced {
+		s.change("gnt-node remove " + formatNode(a.node))
+		s.spare.Must(s.t, "noded leave --yes --delete-admin-keys")
 	}
 
 	switch {

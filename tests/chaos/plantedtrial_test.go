@@ -217,6 +217,9 @@ func (r *trial) disturbNode(e trialEvent) (readings []judge.Reading) {
 	case setOffline:
 		r.moveMasterFrom(e.node)
 		readings = append(readings, r.change("gnt-node modify --offline=yes "+formatNode(e.node)))
+	case replaceNode:
+		r.moveMasterFrom(e.node)
+		r.replaceMachine(e.node)
 	case removeNode:
 		r.moveMasterFrom(e.node)
 		readings = append(readings, r.change("gnt-node remove "+formatNode(e.node)))

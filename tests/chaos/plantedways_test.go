@@ -84,6 +84,26 @@ var (
 		use:       loginAsRoot,
 		close:     deleteLine,
 	}
+	machineKeyInAccount = plantedWay{
+		name:      "machine key in an account",
+		reason:    "machine-key",
+		ofMachine: true,
+		plant:     copyToAccount,
+		use:       accountCopy.use,
+		close:     accountCopy.close,
+	}
+	machineConnection = plantedWay{
+		name:      "connection of a machine to an account",
+		reason:    "machine-key",
+		ofMachine: true,
+		plant:     copyToAccount,
+		connect:   openConnection,
+		use:       useConnection,
+		close:     endConnection,
+	}
 
-	plantedWays = []plantedWay{noWay, handWrittenLine, keyCommand, accountCopy, accountConnection, unloggedConnection, machineKey}
+	plantedWays = []plantedWay{
+		noWay, handWrittenLine, keyCommand, accountCopy, accountConnection, unloggedConnection,
+		machineKey, machineKeyInAccount, machineConnection,
+	}
 )
