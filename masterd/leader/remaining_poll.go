@@ -82,6 +82,13 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 	if now.Sub(l.access.polled).Abs() >= maxAccessPause || now.Sub(l.access.reportsRead).Abs() < readerTimeout {
 		return true
 	}
+
+	// A command may have asked a node between two polls, so listInterval can end long before the next one.
+	isListRead := now.Sub(l.access.listRead).Abs() < readerTimeout
+	if isListRead && now.Sub(l.access.polled).Abs() >= max(reportInterval, spreadPolls(len(st.Nodes))) {
+		return true
+	}
+
 	for i := range st.Admins {
 		if st.Admins[i].Expired(now) && !st.Admins[i].Expired(l.access.polled) {
 			return true
