@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
+	"rolekey/tests/internal/agreement"
 	"rolekey/tests/kit"
 )
 
@@ -158,5 +159,6 @@ func TestG4SharedKeyFile(t *testing.T) {
 	if r := w.admin(3, "gnt-cluster", "admin", "remove", "bob", "--json"); !strings.Contains(r.Stdout, `"shared-file"`) {
 		t.Errorf("admin remove: %+v", r)
 	}
+	w.WantAgreement(agreement.Failure{Code: "remaining-shared-file"})
 	w.Check(kit.ShutOut(w.LoginWith(w.Ctx, bob.private, two, one)))
 }

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/agreement"
 )
 
 // TestG4MachinesCopiesOfANodesKey: node3 has copies of root's key file from the time when node2 was a
@@ -33,6 +34,8 @@ func TestG4MachinesCopiesOfANodesKey(t *testing.T) {
 			w.script("node2", "ssh -F /dev/null -i /tmp/saved -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null deploy@node3.example true; s=$?; rm /tmp/saved; exit $s")
 			w.admin(3, "gnt-node", "modify", "-C", "no", "node2")
 			w.WaitUntilIdle()
+			w.WantAgreement(agreement.Failure{Code: "remaining-other-account", Node: "node3"})
+			w.WantAgreement(agreement.Failure{Code: "remaining-sshd-accepts", Node: "node3"})
 			for command, code := range map[string]int{"gnt-cluster remaining": 3, "gnt-cluster verify": 1} {
 				list := w.listOnNode3(command, code)
 				w.wantNodeEntry(list, remaining.OtherAccount, remaining.Waiting, "the account deploy has the key")

@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/agreement"
 )
 
 // TestMachinesRemainingAccess: while a removed person can get root, the removal exits with 3 and
@@ -205,6 +206,7 @@ func removeWithSilentSSHD(w *world) {
 	for range 2 {
 		w.wantEntry(w.takeAccess(3, "gnt-cluster admin remove dora --yes-do-it"), "dora", remaining.Unidentified)
 	}
+	w.WantAgreement(agreement.Failure{Code: "remaining-unidentified", Node: "node3"})
 	if !session.alive() {
 		w.T.Error("a session about which sshd says nothing has ended")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/internal/testing/lab"
+	"rolekey/tests/internal/agreement"
 	"rolekey/tests/kit"
 )
 
@@ -48,6 +49,7 @@ func (w *world) startCopy() {
 	w.runShell("node4", 0, "noded check", "probably a copy of node3.example")
 	w.runShell("node3", 0, "noded check", "No problems found")
 	w.awaitSuccess(func() error { return map[bool]error{false: errors.New("the master knows no copy")}[hasCopy()] })
+	w.WantAgreement(agreement.Failure{Code: "remaining-copied-machine"})
 	w.runShell("node1", 0, "gnt-cluster admin remove alice --yes-do-it", "copy of the machine")
 	w.runRemedy(w.wantFinding(w.readFindings("node1", 0, "gnt-cluster verify"), "copy of the machine"), "if the copy is off", "")
 	if hasCopy() {

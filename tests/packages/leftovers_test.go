@@ -7,6 +7,7 @@ import (
 
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/agreement"
 	"rolekey/tests/machines"
 )
 
@@ -61,6 +62,7 @@ func (s site) dismissLeftover(holder string) {
 	if l := out.Remaining; err != nil || len(l) != 1 || l[0].Holder.Name != holder || l[0].Reason != remaining.LeftRunning || l[0].Severity != remaining.Waiting {
 		s.t.Fatalf("remaining: %v, %v", l, err)
 	}
+	s.WantAgreement(s.t, agreement.DescribeEntry(out.Remaining[0]))
 	s.want(0, "gnt-cluster verify", "has left processes running", "if the processes may stay")
 	s.want(0, remaining.FormatDismissal(out.Remaining[0].ID)+" && gnt-cluster remaining", "No remaining access")
 }

@@ -166,6 +166,7 @@ func TestDemotionNamesSecrets(t *testing.T) {
 			c.must(c.callMaster(http.MethodGet, "/2/remaining", nil, &list))
 			for _, e := range slices.DeleteFunc(list.Remaining, func(e remaining.Entry) bool { return e.Reason != remaining.KnownSecret }) {
 				ids = append(ids, e.ID)
+				c.wantEntriesInStatus(e)
 			}
 			if len(ids) > 0 != want {
 				t.Fatalf("%s: the entries are %v", when, ids)

@@ -119,6 +119,7 @@ func (c *Cluster) findExpiring(name string) *remaining.Entry {
 	c.must(json.Unmarshal(text, &got))
 	for _, e := range got.Remaining.SelectHolder(remaining.Holder{Kind: remaining.Person, Name: name}) {
 		if e.Reason == remaining.OnlyExpires {
+			c.wantEntriesInStatus(e)
 			return &e
 		}
 	}

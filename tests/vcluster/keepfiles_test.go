@@ -19,6 +19,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/internal/agreement"
 )
 
 // TestG5RecoveryKeepsFilesOfUnknownGrants: the recovered state has no grants, because all were
@@ -223,4 +224,10 @@ func (n *Node) awaitRecoveryEntries(want ...remaining.Holder) {
 		}
 		return nil
 	})
+
+	list, err := n.Masterd().Remaining()
+	n.c.must(err)
+	for _, e := range list {
+		n.wantAgreement(agreement.DescribeEntry(e))
+	}
 }

@@ -40,6 +40,7 @@ func (c *Cluster) wantMachineKeys(when string, want ...string) remaining.List {
 	if got := summarizeEntries(list); !slices.Equal(got, want) {
 		c.t.Fatalf("%s: got %q, want %q", when, got, want)
 	}
+	c.wantEntriesInStatus(list...)
 	return list
 }
 

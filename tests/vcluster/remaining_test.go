@@ -54,13 +54,14 @@ func summarizeEntries(list remaining.List) (out []string) {
 	return out
 }
 
-// wantRemaining checks the list at once, without waiting for it to become right.
+// wantRemaining checks the list at once, without waiting for it to become right. The status must agree.
 func (c *Cluster) wantRemaining(when string, want ...string) remaining.List {
 	c.t.Helper()
 	list := c.readRemaining()
 	if got := summarizeEntries(list); !slices.Equal(got, want) {
 		c.t.Fatalf("%s: got %q, want %q\n%v", when, got, want, list)
 	}
+	c.wantEntriesInStatus(list...)
 	return list
 }
 

@@ -292,6 +292,7 @@ func TestG5RevocationRestartsNothing(t *testing.T) {
 			}) {
 				t.Fatalf("%v", list)
 			}
+			c.wantEntriesInStatus(list...)
 		}
 		wantStale(q.members...)
 		c.Node(1).Systemd.Start(quorumUnit)

@@ -180,6 +180,7 @@ func (w *waiter) awaitKnownRoots(want ...string) {
 		}
 		return nil
 	})
+	w.wantEntriesInStatus(w.readRemaining()...)
 }
 
 // TestDayOfWaiting: a rotation is a warning for a day, also across a restart of all nodes, and then

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/ui"
@@ -29,6 +30,20 @@ type Failure struct {
 	Severity finding.Severity
 	Node     string // the short or full name of a node among the subjects
 	Text     string // a part of the text, of a subject's name or detail, or of a remedy
+}
+
+// DescribeEntry returns the failure that an entry of gnt-cluster remaining must cause in the status.
+func DescribeEntry(e remaining.Entry) Failure {
+	want := Failure{Code: e.AsFinding().Code, Severity: finding.Warning, Node: string(e.Node)}
+	switch {
+	case e.Reason == remaining.KnownRoot: // the status shows the rotation that replaces the root
+		return Failure{Code: "rotation", Text: e.Holder.Name}
+	case e.Reason == remaining.RemovedMachine:
+		want.Severity = finding.OK
+	case e.Severity == remaining.Open:
+		want.Severity = finding.Error
+	}
+	return want
 }
 
 // Master reads from the masterd of the master.
