@@ -6,7 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -140,10 +143,28 @@ const (
 	masterdMonitor = 1815
 )
 
+// page asks a node, from its own address, for a page of a daemon.
+func page(ctx context.Context, n lab.Node, port uint16, path string) (status int, text string, err error) {
+	at := netip.AddrPortFrom(netip.MustParseAddr(n.Address), port)
+	from := &net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(at.Addr(), 0))}
+	client := &http.Client{Transport: &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+at.String()+path, nil)
+	if err != nil {
+		return 0, "", err
+	}
+	answer, err := client.Do(r)
+	if err != nil {
+		return 0, "", err
+	}
+	defer answer.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(answer.Body, 1<<20))
+	return answer.StatusCode, string(b), err
+}
+
 // monitor returns a page that must be there.
 func (w *world) monitor(n lab.Node, port uint16, path string) string {
 	w.T.Helper()
-	status, text, err := kit.ReadMonitorPage(w.Ctx, n, port, path)
+	status, text, err := page(w.Ctx, n, port, path)
 	w.Check(err)
 	if status != http.StatusOK {
 		w.T.Errorf("%s of %s: status %d: %s", path, n.Name, status, text)
@@ -180,7 +201,7 @@ func TestMonitoring(t *testing.T) {
 
 // pageSays returns nil if a page is there and has all the texts.
 func pageSays(ctx context.Context, n lab.Node, port uint16, path string, texts ...string) error {
-	status, text, err := kit.ReadMonitorPage(ctx, n, port, path)
+	status, text, err := page(ctx, n, port, path)
 	if err != nil {
 		return err
 	}
@@ -198,7 +219,7 @@ func pageSays(ctx context.Context, n lab.Node, port uint16, path string, texts .
 // readiness returns a check that noded answers /readyz with this status and word.
 func readiness(n lab.Node, want int, word string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		status, text, err := kit.ReadMonitorPage(ctx, n, nodedMonitor, "/readyz")
+		status, text, err := page(ctx, n, nodedMonitor, "/readyz")
 		if err == nil && (status != want || !strings.Contains(text, word)) {
 			err = fmt.Errorf("readyz: %d %s", status, text)
 		}

@@ -1,10 +1,8 @@
 package kit
 
 import (
-	"context"
 	"encoding/json"
-	"io"
-	"net"
+	"fmt"
 	"net/http"
 	"net/netip"
 
@@ -28,27 +26,18 @@ func (w *World) WantAgreement(want agreement.Failure) finding.Finding {
 			err := api.Call(w.Ctx, http.MethodGet, path, nil, &body)
 			return body, err
 		},
-		ReadMetrics: func() ([]byte, error) {
-			_, text, err := ReadMonitorPage(w.Ctx, master, monitor.MasterdPort, "/metrics")
-			return []byte(text), err
-		},
+		ReadMetrics: func() ([]byte, error) { return w.readMetrics(master) },
 	}, w.limit, want)
 }
 
-// ReadMonitorPage asks a node, from its own address, for a monitoring page of a daemon.
-func ReadMonitorPage(ctx context.Context, n lab.Node, port uint16, path string) (status int, text string, err error) {
-	at := netip.AddrPortFrom(netip.MustParseAddr(n.Address), port)
-	from := &net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(at.Addr(), 0))}
-	client := &http.Client{Transport: &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+at.String()+path, nil)
-	if err != nil {
-		return 0, "", err
+// readMetrics asks masterd from inside its node, which may have a network of its own.
+func (w *World) readMetrics(n lab.Node) ([]byte, error) {
+	address := "127.0.0.1"
+	if netip.MustParseAddr(n.Address).IsLoopback() {
+		address = n.Address
 	}
-	answer, err := client.Do(r)
-	if err != nil {
-		return 0, "", err
-	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(answer.Body, 1<<20))
-	return answer.StatusCode, string(b), err
+
+	script := fmt.Sprintf(`exec 3<>/dev/tcp/%s/%d && printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3 && cat <&3`, address, monitor.MasterdPort)
+	r, err := w.Must(w.Ctx, 0, n.Name, "bash", "-c", script)
+	return []byte(r.Stdout), err
 }
