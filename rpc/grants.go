@@ -247,4 +247,7 @@ type UnitReport struct {
 	Restart bool `json:"restart,omitempty"` // the unit is restarted, not reloaded
 	// Blocked repeats the last RestartTurnReply.Blocked. Problem has the reason.
 	Blocked bool `json:"blocked,omitempty"`
+	// FilesGone is set if the unit runs, and its reload or restart has failed since the node lost one of
+	// the unit's grants. Releases up to 0.7.0 send none.
+	FilesGone bool `json:"files_gone,omitempty"`
 }

@@ -66,6 +66,7 @@ func (r *Reloader) noteLoading(u *unit) {
 // dropChanges removes changes from a unit's backlog, and ends the activities that they needed.
 func (r *Reloader) dropChanges(u *unit, match func(change) bool) {
 	u.Backlog.dropChanges(match)
+	r.forgetLostGrants(u, match)
 	if !u.Backlog.hasKind(kindReload) {
 		r.endActivity(u, &u.reload)
 	}

@@ -48,7 +48,7 @@ func (r *Reloader) listUnloaded() []rpc.UnitReport {
 	for _, name := range slices.Sorted(maps.Keys(r.units)) {
 		switch u := r.units[name]; {
 		case u.needsReload():
-			list = append(list, u.describeActivity(&u.reload, textform.UnitDue))
+			list = append(list, r.describeReload(u))
 		case r.needsRestart(u):
 			list = append(list, r.describeRestart(u))
 		}
@@ -70,6 +70,9 @@ func (r *Reloader) describeRestart(u *unit) rpc.UnitReport {
 	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, textform.UnitDue))
 	report.Restart = true
 	report.Blocked = report.Pending && u.turn.blocked
+	report.FilesGone = u.hasFailedRunning(report) && slices.ContainsFunc(u.Backlog.listGrants(kindLoss), func(name string) bool {
+		return r.grants[name] == nil
+	})
 	return report
 }
 
@@ -98,6 +101,13 @@ func (r *Reloader) listNames(further []string) []string {
 	for _, g := range r.grants {
 		if g.Unit != "" {
 			names = append(names, g.Unit)
+		}
+	}
+
+	// The unit of a lost grant is included, so that a report shows at once that it was stopped.
+	for name, u := range r.units {
+		if u.reload.failures > 0 && !u.reload.manual {
+			names = append(names, name)
 		}
 	}
 	return sortUnique(names)

@@ -37,10 +37,11 @@ type note struct {
 
 // records is the content of the second file.
 type records struct {
-	Boot   string            `json:"boot"` // in which the monotonic times count
-	Grants map[string]*grant `json:"grants"`
-	Former map[string]*grant `json:"former,omitempty"`
-	Units  map[string]record `json:"units"`
+	Boot   string               `json:"boot"` // in which the monotonic times count
+	Grants map[string]*grant    `json:"grants"`
+	Former map[string]*grant    `json:"former,omitempty"`
+	Lost   map[string]lostGrant `json:"lost,omitempty"`
+	Units  map[string]record    `json:"units"`
 }
 
 // record is what is remembered about a unit. Durations are times by the monotonic clock.
@@ -94,6 +95,7 @@ func (r *Reloader) loadRecords() {
 		}
 	}
 	maps.Copy(r.former, all.Former)
+	maps.Copy(r.lost, all.Lost)
 
 	r.completeInterrupted()
 	switch {
@@ -158,6 +160,9 @@ func (r *Reloader) moveTimes(to time.Duration) {
 			g.Changed, g.Older = to, nil
 		}
 		g.moveChanges(to)
+	}
+	for name, l := range r.lost {
+		r.lost[name] = lostGrant{Unit: l.Unit, At: to}
 	}
 }
 
@@ -229,7 +234,7 @@ func (r *Reloader) saveNewReloads() error {
 
 // saveRecords writes the records if they have changed. Only a death is synced.
 func (r *Reloader) saveRecords() error {
-	all := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Units: map[string]record{}}
+	all := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Lost: r.lost, Units: map[string]record{}}
 	deaths := 0
 	for name, u := range r.units {
 		rec := u.record

@@ -56,6 +56,9 @@ func (r *Reloader) TrackGrants(list ...Grant) {
 
 	for name, g := range r.grants {
 		if !slices.ContainsFunc(list, func(o Grant) bool { return o.Name == name }) {
+			if g.Unit != "" && !g.Restart && g.Changed != noFiles {
+				r.lost[name] = lostGrant{Unit: g.Unit, At: r.readClock()}
+			}
 			r.releaseGrant(name, g)
 			r.noteLoss(name, g)
 			delete(r.grants, name)
@@ -95,6 +98,7 @@ func (r *Reloader) trackGrant(next Grant) {
 			g.updateParts(func(p *reading) { *p = reading{AtStart: p.AtStart} })
 		}
 		delete(r.former, next.Name)
+		delete(r.lost, next.Name)
 		r.grants[next.Name] = g
 	}
 

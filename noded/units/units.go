@@ -90,10 +90,11 @@ type Reloader struct {
 	mu     sync.Mutex
 	units  map[string]*unit
 	grants map[string]*grant
-	former map[string]*grant // lost grants that reloaded a unit, which may still have their files loaded
-	named  map[string]bool   // the units that the present grants reload; nil: not known
-	paused int               // how many callers of PauseRestarts have not resumed
-	clock  time.Duration     // the last result of readClock
+	former map[string]*grant    // lost grants that reloaded a unit, which may still have their files loaded
+	lost   map[string]lostGrant // by the name of the grant
+	named  map[string]bool      // the units that the present grants reload; nil: not known
+	paused int                  // how many callers of PauseRestarts have not resumed
+	clock  time.Duration        // the last result of readClock
 	files  files
 	opens  filewatch.Opens
 }
@@ -123,7 +124,7 @@ type unit struct {
 // replaced, because it must not keep noded from its other work.
 func Open(cfg Config) (*Reloader, error) {
 	cfg.setDefaults()
-	r := &Reloader{cfg: cfg, units: map[string]*unit{}, grants: map[string]*grant{}, former: map[string]*grant{}}
+	r := &Reloader{cfg: cfg, units: map[string]*unit{}, grants: map[string]*grant{}, former: map[string]*grant{}, lost: map[string]lostGrant{}}
 	r.loadRecords()
 	return r, r.loadDueList()
 }
