@@ -122,41 +122,17 @@ func lastEnd(n *state.Node) (last time.Time) {
 
 // compareGrants says of each grant of a node whether the node has it.
 func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now time.Time) (out []wire.GrantState) {
-	list := s.GrantsOf(n.UUID)
-	entry := s.Roster().Node(n.UUID)
-	// A problem with one grant keeps the node from following the whole list. Then the report says
-	// of each other grant whether it is outdated.
-	follows := entry != nil && (report.List == entry.Grants ||
-		slices.ContainsFunc(report.Grants, func(g rpc.GrantReport) bool { return g.Problem != "" }))
-	trusts := report.Trust == s.Roster().Settings().Grants
-
-	left := slices.Clone(report.Grants)
-	for _, item := range list.Items {
-		i := slices.IndexFunc(left, func(g rpc.GrantReport) bool { return g.Name == item.Name })
-		g := rpc.GrantReport{Name: item.Name, Missing: true}
-		if i >= 0 {
-			g = left[i]
-			left = slices.Delete(left, i, i+1)
-		}
-
-		if g.Missing && item.LacksValue() {
-			g.Problem = "it has no value yet: " + directops.FormatSetCommand(item.Secret, item.File)
-		}
-		g.Outdated = g.Outdated || (!g.Value.IsZero() && g.Value != item.Value) // a held node follows another list
-		isCurrent := follows && !g.Outdated && g.Problem == "" && n.HeldGrants.IsZero()
-		if err := restarts.CheckDates(s.Grants, item, g.Ends, now); err != nil && isCurrent {
-			g.Problem = err.Error()
-		}
-		out = append(out, addUnit(judgeGrant(item, &g, follows, trusts), s, restarts.Service{Node: n, Item: item, Report: report}))
-	}
-
-	for i := range left { // the node still has what it should no longer have
-		if left[i].Missing || !n.HeldGrants.IsZero() {
+	for _, f := range restarts.CompareFiles(s, n, report, now) {
+		g := describeGrant(&f.GrantReport, string(f.Status))
+		if f.Item == nil {
+			out = append(out, g)
 			continue
 		}
-		g := describeGrant(&left[i], wire.GrantOutdated)
-		g.Problem = "the node should no longer have it"
-		out = append(out, g)
+
+		if f.Missing && f.Item.LacksValue() {
+			g.Problem = "it has no value yet: " + directops.FormatSetCommand(f.Item.Secret, f.Item.File)
+		}
+		out = append(out, addUnit(g, s, restarts.Service{Node: n, Item: f.Item, Report: report}))
 	}
 	return out
 }
@@ -200,24 +176,6 @@ func describeLeftBehind(s *state.State, n *state.Node) (text string) {
 		}
 	}
 	return text
-}
-
-// judgeGrant compares a grant with the node's report of it. follows is true if the node has
-// applied the current grants, and trusts if it has the current revocation lists.
-func judgeGrant(item *grants.Item, g *rpc.GrantReport, follows, trusts bool) wire.GrantState {
-	switch {
-	case g.Missing:
-		return describeGrant(g, wire.GrantMissing)
-	case g.Problem != "":
-		return describeGrant(g, wire.GrantProblem)
-	case g.Outdated || !follows:
-		return describeGrant(g, wire.GrantOutdated)
-	case item.Authority() != "" && !trusts:
-		out := describeGrant(g, wire.GrantOutdated)
-		out.Problem = "the node does not have the newest list of revoked certificates"
-		return out
-	}
-	return describeGrant(g, wire.GrantOK)
 }
 
 func describeGrant(g *rpc.GrantReport, status string) wire.GrantState {

@@ -205,9 +205,12 @@ func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 	detail := u.Unit + ": " + cmp.Or(u.Problem, "it is due")
 
 	switch {
+	case u.FilesGone && grants.CheckUnit(u.Unit) == nil:
+		lost := restarts.DescribeLostFiles(n.Name, u.Unit)
+		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(lost.Text, u.Problem).setRemedies(RepairNone, lost.Remedies...)
 	case u.Blocked:
 		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(cause, detail).
-			setRemedies(RepairNone, giveAdvice("start the unit on the other node, or set that node offline"), c.adviseRestart(n, u.Unit))
+			setRemedies(RepairNone, giveAdvice("make sure that the other node is online and runs the unit"), c.adviseRestart(n, u.Unit))
 	case restarts.IsPending(u) && c.now.Sub(u.Since).Abs() < patience:
 		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), text).setCause(cause, detail).
 			setRemedies(RepairNone, runInCluster("gnt-cluster grants status").WithCondition("the "+action+" is under way; to follow it"))

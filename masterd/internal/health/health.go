@@ -35,6 +35,7 @@ type Facts struct {
 	HasOnlyLastingGaps bool
 	Rotations          []grants.Rotation
 	Services           []restarts.Observed
+	GrantFaults        []restarts.Fault
 }
 
 // Contact is what the master knows of a node. The zero value means that it knows nothing.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -95,12 +96,24 @@ func (s Situation) Decide(r Request) rpc.RestartTurnReply {
 	if r.Urgent || s.Seen[r.Node].isDown() {
 		return rpc.RestartTurnReply{Granted: true}
 	}
-	ignored := s.listIgnored(r.Node)
-	obstacles := slices.DeleteFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id == r.Node || slices.Contains(ignored, id) })
-	if len(obstacles) > 0 {
+	if obstacles := s.listObstaclesOf(r.Node); len(obstacles) > 0 {
 		return s.refuseFor(obstacles)
 	}
 	return rpc.RestartTurnReply{Granted: true}
+}
+
+// listObstaclesOf returns the other nodes that the restart on a node waits for.
+func (s Situation) listObstaclesOf(node cluster.NodeID) []cluster.NodeID {
+	ignored := s.listIgnored(node)
+	return slices.DeleteFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id == node || slices.Contains(ignored, id) })
+}
+
+// DescribeBlock says why a node's request for the turn would be refused as blocked, or returns "".
+func (s Situation) DescribeBlock(node cluster.NodeID) string {
+	if !s.Decide(Request{Node: node}).Blocked {
+		return ""
+	}
+	return s.describeObstacles(s.listObstaclesOf(node))
 }
 
 // IsBlocked reports whether the state of the unit on other nodes keeps a node from getting the turn.
@@ -141,6 +154,11 @@ func (s Situation) listIgnored(id cluster.NodeID) []cluster.NodeID {
 const maxNamed = 3
 
 func (s Situation) refuseFor(obstacles []cluster.NodeID) rpc.RestartTurnReply {
+	reason := s.describeObstacles(obstacles) + "; to restart regardless, on the master: " + FormatOverride(s.Unit)
+	return rpc.RestartTurnReply{Blocked: true, Reason: reason}
+}
+
+func (s Situation) describeObstacles(obstacles []cluster.NodeID) string {
 	var texts []string
 	for _, id := range obstacles[:min(len(obstacles), maxNamed)] {
 		texts = append(texts, s.DescribeObstacle(id))
@@ -148,7 +166,7 @@ func (s Situation) refuseFor(obstacles []cluster.NodeID) rpc.RestartTurnReply {
 	if more := len(obstacles) - maxNamed; more > 0 {
 		texts = append(texts, fmt.Sprintf("likewise on %d more nodes", more))
 	}
-	return rpc.RestartTurnReply{Blocked: true, Reason: strings.Join(texts, "; ") + "; to restart regardless, on the master: " + FormatOverride(s.Unit)}
+	return strings.Join(texts, "; ")
 }
 
 // DescribeObstacle says why restarts wait for a node.
@@ -166,6 +184,11 @@ func (s Situation) DescribeObstacle(id cluster.NodeID) string {
 // shell but the backslash.
 func FormatOverride(unit string) string {
 	return "gnt-cluster grants allow-restart " + strings.ReplaceAll(unit, `\`, `\\`)
+}
+
+// AdviseOverride returns the remedy for the blocked restarts of a unit.
+func AdviseOverride(unit string) finding.Remedy {
+	return finding.RunInCluster(FormatOverride(unit)).WithCondition("to restart it although it is down or unknown on another node")
 }
 
 // PlanOverride returns the override for the restarts that are due and wait for another node. It

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/lists"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
@@ -16,13 +17,14 @@ import (
 	"rolekey/rpc"
 )
 
-// The status asks no node, and a demotion waits for none. So the master follows what the units of
-// all grants have confirmed, also between rotations.
+// The status asks no node, and a demotion waits for none. So the master follows the files and
+// the units of all grants, also between rotations.
 
 // The time between two questions to a node grows from the last change of its files or its answer.
+// A node without units and faults is asked at the longest interval.
 const (
 	shortestInterval = time.Second
-	longestInterval  = time.Minute
+	longestInterval  = 30 * time.Second
 )
 
 // filesVersion identifies the files that a node gets.
@@ -38,7 +40,9 @@ func findFilesVersion(s *state.State, id cluster.NodeID) filesVersion {
 
 // observation is the result of the last question to a node.
 type observation struct {
-	files        filesVersion
+	files        filesVersion // that the node should have had
+	reported     filesVersion // that it had
+	faults       []seenFault
 	services     []restarts.Observed
 	changed, due time.Time
 }
@@ -92,8 +96,7 @@ func (d *Driver) listRefuted() map[cluster.NodeID][]string {
 	return refuted
 }
 
-// NoteServices records a node's answer to a request that included the checks. An empty report stands
-// for no answer.
+// NoteServices records a node's answer to a request that included the checks.
 func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 	s := d.c.State()
 	old := d.findObservation(id)
@@ -102,33 +105,92 @@ func (d *Driver) NoteServices(id cluster.NodeID, r *rpc.GrantsReport) {
 		return
 	}
 
-	next := observation{files: findFilesVersion(s, id), services: old.recallServices(s, n), changed: old.changed}
-	for at := range next.services {
-		o := &next.services[at]
-		seen := restarts.Service{Node: n, Item: o.Item, Report: r}
-		hasFiles := next.files == filesVersion{r.List, r.Trust} && seen.HasFiles()
-		o.Evidence = seen.JudgeEvidence(s.Grants)
-		if o.Evidence == grants.EvidenceConfirmed && !hasFiles {
-			o.Evidence = grants.EvidenceUnconfirmed
-		}
+	next := old.judgeServices(s, n, r)
+	next.reported = filesVersion{r.List, r.Trust}
 
-		o.Refuted = seen.IsRefuted(s.Grants, o.Refuted)
-		if seen.HasFiles() && !seen.IsLoading() && restarts.FindService(r, o.Item.Unit()).State != rpc.ServiceStarting {
-			o.Provable = seen.ListProvable(s.Grants)
-		}
+	// In a series of changes, a healthy node may be behind in every answer. Its progress restarts the wait.
+	before := old.faults
+	if next.reported != old.reported && r.Problem == "" {
+		before = selectShown(before)
+	}
+	next.faults = followFaults(before, restarts.ListFaults(s, n, r, d.c.Now()))
+	d.storeObservation(id, old, next)
+}
+
+// noteSilence records that a node has not answered. If it answers no call, its health says so.
+// Otherwise the silence is a fault, and the failures in the last answer stand.
+func (d *Driver) noteSilence(id cluster.NodeID, err error) {
+	s := d.c.State()
+	old := d.findObservation(id)
+	n := s.Node(id)
+	if n == nil || s.Grants == nil {
+		return
 	}
 
-	if next.files != old.files || !slices.EqualFunc(next.services, old.services, func(a, b restarts.Observed) bool { return a.Evidence == b.Evidence }) {
+	next := old.judgeServices(s, n, &rpc.GrantsReport{})
+	if d.IsReachable(id, err) {
+		for at, o := range old.recallServices(s, n) {
+			if o.Evidence == grants.EvidenceFailed {
+				next.services[at].Evidence = o.Evidence
+			}
+		}
+
+		found := []restarts.Fault{{Node: n.Name, Kind: restarts.FaultSilent}}
+		for _, f := range selectShown(old.faults) {
+			found = lists.AppendNew(found, f.Fault)
+		}
+		next.faults = followFaults(old.faults, found)
+	}
+	d.storeObservation(id, old, next)
+}
+
+// judgeServices returns the observation that follows o, with the evidence in a report but without faults.
+func (o observation) judgeServices(s *state.State, n *state.Node, r *rpc.GrantsReport) observation {
+	next := observation{files: findFilesVersion(s, n.UUID), services: o.recallServices(s, n), changed: o.changed}
+	for at := range next.services {
+		service := &next.services[at]
+		seen := restarts.Service{Node: n, Item: service.Item, Report: r}
+		hasFiles := next.files == filesVersion{r.List, r.Trust} && seen.HasFiles()
+		service.Evidence = seen.JudgeEvidence(s.Grants)
+		if service.Evidence == grants.EvidenceConfirmed && !hasFiles {
+			service.Evidence = grants.EvidenceUnconfirmed
+		}
+
+		service.Refuted = seen.IsRefuted(s.Grants, service.Refuted)
+		if seen.HasFiles() && !seen.IsLoading() && restarts.FindService(r, service.Item.Unit()).State != rpc.ServiceStarting {
+			service.Provable = seen.ListProvable(s.Grants)
+		}
+	}
+	return next
+}
+
+// storeObservation replaces the observation of a node, and sets the time of the next question.
+func (d *Driver) storeObservation(id cluster.NodeID, old, next observation) {
+	hasSameEvidence := slices.EqualFunc(next.services, old.services, func(a, b restarts.Observed) bool { return a.Evidence == b.Evidence })
+	if next.files != old.files || !hasSameEvidence || !slices.Equal(next.faults, old.faults) {
 		next.changed = time.Now()
 	}
-	next.due = time.Now().Add(min(time.Since(next.changed)/2, longestInterval))
+
+	interval := longestInterval
+	if next.isWatchedClosely() || old.isWatchedClosely() {
+		interval = min(time.Since(next.changed)/2, interval)
+	}
+	for _, f := range next.faults {
+		if !f.isShown {
+			interval = min(faultPatience-time.Since(f.since), interval)
+		}
+	}
+	next.due = time.Now().Add(interval)
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.observed[id] = next
 }
 
-// FollowServices asks the nodes with units until ctx ends. watch is as for Run.
+// isWatchedClosely reports whether the node is asked at short intervals after a change.
+func (o observation) isWatchedClosely() bool { return len(o.services)+len(o.faults) > 0 }
+
+// FollowServices asks the online nodes until ctx ends. watch is as for Run.
 func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{}) error {
 	for {
 		if err := task.Pause(ctx, shortestInterval); err != nil {
@@ -142,7 +204,8 @@ func (d *Driver) FollowServices(ctx context.Context, watch func() <-chan struct{
 			defer cancel()
 			report, err := d.c.GrantsSettle(ctx, id, rpc.GrantsSettleRequest{Check: s.GrantsOf(id).HasCheck()})
 			if err != nil {
-				report = rpc.GrantsReport{}
+				d.noteSilence(id, err)
+				return
 			}
 			d.NoteServices(id, &report)
 		})
@@ -157,11 +220,19 @@ func (d *Driver) listDueNodes(s *state.State) (due []cluster.NodeID, pause time.
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.observed, func(id cluster.NodeID, _ observation) bool { return s.Node(id) == nil })
+
 	pause = longestInterval
-	for id := range s.Nodes {
-		switch o := d.observed[id]; {
-		case !slices.ContainsFunc(s.GrantsOf(id).Items, func(i *grants.Item) bool { return i.Unit() != "" }):
-		case o.files == findFilesVersion(s, id) && time.Now().Before(o.due):
+	if s.Grants == nil {
+		return nil, pause
+	}
+
+	for id, n := range s.Nodes {
+		o := d.observed[id]
+		hasUnits := slices.ContainsFunc(s.GrantsOf(id).Items, func(i *grants.Item) bool { return i.Unit() != "" })
+		followsChange := (hasUnits || o.isWatchedClosely()) && o.files != findFilesVersion(s, id)
+		switch {
+		case n.Flags.Offline:
+		case !followsChange && time.Now().Before(o.due):
 			pause = min(pause, time.Until(o.due))
 		default:
 			due = append(due, id)

@@ -8,15 +8,65 @@ import (
 	"rolekey/masterd/internal/restarts"
 )
 
-const codeServiceProblem finding.Code = "service-problem"
+const (
+	codeServiceProblem finding.Code = "service-problem"
+	codeGrantProblem   finding.Code = "grant-problem"
+)
+
+var adviseGrantsStatus = finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")
+
+// judgeServices counts the units of all grants, and returns the findings about units and files.
+func judgeServices(units []restarts.Observed, faults []restarts.Fault) (grants.ServiceCounts, finding.List) {
+	names := groupServices(units, faults)
+	return names.countServices(), append(names.listFindings(), describeFaults(faults)...)
+}
+
+// describeFaults returns the warnings for all faults but FaultUnloaded, whose units count as failed.
+func describeFaults(faults []restarts.Fault) (list finding.List) {
+	for _, f := range faults {
+		add := func(text string) {
+			list = append(list, finding.Finding{
+				Code:     codeGrantProblem,
+				Severity: finding.Warning,
+				Subjects: finding.AboutNode(f.Node, ""),
+				Text:     text,
+				Remedies: []finding.Remedy{adviseGrantsStatus},
+			})
+		}
+
+		switch f.Kind {
+		case restarts.FaultFilesGone:
+			list = append(list, restarts.DescribeLostFiles(f.Node, f.Name))
+		case restarts.FaultCheck:
+			add("the service of grant " + f.Name + " still uses former files")
+		case restarts.FaultNoValue:
+			add("the secret or file of grant " + f.Name + " has no value yet")
+		case restarts.FaultFiles:
+			add("the files of grant " + f.Name + " are missing, outdated or not valid")
+		case restarts.FaultStray:
+			add("the files of a grant that the node does not get are still there")
+		case restarts.FaultSilent:
+			add("noded does not report what its services have")
+		}
+	}
+	return list
+}
 
 // serviceNames has the units with their nodes, by evidence.
 type serviceNames map[grants.Evidence][]string
 
 // groupServices lists a unit with several grants once, under the worst evidence.
-func groupServices(list []restarts.Observed) serviceNames {
+func groupServices(list []restarts.Observed, faults []restarts.Fault) serviceNames {
 	names := serviceNames{}
 	listed := map[string]bool{}
+	for _, f := range faults {
+		if f.Kind == restarts.FaultUnloaded {
+			name := f.Name + " on " + string(f.Node)
+			names[grants.EvidenceFailed] = append(names[grants.EvidenceFailed], name)
+			listed[name] = true
+		}
+	}
+
 	for _, e := range []grants.Evidence{grants.EvidenceFailed, grants.EvidenceStopped, grants.EvidenceUnconfirmed, grants.EvidenceConfirmed} {
 		for _, s := range list {
 			if name := s.Item.Unit() + " on " + string(s.Node); s.Evidence == e && !listed[name] {
@@ -47,7 +97,7 @@ func (n serviceNames) listFindings() (list finding.List) {
 				Severity: severity,
 				Subjects: finding.About(restarts.KindService, n[e]...),
 				Text:     text,
-				Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")},
+				Remedies: []finding.Remedy{adviseGrantsStatus},
 			})
 		}
 	}

@@ -41,9 +41,9 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	nodes := groupFindings(append(listConditions(h), compareReleases(h)...))
 	others := groupFindings(listClusterFindings(h, whole.Expiry))
 	times := groupFindings(slices.Clone(h.Clocks)) // first, because a wrong clock causes other findings
-	services := groupServices(h.Services)
-	whole.Services = services.countServices()
-	others = append(others, groupFindings(services.listFindings())...)
+	counts, services := judgeServices(h.Services, h.GrantFaults)
+	whole.Services = counts
+	others = append(others, groupFindings(services)...)
 
 	public = whole
 	whole.Findings = slices.Concat(times, nodes, access, others) // a node's condition is often why access remains

@@ -116,13 +116,13 @@ func (e Ending) addReference(b *textBuilder, omitted string, reader finding.Read
 }
 
 // isFinishedByCluster reports whether all that is open ends without the user, once the late nodes
-// follow. The cluster starts no dead unit, and does not repeat options such as --kill-processes.
+// follow. The cluster neither starts nor stops a unit, and does not repeat options such as --kill-processes.
 func (e Ending) isFinishedByCluster(shown, open finding.List) bool {
 	if e.Failed || !awaitsOnlyNodes(open) {
 		return false
 	}
-	hasDeadUnit := len(shown.SelectCode("service-dead")) > 0
-	return !hasDeadUnit && len(e.Job.SelectResults(opcode.ResultOption)) == 0
+	needsUser := len(shown.SelectCode("service-dead", "grant-lost")) > 0
+	return !needsUser && len(e.Job.SelectResults(opcode.ResultOption)) == 0
 }
 
 // isSummaryOfPeople reports whether a finding is one that the commands for people put among the details.

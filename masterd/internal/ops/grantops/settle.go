@@ -150,6 +150,7 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 		text := strings.Join(why, "; ")
 		missed = append(missed, string(n.Name)) // the list of unreachable nodes says why
 		list = addUnreachable(g.Run, list, n, text, until)
+		g.reportLostFiles(n)
 	}
 
 	if asked > 0 {

@@ -2,9 +2,11 @@ package grantops
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
@@ -22,7 +24,8 @@ func isRestartWaiting(u rpc.UnitReport) bool { return u.Restart && u.Pending }
 // revoked certificates, those that keep an earlier list of them.
 func (g *servicesWait) reportUnits(revoked bool) {
 	s := g.State()
-	var dead, waiting, stale []string
+	var dead, stale []string
+	due := map[string][]*state.Node{} // by unit
 	for _, n := range s.SortedNodes() {
 		report := g.reports[n.UUID]
 		if report == nil {
@@ -35,7 +38,7 @@ func (g *servicesWait) reportUnits(revoked bool) {
 		}
 		for _, i := range list.Items {
 			if i.Restart != "" && slices.ContainsFunc(report.Units, func(u rpc.UnitReport) bool { return u.Unit == i.Restart && isRestartWaiting(u) }) {
-				waiting = append(waiting, nameService(i.Restart, n))
+				due[i.Restart] = append(due[i.Restart], n)
 			}
 		}
 
@@ -52,6 +55,8 @@ func (g *servicesWait) reportUnits(revoked bool) {
 		Text:     "ended at the last reload or restart, and not running",
 		Remedies: status,
 	})
+
+	waiting := g.reportBlocked(s, due)
 	reportServices(g.Run, waiting, finding.Finding{
 		Code:     "restart-waits",
 		Severity: finding.Busy,
@@ -65,6 +70,66 @@ func (g *servicesWait) reportUnits(revoked bool) {
 			Text:     "a revocation restarts nothing, so these services may accept revoked certificates until you restart them",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details")},
 		})
+	}
+}
+
+// reportBlocked warns of the due restarts that are blocked, and returns the services that only wait for
+// their turn. due has the nodes of each unit.
+func (g *servicesWait) reportBlocked(s *state.State, due map[string][]*state.Node) (waiting []string) {
+	for _, unit := range slices.Sorted(maps.Keys(due)) {
+		var services []string
+		for _, n := range due[unit] {
+			services = append(services, nameService(unit, n))
+		}
+
+		cause := g.describeBlock(s, unit, due[unit][0].UUID)
+		if cause == "" {
+			waiting = append(waiting, services...)
+			continue
+		}
+
+		reportServices(g.Run, services, finding.Finding{
+			Code:     "restart-blocked",
+			Severity: finding.Warning,
+			Text:     "the restart is blocked, so the former files stay in use: " + cause,
+			Remedies: []finding.Remedy{restarts.AdviseOverride(unit)},
+		})
+	}
+	return waiting
+}
+
+// describeBlock says why the restart of a unit on a node is blocked, or returns "". The node may not have
+// asked for its turn yet, so a job that knows the state on all of the unit's nodes works out the answer itself.
+func (g *servicesWait) describeBlock(s *state.State, unit string, node cluster.NodeID) string {
+	found := restarts.Situation{State: s, Unit: unit, Seen: map[cluster.NodeID]restarts.Status{}, Now: g.Now()}
+	for _, id := range found.ListNodes() {
+		_, isMissed := g.missed[id]
+		switch report := g.reports[id]; {
+		case report != nil && restarts.FindService(report, unit).Unit != "":
+			found.Seen[id] = restarts.ReadStatus(report, unit)
+		case (isMissed && report == nil) || s.Node(id).Flags.Offline: // The unit's state is unknown there.
+		case restarts.JudgeLoading(g.reports[node], unit) == restarts.LoadingBlocked:
+			return "the unit is down or unknown on another node"
+		default:
+			return ""
+		}
+	}
+	return found.DescribeBlock(node)
+}
+
+// reportLostFiles names the units of a node that cannot follow the loss of a grant.
+func (g *servicesWait) reportLostFiles(n *state.Node) {
+	report := g.reports[n.UUID]
+	if report == nil {
+		return
+	}
+
+	for _, unit := range restarts.ListUnits(g.State().GrantsOf(n.UUID), report) {
+		if restarts.HasLostFiles(report, unit) {
+			f := restarts.DescribeLostFiles(n.Name, unit)
+			f.Advisory = true // The node's entry among the unreachable ones keeps the change open.
+			g.Report(f)
+		}
 	}
 }
 

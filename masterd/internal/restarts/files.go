@@ -1,0 +1,82 @@
+package restarts
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// FilesStatus says whether a node has the files of a grant. The remote API uses the same words.
+type FilesStatus string
+
+// The states of a grant's files.
+const (
+	FilesOK       FilesStatus = "ok"
+	FilesMissing  FilesStatus = "missing"
+	FilesOutdated FilesStatus = "outdated"
+	FilesProblem  FilesStatus = "problem"
+)
+
+// Files is a node's report about one grant, compared with the state.
+type Files struct {
+	rpc.GrantReport
+	Item   *grants.Item // nil if the node should not have the grant
+	Status FilesStatus
+}
+
+// CompareFiles judges each grant that a node gets, and then those that it should not have. Both
+// gnt-cluster grants status and the cluster's status show its result.
+func CompareFiles(s *state.State, n *state.Node, report *rpc.GrantsReport, now time.Time) (out []Files) {
+	list := s.GrantsOf(n.UUID)
+	entry := s.Roster().Node(n.UUID)
+	// A problem with one grant keeps the node from following the whole list. Then the report says
+	// of each other grant whether it is outdated.
+	hasProblem := slices.ContainsFunc(report.Grants, func(g rpc.GrantReport) bool { return g.Problem != "" })
+	follows := entry != nil && (report.List == entry.Grants || hasProblem)
+	trusts := report.Trust == s.Roster().Settings().Grants
+
+	left := slices.Clone(report.Grants)
+	for _, item := range list.Items {
+		g := rpc.GrantReport{Name: item.Name, Missing: true}
+		if i := slices.IndexFunc(left, func(g rpc.GrantReport) bool { return g.Name == item.Name }); i >= 0 {
+			g = left[i]
+			left = slices.Delete(left, i, i+1)
+		}
+
+		g.Outdated = g.Outdated || (!g.Value.IsZero() && g.Value != item.Value) // a held node follows another list
+		isCurrent := follows && !g.Outdated && g.Problem == "" && n.HeldGrants.IsZero()
+		if err := CheckDates(s.Grants, item, g.Ends, now); err != nil && isCurrent {
+			g.Problem = err.Error()
+		}
+		out = append(out, judgeFiles(item, g, follows, trusts))
+	}
+
+	for _, g := range left {
+		if !g.Missing && n.HeldGrants.IsZero() {
+			g.Problem = "the node should no longer have it"
+			out = append(out, Files{GrantReport: g, Status: FilesOutdated})
+		}
+	}
+	return out
+}
+
+// judgeFiles compares a grant with the node's report of it. follows is true if the node has
+// applied the current grants, and trusts if it has the current revocation lists.
+func judgeFiles(item *grants.Item, g rpc.GrantReport, follows, trusts bool) Files {
+	f := Files{GrantReport: g, Item: item, Status: FilesOK}
+	switch {
+	case g.Missing:
+		f.Status = FilesMissing
+	case g.Problem != "":
+		f.Status = FilesProblem
+	case g.Outdated || !follows:
+		f.Status = FilesOutdated
+	case item.Authority() != "" && !trusts:
+		f.Status = FilesOutdated
+		f.Problem = "the node does not have the newest list of revoked certificates"
+	}
+	return f
+}
