@@ -136,6 +136,7 @@ const (
 	// its grant) may therefore still use an old certificate revocation list. If its configuration is good, run
 	// "systemctl try-restart UNIT"
 	// on one node at a time, or dismiss the entry if the program rereads the list automatically, as etcd does.
+	// A running service whose reload has failed is listed, too, until a reload succeeds.
 	// The entry disappears when all the revoked certificates have expired.
 	StaleCRL Reason = "stale-crl"
 	// A former master candidate, or anybody with a copy of its disk, may know the private key of a CA that
@@ -146,7 +147,8 @@ const (
 	KnownRoot Reason = "known-root"
 	// A former master candidate knows a secret that grants distribute. Former candidates include those that
 	// lost their role during "gnt-cluster recover". Set a new value with "gnt-cluster secret set NAME", or
-	// dismiss the entry.
+	// dismiss the entry. After that command, the entry stays while a running unit on an online node has a due,
+	// failed or blocked reload or restart for the secret. Rolekey does not recognize a return to an earlier value.
 	KnownSecret Reason = "known-secret"
 	// A former master candidate knows the SSH key that the candidates share, because that key was not replaced,
 	// for example with --no-rotate. Run "gnt-cluster renew-crypto --new-ssh-keys", or dismiss the entry.

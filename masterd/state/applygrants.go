@@ -87,6 +87,7 @@ func (c *grantsWire) apply(d *draft) error {
 	if err := g.followAuthorities(c.New, d.now); err != nil {
 		return err
 	}
+	d.followReplacedSecrets(before.Grants)
 	return d.checkSubjects(&before)
 }
 
@@ -176,6 +177,7 @@ func (c *grantValueWire) apply(d *draft) error {
 	if err := grants.CheckName(c.Name); err != nil {
 		return badFormat("%s: %v", c.Kind, err)
 	}
+	before := d.Grants
 	d.ownGrants()
 	g := d.Grants
 	old := d.Grants.Value(c.Kind, c.Name)
@@ -187,6 +189,7 @@ func (c *grantValueWire) apply(d *draft) error {
 	} else if err := g.put(c, d.now); err != nil {
 		return err
 	}
+	d.followReplacedSecrets(before)
 	g.catalog = nil
 	d.mapped = true
 	return nil

@@ -23,6 +23,8 @@ type Grants struct {
 	Moved []MovedGrant `json:"moved,omitempty"`
 	// Renewals has the grants for which root has ordered new certificates.
 	Renewals []GrantRenewal `json:"renewals,omitempty"`
+	// Replaced has the exposed secrets that units may still run with, from feature level 12 on.
+	Replaced []ReplacedSecret `json:"replaced,omitempty"`
 	// Held is set after a recovery that did not know the newest revocations: the nodes keep
 	// what they trust until the master has learned them, or has replaced the authorities.
 	Held cluster.Digest `json:"held,omitzero"`

@@ -28,22 +28,47 @@ func (d *draft) exposeSecret(v *GrantValue, lost []LostRole) {
 // followReturnedRoles undoes exposeSecret for the installations that are candidates again, and so may
 // know all secrets. Exposed gets its earlier value, for which a dismissal still holds.
 func (d *draft) followReturnedRoles() {
-	hasReturned := func(l LostRole) bool {
-		n := d.Nodes[l.Node]
-		return n != nil && n.listed() && n.Incarnation == l.Incarnation
-	}
-	isAffected := func(v GrantValue) bool { return slices.ContainsFunc(v.KnownTo, hasReturned) }
-	if d.Grants == nil || !slices.ContainsFunc(d.Grants.Values, isAffected) {
+	if d.Grants == nil {
 		return
 	}
-	d.ownGrants()
-	for i := range d.Grants.Values {
-		if v := &d.Grants.Values[i]; isAffected(*v) {
-			v.KnownTo = dropRecords(v.KnownTo, hasReturned)
-			v.Exposed = time.Time{}
-			if len(v.KnownTo) > 0 {
-				v.Exposed = v.KnownTo[len(v.KnownTo)-1].Time
-			}
+
+	for i, v := range d.Grants.Values {
+		if slices.ContainsFunc(v.KnownTo, d.hasRoleAgain) {
+			d.ownGrants()
+			v.KnownTo, v.Exposed = d.dropReturnedRoles(v.KnownTo)
+			d.Grants.Values[i] = v
 		}
 	}
+
+	isAffected := func(r ReplacedSecret) bool { return slices.ContainsFunc(r.KnownTo, d.hasRoleAgain) }
+	if !slices.ContainsFunc(d.Grants.Replaced, isAffected) {
+		return
+	}
+
+	var kept []ReplacedSecret
+	for _, r := range d.Grants.Replaced {
+		if isAffected(r) {
+			r.KnownTo, r.Exposed = d.dropReturnedRoles(r.KnownTo)
+		}
+		if !r.Exposed.IsZero() {
+			kept = append(kept, r)
+		}
+	}
+	d.ownGrants()
+	d.Grants.Replaced = kept
+}
+
+// hasRoleAgain reports whether the installation that lost the role is a candidate again.
+func (d *draft) hasRoleAgain(l LostRole) bool {
+	n := d.Nodes[l.Node]
+	return n != nil && n.listed() && n.Incarnation == l.Incarnation
+}
+
+// dropReturnedRoles returns the losses that still hold, and the time of the last one, or zero.
+func (d *draft) dropReturnedRoles(losses []LostRole) (kept []LostRole, last time.Time) {
+	kept = dropRecords(losses, d.hasRoleAgain)
+	if len(kept) > 0 {
+		last = kept[len(kept)-1].Time
+	}
+	return kept, last
 }

@@ -73,9 +73,14 @@ type RevocationsConfirm struct {
 	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
 	// Sightings replaces the records of these machines. An empty list deletes one.
 	Sightings map[cluster.NodeID][]remaining.Sighting `json:"sightings,omitempty"`
+	// Secrets has the nodes whose units have stopped using a replaced secret.
+	Secrets []remaining.SecretUse `json:"secrets,omitempty"`
 }
 
 func (c *RevocationsConfirm) level() int {
+	if len(c.Secrets) > 0 {
+		return remaining.LevelReplacedSecrets
+	}
 	if len(c.Sightings) > 0 {
 		return remaining.LevelSightings
 	}
@@ -102,6 +107,7 @@ func (c *RevocationsConfirm) apply(d *draft) error {
 		}
 	}
 	r.replaceSightings(c.Sightings)
+	d.endSecretUses(c.Secrets)
 	return d.storeRootKeys(c.RootKeys)
 }
 

@@ -42,7 +42,8 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 	}
 
 	c.RootKeys = SelectUnstored(in.State, in.RootKeys)
-	return c, len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
+	c.Secrets = in.listEndedSecretUses()
+	return c, len(c.Secrets)+len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
 // groupClearances groups the members by their clearance, and reports whether any differs from the

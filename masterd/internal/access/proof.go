@@ -201,6 +201,13 @@ func (p *prover) listKnownSecrets() (known []string) {
 			known = append(known, "the secret "+v.Name)
 		}
 	}
+
+	for _, r := range p.listReplacedSecrets() {
+		isKnown := !r.Changed.Truncate(time.Second).After(lost.Time)
+		if isKnown && len(p.groupSecretUsers(r)) > 0 {
+			known = lists.AppendNew(known, "the secret "+r.Secret)
+		}
+	}
 	return known
 }
 

@@ -15,7 +15,7 @@ type Questions struct {
 	Search   accessquery.Query // what that report must not take from a cache
 	Lock     bool              // the generation of its lock
 	Keys     bool              // whether it still has keys of a candidate
-	Services bool              // which revocation lists its services have loaded
+	Services bool              // which revocation lists and secrets its services have loaded
 	// Fresh says that the node has not been asked about the newest revocation.
 	Fresh bool
 	// IsRetry says that the report is wanted only because a check gave no answer.
@@ -59,11 +59,11 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 			out[d.Node] = q
 		}
 	}
-	a.visitStaleServices(func(f exposure) {
-		q := out[f.node]
+	for _, id := range a.listUnsettledServices() {
+		q := out[id]
 		q.Services = true
-		out[f.node] = q
-	})
+		out[id] = q
+	}
 	return out
 }
 

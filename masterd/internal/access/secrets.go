@@ -1,6 +1,8 @@
 package access
 
 import (
+	"time"
+
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
@@ -59,22 +61,27 @@ func (in Input) addKnownSecrets(out entries) {
 			continue
 		}
 
-		out.add(exposure{
-			entryKey: entryKey{
-				holder: remaining.Holder{Kind: remaining.Secret, Name: v.Name},
-				reason: remaining.KnownSecret,
-				class:  remaining.SecretValue,
-			},
-			severity:   remaining.Listed,
-			credential: remaining.SecretValue,
-			revocation: revocation{number: v.Exposed.UnixMilli()},
-			detail:     "a former master candidate knows it, and Rolekey replaces no secret",
-			brief:      new(""),
-			remedies: []finding.Remedy{
-				finding.RunInCluster("gnt-cluster secret set " + v.Name + " <FILE").
-					WithCondition("to set another value"),
-				adviseDismissal("or if you trust that machine"),
-			},
-		})
+		remedy := finding.RunInCluster("gnt-cluster secret set " + v.Name + " <FILE").WithCondition("to set another value")
+		f := describeKnownSecret(v.Name, v.Exposed, remedy)
+		f.detail = "a former master candidate knows it, and Rolekey replaces no secret"
+		f.brief = new("")
+		out.add(f)
+	}
+	in.addSecretsInUse(out)
+}
+
+// describeKnownSecret returns an exposure without a text. The entry's ID depends only on the name and
+// the time of the exposure, so it stays the same when the secret gets a new value, and a dismissal holds.
+func describeKnownSecret(name string, exposed time.Time, remedy finding.Remedy) exposure {
+	return exposure{
+		entryKey: entryKey{
+			holder: remaining.Holder{Kind: remaining.Secret, Name: name},
+			reason: remaining.KnownSecret,
+			class:  remaining.SecretValue,
+		},
+		severity:   remaining.Listed,
+		credential: remaining.SecretValue,
+		revocation: revocation{number: exposed.UnixMilli()},
+		remedies:   []finding.Remedy{remedy, adviseDismissal("or if you trust that machine")},
 	}
 }

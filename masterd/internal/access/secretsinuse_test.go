@@ -1,0 +1,174 @@
+package access
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+const secretUnit = "app.service"
+
+// setSecret sets a secret, or removes it if the value is empty.
+func (w *world) setSecret(name, value string) {
+	c := state.GrantValueChange{Kind: state.ValueSecret, Name: name}
+	if value != "" {
+		c.Content = cluster.NewSecret(append(make([]byte, grants.SaltSize), value...))
+	}
+	w.Now = w.Now.Add(2 * time.Second)
+	w.Do(state.KindGrantValue, c)
+}
+
+// grantSecret gives a secret to a unit on node 4.
+func (w *world) grantSecret(secret, unit string) {
+	g := grants.Grant{Name: "app", To: []string{grants.ToNode + string(statetest.Name(4))}, Secret: secret, Reload: unit}
+	w.Do(state.KindGrants, state.GrantsChange{Was: cluster.DigestOf(nil), Config: grants.Config{Grants: []grants.Grant{g}}})
+}
+
+// reportSecret lets node 4 report a due reload, as edited, and stores what that confirms.
+func (w *world) reportSecret(edit func(*rpc.GrantsReport)) {
+	list := w.S.GrantsOf(statetest.ID(4))
+	r := rpc.GrantsReport{
+		List:     list.Digest(),
+		Grants:   []rpc.GrantReport{{Name: "app", Value: list.Items[0].Value}},
+		Units:    []rpc.UnitReport{{Unit: secretUnit, Pending: true}},
+		Services: []rpc.ServiceReport{{Unit: secretUnit, State: rpc.ServiceActive}},
+	}
+	edit(&r)
+	w.edit(4, func(n *Node) { n.Services = NewServices(list, &r) })
+	w.confirm()
+}
+
+// exposeSecret returns a world in which node 2 was demoted, and so knows the secret token.
+func exposeSecret(t *testing.T, level int, unit string) *world {
+	w := newWorld(t, level)
+	w.setSecret("token", "first")
+	w.grantSecret("token", unit)
+	w.setFlags(2, state.FlagPatch{MasterCandidate: new(false)})
+	return w
+}
+
+// wantSecretEntry expects the list and the summary of node 2 to have the secret, or neither if detail is "".
+func (w *world) wantSecretEntry(t *testing.T, when, detail string) {
+	t.Helper()
+	got := w.list().SelectHolder(remaining.Holder{Kind: remaining.Secret, Name: "token"})
+	if (len(got) == 1) != (detail != "") || !strings.Contains(fmt.Sprint(got), detail) {
+		t.Errorf("%s: got %v, want %q", when, got, detail)
+	}
+
+	summary := fmt.Sprint(ProveLoss(w.observe(), Loss{Node: statetest.ID(2), Name: statetest.Name(2)}).Findings)
+	if strings.Contains(summary, "the secret token") != (detail != "") {
+		t.Errorf("%s: got the summary %s, want it to agree with %q", when, summary, detail)
+	}
+}
+
+func markReloadFailed(r *rpc.GrantsReport) { r.Units[0].Pending = false }
+func markReloadDone(r *rpc.GrantsReport)   { r.Units = nil }
+
+func TestReplacedSecretFollowsReport(t *testing.T) {
+	type report = rpc.GrantsReport
+	reloaded := func(s rpc.UnopenedState) func(*report) {
+		return func(r *report) {
+			r.Units = nil
+			r.Services[0].Unopened = []rpc.UnopenedPart{{Grant: "app", Part: grants.PartValue, State: s}}
+		}
+	}
+
+	for name, c := range map[string]struct {
+		edit   func(*report)
+		detail string
+		isKept bool // the state keeps its record
+	}{
+		"due":           {func(*report) {}, "until its reload", true},
+		"failed":        {markReloadFailed, "has failed", true},
+		"blocked":       {func(r *report) { r.Units[0].Blocked = true }, "allow-restart", true},
+		"earlier list":  {func(r *report) { r.Units = nil; r.List = cluster.Digest{} }, "not confirmed", true},
+		"not written":   {func(r *report) { r.Units = nil; r.Grants[0].Outdated = true }, "not confirmed", true},
+		"earlier value": {func(r *report) { r.Units = nil; r.Grants[0].Value[0]++ }, "not confirmed", true},
+		"ignored":       {reloaded(rpc.UnopenedStale), "has failed", true},
+		"just reloaded": {reloaded(rpc.UnopenedLoading), "", true},
+		"unconfirmed":   {reloaded(rpc.UnopenedUnconfirmed), "", false},
+		"no systemd":    {func(r *report) { r.Units[0].Manual = true }, "", false},
+		"stopped":       {func(r *report) { r.Services[0].State = rpc.ServiceStopped }, "", false},
+		"stopped early": {func(r *report) { r.Services[0].State = rpc.ServiceStopped; r.Grants = nil }, "", true},
+		"started since": {func(r *report) { r.Services[0].Confirmed = map[string][]grants.Part{"app": {grants.PartValue}} }, "", false},
+	} {
+		w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+		w.setSecret("token", "second")
+		w.reportSecret(c.edit)
+		w.wantSecretEntry(t, name, c.detail)
+
+		isKept, isAsked := len(w.S.Grants.Replaced) > 0, ListQuestions(w.observe())[statetest.ID(4)].Services
+		if isKept != c.isKept || isAsked != c.isKept {
+			t.Errorf("%s: the record is kept: %t, and the node is asked: %t; want %t", name, isKept, isAsked, c.isKept)
+		}
+	}
+}
+
+func TestReplacedSecretOutlastsChanges(t *testing.T) {
+	w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	w.reportSecret(markReloadDone)
+	w.setSecret("token", "second")
+	w.confirm()
+	w.wantSecretEntry(t, "before the next report", "not confirmed")
+
+	w.setSecret("token", "third")
+	w.reportSecret(markReloadFailed)
+	w.wantSecretEntry(t, "set twice", "has failed")
+
+	w.changeMaster()
+	w.wantSecretEntry(t, "another master", "not confirmed")
+
+	w.setFlags(4, state.FlagPatch{Offline: new(true)})
+	w.confirm()
+	w.wantSecretEntry(t, "offline", "")
+	w.setFlags(4, state.FlagPatch{Offline: new(false)})
+	w.wantSecretEntry(t, "online again", "not confirmed")
+
+	w.reportSecret(markReloadDone)
+	w.setSecret("token", "fourth")
+	w.reportSecret(markReloadFailed)
+	w.wantSecretEntry(t, "an ordinary change", "")
+}
+
+func TestRemovedSecretStaysListed(t *testing.T) {
+	w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	w.setSecret("other", "second")
+	w.grantSecret("other", secretUnit)
+	w.setSecret("token", "")
+	w.reportSecret(markReloadFailed)
+	w.wantSecretEntry(t, "the reload has failed", "has failed")
+
+	w.reportSecret(markReloadDone)
+	w.wantSecretEntry(t, "reloaded", "")
+}
+
+func TestReplacedSecretWithoutEntry(t *testing.T) {
+	dismissed := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	dismissed.dismissAll()
+
+	for name, w := range map[string]*world{
+		"no unit":     exposeSecret(t, remaining.LevelReplacedSecrets, ""),
+		"lower level": exposeSecret(t, remaining.LevelReplacedSecrets-1, secretUnit),
+		"dismissed":   dismissed,
+	} {
+		w.setSecret("token", "second")
+		if got := w.list().SelectHolder(remaining.Holder{Kind: remaining.Secret, Name: "token"}); len(got) > 0 {
+			t.Errorf("%s: got %v, want no entry", name, got)
+		}
+	}
+}
+
+func TestPromotionEndsReplacedSecret(t *testing.T) {
+	w := exposeSecret(t, remaining.LevelReplacedSecrets, secretUnit)
+	w.setSecret("token", "second")
+	w.Promote(2)
+	w.wantSecretEntry(t, "a candidate again", "")
+}
