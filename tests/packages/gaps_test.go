@@ -25,6 +25,8 @@ sed -i 's|$| root@127.254.0.0/16 root@::1|' /etc/ssh/sshd_config.d/10-site.conf;
 	s.await("ssh-keyscan 127.0.0.1")
 	s.want(0, "gnt-cluster remaining", "No remaining access.\n")
 
+	// With a directory service every account may become root, so the keys of earlier cases must go.
+	s.want(0, "rm -f /home/*/.ssh/authorized_keys")
 	s.want(0, "configure && sed -i.old '/^passwd:/s/$/ ldap/' /etc/nsswitch.conf")
 	defer s.want(0, "mv /etc/nsswitch.conf.old /etc/nsswitch.conf")
 	s.wantGap("All is well", "ldap in /etc/nsswitch.conf")
