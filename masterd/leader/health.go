@@ -23,6 +23,7 @@ func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
 	f.Remaining = l.Remaining()
 	f.Rotations = l.Rotations()
 	f.Services = l.rotator.ListServices(st)
+	f.GrantFaults = l.rotator.ListFaults(st)
 
 	gaps, areLasting := access.DescribeGaps(l.observeAccess())
 	f.NotChecked = gaps.SelectCode(remaining.CodeNotSearched)

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/agreement"
 )
 
 // TestG10GrantsNeedRoot: whoever has all rights in the remote API gives no node a secret, neither
@@ -37,6 +38,7 @@ echo hunter2 | gnt-cluster secret set token`)
 		}
 	}
 	w.script(master, far+"gnt-node add-tags $far node5 web")
+	w.WantAgreement(agreement.Failure{Node: "node5", Text: "withheld"})
 	file := filepath.Join(paths.Layout{Root: w.FindNode("node5").Root}.GrantsDir(), "token", "secret")
 	if r := w.admin(1, "gnt-cluster", "grants", "status", "node5"); !strings.Contains(r.Stdout, "withheld") {
 		t.Errorf("status: %s", r.Stdout)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/agreement"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
 )
@@ -104,6 +105,7 @@ func checkStartConfirms(t *testing.T, master, node *machines.Machine) {
 		master.Must(t, "code=0; gnt-cluster secret set token || code=$?; [ $code = 3 ]", strings.Repeat("x", n+1))
 		node.Must(t, "systemctl restart rolekey-noded")
 		master.Await(t, "gnt-cluster grants status | grep 'deaf.service.*no ExecReload'")
+		master.WantAgreement(t, agreement.Failure{Code: "service-problem", Text: "deaf.service"})
 		startUnit()
 		master.Await(t, "gnt-cluster grants status")
 	}

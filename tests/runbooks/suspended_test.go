@@ -9,6 +9,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/tests/internal/agreement"
 )
 
 // wantOutput waits until a command, run without a terminal, has this exit code and says all of the texts.
@@ -64,6 +65,7 @@ func TestG4RecoveryOnTheMinoritySide(t *testing.T) {
 	w.wantOutput("node3", 0, "gnt-cluster admin list", "bob is suspended")
 	w.wantOutput("node3", 0, "gnt-cluster rapi-user list", "old is suspended")
 	w.wantOutput("node3", 1, "gnt-cluster grants status", "suspended")
+	w.WantAgreement(agreement.Failure{Code: "returned-access"})
 	w.wantOutput("node3", 13, "gnt-cluster grants confirm </dev/null", "overwrites the secret or file of grant pw")
 	w.wantOutput("node3", 0, "gnt-node remove-tags --dry-run node4 db", "keeps the files of all its grants")
 	w.wantOutput("node3", 13, `echo n | script -qec "stty cols 200; gnt-node remove node4" /dev/null`, "the files of its grants pw", "Declined")

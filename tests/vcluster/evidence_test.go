@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/internal/agreement"
 )
 
 func (c *Cluster) fetchGrantsStatus() (status wire.GrantsStatus) {
@@ -41,6 +42,7 @@ func TestRotationWaitsForIgnoredReload(t *testing.T) {
 		m.install(deaf, unitctltest.Unit{Reload: func() {}})
 		_, waiting := m.renewAuthorities()
 		m.wantText(waiting, "mesh.service on node4", "reads ca.pem when it starts", "restart instead of reload", "--step")
+		c.WantAgreement(agreement.Failure{Code: "service-problem", Text: "mesh.service on node4"})
 		m.wantText(m.describeWeb(deaf), "Status:problem", "not done so for its reload")
 		deaf.Stop()
 		deaf.Start()
@@ -70,6 +72,7 @@ func TestRotationNamesIdleUnit(t *testing.T) {
 		m.wantText(m.describeWeb(idle), "Status:ok", "is unconfirmed")
 		c.Pass(10 * time.Second) // or it would have died of its reload
 		idle.Systemd.Crash(meshUnit)
+		c.WantAgreement(agreement.Failure{Code: "service-problem", Text: "mesh.service on node3"})
 		m.wantText(m.describeWeb(idle), "Status:problem", "has failed")
 	})
 }
@@ -152,6 +155,7 @@ func TestLeftBehindIsNamedAsCutOff(t *testing.T) {
 		m.install(lost, failingReload)
 		m.giveUp(m.demoteOne())
 		m.awaitFinished()
+		c.WantAgreement(agreement.Failure{Code: "service-problem", Text: "mesh.service on " + lost.Short()})
 		m.wantText(m.describeWeb(lost), "mesh.service is cut off")
 		lost.Systemd.Start(meshUnit)
 		m.wantText(m.describeWeb(lost), "Status:ok")

@@ -19,6 +19,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tests/internal/agreement"
 )
 
 const (
@@ -144,6 +145,7 @@ func (q *quorum) wantBlocked(obstacle *Node, nodes ...*Node) {
 	q.Pass(20 * time.Second)
 	q.wantRestarts(0, nodes...)
 	for _, n := range nodes {
+		q.WantAgreement(agreement.Failure{Code: "service-problem", Text: quorumUnit + " on " + n.Short()})
 		status, err := readJSON[wire.GrantsStatus](q.Master(), "/2/grants/status?node="+n.Short())
 		q.must(err)
 		if !slices.ContainsFunc(status.Nodes[0].Reloads, func(r wire.GrantReload) bool {

@@ -16,6 +16,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/ui"
 	"rolekey/rpc"
+	"rolekey/tests/internal/agreement"
 )
 
 // waitingGrants has an authority that waits for root, and one that waits for a unit.
@@ -158,6 +159,7 @@ func TestRotationIsNamedOnlyByItsCause(t *testing.T) {
 func (w *waiter) checkSurfaces(mark string, level ui.Level, alerts ...string) {
 	w.t.Helper()
 	w.Await(Limit, func() error { return w.Master().checkPage(level, "authority outside: the rotation") })
+	w.WantAgreement(agreement.Failure{Code: "rotation", Text: "outside"})
 	report := w.verifyAndForget()
 	w.wantTexts("verify", report, mark+": cluster : since ", "authority outside waits", "grant db on "+string(w.server.Name))
 	if mark != "ERROR" && strings.Contains(report, "ERROR") || strings.Count(report, "authority outside") != 1 {

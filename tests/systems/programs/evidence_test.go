@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/agreement"
 	"rolekey/tests/machines"
 )
 
@@ -91,6 +92,7 @@ func (w *world) reloadDocker(t *testing.T) {
 	defer w.startVisitors(t)()
 	w.wantExit(t, 0, "gnt-cluster grants renew docker")
 	wantWords(t, w.wantExit(t, 3, renew), "docker.service", "checks its clients against an earlier ca.pem")
+	w.master.WantAgreement(t, agreement.Failure{Code: "service-problem", Text: "docker.service"})
 	for _, command := range []string{"gnt-cluster grants status", "gnt-cluster verify"} {
 		wantWords(t, w.wantExit(t, 1, command), "presents an earlier certificate", "not done so for its reload")
 	}
@@ -103,6 +105,7 @@ func (w *world) exceedStartLimit(t *testing.T) {
 	const remedy = "systemctl reset-failed docker.service && systemctl start docker.service"
 	w.server.Must(t, "while systemctl restart docker; do :; done")
 	wantWords(t, w.wantExit(t, 1, "gnt-cluster grants status"), "start limit", remedy)
+	w.master.WantAgreement(t, agreement.Failure{Code: "service-problem", Text: "docker.service"})
 	w.server.Must(t, remedy)
 	w.awaitServers(t)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/agreement"
 )
 
 // TestPrograms: all programs of the table run at once, and live through each kind of change. The
@@ -122,6 +123,7 @@ func (w *world) reloadExporter(t *testing.T) {
 	wantWords(t, w.applyGrants(t, 3, bad), unit)
 	w.server.Must(t, "! systemctl is-active "+unit)
 	wantWords(t, w.wantExit(t, 1, "gnt-cluster grants status"), "problem", unit)
+	w.master.WantAgreement(t, agreement.Failure{Code: "service-problem", Text: unit})
 	wantWords(t, w.wantExit(t, 1, "gnt-cluster verify"), "ERROR", unit)
 
 	w.server.Must(t, "systemctl start "+unit)

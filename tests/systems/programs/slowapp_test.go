@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/internal/agreement"
 	"rolekey/tests/machines"
 )
 
@@ -115,6 +116,7 @@ func (w *world) mistypePassword(t *testing.T) {
 		t.Error("the other nodes are not blocked")
 	}
 	wantWords(t, w.wantExit(t, 1, "gnt-cluster grants status "+down[0].Name+".example.com"), "problem", "app.service")
+	w.master.WantAgreement(t, agreement.Failure{Code: "service-problem", Text: "app.service"})
 	wantWords(t, w.wantExit(t, 1, "gnt-cluster verify"), "ERROR", "app.service")
 	for _, m := range w.listMachines() {
 		if m != down[0] {
