@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -24,7 +25,11 @@ print <$socket>;`
 // Rolekey's master, show a failure. It returns the finding of the status.
 func (m *Machine) WantAgreement(t testing.TB, want agreement.Failure) finding.Finding {
 	t.Helper()
-	metrics := fmt.Sprintf("127.0.0.1:%d", monitor.MasterdPort)
+
+	// Beside Ganeti, the package configures another port.
+	configured := m.Must(t, `grep -s ^metrics_address /etc/rolekey/masterd.toml | cut -d '"' -f 2 || true`)
+	metrics := cmp.Or(strings.TrimSpace(configured), fmt.Sprintf("127.0.0.1:%d", monitor.MasterdPort))
+
 	return agreement.Want(t, agreement.Master{
 		ReadAPI:     func(path string) ([]byte, error) { return m.fetchPage(t.Context(), paths.Layout{}.MasterdSock(), path) },
 		ReadMetrics: func() ([]byte, error) { return m.fetchPage(t.Context(), metrics, "/metrics") },
