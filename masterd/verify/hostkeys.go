@@ -73,8 +73,7 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 	f := c.reportNode(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it until then: gnt-node accept-host-keys %s",
 		what, joinFingerprints(p.Keys), p.Port, joinFingerprints(n.HostKeys), n.Ports.SSH, n.Name).
 		setCause(what, fmt.Sprintf("%s, port %d", joinFingerprints(p.Keys), p.Port))
-	condition := health.ClassifyHostKeys(p)
-	f.setCondition(condition).setRemedies(RepairNone, condition.ListRemedies(n)...)
+	f.setRemedies(RepairNone, health.ClassifyHostKeys(p).ListRemedies(n)...)
 
 	c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	if p.Port != n.Ports.SSH {

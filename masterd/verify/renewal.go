@@ -106,10 +106,10 @@ func (c *check) checkRAPICertificate(der []byte) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		c.reportError(CodeClusterCert, "cluster", "", "the remote API's own certificate is not readable: %v", err).
-			setCode(health.CodeRAPICertificate).setRemedies(RepairNone, health.AdviseRAPICertificate()...)
+			setRemedies(RepairNone, health.AdviseRAPICertificate()...)
 		return
 	}
 	if f := c.checkExpiry(CodeClusterCert, "cluster", "", "the remote API's own certificate", cert.NotAfter); f != nil {
-		f.setCode(health.CodeRAPICertificate).setRemedies(RepairNone, health.AdviseRAPICertificate()...)
+		f.setRemedies(RepairNone, health.AdviseRAPICertificate()...)
 	}
 }

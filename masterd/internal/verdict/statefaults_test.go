@@ -59,7 +59,7 @@ func TestRAPICertificateExpires(t *testing.T) {
 		w.State.RAPI.Cert = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 		w.wantOnly(t, level, health.CodeRAPICertificate)
 
-		w.addVerify(false, finding.Finding{Code: health.CodeRAPICertificate, Severity: finding.Error})
+		w.addVerify(false, finding.Finding{Code: codeClusterCert, Severity: finding.Error, Remedies: health.AdviseRAPICertificate()})
 		w.wantOnly(t, level, health.CodeRAPICertificate)
 	}
 }

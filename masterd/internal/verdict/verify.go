@@ -100,11 +100,23 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 	if f.Code == codeNodeTime {
 		return areClocksKnown(f, h)
 	}
-	if slices.Contains(wire.GanetiCodes, wire.GanetiCode(f.Code)) || f.Code == health.CodeRAPICertificate {
+	if slices.Contains(wire.GanetiCodes, wire.GanetiCode(f.Code)) || hasWatchedRemedy(f) {
 		return true
 	}
 	family, _, _ := strings.Cut(string(f.Code), "-")
 	return health.IsCondition(f.Code) || f.Code == health.CodeRotation || f.Code == health.CodeReturned || family == "remaining"
+}
+
+// hasWatchedRemedy reports whether a finding is about unaccepted host keys, or about the site's certificate
+// for the remote API. Verify gives these faults released codes that other faults have, too, so they are
+// recognized by the remedies that package health supplies.
+func hasWatchedRemedy(f finding.Finding) bool {
+	watched := health.AdviseRAPICertificate()
+	for _, name := range f.ListNames(finding.KindNode) {
+		n := &state.Node{Name: cluster.Name(name)}
+		watched = slices.Concat(watched, health.NewHostKeys.ListRemedies(n), health.WrongHostKeys.ListRemedies(n))
+	}
+	return slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return slices.Contains(watched, r) })
 }
 
 // areClocksKnown reports whether the master has readings of all clocks that a finding may be about.
