@@ -114,6 +114,9 @@ func (n *Node) Transfer(ctx context.Context, to raft.ServerID) error {
 
 // Resign hands leadership to a voter that stores entries. It chooses at random, so that two voters which
 // cannot work do not pass it back and forth. Where the others elect only the master, it chooses that one.
+//
+// That master itself resigns only if the other voters are a working majority without it. Otherwise a single
+// voter could make the master's work fail by withholding its part, and be given the role.
 func (n *Node) Resign(ctx context.Context) error {
 	others := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return id == n.cfg.ID || !n.IsAnswering(id) })
 	if len(others) > 0 {
@@ -122,6 +125,8 @@ func (n *Node) Resign(ctx context.Context) error {
 	switch {
 	case len(others) == 0:
 		return errors.New("transfer leadership: no other voter stores entries")
+	case n.readRules().Master && n.findMaster() == n.cfg.ID && n.transport.countSteady(others) <= len(n.listVoters())/2:
+		return errors.New("transfer leadership: the other voters are no working majority (failover-by=master)")
 	case n.readRules().Master && slices.Contains(others, n.findMaster()):
 		return n.Transfer(ctx, n.findMaster())
 	}

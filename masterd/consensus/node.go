@@ -71,7 +71,8 @@ type Config struct {
 // (support.go), committed entries cannot be replaced (committed.go), and no voter can use up the
 // terms (terms.go) or force elections without pause (elect.go).
 //
-// A leader that cannot commit must not stay, because nothing could be revoked (watchdog.go).
+// A leader whose own disk hangs must not stay, because nothing could be revoked (watchdog.go). If the
+// other voters' disks fail, it stays, because no successor could commit either.
 type Node struct {
 	cfg       Config
 	raft      *raft.Raft

@@ -15,15 +15,64 @@ import (
 // a majority.
 var ErrNotStored = errors.New("it cannot store raft's log")
 
-// noteStored records whether a server has stored the last entries that it was sent.
-func (t *Transport) noteStored(id raft.ServerID, ok bool) {
+// noteStored records whether a server has stored the last entries that it was sent. err is that of the call.
+//
+// After a refusal, raft steps back until it sends only entries that the server has. Accepting those takes
+// no write, so the failure lasts until the server has the entries that it refused.
+func (t *Transport) noteStored(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, err error) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
-	if _, known := t.failing[id]; ok {
+
+	end := Mark{args.PrevLogEntry + uint64(len(args.Entries)), args.Term}
+	refused := t.unstored[id]
+	endsBeforeRefusal := refused.Term == end.Term && end.Index < refused.Index
+	since, isFailing := t.failing[id]
+
+	if err == nil && resp.Success {
+		if endsBeforeRefusal {
+			return
+		}
+		if isFailing && time.Since(since) > DefaultTiming.Hung {
+			t.repaired[id] = time.Now()
+		}
 		delete(t.failing, id)
-	} else if !known {
+		delete(t.unstored, id)
+		return
+	}
+
+	if !isFailing {
 		t.failing[id] = time.Now()
 	}
+
+	// Raft sets NoRetryBackoff if the server merely lacks earlier entries.
+	hasFailedToWrite := err == nil && len(args.Entries) > 0 && !resp.NoRetryBackoff && resp.Term <= args.Term
+	if hasFailedToWrite && (refused.Term != end.Term || endsBeforeRefusal) {
+		t.unstored[id] = end
+	}
+}
+
+// HasRefusedEntry reports whether a server has answered this leader that it could not store an entry, and
+// has not stored it since. Unlike Stuck, it is never true of a server that was only unreachable.
+func (n *Node) HasRefusedEntry(id raft.ServerID) bool {
+	n.transport.matchMu.Lock()
+	defer n.transport.matchMu.Unlock()
+	refused, ok := n.transport.unstored[id]
+	return ok && refused.Term == n.Term()
+}
+
+// repairMemory is how long after its repair a voter may still be the cause of a failure of the leader's work.
+const repairMemory = 20 * time.Second
+
+// countSteady returns how many of some servers that store entries have not been stuck within repairMemory.
+func (t *Transport) countSteady(ids []raft.ServerID) (count int) {
+	t.matchMu.Lock()
+	defer t.matchMu.Unlock()
+	for _, id := range ids {
+		if time.Since(t.repaired[id]) > repairMemory {
+			count++
+		}
+	}
+	return count
 }
 
 // Stuck reports whether a server has stored nothing for so long that its disk counts as

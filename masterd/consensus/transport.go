@@ -86,6 +86,8 @@ type Transport struct {
 	match    map[raft.ServerID]confirmation
 	news     chan struct{}               // closed and replaced when match changes
 	failing  map[raft.ServerID]time.Time // since when a server has stored nothing
+	unstored map[raft.ServerID]Mark      // the earliest end of a message that a server could not write
+	repaired map[raft.ServerID]time.Time // when a server last ceased to be stuck
 	answered map[raft.ServerID]time.Time // when a server answered last
 	refusing map[raft.ServerID]bool      // see Node.RefusesLog
 
@@ -114,6 +116,8 @@ func NewTransport(local raft.ServerID, sender Sender) *Transport {
 		match:    map[raft.ServerID]confirmation{},
 		news:     make(chan struct{}),
 		failing:  map[raft.ServerID]time.Time{},
+		unstored: map[raft.ServerID]Mark{},
+		repaired: map[raft.ServerID]time.Time{},
 		answered: map[raft.ServerID]time.Time{},
 		refusing: map[raft.ServerID]bool{},
 		ctx:      ctx,
@@ -178,7 +182,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	}
 
 	if cluster.CodeOf(err) != cluster.CodeEvicted { // this error says nothing about its disk
-		t.noteStored(id, err == nil && resp.Success)
+		t.noteStored(id, args, resp, err)
 	}
 	if err == nil && resp.Success {
 		t.noteConfirmation(id, confirmation{before.life, args.Term, args.PrevLogEntry + uint64(len(args.Entries))})
@@ -253,6 +257,7 @@ func (t *Transport) dropConfirmations(id raft.ServerID) {
 	defer t.matchMu.Unlock()
 	t.match[id] = confirmation{life: t.match[id].life + 1}
 	delete(t.failing, id)
+	delete(t.unstored, id)
 	delete(t.refusing, id)
 }
 

@@ -49,7 +49,8 @@ func (n *Node) newLaggingError() error {
 	if say := n.transport.hooks.Late; say != nil {
 		why = say(n.listLagging())
 	}
-	return cluster.Errorf(cluster.CodeNoQuorum, "no majority of the voters has stored the entry within %s: %s", patience*n.findEnqueueLimit(), why)
+	return cluster.Errorf(cluster.CodeNoQuorum, "no majority of the voters has stored the entry within %s: %s", patience*n.findEnqueueLimit(), why).
+		WithHint("the change may still take effect later; gnt-cluster status names the remedies")
 }
 
 // addErrorCode adds error codes to raft's errors, so that callers can react to them.

@@ -58,7 +58,7 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		out.Enforced = seen.enforced
 
 		out.Masterd = seen.rateMasterd(now)
-		if seen.answering && now.Sub(seen.raftChanged) > storingWithin && l.cfg.Raft.Stuck(l.findServerID(id)) {
+		if seen.answering && l.isUnableToStore(id, now.Sub(seen.raftChanged)) {
 			out.Masterd = health.MasterdStuck
 		}
 		if n.Flags.MasterCandidate && l.cfg.Raft.RefusesLog(l.findServerID(id)) {
@@ -76,6 +76,13 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		contacts[id] = out
 	}
 	return contacts, l.watch.began
+}
+
+// isUnableToStore reports whether a candidate that has been answering for some time does not store raft's
+// log. One that was only unreachable gets storingWithin to catch up.
+func (l *Leader) isUnableToStore(id cluster.NodeID, answering time.Duration) bool {
+	server := l.findServerID(id)
+	return l.cfg.Raft.HasRefusedEntry(server) || (answering > storingWithin && l.cfg.Raft.Stuck(server))
 }
 
 // recallClock compares a node's wall clock with l.now, which ignores an unconfirmed jump. Readings of
