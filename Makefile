@@ -112,7 +112,7 @@ chaos: ## Run random commands and faults for SECONDS, or those of one SEED; ONLY
 chaos-release: ## As root, check that make chaos catches the known faults of releases 0.2.0, 0.3.0, 0.6.0 and 0.7.0.
 	@$(GOSETTINGS) ROLEKEY_CHAOS_RELEASE=0.2.0 $(GO) test -count=1 -timeout 30m -v -run TestReleaseIsCaught ./tests/chaos
 
-sweep: ## Cause faults at every step of every operation in virtual time; PART=1/4 selects a part.
+sweep: ## Cause faults at every step of every operation in virtual time; PART=1/4 or '1/2 full' selects a part.
 	$(GOSETTINGS) ROLEKEY_SWEEP='$(or $(PART),1/1)' $(GO) test -count=1 -timeout 6h -run TestG11Sweep -v ./tests/vcluster
 
 scale: ## Measure clusters of SIZES and renewals of RENEWALS nodes in virtual time.

@@ -17,7 +17,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// sweepVariable selects cases of the sweep: a part such as "1/4", or the names of cases.
+// sweepVariable selects cases of the sweep: a part such as "1/4", or the names of cases. Kinds of faults
+// may follow a part, as in "1/2 full power", to select the cases that have one of them.
 const sweepVariable = "ROLEKEY_SWEEP"
 
 // sweepSample is what CI runs: cases that have failed once, and one of each operation.
@@ -69,7 +70,7 @@ func TestG11Sweep(t *testing.T) {
 	names := strings.Fields(os.Getenv(sweepVariable))
 	var part, parts int
 	if _, err := fmt.Sscanf(os.Getenv(sweepVariable), "%d/%d", &part, &parts); err == nil {
-		names = w.listCases(t, part, parts)
+		names = selectByFault(t, w.listCases(t, part, parts), names[1:])
 	} else if len(names) == 0 {
 		names = sweepSample
 	}
@@ -119,6 +120,23 @@ func (w *sweep) listCases(t *testing.T, part, parts int) (names []string) {
 		}
 	}
 	return names
+}
+
+// selectByFault returns the cases with an event of one of the kinds, or all cases if no kind is given.
+func selectByFault(t *testing.T, names, kinds []string) []string {
+	hasKind := func(name, kind string) bool {
+		events := strings.Split(strings.Split(name, "/")[1], "+")
+		return slices.ContainsFunc(events, func(event string) bool { return strings.HasPrefix(event+"-", kind+"-") })
+	}
+
+	for _, kind := range kinds {
+		if !slices.ContainsFunc(names, func(name string) bool { return hasKind(name, kind) }) {
+			t.Fatalf("%s: no case of this part has the fault %q", sweepVariable, kind)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		return len(kinds) > 0 && !slices.ContainsFunc(kinds, func(kind string) bool { return hasKind(name, kind) })
+	})
 }
 
 // sweepRun is an operation that has begun.
