@@ -1617,6 +1617,7 @@ components:
         node: {type: string, description: "for not_master: which node is"}
         master_url: {type: string, description: "where that serves RAPI, by its name"}
         unsure: {type: boolean, description: "the request may have been carried out"}
+        changes_stopped: {type: boolean, description: "a no_quorum lasts until a voter is repaired"}
     Failover:
       description: "Failover is the body of a request to make another candidate the master."
       type: object

@@ -25,6 +25,7 @@ var (
 	_ rapi.LoginsReporter  = (*Daemon)(nil)
 
 	_ rapibackend.OfficeChecker    = (*Daemon)(nil)
+	_ rapibackend.StallFinder      = (*Daemon)(nil)
 	_ rapibackend.MachineKeyFinder = (*Daemon)(nil)
 )
 
@@ -188,7 +189,11 @@ func (d *Daemon) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.ConfirmMap(ctx)
+	m, err := d.running()
+	if err != nil {
+		return nil, err
+	}
+	return runUnlessStalled(ctx, m, l.ConfirmMap)
 }
 
 // FetchLogins implements rapi.LoginsReporter.

@@ -47,6 +47,7 @@ type candidate struct {
 	resealing sync.Mutex    // held while the data keys change
 
 	masterSeen   atomic.Pointer[time.Time]      // see watchVacancy; nil: not since the start
+	stall        atomic.Pointer[knownStall]     // see watchStall; nil: none is known
 	lockedVoters atomic.Pointer[[]string]       // names; see findLocked
 	lockFollowed atomic.Pointer[rpc.LockOrder]  // the last order that followLock has carried out
 	replicated   atomic.Pointer[consensus.Node] // node, once it is open
@@ -225,6 +226,7 @@ func (m *candidate) run(ctx context.Context) error {
 	g.Go("peers", m.peers.Run)
 	g.Go("leadership", m.watchLeadership)
 	g.Go("vacancy", m.watchVacancy)
+	g.Go("stall", m.watchStall)
 	g.Go("lock", m.followLock)
 	g.Go("rapi", m.serveRAPI)
 	return errors.Join(g.Wait(), m.close())

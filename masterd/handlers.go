@@ -24,7 +24,7 @@ func (m *candidate) routes() {
 	m.server.Handle(rpc.MethodRestartTurn, m.serveRestartTurn)
 	m.server.Handle(rpc.MethodSign, m.serveSign)
 	m.server.Handle(rpc.MethodRaft, m.peers.ServeRaft)
-	m.server.Handle(rpc.MethodSeen, m.peers.ServeSeen)
+	m.server.Handle(rpc.MethodSeen, m.serveSeen)
 	m.server.Handle(rpc.MethodLock, m.serveLock)
 	m.server.Handle(rpc.MethodVersion, m.serveVersion)
 }

@@ -17,7 +17,16 @@ var _ rapi.Assessor = (*Daemon)(nil)
 
 // AssessHealth implements rapi.Assessor.
 func (d *Daemon) AssessHealth(st *state.State) *health.Assessment {
-	return d.assess(st, (*leader.Leader).AssessHealth)
+	return d.addStall(d.assess(st, (*leader.Leader).AssessHealth))
+}
+
+// addStall completes an assessment if changes have stopped.
+func (d *Daemon) addStall(a *health.Assessment) *health.Assessment {
+	if report := d.FindStall(); report != nil {
+		a.Stall = new(report.AsFinding())
+		a.Level = a.Stall.Severity
+	}
+	return a
 }
 
 // AssessNodes implements rapi.Assessor.

@@ -45,7 +45,10 @@ func (m *candidate) Change(ctx context.Context, kind string, body any, actor, re
 	if l == nil {
 		return state.Result{}, cmp.Or(m.Ready(), errJustElected)
 	}
-	result, _, err := l.Change(ctx, kind, body, state.Meta{Actor: actor, RequestID: request})
+	result, err := runUnlessStalled(ctx, m, func(ctx context.Context) (state.Result, error) {
+		result, _, err := l.Change(ctx, kind, body, state.Meta{Actor: actor, RequestID: request})
+		return result, err
+	})
 	if cluster.CodeOf(err) == cluster.CodeInternal {
 		m.log.Warn("a change was interrupted", zap.String("kind", kind), zap.String("request_id", request), zap.Error(err))
 	}

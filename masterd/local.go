@@ -70,7 +70,7 @@ func (d *Daemon) replaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 	if l == nil {
 		return nil, m.Ready()
 	}
-	return l.ReplaceRecovery(ctx, r)
+	return runUnlessStalled(ctx, m, func(ctx context.Context) (any, error) { return l.ReplaceRecovery(ctx, r) })
 }
 
 // mayReplace refuses to replace the certificate in use by one that the map does not list

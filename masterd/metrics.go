@@ -151,7 +151,7 @@ func (d *Daemon) collect(add monitor.Add) {
 	collectState(add, st)
 	if l != nil {
 		add(metricUnacked, float64(l.Unacknowledged(st)))
-		collectHealth(add, l.AssessHealth(st))
+		collectHealth(add, d.addStall(l.AssessHealth(st)))
 	}
 }
 
@@ -179,7 +179,9 @@ func (d *Daemon) ready() error {
 	m, problem := d.candidate, d.problem
 	d.mu.Unlock()
 	self := d.noded.Node()
-	switch {
+	switch report := d.FindStall(); {
+	case report != nil:
+		return cluster.Errorf(cluster.CodeNoQuorum, "%s", report.Summarize())
 	case m == nil && problem != nil:
 		return problem
 	case m == nil && self != nil && self.Listed():
@@ -187,7 +189,7 @@ func (d *Daemon) ready() error {
 	case m == nil:
 		return nil
 	case m.node.Leader() == "":
-		return cluster.Errorf(cluster.CodeNoQuorum, "raft has no leader")
+		return cluster.Errorf(cluster.CodeNoQuorum, "raft has no leader, so no change is possible here; gnt-cluster status names the remedies")
 	case !m.hasMaster():
 		return cluster.Errorf(cluster.CodeUnavailable, "raft's leader has not begun its work as master")
 	case m.node.Disk() != "":

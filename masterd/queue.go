@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/state"
@@ -142,6 +144,9 @@ func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, r
 		return result.JobID, err
 	}
 	id, unknown := m.submitted(ctx, actor, request)
+	if errors.As(unknown, new(stall.Error)) {
+		return 0, unknown
+	}
 	if unknown != nil {
 		return 0, cluster.Errorf(cluster.CodeOf(unknown), "%v: %v", unknown, err).WithHint("%s", cluster.HintOf(unknown))
 	}
@@ -177,6 +182,9 @@ func (m *candidate) submitted(ctx context.Context, actor, request string) (int64
 	}
 	for end := m.node.End(); !m.node.Passed(end); {
 		if task.Pause(ctx, electionLook) != nil {
+			if report := m.findStall(); report != nil {
+				return 0, report.Refuse("the job may still run later, so see gnt-job list after the repair")
+			}
 			return 0, cluster.Errorf(cluster.CodeUnavailable, "it is not known yet whether the job was submitted").
 				WithHint("when the cluster has a master again, see gnt-job list there before you repeat the command")
 		}

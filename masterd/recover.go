@@ -99,6 +99,10 @@ func (d *Daemon) needsRecovery(ctx context.Context) error {
 	if c := m.keeper.View().Map.Candidate(node); c != nil {
 		name = string(c.Name)
 	}
+	if report := m.findStall(); report != nil {
+		return cluster.Errorf(cluster.CodeConflict, "changes have stopped, but the voters still have a leader, %s", name).
+			WithHint("%s", report.FormatRemedies())
+	}
 	return cluster.Errorf(cluster.CodeConflict, "the voters have a leader, %s: this cluster needs no recovery", name)
 }
 

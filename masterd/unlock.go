@@ -134,9 +134,10 @@ func (d *Daemon) enrollTPM(ctx context.Context, _ *struct{}) (any, error) {
 const lockedLimit = 2 * time.Second
 
 // findLocked asks the voters whether they wait for somebody to unlock them. It asks only if
-// they have no leader. Their noded answers, since a locked masterd has no key to serve with.
+// they have no leader, or changes have stopped. Their noded answers, since a locked masterd has no key
+// to serve with.
 func (m *candidate) findLocked(ctx context.Context) []string {
-	if m.isMasterExpected() {
+	if m.isMasterExpected() && m.findStall() == nil {
 		return nil
 	}
 	return m.askLocked(ctx)

@@ -45,8 +45,13 @@ func (m *candidate) watchVacancy(ctx context.Context) error {
 	}
 }
 
-// explainVacancy completes a refusal that a missing master may have caused. It keeps the code.
+// explainVacancy completes a refusal that a missing master may have caused. It keeps the code, except
+// that a stall replaces the advice to wait for an election.
 func (m *candidate) explainVacancy(e *cluster.Error) error {
+	if report := m.findStall(); report != nil && e.Code != cluster.CodeNotMaster {
+		return report.RefuseAnybody()
+	}
+
 	vacant := time.Since(*cmp.Or(m.masterSeen.Load(), &m.memory.began))
 	isLasting := vacant > briefVacancy && !m.hasMaster()
 	if isLasting {
@@ -93,18 +98,39 @@ type voterReport struct {
 	isSilent bool
 	canVote  bool
 	refusal  votes.Refusal
+
+	cannotStore bool // it answers, and does not store raft's log
 }
 
 // describeVoters asks the voters, and says what this node sees of each and what to do.
 func (m *candidate) describeVoters(ctx context.Context) redact.Details {
+	voters := m.askVoters(ctx)
+	return redact.Details{Text: ". " + formatVoters(voters), Hint: m.adviseRepair(voters)}
+}
+
+// askVoters returns what this node sees of each voter, sorted by name.
+func (m *candidate) askVoters(ctx context.Context) []voterReport {
 	voters := task.Map(m.listVoters(), task.Unlimited, func(id cluster.NodeID) voterReport { return m.askVoter(ctx, id) })
 	slices.SortFunc(voters, func(a, b voterReport) int { return cmp.Compare(a.name, b.name) })
+	return voters
+}
 
+func formatVoters(voters []voterReport) string {
 	var lines []string
 	for _, v := range voters {
 		lines = append(lines, v.name+": "+safetext.Shorten(safetext.Line(v.text), maxVoterText))
 	}
-	return redact.Details{Text: ". The voters: " + strings.Join(lines, "; "), Hint: m.adviseRepair(voters)}
+	return "The voters: " + strings.Join(lines, "; ")
+}
+
+// nameVoters returns the names of the voters for which a condition holds.
+func nameVoters(voters []voterReport, holds func(voterReport) bool) (names []string) {
+	for _, v := range voters {
+		if holds(v) {
+			names = append(names, v.name)
+		}
+	}
+	return names
 }
 
 // maxVoterText limits what is quoted of a voter, in bytes.
@@ -143,6 +169,13 @@ func (m *candidate) askVoter(ctx context.Context, id cluster.NodeID) voterReport
 		v.text = fmt.Sprintf("cannot be asked (%v)", err)
 	case seen.Disk != "":
 		v.text = fmt.Sprintf("cannot store raft's log (%s)", seen.Disk)
+		v.cannotStore = true
+	case m.node.Leads() && m.node.HasRefusedEntry(consensus.ServerID(id, listed.Incarnation)):
+		v.text = "cannot store raft's log (it has refused the last entry)"
+		v.cannotStore = true
+	case v.isMaster && m.hasMaster():
+		v.text = "is the master"
+		v.canVote = true
 	case seen.Leads != nil && *seen.Leads:
 		v.text = fmt.Sprintf("is elected in term %d, but does not work as master for this node", seen.Now)
 		v.canVote = true
@@ -158,21 +191,23 @@ func (m *candidate) askVoter(ctx context.Context, id cluster.NodeID) voterReport
 	return v
 }
 
-// adviseRepair returns the steps that lead to a master, the safest first.
-func (m *candidate) adviseRepair(voters []voterReport) string {
-	var steps, silent []string
+// listVoterRepairs returns what brings back the voters that are locked, silent or unable to store.
+func (m *candidate) listVoterRepairs(voters []voterReport) (steps []string) {
 	if names := m.locked(); len(names) > 0 {
 		steps = append(steps, adviseUnlock(names))
 	}
+	if names := nameVoters(voters, func(v voterReport) bool { return v.cannotStore }); len(names) > 0 {
+		steps = append(steps, "free or repair the disk of /var/lib/rolekey on "+strings.Join(names, ", "))
+	}
+	if names := nameVoters(voters, func(v voterReport) bool { return v.isSilent }); len(names) > 0 {
+		steps = append(steps, "start masterd on "+strings.Join(names, ", ")+" if it is down, or else repair this node's connection to it")
+	}
+	return steps
+}
 
-	for _, v := range voters {
-		if v.isSilent {
-			silent = append(silent, v.name)
-		}
-	}
-	if len(silent) > 0 {
-		steps = append(steps, "start masterd on "+strings.Join(silent, ", ")+" if it is down, or else repair this node's connection to it")
-	}
+// adviseRepair returns the steps that lead to a master, the safest first.
+func (m *candidate) adviseRepair(voters []voterReport) string {
+	steps := m.listVoterRepairs(voters)
 
 	// A refusal may be outdated or false, so it counts only if the setting is in force and the master answers.
 	master := slices.IndexFunc(voters, func(v voterReport) bool { return v.isMaster && v.canVote })

@@ -515,6 +515,8 @@ type SeenReply struct {
 
 	// Daemons of older releases leave these out.
 
+	// Stalled says that changes have stopped, although a majority of the voters answers. It is for display only.
+	Stalled bool `json:"stalled,omitempty"`
 	// Follows is the leader that the node follows, which may be the node itself.
 	Follows *Office `json:"follows,omitempty"`
 	// Voted is the node's last vote.

@@ -201,7 +201,7 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	if !l.former.IsZero() {
 		g.Go("hooks", func(ctx context.Context) error { l.runFailoverHooks(ctx, l.former); return nil })
 	}
-	g.Go("jobs", l.work)
+	g.Go("jobs", l.runJobs)
 	return g.Wait()
 }
 

@@ -65,6 +65,9 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 		select {
 		case <-changed:
 		case <-look.C:
+			if report := a.findStall(); report != nil {
+				return nil, report.RefuseWait(job)
+			}
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/stall"
 	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/rapi/wire"
 )
@@ -82,6 +83,7 @@ func errorBody(err error) wire.Error {
 		body.Reason = coded.Code
 		body.Hint, body.Node = coded.Hint, coded.Node
 		body.Unsure = errors.As(err, new(unsureError))
+		body.ChangesStopped = errors.As(err, new(stall.Error))
 		body.ClocksDiffer = errors.As(err, new(*voterclocks.Error))
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		body.Code, body.Reason = http.StatusServiceUnavailable, cluster.CodeUnavailable

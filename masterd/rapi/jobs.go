@@ -3,7 +3,6 @@ package rapi
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -11,8 +10,6 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"rolekey/cluster"
-	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -167,8 +164,8 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 		select {
 		case <-changed:
 		case <-look.C:
-			if err := a.checkOffice(r); errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {
-				return nil, voterclocks.NameWaitingJob(err, j.ID)
+			if err := a.checkJobCanRun(r, j.ID); err != nil {
+				return nil, err
 			}
 		case <-limit.C:
 			return nil, nil

@@ -9,9 +9,13 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// getStatus answers the verdict. Only the master has one; it asks no node.
+// getStatus answers the verdict. Only the master has one; it asks no node. If changes have stopped, the
+// other candidates say so in their refusal.
 func (a *api) getStatus(r *http.Request) (any, error) {
 	s, err := a.checkMaster(r, 0)
+	if report := a.findStall(); err != nil && report != nil {
+		return nil, report.Refuse("")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -98,6 +98,8 @@ type Assessment struct {
 	Nodes    []Node // sorted by name
 	// Clocks has all findings about clocks, including those that Nodes has as WrongClock.
 	Clocks finding.List
+	// Stall says that changes have stopped, and is nil otherwise. The daemon sets it on every candidate.
+	Stall *finding.Finding
 
 	byID map[cluster.NodeID]int
 }

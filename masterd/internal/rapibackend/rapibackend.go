@@ -6,11 +6,18 @@ import (
 	"context"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/stall"
 )
 
 // OfficeChecker can find out why there is no master.
 type OfficeChecker interface {
 	CheckOffice(ctx context.Context) error
+}
+
+// StallFinder knows whether changes have stopped.
+type StallFinder interface {
+	// FindStall returns nil unless they have. It calls no node.
+	FindStall() *stall.Report
 }
 
 // MachineKeyFinder knows which nodes have which default keys of root.

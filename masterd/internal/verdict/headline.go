@@ -28,6 +28,8 @@ func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (
 	}
 
 	switch {
+	case h.Stall != nil:
+		return level, "Changes have stopped, so no access can be revoked."
 	case !h.Leads && h.Master == "":
 		return level, "The cluster has no master. A majority of the voters must be up to elect one."
 	case !h.Leads:

@@ -60,6 +60,11 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 		public.Findings = append(public.Findings, public.Verify.Open...)
 	}
 
+	if h.Stall != nil {
+		whole.Findings = addStall(whole.Findings, *h.Stall)
+		public.Findings = addStall(public.Findings, *h.Stall)
+	}
+
 	whole.Findings = sortFindings(whole.Findings)
 	public.Findings = sortFindings(public.Findings)
 	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings, describeDoubts(h, whole.Services))

@@ -28,6 +28,8 @@ type Error struct {
 
 	// ClocksDiffer says that the voters' clocks cause a no_quorum, so that waiting for an election does not help.
 	ClocksDiffer bool `json:"clocks_differ,omitempty"`
+	// ChangesStopped says that a no_quorum lasts until a voter is repaired. Node may then name the master.
+	ChangesStopped bool `json:"changes_stopped,omitempty"`
 }
 
 // Map is the candidate map, and how far it has spread.

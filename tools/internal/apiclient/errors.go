@@ -92,6 +92,15 @@ func (e *clocksError) Unwrap() error { return e.error }
 // IsCausedByClocks reports whether there is no master because the voters' clocks differ.
 func IsCausedByClocks(err error) bool { return errors.As(err, new(*clocksError)) }
 
+// StallError marks a refusal that lasts until somebody repairs a voter, usually its disk.
+type StallError struct {
+	error
+	HasMaster bool // the refusal names a master in office
+}
+
+// Unwrap returns the cause for errors.As.
+func (e *StallError) Unwrap() error { return e.error }
+
 // decodeRefusal decodes an error response. If it says to try again, the result is retryable.
 func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) error {
 	var e wire.Error
@@ -110,6 +119,8 @@ func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) err
 
 	err := c.explainNotMaster(ctx, &cluster.Error{Code: e.Reason, Message: html.UnescapeString(e.Message), Hint: e.Hint, Node: e.Node})
 	switch {
+	case e.ChangesStopped:
+		return &StallError{err, e.Node != ""}
 	case e.ClocksDiffer:
 		return &clocksError{err}
 	case e.Reason == cluster.CodeNotMaster, e.Reason == cluster.CodeNoQuorum:

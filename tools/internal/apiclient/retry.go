@@ -145,7 +145,7 @@ func (c *Client) PollJob(ctx context.Context, path string, in, out any, own bool
 		case errors.As(err, new(*TunnelError)): // the search for the master has had its own time limit
 		case errors.As(err, new(*frozenError)):
 			return markSent(err)
-		case IsCausedByClocks(err): // waiting does not help while the clocks differ
+		case IsCausedByClocks(err), errors.As(err, new(*StallError)): // no election ends these
 		case code == cluster.CodeNoQuorum, code == cluster.CodeUnavailable, isReplicaBehind:
 			c.switchCandidate()
 			return MarkRetryable(err, JobLimit)

@@ -65,7 +65,7 @@ func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) 
 	g.Candidates = info.Rolekey.Candidates
 	g.InOffice = info.Rolekey.Ready && s.Master == s.Name
 	if !info.Rolekey.Ready {
-		g.InOffice = isBlockedByClocks(ctx, here)
+		g.InOffice = isElectionUseless(ctx, here)
 	}
 	return g, nil
 }
@@ -91,11 +91,13 @@ func fetchVacancy(ctx context.Context, here *apiclient.Client, err error) *vacan
 	return v
 }
 
-// isBlockedByClocks reports whether the voters' clocks leave the cluster without a master. Then this
-// candidate takes the requests, and refuses them with the readings, because no election would help.
-func isBlockedByClocks(ctx context.Context, here *apiclient.Client) bool {
+// isElectionUseless reports whether the voters' clocks or disks leave the cluster without a master. Then this
+// candidate takes the requests, and refuses them with the cause, because no election would help.
+func isElectionUseless(ctx context.Context, here *apiclient.Client) bool {
 	ask := apiclient.Request{Method: http.MethodGet, Path: "/2/status", ID: rpc.NewRequestID()}
-	return apiclient.IsCausedByClocks(here.CallOnce(ctx, &ask))
+	err := here.CallOnce(ctx, &ask)
+	stall, isStalled := errors.AsType[*apiclient.StallError](err)
+	return apiclient.IsCausedByClocks(err) || (isStalled && !stall.HasMaster)
 }
 
 func writeGreeting(w io.Writer, g greeting) error {

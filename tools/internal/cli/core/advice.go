@@ -26,7 +26,7 @@ func (a *App) printAdvice(err error) {
 	if len(a.Deniable) == 0 || !MayLackMaster(err) {
 		return
 	}
-	fmt.Fprintln(a.Err, "hint: while there is no master, this makes a node refuse all SSH keys of a person; "+
+	fmt.Fprintln(a.Err, "hint: while the cluster can make no changes, this makes a node refuse all SSH keys of a person; "+
 		"run it as root on each node, the master candidates first:")
 	for _, name := range a.Deniable {
 		if candmap.CheckPersonName(name) != nil {

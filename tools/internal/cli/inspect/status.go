@@ -16,6 +16,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
 )
@@ -147,6 +148,13 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 	kind, known := missingStatus[cluster.CodeOf(err)]
 	if !coded || !known {
 		return wire.Status{}, err
+	}
+
+	if stall, ok := errors.AsType[*apiclient.StallError](err); ok {
+		kind.headline = "Changes have stopped, so no access can be revoked."
+		if stall.HasMaster {
+			kind.code = "changes-stopped"
+		}
 	}
 
 	var own rpc.LocalStatusReply

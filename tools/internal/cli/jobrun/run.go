@@ -144,6 +144,10 @@ func explainDetach(a *core.App, id int64, err error) error {
 	if cluster.CodeOf(err) == cluster.CodeNotFound {
 		return fmt.Errorf("wait for job %d: %w", id, err)
 	}
+	if errors.As(err, new(*apiclient.StallError)) {
+		a.AddAdvice("Job %d may still run later; after the repair, see gnt-job info %d", id, id)
+		return err
+	}
 	a.PrintNote("Job %d continues without this command; see gnt-job info %d", id, id)
 	if errors.As(err, new(*apiclient.TunnelError)) {
 		a.Deniable = nil // a master has accepted the job, so omit the advice for revoking without one
