@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/internal/agreement"
 	"rolekey/tests/machines"
 )
 
@@ -148,6 +149,7 @@ func (s site) useKeyCommand() {
 	s.want(0, "noded deny --undo $p && dismiss source- && gnt-cluster admin remove $p", ": none")
 	s.want(3, "cat $p.pub >/etc/ssh/printed && gnt-cluster remaining", "sshd says that it accepts")
 	s.want(3, `configure 'AuthorizedKeysCommand /bin/cat /dev/null' 'AuthorizedKeysCommandUser nobody' && gnt-cluster remaining`, "another source of keys")
+	s.WantAgreement(s.t, agreement.Failure{Code: "remaining-other-source"})
 }
 
 // loseJournal: noded has seen the first session, and has never seen the second.
