@@ -1,5 +1,32 @@
 package packages
 
+import (
+	"testing"
+
+	"rolekey/tests/machines"
+)
+
+// TestG4GapsAreExplained has a machine of its own, because systemd accepts only 50 connections in 30 s at
+// sshd's unix socket, and TestG4NoneIsProved uses nearly all of them.
+func TestG4GapsAreExplained(t *testing.T) {
+	t.Parallel()
+	m := startSite(t, machines.Debian13)
+	for _, c := range []struct {
+		person string
+		run    func(site)
+	}{
+		{"lasting", site.keepLastingGaps},
+		{"twofactor", site.demandSecondFactorOfOthers},
+	} {
+		t.Run(c.person, func(t *testing.T) {
+			s := site{m, t, c.person}
+			s.addPerson()
+			c.run(s)
+			s.want(0, "gnt-cluster admin remove $p", ": none\n")
+		})
+	}
+}
+
 // wantGap checks that all three commands say the texts, and that the status has the headline.
 func (s site) wantGap(headline string, texts ...string) {
 	s.t.Helper()
@@ -25,8 +52,6 @@ sed -i 's|$| root@127.254.0.0/16 root@::1|' /etc/ssh/sshd_config.d/10-site.conf;
 	s.await("ssh-keyscan 127.0.0.1")
 	s.want(0, "gnt-cluster remaining", "No remaining access.\n")
 
-	// With a directory service every account may become root, so the keys of earlier cases must go.
-	s.want(0, "rm -f /home/*/.ssh/authorized_keys")
 	s.want(0, "configure && sed -i.old '/^passwd:/s/$/ ldap/' /etc/nsswitch.conf")
 	defer s.want(0, "mv /etc/nsswitch.conf.old /etc/nsswitch.conf")
 	s.wantGap("All is well", "ldap in /etc/nsswitch.conf")

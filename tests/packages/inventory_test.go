@@ -34,8 +34,6 @@ func TestG4NoneIsProved(t *testing.T) {
 		{"tmux", site.useTmux},
 		{"other accounts", site.useOtherAccounts},
 		{"checks without an answer", site.hideFromSearch},
-		{"lasting gaps", site.keepLastingGaps},
-		{"second factor of others", site.demandSecondFactorOfOthers},
 		{"join token", site.makeAdmission},
 		{"strict penalties", site.setStrictPenalties},
 		{"sshd that cannot be asked", site.demandPasswordFirst},
