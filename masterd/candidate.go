@@ -41,6 +41,7 @@ type candidate struct {
 	log    *zap.Logger
 	office office
 	drain  rootDrain
+	logEnd logEndCache
 
 	ring      *seal.Keyring // seals store and snaps
 	logFile   os.FileInfo   // of raft.db when store opened it

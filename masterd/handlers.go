@@ -25,6 +25,7 @@ func (m *candidate) routes() {
 	m.server.Handle(rpc.MethodSign, m.serveSign)
 	m.server.Handle(rpc.MethodRaft, m.peers.ServeRaft)
 	m.server.Handle(rpc.MethodSeen, m.serveSeen)
+	m.server.Handle(rpc.MethodLogEnd, m.serveLogEnd)
 	m.server.Handle(rpc.MethodLock, m.serveLock)
 	m.server.Handle(rpc.MethodVersion, m.serveVersion)
 }

@@ -328,10 +328,9 @@ func (d *Daemon) running() (*candidate, error) {
 	case cluster.CodeOf(problem) == cluster.CodeLocked:
 		return nil, problem
 	case errors.As(problem, new(*consensus.DamageError)):
-		return nil, cluster.Errorf(cluster.CodeUnavailable, "the raft state of this candidate is damaged: %v", problem).
-			WithHint("for the remedy, run on the master: gnt-cluster verify")
+		return nil, d.explainStop(refuseDamaged(problem), damagedRemedy)
 	case errors.Is(problem, peers.ErrRestored):
-		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem).WithHint("%s", d.adviseReverted(self))
+		return nil, d.explainStop(cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem), revertedRemedy)
 	case problem != nil:
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem).WithHint("%s", cluster.HintOf(problem))
 	case !d.noded.Told():

@@ -3,14 +3,15 @@ package masterd
 import (
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/statecopy"
 	"rolekey/internal/task"
 	"rolekey/masterd/bootstrap"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -55,17 +56,7 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 	}
 
 	if len(r.Payload) == 0 {
-		read, end, err := d.stateReader(ctx)
-		if err != nil {
-			return nil, err
-		}
-		defer end()
-
-		plan, err := d.recovery.Plan(r, read)
-		if m := d.current(); m != nil && err == nil {
-			plan.Locked = m.askLocked(ctx) // nodes tell that only to candidates, so noded cannot ask
-		}
-		return plan, err
+		return d.planRecovery(ctx, r)
 	}
 
 	resume, err := d.suspend(ctx)
@@ -82,9 +73,44 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 	return reply, err
 }
 
-// needsRecovery refuses if the voters have a leader, or if this disk is outdated and another can be used.
+// planRecovery returns the map to sign, with all that root must know about the other candidates.
+func (d *Daemon) planRecovery(ctx context.Context, r *rpc.ReviveRequest) (rpc.ReviveReply, error) {
+	plan, err := d.planFromOwnCopy(ctx, r)
+	if isDamage(err) {
+		return plan, refuseDamaged(err).WithHint("%s", d.adviseStopped(ctx, damagedRemedy))
+	}
+	if err != nil {
+		return plan, err
+	}
+
+	report, err := d.describeOwnCopy(ctx)
+	if err != nil {
+		return plan, err
+	}
+	report.IsOutdated = report.IsOutdated || plan.Behind
+	report.Peers, _, err = d.askForCopies(ctx)
+	plan.Copies = &report
+
+	if m := d.current(); m != nil {
+		plan.Locked = m.askLocked(ctx) // nodes tell that only to candidates, so noded cannot ask
+	}
+	return plan, err
+}
+
+func (d *Daemon) planFromOwnCopy(ctx context.Context, r *rpc.ReviveRequest) (rpc.ReviveReply, error) {
+	read, end, err := d.stateReader(ctx)
+	if err != nil {
+		return rpc.ReviveReply{}, err
+	}
+	defer end()
+	return d.recovery.Plan(r, read)
+}
+
+// needsRecovery refuses if the voters have a leader, or if a recovery here would erase
+// a better copy. Only a reverted disk is refused for what other candidates claim, so that a hostile one
+// cannot keep an intact candidate from recovering.
 func (d *Daemon) needsRecovery(ctx context.Context) error {
-	if d.reverted.Load() || errors.Is(d.getProblem(), peers.ErrRestored) {
+	if d.isReverted() {
 		return d.refuseOutdatedRecovery(ctx)
 	}
 	m := d.current()
@@ -93,8 +119,9 @@ func (d *Daemon) needsRecovery(ctx context.Context) error {
 	}
 	node, _, err := consensus.ParseServerID(m.node.Leader())
 	if err != nil {
-		return nil
+		return m.refuseLostLog()
 	}
+
 	name := node.String()
 	if c := m.keeper.View().Map.Candidate(node); c != nil {
 		name = string(c.Name)
@@ -104,6 +131,16 @@ func (d *Daemon) needsRecovery(ctx context.Context) error {
 			WithHint("%s", report.FormatRemedies())
 	}
 	return cluster.Errorf(cluster.CodeConflict, "the voters have a leader, %s: this cluster needs no recovery", name)
+}
+
+// refuseLostLog returns an error if raft.db was deleted or replaced while this candidate had it open. A
+// recovery would close the file, and continue from the last snapshot instead of the state in its plan.
+func (m *candidate) refuseLostLog() error {
+	if info, err := os.Stat(m.d.cfg.Paths.RaftDB()); err == nil && os.SameFile(info, m.logFile) {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeConflict, "raft.db was deleted or replaced, so a recovery here would lose what only the running masterd has").
+		WithHint("run gnt-cluster backup here before masterd restarts, and then follow %s", statecopy.Runbook)
 }
 
 // suspend ends this node's life as a candidate until resume is called.

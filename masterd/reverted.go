@@ -5,33 +5,62 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"syscall"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/task"
+	"rolekey/masterd/consensus"
+	"rolekey/masterd/internal/redact"
 	"rolekey/masterd/peers"
 	"rolekey/masterd/standing"
-	"rolekey/rpc"
 )
 
 // A voter whose disk was put back to an older state could vote or sign a second time. It stops, but the
 // daemon goes on, because a recovery needs it.
 
-// adviseReverted says what to do about this node's outdated disk. self may be nil.
-func (d *Daemon) adviseReverted(self *standing.Node) string {
-	var names []string
-	for _, c := range d.listOtherCandidates(self) {
-		names = append(names, string(c.Name))
+// These are the remedies for a reverted and for a damaged candidate while another one is master.
+const (
+	revertedRemedy = `follow "Runbook: restored VM snapshot" in the manual`
+	damagedRemedy  = "run gnt-cluster verify on the master, which names the remedy"
+)
+
+// isReverted reports whether this candidate has stopped because its disk is outdated.
+func (d *Daemon) isReverted() bool {
+	return d.reverted.Load() || errors.Is(d.getProblem(), peers.ErrRestored)
+}
+
+// isDamage reports whether an error says that raft's files are damaged, and not just of a newer release.
+func isDamage(err error) bool {
+	return errors.As(err, new(*consensus.DamageError)) && !isNewer(err)
+}
+
+func refuseDamaged(cause error) *cluster.Error {
+	return cluster.Errorf(cluster.CodeUnavailable, "the raft state of this candidate is damaged: %v", cause)
+}
+
+// explainStop adds the advice to the refusal of a reverted or damaged candidate. The other candidates
+// are asked only for callers who may read the details.
+func (d *Daemon) explainStop(e *cluster.Error, withMaster string) error {
+	return &redact.DetailedError{
+		Public: e.WithHint("with a working master, %s; without one, gnt-cluster status on this node says where to recover or restore", withMaster),
+		Describe: func(ctx context.Context) redact.Details {
+			return redact.Details{Hint: d.adviseStopped(ctx, withMaster)}
+		},
+	}
+}
+
+// adviseStopped says what to do about this node's reverted or damaged disk, by the rule that a recovery
+// applies. withMaster is the remedy for a cluster that has a master.
+func (d *Daemon) adviseStopped(ctx context.Context, withMaster string) string {
+	report, err := d.describeOwnCopy(ctx)
+	if err == nil || isDamage(err) {
+		report.Peers, _, err = d.askForCopies(ctx)
 	}
 
-	where := "this node"
-	if len(names) > 0 {
-		where = "another candidate that you trust (" + strings.Join(names, ", ") + "), and here only if none is left"
+	if err != nil {
+		return fmt.Sprintf("with a working master, %s; without one, run gnt-cluster recover --dry-run, "+
+			"because the copies could not be compared (%v)", withMaster, err)
 	}
-	return `with a working master, follow "Runbook: restored VM snapshot" in the manual; ` +
-		"without one, run gnt-cluster recover on " + where
+	return "with a working master, " + withMaster + "; without one: " + report.Advise()
 }
 
 // listOtherCandidates returns the other candidates of the newest map, except evicted ones.
@@ -78,46 +107,23 @@ func (m *candidate) checkReverted(signed cluster.Version) error {
 }
 
 // refuseOutdatedRecovery returns an error if a recovery from this outdated disk would take the cluster
-// from a master, or erase the state of a candidate that could recover the cluster itself.
+// from a master, or erase a copy that is preferred to it.
 func (d *Daemon) refuseOutdatedRecovery(ctx context.Context) error {
-	self := d.noded.Node()
-	if self == nil {
-		return nil
-	}
-	m := &candidate{d: d, self: self, keeper: self.Keeper, log: d.log}
-	defer func() { _ = m.close() }() // it has only clients
-	if err := m.connect(); err != nil {
+	copies, master, err := d.askForCopies(ctx)
+	if err != nil {
 		return err
 	}
-
-	answers := task.Collect(d.listOtherCandidates(self), task.Unlimited, func(c candmap.Candidate) (rpc.SeenReply, error) {
-		return m.peers.Ask(ctx, c.UUID)
-	})
-
-	var best cluster.Name
-	var longestLog uint64
-	for _, a := range answers {
-		leads := a.Value.Leads != nil && *a.Value.Leads
-		if a.Err != nil {
-			leads = a.Item.UUID == self.Keeper.View().Map.Master && self.Keeper.Fresh() && !errors.Is(a.Err, syscall.ECONNREFUSED)
-		}
-		if leads {
-			return cluster.Errorf(cluster.CodeConflict,
-				"%s works as master, or did within the last lease: "+
-					"only this node's disk is outdated, and the cluster needs no recovery",
-				a.Item.Name).WithHint(`follow "Runbook: restored VM snapshot" in the manual`)
-		}
-
-		// This disk's log is no measure, because it may have grown since the revert.
-		if a.Err == nil && a.Value.Disk == "" && a.Value.Last > longestLog {
-			best, longestLog = a.Item.Name, a.Value.Last
-		}
-	}
-	if best == "" {
-		return nil
+	if master != "" {
+		return cluster.Errorf(cluster.CodeConflict,
+			"%s works as master, or did within the last lease: "+
+				"only this node's disk is outdated, and the cluster needs no recovery",
+			master).WithHint(revertedRemedy)
 	}
 
-	return cluster.Errorf(cluster.CodeConflict, "this node's disk is outdated, and %s claims newer state, which a recovery here would erase", best).
-		WithHint("take the recovery key to %[1]s only if you trust it, and run gnt-cluster recover there; "+
-			"otherwise run gnt-cluster evict %[1]s here, recover here, and keep that machine off until you have removed it", best)
+	report, err := d.describeOwnCopy(ctx)
+	if err != nil {
+		return err
+	}
+	report.Peers = copies
+	return report.Refuse()
 }

@@ -56,6 +56,7 @@ func TestWhoMayCallEachMethod(t *testing.T) {
 		"state":              {tier: TierCandidate},
 		"sign":               {tier: TierCandidate, stale: true},
 		"raft":               {tier: TierCandidate, stale: true},
+		"log-end":            {tier: TierCandidate, stale: true},
 		"seen":               {tier: TierCandidate, stale: true},
 	}
 

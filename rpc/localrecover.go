@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/readiness"
 	"rolekey/internal/restoreplan"
+	"rolekey/internal/statecopy"
 )
 
 // Paths of the calls that recover and back up a cluster, on the unix sockets of the
@@ -180,6 +181,8 @@ type Revived struct {
 	Settings []string `json:"settings,omitempty"`
 	// Suspends is set if the master will suspend what a newer map of a returning node had revoked.
 	Suspends bool `json:"suspends,omitempty"`
+	// Copies compares this node's state with that of the other candidates. Only the plan of a recovery has it.
+	Copies *statecopy.Report `json:"copies,omitempty"`
 }
 
 // ReviveRequest is RecoverRequest with the newest map that noded knows.

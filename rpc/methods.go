@@ -278,6 +278,8 @@ var (
 		Timeout:  slowCall,
 	}
 	MethodSeen = Method{Name: "seen", Verb: http.MethodGet, Path: "/v1/seen", Query: "node", Tier: TierCandidate, Stale: true, Timeout: quickCall}
+	// MethodLogEnd asks a candidate in which map and at which entry its raft log ends.
+	MethodLogEnd = Method{Name: "log-end", Verb: http.MethodGet, Path: "/v1/log-end", Tier: TierCandidate, Stale: true, Timeout: quickCall}
 )
 
 // NodedMethods are all methods of noded, in the order of rpc/README.rst.
@@ -295,7 +297,7 @@ func NodedMethods() []Method {
 func MasterdMethods() []Method {
 	return []Method{
 		MethodAdmit, MethodCertificate, MethodHostKeys, MethodGrants, MethodGrantCerts,
-		MethodRestartTurn, MethodSign, MethodRaft, MethodSeen, MethodLock, MethodVersion,
+		MethodRestartTurn, MethodSign, MethodRaft, MethodSeen, MethodLogEnd, MethodLock, MethodVersion,
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/hashicorp/raft"
 	bolt "go.etcd.io/bbolt"
@@ -19,6 +20,10 @@ type Position struct {
 	FirstIndex, LastIndex       uint64 // of the log; 0 if it is empty
 	LastTerm                    uint64 // of the newest log entry
 	SnapshotIndex, SnapshotTerm uint64 // of the newest snapshot; 0 without one
+
+	// Changed is the time of the last change after the snapshot that somebody asked for, or zero. Only
+	// Replay sets it.
+	Changed time.Time
 }
 
 // Probe reads everything that raft.NewRaft will read: the stable values, the newest

@@ -36,10 +36,26 @@ func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 		if err != nil {
 			return nil, p, fmt.Errorf("replay entry %d: %w", i, err)
 		}
-		s, _ = s.Apply(c, l.Index, l.Term) // a command that was refused then is refused again
+
+		var result state.Result
+		s, result = s.Apply(c, l.Index, l.Term) // a command that was refused then is refused again
+		if result.Err == nil && !isRoutine(c) {
+			p.Changed = c.Time
+		}
 	}
 
 	return s, p, nil
+}
+
+// isRoutine reports whether a cluster stores such a command even if nobody changes anything. A reverted
+// disk collects these commands, too, so their times would make it look recent.
+func isRoutine(c state.Command) bool {
+	switch c.Kind {
+	case state.KindJobSubmit, state.KindJobUpdate, state.KindJobArchive, state.KindNodeCerts, state.KindHostKeysClaim,
+		state.KindGrantIssue, state.KindRestartTurn, state.KindRevocationsConfirm, state.KindGanetiReport:
+		return true
+	}
+	return c.Actor == state.SelfActor
 }
 
 func (s *Snapshots) newestState() (_ *state.State, err error) {

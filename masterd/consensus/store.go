@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"syscall"
 	"time"
@@ -239,7 +240,11 @@ func checkFormat(tx *bolt.Tx) error {
 func containDamage(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
-		if p := recover(); p != nil {
+		switch p := recover().(type) {
+		case nil:
+		case runtime.Error: // its text would read like a fault of the program
+			err = newDamageError(errors.New("the file is truncated, or a page is corrupt"), "raft.db")
+		default:
 			err = newDamageError(fmt.Errorf("page: %v", p), "raft.db")
 		}
 	}()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -154,6 +155,9 @@ func TestOpenStoreDamaged(t *testing.T) {
 			var damage *DamageError
 			if !errors.As(err, &damage) {
 				t.Fatalf("got %v", err)
+			}
+			if strings.Contains(err.Error(), "runtime error") {
+				t.Errorf("got %q, want a text about the file", err)
 			}
 		})
 	}

@@ -19,7 +19,7 @@ import (
 var ErrRestored = errors.New("this disk is a restored or cloned copy: " +
 	"other nodes have seen newer raft entries or signatures of this node; if the original still runs, " +
 	"clear this copy with noded leave --yes-do-it; if not, " +
-	"remove the node and add it again, or without a master run gnt-cluster recover where the state is newest")
+	"remove the node and add it again, or without a master follow the advice of gnt-cluster status")
 
 // CheckCopy compares this disk with what others have seen from this node: the
 // candidates that answer, and the maps that its own noded holds. If the disk is

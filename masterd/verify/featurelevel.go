@@ -8,6 +8,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/newer"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -41,9 +42,7 @@ func (c *check) reportOutdated(n *state.Node) bool {
 	case masterd != "":
 		f = c.reportNode(n, CodeNodeVersion, "its masterd does not run: %s", masterd).
 			setCause("its masterd does not run", masterd)
-		remedies = append(remedies,
-			runInCluster("gnt-node demote %s", n.Name).WithCondition("if it runs that release already"),
-			runInCluster("gnt-node promote %s", n.Name).WithCondition("then"))
+		remedies = append(remedies, health.AdviseNewCopy(c.s, n, "if it runs that release already")...)
 	default:
 		return false
 	}

@@ -80,7 +80,7 @@ func (c *check) checkVoters(ctx context.Context) {
 // reportCandidate reports a condition in the words of the status. Its remedies need a person's decision.
 func (c *check) reportCandidate(n *state.Node, condition health.Condition) {
 	c.reportNode(n, CodeClusterConfig, "%s", condition.Describe().Text).
-		setCondition(condition).setRemedies(RepairNone, condition.ListRemedies(n)...)
+		setCondition(condition).setRemedies(RepairNone, condition.ListRemediesIn(c.s, n)...)
 }
 
 // The voters follow a change of roles in the background, for so long at most.

@@ -89,7 +89,7 @@ func TestRevertedVoterSparesNewerState(t *testing.T) {
 				n.Start()
 				c.Await(Limit, n.checkStoppedAsCopy)
 
-				if hint := cluster.HintOf(n.ready()); !strings.Contains(hint, string(other.Name)) {
+				if hint := n.readAdvice(); !strings.Contains(hint, string(other.Name)) {
 					t.Errorf("got the advice %q, want it to name %s", hint, other.Name)
 				}
 				_, err := n.Recover(id)

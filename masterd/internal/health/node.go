@@ -50,6 +50,8 @@ func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 			found.Remedies = []finding.Remedy{awaitClocks}
 		case s.Condition == Unreachable:
 			found.Remedies = c.Silence.ListAllRemedies(f.State, n, AdviseIfGone(n, f.Contacts[f.State.Master].TooFewAnswers))
+		case s.Condition == RefusesLog:
+			found.Remedies = RefusesLog.ListRemediesIn(f.State, n)
 		case s.Condition == NeedsTrust:
 			found.Remedies = []finding.Remedy{finding.RunOnNode(n.Name, "noded trust "+f.State.Head().Hash.String())}
 		}

@@ -1,10 +1,13 @@
 package health
 
 import (
+	"fmt"
+
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
 
@@ -60,8 +63,8 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:
 		return append(AdviseMasterd(n.Name), AdviseMasterdPort(n))
-	case RefusesLog:
-		return adviseOnRefusedLog(name)
+	case RefusesLog: // ListRemediesIn adds the steps for a reverted master
+		return list{finding.GiveAdvice(`follow "Runbook: hostile master" in the manual`).WithCondition("if the master was not reverted")}
 	case Behind:
 		return list{adviseInCluster("", "gnt-cluster redist-conf")}
 	case Stale:
@@ -127,12 +130,42 @@ func adviseOnFork() []finding.Remedy {
 	}
 }
 
-func adviseOnRefusedLog(name string) []finding.Remedy {
+// ListRemediesIn is ListRemedies with the steps that depend on the cluster's state.
+func (c Condition) ListRemediesIn(s *state.State, n *state.Node) []finding.Remedy {
+	var steps []finding.Remedy
+	if c == RefusesLog {
+		steps = AdviseNewCopy(s, n, "only if you know that the master was reverted (these steps erase the only copy of the changes "+
+			"since the snapshot, such as secrets, grants and API users)")
+	}
+	return append(steps, c.ListRemedies(n)...)
+}
+
+// AdviseNewCopy returns the steps that demote a candidate and promote it again, which replaces its copy
+// of the state. They promote no other node.
+//
+// The master refuses a demotion that leaves room in the pool for another node, so the steps shrink the
+// pool meanwhile. The size 1 also serves a group of findings, whose demotions all come first.
+func AdviseNewCopy(s *state.State, n *state.Node, condition string) []finding.Remedy {
+	name := safetext.QuoteWord(string(n.Name))
+	demote := "gnt-node demote " + name
+	promote := adviseInCluster("then", "gnt-node promote "+name)
+
+	pool := roles.Pool(s)
+	size := s.Params.CandidatePoolSize
+	if pool.Max <= pool.Now || size == 1 {
+		return []finding.Remedy{adviseInCluster(condition, demote), promote}
+	}
+
+	const resize = "gnt-cluster modify --candidate-pool-size=%d"
+	last := "then"
+	if pool.Now < size {
+		last = fmt.Sprintf("then (the former size, %d, would promote other nodes)", size)
+	}
 	return []finding.Remedy{
-		adviseInCluster("only if you know that the master was reverted (this erases the only copy of the changes since the snapshot, "+
-			"such as secrets, grants and API users)", "gnt-node demote "+name),
-		adviseInCluster("then", "gnt-node promote "+name),
-		finding.GiveAdvice(`follow "Runbook: hostile master" in the manual`).WithCondition("otherwise"),
+		adviseInCluster(condition, fmt.Sprintf(resize, 1)),
+		adviseInCluster("then", demote),
+		promote,
+		adviseInCluster(last, fmt.Sprintf(resize, min(size, pool.Now))),
 	}
 }
 

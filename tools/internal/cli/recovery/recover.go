@@ -17,6 +17,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/restoreplan"
+	"rolekey/internal/statecopy"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/clusterwide"
@@ -201,9 +202,36 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 	a.ListNames("Removed, because the newest roster does not have them:", r.Removed)
 	printConsequences(a, printf, r)
 	warnOfErasure(a, r)
+	if r.Copies != nil { // an older daemon sends none
+		printCopies(a, printf, *r.Copies)
+	}
 }
 
-// warnOfErasure names the other candidates. Any of them may have newer state, even if no map shows that.
+// printCopies prints where each log ends, and the ways that may lose less than this recovery.
+func printCopies(a *core.App, printf func(format string, args ...any), r statecopy.Report) {
+	printf("%s", r.DescribeOwn())
+	for _, p := range r.Peers {
+		switch {
+		case p.End == nil:
+		case p.End.Map.IsZero():
+			printf("%s says that it has no copy.", p.Name)
+		default:
+			printf("%s says that its log ends in %s.", p.Name, p.End)
+		}
+	}
+
+	if p := r.FindPreferred(); p != nil && p.End != nil {
+		a.PrintWarning("WARNING: %s claims newer state. Recover there instead, but only if you trust it with the recovery key.", p.Name)
+	}
+	for _, doubt := range r.ListDoubts() {
+		a.PrintWarning("%s.", doubt)
+	}
+	if r.LosesChanges() {
+		a.PrintWarning("WARNING: This node's copy is outdated; %s", r.AdviseBackup())
+	}
+}
+
+// warnOfErasure names the other candidates. Any of them may hold later changes, even if no map shows that.
 func warnOfErasure(a *core.App, r rpc.RecoverReply) {
 	var names []string
 	for _, n := range r.Nodes {
@@ -215,8 +243,8 @@ func warnOfErasure(a *core.App, r rpc.RecoverReply) {
 		return
 	}
 
-	a.PrintWarning("WARNING: The recovery erases the state on %s, with all secrets, grants, passwords and tags that this node lacks. "+
-		"If a candidate that you trust may have newer state, start or unlock it, and recover there instead.", strings.Join(names, ", "))
+	a.PrintWarning("WARNING: Other candidates may hold later changes. The recovery erases the state on %s, "+
+		"with all secrets, grants, API users, passwords and tags that this node lacks.", strings.Join(names, ", "))
 }
 
 // printAnswers prints the maps and what each node has answered. It returns how many had no problem.

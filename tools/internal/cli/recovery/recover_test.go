@@ -18,6 +18,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/restoreplan"
+	"rolekey/internal/statecopy"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
@@ -122,6 +123,33 @@ func TestPlanNamesConsequences(t *testing.T) {
 	for _, want := range []string{"erases the state on node1, node2, with all secrets, grants", "promote NODE: node3\n", "need it:\n    bob: get it\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("got %q, want it to contain %q", &out, want)
+		}
+	}
+}
+
+// TestNoClaimRemovesTheWarning: only a newer log makes the plan point at another candidate.
+func TestNoClaimRemovesTheWarning(t *testing.T) {
+	endAt := func(index uint64) *statecopy.End {
+		return &statecopy.End{Map: cluster.Version{Epoch: 1}, Index: index}
+	}
+	for name, end := range map[string]*statecopy.End{"silent": nil, "empty": {}, "older": endAt(4), "equal": endAt(5), "newer": endAt(6)} {
+		var out strings.Builder
+		a := &core.App{Out: io.Discard, Err: &out, Notes: io.Discard}
+		printRecovery(a, a.PrintResult, rpc.RecoverReply{
+			Nodes:   []rpc.RecoverNode{{Name: "node2", Role: "master-candidate"}},
+			Revived: rpc.Revived{Copies: &statecopy.Report{Own: *endAt(5), Peers: []statecopy.Peer{{Name: "node2", End: end}}}},
+		})
+
+		for text, want := range map[string]bool{
+			"may hold later changes":      true,
+			"erases the state on node2":   true,
+			"Recover there":               name == "newer",
+			"node2 could not be compared": name == "silent",
+			"backup":                      false,
+		} {
+			if strings.Contains(out.String(), text) != want {
+				t.Errorf("%s: %q in the output: want %t:\n%s", name, text, want, &out)
+			}
 		}
 	}
 }

@@ -1,0 +1,124 @@
+package statecopy
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+)
+
+// Runbook names the section of the manual that has all steps.
+const Runbook = "docs/runbooks.rst#if-no-master-is-left"
+
+// Refuse returns the refusal of a recovery on a reverted disk, or nil if no other candidate is preferred.
+func (r Report) Refuse() error {
+	p := r.FindPreferred()
+	if p == nil {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeConflict, "this node's disk is outdated, and %s, which a recovery here would erase", r.describeClaim(p)).
+		WithHint("%s", r.adviseRecoveryOn(p))
+}
+
+// Advise returns the steps for a reverted or damaged candidate of a cluster without a master.
+func (r Report) Advise() string {
+	var steps []string
+	switch p := r.FindPreferred(); {
+	case p != nil:
+		steps = append(steps, r.describeClaim(p), r.adviseRecoveryOn(p))
+	case !r.Own.Map.IsZero():
+		steps = append(steps, "run gnt-cluster recover on this node, whose log ends in "+r.Own.String())
+		steps = append(steps, r.ListDoubts()...)
+	case len(r.listUncompared()) > 0:
+		steps = append(steps, "this copy is unusable, so start or unlock "+strings.Join(r.listUncompared(), ", ")+
+			", and recover where the copy is intact, if you trust that candidate")
+	default:
+		steps = append(steps, "no candidate has a usable copy")
+	}
+
+	return strings.Join(append(steps, r.AdviseBackup()), "; ")
+}
+
+// DescribeOwn returns the sentence by which a person compares this copy with another.
+func (r Report) DescribeOwn() string {
+	return fmt.Sprintf("This node's log ends in %s, and its last known change was at %s.", r.Own, formatTime(r.Changed))
+}
+
+func (r Report) describeClaim(p *Peer) string {
+	switch {
+	case r.Own.Map.IsZero():
+		return fmt.Sprintf("%s claims to have a copy", p.Name)
+	case p.End == nil:
+		return fmt.Sprintf("%s also has a copy, of unknown age", p.Name)
+	}
+	return fmt.Sprintf("%s claims newer state (%s; this disk: %s)", p.Name, p.End, r.Own)
+}
+
+func (r Report) adviseRecoveryOn(p *Peer) string {
+	text := fmt.Sprintf("take the recovery key to %s only if you trust it, and run gnt-cluster recover there", p.Name)
+	if p.CannotStore {
+		text += " after freeing or repairing its disk, or else make a backup there and restore that"
+	}
+	if r.Own.Map.IsZero() {
+		return text
+	}
+
+	text += fmt.Sprintf("; otherwise run gnt-cluster evict %s here, recover here, and keep that machine off until you have removed it", p.Name)
+	if p.End == nil {
+		text += "; also evict it and recover here if it was reverted to an earlier snapshot than this node, " +
+			"has been off since before this node's snapshot, or has lost its raft.db"
+	}
+	return text
+}
+
+// listUncompared returns the candidates that have not said where their logs end.
+func (r Report) listUncompared() (names []string) {
+	for _, p := range r.Peers {
+		if p.End == nil {
+			names = append(names, string(p.Name))
+		}
+	}
+	return names
+}
+
+// ListDoubts names the copies that may be better than this one although no log shows that, and says how to
+// find out. It gives rules instead of a node, so that two candidates never send root to each other.
+func (r Report) ListDoubts() (doubts []string) {
+	if names := r.listUncompared(); len(names) > 0 {
+		doubts = append(doubts, strings.Join(names, ", ")+" could not be compared: if such a candidate is neither lost nor distrusted, "+
+			"first start or unlock it, run gnt-cluster recover --dry-run there, and choose the log with the highest map, and then the highest entry")
+	}
+
+	for _, p := range r.Peers {
+		if r.IsOutdated && p.End != nil && p.End.Map == r.Own.Map {
+			doubts = append(doubts, fmt.Sprintf("%s has the same map version, and a reverted log grows without changes: "+
+				"first run gnt-cluster recover --dry-run there, and compare the times of the last known change", p.Name))
+		}
+	}
+	return doubts
+}
+
+// AdviseBackup names a backup as the alternative to a recovery, with the times that are known.
+func (r Report) AdviseBackup() string {
+	const advice = "if you have a backup that is newer than every usable copy, restore that instead"
+
+	var facts []string
+	if !r.Changed.IsZero() {
+		facts = append(facts, "last known change on this disk: "+formatTime(r.Changed))
+	}
+	switch recorded := "last backup recorded here: " + formatTime(r.Backup.Time); {
+	case r.Backup.Time.IsZero():
+		facts = append(facts, "this disk has recorded no backup, but one may exist")
+	case r.Own.Map.IsZero():
+		facts = append(facts, recorded)
+	case r.isBackupNewer():
+		facts = append(facts, recorded+", which is newer than this disk")
+	default: // a revert also takes back the record
+		facts = append(facts, recorded+", but a later one may exist")
+	}
+
+	return fmt.Sprintf("%s (%s); the noded leave before a restore erases this copy, so follow %s", advice, strings.Join(facts, "; "), Runbook)
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
