@@ -105,7 +105,7 @@ type voterReport struct {
 // describeVoters asks the voters, and says what this node sees of each and what to do.
 func (m *candidate) describeVoters(ctx context.Context) redact.Details {
 	voters := m.askVoters(ctx)
-	return redact.Details{Text: ". " + formatVoters(voters), Hint: m.adviseRepair(voters)}
+	return redact.Details{Text: ". " + formatVoters(voters), Hint: m.adviseRepair(ctx, voters)}
 }
 
 // askVoters returns what this node sees of each voter, sorted by name.
@@ -206,7 +206,7 @@ func (m *candidate) listVoterRepairs(voters []voterReport) (steps []string) {
 }
 
 // adviseRepair returns the steps that lead to a master, the safest first.
-func (m *candidate) adviseRepair(voters []voterReport) string {
+func (m *candidate) adviseRepair(ctx context.Context, voters []voterReport) string {
 	steps := m.listVoterRepairs(voters)
 
 	// A refusal may be outdated or false, so it counts only if the setting is in force and the master answers.
@@ -220,6 +220,9 @@ func (m *candidate) adviseRepair(voters []voterReport) string {
 	steps = append(steps, "journalctl --unit=rolekey-masterd on the voters says more")
 	if slices.ContainsFunc(voters, func(v voterReport) bool { return !v.canVote }) {
 		steps = append(steps, "if a majority is lost for good, see gnt-cluster recover --help")
+		if own, err := m.d.describeOwnCopy(ctx); err == nil && own.LosesChanges() {
+			steps = append(steps, "this node's copy lacks later changes", own.AdviseBackup())
+		}
 	}
 	return strings.Join(steps, "; ")
 }

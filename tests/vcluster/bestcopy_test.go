@@ -73,6 +73,12 @@ func TestAdviceKeepsTheBestCopy(t *testing.T) {
 			kinds := strings.Fields(row)
 			recoverable(t, len(kinds)+1, Options{Pool: len(kinds)}, func(t *testing.T, c *Cluster, id age.Identity) {
 				c.spoilDisks(kinds, users)
+				for i, kind := range kinds {
+					if advice := c.Node(i + 1).readAdvice(); strings.Contains(advice, "backup") == (kind == "intact") {
+						t.Errorf("the %s disk says %q, want a backup named unless the disk is intact", kind, advice)
+					}
+				}
+
 				_, err := c.chooseByAdvice(c.Node(1)).Recover(id)
 				c.must(err)
 				c.allAgain(len(kinds))
