@@ -28,5 +28,6 @@ package cluster
 //	10 the default SSH keys of root on each machine; the incarnation that had a
 //	   revoked key; the nodes that know a secret
 //	11 the access that each machine has reported, and that no map can end
-//	12 the former machine of a node that was added again on other hardware
+//	12 the former machine of a node that was added again on other hardware; the
+//	   units that still run with a secret that a former candidate knows
 const FeatureLevel = 12
