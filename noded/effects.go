@@ -59,6 +59,7 @@ func (m *member) markRevokedLogins(old, next *candmap.Map) {
 //   - It deletes the files of services, if the node departs. Otherwise they are updated in the background.
 //
 // Then it updates ssh's client files, because whoever ordered the change may want to log in next.
+// They come last, so that no revocation waits while known_hosts is synced.
 //
 // A part that fails does not stop the others. After an error the view stays in force, the acknowledgement
 // says that it is not enforced, and the keeper calls Apply again. So every part must be idempotent.

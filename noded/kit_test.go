@@ -39,6 +39,7 @@ const stall = 10 * time.Second
 
 func TestMain(m *testing.M) {
 	slack.Set(stall)
+	atomicfile.Observer = reportSync
 	os.Exit(m.Run())
 }
 

@@ -74,7 +74,8 @@ const tries = 10
 // what it did: no revoked key opens the node, but new keys may be missing; see
 // patchInPlace.
 //
-// known_hosts can be derived again, so it is replaced without syncing.
+// known_hosts is synced whenever it is replaced. Otherwise a power failure could leave it
+// empty, without the administrator's lines.
 func (f File) Apply(b Block) (Report, error) {
 	for range tries {
 		report, err := f.apply(b)
@@ -143,7 +144,8 @@ func (f File) discardTemp() {
 
 // syncUnchanged syncs a file whose content is right already: the call that wrote it may
 // have been interrupted before its last sync. For a file without unsaved changes
-// that costs next to nothing.
+// that costs next to nothing. known_hosts does not need it, because its earlier version has
+// the same lines of the administrator, and admits nobody.
 func (f File) syncUnchanged(old state, kind fileKind) error {
 	if kind != authorizedKeys || old.info == nil {
 		return nil
@@ -264,7 +266,7 @@ func (f File) write(old state, data []byte, kind fileKind) error {
 			return err
 		}
 	}
-	o.Sync = kind == authorizedKeys
+
 	watch := f.watchWriters(old)
 	defer watch.end()
 	o.Check = func() error {

@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,6 +60,7 @@ type Upkeep struct {
 	followed    atomic.Pointer[followed] // nil before the first write, and after one that failed
 
 	checked  time.Time                         // by the wall clock: when Run last called Authorize; only Run uses it
+	derived  *candmap.View                     // the view of the last call of followRoster; only Run uses it
 	lookNow  atomic.Bool                       // set by Recheck
 	progress pending.Progress[<-chan struct{}] // which ring of News Run has handled
 }
@@ -257,11 +259,30 @@ func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (k
 
 // followRoster makes ssh's client files follow a view. With check it also undoes changes by others.
 func (u *Upkeep) followRoster(ctx context.Context, v *candmap.View, check bool) error {
+	// Revoked sessions must not wait while known_hosts is synced.
+	if len(u.cfg.Sessions.ListPending()) > 0 && changesKnownHosts(u.derived, v) {
+		_ = u.cfg.Sessions.Settle(ctx) // package logins repeats a failed sweep, and reports it
+	}
+	u.derived = v
+
 	err := task.Contain(func() error { return u.cfg.Files.Derive(ctx, v, check) })
 	if err != nil && ctx.Err() == nil {
 		u.cfg.Log.Warn("SSH's client files do not follow the roster", zap.Error(err))
 	}
 	return err
+}
+
+// changesKnownHosts reports whether known_hosts may differ between two views. old may be nil.
+func changesKnownHosts(old, next *candmap.View) bool {
+	switch {
+	case next.Roster == nil:
+		return false
+	case old == nil, old.Roster == nil:
+		return true
+	case sshd.Managed(old) != sshd.Managed(next), sshd.ForbidsReach(old) != sshd.ForbidsReach(next):
+		return true
+	}
+	return old.Roster != next.Roster && !reflect.DeepEqual(sshfiles.Hosts(old.Roster), sshfiles.Hosts(next.Roster))
 }
 
 // untilNextEnd returns how long it takes until the next person's access ends.
