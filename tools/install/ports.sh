@@ -19,6 +19,7 @@ set_port() {
 	if grep -Eqs "^[[:space:]]*$2[[:space:]]*=" "$1"; then return 0; fi
 	grep -qs '^\[ports]' "$1" || printf '\n# Ganeti has the default ports. These count when the machine becomes a node.\n[ports]\n' >>"$1"
 	sed -i --follow-symlinks "/^\[ports]/a $2 = $3" "$1"
+	sync "$1" # sed has replaced the file, so a power failure could leave it empty
 }
 
 # avoid_ganeti_ports ROOT CONFDIR configures ports that Ganeti does not use, whether its daemons

@@ -15,6 +15,6 @@ fi
 if [ "${1-}" = systems ]; then
 	[ "$(id -u)" = 0 ] || { echo "only root can start the systems" >&2; exit 1; }
 	tools+=(qemu-system-x86_64:qemu-system-x86 qemu-aarch64-static:qemu-user-static swtpm:swtpm
-		chromium:chromium lintian:lintian pg_ctlcluster:postgresql)
+		chromium:chromium lintian:lintian pg_ctlcluster:postgresql mkfs.xfs:xfsprogs)
 fi
 exec "$(dirname "${BASH_SOURCE[0]}")/need.sh" "${tools[@]}"

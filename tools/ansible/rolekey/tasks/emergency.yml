@@ -28,6 +28,7 @@
         mkdir -p .ssh
         if [ -s $file ] && [ -n "$(tail -c 1 $file)" ]; then echo >>$file; fi
         printf '%s\n' "$1" >>$file
+        sync $file .ssh
       - sh
       - "{{ rolekey_emergency_key | trim }}"
       - "{{ 'check' if ansible_check_mode else 'write' }}"

@@ -201,12 +201,13 @@ func statCopyFile(f *os.File, path string) (*copyFile, error) {
 func (c *copyFile) newReader() io.Reader { return io.NewSectionReader(c.File, 0, c.size) }
 
 // copyScript receives a file on standard input. It compares size and checksum, because a
-// broken connection looks like the end of the file.
+// broken connection looks like the end of the file. It syncs the copy before the rename, so that a
+// power failure leaves no empty file. Not every file system can sync a directory.
 const copyScript = `umask 077; f=$1; test -d "$f" && { echo "$f is a directory there"; exit 1; }; ` +
 	`t=$(mktemp "$(dirname "$f")/.rolekey-copy.XXXXXXXX") || exit 1; trap "rm -f \"\$t\"" EXIT; trap "exit 1" HUP INT TERM PIPE; ` +
 	`cat >"$t" || exit 1; test "$(wc -c <"$t")" -eq "$4" || { echo "the file has not arrived whole"; exit 1; }; ` +
 	`if command -v sha256sum >/dev/null; then set -- "$@" $(sha256sum <"$t"); test "$6" = "$5" || { echo "the file has changed on its way"; exit 1; }; fi; ` +
-	`chown "$2" "$t" && chmod "$3" "$t" && mv -f "$t" "$f"`
+	`sync "$t" && chown "$2" "$t" && chmod "$3" "$t" && mv -f "$t" "$f" && { sync "$(dirname "$f")" 2>/dev/null || true; }`
 
 // buildCommand returns the command line for the node, which works in any shell.
 func (c *copyFile) buildCommand() string {
