@@ -37,6 +37,13 @@ func ReadStoredRoster(dir string) (*Roster, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A power failure can leave the index empty. The current map names its roster, too.
+	if saved.Roster.IsZero() {
+		for _, m := range ReadStoredMaps(dir, 0) {
+			saved.Roster = m.Roster
+		}
+	}
 	return AssembleRoster(saved.Roster, func(d cluster.Digest) []byte {
 		doc, _ := s.Doc(d) // AssembleRoster reports a missing document
 		return doc

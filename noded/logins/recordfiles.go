@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -64,6 +65,12 @@ func (r *record) load() {
 }
 
 func (r *record) readFile(path string) (stored recordFile, found bool) {
+	// A power failure can leave the file empty. It then counts as the record of an earlier boot, so
+	// that the logins since this boot are audited.
+	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
+		return recordFile{}, true
+	}
+
 	found, err := atomicfile.ReadFormat(path, recordFormat, &stored)
 	if err != nil {
 		r.log.Error("cannot read the record of SSH connections", zap.Error(err))

@@ -247,6 +247,7 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 		p.values = append(p.values, next)
 	} else {
 		p.right[i.Name] = made
+		r.Outdated = false // at most the note was outdated, as after a power failure
 	}
 }
 

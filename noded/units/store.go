@@ -232,7 +232,8 @@ func (r *Reloader) saveNewReloads() error {
 	return nil
 }
 
-// saveRecords writes the records if they have changed. Only a death is synced.
+// saveRecords writes the records if they have changed. It syncs them only for a death, and for as
+// long as they hold one, because a power failure can leave an unsynced file empty.
 func (r *Reloader) saveRecords() error {
 	all := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Lost: r.lost, Units: map[string]record{}}
 	deaths := 0
@@ -249,7 +250,7 @@ func (r *Reloader) saveRecords() error {
 		return err
 	}
 	how := atomicfile.Derived(0o600)
-	how.Sync = deaths != r.files.deaths
+	how.Sync = deaths > 0 || r.files.deaths > 0
 	if err = atomicfile.Write(r.locateRecords(), text, how); err == nil {
 		r.files.records, r.files.deaths = text, deaths
 	}
