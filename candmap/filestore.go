@@ -32,8 +32,6 @@ import (
 // synced to disk, and so is the roster of a candidate. Other rosters and maps are not: their hashes
 // prove them, and other nodes send them again if a power failure destroyed them.
 type FileStore struct {
-	mayBeCopy bool // a copy may lack the empty folders
-
 	dir string
 
 	mu   sync.Mutex
@@ -60,12 +58,13 @@ func NewFileStore(dir string) (*FileStore, error) {
 
 // OpenFileStore returns the store in an existing folder without changing it. A daemon may be using the folder.
 func OpenFileStore(dir string) *FileStore {
-	return &FileStore{dir: dir, docs: map[cluster.Digest]bool{}, mayBeCopy: true}
+	return &FileStore{dir: dir, docs: map[cluster.Digest]bool{}}
 }
 
+// readDir treats a missing folder as empty.
 func (s *FileStore) readDir(name string) ([]os.DirEntry, error) {
 	entries, err := os.ReadDir(s.joinPath(name))
-	if s.mayBeCopy && os.IsNotExist(err) {
+	if os.IsNotExist(err) {
 		return nil, nil
 	}
 	return entries, err
@@ -73,6 +72,19 @@ func (s *FileStore) readDir(name string) ([]os.DirEntry, error) {
 
 func (s *FileStore) joinPath(parts ...string) string {
 	return filepath.Join(append([]string{s.dir}, parts...)...)
+}
+
+// writeFile writes a file of the store. If its folder was deleted, it creates the folder again.
+func (s *FileStore) writeFile(path string, data []byte, opts atomicfile.Options) error {
+	err := atomicfile.Write(path, data, opts)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	if err := errors.Join(atomicfile.MakeDir(s.dir), atomicfile.MakeDir(filepath.Dir(path))); err != nil {
+		return err
+	}
+	return atomicfile.Write(path, data, opts)
 }
 
 // Load implements Store.
@@ -133,7 +145,7 @@ func parseLinkName(name string) (Link, bool) {
 
 // SaveCurrent implements Store.
 func (s *FileStore) SaveCurrent(env Envelope) error {
-	return atomicfile.Write(s.joinPath("current.json"), env.Encode(), atomicfile.Durable(0o600))
+	return s.writeFile(s.joinPath("current.json"), env.Encode(), atomicfile.Durable(0o600))
 }
 
 // SaveLink implements Store.
@@ -142,7 +154,7 @@ func (s *FileStore) SaveLink(l Link, env Envelope) error {
 	if l.Authority {
 		opts = atomicfile.Durable(0o600)
 	}
-	return atomicfile.Write(s.joinPath("chain", linkName(l)), env.Encode(), opts)
+	return s.writeFile(s.joinPath("chain", linkName(l)), env.Encode(), opts)
 }
 
 // Link implements Store.
@@ -161,7 +173,7 @@ func (s *FileStore) DropLink(l Link) error {
 
 // SaveLast implements Store.
 func (s *FileStore) SaveLast(t time.Time) error {
-	return atomicfile.Write(s.joinPath("last"), []byte(t.UTC().Format(timeLayout)+"\n"), atomicfile.Durable(0o600))
+	return s.writeFile(s.joinPath("last"), []byte(t.UTC().Format(timeLayout)+"\n"), atomicfile.Durable(0o600))
 }
 
 // saveTimes implements timeStore. The file confirmed exists only while the two times differ. It
@@ -174,7 +186,7 @@ func (s *FileStore) saveTimes(t savedTimes) error {
 		return os.RemoveAll(s.joinPath("confirmed"))
 	}
 	text := t.confirmed.UTC().Format(timeLayout) + " " + t.last.UTC().Format(timeLayout) + "\n"
-	if err := atomicfile.Write(s.joinPath("confirmed"), []byte(text), atomicfile.Durable(0o600)); err != nil {
+	if err := s.writeFile(s.joinPath("confirmed"), []byte(text), atomicfile.Durable(0o600)); err != nil {
 		return err
 	}
 	return s.SaveLast(t.last)
@@ -199,6 +211,10 @@ func (s *FileStore) SaveRoster(index cluster.Digest, docs map[cluster.Digest][]b
 func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]byte, sync bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	if atomicfile.Missing(s.joinPath("roster", "index")) { // the documents may be lost, too
+		clear(s.docs)
+	}
 	for d, b := range docs {
 		if err := s.saveDoc(d, b); err != nil {
 			return err
@@ -211,7 +227,7 @@ func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]
 			return err
 		}
 	}
-	if err := atomicfile.Write(s.joinPath("roster", "index"), []byte(index.String()+"\n"), opts); err != nil {
+	if err := s.writeFile(s.joinPath("roster", "index"), []byte(index.String()+"\n"), opts); err != nil {
 		return err
 	}
 	return s.pruneDocs(docs)
@@ -238,7 +254,7 @@ func (s *FileStore) saveDoc(d cluster.Digest, b []byte) error {
 		return nil
 	}
 	if have, err := s.Doc(d); err != nil || have == nil {
-		if err := atomicfile.Write(s.docPath(d), b, atomicfile.Derived(0o600)); err != nil {
+		if err := s.writeFile(s.docPath(d), b, atomicfile.Derived(0o600)); err != nil {
 			return err
 		}
 	}
@@ -278,7 +294,7 @@ func (s *FileStore) Doc(d cluster.Digest) ([]byte, error) {
 
 // SaveEvidence implements Store.
 func (s *FileStore) SaveEvidence(held, other Envelope) (kept bool, err error) {
-	entries, err := os.ReadDir(s.joinPath("evidence"))
+	entries, err := s.readDir("evidence")
 	if err != nil {
 		return false, fmt.Errorf("list evidence: %w", err)
 	}
@@ -294,7 +310,7 @@ func (s *FileStore) SaveEvidence(held, other Envelope) (kept bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("encode evidence: %w", err)
 	}
-	return true, atomicfile.Write(s.joinPath("evidence", name), b, atomicfile.Durable(0o600))
+	return true, s.writeFile(s.joinPath("evidence", name), b, atomicfile.Durable(0o600))
 }
 
 func removeFile(path string) error {

@@ -207,7 +207,7 @@ func TestFileStoreWithDamage(t *testing.T) {
 func TestFileStoreReportsErrors(t *testing.T) {
 	dir := t.TempDir()
 	s := fileStore(t, dir)
-	if err := os.RemoveAll(dir); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	_, envs := links(1)
@@ -220,7 +220,7 @@ func TestFileStoreReportsErrors(t *testing.T) {
 		"SaveRoster": s.SaveRoster(r.Hash(), r.Docs()), "SaveEvidence": evidence, "Load": load,
 	} {
 		if err == nil {
-			t.Errorf("%s without its directory reports success", name)
+			t.Errorf("%s with a file in place of its directory reports success", name)
 		}
 	}
 	if _, err := candmap.NewFileStore(filepath.Join(string([]byte{0}), "x")); err == nil || !strings.Contains(err.Error(), "map store") {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -62,7 +63,7 @@ func (m *member) callMasterd(ctx context.Context, verb, path string, request, re
 
 // rewriteStartFiles has both daemons write their faulty files again from memory.
 func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, err error)) {
-	_ = os.Mkdir(m.cfg.Paths.NodeDir(), 0o700) // if it stays missing, each write says so
+	_ = atomicfile.MakeDir(m.cfg.Paths.NodeDir()) // if it stays missing, each write says so
 	startfiles.RewriteFaulty(ctx, m.listStartFiles(), note)
 
 	if m.checkMasterdFiles(ctx).HasFault(startfiles.Keyring, startfiles.CandidateKey) {
@@ -72,7 +73,7 @@ func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, e
 	}
 }
 
-// listStartFiles lists the files of newMember that other nodes do not send again.
+// listStartFiles lists the files of newMember that a node needs before it can reach the others.
 func (m *member) listStartFiles() []startfiles.File {
 	files := []startfiles.File{
 		describeNodeFile(m.file(identity.File), m.compareIdentity, m.rewriteIdentity),
@@ -82,6 +83,7 @@ func (m *member) listStartFiles() []startfiles.File {
 		describeNodeFile(m.file(deny.File), m.compareDenials, m.denied.Save),
 		describeNodeFile(m.file(evict.File), m.compareEvictions, m.rewriteEvictions),
 		describeNodeFile(m.cfg.Paths.CurrentMap(), m.compareMap, m.rewriteMap),
+		describeNodeFile(m.cfg.Paths.RosterDir(), m.checkRoster, m.rewriteMap),
 	}
 	return slices.Concat(files, m.describePair("server", m.certs.Server), m.describePair("node", m.certs.Caller))
 }
@@ -211,6 +213,36 @@ func (m *member) compareMap() error {
 	return startfiles.RequireEqual(err == nil && bytes.Equal(stored.Encode(), used.Envelope.Encode()), err)
 }
 
+// checkRoster accepts an older roster, as a start does. The keeper saves a new one with a delay.
+func (m *member) checkRoster() error {
+	used := m.view().Roster
+	if used == nil || len(m.keeper.Unsaved()) > 0 { // verify reports both conditions separately
+		return nil
+	}
+
+	store := candmap.OpenFileStore(m.cfg.Paths.MapDir())
+	for hash := range used.Docs() {
+		if doc, _ := store.Doc(hash); doc == nil {
+			_, err := candmap.ReadStoredRoster(m.cfg.Paths.MapDir())
+			return err
+		}
+	}
+	return nil
+}
+
+// syncRoster syncs the files of the roster, which a candidate must have after a power failure.
+func (m *member) syncRoster() error {
+	dir := m.cfg.Paths.RosterDir()
+	entries, err := os.ReadDir(dir)
+	errs := []error{err}
+	for _, e := range entries {
+		if err := atomicfile.SyncFile(filepath.Join(dir, e.Name())); !errors.Is(err, os.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(append(errs, atomicfile.SyncDir(dir))...)
+}
+
 // rewriteMap also saves the roster, since the whole folder may be gone. It repeats that if a map
 // arrives meanwhile, so that it leaves no older one on the disk.
 func (m *member) rewriteMap() error {
@@ -223,7 +255,7 @@ func (m *member) rewriteMap() error {
 		v := m.view()
 		err := store.SaveCurrent(v.Map.Envelope)
 		if v.Roster != nil {
-			err = errors.Join(err, store.SaveRoster(v.Roster.Hash(), v.Roster.Docs()))
+			err = errors.Join(err, store.SaveRoster(v.Roster.Hash(), v.Roster.Docs()), m.syncRoster())
 		}
 		if m.view() == v {
 			return err

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -46,6 +47,11 @@ func (t *TermFile) Raise(s Stamp) error {
 	defer t.mu.Unlock()
 	if !s.Newer(t.Highest()) {
 		return nil
+	}
+
+	// Every order stores its stamp first, including the order to repair a lost folder.
+	if err := atomicfile.MakeDir(filepath.Dir(t.path)); err != nil {
+		return err
 	}
 	if err := atomicfile.Write(t.path, []byte(s.String()+"\n"), atomicfile.Durable(0o600)); err != nil {
 		return err

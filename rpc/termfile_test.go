@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -37,7 +38,7 @@ func TestTermFile(t *testing.T) {
 			t.Errorf("after %s, reopened: %v", c.raise, err)
 		}
 	}
-	if err := os.RemoveAll(dir); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Raise(stamp("2.1 10")); err == nil || s.Highest() != stamp("2.1 3") {
@@ -51,5 +52,17 @@ func TestTermFile(t *testing.T) {
 		if _, err := OpenTermFile(bad); err == nil {
 			t.Errorf("%q is read as a term", damaged)
 		}
+	}
+}
+
+func TestTermFileCreatesLostFolder(t *testing.T) {
+	s, err := OpenTermFile(filepath.Join(t.TempDir(), "lost", "term"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	stamp, err := ParseStamp("1.1 5")
+	if err = errors.Join(err, s.Raise(stamp)); err != nil {
+		t.Errorf("got %v, want the stamp stored in a new folder", err)
 	}
 }

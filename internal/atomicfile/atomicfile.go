@@ -1,5 +1,5 @@
 // Package atomicfile replaces files atomically. A reader sees either the whole old
-// content or the whole new content, also after a power failure at any moment.
+// content or the whole new content. With Sync set, that also holds after a power failure.
 //
 // Write puts the new content into a temporary file beside the target, and then renames it
 // (rename(2) is atomic within one folder). The temporary name is fixed. So an interrupted
@@ -59,7 +59,8 @@ func (o Options) fs() FS {
 func Durable(mode os.FileMode) Options { return Options{Mode: mode, UID: -1, GID: -1, Sync: true} }
 
 // Derived returns the options for files that are rebuilt at every start: atomic, but not
-// synced.
+// synced. A power failure can leave such a file empty, even if it replaced a synced one. So it
+// must hold nothing of the administrator's, and its readers must accept an empty file.
 func Derived(mode os.FileMode) Options { return Options{Mode: mode, UID: -1, GID: -1} }
 
 // Write replaces the content of path. After an error the old file is unchanged. The
@@ -182,6 +183,28 @@ func SyncDirOn(on FS, dir string) error {
 		return fmt.Errorf("sync directory %s: %w", dir, err)
 	}
 	return nil
+}
+
+// MakeDir creates a private folder unless it exists, and syncs its name. Missing parents get the
+// mode 0755, because other users have folders in the state directory.
+func MakeDir(dir string) error { return makeDir(dir, 0o700) }
+
+func makeDir(dir string, mode os.FileMode) error {
+	parent := filepath.Dir(dir)
+	if parent != dir && Missing(parent) {
+		if err := makeDir(parent, 0o755); err != nil {
+			return err
+		}
+	}
+
+	err := os.Mkdir(dir, mode)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Chmod(dir, mode), SyncDir(parent)) // the umask must not apply
 }
 
 // Missing reports whether path does not exist, not even as a broken link.

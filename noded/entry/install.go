@@ -149,14 +149,23 @@ func (i *Installer) commit(tmp string) error {
 	if err := atomicfile.SyncDir(tmp); err != nil {
 		return err
 	}
-	if err := unix.Rename(tmp, i.cfg.Paths.NodeDir()); err != nil {
-		return fmt.Errorf("install node directory %s: %w", i.cfg.Paths.NodeDir(), err)
+
+	// A node that lost its folder while it ran may have stored its term and other notes in a new one.
+	dir := i.cfg.Paths.NodeDir()
+	if atomicfile.Missing(filepath.Join(dir, identity.File)) && atomicfile.Missing(i.cfg.Paths.ServerKey()) {
+		if err := eraseNotes(dir); err != nil {
+			return fmt.Errorf("clear node directory: %w", err)
+		}
+	}
+
+	if err := unix.Rename(tmp, dir); err != nil {
+		return fmt.Errorf("install node directory %s: %w", dir, err)
 	}
 	if err := atomicfile.SyncDir(i.cfg.Paths.StateDir()); err != nil {
 		return err
 	}
 	for _, name := range []string{requestFile, recoveryNote} {
-		if err := atomicfile.Remove(filepath.Join(i.cfg.Paths.NodeDir(), name)); err != nil {
+		if err := atomicfile.Remove(filepath.Join(dir, name)); err != nil {
 			i.cfg.Log.Warn("a file of the installation is left behind", zap.Error(err)) // it means nothing there
 		}
 	}
