@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"go.uber.org/zap"
+	"golang.org/x/sys/unix"
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
@@ -28,6 +29,10 @@ func (d *Daemon) checkStartFiles(ctx context.Context) *startfiles.Report {
 	all := d.listUnopenedFiles()
 	if m != nil {
 		all = m.listStartFiles()
+	}
+
+	if dir := d.cfg.Paths.MasterdDir(); atomicfile.Missing(dir) { // no file in it can be written again
+		all = []startfiles.File{{Path: dir, Kind: startfiles.Folder, Compare: d.checkFolders}}
 	}
 
 	files := slices.DeleteFunc(slices.Clone(all), d.hasRefusedMode)
@@ -73,13 +78,19 @@ func (d *Daemon) rewriteStartFiles(ctx context.Context, _ *struct{}) (any, error
 	return struct{}{}, errors.Join(append(errs, err)...)
 }
 
-// listUnopenedFiles lists what can be checked on a candidate that is locked, or cannot open its keys.
+// listUnopenedFiles lists what can be checked on a candidate that is locked, or cannot open its keys
+// or its log.
 func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
 	at := d.cfg.Paths
 	self := d.noded.Node()
 	problem := d.getProblem()
-	if self == nil || !self.Listed() || d.vault.Keyring() != nil {
+	if self == nil || !self.Listed() {
 		return nil
+	}
+
+	files = []startfiles.File{{Path: at.RaftDB(), Kind: startfiles.Forbidden, Compare: d.checkLogAccess}}
+	if d.vault.Keyring() != nil {
+		return files
 	}
 	if isNewer(problem) || errors.Is(problem, lock.ErrUnsealing) {
 		return nil
@@ -94,12 +105,51 @@ func (d *Daemon) listUnopenedFiles() (files []startfiles.File) {
 			return err
 		}})
 	}
+
+	if cluster.CodeOf(problem) == cluster.CodeLocked {
+		files = append(files, startfiles.File{Path: at.UnlockDir(), Kind: startfiles.Unopened, Compare: d.checkUnlockable})
+	}
 	return files
+}
+
+// checkLogAccess checks that masterd may write its log. A new candidate has no log yet.
+func (d *Daemon) checkLogAccess() error {
+	f, err := os.OpenFile(d.cfg.Paths.RaftDB(), os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// checkFolders checks that masterd may create files in its folder and in that of the snapshots.
+func (d *Daemon) checkFolders() error {
+	const use = unix.R_OK | unix.W_OK | unix.X_OK
+	if err := unix.Access(d.cfg.Paths.MasterdDir(), use); err != nil {
+		return err
+	}
+
+	dir := d.cfg.Paths.SnapshotDir()
+	if err := unix.Access(dir, use); errors.Is(err, fs.ErrPermission) { // checkSnapshots reports other faults
+		return &fs.PathError{Op: "access", Path: dir, Err: err}
+	}
+	return nil
+}
+
+// checkUnlockable checks that at least one person has a usable copy of the lock key.
+func (d *Daemon) checkUnlockable() error {
+	if _, err := d.vault.SealedLockKeys("*"); err != nil {
+		return errors.New("it has no usable copy of the lock key, so nobody can unlock this node")
+	}
+	return nil
 }
 
 func (m *candidate) listStartFiles() []startfiles.File {
 	at := m.d.cfg.Paths
 	return []startfiles.File{
+		{Path: at.MasterdDir(), Kind: startfiles.Forbidden, Compare: m.d.checkFolders},
 		{Path: at.Keyring(), Kind: startfiles.Keyring, Compare: m.compareKeyring, Rewrite: m.rewriteKeyring},
 		{Path: at.UnlockDir(), Kind: startfiles.Keyring, Compare: m.checkLockCopies},
 		m.describeSigningKey(at.SigningKey(), at.NextSigningKey()),
@@ -138,8 +188,14 @@ func (m *candidate) checkLockCopies() error {
 	if _, locked := m.ring.Locked(); !locked || m.compareKeyring() != nil {
 		return nil
 	}
-	_, err := m.d.vault.SealedLockKeys("*")
-	return err
+
+	for _, name := range m.d.vault.Unlockers() {
+		if _, err := m.d.vault.SealedLockKeys(name); err != nil {
+			// The file has a person's name, which not every reader of the report may see.
+			return errors.New("an encrypted copy of the lock key is missing or damaged")
+		}
+	}
+	return m.d.checkUnlockable()
 }
 
 // describeSigningKey describes one of the two files of signing keys. During a renewal, each holds
@@ -207,8 +263,9 @@ func (m *candidate) rewriteClientPair() error {
 }
 
 // compareLog checks that the path still leads to the file that raft writes, which never shrinks.
+// It opens the file for writing, as a start does.
 func (m *candidate) compareLog() error {
-	f, err := os.Open(m.d.cfg.Paths.RaftDB())
+	f, err := os.OpenFile(m.d.cfg.Paths.RaftDB(), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"rolekey/internal/finding"
@@ -32,7 +33,8 @@ const (
 	CandidateKey Kind = "candidate-key" // masterd can write it again
 	Keyring      Kind = "keyring"       // masterd can write it again, and all its state depends on it
 	State        Kind = "state"         // only another candidate or a backup can replace it
-	Forbidden    Kind = "forbidden"     // State that masterd has no permission to read
+	Forbidden    Kind = "forbidden"     // State that masterd has no permission to read or write
+	Folder       Kind = "folder"        // masterd's whole folder, which only the start of its unit can create
 	Unopened     Kind = "unopened"      // a key or keyring that masterd does not have in memory either
 )
 
@@ -120,7 +122,7 @@ func FindFaults(ctx context.Context, files []File) (faults []Fault) {
 			fault.Text = f.Path + " is missing"
 		case errors.Is(f.err, ErrForeign):
 			fault.Kind = Foreign
-		case f.Rewrite == nil && errors.Is(f.err, fs.ErrPermission):
+		case f.Rewrite == nil && (errors.Is(f.err, fs.ErrPermission) || errors.Is(f.err, syscall.EROFS)):
 			fault.Kind = Forbidden
 		}
 		faults = append(faults, fault)
@@ -148,13 +150,13 @@ func RequireEqual(equal bool, err error) error {
 
 // DescribeCause returns the text under which the faults of a kind are grouped.
 func (k Kind) DescribeCause() string {
-	if k == Keyring || k == State || k == Forbidden {
+	if k == Keyring || k == State || k == Forbidden || k == Folder {
 		return "masterd cannot load its copy of the cluster state at the next start"
 	}
 	return "a file that the next start needs is missing or wrong"
 }
 
-// ListRemedies returns the steps that are safe whatever the other nodes hold. For State and
+// ListRemedies returns the steps that are safe whatever the other nodes hold. For State, Folder and
 // Unopened, the caller adds those that replace it. The backup is made on the node backupOn.
 func ListRemedies(kind Kind, backupOn string) []finding.Remedy {
 	const warning = "do not restart the daemons or the machine yet"
@@ -166,12 +168,12 @@ func ListRemedies(kind Kind, backupOn string) []finding.Remedy {
 		return []finding.Remedy{repair.WithCondition(warning + "; to write the file again")}
 	case Keyring:
 		return []finding.Remedy{backup, repair.WithCondition("then, to write the file again")}
-	case State:
+	case State, Folder:
 		return []finding.Remedy{backup}
 	case Unopened:
 		return []finding.Remedy{finding.GiveAdvice("if you have a copy of the file, put it back")}
 	case Forbidden:
-		return []finding.Remedy{backup, finding.GiveAdvice("then let masterd's user own, read and write the file and its directory")}
+		return []finding.Remedy{backup, finding.GiveAdvice("then let masterd's user own, read and write the file and its directory, on a writable file system")}
 	}
 	return []finding.Remedy{finding.GiveAdvice(warning + "; first correct the file")}
 }

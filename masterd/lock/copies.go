@@ -3,9 +3,7 @@ package lock
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -52,7 +50,35 @@ func (ix *index) excludes(o rpc.LockOrder) bool {
 
 func digestOf(r rpc.LockRecipient) cluster.Digest { return cluster.DigestOf([]byte(r.Key)) }
 
-// addCopies writes the missing copies of a lock key, also those that somebody deleted, and then
+// maxCopy is more than any encrypted copy of a lock key needs.
+const maxCopy = 1 << 20
+
+// seenCopy identifies the content of a person's copy. masterd cannot decrypt a copy, so it can only
+// notice that the file has changed.
+type seenCopy struct {
+	lock    string // the ID of the lock key
+	content cluster.Digest
+}
+
+// readCopy returns a person's copy of the lock key with the ID lock. It fails if the file is
+// incomplete, or has changed since addCopies saw it.
+func (l *Lock) readCopy(dir, lock, name string) ([]byte, error) {
+	path := filepath.Join(dir, name)
+	text, err := atomicfile.ReadPlain(path, maxCopy)
+	if err != nil {
+		return nil, err
+	}
+
+	seen := l.seen[name]
+	hasChanged := seen.lock == lock && seen.content != cluster.DigestOf(text)
+	if hasChanged || !recipients.IsWhole(text) {
+		return nil, cluster.Errorf(cluster.CodeConflict, "the encrypted lock key in %s is damaged", path).
+			WithHint("gnt-cluster verify names the remedy")
+	}
+	return text, nil
+}
+
+// addCopies writes the copies of a lock key that are missing or damaged, and then
 // the index. It leaves out people whose key cannot be used, as long as anybody has a copy.
 func (l *Lock) addCopies(dir string, key seal.LockKey, ctx seal.Context, ix index, o rpc.LockOrder) error {
 	next := index{Lock: key.ID().String(), Generation: o.Generation, Recipients: maps.Clone(ix.Recipients)}
@@ -61,8 +87,11 @@ func (l *Lock) addCopies(dir string, key seal.LockKey, ctx seal.Context, ix inde
 	}
 
 	for _, r := range o.Recipients {
-		if _, has := next.Recipients[r.Name]; has && !atomicfile.Missing(filepath.Join(dir, r.Name)) {
-			continue
+		if _, has := next.Recipients[r.Name]; has {
+			if text, err := l.readCopy(dir, next.Lock, r.Name); err == nil {
+				l.seen[r.Name] = seenCopy{next.Lock, cluster.DigestOf(text)}
+				continue
+			}
 		}
 
 		text, err := encrypt(r, key.Text(ctx))
@@ -74,6 +103,7 @@ func (l *Lock) addCopies(dir string, key seal.LockKey, ctx seal.Context, ix inde
 			return err
 		}
 		next.Recipients[r.Name] = digestOf(r)
+		l.seen[r.Name] = seenCopy{next.Lock, cluster.DigestOf(text)}
 	}
 
 	if len(next.Recipients) == 0 {
@@ -135,7 +165,8 @@ func (l *Lock) People() []string {
 	return slices.Sorted(maps.Keys(ix.Recipients))
 }
 
-// Sealed returns a person's copy of the lock key, or those of all people if the name is "*".
+// Sealed returns a person's copy of the lock key, or all usable copies if the name is "*". It fails
+// if it has none to return.
 func (l *Lock) Sealed(name string) ([][]byte, error) {
 	dir, ix, err := l.copies()
 	if err != nil {
@@ -151,15 +182,18 @@ func (l *Lock) Sealed(name string) ([][]byte, error) {
 	}
 
 	var out [][]byte
+	var lastErr error
 	for _, name := range names {
-		text, err := os.ReadFile(filepath.Join(dir, name))
-		if errors.Is(err, fs.ErrNotExist) && len(names) > 1 {
+		text, err := l.readCopy(dir, ix.Lock, name)
+		if err != nil {
+			lastErr = err
 			continue
 		}
-		if err != nil {
-			return nil, err
-		}
 		out = append(out, text)
+	}
+
+	if len(out) == 0 {
+		return nil, lastErr
 	}
 	return out, nil
 }

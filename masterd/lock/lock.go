@@ -39,10 +39,12 @@ type Lock struct {
 	next seal.LockKey // that Follow locks the keyring with
 	told bool         // that the key cannot be kept
 	old  bool         // it was logged that the service manager's key does not fit
+
+	seen map[string]seenCopy // by person: the copy that this process wrote, or read first
 }
 
 // New returns the lock of the keyring in cfg.Paths. It reads no file.
-func New(cfg Config) *Lock { return &Lock{cfg: cfg.withDefaults()} }
+func New(cfg Config) *Lock { return &Lock{cfg: cfg.withDefaults(), seen: map[string]seenCopy{}} }
 
 func (cfg Config) withDefaults() Config {
 	if cfg.InMemory == nil {

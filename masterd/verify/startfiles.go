@@ -34,7 +34,7 @@ func (c *check) reportStartFiles(n *state.Node) {
 		case startfiles.Foreign:
 			f.setRemedies(RepairNode, remedies...)
 			f.addManualStep(runInCluster("gnt-cluster renew-crypto --new-node-certificates"), "the other node's key may have been copied")
-		case startfiles.State, startfiles.Unopened:
+		case startfiles.State, startfiles.Folder, startfiles.Unopened:
 			c.setRekeyRemedy(f, n)
 		default:
 			f.setRemedies(RepairNone, remedies...)
@@ -48,7 +48,8 @@ func (c *check) listStartRemedies(kind startfiles.Kind) []finding.Remedy {
 
 // hasFaultyMasterdFiles reports whether a node's masterd has reported a fault of its keys or state.
 func (c *check) hasFaultyMasterdFiles(n *state.Node) bool {
-	return c.facts[n.UUID].StartFiles.HasFault(startfiles.CandidateKey, startfiles.Keyring, startfiles.State, startfiles.Forbidden, startfiles.Unopened)
+	return c.facts[n.UUID].StartFiles.HasFault(startfiles.CandidateKey, startfiles.Keyring, startfiles.State,
+		startfiles.Folder, startfiles.Forbidden, startfiles.Unopened)
 }
 
 // findIntactCandidate returns a candidate other than n that would have the cluster's state after a
@@ -79,13 +80,16 @@ func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 			"and verify again; if that is impossible, restore the backup (docs/runbooks.rst, all candidates lost)"))
 	case n.UUID == c.s.Master:
 		f.setRemedies(RepairNone, runInCluster("gnt-cluster master-failover --to %s", intact.Name), repairRemedy.WithCondition("then, with the new master"))
+	case c.facts[n.UUID].StartFiles.HasFault(startfiles.Folder):
+		f.setRemedies(RepairNone, finding.RunOnNode(string(n.Name), "systemctl restart rolekey-masterd"),
+			repairRemedy.WithCondition("then, when systemd has created the directory"))
 	case c.s.Lock.On:
 		c.setLostKeysRemedy(f, n)
 	default:
 		f.setRemedies(RepairRekey, repairRemedy)
 	}
 
-	if intact == nil || c.facts[n.UUID].StartFiles.HasFault(startfiles.Keyring, startfiles.State) {
+	if intact == nil || c.facts[n.UUID].StartFiles.HasFault(startfiles.Keyring, startfiles.State, startfiles.Folder) {
 		steps := f.typed.Remedies
 		if intact != nil {
 			steps[0].Condition = "then, if you know the cause"

@@ -45,6 +45,17 @@ func IsAge(file []byte) bool {
 // IsPGPMessage reports whether a file is an armored OpenPGP message.
 func IsPGPMessage(file []byte) bool { return containsText(file, "-----BEGIN "+pgpMessage) }
 
+// IsWhole reports whether a file that Encrypt made still has its complete armor. It needs no key,
+// so it cannot tell whether the content is right.
+func IsWhole(file []byte) bool {
+	if IsPGPMessage(file) {
+		return containsText(file, "-----END "+pgpMessage+"-----")
+	}
+
+	size, err := io.Copy(io.Discard, armor.NewReader(bytes.NewReader(file)))
+	return err == nil && size > 0
+}
+
 // containsText reports whether a text file in any encoding contains a mark.
 func containsText(file []byte, mark string) bool {
 	text, _ := usertext.Decode(file) // other files contain nothing

@@ -14,7 +14,7 @@ func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report) {
 	r := &result{name: checkStart, reply: reply}
 	for _, f := range report.Faults {
 		cure := startfiles.ListRemedies(f.Kind, "")
-		if f.Kind == startfiles.State || f.Kind == startfiles.Unopened {
+		if f.Kind == startfiles.State || f.Kind == startfiles.Folder || f.Kind == startfiles.Unopened {
 			cure = append(cure, finding.RunInCluster("gnt-cluster verify").WithCondition("then, to see whether another candidate can replace the state"))
 		}
 		r.addFinding(rpc.CheckError, f.Kind.DescribeCause()+": "+f.Text, cure)
