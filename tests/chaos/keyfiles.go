@@ -19,7 +19,11 @@ func spellLine(k *Key, spelling int) string {
 
 // appendKeyLine adds a line to root's authorized_keys.
 func appendKeyLine(n Node, line string) error {
-	f, err := os.OpenFile(n.Machine().AuthorizedKeys(), os.O_WRONLY|os.O_APPEND, 0)
+	return appendLine(n.Machine().AuthorizedKeys(), line)
+}
+
+func appendLine(path, line string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}

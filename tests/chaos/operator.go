@@ -60,10 +60,15 @@ func Play(ctx context.Context, p *Plan, s Script, site Site) (*Run, error) {
 			return r, fmt.Errorf("a majority of the voters is healthy, and a removal fails: %w", err)
 		}
 	}
-	if err := o.closeAll(ctx); err != nil || !s.Scopes {
+	if err := o.closeAll(ctx); err != nil {
 		return r, err
 	}
-	return r, o.settleScopes(ctx)
+	if s.Scopes {
+		if err := o.settleScopes(ctx); err != nil {
+			return r, err
+		}
+	}
+	return r, o.judgePowerFailures(ctx)
 }
 
 func (o *operator) addEverybody(ctx context.Context, scopes bool) error {

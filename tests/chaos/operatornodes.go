@@ -89,7 +89,7 @@ func (o *operator) breakNode(node int, kind FaultKind) error {
 	if o.broken[node] != nil || !o.canSpare(node) {
 		return errLeftOut
 	}
-	if o.broken[node] = o.world.Inflict(Fault{Kind: kind, Nodes: []int{node}}); o.broken[node] == nil {
+	if o.broken[node] = o.inflictAndCheck(Fault{Kind: kind, Nodes: []int{node}}); o.broken[node] == nil {
 		return errLeftOut
 	}
 	return nil

@@ -66,7 +66,7 @@ func (o *operator) checkNotPending(ctx context.Context, kinds []pending.Kind) er
 
 // cutOff cuts a node off from all others until mendAll.
 func (o *operator) cutOff(node int) error {
-	if o.broken[node] = o.world.Inflict(Fault{Kind: Cut, Nodes: []int{node}}); o.broken[node] == nil {
+	if o.broken[node] = o.inflictAndCheck(Fault{Kind: Cut, Nodes: []int{node}}); o.broken[node] == nil {
 		return errors.New("the network cannot be cut")
 	}
 	return nil

@@ -35,6 +35,7 @@ type Run struct {
 	away     Node       // leaves the cluster, to join it again
 	left     bool       // it has left
 
+	power     powerFailures
 	restored  []restored
 	active    []activeFault
 	slowDisks map[int]func() // ends the delay of a node
@@ -200,7 +201,7 @@ func (r *Run) inflict(ctx context.Context, f Fault) (end func()) {
 	if f.Kind == Restore {
 		return r.restore(ctx, f)
 	}
-	return r.world.Inflict(f)
+	return r.inflictAndCheck(f)
 }
 
 // foreign writes a line of an administrator into a node's authorized_keys.
@@ -248,7 +249,10 @@ func (c *client) finish(ctx context.Context) error {
 	if err := c.awaitEmptyList(ctx, func(judge.Entry) {}); err != nil {
 		return err
 	}
-	return c.end(ctx)
+	if err := c.end(ctx); err != nil {
+		return err
+	}
+	return c.judgePowerFailures(ctx)
 }
 
 // insist repeats a command until it succeeds.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,7 @@ const writeback = 30 * time.Second
 type pageCache struct {
 	mu    sync.Mutex
 	dirty map[string]dirtyFile // by the path below the root
+	cuts  int                  // the number of power failures so far
 
 	mapDelay atomic.Int64 // the duration of each write of the current map
 }
@@ -65,10 +67,18 @@ func (p *pageCache) takeDirty() (dirty map[string]dirtyFile) {
 	return dirty
 }
 
-// loseUnsynced gives the files that were not synced their earlier content. New ones are empty.
+// loseUnsynced damages the files that were not synced. New files become empty. Replaced files either get
+// their earlier content, or become empty, as on XFS after a commit of its journal. The two outcomes
+// alternate from node to node, and from one power failure to the next.
 func (n *Node) loseUnsynced() {
+	n.cache.cuts++
+	emptiesReplaced := (slices.Index(n.c.Nodes, n)+n.cache.cuts)%2 == 1
+
 	n.c.must(n.small.prepared(func() error {
 		for name, f := range n.cache.takeDirty() {
+			if emptiesReplaced {
+				f.before = nil
+			}
 			if path := n.at.Root + name; time.Since(f.since) <= writeback && atomicfile.Exists(path) {
 				n.c.must(overwriteFile(path, f.before))
 			}
