@@ -14,6 +14,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tests/internal/agreement"
 )
 
 // plantRestrictedLine gives a person a hand-written line that no acknowledgement names, because its
@@ -62,6 +63,23 @@ func TestG4KnownLineOnSilentNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestIncompleteReportReachesStatus: root's key file has more lines than a report may list.
+func TestIncompleteReportReachesStatus(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 2, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
+		p, n := newCrowd(c, "alice", "bob"), c.Node(2)
+		text, err := os.ReadFile(n.AuthorizedKeys())
+		c.must(err)
+		for range rpc.MaxRootKeys + 1 {
+			text = append(text, hostKey(c)...)
+		}
+		c.must(os.WriteFile(n.AuthorizedKeys(), text, 0o600))
+
+		p.change(remove("bob"))
+		c.WantAgreement(agreement.Failure{Code: "remaining-unknown", Node: n.Short()})
+	})
 }
 
 // TestG4ReplacedMachine: the former machine has a line of bob, and a key that opens another node. The master
