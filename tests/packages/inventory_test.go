@@ -21,6 +21,12 @@ type site struct {
 func TestG4NoneIsProved(t *testing.T) {
 	t.Parallel()
 	m := startSite(t, machines.Debian13)
+
+	// systemd pauses sshd's unix socket after 50 connections in 30 seconds. A fast machine removes the
+	// people of this test at that rate, and would rightly report that sshd as not checked.
+	m.Must(t, `d=/etc/systemd/system/sshd-unix-local.socket.d; mkdir -p $d
+printf '[Socket]\nPollLimitBurst=0\n' >$d/rate.conf && systemctl daemon-reload && systemctl restart sshd-unix-local.socket`)
+
 	for i, c := range []struct {
 		name string
 		run  func(site)
