@@ -50,16 +50,15 @@ func TestLostFoldersComeBack(t *testing.T) {
 			Run(t, 2, o, func(_ *testing.T, c *Cluster) {
 				n := c.Node(2)
 				c.offer(n)
-				c.Pass(time.Second)
-				c.SyncDisks()
-
 				c.must(os.RemoveAll(filepath.Join(n.at.StateDir(), folder)))
 				newCrowd(c, "alice")
 				c.repairFiles()
 
 				c.CutPower(n)
-				_, err := candmap.ReadStoredRoster(n.at.MapDir())
-				c.must(err)
+				if o.Pool != 1 { // only candidates sync their roster
+					_, err := candmap.ReadStoredRoster(n.at.MapDir())
+					c.must(err)
+				}
 				n.Start()
 				c.Settle()
 			})
