@@ -126,7 +126,8 @@ func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 
 // mayWaitFor reports whether the master has a vote, and masterWait is not over.
 func (n *Node) mayWaitFor(master raft.ServerID) bool {
-	return n.Votes(master) && n.measureLeaderless() <= masterWait*n.cfg.Timing.Election
+	isVoter := n.Votes(master) || n.isNewVoter(master)
+	return isVoter && n.measureLeaderless() <= masterWait*n.cfg.Timing.Election
 }
 
 // measureLeaderless returns how long this node has had no contact with a leader since it started.

@@ -31,6 +31,8 @@ func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 			return answer, err
 		}
 	}
+	n.vouchForNewVoter(m)
+
 	defer n.noteCommits()
 	return n.transport.Handle(ctx, m)
 }

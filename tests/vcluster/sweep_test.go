@@ -55,6 +55,7 @@ var sweepSample = []string{
 	"offline-of-4/dead-voter/12ms",
 	"drain-of-4/dead-master/20ms",
 	"remove-of-4/dead-voter/20ms",
+	"remove-of-4/full-voter+dead-master/14ms",
 }
 
 // singleVoterLimit excuses a case in which a voter breaks for good while the cluster has only one voter, or
