@@ -117,6 +117,26 @@ func TestG3VotesAreRationed(t *testing.T) {
 	}
 }
 
+// TestG3VoterCannotUseLeadersAddress: raft considers a vote request in spite of a leader if the request
+// carries that leader's address, in the header or in the field that older protocols use.
+func TestG3VoterCannotUseLeadersAddress(t *testing.T) {
+	for _, inHeader := range []bool{true, false} {
+		hostile3(t, Rules{Majority: true, Master: true}, func(t *testing.T, lead, b *box, hostile raft.ServerID) {
+			term := lead.node.Term()
+			m := &raft.RequestVoteRequest{RPCHeader: head(hostile), Term: term + 1, LastLogIndex: 1 << 40, LastLogTerm: term}
+			m.Addr, m.Candidate = nil, []byte(lead.id)
+			if inHeader {
+				m.Addr = m.Candidate
+			}
+
+			err := b.tells(hostile, MessageRequestVote, m, nil)
+			if cluster.CodeOf(err) != cluster.CodeIdentityMismatch || b.node.Term() != term {
+				t.Errorf("in the header: %t: got %v and term %d, want a refusal and term %d", inHeader, err, b.node.Term(), term)
+			}
+		})
+	}
+}
+
 // TestG3MasterStaysAfterLongOffice: the time in office does not count as time without a leader, after
 // which any voter may be elected.
 func TestG3MasterStaysAfterLongOffice(t *testing.T) {

@@ -55,9 +55,15 @@ func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	if id := cmd.GetRPCHeader().ID; !bytes.Equal(id, []byte(from)) {
-		return nil, cluster.Errorf(cluster.CodeIdentityMismatch, "%s: header names %q, the peer is %q", name, truncateBody(id), from)
+
+	// Raft identifies the sender of a vote request by its address, which in Rolekey equals its ID.
+	header := cmd.GetRPCHeader()
+	for _, id := range [][]byte{header.ID, header.Addr} {
+		if !bytes.Equal(id, []byte(from)) {
+			return nil, cluster.Errorf(cluster.CodeIdentityMismatch, "%s: header names %q, the peer is %q", name, truncateBody(id), from)
+		}
 	}
+
 	return &Message{from, name, cmd, snapshot}, nil
 }
 
