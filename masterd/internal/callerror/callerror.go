@@ -1,4 +1,5 @@
-// Package callerror classifies the error of a call to a node, for package health, which knows no system errors.
+// Package callerror classifies the errors of failed calls to nodes. It does this on behalf of package
+// health, which does not handle operating system errors itself.
 package callerror
 
 import (
@@ -11,10 +12,12 @@ import (
 	"rolekey/masterd/internal/health"
 )
 
-// ErrSlow is part of the error of a call that has timed out, although the node answers health calls.
+// ErrSlow is wrapped in the error of a call that timed out although the node still answers health
+// checks.
 var ErrSlow = errors.New(health.SlowText)
 
-// ClassifyError says how a call has failed.
+// ClassifyError returns the kind of failure that err, the error of a call to a node, indicates. It
+// returns health.Unexplained if it does not recognize the error.
 func ClassifyError(err error) health.Silence {
 	switch {
 	case errors.Is(err, ErrSlow):
@@ -25,7 +28,7 @@ func ClassifyError(err error) health.Silence {
 		return health.NothingListens
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded),
 		errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH),
-		errors.Is(err, syscall.EACCES): // a firewall rejects IPv6 as administratively prohibited
+		errors.Is(err, syscall.EACCES): // a firewall rejected an IPv6 packet as "administratively prohibited"
 		return health.PacketsLost
 	}
 	return health.Unexplained
