@@ -14,30 +14,34 @@ import (
 	"rolekey/rpc"
 )
 
-// MaxParallelCalls is the number of nodes that are asked at the same time.
+// MaxParallelCalls is the maximum number of nodes that are queried concurrently.
 const MaxParallelCalls = 64
 
-// FollowBackoff is the pace at which a node is asked whether it has followed a change.
+// FollowBackoff sets the intervals at which a node is polled until it has applied a change.
 var FollowBackoff = task.Backoff{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
-// ErrOffline is the answer of a node that is not asked because it is offline.
+// ErrOffline is the error that AskNodes reports for a node that it skips because the node is marked
+// offline.
 var ErrOffline = errors.New("it is offline")
 
-// Answer is the reply of one node, or why there is none.
+// Answer holds either the reply of one node or the error that explains why there is no reply.
 type Answer[T any] struct {
 	Node  *state.Node
 	Reply T
 	Err   error
 }
 
-// errSilent is the answer of a node that is not asked because it did not confirm the map.
+// errSilent is the error that AskNodes reports for a node that it skips because the node did not
+// respond to the delivery of the map.
 var errSilent = errors.New("it does not answer")
 
-// AskNodes asks the nodes in parallel, and returns an answer for each, sorted by name. It leaves
-// out the call to a node that is offline, or did not answer when it got the map.
+// AskNodes calls ask for the cluster's nodes in parallel, with limit as the shared timeout, and returns
+// one Answer per node, sorted by name. Nodes that are offline or did not respond to the delivery of the
+// map are not called; their Answer holds an error.
 func AskNodes[T any](ctx context.Context, r *Run, limit time.Duration, ask func(context.Context, cluster.NodeID) (T, error)) []Answer[T] {
 	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
+
 	return task.Map(r.State().SortedNodes(), MaxParallelCalls, func(n *state.Node) Answer[T] {
 		a := Answer[T]{Node: n}
 		switch {
@@ -52,32 +56,39 @@ func AskNodes[T any](ctx context.Context, r *Run, limit time.Duration, ask func(
 	})
 }
 
-// IsTransient reports whether the same order may succeed in a moment.
+// IsTransient reports whether a request that failed with err may succeed if it is retried shortly.
 func IsTransient(err error) bool {
 	return cluster.CodeOf(err) == cluster.CodeUnavailable || IsNotReady(err)
 }
 
-// IsNotReady reports whether a node answers, and may soon accept the order that it refused.
+// IsNotReady reports whether err means that the node is reachable and refused the request, but may
+// accept it soon.
 func IsNotReady(err error) bool {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeBusy, cluster.CodeMapStale, cluster.CodeNoMap,
-		cluster.CodeMapOlder: // it has a newer map than the order names; the master will have it in a moment
+		cluster.CodeMapOlder:
+		// CodeMapOlder means that the node has a newer map than the request refers to. The master
+		// will have that map in a moment.
 		return true
-	case cluster.CodeNotMaster: // it was away during a change of master, and fetches the newest map by itself
+	case cluster.CodeNotMaster:
+		// A node returns this code if it missed a change of master. It fetches the newest map by
+		// itself, so a retry may succeed.
 		return isFromNode(err)
 	}
-	// The node has an older map than the order names, because it was restarted while the map was
-	// delivered. The reconciler repeats that.
+	// A StampError means that the node has an older map than the request refers to, because the node
+	// was restarted during the delivery. The master's reconciler delivers the map again.
 	return errors.As(err, new(*rpc.StampError))
 }
 
-// isFromNode reports whether the code of an error comes from a call to a node. rpc names the node in those.
+// isFromNode reports whether the error code of err comes from a call to a node. Package rpc sets the
+// Node field of such errors.
 func isFromNode(err error) bool {
 	e, ok := errors.AsType[*cluster.Error](err)
 	return ok && e.Node != ""
 }
 
-// AwaitChannel waits for a channel; its error is the reason why ctx ended first.
+// AwaitChannel waits until it can receive from the channel. If ctx is done first, it returns the cause
+// of the cancellation.
 func AwaitChannel[T any](ctx context.Context, came <-chan T) error {
 	select {
 	case <-came:
@@ -87,18 +98,21 @@ func AwaitChannel[T any](ctx context.Context, came <-chan T) error {
 	}
 }
 
-// Raft's voters follow the map in the background. A promotion waits for that up to RaftLimit, and a
-// loss of role up to VotesLimit.
+// Raft's set of voters is updated in the background to match the map. A promotion waits up to RaftLimit
+// for the update, and a job that revokes a role waits up to VotesLimit. votesPause is the polling
+// interval.
 const (
 	RaftLimit  = 10 * time.Second
 	VotesLimit = 30 * time.Second
 	votesPause = 5 * time.Millisecond
 )
 
-// AwaitRaft waits until wrong returns nil for the voters. After the limit it returns the error.
+// AwaitRaft polls the current set of voters until the check function wrong returns nil for it. If that
+// has not happened within limit, AwaitRaft returns the last error.
 func (r *Run) AwaitRaft(ctx context.Context, limit time.Duration, wrong func(roles.View) error) error {
 	end := time.Now().Add(limit)
-	return task.Retry(ctx, task.Backoff{First: votesPause, Max: votesPause}, func() (bool, error) { // raft does not report when a configuration takes effect
+	// Poll, because raft sends no notification when a new configuration takes effect.
+	return task.Retry(ctx, task.Backoff{First: votesPause, Max: votesPause}, func() (bool, error) {
 		v := r.Master.Voting(ctx)
 		err := errors.New("raft's configuration cannot be read")
 		if slices.Contains(v.RaftVoters, v.Leader) {
@@ -111,11 +125,13 @@ func (r *Run) AwaitRaft(ctx context.Context, limit time.Duration, wrong func(rol
 	})
 }
 
-// RetryWhile repeats a call while repeats accepts its error, and begins none after limit. It
-// returns the last error, also if ctx ends.
+// RetryWhile retries call as long as it fails with an error for which repeats returns true. It waits
+// for pause between attempts, and stops retrying once limit has elapsed. It returns the error of the
+// last attempt, even if ctx is canceled.
 func RetryWhile(ctx context.Context, limit, pause time.Duration, repeats func(error) bool, call func() error) (last error) {
 	end := time.Now().Add(limit)
-	_ = task.Retry(ctx, task.Backoff{First: pause, Max: pause}, func() (bool, error) { // the node's answer says more than the end of ctx
+	// Ignore the context error from Retry: the node's last error is more informative.
+	_ = task.Retry(ctx, task.Backoff{First: pause, Max: pause}, func() (bool, error) {
 		last = call()
 		return last == nil || !repeats(last) || !time.Now().Before(end), nil
 	})

@@ -9,23 +9,24 @@ import (
 	"rolekey/masterd/state"
 )
 
-// To cancel a job, its status is set to canceling. The log decides whether that came in
-// time: a job's commit sets the status to running, and the state refuses that commit if
-// the status is canceling. So a job that is canceling and has committed nothing never
-// will. Such a job only has to be marked as canceled, and stopped
-// if it is running.
+// A job is canceled by setting its status to "canceling". The order of entries in the raft log decides
+// whether the cancellation came in time: the commit of a job's change sets the status to "running", and
+// the state refuses that commit if the status is "canceling". So a canceling job that has not committed
+// a change never will. It only has to be marked as canceled, and stopped if it is running.
 
-// CancelingUpdate returns the update that asks for the end of a job.
+// CancelingUpdate returns the job update that requests the cancellation of job id.
 func CancelingUpdate(id int64) state.JobUpdate {
 	return state.JobUpdate{ID: id, Status: state.JobCanceling}
 }
 
-// Cancelable returns why a job cannot be canceled any more, or nil.
+// Cancelable returns nil if job id can still be canceled, and otherwise an error that explains why not.
 func Cancelable(s *state.State, id int64) error {
 	switch j := s.Jobs[id]; {
 	case j == nil:
 		return cluster.Errorf(cluster.CodeNotFound, "Job %d not found", id)
-	case !j.Status.Ended() && ops.HasTrait(j, ops.RollsBack): // a renewal goes back to the old keys while it can
+	case !j.Status.Ended() && ops.HasTrait(j, ops.RollsBack):
+		// A key renewal can be canceled even after its commit: it rolls back to the old keys if that is
+		// still possible.
 		return nil
 	case j.Status.Ended() || j.HasCommitted():
 		return cluster.Errorf(cluster.CodeConflict, "Job %d is no longer waiting in the queue", id)
@@ -36,11 +37,11 @@ func Cancelable(s *state.State, id int64) error {
 // IsCancelPending reports whether a job is being canceled and will never commit.
 func IsCancelPending(j *state.Job) bool { return j.Status == state.JobCanceling && !j.HasCommitted() }
 
-// ErrCanceled is why the work for a canceled job stops.
+// ErrCanceled is the error with which the work on a canceled job stops.
 var ErrCanceled = errors.New("the job is canceled")
 
-// finishCancellations marks the jobs whose cancellation is pending as canceled, until ctx ends. If one of them is running,
-// RunJob stops it.
+// finishCancellations watches the state until ctx is done, and marks each job with a pending
+// cancellation as canceled. If such a job is running, RunJob stops it.
 func (r *Runner) finishCancellations(ctx context.Context) error {
 	for {
 		changed := r.master.Watch()
@@ -52,6 +53,7 @@ func (r *Runner) finishCancellations(ctx context.Context) error {
 				return err
 			}
 		}
+
 		if err := AwaitChannel(ctx, changed); err != nil {
 			return err
 		}
@@ -64,7 +66,8 @@ func isOver(s *state.State, id int64) bool {
 	return j == nil || j.Status.Ended() || IsCancelPending(j)
 }
 
-// IsCanceling reports whether the job must end before its next operation.
+// IsCanceling reports whether cancellation of the job has been requested, so that it must stop before
+// its next operation.
 func (r *Run) IsCanceling() bool {
 	j := r.State().Jobs[r.Job.ID]
 	return j != nil && j.Status == state.JobCanceling

@@ -12,23 +12,25 @@ import (
 	"rolekey/masterd/state"
 )
 
-// StepCommitted is the step of a job whose data is a Checkpoint.
+// StepCommitted is the value of Job.Step after an operation has committed its change. Job.Data then
+// holds a Checkpoint.
 const StepCommitted = "committed"
 
-// Checkpoint is what a commit records about the steps that are left. It is stored as one JSON
-// object, which also has the members of its notes.
+// Checkpoint records the steps that remain after an operation's commit, so that another master can
+// resume them. It is stored as one JSON object, into which the fields of the structs passed to AddNote
+// are merged.
 type Checkpoint struct {
 	Op      int          `json:"op"`
-	Node    state.Node   `json:"node,omitzero"` // as it was before the commit; zero: the operation is about the cluster
+	Node    state.Node   `json:"node,omitzero"` // target node before the commit; zero for a cluster-wide operation
 	Steps   []roles.Step `json:"steps"`
 	Results [][2]string  `json:"results"`
 
 	notes  []any
 	stored json.RawMessage
-	failed error // of the steps that have run
+	failed error // joined errors of the steps that have run so far
 }
 
-// NewCheckpoint returns a checkpoint of the running operation with these steps and no results.
+// NewCheckpoint returns a checkpoint for the running operation, with the given steps and no results.
 func (r *Run) NewCheckpoint(steps ...roles.StepKind) *Checkpoint {
 	left := &Checkpoint{Op: r.Index, Results: [][2]string{}}
 	for _, kind := range steps {
@@ -40,12 +42,13 @@ func (r *Run) NewCheckpoint(steps ...roles.StepKind) *Checkpoint {
 // AddStep appends a step.
 func (c *Checkpoint) AddStep(kind roles.StepKind) { c.Steps = append(c.Steps, roles.Step{Kind: kind}) }
 
-// AddNote adds a struct with what steps need to know. The state shows it, so it must not contain
-// a secret. The names of its members must differ from those of all other notes.
+// AddNote stores a struct with data that the steps need in the checkpoint. Readers of the state can see
+// the struct, so it must not contain a secret. Its JSON field names must differ from those of the other
+// added structs.
 func (c *Checkpoint) AddNote(note any) { c.notes = append(c.notes, note) }
 
-// ReadNote returns a note from the stored form, so a step sees the same on every master. Its
-// members are zero if the note was not added.
+// ReadNote returns the struct of type T that AddNote stored in c, or the zero value if none was added.
+// It decodes the stored JSON, so a step sees the same data on every master.
 func ReadNote[T any](c *Checkpoint) (note T, err error) {
 	if json.Unmarshal(c.stored, &note) != nil {
 		return note, ops.ErrUnreadable
@@ -56,11 +59,13 @@ func ReadNote[T any](c *Checkpoint) (note T, err error) {
 // IsCanceled reports whether an earlier step has ended with ErrCanceled.
 func (c *Checkpoint) IsCanceled() bool { return errors.Is(c.failed, ErrCanceled) }
 
-// encode sets the stored form, unless there is one.
+// encode marshals the checkpoint and its notes into one JSON object in c.stored. It does nothing if
+// c.stored is already set.
 func (c *Checkpoint) encode() error {
 	if c.stored != nil {
 		return nil
 	}
+
 	c.Node = stripNode(c.Node)
 	var members [][]byte
 	for _, part := range append([]any{c}, c.notes...) {
@@ -72,11 +77,13 @@ func (c *Checkpoint) encode() error {
 			members = append(members, inner)
 		}
 	}
+
 	c.stored = fmt.Appendf(nil, "{%s}", bytes.Join(members, []byte(",")))
 	return nil
 }
 
-// loadCheckpoint returns the steps that an earlier master has left of this operation, or nil.
+// loadCheckpoint returns the checkpoint that an earlier run of the job committed for the current
+// operation, or nil if there is none.
 func (r *Run) loadCheckpoint() *Checkpoint { return decodeCheckpoint(r.Job, r.Index) }
 
 func decodeCheckpoint(j *state.Job, op int) *Checkpoint {
@@ -87,7 +94,8 @@ func decodeCheckpoint(j *state.Job, op int) *Checkpoint {
 	return &left
 }
 
-// resumeOperation continues an operation whose commit an earlier master made.
+// resumeOperation continues an operation that committed its change before a change of master or a
+// suspension. It publishes the map again and runs the steps of the checkpoint left.
 func (r *Run) resumeOperation(ctx context.Context, op Operation, left *Checkpoint) (json.RawMessage, error) {
 	if op.onResume != nil {
 		if err := op.onResume(r, left); err != nil {
@@ -102,12 +110,14 @@ func (r *Run) resumeOperation(ctx context.Context, op Operation, left *Checkpoin
 	return r.RunSteps(ctx, left)
 }
 
-// RunSteps runs the steps that follow the publication of the map. If one of them fails, the
-// change is in force all the same. It skips steps that only a later release knows.
+// RunSteps runs the steps of the checkpoint left, after the map has been published, and returns the
+// operation's result. If a step fails, the remaining steps still run and the change stays in force.
+// Unknown steps, which a later release may have stored, are skipped.
 func (r *Run) RunSteps(ctx context.Context, left *Checkpoint) (json.RawMessage, error) {
 	if err := left.encode(); err != nil {
 		return nil, err
 	}
+
 	for _, s := range left.Steps {
 		if step, ok := r.table.findStep(s.Kind); ok {
 			left.failed = errors.Join(left.failed, step.Run(ctx, r, left))
@@ -116,6 +126,7 @@ func (r *Run) RunSteps(ctx context.Context, left *Checkpoint) (json.RawMessage, 
 			return nil, ctx.Err()
 		}
 	}
+
 	if left.failed != nil {
 		return nil, left.failed
 	}

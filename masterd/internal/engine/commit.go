@@ -14,21 +14,23 @@ import (
 // job's progress are committed together; u is nil in a dry run. A Command may be called more than once.
 type Command func(u *state.JobUpdate) (kind string, body any)
 
-// UpdateOnly is the Command of an operation that changes the state in its steps, or not at all.
+// UpdateOnly is a Command that commits only the job update u. It is for operations that change the
+// state in their later steps, or not at all.
 func UpdateOnly(u *state.JobUpdate) (kind string, body any) { return state.KindJobUpdate, *u }
 
-// Change commits a command for the actor of the job, and publishes the map that it yields.
+// Change commits a raft command on behalf of the job's submitter, and publishes the resulting map.
 func (r *Run) Change(ctx context.Context, kind string, body any) (Spread, error) {
 	return r.Master.Change(ctx, kind, body, r.Job.Actor, r.Job.RequestID)
 }
 
-// Commit commits one command together with the steps that are left, runs these, and returns the result
-// of the operation. An error does not mean that nothing has changed: the publication or a step may
-// have failed after the commit.
+// Commit commits command and the checkpoint left in one raft entry, runs the checkpoint's steps, and
+// returns the result of the operation. An error does not mean that nothing has changed: publishing the
+// map or running a step may have failed after the commit.
 func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (json.RawMessage, error) {
 	if err := left.encode(); err != nil {
 		return nil, err
 	}
+
 	build := func() (string, any) {
 		u := r.BuildUpdate()
 		u.Status = state.JobRunning
@@ -36,22 +38,26 @@ func (r *Run) Commit(ctx context.Context, left *Checkpoint, command Command) (js
 		u.Data = left.stored
 		return command(&u)
 	}
+
 	r.WarnOfCommand(build)
-	kind, body := build() // after the warnings, so that the update includes them
+	// Build the command after the warnings are logged, so that its job update includes them.
+	kind, body := build()
 	if _, err := r.commitAndReport(ctx, kind, body); err != nil {
 		r.noteRefusal(err)
 		return nil, err
 	}
+
 	return r.RunSteps(ctx, left)
 }
 
-// CommitPhase commits the change of one phase of a step, with the log lines collected so far.
+// CommitPhase commits a further command from within a step. The function body builds the command's body
+// around the pending job update, which holds the log lines collected so far.
 func (r *Run) CommitPhase(ctx context.Context, kind string, body func(*state.JobUpdate) any) (Spread, error) {
 	return r.commitAndReport(ctx, kind, body(new(r.BuildUpdate())))
 }
 
-// commitAndReport commits a command that carries the pending update of the job. It begins the next
-// update with the nodes that the change has reached.
+// commitAndReport commits a command that carries the job's pending update, and then clears that update.
+// If the command produced a new map, it records in the next update which nodes the map has reached.
 func (r *Run) commitAndReport(ctx context.Context, kind string, body any) (Spread, error) {
 	spread, err := r.Change(ctx, kind, body)
 	if err != nil {
@@ -59,15 +65,15 @@ func (r *Run) commitAndReport(ctx context.Context, kind string, body any) (Sprea
 	}
 	r.ClearUpdate()
 	r.repeated = nil
-	if spread.All > 0 { // else there is no new map
+	if spread.All > 0 { // All is 0 if the command produced no new map
 		r.ReportSpread(spread)
 	}
 	return spread, nil
 }
 
-// BuildFinalUpdate returns the update for an operation that has nothing left to do after its one
-// commit. It goes into that commit, so that the next master does not repeat the
-// operation.
+// BuildFinalUpdate returns a job update that marks the current operation as successful with the given
+// result. An operation that has no work left after its single commit includes this update in that
+// commit, so that the next master does not repeat the operation.
 func (r *Run) BuildFinalUpdate(result json.RawMessage) *state.JobUpdate {
 	u := r.BuildUpdate()
 	u.Status = state.JobRunning
@@ -76,17 +82,19 @@ func (r *Run) BuildFinalUpdate(result json.RawMessage) *state.JobUpdate {
 	return &u
 }
 
-// CommitCluster is Commit for a change that concerns no single node. It also runs the hooks, and in a
-// dry run only checks the change.
+// CommitCluster is like Commit, but for a cluster-wide change that has no target node. It also runs the
+// pre and post hooks. In a dry run it only checks the change.
 func (r *Run) CommitCluster(
 	ctx context.Context, kind string, left *Checkpoint, body func(*state.JobUpdate) any,
 ) (json.RawMessage, error) {
 	if r.DryRun {
 		return r.DryRunCluster(kind, left, body(nil))
 	}
+
 	if err := r.PrepareCommit(ctx, nil, false); err != nil {
 		return nil, err
 	}
+
 	left.Steps = append(left.Steps, MakePostStep(cluster.NodeID{}))
 	result, err := r.Commit(ctx, left, func(u *state.JobUpdate) (string, any) { return kind, body(u) })
 	if err != nil {
@@ -95,7 +103,8 @@ func (r *Run) CommitCluster(
 	return result, nil
 }
 
-// DryRunCluster checks a change of the whole cluster, and says what it would do.
+// DryRunCluster checks that the state would accept a cluster-wide command, and logs what the steps of
+// the checkpoint left would do. It returns the checkpoint's results.
 func (r *Run) DryRunCluster(kind string, left *Checkpoint, body any) (json.RawMessage, error) {
 	if err := r.CheckCommand(kind, body); err != nil {
 		return nil, ops.AsPrereq(err)
@@ -109,15 +118,17 @@ func (r *Run) DryRunCluster(kind string, left *Checkpoint, body any) (json.RawMe
 	return json.Marshal(left.Results)
 }
 
-// LogUnchanged ends the plan of a dry run.
+// LogUnchanged logs the closing line of a dry run, which states that nothing was changed.
 func (r *Run) LogUnchanged() { r.Log(" - INFO: Dry run: nothing was changed.") }
 
-// WarnOfCommand logs the side effects of a command. Commit and CheckCommand call it.
+// WarnOfCommand logs warnings about the side effects of a raft command. Commit and CheckCommand call
+// it.
 func (r *Run) WarnOfCommand(command func() (kind string, body any)) {
 	r.table.WarnOfCommand(r, command)
 }
 
-// CheckCommand returns the error with which the state would refuse a command, for a dry run.
+// CheckCommand checks a command for a dry run, without committing it. It logs warnings about side
+// effects, and returns the error with which the state would refuse the command, or nil.
 func (r *Run) CheckCommand(kind string, body any) error {
 	r.WarnOfCommand(func() (string, any) { return kind, body })
 	_, err := state.Propose(r.State(), kind, body, state.Meta{Time: r.Now()})
@@ -125,7 +136,8 @@ func (r *Run) CheckCommand(kind string, body any) error {
 	return err
 }
 
-// SimulateCommand returns the state after a command, or the present one if it is refused.
+// SimulateCommand returns the state that a command would produce, without committing it. If the command
+// would be refused, it returns the current state.
 func (r *Run) SimulateCommand(kind string, body any) *state.State {
 	s := r.State()
 	if c, err := state.Propose(s, kind, body, state.Meta{Time: r.Now()}); err == nil {

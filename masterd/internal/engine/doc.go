@@ -1,32 +1,40 @@
-// Package engine runs the replicated jobs of the cluster on the elected master. It has the queue,
-// the log of a job, hooks, cancellation and resumption. What an operation does is in a [Table].
+// Package engine runs the cluster's replicated jobs on the elected master. It implements the job queue,
+// job logs, hooks, cancellation and resumption. The operations that jobs consist of are defined
+// elsewhere, and passed to the engine in a [Table].
 //
 // # Plan, commit, steps
 //
 // A job is a record in the replicated state, and a [Run] is one attempt to carry it out. An operation
 // that changes the cluster has three parts:
 //
-//  1. Its plan checks the request against the state. [Run.PrepareCommit] runs the pre hooks.
+//  1. Its plan, a function of type [Plan], checks the request against the state. [Run.PrepareCommit]
+//     runs the pre hooks.
 //  2. [Run.Commit] commits the change. The same raft entry stores a [Checkpoint] with the steps that
-//     are left. The master publishes the new map, and a [Spread] says which nodes enforce it.
-//  3. The steps do the rest, such as destroying a demoted node's keys, and end with the post hooks.
-//     If one fails, the change stays in force.
+//     remain. The master publishes the new map, and a [Spread] reports which nodes enforce it.
+//  3. The steps do the remaining work, such as destroying a demoted node's keys, and end with the
+//     post hooks. If a step fails, the change stays in force.
 //
-// Because change and checkpoint are one entry, the next master finds either both or neither. So it
-// either plans again or resumes the steps, and never commits the change twice. It runs all steps of
-// the stored checkpoint, even those that had ended, so each must be safe to repeat.
+// The change and the checkpoint are in one raft entry, so after a failover the next master finds
+// either both or neither. It either resumes the steps or plans again, and never commits the change
+// twice. It runs all steps of the stored checkpoint, even those that had already finished, so each
+// step must be safe to repeat.
 //
 // # Order and cancellation
 //
-// Jobs run one at a time, in the order of their numbers, but a revocation by root overtakes other
-// jobs (order.go). It cancels those overtaken jobs that could undo it (overtaken.go). A job can be
-// canceled until it has committed something; then it goes on to the end of its operation.
+// Jobs run one at a time, in the order of their IDs. However, a revocation submitted by root on the
+// master runs ahead of other jobs (order.go), which are then called overtaken. The revocation cancels
+// the overtaken jobs that could undo it (overtaken.go). A job can be canceled until it has committed
+// a change. After that, it continues to the end of its current operation.
 //
 // # The end of a job
 //
-// After the operations, the engine waits for the nodes' services to follow the change (Table.Settle).
-// If a node has lost its role, it asks the others what is left of that node's access (survey.go). A
-// slow survey continues beside the following jobs.
+// After the job's operations, the engine waits until the services on the nodes have applied the
+// change (Table.Settle). If a node has lost its role, the engine then runs a survey: it asks the other
+// nodes what is left of that node's access (survey.go). A survey that would delay a revocation
+// continues in the background while later jobs run.
 //
-// A Runner belongs to one term of one master; Run is called once.
+// A job reports problems as findings. A finding is open if it makes the job incomplete, and advisory
+// otherwise.
+//
+// A Runner belongs to one term of one master, and [Runner.Run] is called once.
 package engine

@@ -14,11 +14,12 @@ import (
 	"rolekey/rpc"
 )
 
-// stepHooks is the post phase, the last step of an operation. If a master dies during
-// it, the next one runs all of it again.
+// stepHooks is the last step of an operation, which runs the post hooks. If the master dies during this
+// step, the next master runs all post hooks again.
 const stepHooks roles.StepKind = "hooks"
 
-// MakePostStep returns the step of the post phase; the zero node stands for the cluster.
+// MakePostStep returns the step that runs the post hooks of an operation on node id. For a cluster-wide
+// operation, id is zero.
 func MakePostStep(id cluster.NodeID) roles.Step {
 	return roles.Step{Kind: stepHooks, Node: id}
 }
@@ -28,7 +29,8 @@ func runHooksStep(ctx context.Context, r *Run, left *Checkpoint) error {
 	return nil
 }
 
-// describeHook describes the running operation for its hooks; ok is false if none run.
+// describeHook returns the description of the running operation that is passed to hook scripts. n is
+// the target node, or nil for a cluster-wide operation. ok is false if no hooks should run.
 func (r *Run) describeHook(n *state.Node) (op hooks.Op, ok bool) {
 	declared, known := r.table.findOperation(opcode.ID(r.Body()))
 	if !known || r.DryRun || r.ignoresHooks() {
@@ -37,6 +39,7 @@ func (r *Run) describeHook(n *state.Node) (op hooks.Op, ok bool) {
 	if op, ok = declared.hook(r, n); !ok {
 		return op, false
 	}
+
 	vars := map[string]string{}
 	maps.Copy(vars, op.Vars)
 	if n != nil {
@@ -46,13 +49,15 @@ func (r *Run) describeHook(n *state.Node) (op hooks.Op, ok bool) {
 	return op, true
 }
 
-// ignoresHooks reports whether root has asked for this revocation without hooks.
+// ignoresHooks reports whether the job is a revocation for which root on the master has requested that
+// hooks be skipped.
 func (r *Run) ignoresHooks() bool {
 	return r.IgnoreHooks && r.Job.IsRootRevocation()
 }
 
-// PrepareCommit does what precedes the commit of an operation. If it fails, the operation has changed
-// nothing yet.
+// PrepareCommit runs the pre hooks and cancels the waiting jobs that must not run after this one. n is
+// the target node, or nil; loses is true if n is losing its role. If PrepareCommit fails, the operation
+// has not made its change.
 func (r *Run) PrepareCommit(ctx context.Context, n *state.Node, loses bool) error {
 	if r.ignoresHooks() {
 		r.Log(" - INFO: No hooks run for this change, as requested")
@@ -63,20 +68,25 @@ func (r *Run) PrepareCommit(ctx context.Context, n *state.Node, loses bool) erro
 	return r.CancelOvertaken(ctx)
 }
 
-// runPreHooks runs the pre phase. Its error is a veto. It runs once, however often the operation is planned.
+// runPreHooks runs the pre hooks, and returns an error if a hook vetoes the operation. If loses is
+// true, node n is losing its role and runs no hooks. The hooks run only once, even if the operation is
+// planned again.
 func (r *Run) runPreHooks(ctx context.Context, n *state.Node, loses bool) error {
 	op, ok := r.describeHook(n)
 	if !ok || r.idle != nil {
 		return nil
 	}
+
 	if loses {
 		op.Nodes = slices.DeleteFunc(op.Nodes, func(id cluster.NodeID) bool { return id == n.UUID })
 	}
+
 	r.idle = new(hooks.Idle)
 	report := r.Master.Hooks(ctx, hooks.Call{Op: op, Phase: rpc.HooksPre, Idle: r.idle})
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	veto := report.Veto()
 	if veto != nil && r.Job.IsSyncDemotion() {
 		r.ReportWarning("veto-ignored", nil, "Ganeti has demoted the node already, so no hook can stop that: "+veto.Error())
@@ -88,15 +98,18 @@ func (r *Run) runPreHooks(ctx context.Context, n *state.Node, loses bool) error 
 	return veto
 }
 
-// RunPostHooks runs the post phase, whose scripts cannot stop the change.
+// RunPostHooks runs the post hooks of the current operation. Their failures are reported as warnings,
+// and cannot stop the change.
 func (r *Run) RunPostHooks(ctx context.Context, n *state.Node) {
 	if n.UUID.IsZero() {
 		n = nil
 	}
+
 	op, ok := r.describeHook(n)
 	if !ok {
 		return
 	}
+
 	c := hooks.Call{Op: op, Phase: rpc.HooksPost, After: map[string]string{}, Idle: r.idle}
 	if n != nil {
 		if now := r.State().Node(n.UUID); now != nil {

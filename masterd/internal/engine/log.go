@@ -11,7 +11,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Log appends a line to the job's log, unless an outdated plan of the operation has written it.
+// Log appends a line to the job's log. If the operation is being planned again, lines that an earlier
+// attempt already logged are skipped.
 func (r *Run) Log(text string) {
 	if r.repeated[text] {
 		return
@@ -28,7 +29,7 @@ func (r *Run) LogOnce(line string) {
 	}
 }
 
-// LogDryRun tells what a dry run does not do.
+// LogDryRun logs an action that the dry run skips. text completes the phrase "Dry run: would".
 func (r *Run) LogDryRun(text string) { r.Log(" - INFO: Dry run: would " + text) }
 
 // AddProgress adds a line about a phase to the job's progress.
@@ -37,14 +38,14 @@ func (r *Run) AddProgress(format string, args ...any) {
 	r.Update.Progress = append(r.Update.Progress, safetext.Shorten(text, state.MaxLogText))
 }
 
-// AddPhaseProgress adds a line to the job's progress: how many nodes a phase has reached, and
-// which it has not.
+// AddPhaseProgress adds a progress line that reports on how many nodes a phase succeeded. asked is the
+// total number of nodes, and missed lists the nodes on which it did not succeed.
 func (r *Run) AddPhaseProgress(phase string, asked int, missed []string) {
 	slices.Sort(missed)
 	r.AddProgress("%s", strings.Join(append([]string{fmt.Sprintf("%s: %d of %d nodes", phase, asked-len(missed), asked)}, missed...), "; "))
 }
 
-// FlushLog commits what Update has collected.
+// FlushLog commits the log lines and other job changes collected in r.Update, and then clears them.
 func (r *Run) FlushLog(ctx context.Context) error {
 	u := r.BuildUpdate()
 	_, err := r.Change(ctx, state.KindJobUpdate, u)
@@ -52,16 +53,18 @@ func (r *Run) FlushLog(ctx context.Context) error {
 	return err
 }
 
-// ClearUpdate empties Update after a commit.
+// ClearUpdate resets r.Update after a commit. It keeps only the job ID and the statuses and results of
+// the operations.
 func (r *Run) ClearUpdate() {
 	u := r.Update
 	r.Update = state.JobUpdate{ID: u.ID, OpStatus: u.OpStatus, OpResult: u.OpResult}
 }
 
-// MaxNamed is the number of nodes that a result names as incomplete.
+// MaxNamed is the maximum number of nodes that are listed by name in a job's result or in a message.
 const MaxNamed = 40
 
-// LimitNames returns the first names of nodes, and then the number of the others.
+// LimitNames truncates a list of node names to limit entries. If it drops any, it appends an entry "N
+// more nodes".
 func LimitNames(names []string, limit int) []string {
 	if len(names) <= limit {
 		return names
@@ -69,10 +72,10 @@ func LimitNames(names []string, limit int) []string {
 	return append(slices.Clone(names[:limit]), fmt.Sprintf("%d more nodes", len(names)-limit))
 }
 
-// JoinNodes lists at most MaxNamed nodes.
+// JoinNodes joins up to MaxNamed node names with commas, followed by the number of omitted nodes.
 func JoinNodes(names []string) string { return strings.Join(LimitNames(names, MaxNamed), ", ") }
 
-// FormatExpiry formats the time at which something expires; nil stands for never.
+// FormatExpiry formats an expiry time for messages. A nil t means that there is no expiry.
 func FormatExpiry(t *time.Time) string {
 	if t == nil {
 		return "no bound"

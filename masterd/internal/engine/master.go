@@ -18,13 +18,13 @@ import (
 	"rolekey/rpc"
 )
 
-// Master is the elected master, as jobs use it. No method is optional.
+// Master is the interface through which jobs use the elected master. No method is optional.
 type Master interface {
 	Publisher
 	Backend
 }
 
-// Backend is all of the master but the publication of maps.
+// Backend contains all methods of Master except those that commit changes and publish maps.
 type Backend interface {
 	Nodes
 	access.Lister
@@ -38,65 +38,70 @@ type Backend interface {
 	Now() time.Time
 	// IsClockAgreed reports whether the clocks of most nodes are known to agree with Now.
 	IsClockAgreed() bool
-	// DescribeTrust returns the entry for a node whose services are late, with the ends of its leases.
-	// If the node answers and has confirmed the newest map, both times are that of its last
-	// confirmation, by which its trust in older maps had ended.
+	// DescribeTrust returns an entry for the job's list of unreachable nodes, for a node n whose
+	// services have not applied a change. The entry holds the times at which the node's RPC and SSH
+	// leases expire. If answers is true and n has confirmed the newest map, both are set to the time of
+	// its last confirmation, because by then it had stopped trusting older maps.
 	DescribeTrust(n *state.Node, answers bool) state.Unreachable
 	// Dismiss delivers the newest map to a node that has been removed.
 	Dismiss(ctx context.Context, gone *state.Node) error
-	// Voting returns who votes in the map and in raft, and who answers now.
+	// Voting returns the voters according to the map and according to raft, and which nodes currently
+	// respond.
 	Voting(ctx context.Context) roles.View
 	// Verify checks the cluster, passes each line of its report to tell, and returns what it found.
 	Verify(ctx context.Context, op json.RawMessage, tell func(line string)) (verify.Report, error)
-	// Hooks has nodes run the administrator's scripts.
+	// Hooks runs the administrator's hook scripts on the nodes, and returns their results.
 	Hooks(ctx context.Context, c hooks.Call) hooks.Report
-	// ListKeySources returns the nodes whose sshd also accepts keys that no file lists.
+	// ListKeySources returns the nodes whose sshd also accepts keys from sources other than key files.
 	ListKeySources() []cluster.Name
 	// Audit writes an event to the master's audit log.
 	Audit(e audit.Event)
 }
 
-// Publisher changes the replicated state, and delivers its maps.
+// Publisher commits changes to the replicated state, and delivers the resulting maps to the nodes.
 type Publisher interface {
 	// Change commits a command and publishes the map that it yields.
 	Change(ctx context.Context, kind string, body any, actor, request string) (Spread, error)
-	// Republish delivers the newest map again and reports who holds it.
+	// Republish delivers the newest map again, and reports which nodes have it.
 	Republish(ctx context.Context) (Spread, error)
-	// Redistribute does the same with the whole roster, and has the nodes rewrite the
-	// files that they derive from map and roster.
+	// Redistribute is like Republish, but also delivers the whole roster, and makes the nodes rewrite
+	// the files that they derive from the map and the roster.
 	Redistribute(ctx context.Context) (Spread, error)
 	// Confirm is a cheaper Republish: it asks only the nodes that have not confirmed the newest map.
 	Confirm(ctx context.Context) (Spread, error)
 }
 
-// Nodes makes calls to single nodes.
+// Nodes contains the calls that the master makes to individual nodes.
 type Nodes interface {
 	verify.GrantAsker
 	verify.KeyFinder
 	verify.Locker
 
-	// Answers returns nil if a node answers with its version, else why it does not.
+	// Answers requests the node's version to check that the node is reachable. It returns nil if the
+	// node responds.
 	Answers(ctx context.Context, node cluster.NodeID) error
-	// AnswersAt does the same at an address that the node may not have yet.
+	// AnswersAt is like Answers, but contacts the node at addr, which need not be one of its recorded
+	// addresses yet.
 	AnswersAt(ctx context.Context, node cluster.NodeID, addr netip.Addr) error
-	// KeyCreate has a node make its candidate keys, and install the certificate if the
-	// request contains one.
+	// KeyCreate asks a node to generate its master candidate keys, and to install the certificate if
+	// the request contains one.
 	KeyCreate(ctx context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error)
-	// KeyDestroy has a node destroy its candidate keys.
+	// KeyDestroy asks a node to destroy its master candidate keys.
 	KeyDestroy(ctx context.Context, node cluster.NodeID) (rpc.KeyDestroyReply, error)
-	// SSHSettle has a node wait until no SSH login is undecided.
+	// SSHSettle asks a node to wait until the SSH logins in progress have succeeded or failed.
 	SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error)
-	// Inspect asks a node for its present state.
+	// Inspect asks a node for its current state.
 	Inspect(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error)
-	// CertPrepare has a node make its next keys. CertInstall has it use the certificates
-	// that were issued for them.
+	// CertPrepare asks a node to generate its next keys. CertInstall asks it to start using the
+	// certificates that were issued for those keys.
 	CertPrepare(ctx context.Context, node cluster.NodeID, r rpc.CertPrepareRequest) (rpc.CertPrepareReply, error)
 	CertInstall(ctx context.Context, node cluster.NodeID, r rpc.CertInstallRequest) (rpc.CertInstallReply, error)
-	// Repair has a node correct its own files.
+	// Repair asks a node to repair its local files.
 	Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error)
 	// Alive returns nil if a candidate's masterd answers with the certificate in the map.
 	Alive(ctx context.Context, candidate cluster.NodeID) error
-	// DisableLines and KillLeftovers close what the revocation of SSH keys leaves open.
+	// DisableLines asks a node to comment out unmanaged authorized_keys lines that contain revoked SSH
+	// keys. KillLeftovers asks it to kill the processes that sessions of revoked keys left running.
 	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
 	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)
 }

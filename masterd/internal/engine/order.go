@@ -16,24 +16,26 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Jobs run in the order of their numbers, except while a revocation by root is active. Then
-// only root's own changes run, in their order. A job that is running is suspended, and is
-// later resumed as after a change of master. The order follows from the state alone, so
-// every master chooses the same job. A demotion by Ganeti's sync passes the same jobs as root's
-// revocations, but waits for these.
+// Jobs normally run in the order of their IDs. While a revocation submitted by root on the master is
+// active, only changes submitted by root run, in their order. Another job that is already running is
+// suspended, and is later resumed in the same way as after a change of master. The order depends only
+// on the state, so every master chooses the same job.
 //
-// Revocations also pass root's renewals. Root's other changes do not: they may change what a
-// renewal replaces.
+// A demotion by "rolekey ganeti sync" overtakes the same jobs as root's revocations do, but waits for
+// those revocations.
+//
+// Revocations also overtake key renewals that root has submitted. Root's other changes do not, because
+// they may modify what a renewal replaces.
 
-// SuspendGrace is how long a job that has committed its change may go on before it is
-// suspended. Most jobs end within that time, and their hooks need not run twice. A renewal gets
-// no such time, because it takes many seconds in a large cluster.
+// SuspendGrace is how long a job that has committed its change may keep running before it is suspended
+// in favor of a revocation. Most jobs finish within that time, which avoids running their hooks twice.
+// A key renewal gets no grace period, because it takes many seconds in a large cluster.
 const SuspendGrace = time.Second
 
-// errSuspended is why the work for a job stops when a revocation goes first.
+// errSuspended is the cause with which a job's context is canceled when a revocation must run first.
 var errSuspended = errors.New("a revocation goes first")
 
-// NextJob returns the job that is to run, or nil.
+// NextJob returns the job that should run now, or nil if the queue is empty.
 func NextJob(s *state.State) *state.Job {
 	active := listQueue(s)
 	if len(active) == 0 {
@@ -42,9 +44,11 @@ func NextJob(s *state.State) *state.Job {
 	if len(active) == 1 {
 		return active[0]
 	}
+
 	if !slices.ContainsFunc(active, (*state.Job).IsRootRevocation) {
 		return chooseBesideSync(active)
 	}
+
 	own := passRenewals(slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsRootChange() }), (*state.Job).IsRootRevocation)
 	if i := slices.IndexFunc(own, func(j *state.Job) bool { return !isReporting(j) }); i > 0 && own[i].IsRootRevocation() {
 		return own[i]
@@ -52,12 +56,14 @@ func NextJob(s *state.State) *state.Job {
 	return own[0]
 }
 
-// listQueue returns the jobs that run or wait in the queue, in the order of their numbers.
+// listQueue returns the jobs that are running or waiting in the queue, ordered by ID.
 func listQueue(s *state.State) []*state.Job {
 	return slices.DeleteFunc(slices.Collect(s.ActiveJobs()), func(j *state.Job) bool { return IsCancelPending(j) || hasLeftQueue(j) })
 }
 
-// chooseBesideSync returns the job that is to run while root revokes nothing.
+// chooseBesideSync selects the next job when the queue holds no revocation by root on the master. This
+// is normally the oldest job. While a demotion by Ganeti sync is queued, only such demotions and root's
+// changes are eligible.
 func chooseBesideSync(active []*state.Job) *state.Job {
 	if !slices.ContainsFunc(active, (*state.Job).IsSyncDemotion) {
 		return active[0]
@@ -66,7 +72,8 @@ func chooseBesideSync(active []*state.Job) *state.Job {
 	return passRenewals(ordered, (*state.Job).IsSyncDemotion)[0]
 }
 
-// passRenewals leaves out the renewals if the first of the other jobs revokes.
+// passRenewals lets a revocation overtake key renewals. If revokes returns true for the first job that
+// is not a renewal, it returns queue without the renewals. Otherwise it returns queue unchanged.
 func passRenewals(queue []*state.Job, revokes func(*state.Job) bool) []*state.Job {
 	if others := slices.DeleteFunc(slices.Clone(queue), isRenewal); len(others) > 0 && revokes(others[0]) {
 		return others
@@ -74,19 +81,21 @@ func passRenewals(queue []*state.Job, revokes func(*state.Job) bool) []*state.Jo
 	return queue
 }
 
-// isRenewal reports whether a job only replaces keys or certificates. The short one that completes the
-// removal of a node does not count.
+// isRenewal reports whether j only replaces keys or certificates. It returns false for the short
+// renewal job that completes the removal of a node.
 func isRenewal(j *state.Job) bool {
 	return !j.HasOp(func(op opcode.Request) bool { return op.ID != opcode.ClusterRenewCrypto || op.AfterRemoval })
 }
 
-// isReporting reports whether a job has revoked the access of a person, and only waits for
-// nodes and hooks. The next revocation need not wait for that: the order of the changes stays.
+// isReporting reports whether j has already committed the revocation of a person's access, and is only
+// waiting for nodes and hooks. The next revocation may overtake such a job, since that does not reorder
+// the committed changes.
 func isReporting(j *state.Job) bool {
 	return len(j.Ops) == 1 && j.HasCommitted() && ops.HasTrait(j, ops.OnlyReportsAfterCommit) && j.IsRootRevocation()
 }
 
-// MustYield reports whether a running job must be suspended. A dry run suspends only one that yields.
+// MustYield reports whether the running job must be suspended so that a revocation can run first. The
+// dry run of a revocation suspends only jobs with the trait ops.Yields.
 func MustYield(s *state.State, running *state.Job) bool {
 	first := NextJob(s)
 	switch {
@@ -102,8 +111,8 @@ func MustYield(s *state.State, running *state.Job) bool {
 	})
 }
 
-// watchTurn returns a context that ends with errSuspended when the job must yield. stop ends
-// the goroutine behind it and waits for it.
+// watchTurn returns a context that is canceled with errSuspended when job id must be suspended. Calling
+// stop terminates the watching goroutine and waits for it to exit.
 func (r *Runner) watchTurn(ctx context.Context, id int64) (turn context.Context, stop func()) {
 	turn, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
@@ -119,11 +128,13 @@ func (r *Runner) watchTurn(ctx context.Context, id int64) (turn context.Context,
 	}
 }
 
-// awaitYield waits until a running job must be suspended, or ctx ends.
+// awaitYield blocks until the running job id must be suspended, and then returns nil. It returns an
+// error if ctx is done first.
 func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 	for graced := false; ; {
 		changed := r.master.Watch()
 		s := r.master.State()
+
 		var err error
 		switch j := s.Jobs[id]; {
 		case j == nil || !MustYield(s, j):
@@ -142,8 +153,9 @@ func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 
 func isSuspended(turn context.Context) bool { return errors.Is(context.Cause(turn), errSuspended) }
 
-// suspendJob records that a job waits. A commit of the job may still be under way. It precedes
-// this one in the log, so the next job sees its result.
+// suspendJob sets the status of a suspended job to "waiting", and logs the reason. An earlier commit of
+// the job may still be in flight. That commit precedes this update in the raft log, so the next job
+// sees its result.
 func (r *Runner) suspendJob(ctx context.Context, run *Run) error {
 	j := run.Job
 	r.log.Info("job suspended", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary))
@@ -153,14 +165,16 @@ func (r *Runner) suspendJob(ctx context.Context, run *Run) error {
 	}
 	line := state.LogLine{Op: run.Index, Text: " - INFO: This job waits for " + first + ", and continues afterwards"}
 	err := r.updateActive(ctx, j, state.JobUpdate{ID: j.ID, Status: state.JobWaiting, Log: []state.LogLine{line}})
-	if err == nil && run.IsCanceling() { // it cannot become waiting, so the update was refused
+	if err == nil && run.IsCanceling() {
+		// A job that is being canceled cannot change to "waiting", so the update was refused. Commit
+		// only the log line.
 		err = r.updateActive(ctx, j, state.JobUpdate{ID: j.ID, Log: []state.LogLine{line}})
 	}
 	return err
 }
 
-// markResumed records that a suspended job runs again. One that has committed nothing does so
-// with its commit.
+// markResumed sets the status of a suspended job back to "running". It skips a job that has not
+// committed a change yet, because that job's commit will set the status.
 func (r *Runner) markResumed(ctx context.Context, j *state.Job) error {
 	if j.Status != state.JobWaiting || !j.HasCommitted() {
 		return nil
@@ -168,7 +182,8 @@ func (r *Runner) markResumed(ctx context.Context, j *state.Job) error {
 	return r.updateActive(ctx, j, state.JobUpdate{ID: j.ID, Status: state.JobRunning})
 }
 
-// updateActive commits an update of a job, unless the job has ended or is being canceled.
+// updateActive commits the update u of job j. It is not an error if the state refuses the update
+// because the job has ended or is being canceled.
 func (r *Runner) updateActive(ctx context.Context, j *state.Job, u state.JobUpdate) error {
 	_, err := r.master.Change(withPerson(ctx, j), state.KindJobUpdate, u, j.Actor, j.RequestID)
 	switch {
@@ -180,7 +195,8 @@ func (r *Runner) updateActive(ctx context.Context, j *state.Job, u state.JobUpda
 	return fmt.Errorf("update job %d: %w", j.ID, err)
 }
 
-// isTooLate reports whether an update was refused because of the job's present status.
+// isTooLate reports whether err means that a job update was refused because the job's current status
+// does not allow it, or the job is gone.
 func isTooLate(err error) bool {
 	c := cluster.CodeOf(err)
 	return c == cluster.CodeConflict || c == cluster.CodeNotFound

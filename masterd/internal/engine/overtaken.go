@@ -15,9 +15,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A revocation cancels the waiting jobs that would undo it, and those of a person who loses
-// the permission for them. It does so before its commit, so that no later master runs them,
-// and again at its end, because it may have had nothing to commit.
+// A revocation cancels the waiting jobs that would undo it, and the waiting jobs of a person whose
+// permission it lowers or removes. It cancels them before its commit, so that no later master runs
+// them. It does so again when it finishes, because it may have had nothing to commit.
 
 // cancellation is a waiting job that a revocation cancels.
 type cancellation struct {
@@ -25,17 +25,20 @@ type cancellation struct {
 	reason string
 }
 
-// planCancellations returns the jobs that a revocation by root cancels.
+// planCancellations returns the waiting jobs that the job revocation must cancel. It returns nil unless
+// that job is a revocation submitted by root on the master.
 func planCancellations(s *state.State, revocation *state.Job) (list []cancellation) {
 	if !revocation.IsRootRevocation() {
 		return nil
 	}
+
 	for _, op := range state.ParseRequests(revocation.Ops) {
 		for _, name := range listLowered(s, op) {
 			for _, j := range s.ListWaitingJobs(state.FormatCertificateActor(name)) {
 				list = append(list, cancellation{j, "it was submitted with the certificate of " + name})
 			}
 		}
+
 		for j := range s.ActiveJobs() {
 			if j.ID < revocation.ID && !j.HasCommitted() && !IsCancelPending(j) && !j.IsRootChange() && mayUndo(s, j, op) {
 				list = append(list, cancellation{j, "it was submitted earlier, and could undo this change"})
@@ -45,7 +48,7 @@ func planCancellations(s *state.State, revocation *state.Job) (list []cancellati
 	return list
 }
 
-// listLowered returns the people whose permission an operation lowers or takes away.
+// listLowered returns the people whose remote API permission op lowers or removes.
 func listLowered(s *state.State, op opcode.Request) []string {
 	had := s.LookUpPermission(state.FormatCertificateActor(op.Name))
 	if op.IsAboutPerson() && op.Certificate != nil && had != "" && !cluster.Permission(op.Certificate.Permission).Allows(had) {
@@ -54,8 +57,8 @@ func listLowered(s *state.State, op opcode.Request) []string {
 	return op.ListRemovedPeople()
 }
 
-// mayUndo reports whether a job could give a node back what a revocation takes. A name that no
-// node has at present may become this node's.
+// mayUndo reports whether job j could restore the access that revocation removes from a node. An
+// unknown node name in j is treated as a match, because the node could be given that name later.
 func mayUndo(s *state.State, j *state.Job, revocation opcode.Request) bool {
 	revoked := s.Find(revocation.NodeRef())
 	return revoked != nil && j.HasOp(func(op opcode.Request) bool {
@@ -64,8 +67,9 @@ func mayUndo(s *state.State, j *state.Job, revocation opcode.Request) bool {
 	})
 }
 
-// CancelOvertaken cancels and names the jobs that must not run after this one. It names them
-// first, so that a change of master loses no name.
+// CancelOvertaken cancels the waiting jobs that must not run after this revocation, and reports each in
+// a warning. It commits the warnings before it cancels the jobs, so that a change of master cannot
+// leave a cancellation unreported.
 func (r *Run) CancelOvertaken(ctx context.Context) error {
 	list := planCancellations(r.State(), r.Job)
 	for _, c := range list {
@@ -76,16 +80,18 @@ func (r *Run) CancelOvertaken(ctx context.Context) error {
 			r.ReportWarning("job-canceled", nil, "Canceled "+job)
 		}
 	}
+
 	if len(list) == 0 || r.DryRun {
 		return nil
 	}
+
 	if err := r.FlushLog(ctx); err != nil {
 		return err
 	}
 	return r.cancelAll(ctx, list)
 }
 
-// cancelAll cancels jobs at the same time, so that a full queue does not delay the revocation.
+// cancelAll cancels the listed jobs concurrently, so that a full queue does not delay the revocation.
 func (r *Run) cancelAll(ctx context.Context, list []cancellation) error {
 	line := state.LogLine{Text: textform.FormatCanceledBy(r.Job.ID)}
 	errs := task.Map(list, task.Unlimited, func(c cancellation) error {
@@ -98,8 +104,8 @@ func (r *Run) cancelAll(ctx context.Context, list []cancellation) error {
 	return errors.Join(errs...)
 }
 
-// ListCanceled returns the IDs of the jobs that this one has canceled, or would in a dry run. It
-// reads them from the state, because an earlier master may have canceled them.
+// ListCanceled returns the IDs of the jobs that this job has canceled or, in a dry run, would cancel.
+// It reads them from the state, because an earlier master may have canceled them.
 func (r *Run) ListCanceled() (texts []string) {
 	s := r.State()
 	var ids []int64
@@ -108,6 +114,7 @@ func (r *Run) ListCanceled() (texts []string) {
 			ids = append(ids, c.job.ID)
 		}
 	}
+
 	line := textform.FormatCanceledBy(r.Job.ID)
 	isLine := func(e state.LogEntry) bool { return e.Text == line }
 	for id, j := range s.Jobs {
@@ -115,6 +122,7 @@ func (r *Run) ListCanceled() (texts []string) {
 			ids = append(ids, id)
 		}
 	}
+
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		texts = append(texts, strconv.FormatInt(id, 10))
@@ -122,8 +130,9 @@ func (r *Run) ListCanceled() (texts []string) {
 	return texts
 }
 
-// checkSubmitter cancels a job of the remote API whose user or certificate may not change
-// anything any more. Its request may have been under way during the removal.
+// checkSubmitter returns ErrCanceled for an uncommitted remote API job whose submitter has lost write
+// permission. Such a job can exist if its request was in flight while the user or certificate was being
+// removed.
 func (r *Run) checkSubmitter() error {
 	j := r.Job
 	if !state.IsRemoteActor(j.Actor) || j.HasCommitted() || !r.IsRemoteJob() ||

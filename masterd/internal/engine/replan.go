@@ -8,26 +8,30 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Jobs run one at a time, but the master and the nodes commit beside them: voters, the feature
-// level, admissions, expired keys. If that makes the state refuse the command of a plan, the operation
-// is planned again. Every plan can be repeated up to its commit, because the next master does so too.
+// Jobs run one at a time, but the master and the nodes commit other changes concurrently: changes of
+// the voters or the feature level, admissions of nodes, and removals of expired keys. If such a change
+// makes the state refuse an operation's command, the operation is planned again. Every plan is safe to
+// repeat until it has committed, because a new master would repeat it, too.
 
-// MaxPlans is how often a change is planned. It allows for all steps from one voter to seven.
+// MaxPlans is the maximum number of attempts to plan an operation. It is large enough to outlast all
+// the concurrent commits that grow a cluster from one voter to seven.
 const MaxPlans = 16
 
-// planState is what the engine knows of the plans of the running operation.
+// planState tracks the attempts to plan the running operation.
 type planState struct {
-	// Planned is the state when the present plan began.
+	// Planned is the cluster state at the start of the current planning attempt.
 	Planned *state.State
 
-	outdated bool            // a later commit has made the state refuse the command of this plan
-	lines    []string        // that the plans have logged
-	repeated map[string]bool // the lines of earlier plans, until the commit
+	outdated bool            // a concurrent commit made the state refuse this attempt's command
+	lines    []string        // lines that all attempts have logged so far
+	repeated map[string]bool // lines of earlier attempts, which Log suppresses until the commit
 }
 
-// runPlans runs the plan of an operation, and repeats that while it is outdated.
+// runPlans runs the plan function of op. If the plan fails because a concurrent commit made it
+// outdated, runPlans tries again, for at most MaxPlans attempts.
 func (r *Run) runPlans(ctx context.Context, op Operation) (json.RawMessage, error) {
 	defer func() { r.repeated = nil }()
+
 	for plans := 1; ; plans++ {
 		r.Planned = r.State()
 		r.outdated = false
@@ -35,6 +39,7 @@ func (r *Run) runPlans(ctx context.Context, op Operation) (json.RawMessage, erro
 		if err == nil || !r.outdated || plans == MaxPlans || ctx.Err() != nil || r.HasCommitted() || r.IsCanceling() || r.hasEnded() {
 			return result, err
 		}
+
 		r.repeated = map[string]bool{}
 		for _, line := range r.lines {
 			r.repeated[line] = true
@@ -42,11 +47,13 @@ func (r *Run) runPlans(ctx context.Context, op Operation) (json.RawMessage, erro
 	}
 }
 
-// MarkOutdated has the operation planned again if its plan fails before the commit.
+// MarkOutdated requests that the operation be planned again if the current attempt fails before its
+// commit.
 func (r *Run) MarkOutdated() { r.outdated = true }
 
-// noteRefusal marks the plan as outdated if the precondition of its command does not hold. Other conflicts
-// fail the job, because a second plan could undo what an administrator has done meanwhile.
+// noteRefusal marks the plan as outdated, so that it is retried, if err means that the precondition of
+// its command does not hold. Other conflicts fail the job, because a second attempt could undo what an
+// administrator has done in the meantime.
 func (r *Run) noteRefusal(err error) {
 	if errors.Is(err, state.ErrOutdated) {
 		r.MarkOutdated()

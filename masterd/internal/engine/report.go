@@ -18,40 +18,57 @@ import (
 	"rolekey/masterd/state"
 )
 
-// maxFindingText limits each text of a finding, in bytes, so that no node or script can displace others.
+// maxFindingText is the maximum size in bytes of each text in a finding, so that long output from one
+// node or script cannot crowd out other findings.
 const maxFindingText = 3 << 10
 
-// report is a finding of the running job.
+// report is a finding of the running job, together with the engine's bookkeeping for it.
 type report struct {
 	finding.Finding
-	op     int       // the operation that it belongs to
-	ofStep bool      // it was reported after the commit, so the next master decides it again
-	result [2]string // its pair in the result of the operation; zero: see listResults
+
+	// op is the index of the operation that reported the finding, or noOperation.
+	op int
+
+	// ofStep is true for a non-advisory finding that was reported after the operation's commit. A new
+	// master repeats the steps after the commit, and so determines again whether it applies.
+	ofStep bool
+
+	// result is the (kind, value) pair that the finding adds to the operation's result. If it is zero,
+	// listResults derives default pairs.
+	result [2]string
 }
 
-// noOperation is the op of a report that adds nothing to any result.
+// noOperation is the value of report.op for a finding that must not be added to any operation's result.
 const noOperation = -1
 
-// reportState is what the engine knows of the job's findings.
+// reportState holds the findings that the job has reported so far.
 type reportState struct {
 	reports []report
-	known   map[string]int // indexes in reports, by identifyFinding
-	advised []string       // nodes whose remaining access says how to make them follow the map
+	known   map[string]int // maps a finding's identifyFinding key to its index in reports
+
+	// advised lists the unreachable nodes for which a finding about remaining access already suggests
+	// how to bring them up to date.
+	advised []string
 }
 
-// Report is how a job warns, or says that something is not done. Unless the finding is Advisory, the
-// job is incomplete and commands exit with 3; see ops.CompletesLater for the exception. A dry run
-// leaves nothing open. The severity defaults to Warning. Reporting a finding again adds nothing.
+// Report adds a finding to the job and logs it. Jobs use it for warnings and for work that is left
+// undone. The severity defaults to Warning, and duplicates are ignored.
+//
+// Unless the finding is Advisory, it makes the job incomplete, so that commands exit with status 3.
+// Findings are always advisory in a dry run and for operations with the trait ops.CompletesLater.
 func (r *Run) Report(f finding.Finding) { r.ReportWithResult(f, "", "") }
 
-// ReportWithCommit reports a finding that the next commit makes true, and stores, so that no change of
-// master can separate the two. The caller calls withdraw if that commit is refused.
+// ReportWithCommit reports a finding that describes an effect of the next commit. That commit also
+// stores the finding, so a change of master cannot keep the effect and lose the finding. The caller
+// must call withdraw if the commit is refused.
 func (r *Run) ReportWithCommit(f finding.Finding) (withdraw func()) {
 	r.Report(f)
 	line := textform.FormatJobLine(f, describeFinding(f))
+
 	return func() {
 		r.lines = slices.DeleteFunc(r.lines, func(text string) bool { return text == line })
 		r.Update.Log = slices.DeleteFunc(r.Update.Log, func(l state.LogLine) bool { return l.Text == line })
+
 		all := r.reports
 		r.reports, r.known = nil, nil
 		for _, p := range all {
@@ -62,19 +79,21 @@ func (r *Run) ReportWithCommit(f finding.Finding) (withdraw func()) {
 	}
 }
 
-// ReportWarning reports a finding that leaves nothing open.
+// ReportWarning reports an advisory finding, which does not make the job incomplete.
 func (r *Run) ReportWarning(code finding.Code, about []finding.Subject, text string, remedies ...finding.Remedy) {
 	r.Report(finding.Finding{Code: code, Subjects: about, Text: text, Advisory: true, Remedies: remedies})
 }
 
-// ReportError warns of an error that does not fail the job, unless the job is being stopped.
+// ReportError reports err as a warning, without failing the job. It does nothing if err is nil, or if
+// ctx is done because the job is being stopped.
 func (r *Run) ReportError(ctx context.Context, code finding.Code, err error) {
 	if err != nil && ctx.Err() == nil {
 		r.ReportWarning(code, nil, err.Error())
 	}
 }
 
-// ReportMessages reports the warnings among the messages of a plan, and logs the others.
+// ReportMessages adds a planner's messages to the job. Warnings are reported as findings, and other
+// messages are only logged.
 func (r *Run) ReportMessages(messages ...roles.Message) {
 	for _, m := range messages {
 		switch {
@@ -88,8 +107,9 @@ func (r *Run) ReportMessages(messages ...roles.Message) {
 	}
 }
 
-// ReportWithResult is Report for the findings that release 0.3.0 expects as a certain pair in the
-// result. New kinds of findings do not need it.
+// ReportWithResult is like Report, but also specifies the (kind, value) pair that represents the
+// finding in the operation's result. Release 0.3.0 expects particular pairs for some findings. New
+// kinds of findings can use Report.
 func (r *Run) ReportWithResult(f finding.Finding, kind, value string) {
 	f = limitTexts(f)
 	f.Severity = cmp.Or(f.Severity, finding.Warning)
@@ -99,8 +119,8 @@ func (r *Run) ReportWithResult(f finding.Finding, kind, value string) {
 	}
 }
 
-// RecordFindings stores findings that describe the cluster, not the job, and so leave nothing open.
-// The caller writes their lines to the log.
+// RecordFindings stores findings that describe the cluster rather than the job. They are marked
+// advisory, so they do not make the job incomplete. The caller is responsible for logging them.
 func (r *Run) RecordFindings(list finding.List) {
 	for _, f := range list {
 		f.Advisory = true
@@ -108,20 +128,25 @@ func (r *Run) RecordFindings(list finding.List) {
 	}
 }
 
-// RecordAccess stores remaining access as findings of an operation. An entry is open if it is pending
-// and the operation awaits it; awaits may be nil. The log gets no line, because older commands print
-// the job's list of remaining access. Only what makes the job incomplete is an error.
+// RecordAccess stores the entries of remaining access in list as findings of the operation with index
+// op. A pending entry makes the job incomplete if awaits returns true for it; if awaits is nil, no
+// entry does. The other entries get the severity Warning, except in a dry run or on an unreachable
+// node.
+//
+// The findings are not logged, because older commands already print the job's list of remaining access.
 func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.Entry) bool) {
 	isLate := map[string]bool{}
 	for _, u := range r.ListUnreachable() {
 		isLate[u.Node] = true
 	}
+
 	for i, f := range list.ListFindings() {
 		e := list[i]
 		f.Advisory = f.Advisory || awaits == nil || !awaits(e)
 		if f.Advisory && !r.DryRun && !isLate[string(e.Node)] {
 			f.Severity = finding.Warning
 		}
+
 		r.addReport(report{Finding: f, op: op, result: [2]string{opcode.ResultIncomplete, cmp.Or(string(e.Node), WholeCluster)}})
 		if e.Reason == remaining.Unreachable {
 			r.advised = append(r.advised, string(e.Node))
@@ -134,7 +159,8 @@ func (r *Run) HasReported(codes ...finding.Code) bool {
 	return slices.ContainsFunc(r.reports, func(p report) bool { return slices.Contains(codes, p.Code) })
 }
 
-// addReport reports whether the finding is new. One that is known becomes open if this one is.
+// addReport stores next, and reports whether the finding is new. A duplicate replaces the stored
+// finding if that is advisory, so the finding can change from advisory to non-advisory but not back.
 func (s *reportState) addReport(next report) bool {
 	key := identifyFinding(next.Finding)
 	if i, ok := s.known[key]; ok {
@@ -143,6 +169,7 @@ func (s *reportState) addReport(next report) bool {
 		}
 		return false
 	}
+
 	if s.known == nil {
 		s.known = map[string]int{}
 	}
@@ -155,15 +182,16 @@ func identifyFinding(f finding.Finding) string {
 	return fmt.Sprintf("%q %q %q %q %q %q %s", f.Code, f.Severity, f.Subjects, f.People, f.Text, f.Remedies, FormatExpiry(f.Until))
 }
 
-// restoreFindings takes over what the job has stored before a change of master or a suspension.
+// restoreFindings reloads the findings that the job stored before a change of master or a suspension.
 func (r *Run) restoreFindings() {
 	for _, f := range r.Job.Findings {
 		r.addReport(report{Finding: f})
 	}
 }
 
-// listInterimFindings returns the findings to store while the job runs. The next master repeats the
-// steps, which may then succeed, so their findings are open only if it reports them again.
+// listInterimFindings returns the findings to store while the job is still running. Findings from the
+// current operation's steps are marked advisory: a new master would repeat the steps, which may then
+// succeed. Such a finding makes the job incomplete only if the new master reports it again.
 func (r *Run) listInterimFindings() (list finding.List) {
 	for _, p := range r.reports {
 		p.Advisory = p.Advisory || (p.ofStep && p.op == r.Index)
@@ -172,15 +200,17 @@ func (r *Run) listInterimFindings() (list finding.List) {
 	return list
 }
 
-// listFinalFindings returns the findings to store with the end of the job.
+// listFinalFindings returns the findings to store when the job ends: one for each node that has not
+// confirmed the change, followed by the findings that the job has reported.
 func (r *Run) listFinalFindings() (list finding.List) {
 	late := r.ListUnreachable()
-	others := -1 // the online nodes without the master
+	others := -1 // counts the online nodes; starts at -1 to exclude the master
 	for _, n := range r.State().Nodes {
 		if !n.Flags.Offline {
 			others++
 		}
 	}
+
 	for _, u := range late {
 		f := r.describeUnconfirmed(u, slices.Contains(r.LastSpread.Slow, u.Node), others-len(late) < candmap.PollQuorum(others))
 		if slices.Contains(r.advised, u.Node) {
@@ -188,6 +218,7 @@ func (r *Run) listFinalFindings() (list finding.List) {
 		}
 		list = append(list, f)
 	}
+
 	for _, p := range r.reports {
 		list = append(list, p.Finding)
 	}
@@ -208,8 +239,9 @@ func limitText(text string) string {
 	return safetext.Shorten(safetext.Line(strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")), maxFindingText)
 }
 
-// describeFinding returns a finding as one line, without its people. It names more subjects than a
-// display does, because below state.LevelFindings the log is the only record.
+// describeFinding formats f as one log line, omitting the subjects that are people. It lists more
+// subjects than commands normally display, because below feature level state.LevelFindings the log is
+// the only record of a finding.
 func describeFinding(f finding.Finding) string {
 	var parts []string
 	named := map[finding.Kind]bool{finding.KindPerson: true}
@@ -219,10 +251,12 @@ func describeFinding(f finding.Finding) string {
 			parts = append(parts, string(s.Kind)+" "+safetext.JoinNames(f.ListNames(s.Kind), MaxNamed))
 		}
 	}
+
 	parts = append(parts, f.Text)
 	if details := f.ListDetails(); len(details) > 0 {
 		parts = append(parts, strings.Join(details, "; "))
 	}
+
 	line := strings.Join(parts, ": ")
 	if f.Until != nil {
 		line += ". This ends by " + FormatExpiry(f.Until)

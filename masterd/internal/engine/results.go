@@ -9,13 +9,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Commands up to 0.3.0, and all commands below state.LevelFindings, take their exit code from the
-// pairs in the results of a job.
+// The result of an operation is a list of (kind, value) pairs. Commands up to release 0.3.0 derive
+// their exit code from these pairs, and so do all commands while the cluster is below feature level
+// state.LevelFindings.
 
-// WholeCluster is incomplete if a finding names no node.
+// WholeCluster replaces the node name in an "incomplete" result if the finding is not about a
+// particular node.
 const WholeCluster = "the cluster"
 
-// addOpenResults adds the open findings to the results of the operations that have succeeded.
+// addOpenResults converts the findings that make the job incomplete into (kind, value) pairs, and
+// appends them to the results of the operations that have succeeded.
 func (r *Run) addOpenResults() {
 	unreachable := map[string]bool{}
 	for _, u := range r.ListUnreachable() {
@@ -38,7 +41,9 @@ func (r *Run) addOpenResults() {
 
 		for _, kind := range []string{opcode.ResultRotationWaits, opcode.ResultNotLocked, opcode.ResultIncomplete} {
 			list := slices.Compact(values[kind])
-			if kind == opcode.ResultIncomplete { // the callers limit the other kinds
+			if kind == opcode.ResultIncomplete {
+				// Only this kind is truncated here. The code that reports the other kinds limits their
+				// number itself.
 				slices.Sort(list)
 				list = LimitNames(slices.Compact(list), MaxNamed)
 			}
@@ -47,7 +52,8 @@ func (r *Run) addOpenResults() {
 	}
 }
 
-// listResults returns the pairs of an open finding. By default its nodes are incomplete.
+// listResults returns the kind and the values of the result pairs for a non-advisory finding. Unless
+// p.result specifies a pair, the finding's nodes are reported as incomplete.
 func (p report) listResults() (kind string, values []string) {
 	if p.result[0] != "" {
 		return p.result[0], p.result[1:]
@@ -59,8 +65,9 @@ func (p report) listResults() (kind string, values []string) {
 	return opcode.ResultIncomplete, values
 }
 
-// AppendResults appends one pair for each value to the result of an operation that has ended. It
-// replaces a result that is no list of pairs, which would read as complete.
+// AppendResults appends a (kind, value) pair for each of values to the result of the finished operation
+// with index op. An existing result that is not a list of pairs is replaced, because clients would
+// interpret it as a complete success.
 func (r *Run) AppendResults(op int, kind string, values []string) {
 	if len(values) == 0 {
 		return

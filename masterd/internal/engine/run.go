@@ -18,38 +18,44 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Run is the job that is running.
+// Run holds the state of one attempt to carry out a job.
 type Run struct {
 	Master Master
 	Job    *state.Job
-	Update state.JobUpdate // what goes into the next commit
-	Began  *state.State    // before the job changed anything; nil: not known
+	Update state.JobUpdate // pending changes to the job record, sent with the next commit
+	Began  *state.State    // cluster state before the job's first change, or nil if unknown
 
-	LastSpread Spread           // as the nodes last reported it
-	Late       []cluster.NodeID // nodes that have used up their time in this job
-	Preview    remaining.List   // the access that would remain after a dry run
-	Surveyed   time.Time        // when the survey after a loss of role began
+	LastSpread Spread           // latest report of which nodes have confirmed the map
+	Late       []cluster.NodeID // nodes whose services this job has already given up waiting for
+	Preview    remaining.List   // in a dry run, the access that would remain after the change
+	Surveyed   time.Time        // when the job began to query the nodes about a revoked role
 
 	operationState
 	reportState
 
-	finished time.Time // when its operations had ended
+	finished time.Time // when the job's operations finished
 	table    *Table
 	warned   []string // lines that LogOnce has written
 }
 
-// operationState is the part of a Run that begins anew with each operation.
+// operationState is the part of a Run that is reset for each operation.
 type operationState struct {
 	opcode.Options
 	planState
-	Index        int                 // in Job.Ops
-	Rejoining    string              // the node that is being added again, which may not follow the newest map
-	AdjustSpread func(Spread) Spread // corrects the times in a report; may be nil
+	Index        int                 // index of the current operation in Job.Ops
+	Rejoining    string              // name of the node being re-added, which need not confirm the newest map
+	AdjustSpread func(Spread) Spread // if not nil, corrects the expiry times that ReportSpread reports
 
-	hasSkippedWork bool // unreachable nodes have missed more than the map
+	// hasSkippedWork is true if the unreachable nodes have missed other work besides the map, so that a
+	// late confirmation of the map does not complete the job.
+	hasSkippedWork bool
 
-	counted bool        // the operation has reported which nodes have the newest map
-	idle    *hooks.Idle // of the pre phase of the hooks; nil: an earlier master ran it
+	// counted is true once the operation has recorded which nodes have the newest map.
+	counted bool
+
+	// idle records the nodes that reported during the pre hooks that they have no post hooks. It is nil
+	// if this Run has not run the pre hooks, for example because an earlier master did.
+	idle *hooks.Idle
 }
 
 // State returns the newest state.
@@ -58,10 +64,11 @@ func (r *Run) State() *state.State { return r.Master.State() }
 // Now returns the master's time.
 func (r *Run) Now() time.Time { return r.Master.Now() }
 
-// Body returns the running operation as the job stores it.
+// Body returns the JSON request of the running operation, as stored in the job.
 func (r *Run) Body() json.RawMessage { return r.Job.Ops[r.Index] }
 
-// restoreResults takes over what the job has stored of its operations.
+// restoreResults initializes r with the operation statuses, results and findings that are stored in the
+// job.
 func (r *Run) restoreResults() {
 	r.Update.OpStatus = slices.Clone(r.Job.OpStatus)
 	r.Update.OpResult = slices.Clone(r.Job.OpResult)
@@ -100,7 +107,8 @@ func (r *Run) runOperations(ctx context.Context) error {
 	return nil
 }
 
-// runOperation plans the running operation, or resumes it.
+// runOperation runs the current operation and returns its result. If the operation has already
+// committed a checkpoint, it resumes from there.
 func (r *Run) runOperation(ctx context.Context) (json.RawMessage, error) {
 	var head struct {
 		ID string `json:"OP_ID"`
@@ -133,16 +141,17 @@ func (r *Run) runOperation(ctx context.Context) (json.RawMessage, error) {
 	return result, err
 }
 
-// hasEnded reports whether the job has ended in the state.
+// hasEnded reports whether the replicated state shows the job as ended, or does not contain it.
 func (r *Run) hasEnded() bool {
 	j := r.State().Jobs[r.Job.ID]
 	return j == nil || j.Status.Ended()
 }
 
-// recordEnd records how the job ended.
+// recordEnd commits the job's final status and results. err is the error that ended the job, or nil on
+// success.
 func (r *Run) recordEnd(ctx context.Context, err error) error {
 	r.Update.Status = state.JobSuccess
-	if errors.Is(err, ErrCanceled) { // its earlier operations keep their results
+	if errors.Is(err, ErrCanceled) { // operations that have already finished keep their results
 		r.Update.Status = state.JobCanceled
 		for i := r.Index; i < len(r.Update.OpStatus); i++ {
 			r.Update.OpStatus[i] = state.JobCanceled
@@ -168,17 +177,18 @@ func (r *Run) recordEnd(ctx context.Context, err error) error {
 		return ferr
 	}
 
-	if r.hasEnded() { // canceled meanwhile; nothing was committed
+	if r.hasEnded() { // the job was canceled in the meantime, so the update was refused
 		return nil
 	}
 
-	// A master that gave up here would begin the same job again.
+	// The result could not be stored, so mark the job as failed with a minimal update. Otherwise it
+	// would stay active, and the master would start it again.
 	text := safetext.Shorten(fmt.Sprintf("the job has finished, and its result cannot be recorded: %v", ferr), state.MaxError)
 	r.Update = state.JobUpdate{ID: r.Job.ID, Status: state.JobError, Error: &text}
 	return r.FlushLog(ctx)
 }
 
-// encodeFailure renders an error as Ganeti's opresult.
+// encodeFailure encodes err in the format that Ganeti uses for the "opresult" of a failed operation.
 func encodeFailure(err error) json.RawMessage {
 	var p *roles.PrereqError
 	var veto *hooks.Abort
@@ -189,6 +199,7 @@ func encodeFailure(err error) json.RawMessage {
 	case errors.As(err, &veto):
 		result = []any{"HooksAbort", veto.Args()}
 	}
+
 	b, err := json.Marshal(result)
 	if err != nil {
 		return json.RawMessage("null")
@@ -204,8 +215,8 @@ func (r *Run) NameNode(id cluster.NodeID) cluster.Name {
 	return cluster.Name(id.String())
 }
 
-// findStartState returns the state before the first change of a job; nil if that was made before
-// this master took up the job.
+// findStartState returns s if it is the state before the first change of job j. It returns nil if that
+// change may already have been made, for example by an earlier master.
 func findStartState(s *state.State, j *state.Job) *state.State {
 	if (j.Status != state.JobQueued && j.Status != state.JobWaiting) || j.HasCommitted() || ops.HasTrait(j, ops.FollowsChange) {
 		return nil
@@ -213,7 +224,7 @@ func findStartState(s *state.State, j *state.Job) *state.State {
 	return s
 }
 
-// IsRemoteJob reports whether somebody asked for an operation of the job over the remote API.
+// IsRemoteJob reports whether any operation of the job was requested over the remote API.
 func (r *Run) IsRemoteJob() bool {
 	return slices.ContainsFunc(r.Job.Ops, func(body json.RawMessage) bool { return opcode.ParseOptions(body).RAPI })
 }
@@ -223,7 +234,7 @@ func (r *Run) AreOthersWaiting() bool {
 	return slices.ContainsFunc(listQueue(r.State()), func(j *state.Job) bool { return j.ID != r.Job.ID })
 }
 
-// Submit queues a job of one operation for the actor of this job.
+// Submit queues a new job that consists of op, on behalf of the submitter of this job.
 func (r *Run) Submit(ctx context.Context, op opcode.Op) error {
 	_, err := r.Change(ctx, state.KindJobSubmit, state.SubmitOp(op))
 	return err

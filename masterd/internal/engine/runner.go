@@ -21,8 +21,10 @@ type Runner struct {
 	table  *Table
 	log    *zap.Logger
 
-	mu   sync.Mutex
-	left map[int64]*Run // the jobs that have left the queue in this term, until finishSurvey takes them
+	mu sync.Mutex
+	// left holds the runs that have left the queue during this term to finish in the background, by job
+	// ID. finishSurvey removes each entry when it takes over the job.
+	left map[int64]*Run
 }
 
 // New makes a runner.
@@ -30,8 +32,8 @@ func New(m Master, t *Table, log *zap.Logger) *Runner {
 	return &Runner{master: m, table: t, log: log, left: map[int64]*Run{}}
 }
 
-// Run runs jobs until ctx ends, which is when leadership ends. An error means that this
-// master could not even record how a job ended.
+// Run runs jobs until ctx is canceled, which happens when this node loses leadership. It returns
+// earlier only if this master cannot continue, for example because it could not record how a job ended.
 func (r *Runner) Run(ctx context.Context) error {
 	tasks := task.New(ctx)
 	tasks.Go("run jobs", r.runQueue)
@@ -58,8 +60,8 @@ func (r *Runner) runQueue(ctx context.Context) error {
 	}
 }
 
-// watchState returns a context that ends with a cause when a condition holds. stop ends the
-// goroutine behind it and waits for it.
+// watchState returns a context that is canceled with cause as soon as holds returns true for the
+// cluster state. Calling stop terminates the watching goroutine and waits for it to exit.
 func (r *Runner) watchState(ctx context.Context, cause error, holds func(*state.State) bool) (watched context.Context, stop func()) {
 	watched, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
@@ -75,13 +77,15 @@ func (r *Runner) watchState(ctx context.Context, cause error, holds func(*state.
 			}
 		}
 	}()
+
 	return watched, func() {
 		cancel(context.Canceled)
 		<-done
 	}
 }
 
-// withPerson returns a context whose commits name the job's person in the audit log.
+// withPerson returns a context that makes the audit log attribute commits to the person who submitted
+// j.
 func withPerson(ctx context.Context, j *state.Job) context.Context {
 	return audit.WithCaller(ctx, audit.Caller{Person: j.Person})
 }
@@ -97,7 +101,9 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 	defer endTurn()
 	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}, Began: findStartState(r.master.State(), j)}
 	wanted, stop := r.watchState(turn, ErrCanceled, func(s *state.State) bool { return isOver(s, j.ID) })
-	err := task.Contain(func() error { return run.runOperations(wanted) }) // or every master would resume the job, and fail
+	// Turn a panic into a failure of the job. Otherwise every new master would resume the job and
+	// crash, too.
+	err := task.Contain(func() error { return run.runOperations(wanted) })
 	stop()
 
 	if ctx.Err() != nil {
@@ -120,7 +126,9 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 	return r.finishJob(ctx, turn, run, err)
 }
 
-// finishJob does what follows the operations of a job. err is why they have failed.
+// finishJob runs after a job's operations: it waits for services and slow nodes, checks what access
+// remains, and records the outcome. It may instead suspend the job or move it to the background. err is
+// the error of the operations, or nil. turn is canceled when the job must be suspended.
 func (r *Runner) finishJob(ctx, turn context.Context, run *Run, err error) error {
 	err = errors.Join(err, task.Contain(func() error {
 		r.table.Settle(turn, run, err)
@@ -129,20 +137,26 @@ func (r *Runner) finishJob(ctx, turn context.Context, run *Run, err error) error
 	if isSuspended(turn) {
 		return r.suspendJob(ctx, run)
 	}
+
 	if err == nil && !r.awaitInQueue(ctx, run) && ctx.Err() == nil {
 		return r.leaveQueue(ctx, run)
 	}
+
 	complete, surveyErr := r.surveyInQueue(ctx, run)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err = errors.Join(err, surveyErr); err == nil && !complete { // a failed job ends, and says what it has not checked
+	if err = errors.Join(err, surveyErr); err == nil && !complete {
+		// The survey of remaining access was interrupted, so finish it in the background. A failed job
+		// ends right away instead, and reports what it has not checked.
 		return r.leaveQueue(ctx, run)
 	}
+
 	err = errors.Join(err, r.recordAccess(turn, run))
 	if isSuspended(turn) {
 		return r.suspendJob(ctx, run)
 	}
+
 	return r.endJob(ctx, run, err)
 }
 
@@ -159,8 +173,9 @@ func (r *Runner) endJob(ctx context.Context, run *Run, err error) error {
 	return context.Cause(ctx)
 }
 
-// isLeadershipLost reports whether an error says that this node is not the master any more. A node's
-// answer does not: it may have missed a change of master. If it is right, the next commit fails.
+// isLeadershipLost reports whether err means that this node has lost leadership. Errors returned by
+// another node are ignored, because that node may have missed a change of master. If that node is
+// right, the next commit will fail anyway.
 func isLeadershipLost(err error) bool {
 	c := cluster.CodeOf(err)
 	return (c == cluster.CodeNotMaster || c == cluster.CodeNoQuorum) && !isFromNode(err)

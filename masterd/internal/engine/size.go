@@ -11,24 +11,26 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A commit contains the lines that its job has to report, and an entry of the log has at
-// most state.MaxCommand bytes, with the map in it. Texts that come from nodes, scripts
-// and names are cut, so that none of them can prevent a change. These limits count
-// encoded bytes; some characters take six.
+// Size limits for the parts of a job update. The update is committed in a raft entry, which also holds
+// the map and is limited to state.MaxCommand bytes. Text that comes from nodes, scripts and names is
+// truncated, so that it cannot prevent a change by making the entry too large. The limits apply to the
+// JSON encoding, in which some characters take six bytes.
 const (
 	maxLog         = state.MaxLogBytes
 	maxProgress    = 64 << 10
 	maxUnreachable = 128 << 10
 )
 
-// Findings get the room that the other members leave of maxUpdate. Until the job ends, they share
-// the entry with a command, and get less.
+// Findings may use the space that the other fields of a job update leave within maxUpdate. While the
+// job is running, the update shares its raft entry with a command, so findings are also limited to
+// maxInterimFindings.
 const (
 	maxUpdate          = maxLog + maxProgress + maxUnreachable
 	maxInterimFindings = 32 << 10
 )
 
-// BuildUpdate returns the update to commit, cut to the size that fits.
+// BuildUpdate returns the pending job update with the job's findings, truncated to fit into a raft
+// entry.
 func (r *Run) BuildUpdate() state.JobUpdate {
 	r.Update.Log = keepNewestLines(r.Update.Log)
 	u := r.Update
@@ -41,7 +43,9 @@ func (r *Run) BuildUpdate() state.JobUpdate {
 				short[i].Code, short[i].Answer = "", ""
 			}
 		}
-		if r.State().FeatureLevel < clocks.Level { // progress and findings have the reason
+		if r.State().FeatureLevel < clocks.Level {
+			// This feature level cannot store EndUnknown. The job's progress and findings contain the
+			// same explanation.
 			for i := range short {
 				short[i].EndUnknown = ""
 			}
@@ -57,8 +61,8 @@ func (r *Run) BuildUpdate() state.JobUpdate {
 	return u
 }
 
-// keepNewestLines returns the lines that the state would keep. The first of them says how many
-// are missing.
+// keepNewestLines truncates log to the newest lines that fit the state's limits. If it drops any, it
+// replaces the first remaining line with a notice of how many are missing.
 func keepNewestLines(log []state.LogLine) []state.LogLine {
 	at := FindTail(log, state.MaxLogEntries, maxLog, func(l state.LogLine) int { return MeasureJSON(safetext.Shorten(l.Text, state.MaxLogText)) })
 	if at == 0 {
@@ -69,8 +73,8 @@ func keepNewestLines(log []state.LogLine) []state.LogLine {
 	return kept
 }
 
-// FindTail returns the index from which on the list has at most most entries, which take no
-// more than room.
+// FindTail returns the start index of the longest suffix of list that fits two limits: most is the
+// maximum number of entries, and room is their maximum total size, as measured by size.
 func FindTail[T any](list []T, most, room int, size func(T) int) int {
 	for i, entry := range slices.Backward(list) {
 		room -= size(entry)
@@ -81,8 +85,8 @@ func FindTail[T any](list []T, most, room int, size func(T) int) int {
 	return 0
 }
 
-// shortenUnreachable returns as many nodes as there is room for. A last entry gives the number of
-// the others and the latest of their times.
+// shortenUnreachable truncates list to maxUnreachable bytes. The nodes that do not fit are summarized
+// in one final entry, with their number and their latest expiry times.
 func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 	backwards := slices.Clone(list)
 	slices.Reverse(backwards)
@@ -90,6 +94,7 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 	if at == len(list) {
 		return slices.Clone(list)
 	}
+
 	rest := list[at]
 	for _, u := range list[at:] {
 		rest.RPCUntil = times.PickLaterOptionalExpiry(rest.RPCUntil, u.RPCUntil)
@@ -98,6 +103,7 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 			rest.GrantsUntil = u.GrantsUntil
 		}
 	}
+
 	rest.Code = ""
 	rest.Answer = ""
 	rest.EndUnknown = ""
@@ -105,17 +111,18 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 	return append(slices.Clone(list[:at]), rest)
 }
 
-// MeasureJSON returns the size of a value in JSON, without the quotes of a string.
+// MeasureJSON returns the size in bytes of the JSON encoding of v, minus two for the enclosing quotes
+// or brackets.
 func MeasureJSON[T any](v T) int {
 	b, err := json.Marshal(v)
 	if err != nil {
-		return 0 // the commit refuses what cannot be encoded
+		return 0 // the commit will report the encoding error
 	}
 	return len(b) - len(`""`)
 }
 
-// stripNode returns what the steps after a commit need to know of a node. A whole node may
-// not fit into the job: it may have thousands of tags.
+// stripNode returns n without the large fields, which the steps after a commit do not need. The full
+// record might not fit into the job, since a node can have thousands of tags.
 func stripNode(n state.Node) state.Node {
 	n.Tags = nil
 	n.HostKeys = nil

@@ -12,12 +12,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Before its survey, a job waits for the nodes that are merely slow. As soon as any other job is queued,
-// it leaves the queue for that, as it does for a survey.
+// Before a job surveys the nodes for remaining access, it waits for nodes that are alive but slow to
+// confirm the map. As soon as another job is queued, it leaves the queue and continues to wait in the
+// background, as described in survey.go.
 
 var errJobWaits = errors.New("another job waits")
 
-// listAwaited returns the nodes that would complete the job if they got more time.
+// listAwaited returns the slow nodes that are worth waiting for: they only need more time to confirm
+// the map, and the job has no other work left on them.
 func (r *Run) listAwaited() (nodes []cluster.NodeID) {
 	if r.LastSpread.AwaitNode == nil || r.hasSkippedWork {
 		return nil
@@ -30,8 +32,9 @@ func (r *Run) listAwaited() (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// explainSlowNodes sets Answer for the unreachable nodes that are only slow, so that no client reports them
-// as down. It must run after the job's last step, because steps send requests to nodes that have an Answer.
+// explainSlowNodes sets the Answer field of the unreachable nodes that are merely slow, so that clients
+// do not report them as down. It must run after the job's last step, because steps treat a node with an
+// Answer as responsive and would send requests to it.
 func (r *Run) explainSlowNodes() {
 	list := slices.Clone(r.ListUnreachable())
 	for i, u := range list {
@@ -46,7 +49,8 @@ func (r *Run) awaitSlowNodes(ctx context.Context) {
 	task.ForEach(r.listAwaited(), task.Unlimited, func(_ int, node cluster.NodeID) { r.LastSpread.AwaitNode(ctx, node, r.finished) })
 }
 
-// awaitInQueue waits for slow nodes. It stops and returns false as soon as another job waits.
+// awaitInQueue waits for slow nodes to confirm the map while the job keeps its place in the queue. It
+// gives up and returns false as soon as another job is waiting.
 func (r *Runner) awaitInQueue(ctx context.Context, run *Run) (complete bool) {
 	run.finished = time.Now()
 	if len(run.listAwaited()) == 0 {

@@ -18,41 +18,51 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Spread tells which nodes a change had reached when the master stopped waiting for them. Nodes that
-// are marked offline are not counted. All is 0 if the change yielded no new map.
+// Spread is the result of publishing a map: it reports which nodes the change had reached when the
+// master stopped waiting. Nodes that are marked offline are not counted. All is 0 if the change
+// produced no new map.
 //
-// Each counted node has either confirmed that it enforces the map, or is listed in Unreachable, unless
-// it was removed meanwhile. So Unreachable also has nodes that answer, but refuse the map or enforce
-// only part of it; their Answer says why. The job stores that list, so that its client can tell where
-// revoked access may still work, and until when.
+// Each counted node has either confirmed that it enforces the map or is listed in Unreachable, unless
+// it was removed in the meantime. Unreachable therefore also includes nodes that respond but refuse the
+// map or enforce only part of it; their Answer field gives the reason. The job stores that list, so
+// that its client can report where revoked access may still work, and until when.
 type Spread struct {
-	Done, All   int                 // nodes that confirmed the change, and nodes that are counted
-	Unreachable []state.Unreachable // nodes that did not confirm it
-	Unsaved     []string            // warnings about nodes that confirmed it and cannot store it
-	Problems    []string            // of nodes that confirmed it, as "node: text"
-	Notes       []string            // warnings about maps that a recovery has overruled
+	Done, All   int                 // Done of All online nodes have confirmed the change
+	Unreachable []state.Unreachable // nodes that did not confirm the change
+	Unsaved     []string            // warnings about nodes that confirmed the map but cannot store it
+	Problems    []string            // problems on nodes that confirmed the map, each as "node: text"
+	Notes       []string            // warnings about maps that a recovery replaced without knowing them
 
-	NotAskingNodes []cluster.Name // nodes whose sshd does not follow ssh_authorize=command
+	NotAskingNodes []cluster.Name // nodes whose sshd does not ask noded for keys despite ssh_authorize=command
 
-	// PeopleUntil says when the SSH keys of people expire on an unreachable node, by its name.
+	// PeopleUntil maps the name of an unreachable node to the time at which people's SSH keys expire on
+	// that node.
 	PeopleUntil map[string]time.Time
-	// Allowance is the margin for differences between clocks. The times of Unreachable include it,
-	// and those of PeopleUntil do not.
+
+	// Allowance is the safety margin for clock skew. It is included in the times in Unreachable, but
+	// not in the times in PeopleUntil.
 	Allowance time.Duration
-	// Faults are those that nodes have sent with their confirmation.
+
+	// Faults holds the faults that each node reported when it confirmed the map.
 	Faults map[cluster.Name]fault.List
-	// HasConfirmed reports, without I/O, whether a node follows the newest map by now. It may be nil.
+
+	// HasConfirmed reports whether a node has confirmed the newest map in the meantime. It does no I/O,
+	// and may be nil.
 	HasConfirmed func(cluster.NodeID) bool
-	// Slow names those of Unreachable that answer health calls. Steps treat them as silent.
+
+	// Slow lists the nodes in Unreachable that still answer health checks. The job's steps treat them
+	// as unresponsive nevertheless.
 	Slow []string
-	// IsWorthWaiting reports, without I/O, whether a node needs nothing but time to confirm the map.
-	// AwaitNode gives it that time, counted from since. Both may be nil.
+
+	// IsWorthWaiting reports, without I/O, whether a node only needs more time to confirm the map.
+	// AwaitNode waits for that confirmation, with a timeout that starts at since. Both functions may be
+	// nil.
 	IsWorthWaiting func(cluster.NodeID) bool
 	AwaitNode      func(ctx context.Context, node cluster.NodeID, since time.Time)
 }
 
-// ConfirmMap delivers the newest map to the nodes that have not confirmed it, and reports those that
-// still do not follow it.
+// ConfirmMap delivers the newest map to the nodes that have not confirmed it, and records in the job
+// which nodes still do not enforce it.
 func (r *Run) ConfirmMap(ctx context.Context) error {
 	spread, err := r.Master.Confirm(ctx)
 	spread = spread.omitNode(r.Rejoining)
@@ -67,7 +77,7 @@ func (r *Run) ConfirmMap(ctx context.Context) error {
 	return nil
 }
 
-// omitNode removes a node from those that the change has not reached.
+// omitNode returns a copy of s in which the given node is neither listed nor counted as unreachable.
 func (s Spread) omitNode(node string) Spread {
 	others := slices.DeleteFunc(slices.Clone(s.Unreachable), func(u state.Unreachable) bool { return u.Node == node })
 	s.All -= len(s.Unreachable) - len(others)
@@ -75,8 +85,8 @@ func (s Spread) omitNode(node string) Spread {
 	return s
 }
 
-// ReportSpread adds a line about the spread of a change to the job's progress, and replaces the job's
-// list of unreachable nodes.
+// ReportSpread adds a progress line that shows which nodes a change has reached, and replaces the job's
+// list of unreachable nodes with the list in s.
 func (r *Run) ReportSpread(s Spread) {
 	if r.AdjustSpread != nil {
 		s = r.AdjustSpread(s)
@@ -92,7 +102,8 @@ func (r *Run) ReportSpread(s Spread) {
 	r.recordUnreachable(s)
 }
 
-// describeBounds says until when an unreachable node may trust an older map.
+// describeBounds returns a text that states until when the unreachable node u may still trust an older
+// map.
 func describeBounds(u state.Unreachable) string {
 	if u.EndUnknown != "" {
 		return "the end of its trust is not known, because " + u.EndUnknown
@@ -100,21 +111,25 @@ func describeBounds(u state.Unreachable) string {
 	return fmt.Sprintf("RPC lease expires %s, sshd expiry %s", FormatExpiry(u.RPCUntil), FormatExpiry(u.SSHUntil))
 }
 
-// describeUnconfirmed returns the finding for a node that does not follow the newest map.
+// describeUnconfirmed returns the finding for a node that has not confirmed the change. isSlow means
+// that the node still answers health checks, and areMostSilent that too few nodes respond for a change
+// of voters. Both affect only the suggested remedy.
 func (r *Run) describeUnconfirmed(u state.Unreachable, isSlow, areMostSilent bool) finding.Finding {
 	detail := cmp.Or(u.Answer, "it does not answer")
-	if !times.HaveExpiredTogether(u.RPCUntil, u.SSHUntil, r.Now()) { // otherwise it trusts no older map
+	if !times.HaveExpiredTogether(u.RPCUntil, u.SSHUntil, r.Now()) { // the node may still trust an older map
 		detail += "; " + describeBounds(u)
 	}
 	if u.GrantsUntil != nil {
 		detail += "; its certificates for services expire at " + FormatExpiry(u.GrantsUntil)
 	}
+
 	f := finding.Finding{
 		Code:     "node-unconfirmed",
 		Severity: finding.Warning,
 		Subjects: finding.AboutNode(u.Node, detail),
 		Text:     "the change is not yet in force",
 	}
+
 	if n := cmp.Or(r.State().Find(u.Node), &state.Node{Name: cluster.Name(u.Node)}); isSlow {
 		f.Remedies = health.Slow.ListRemedies(n)
 	} else if u.Answer == "" {
@@ -125,7 +140,8 @@ func (r *Run) describeUnconfirmed(u state.Unreachable, isSlow, areMostSilent boo
 	return limitTexts(f)
 }
 
-// describeOffline names the nodes that a Spread does not count.
+// describeOffline returns the part of a progress line that lists the offline nodes, which a Spread does
+// not count. It returns "" if no node is offline.
 func describeOffline(s *state.State) string {
 	var names []string
 	for _, n := range s.Nodes {
@@ -140,18 +156,22 @@ func describeOffline(s *state.State) string {
 	return " that are online; offline and not counted: " + strings.Join(LimitNames(names, maxOfflineNamed), ", ")
 }
 
-// maxOfflineNamed is the number of offline nodes that a line of progress names.
+// maxOfflineNamed is the maximum number of offline or late nodes that a progress line lists by name.
 const maxOfflineNamed = 5
 
-// recordUnreachable records which nodes do not follow the newest map yet.
+// recordUnreachable records in the job which nodes have not confirmed the newest map, and reports the
+// warnings in s.
 func (r *Run) recordUnreachable(s Spread) {
-	// Not nil even when empty: null would not be the canonical encoding.
+	// The list must not be nil, because the canonical JSON encoding of an empty list is [], not null.
 	list := append([]state.Unreachable{}, s.Unreachable...)
-	for i := range list { // the state would cut within a word; the job's progress has the whole text
+	// Shorten the answers here, because the state would truncate them in the middle of a word. The
+	// job's progress has the full text.
+	for i := range list {
 		list[i].Answer = safetext.Shorten(list[i].Answer, state.MaxAnswer)
 	}
 	r.Update.Unreachable = &list
 	r.counted = true
+
 	for _, text := range s.Unsaved {
 		r.ReportWarning("cannot-store", nil, text)
 	}
@@ -161,23 +181,26 @@ func (r *Run) recordUnreachable(s Spread) {
 	}
 }
 
-// RecordLateServices replaces the list of unreachable nodes with one that also has the nodes whose
-// services lag. ClearConfirmed leaves that list alone: a confirmed map proves nothing about services.
+// RecordLateServices replaces the job's unreachable nodes with list, which also includes the nodes
+// whose services have not applied the change. ClearConfirmed will not remove nodes from this list,
+// because a confirmed map proves nothing about services.
 func (r *Run) RecordLateServices(list []state.Unreachable) {
 	r.Update.Unreachable = &list
 	r.hasSkippedWork = true
 }
 
-// NoteSkippedWork records that the nodes which are unreachable at this moment miss a step that the change
-// needs. A later confirmation of the map then does not complete the job.
+// NoteSkippedWork records that the currently unreachable nodes, if there are any, miss a step that the
+// change needs. The job then stays incomplete even if those nodes confirm the map later.
 func (r *Run) NoteSkippedWork() { r.hasSkippedWork = r.hasSkippedWork || len(r.ListUnreachable()) > 0 }
 
-// ClearConfirmed takes the nodes off the list of unreachable ones that have confirmed the map since,
-// and for which the job has a proof of the effect.
+// ClearConfirmed removes a node from the job's list of unreachable nodes if it has confirmed the map in
+// the meantime and isProved reports that the change has taken effect there. It does nothing if the
+// unreachable nodes have missed other work besides the map.
 func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 	if r.LastSpread.HasConfirmed == nil || r.hasSkippedWork {
 		return
 	}
+
 	left := []state.Unreachable{}
 	cleared := []string{}
 	for _, u := range r.ListUnreachable() {
@@ -189,6 +212,7 @@ func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 			left = append(left, u)
 		}
 	}
+
 	if len(cleared) > 0 {
 		r.Update.Unreachable = &left
 		r.Update.Progress = append(r.Update.Progress,
@@ -196,7 +220,7 @@ func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
 	}
 }
 
-// isSilent reports whether a node did not answer.
+// isSilent reports whether the node is listed as unreachable and gave no answer at all.
 func (s Spread) isSilent(node cluster.Name) bool {
 	for _, u := range s.Unreachable {
 		if u.Node == string(node) && u.Answer == "" {
@@ -206,7 +230,7 @@ func (s Spread) isSilent(node cluster.Name) bool {
 	return false
 }
 
-// ListUnreachable returns the nodes that the job has named as not following the newest map.
+// ListUnreachable returns the nodes that the job has recorded as not having confirmed the change.
 func (r *Run) ListUnreachable() []state.Unreachable {
 	if r.Update.Unreachable != nil {
 		return *r.Update.Unreachable
@@ -217,7 +241,7 @@ func (r *Run) ListUnreachable() []state.Unreachable {
 	return nil
 }
 
-// IsAway reports whether a node did not answer when it got the map.
+// IsAway reports whether n did not respond when the job delivered the map to it.
 func (r *Run) IsAway(n *state.Node) bool {
 	return Spread{Unreachable: r.ListUnreachable()}.isSilent(n.Name)
 }

@@ -13,33 +13,38 @@ import (
 	"rolekey/rpc"
 )
 
-// A job that takes a node's role ends with a survey of the other nodes, which changes nothing. So
-// no revocation waits for it, whoever has submitted that: the job stores what it has done, leaves
-// the queue, and completes its survey beside the jobs that follow. That the job has left the queue
-// is in the state, so the next master does not repeat its steps after those jobs.
+// A job that revokes a node's role ends with a survey: it asks the other nodes what is left of that
+// node's access. The survey changes nothing, so no revocation has to wait for it, regardless of who
+// submitted the revocation. If a revocation is waiting, the job stores its results, leaves the queue,
+// and completes the survey in the background. The state records that the job has left the queue, so a
+// new master does not repeat the job's steps after later jobs have run.
 
-// stepSurvey is the step of a job that has left the queue. A master of an earlier release ends
-// such a job without a survey.
+// stepSurvey is the value of Job.Step for a job that has left the queue to survey the nodes for
+// remaining access in the background. A master of an earlier release ends such a job without a survey.
 const stepSurvey = "survey"
 
-// errRevocationWaits is why a survey stops that runs in the queue.
+// errRevocationWaits is the cause with which a job's survey of the nodes is canceled when it holds up a
+// queued revocation.
 var errRevocationWaits = errors.New("a revocation waits")
 
 func hasLeftQueue(j *state.Job) bool { return j.Step == stepSurvey }
 
 func takesRole(op opcode.Request) bool { return op.TakesRole() && !op.DryRun }
 
-// isRevocationWaiting reports whether another job in the queue takes access away.
+// isRevocationWaiting reports whether a queued job other than the job with ID running revokes access.
+// Dry runs are ignored.
 func isRevocationWaiting(s *state.State, running int64) bool {
 	revokes := func(op opcode.Request) bool { return op.IsRevocation() && !op.DryRun }
 	return slices.ContainsFunc(listQueue(s), func(j *state.Job) bool { return j.ID != running && j.HasOp(revokes) })
 }
 
-// IsRevocationWaiting reports whether this job delays another one that takes access away.
+// IsRevocationWaiting reports whether a job that revokes access is waiting in the queue behind this
+// job.
 func (r *Run) IsRevocationWaiting() bool { return isRevocationWaiting(r.State(), r.Job.ID) }
 
-// surveyInQueue runs the survey of a job, if it has one. It stops and returns false as soon as a
-// revocation waits.
+// surveyInQueue asks the nodes what access remains, if the job revokes a node's role. The job keeps its
+// place in the queue meanwhile, so surveyInQueue stops and returns false as soon as a revocation is
+// waiting.
 func (r *Runner) surveyInQueue(ctx context.Context, run *Run) (complete bool, err error) {
 	if !run.Job.HasOp(takesRole) {
 		return true, nil
@@ -61,26 +66,32 @@ func (r *Runner) runSurvey(ctx context.Context, run *Run) error {
 	})
 }
 
-// leaveQueue stores the results of a job whose operations have succeeded. No step runs again, so
-// what they have left open is final.
+// leaveQueue stores the results of a job whose operations have succeeded, and hands the job over to
+// finishSurveys, which completes it in the background. The job's steps will not run again, so their
+// findings become final.
 func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 	r.log.Info("job continues beside the queue", zap.Int64("job", run.Job.ID), zap.Strings("summary", run.Job.Summary))
+
 	run.addOpenResults()
 	for i := range run.reports {
 		run.reports[i].ofStep = false
 	}
+
 	run.Update.Step = new(stepSurvey)
-	if !run.IsCanceling() || !run.HasCommitted() { // a cancellation may have come too late
+	// Keep the status "canceling" if a cancellation arrived too late, after the commit.
+	if !run.IsCanceling() || !run.HasCommitted() {
 		run.Update.Status = state.JobRunning
 	}
+
 	r.mu.Lock()
 	r.left[run.Job.ID] = run
 	r.mu.Unlock()
+
 	return r.updateActive(ctx, run.Job, run.BuildUpdate())
 }
 
-// finishSurveys ends the jobs that have left the queue, until ctx ends. They wait for slow nodes at the same
-// time, and take turns for their surveys.
+// finishSurveys completes the jobs that have left the queue, until ctx is done. The jobs wait for slow
+// nodes concurrently, but only one at a time surveys the nodes for remaining access.
 func (r *Runner) finishSurveys(ctx context.Context) error {
 	var all task.Fanout
 	defer all.Wait()
@@ -116,7 +127,7 @@ func (r *Runner) finishSurvey(ctx context.Context, j *state.Job, turn chan struc
 	run.restoreResults()
 	run.Index = len(j.Ops) - 1
 	for i := range run.reports {
-		run.reports[i].op = noOperation // leaveQueue has added them to the results
+		run.reports[i].op = noOperation // leaveQueue has already added these findings to the results
 	}
 
 	r.mu.Lock()

@@ -11,11 +11,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Plan checks a request against the state, and commits its change or says what it would do. It
-// returns the result of the operation.
+// Plan is the function that implements an operation. It checks req against the state and commits the
+// change or, in a dry run, logs what it would do. It returns the result of the operation.
 type Plan[R any] func(ctx context.Context, r *Run, req R) (json.RawMessage, error)
 
-// Operation is a declaration of package ops, bound to its plan.
+// Operation combines an operation's declaration from package ops with the Plan that implements it.
 type Operation struct {
 	ops.Info
 	plan      func(ctx context.Context, r *Run) (json.RawMessage, error)
@@ -24,7 +24,8 @@ type Operation struct {
 	afterward func(ctx context.Context, r *Run)
 }
 
-// Bind joins a declaration and its plan, which gets only requests that the declaration allows.
+// Bind returns the Operation that implements the declaration job with plan. plan is called only for
+// requests that can be decoded and whose origin the declaration allows.
 func Bind[R any](job *ops.Job[R], plan Plan[R]) Operation {
 	return Operation{
 		Info: job.Info,
@@ -36,6 +37,7 @@ func Bind[R any](job *ops.Job[R], plan Plan[R]) Operation {
 			if err != nil {
 				return nil, err
 			}
+
 			return plan(ctx, r, req)
 		},
 		hook: func(r *Run, n *state.Node) (op hooks.Op, ok bool) {
@@ -48,48 +50,61 @@ func Bind[R any](job *ops.Job[R], plan Plan[R]) Operation {
 	}
 }
 
-// OnResume adds a function that restores what the plan had set in the Run, when a master resumes
-// the operation after its commit.
+// OnResume returns a copy of o that calls restore when the operation is resumed after its commit. The
+// plan does not run in that case, so restore must set the fields of the Run that the plan had set.
 func (o Operation) OnResume(restore func(r *Run, left *Checkpoint) error) Operation {
 	o.onResume = restore
 	return o
 }
 
-// Afterward adds a function that runs last, also if the operation has failed or was resumed.
+// Afterward returns a copy of o that calls do at the end of the operation, even if the operation has
+// failed or was resumed.
 func (o Operation) Afterward(do func(ctx context.Context, r *Run)) Operation {
 	o.afterward = do
 	return o
 }
 
-// Step is work that follows a commit. Jobs store its kind, so the kind must never change. If a
-// master dies, the next one runs all steps of the operation again.
+// Step is a unit of work that runs after an operation's commit. Kind is stored in jobs, so its value
+// must never change. If the master dies, the next master runs all steps of the operation again.
 type Step struct {
 	Kind roles.StepKind
-	// Run returns an error to fail the job. The other steps run all the same.
+	// Run carries out the step. An error fails the job, but the remaining steps still run.
 	Run func(ctx context.Context, r *Run, left *Checkpoint) error
-	// DryRun is what the dry run of a change of the cluster says it would do; "": nothing.
+	// DryRun describes the step in the dry run of a cluster-wide change, after the words "Dry run:
+	// would". If it is empty, nothing is logged.
 	DryRun string
 }
 
-// Table is all that the engine knows of operations. No member may be nil.
+// Table supplies the engine with the operations, their steps, and the callbacks that apply to all jobs.
+// No field may be nil.
 type Table struct {
 	Operations []Operation
 	Steps      []Step
 
-	// CheckOptions refuses options that do not fit the state, before any plan.
+	// CheckOptions returns an error if an operation's options are not allowed in the current state. It
+	// is called before each operation is planned.
 	CheckOptions func(r *Run) error
-	// WarnOfCommand logs the side effects of a command, before its commit and in a dry run.
+
+	// WarnOfCommand logs warnings about the side effects of a raft command. It is called before the
+	// commit, and in a dry run.
 	WarnOfCommand func(r *Run, command func() (kind string, body any))
 
-	// These run in their order before a job ends, so that no operation can forget them.
+	// The engine itself calls the following functions, in this order, before a job ends, so that no
+	// operation can forget them.
 
-	// Settle waits until the services follow what the job has changed.
+	// Settle waits until the services on the nodes have applied the job's changes. failed is the error
+	// of the job's operations, or nil.
 	Settle func(ctx context.Context, r *Run, failed error)
-	// NeedsOnlyMap reports whether the job is complete on a node that has confirmed its map, however late.
+
+	// NeedsOnlyMap reports whether the job is complete on node n as soon as n confirms the map, however
+	// late that happens.
 	NeedsOnlyMap func(r *Run, n *state.Node) bool
-	// Survey asks the nodes after a loss of role. It reports nothing, and may be stopped and run again.
+
+	// Survey asks the nodes what is left of the access of a node whose role the job has revoked. It
+	// adds no findings to the job, and may be canceled and run again.
 	Survey func(ctx context.Context, r *Run)
-	// RecordAccess reports what remains of the access that the job has taken away.
+
+	// RecordAccess records in the job what remains of the access that the job has revoked.
 	RecordAccess func(ctx context.Context, r *Run) error
 }
 
