@@ -14,7 +14,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// manyAuthorityChanges leaves time for a new backup before candmap.MaxChain is reached.
+// manyAuthorityChanges is the number of changes to the voters or their keys after which a backup is
+// considered outdated. A restore can only follow fewer than candmap.MaxChain such changes, so half of
+// that leaves time for a new backup.
 const manyAuthorityChanges = candmap.MaxChain / 2
 
 var keyKindNames = map[readiness.KeyKind]string{
@@ -22,7 +24,8 @@ var keyKindNames = map[readiness.KeyKind]string{
 	readiness.KindSecret: "a secret", readiness.KindRecoveryKey: "the recovery key",
 }
 
-// keyID identifies something that a backup should have. Dates would not do, since clocks may be wrong.
+// keyID identifies a CA, secret or recovery key that a backup should contain. Backups are checked by
+// these IDs rather than by dates, because clocks may be wrong.
 type keyID struct {
 	kind readiness.KeyKind
 	id   string
@@ -33,10 +36,12 @@ func listKeyIDs(s *state.State) (list []keyID) {
 		digest := cluster.DigestOf(public)
 		list = append(list, keyID{kind, string(digest[:readiness.KeyIDSize])})
 	}
+
 	add(readiness.KindClusterCA, s.CA.Cert)
 	if s.CA.Next != nil {
 		add(readiness.KindClusterCA, s.CA.Next.Cert)
 	}
+
 	g := cmp.Or(s.Grants, &state.Grants{})
 	for _, a := range g.Authorities {
 		for _, root := range a.Roots {
@@ -48,11 +53,13 @@ func listKeyIDs(s *state.State) (list []keyID) {
 			add(readiness.KindSecret, v.Digest[:])
 		}
 	}
+
 	add(readiness.KindRecoveryKey, slices.Concat(s.Recovery.Keys...))
 	return list
 }
 
-// DescribeBackup returns the note for a backup of a state, whose newest signed map has this version.
+// DescribeBackup returns the record that a candidate keeps of a backup of s. version is the version of
+// the backup's newest signed map, and index is its position in the raft log.
 func DescribeBackup(s *state.State, version cluster.Version, index uint64, now time.Time) *readiness.BackupNote {
 	note := &readiness.BackupNote{Time: candmap.Stamp(now), Version: version, Index: index}
 	for _, k := range listKeyIDs(s) {
@@ -80,7 +87,8 @@ func assessBackup(s *state.State, nodes map[cluster.NodeID]readiness.Node) (b re
 		b.AuthorityChanges = len(slices.DeleteFunc(s.After(last.Version), func(e state.ChainEntry) bool { return !e.Authority }))
 	}
 
-	// Older releases note nothing, and a recovery discards the notes of the lost candidates.
+	// A missing record proves that there is no backup only if the records are complete. Older releases
+	// do not record backups, and a recovery discards the records of the lost candidates.
 	hasAllNotes := s.Cluster.FirstLevel >= state.LevelReadiness && s.Head().Version.Epoch == 1
 	switch {
 	case last != nil && len(b.Newer) == 0 && b.AuthorityChanges < manyAuthorityChanges:
@@ -116,6 +124,7 @@ func listBackupNotices(s *state.State, b readiness.Backup) (list finding.List) {
 	case b.Time.IsZero():
 		return finding.List{makeNotice("backup-unknown", nil, "it is unknown whether there is a backup", remedy)}
 	}
+
 	last := "the last known backup (" + b.Time.Format(time.RFC3339) + ")"
 	var names []string
 	for _, kind := range b.Newer {
@@ -124,6 +133,7 @@ func listBackupNotices(s *state.State, b readiness.Backup) (list finding.List) {
 	if len(names) > 0 {
 		list = append(list, makeNotice("backup-outdated", nil, last+" is older than "+strings.Join(names, " and "), remedy))
 	}
+
 	if b.AuthorityChanges >= manyAuthorityChanges {
 		text := fmt.Sprintf("the voters or their keys have changed %d times since %s, "+
 			"and a restore follows fewer than %d such changes", b.AuthorityChanges, last, candmap.MaxChain)

@@ -8,17 +8,18 @@ import (
 	"rolekey/internal/finding"
 )
 
-// The time before a certificate's expiry from which that is a warning, and an error.
+// A certificate is reported with a warning if it expires within CertWarning, and with an error if it
+// expires within CertError.
 const (
 	CertWarning = 30 * 24 * time.Hour
 	CertError   = 7 * 24 * time.Hour
 )
 
-// CodeRAPICertificate is the code of the finding that the site's own certificate for the remote API
-// must be replaced. Rolekey renews all other certificates automatically.
+// CodeRAPICertificate is the finding code for a user-supplied remote API certificate that must be
+// replaced. Rolekey renews all other certificates automatically.
 const CodeRAPICertificate finding.Code = "rapi-certificate"
 
-// AdviseRAPICertificate returns the remedies that replace the site's own certificate for the remote API.
+// AdviseRAPICertificate returns the commands that replace a user-supplied remote API certificate.
 func AdviseRAPICertificate() []finding.Remedy {
 	return []finding.Remedy{
 		finding.RunInCluster("gnt-cluster renew-crypto --rapi-certificate FILE"),
@@ -26,8 +27,8 @@ func AdviseRAPICertificate() []finding.Remedy {
 	}
 }
 
-// CheckRAPICertificate returns a finding if the site's own certificate for the remote API expires
-// soon or is not readable. It has the severity that verify gives it.
+// CheckRAPICertificate returns a finding if the user-supplied remote API certificate expires soon, has
+// expired or cannot be parsed. The severity is the same as in "gnt-cluster verify".
 func (f *Facts) CheckRAPICertificate() finding.List {
 	block, _ := pem.Decode(f.State.RAPI.Cert)
 	if block == nil {

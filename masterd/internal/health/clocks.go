@@ -9,7 +9,8 @@ import (
 	"rolekey/pki"
 )
 
-// awaitClocks replaces the remedies of a fault that a difference of clocks explains.
+// awaitClocks is the advice that is shown instead of the usual remedies when clock skew explains a
+// fault.
 var awaitClocks = finding.GiveAdvice("correct the clock that is reported as wrong; this then ends automatically")
 
 func (f *Facts) readLease() time.Duration {
@@ -19,8 +20,8 @@ func (f *Facts) readLease() time.Duration {
 	return 0
 }
 
-// FindReading compares a node's clock with Now. ok is false if the node is out of service,
-// does not answer, or has not reported its time.
+// FindReading returns the last reading of n's clock, relative to f.Now. ok is false if the node has not
+// joined, is offline, does not answer, or has not reported its time.
 func (f *Facts) FindReading(n *state.Node) (r clocks.Reading, ok bool) {
 	c := f.Contacts[n.UUID]
 	return c.Clock, c.Clock.Node != "" && !c.Failed && n.Joined && !n.Flags.Offline
@@ -39,7 +40,9 @@ func (f *Facts) compareClocks() finding.List {
 	return clocks.ListFindings(readings, clocks.FindAllowance(f.State.FeatureLevel, f.readLease()), f.Now)
 }
 
-// ReportMasterLapse returns clocks.ReportLapse if it applies to a master that has no readings.
+// ReportMasterLapse checks the master's clock when no other clock can be read. It returns a finding if,
+// at the time now, the master's own certificate has been expired for more than pki.Grace, which
+// suggests that the clock is wrong.
 func ReportMasterLapse(s *state.State, now time.Time) finding.List {
 	if n := s.Node(s.Master); n != nil {
 		if cert, err := pki.ParseCertDER(n.Certs.Server); err == nil && now.After(cert.NotAfter.Add(pki.Grace)) {

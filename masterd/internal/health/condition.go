@@ -8,11 +8,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Condition names what is the matter with a node. Scripts and alerts use these names, and each
-// is the code of a finding.
+// Condition is a health status of a node, such as "unreachable". Each value is also a finding code, and
+// scripts and alerts depend on the values.
 type Condition string
 
-// The conditions.
+// The conditions that a node can have. Descriptions explains each of them.
 const (
 	Fork           Condition = "fork"
 	NeedsTrust     Condition = "needs-trust"
@@ -45,15 +45,15 @@ const (
 	Healthy        Condition = "ok"
 )
 
-// Description explains a condition to people.
+// Description holds the severity and the human-readable explanation of a condition.
 type Description struct {
 	Condition Condition
 	Level     finding.Severity
-	Text      string // follows the name of a node
+	Text      string // printed after the node's name, as in "does not answer"
 }
 
-// descriptions lists the conditions, the worst first. Each has the level that verify gives it,
-// except those about host keys, whose severity in verify depends on ssh_reach.
+// descriptions lists the conditions, worst first. Their severities match those in "gnt-cluster verify",
+// except for the host key conditions, which verify rates depending on the ssh_reach setting.
 var descriptions = []Description{
 	{Fork, finding.Error, "has seen two branches of the candidate map, so revoked access may be back"},
 	{Evicted, finding.Error, "is evicted, but keeps the access of a master candidate"},
@@ -89,10 +89,10 @@ var descriptions = []Description{
 // Descriptions returns all conditions, the worst first.
 func Descriptions() []Description { return slices.Clone(descriptions) }
 
-// IsCondition reports whether a code is that of a condition.
+// IsCondition reports whether the finding code is one of the Condition values.
 func IsCondition(code finding.Code) bool { return Condition(code).rank() >= 0 }
 
-// makeFinding returns the finding that a node has the condition.
+// makeFinding returns a finding that reports condition c for node n.
 func (c Condition) makeFinding(n *state.Node, detail string) finding.Finding {
 	d := c.Describe()
 	return finding.Finding{

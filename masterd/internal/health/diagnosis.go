@@ -8,28 +8,29 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Silence says how a call to a noded has failed.
+// Silence classifies why a call to a node's noded failed.
 type Silence int
 
-// The kinds of silence.
+// The ways in which a call to a node can fail.
 const (
 	Unexplained Silence = iota
 	NothingListens
-	PacketsLost // a firewall drops them, or no machine has the address
+	PacketsLost // a firewall drops the packets, or no machine has the address
 	OtherMachine
-	Slow // the node answers health calls, which need no disk
+	Slow // the call timed out, but the node answers health checks, which need no disk
 )
 
 // SlowText describes a node that is Slow.
 const SlowText = "it is slow: noded runs, but does not finish its work in time"
 
-// ListRemedies returns those for a machine that still exists. Status, verify and the list of remaining
-// access give the same.
+// ListRemedies returns the remedies for this kind of failure on node n, assuming that the machine still
+// exists. The status and verify commands and the list of remaining access all show these remedies.
 func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	restart := finding.RunOnNode(n.Name, "systemctl restart rolekey-noded").WithCondition("if the machine runs")
 	moved := finding.RunOnNode(n.Name, "noded status").WithCondition("if its address has changed, to get the command that sets the new one")
 	readd := finding.RunInCluster("gnt-node add --readd " + string(n.Name)).
 		WithCondition("if it was installed again or restored (this revokes its present keys)")
+
 	switch s {
 	case NothingListens:
 		return []finding.Remedy{restart, readd}
@@ -47,7 +48,8 @@ func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	return []finding.Remedy{restart}
 }
 
-// ListAllRemedies adds the remedies for a survivor of a restore, and for a machine that is gone.
+// ListAllRemedies is like ListRemedies, but unless the node is merely slow, it adds the advice from
+// AdviseSurvivor, and ifGone, the remedy for a machine that is gone for good.
 func (s Silence) ListAllRemedies(st *state.State, n *state.Node, ifGone finding.Remedy) []finding.Remedy {
 	switch s {
 	case Slow:
@@ -58,8 +60,9 @@ func (s Silence) ListAllRemedies(st *state.State, n *state.Node, ifGone finding.
 	return append(slices.Concat(AdviseSurvivor(st), s.ListRemedies(n)), ifGone)
 }
 
-// AdviseSurvivor returns the remedy for a node that does not follow while a restore is unconfirmed, or
-// nothing. It must precede the advice to add the node again, which erases the node's maps.
+// AdviseSurvivor returns the remedy for an out-of-date node that may have kept its state from before
+// the cluster was restored. It returns nil unless a restore is still unconfirmed. This remedy must be
+// shown before the advice to re-add the node, because re-adding erases the node's maps.
 func AdviseSurvivor(s *state.State) []finding.Remedy {
 	if s.Recovered == nil || s.Recovered.Unconfirmed.Epoch == 0 {
 		return nil

@@ -12,8 +12,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// assessEmergencyKey compares the nodes' keys with the state, because a node does not know the keys
-// that were revoked before it joined, and its answer may be older than a revocation.
+// assessEmergencyKey determines which nodes lack an emergency SSH key. It returns nil if Rolekey does
+// not manage SSH.
+//
+// The keys that a node reports are checked against the state, because a node does not know about keys
+// that were revoked before it joined, and its report may predate a revocation.
 func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node, now time.Time) *readiness.EmergencyKey {
 	if !s.Params.SSHSetup {
 		return nil
@@ -36,7 +39,9 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 			k.UnknownOn = append(k.UnknownOn, n.Name)
 		case !*has:
 			k.MissingOn = append(k.MissingOn, n.Name)
-		case keys == nil && hasRevokedPeople: // an older release counts their keys, too
+		case keys == nil && hasRevokedPeople:
+			// An older release sends no fingerprints, and may have counted a revoked person's key as an
+			// emergency key.
 			k.UnknownOn = append(k.UnknownOn, n.Name)
 		case keys == nil || slices.ContainsFunc(*keys, isEmergencyKey):
 		case slices.ContainsFunc(*keys, isPersonal):
@@ -50,7 +55,8 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node,
 	return k
 }
 
-// indexKeyOwners returns the administrator of each SSH key by its fingerprint, and nil for a revoked key.
+// indexKeyOwners maps the fingerprint of each SSH key to the administrator who owns it, or to nil if
+// the key is revoked. hasRevokedPeople reports whether any revoked key belonged to a person.
 func indexKeyOwners(s *state.State, now time.Time) (owners map[string]*state.Admin, hasRevokedPeople bool) {
 	owners = map[string]*state.Admin{}
 	for _, k := range s.ListRevocations().Keys {
@@ -59,6 +65,7 @@ func indexKeyOwners(s *state.State, now time.Time) (owners map[string]*state.Adm
 			hasRevokedPeople = hasRevokedPeople || k.Holder.Kind == remaining.Person
 		}
 	}
+
 	for _, a := range s.Admins {
 		for _, k := range a.SSH {
 			owners[k.Fingerprint()] = &a
@@ -67,7 +74,8 @@ func indexKeyOwners(s *state.State, now time.Time) (owners map[string]*state.Adm
 	return owners, hasRevokedPeople
 }
 
-// listEmergencyNotices returns one notice for each cause, and each account that lacks the key on some nodes.
+// listEmergencyNotices returns notices about the nodes that lack an emergency key. The nodes are
+// grouped by login account and by cause: no key at all, or only an administrator's everyday key.
 func listEmergencyNotices(s *state.State, nodes map[cluster.NodeID]readiness.Node, k *readiness.EmergencyKey) (list finding.List) {
 	accounts := make(map[cluster.Name]string, len(nodes))
 	for id, n := range nodes {

@@ -10,25 +10,35 @@ import (
 	"rolekey/masterd/state"
 )
 
-// maxReportAge is three times the interval at which sync stores a report.
+// maxReportAge is the age at which the stored report on Ganeti is considered stale. It is three times
+// the interval at which "rolekey ganeti sync" stores a report.
 const maxReportAge = 15 * time.Minute
 
 const asRootOnMaster = "on Rolekey's master, as root"
 
-// GanetiDifference is a finding about the cooperation with Ganeti.
+// GanetiDifference describes a mismatch or other problem between Rolekey and the adopted Ganeti
+// cluster.
 type GanetiDifference struct {
-	state.GanetiFinding                  // as verify reports it
-	Level               finding.Severity // in the status, which raises no alarm for what is intended or ends by itself
-	Remedies            []finding.Remedy // none: Remedy is advice that the master has not built
+	// GanetiFinding is the finding as "gnt-cluster verify" reports it.
+	state.GanetiFinding
+
+	// Level is the severity in the cluster status, which raises no alarm for differences that are
+	// intended or resolve by themselves.
+	Level finding.Severity
+
+	// Remedies holds the remedies that the master has built. If it is empty, there is only the
+	// free-form advice in GanetiFinding.Remedy.
+	Remedies []finding.Remedy
 }
 
-// AdviseSync returns the command that copies Ganeti's roles.
+// AdviseSync returns the command that copies the node roles from Ganeti to Rolekey.
 func AdviseSync() finding.Remedy {
 	return finding.RunOnNode("", "rolekey ganeti sync").WithCondition("on Ganeti's master")
 }
 
-// CompareGaneti returns what the record of an adopted Ganeti shows, and what the last report has found
-// on the machines.
+// CompareGaneti returns the differences between this cluster and the adopted Ganeti cluster. It
+// combines the differences that are visible in the state with the findings of the last stored report on
+// the machines.
 func CompareGaneti(s *state.State, now time.Time) (list []GanetiDifference) {
 	for _, c := range s.ListGanetiConflicts() {
 		f := state.GanetiFinding{Code: string(wire.GanetiSetupDeficient), Text: c.Subject + " does not suit Ganeti: " + c.Reason, Remedy: c.Remedy}
@@ -57,16 +67,21 @@ func CompareGaneti(s *state.State, now time.Time) (list []GanetiDifference) {
 		case isOutdated(s, f):
 		case i < 0:
 			list = append(list, d)
-		case !f.Warning && list[i].Level != finding.Error: // a promotion has failed, or the held node is Ganeti's master
+		case !f.Warning && list[i].Level != finding.Error:
+			// The report shows an error that the state does not: a promotion has failed, or the node
+			// that was demoted only in Rolekey is Ganeti's master.
 			list[i] = d
-		case d.Level.Rank() > list[i].Level.Rank(): // the held node is offline only in Rolekey
+		case d.Level.Rank() > list[i].Level.Rank():
+			// Use the report's higher severity. This happens if one of Ganeti's candidates is set
+			// offline only in Rolekey.
 			list[i].Level = d.Level
 		}
 	}
 	return list
 }
 
-// compareGanetiRole returns how a member differs from Ganeti's stored roles.
+// compareGanetiRole compares the role of n in this cluster with its recorded role in Ganeti. differs is
+// false if they match.
 func compareGanetiRole(s *state.State, n *state.Node) (d GanetiDifference, differs bool) {
 	d = GanetiDifference{
 		GanetiFinding: state.GanetiFinding{Code: string(wire.GanetiRoleDiffers), Node: n.Name},
@@ -104,7 +119,8 @@ func compareGanetiRole(s *state.State, n *state.Node) (d GanetiDifference, diffe
 	return d, true
 }
 
-// adviseReturn returns the next step that gives one of Ganeti's candidates its role.
+// adviseReturn returns the next command needed to make n, a master candidate in Ganeti, a candidate in
+// Rolekey as well.
 func adviseReturn(n *state.Node) finding.Remedy {
 	option := "--master-candidate=yes"
 	switch {
@@ -118,7 +134,8 @@ func adviseReturn(n *state.Node) finding.Remedy {
 	return finding.RunInCluster("rolekey node modify " + option + " " + string(n.Name)).WithCondition(asRootOnMaster)
 }
 
-// isOutdated reports whether the state knows better than a finding of the stored report.
+// isOutdated reports whether f, a finding from the stored report on Ganeti, is superseded by the
+// current state.
 func isOutdated(s *state.State, f state.GanetiFinding) bool {
 	switch n, code := s.NodeByName(f.Node), wire.GanetiCode(f.Code); {
 	case code == wire.GanetiNodeRemoved:
@@ -127,9 +144,11 @@ func isOutdated(s *state.State, f state.GanetiFinding) bool {
 		return n == nil || !n.Flags.MasterCandidate
 	case code != wire.GanetiRoleDiffers:
 		return false
-	case f.Node == "": // the warning about one voter
+	case f.Node == "": // f is the warning that the cluster has only one voter
 		return len(s.Voters()) > 1
-	case f.Warning: // the record lacks only whether Ganeti has a node offline, too
+	case f.Warning:
+		// The only thing that such a warning adds to the state is whether an offline node is offline in
+		// Ganeti, too.
 		return n == nil || !n.Flags.Offline || n.Ganeti.Role == ""
 	default:
 		return n != nil && n.Joined && n.MTime.After(s.Ganeti.Report.Time)

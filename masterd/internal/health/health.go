@@ -1,8 +1,8 @@
-// Package health assesses the nodes and the cluster, from the replicated state and from what
-// the master knows of the nodes. The status page, the list of nodes and the metrics show this
-// assessment, and decide nothing of their own. What is not known is never OK.
+// Package health assesses the health of the nodes and the cluster, based on the replicated state and on
+// the master's last contact with each node. The status page, the node list and the metrics display this
+// assessment, and make no judgments of their own. An unknown state is never rated OK.
 //
-// The package is pure: it reads no clock and asks no node.
+// The package is pure: it reads no clock and contacts no node.
 package health
 
 import (
@@ -19,86 +19,99 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Facts is what an assessment is made from. Only the master in office has more than State,
-// Now and Master.
+// Facts is the input of a health assessment. On nodes other than the current master, only State, Now
+// and Master are set.
 type Facts struct {
 	State  *state.State
 	Now    time.Time
-	Master cluster.Name // who is in office; empty: nobody
+	Master cluster.Name // name of the current master, or empty if there is none
 
-	Leads      bool      // this node is the master in office
-	Since      time.Time // when it took office
+	Leads      bool      // whether this node is the current master
+	Since      time.Time // when this node became master
 	Contacts   map[cluster.NodeID]Contact
 	Remaining  remaining.List
-	NotChecked finding.List // the checks for remaining access that gave no answer
-	// HasOnlyLastingGaps says that lasting properties of the site explain all of NotChecked.
+	NotChecked finding.List // checks for remaining access that produced no result
+	// HasOnlyLastingGaps is true if all checks in NotChecked are prevented by permanent properties of
+	// the installation, rather than by temporary failures.
 	HasOnlyLastingGaps bool
 	Rotations          []grants.Rotation
 	Services           []restarts.Observed
 	GrantFaults        []restarts.Fault
 }
 
-// Contact is what the master knows of a node. The zero value means that it knows nothing.
-// Each text is one bounded line.
+// Contact holds what the master has learned from its calls to a node. The zero value means that nothing
+// is known. Each string field is a single line of limited length.
 type Contact struct {
-	Failed  bool         // the last call failed
-	Error   string       // why
-	Code    cluster.Code // of that error
+	Failed  bool         // whether the last call to the node failed
+	Error   string       // error message of the failed call
+	Code    cluster.Code // error code of the failed call
 	Silence Silence
-	Evicted bool // by root on the master
+	Evicted bool // whether the administrator has evicted this candidate on the master
 
-	// These are from the node's last answer.
-	Version       cluster.Version // of its map; zero: it has not answered
-	Enforced      cluster.Version // the newest map that it was seen to enforce
+	// The following fields come from the node's last response.
+	Version       cluster.Version // version of the node's map; zero if it has not responded
+	Enforced      cluster.Version // newest map version that the node was seen to enforce
 	Fresh         bool
-	Applying      bool // it lacks a part of the roster, or is still applying the map
+	Applying      bool // the node lacks part of the roster, or is still applying the map
 	Locked        bool
 	NoSSHKey      bool
 	Overruled     bool
-	HasFork       bool   // it has evidence of one
-	TooFewAnswers bool   // see rpc.MapAck
-	Release       string // of its noded; empty: not known
-	Unwritable    string // why it cannot write root's authorized keys
-	Unenforced    string // why it does not enforce all of its map
-	Unstored      string // why it cannot store the map
-	Refusal       string // why its sshd refuses keys of the cluster
-	Denied        string // the people whom its local root denies
+	HasFork       bool   // the node has evidence of two conflicting branches of the map
+	TooFewAnswers bool   // the node refuses voter changes until more peers answer; see rpc.MapAck
+	Release       string // release of the node's noded; empty if unknown
+	Unwritable    string // why the node cannot write root's authorized_keys
+	Unenforced    string // why the node does not fully enforce its map
+	Unstored      string // why the node cannot store the map
+	Refusal       string // why the node's sshd refuses the cluster's keys
+	Denied        string // people who are blocked locally with "noded deny"
 	Readiness     readiness.Node
 
-	Clock clocks.Reading // compared with Facts.Now; zero: not known
+	Clock clocks.Reading // the node's clock relative to Facts.Now; zero if unknown
 
-	Masterd Masterd // of a candidate
-	Disk    string  // why the master itself cannot store raft's log
-	// Unlocking says that the candidate was locked, or its masterd silent, less than a minute ago.
-	// It has no SSH key until a job has given it one.
+	Masterd Masterd // state of the node's masterd, if the node is a candidate
+	Disk    string  // why the raft log cannot be stored; set only for the master itself
+	// Unlocking is true if the candidate was locked, or its masterd was unresponsive, less than a
+	// minute ago. A candidate that was just unlocked has no SSH key until a job gives it one.
 	Unlocking bool
 }
 
-// Masterd is what raft tells about the masterd of a candidate.
+// Masterd is the state of a candidate's masterd, as observed through raft.
 type Masterd int
 
 // The states of a masterd.
 const (
-	MasterdUnknown Masterd = iota // the master or the candidate is too new to tell
+	MasterdUnknown Masterd = iota // the master or the candidate got its role too recently to tell
 	MasterdWorks
 	MasterdSilent
-	MasterdStuck    // it answers, but does not store raft's log
-	MasterdRefusing // it claims other entries than the master has, or a later term
+	MasterdStuck    // masterd responds, but does not store the raft log
+	MasterdRefusing // masterd claims conflicting log entries, or a later term than the master's
 )
 
-// CodeReturned is the code of findings about what Assessment.Returned counts.
+// CodeReturned is the finding code for revoked access that a recovery has restored. See
+// Assessment.Returned.
 const CodeReturned finding.Code = "returned-access"
 
 // Assessment is the health of a cluster.
 type Assessment struct {
 	Facts
-	Level finding.Severity // the worst of all nodes, the remaining and the returned access, the rotations, the clocks, and the office of master
-	// Returned counts what a recovery gave back, suspended or not, and on which root has not decided.
+
+	// Level is the cluster's overall severity. It is the worst rating among the nodes, the remaining
+	// access, the access restored by a recovery, the CA rotations, the clocks, and the presence of a
+	// master.
+	Level finding.Severity
+
+	// Returned is the number of access rights, suspended or not, that a recovery has restored and that
+	// the administrator has not yet confirmed or removed.
 	Returned int
-	Nodes    []Node // sorted by name
-	// Clocks has all findings about clocks, including those that Nodes has as WrongClock.
+
+	Nodes []Node // sorted by name
+
+	// Clocks holds all findings about clocks, including those that also appear in Nodes with the
+	// condition WrongClock.
 	Clocks finding.List
-	// Stall says that changes have stopped, and is nil otherwise. The daemon sets it on every candidate.
+
+	// Stall is a finding that the cluster has stopped completing changes, or nil if it has not. It is
+	// set by the daemon, on every candidate, and not by Assess.
 	Stall *finding.Finding
 
 	byID map[cluster.NodeID]int
@@ -106,11 +119,17 @@ type Assessment struct {
 
 // Node is the health of a node.
 type Node struct {
-	ID        cluster.NodeID
-	Name      cluster.Name
-	Findings  finding.List // the worst first; Healthy if there is no other. Details may come from the node, and name people
-	Voter     bool
-	VoterDown bool // it is a voter whose masterd is silent, and is not known to be locked or evicted
+	ID   cluster.NodeID
+	Name cluster.Name
+
+	// Findings lists the node's conditions, worst first, or only Healthy if nothing is wrong. The
+	// details may contain text from the node and names of people.
+	Findings finding.List
+	Voter    bool
+
+	// VoterDown is true for a voter whose masterd is unresponsive or refuses the raft log, unless the
+	// node is known to be locked or evicted.
+	VoterDown bool
 }
 
 // Assess returns the health of the cluster and of each node.
@@ -121,15 +140,18 @@ func Assess(f Facts) *Assessment {
 	if a.Returned > 0 {
 		a.Level = finding.Error
 	}
+
 	for _, r := range f.Rotations {
 		a.Level = PickWorse(a.Level, RateRotation(r, f.Now))
 	}
+
 	a.Clocks = f.compareClocks()
 	a.Level = PickWorse(a.Level, a.Clocks.FindWorst())
 	wrong := map[cluster.Name]finding.List{}
 	for _, found := range a.Clocks.SelectCode(clocks.CodeWrong) {
 		wrong[cluster.Name(found.Subjects[0].Name)] = finding.List{found}
 	}
+
 	for i, n := range f.State.SortedNodes() {
 		node := f.assessNode(n, wrong[n.Name])
 		a.Nodes = append(a.Nodes, node)
@@ -154,8 +176,9 @@ func (f *Facts) rateOffice() finding.Severity {
 	return finding.Unknown
 }
 
-// RateRemaining returns the level of entries in the list of remaining access. What a removed machine
-// accepts opens nothing in the cluster, and the master cannot see it end, so that is only a notice.
+// RateRemaining returns the overall severity of entries from the list of remaining access. Entries
+// about removed machines alone are rated OK: access to such a machine gives no access to the cluster,
+// and the master cannot observe when it ends.
 func RateRemaining(entries ...remaining.Entry) finding.Severity {
 	switch {
 	case !slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Reason != remaining.RemovedMachine }):
@@ -166,7 +189,7 @@ func RateRemaining(entries ...remaining.Entry) finding.Severity {
 	return finding.Warning
 }
 
-// FindNode returns the health of a node. That of a node which is not in the state is Unknown.
+// FindNode returns the health of node id. If the node is not in the state, its condition is Unknown.
 func (a *Assessment) FindNode(id cluster.NodeID) Node {
 	if i, ok := a.byID[id]; ok {
 		return a.Nodes[i]
@@ -174,7 +197,7 @@ func (a *Assessment) FindNode(id cluster.NodeID) Node {
 	return Node{ID: id, Findings: finding.List{Unknown.makeFinding(&state.Node{}, "")}}
 }
 
-// ListNodes returns the names of the nodes that have a condition.
+// ListNodes returns the names of the nodes that have condition c.
 func (a *Assessment) ListNodes(c Condition) (names []cluster.Name) {
 	for _, n := range a.Nodes {
 		if n.Has(c) {
@@ -187,7 +210,7 @@ func (a *Assessment) ListNodes(c Condition) (names []cluster.Name) {
 // Condition returns the worst condition of the node.
 func (n Node) Condition() Condition { return Condition(n.Findings[0].Code) }
 
-// Has reports whether the node has a condition.
+// Has reports whether the node has condition c.
 func (n Node) Has(c Condition) bool {
 	return slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return Condition(f.Code) == c })
 }

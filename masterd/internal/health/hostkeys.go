@@ -8,8 +8,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// examineHostKeys reports host keys or a port that root has not accepted. The setting ssh_reach does
-// not matter, because workstations use the roster's keys and ports, too.
+// examineHostKeys returns a symptom if n has reported SSH host keys or an SSH port that the
+// administrator has not accepted. This applies regardless of the ssh_reach setting, because
+// workstations also use the host keys and ports in the roster.
 func (f *Facts) examineHostKeys(n *state.Node) symptoms {
 	p := n.PendingHostKeys
 	if p == nil || !f.State.Params.SSHSetup {

@@ -10,13 +10,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// How long a change may be on its way before it counts as a fault.
+// How long a node may take to apply a new map, and to join the cluster, before the delay is reported as
+// a fault.
 const (
 	mapPatience  = 5 * time.Second
 	joinPatience = time.Minute
 )
 
-// symptom is a condition that a node has.
+// symptom is a condition found on a node, with optional details.
 type symptom struct {
 	Condition Condition
 	Detail    string
@@ -60,7 +61,8 @@ func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 	return node
 }
 
-// examineNode ignores the last answer of a node that has stopped answering.
+// examineNode returns the symptoms of node n, given the master's last contact c with it. If the node
+// has stopped responding, the data from its last response is ignored.
 func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	switch {
 	case n.Flags.Offline:
@@ -69,7 +71,9 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		return symptoms{{Condition: Joining}}
 	case !n.Joined:
 		return symptoms{{Condition: NotJoined}}
-	case c.Evicted: // the remedies of other conditions would have root log in to it
+	case c.Evicted:
+		// Report no other conditions, because their remedies would tell the administrator to log in to
+		// the evicted node.
 		return symptoms{{Condition: Evicted}}
 	case c.Failed && c.Code == cluster.CodeMapFork:
 		list = symptoms{{Fork, "it refuses the master's maps"}}
@@ -113,9 +117,12 @@ func examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 	switch {
 	case !n.Flags.MasterCandidate:
 		return nil
-	case c.Locked: // its masterd cannot answer, and it gets an SSH key when it is unlocked
+	case c.Locked:
+		// Skip the other checks: the masterd of a locked node cannot respond, and the node gets an SSH
+		// key once it is unlocked.
 		return symptoms{{Condition: Locked}}
 	}
+
 	list.addIf(c.Masterd == MasterdUnknown, Unknown, "")
 	list.addIf(c.Masterd == MasterdSilent, MasterdDown, "")
 	list.addIf(c.Masterd == MasterdRefusing, RefusesLog, "")

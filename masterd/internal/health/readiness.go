@@ -9,8 +9,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// AssessReadiness says how well the cluster is prepared for an emergency, from the state and the
-// nodes that answer. Status and verify both show it. It has no part in the level of health.
+// AssessReadiness reports how well the cluster is prepared for an emergency, based on the state and on
+// the reports of the responding nodes. The status and verify commands both show the result. It does not
+// affect the cluster's health level.
 func AssessReadiness(s *state.State, nodes map[cluster.NodeID]readiness.Node, now time.Time) readiness.Report {
 	r := readiness.Report{
 		Backup:       assessBackup(s, nodes),
@@ -18,6 +19,7 @@ func AssessReadiness(s *state.State, nodes map[cluster.NodeID]readiness.Node, no
 		Voters:       len(s.Voters()),
 		RecoveryKey:  assessRecoveryKey(s, now),
 	}
+
 	r.Notices = append(finding.List{}, listBackupNotices(s, r.Backup)...)
 	if k := r.EmergencyKey; k != nil {
 		r.Notices = append(r.Notices, listEmergencyNotices(s, nodes, k)...)
@@ -29,7 +31,8 @@ func AssessReadiness(s *state.State, nodes map[cluster.NodeID]readiness.Node, no
 	return r
 }
 
-// AssessReadiness returns the readiness by the nodes' last answers.
+// AssessReadiness reports how well the cluster is prepared for an emergency, based on the last
+// responses of the reachable nodes.
 func (f *Facts) AssessReadiness() readiness.Report {
 	nodes := make(map[cluster.NodeID]readiness.Node, len(f.Contacts))
 	for id, c := range f.Contacts {
@@ -53,6 +56,7 @@ func describeSingleVoter(s *state.State) finding.Finding {
 	case s.Recovery.Threshold == 0:
 		then = "no other node can become master, because there is no recovery key"
 	}
+
 	const condition = "until there are three master candidates"
 	remedy := finding.RunInCluster("gnt-node promote NODE").WithCondition(condition)
 	switch {
@@ -60,8 +64,9 @@ func describeSingleVoter(s *state.State) finding.Finding {
 		remedy = finding.RunInCluster("gnt-node add NAME").WithCondition(condition)
 	case len(s.Candidates()) >= enough:
 		remedy = finding.GiveAdvice("make sure that three master candidates run and are unlocked; they then get their votes automatically")
-	case s.Ganeti != nil: // sync would undo a promotion in Rolekey
+	case s.Ganeti != nil: // Ganeti sync would undo a promotion made only in Rolekey
 		remedy = finding.GiveAdvice("end a drain or hold, or promote a node in Ganeti").WithCondition(condition)
 	}
+
 	return makeNotice("single-voter", nil, "only one node votes: if it is lost, "+then, remedy)
 }

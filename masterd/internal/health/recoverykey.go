@@ -67,7 +67,9 @@ func adviseRecording(s *state.State) finding.Remedy {
 	return AdviseNewRecoveryKey(s).WithCondition("to replace it")
 }
 
-// describeRevokedRecipients names the owners of the revoked keys, and says whether another key is left.
+// describeRevokedRecipients returns a notice that revoked keys can decrypt the recovery key. The notice
+// lists their owners, and states whether any other key can decrypt it. what is the phrase that
+// describes such a key in the text.
 func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what string) finding.Finding {
 	var about []finding.Subject
 	for _, r := range k.Recipients {
@@ -83,8 +85,9 @@ func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what str
 	return makeNotice("recovery-recipient-revoked", about, what+" can open the recovery key, and "+others, AdviseNewRecoveryKey(s).WithCondition(condition))
 }
 
-// WarnOfRecoveryKey says whether a change revokes a key that opens the recovery key, at once or by an
-// expiry. The findings are advisory.
+// WarnOfRecoveryKey returns an advisory finding if the change from before to after revokes a key that
+// can decrypt the recovery key, or makes it expire sooner. If it is unknown which keys can decrypt the
+// recovery key, any such change of a key produces a notice.
 func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
 	k := assessRecoveryKey(after, now)
 	ending := listEndingKeys(before, after)
@@ -92,6 +95,7 @@ func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
 		return finding.List{makeNotice(readiness.CodeRecipientsUnknown, nil, "it is unknown whether a key that loses its access can open the recovery key",
 			AdviseNewRecoveryKey(after).WithCondition("if it can"))}
 	}
+
 	isAffected := false
 	for i, r := range k.Recipients {
 		if person, ok := ending[r.Fingerprint]; ok {
@@ -103,13 +107,14 @@ func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
 	if !isAffected {
 		return nil
 	}
+
 	f := describeRevokedRecipients(after, k, "a key that loses its access")
 	f.Severity = finding.Warning
 	return finding.List{f}
 }
 
-// listEndingKeys returns the owners, by fingerprint, of the keys that a change removes or lets expire
-// sooner. A key that only moves to another name does not end.
+// listEndingKeys returns the keys that the change from before to after removes or makes expire sooner,
+// as a map from fingerprint to owner. A key that merely moves to another person is not included.
 func listEndingKeys(before, after *state.State) map[string]string {
 	ending := map[string]string{}
 	for _, was := range before.Admins {
@@ -123,6 +128,7 @@ func listEndingKeys(before, after *state.State) map[string]string {
 				lost.Recipient = ""
 			}
 		}
+
 		for _, fingerprint := range lost.ListFingerprints() {
 			ending[fingerprint] = was.Name
 		}
@@ -130,7 +136,8 @@ func listEndingKeys(before, after *state.State) map[string]string {
 	return ending
 }
 
-// haveSameRecipient compares fingerprints, because the text of an OpenPGP key changes with its expiry.
+// haveSameRecipient reports whether a and b have the same recipient key. It compares fingerprints,
+// because the text of an OpenPGP key changes when its expiry date does.
 func haveSameRecipient(a, b state.Admin) bool {
 	a.SSH, b.SSH = nil, nil
 	return slices.Equal(a.ListFingerprints(), b.ListFingerprints())

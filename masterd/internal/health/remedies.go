@@ -11,8 +11,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// FormatOfflineCommand returns the command that sets a node offline. Without --auto-promote, the master
-// refuses that for a candidate that another node could replace.
+// FormatOfflineCommand returns the command that sets n offline. For a candidate it includes
+// --auto-promote, without which the master refuses the command if another node could replace the
+// candidate.
 func FormatOfflineCommand(n *state.Node) string {
 	name := safetext.QuoteWord(string(n.Name))
 	if n.Flags.MasterCandidate {
@@ -21,8 +22,9 @@ func FormatOfflineCommand(n *state.Node) string {
 	return "gnt-node modify --offline=yes " + name
 }
 
-// AdviseOffline returns the remedy that sets a node offline under a condition. For a candidate it names
-// the side effect, because a promoted node becomes root on the others.
+// AdviseOffline returns the remedy that sets n offline; condition tells the user when to apply it. For
+// a candidate, the remedy warns that another node may be promoted, because a promoted node gains root
+// access to the others.
 func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 	if n.Flags.MasterCandidate {
 		condition += " (this may promote another node to master candidate)"
@@ -30,8 +32,12 @@ func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 	return finding.RunInCluster(FormatOfflineCommand(n)).WithCondition(condition)
 }
 
-// AdviseIfGone returns the remedy for a silent node. While too few nodes have answered since an outage, the
-// others would refuse a map without this voter, and all later ones. So its command is not offered then.
+// AdviseIfGone returns the remedy for an unresponsive node whose machine may be gone, which is normally
+// to set it offline.
+//
+// tooFewAnswers means that too few nodes have responded since an outage. The nodes would then refuse a
+// map that drops a voter, and all later maps. So if n is a voter, the advice is to set the unresponsive
+// non-voters offline first.
 func AdviseIfGone(n *state.Node, tooFewAnswers bool) finding.Remedy {
 	if n.Voter && tooFewAnswers {
 		return finding.GiveAdvice("set the silent regular nodes and candidates without a vote offline first: " +
@@ -40,7 +46,8 @@ func AdviseIfGone(n *state.Node, tooFewAnswers bool) finding.Remedy {
 	return AdviseOffline(n, "if the machine is gone")
 }
 
-// ListRemedies returns what ends the condition on a node. No command has a word from the node.
+// ListRemedies returns the remedies for condition c on node n. The suggested commands contain no text
+// that the node has supplied.
 func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	name := safetext.QuoteWord(string(n.Name))
 	onNode := func(condition, command string) finding.Remedy {
@@ -63,7 +70,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:
 		return append(AdviseMasterd(n.Name), AdviseMasterdPort(n))
-	case RefusesLog: // ListRemediesIn adds the steps for a reverted master
+	case RefusesLog: // ListRemediesIn adds the steps for a master that was reverted to a snapshot
 		return list{finding.GiveAdvice(`follow "Runbook: hostile master" in the manual`).WithCondition("if the master was not reverted")}
 	case Behind:
 		return list{adviseInCluster("", "gnt-cluster redist-conf")}
@@ -130,7 +137,8 @@ func adviseOnFork() []finding.Remedy {
 	}
 }
 
-// ListRemediesIn is ListRemedies with the steps that depend on the cluster's state.
+// ListRemediesIn is like ListRemedies, but also returns the remedies that depend on the cluster state
+// s.
 func (c Condition) ListRemediesIn(s *state.State, n *state.Node) []finding.Remedy {
 	var steps []finding.Remedy
 	if c == RefusesLog {
@@ -140,11 +148,12 @@ func (c Condition) ListRemediesIn(s *state.State, n *state.Node) []finding.Remed
 	return append(steps, c.ListRemedies(n)...)
 }
 
-// AdviseNewCopy returns the steps that demote a candidate and promote it again, which replaces its copy
-// of the state. They promote no other node.
+// AdviseNewCopy returns the commands that demote candidate n and promote it again, which replaces its
+// copy of the state. The commands promote no other node.
 //
-// The master refuses a demotion that leaves room in the pool for another node, so the steps shrink the
-// pool meanwhile. The size 1 also serves a group of findings, whose demotions all come first.
+// The master refuses a demotion if another node could fill the vacancy in the candidate pool, so the
+// commands temporarily shrink the pool where necessary. They use size 1, which also works when the
+// findings of several nodes are grouped and all their demotions come first.
 func AdviseNewCopy(s *state.State, n *state.Node, condition string) []finding.Remedy {
 	name := safetext.QuoteWord(string(n.Name))
 	demote := "gnt-node demote " + name

@@ -7,11 +7,12 @@ import (
 	"rolekey/internal/grants"
 )
 
-// CodeRotation is the code of an unfinished rotation.
+// CodeRotation is the finding code for an unfinished rotation of a service CA.
 const CodeRotation finding.Code = "rotation"
 
-// DescribeRotation returns a rotation as a finding without any text from a node. Those that need no
-// action have one text and no details, so they share a line.
+// DescribeRotation returns the finding for an unfinished CA rotation. It contains no text supplied by a
+// node. Rotations that need no action all get the same text and no details, so that they are displayed
+// on one line.
 func DescribeRotation(r grants.Rotation, now time.Time) finding.Finding {
 	f := finding.Finding{Code: CodeRotation, Severity: RateRotation(r, now), Subjects: finding.About(finding.KindAuthority, r.Authority)}
 	switch {
@@ -27,11 +28,13 @@ func DescribeRotation(r grants.Rotation, now time.Time) finding.Finding {
 	default:
 		f.Text = "the rotation is not finished"
 	}
+
 	f.Subjects[0].Detail, f.Remedies = r.SummarizeWait(), r.ListRemedies()
 	return f
 }
 
-// RateRotation returns the level of an unfinished rotation. Verify gives it the same.
+// RateRotation returns the severity of an unfinished CA rotation. "gnt-cluster verify" uses the same
+// severity.
 func RateRotation(r grants.Rotation, now time.Time) finding.Severity {
 	switch {
 	case r.Recovered || r.IsOverdue(now):
@@ -42,7 +45,8 @@ func RateRotation(r grants.Rotation, now time.Time) finding.Severity {
 	return finding.Busy
 }
 
-// MeasureWait returns how long the rotation of an authority has lasted; zero if there is none.
+// MeasureWait returns how long the rotation of the given service CA has been in progress, or zero if
+// the CA is not being rotated.
 func (f *Facts) MeasureWait(authority string) time.Duration {
 	for _, r := range f.Rotations {
 		if r.Authority == authority {

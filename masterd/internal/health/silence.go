@@ -18,7 +18,8 @@ var networkErrors = [][2]string{
 	{io.EOF.Error(), "the connection was lost"},
 }
 
-// ExplainSilence shortens the error of a call to its cause. It keeps any other text.
+// ExplainSilence replaces the error message of a failed call with a short cause, such as "connection
+// refused". It returns text unchanged if it contains no known network error.
 func ExplainSilence(text string) string {
 	for _, e := range networkErrors {
 		if strings.Contains(text, e[0]) {
