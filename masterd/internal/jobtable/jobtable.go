@@ -1,5 +1,5 @@
-// Package jobtable joins the operations of the packages below masterd/internal/ops into the table
-// from which the engine runs jobs.
+// Package jobtable assembles the operations from the subpackages of masterd/internal/ops into the table
+// that the engine uses to run jobs.
 package jobtable
 
 import (
@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/internal/ops/rotateops"
 )
 
-// Table has all operations and steps.
+// Table holds all operations and steps that the job engine can run.
 var Table = &engine.Table{
 	Operations: slices.Concat(nodeops.Operations, clusterops.Operations, accessops.Operations, rotateops.Operations, grantops.Operations),
 	Steps:      slices.Concat(nodeops.Steps, accessops.Steps, rotateops.Steps),
