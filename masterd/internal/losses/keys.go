@@ -9,7 +9,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// compareKeys returns the losses of SSH keys. It follows a key that passes to another person.
+// compareKeys returns a Loss for each SSH key that loses access or changes its owner between the two
+// states. A key that moves to another person is compared with its access under the new owner.
 func compareKeys(before, after *state.State, now time.Time) (list []Loss) {
 	owners := map[string]*state.Admin{}
 	for i := range after.Admins {
@@ -17,6 +18,7 @@ func compareKeys(before, after *state.State, now time.Time) (list []Loss) {
 			owners[string(k.Blob)] = &after.Admins[i]
 		}
 	}
+
 	c := comparison{before: before, after: after, now: now, scopes: map[[2]string]bool{}}
 	for i := range before.Admins {
 		was := &before.Admins[i]
@@ -35,22 +37,25 @@ func compareKeys(before, after *state.State, now time.Time) (list []Loss) {
 	return list
 }
 
-// comparison is one call of compareKeys.
+// comparison holds the arguments and the cache of one call of compareKeys.
 type comparison struct {
 	before, after *state.State
 	now           time.Time
-	scopes        map[[2]string]bool // whether nodes are lost from the first scope to the second
+	scopes        map[[2]string]bool // caches the result of losesNodes for each pair of old and new scope
 }
 
-// compareKey returns what a key loses that both records have.
+// compareKey returns the ways in which SSH key k loses access, given the records of its old owner (was)
+// and its new owner (is).
 func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kind) {
 	if was.Name != is.Name {
 		kind = Owner
 	}
+
 	places := listPlaces(c.before, was)
 	if !c.before.HasLogin(was, c.now) || len(places) == 0 {
-		return kind // it opened nothing
+		return kind // the key gave no access before, so it has none to lose
 	}
+
 	if c.losesNodes(was, is) {
 		kind |= Nodes
 	}
@@ -66,11 +71,13 @@ func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kin
 	return kind
 }
 
-// losesNodes reports whether the second record does not open a remaining node that the first one did.
+// losesNodes reports whether the old record (was) gave access to a node that the new record (is) does
+// not. Nodes that have left the cluster are ignored.
 func (c comparison) losesNodes(was, is *state.Admin) bool {
 	if c.after.LogsIn(is, c.now) {
 		return false
 	}
+
 	pair := [2]string{identifyNodes(c.before, was, c.now), identifyNodes(c.after, is, c.now)}
 	lost, known := c.scopes[pair]
 	if !known {
@@ -84,8 +91,9 @@ func (c comparison) losesNodes(was, is *state.Admin) bool {
 	return lost
 }
 
-// identifyNodes returns a text that people share only if their keys open the same nodes. Resolving a
-// scope reads all nodes, and many people have the same one.
+// identifyNodes returns a cache key for the set of nodes that person a can log in to. Two people get
+// the same key only if their sets are equal. Caching pays off because resolving a scope reads all
+// nodes, and many people share a scope.
 func identifyNodes(s *state.State, a *state.Admin, now time.Time) string {
 	if !s.HasLogin(a, now) || s.IsSuspended(state.ReturnedScope, a.Name) {
 		return "person " + a.Name

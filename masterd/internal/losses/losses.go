@@ -1,6 +1,6 @@
-// Package losses compares two states of the cluster: which access do people lose, and can any of them
-// still log in to the master? Guards, the order of the queue and exit codes follow from the answer, and
-// not from the form of a request. The package does no I/O.
+// Package losses compares two states of the cluster to determine which access people lose, and whether
+// anyone can still log in to the master. Safety checks, the order of the job queue and exit codes are
+// based on this comparison rather than on the form of a request. The package does no I/O.
 package losses
 
 import (
@@ -11,44 +11,46 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Kind is a set of the ways in which a credential loses access.
+// Kind is a bit set of the ways in which a credential loses access.
 type Kind uint
 
-// The ways. All but the last three concern SSH keys.
+// The ways in which a credential can lose access. All but the last three apply to SSH keys.
 const (
 	Key         Kind = 1 << iota // nobody has the key afterwards
 	Owner                        // the key passes to another person
-	Nodes                        // it opens fewer nodes
-	Places                       // it works from fewer addresses
-	Time                         // it expires earlier
-	Options                      // it needs a touch or a PIN that it did not need
+	Nodes                        // the key gives access to fewer nodes
+	Places                       // the key works from fewer source addresses
+	Time                         // the key expires earlier
+	Options                      // the key newly requires a touch or a PIN
 	Recipient                    // the person's recipient key is removed or replaced, or expires earlier
-	Certificate                  // likewise the certificate for the remote API
-	Permission                   // that certificate allows less
+	Certificate                  // the remote API certificate is removed or replaced, or expires earlier
+	Permission                   // the remote API certificate gets a lower permission
 
-	// Limits are the ways in which a key that stays works in fewer cases on the same nodes.
+	// Limits combines the kinds that restrict the use of a key without removing it from any node.
 	Limits = Places | Time | Options
 )
 
-// Loss is what one credential loses.
+// Loss describes the access that one credential loses.
 type Loss struct {
 	Kind        Kind
-	Fingerprint string // of an SSH key
-	Person      string // who had the credential
-	NextOwner   string // who has the SSH key afterwards; "": nobody
+	Fingerprint string // set only if the credential is an SSH key
+	Person      string // owner of the credential before the change
+	NextOwner   string // owner of the SSH key after the change; empty if it is removed
 }
 
-// Change is what people lose between two states.
+// Change describes the access that people lose between two states.
 type Change struct {
 	Losses []Loss
 	// LastLogin means that a person could log in to the master before, and none can afterwards.
 	LastLogin bool
-	// LastRecipient means the same for the keys that open backups and locked disks.
+	// LastRecipient means that the change leaves no usable recipient key, although there was one
+	// before. Recipient keys decrypt backups and locked disks.
 	LastRecipient bool
 }
 
-// Compare returns what people lose if one state follows another at that time. A node that leaves the
-// cluster counts only as a place from which people log in.
+// Compare returns the access that people lose if the state changes from before to after at time now.
+// Losing access to a node that leaves the cluster is not a loss, but losing that node as a permitted
+// login source is.
 func Compare(before, after *state.State, now time.Time) Change {
 	return Change{
 		Losses:        slices.Concat(compareKeys(before, after, now), compareOthers(before, after)),
@@ -60,7 +62,7 @@ func Compare(before, after *state.State, now time.Time) Change {
 // Revokes reports whether anybody loses any access.
 func (c Change) Revokes() bool { return len(c.Losses) > 0 }
 
-// SumTaken returns what the credentials lose that a person had before.
+// SumTaken returns the combined losses of all credentials that person owned before the change.
 func (c Change) SumTaken(person string) (sum Kind) {
 	for _, l := range c.Losses {
 		if l.Person == person {
@@ -70,7 +72,8 @@ func (c Change) SumTaken(person string) (sum Kind) {
 	return sum
 }
 
-// SumKept returns what the SSH keys lose that a person has afterwards, whoever had them before.
+// SumKept returns the combined losses of the SSH keys that person owns after the change, regardless of
+// who owned them before. The result never includes Owner.
 func (c Change) SumKept(person string) (sum Kind) {
 	for _, l := range c.Losses {
 		if l.NextOwner == person {
@@ -80,8 +83,9 @@ func (c Change) SumKept(person string) (sum Kind) {
 	return sum
 }
 
-// ListGuardedKeys names the kinds of keys of which the change takes the last, and which only a forced
-// change may take. Without autolock, a cluster works without a recipient key.
+// ListGuardedKeys returns the kinds of keys ("SSH key", "recipient key") for which the change removes
+// the last usable key. Such a change is allowed only if it is forced. Recipient keys are listed only if
+// hasAutolock is true, because a cluster without autolock works without them.
 func (c Change) ListGuardedKeys(hasAutolock bool) (kinds []string) {
 	if c.LastLogin {
 		kinds = append(kinds, "SSH key")
@@ -92,19 +96,20 @@ func (c Change) ListGuardedKeys(hasAutolock bool) (kinds []string) {
 	return kinds
 }
 
-// CanAnybodyLogIn reports whether any person can log in to the master at that time.
+// CanAnybodyLogIn reports whether any person can log in to the master at the given time.
 func CanAnybodyLogIn(s *state.State, at time.Time) bool {
 	return slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return CanLogIn(s, &a, at) })
 }
 
-// CanLogIn reports whether a person can log in to the master at that time. No scope includes the master.
-// An offline node counts as a place, because its machine may still run.
+// CanLogIn reports whether person a can log in to the master at the given time. A person with a scope
+// cannot, because no scope includes the master. An offline node is still considered a possible login
+// source, because its machine may be running.
 func CanLogIn(s *state.State, a *state.Admin, at time.Time) bool {
 	return s.LogsIn(a, at) && HasPlace(s, a)
 }
 
-// canUnlock reports whether anybody has a recipient key that has not expired, and to which something
-// can be encrypted.
+// canUnlock reports whether anybody has a recipient key that has not expired and is usable for
+// encryption.
 func canUnlock(s *state.State, now time.Time) bool {
 	return slices.ContainsFunc(s.Recipients(), func(r state.Recipient) bool {
 		a := s.Admin(r.Name)
@@ -120,6 +125,7 @@ func compareOthers(before, after *state.State) (list []Loss) {
 		if was != nil && was.Recipient != "" && (is == nil || is.Recipient != was.Recipient || isShortened) {
 			list = append(list, Loss{Kind: Recipient, Person: name})
 		}
+
 		switch had, has := before.RAPI.AdminNamed(name), after.RAPI.AdminNamed(name); {
 		case had == nil:
 		case has == nil || has.Digest != had.Digest || isShortened || (was == nil && is != nil && !is.Until.IsZero()):
@@ -131,5 +137,6 @@ func compareOthers(before, after *state.State) (list []Loss) {
 	return list
 }
 
-// endsEarlier compares two ends of access. The zero time stands for none.
+// endsEarlier reports whether the new expiry time (is) comes before the old one (was). The zero time
+// means no expiry.
 func endsEarlier(was, is time.Time) bool { return !is.IsZero() && (was.IsZero() || is.Before(was)) }

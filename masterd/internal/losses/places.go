@@ -7,7 +7,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// anywhere has the places of a person without a limit.
+// anywhere matches all addresses. It is the list of source networks for a person who may log in from
+// anywhere.
 var anywhere = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 
 // neverSources lists the networks from which no TCP connection comes: the unspecified addresses,
@@ -17,7 +18,7 @@ var neverSources = []netip.Prefix{
 	netip.MustParsePrefix("::/128"), netip.MustParsePrefix("ff00::/8"),
 }
 
-// CanBeSource reports whether a connection can come from a network.
+// CanBeSource reports whether network p can be the source of a TCP connection.
 func CanBeSource(p netip.Prefix) bool { return !coversNetwork(neverSources, p) }
 
 // HasPlace reports whether there is any address from which the SSH keys of a person can be used.
@@ -39,7 +40,7 @@ func listPlaces(s *state.State, a *state.Admin) []netip.Prefix {
 	return list
 }
 
-// coversPlaces reports whether each network of b lies within one of a.
+// coversPlaces reports whether every network in b is contained in some network in a.
 func coversPlaces(a, b []netip.Prefix) bool {
 	return !slices.ContainsFunc(b, func(p netip.Prefix) bool { return !coversNetwork(a, p) })
 }

@@ -9,15 +9,19 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A preview is a state with a change, good only for Compare. It has no new map, so it costs a
-// revocation almost no time, and it also exists for a change that the state would refuse.
+// A preview is a copy of the state with a change applied, and is only suitable as input to Compare. It
+// normally derives no new map, so it adds almost no delay to a revocation. A preview can also be made
+// for a change that the state would refuse.
 
-// PreviewPeople returns the state after a change of people.
+// PreviewPeople returns a copy of s with the change c applied to its administrators, for use with
+// Compare.
 func PreviewPeople(s *state.State, c state.AdminsChange, now time.Time) *state.State {
-	if len(s.ListReturned()) > 0 { // only the state knows which suspensions the change ends
+	if len(s.ListReturned()) > 0 {
+		// A recovery has restored revoked access. Apply the real command, because only package state
+		// can determine which suspensions of that access the change ends.
 		c.Was = s.AdminsVersion()
 		if command, err := state.Propose(s, state.KindAdmins, c, state.Meta{Time: now}); err == nil {
-			next, _ := s.Apply(command, 0, s.MasterTerm) // Propose has checked it
+			next, _ := s.Apply(command, 0, s.MasterTerm) // Propose has already validated the command
 			return next
 		}
 	}
@@ -28,7 +32,8 @@ func PreviewPeople(s *state.State, c state.AdminsChange, now time.Time) *state.S
 	return &next
 }
 
-// PreviewPerson returns the state in which a person has another record. next is nil for a removal.
+// PreviewPerson returns a copy of s, for use with Compare, in which next replaces the record of the
+// named person. If next is nil, the person is removed.
 func PreviewPerson(s *state.State, name string, next *state.Admin, now time.Time) *state.State {
 	if next == nil {
 		return PreviewPeople(s, state.AdminsChange{Remove: []string{name}}, now)
@@ -36,7 +41,8 @@ func PreviewPerson(s *state.State, name string, next *state.Admin, now time.Time
 	return PreviewPeople(s, state.AdminsChange{Set: []state.Admin{*next}}, now)
 }
 
-// PreviewNode returns the state in which a node has another record. next is nil for a removal.
+// PreviewNode returns a copy of s, for use with Compare, in which next replaces the record of node id.
+// If next is nil, the node is removed.
 func PreviewNode(s *state.State, id cluster.NodeID, next *state.Node) *state.State {
 	with := *s
 	with.Nodes = maps.Clone(s.Nodes)
