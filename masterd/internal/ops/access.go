@@ -9,20 +9,21 @@ import (
 	"rolekey/rpc"
 )
 
-// AdminRequest changes the access of a person, or removes all of it.
+// AdminRequest is a request to change a person's access or to remove the person.
 type AdminRequest struct {
 	Name   string `json:"name"`
 	Remove bool   `json:"remove,omitempty"`
-	Force  bool   `json:"force,omitempty"` // also remove the last key of the cluster
+	Force  bool   `json:"force,omitempty"` // allow the removal of the administrators' last key
 	wire.AdministratorAccess
 	opcode.Closing
 }
 
-// errLoginsForbidden refuses a remote change of who may log in.
+// errLoginsForbidden is returned to a remote caller who tries to change users, administrators or the
+// remote API's certificate.
 var errLoginsForbidden = forbid("users, administrators and the certificate of the remote API are not changed over the remote API",
 	"gnt-cluster rapi-user, gnt-cluster admin, gnt-cluster renew-crypto --rapi-certificate")
 
-// ClusterAdmin changes the access of a person, or removes all of it.
+// ClusterAdmin is the job that changes a person's access or removes the person.
 var ClusterAdmin = declare(Job[AdminRequest]{
 	Info: Info{
 		ID:        opcode.ClusterAdmin,
@@ -39,7 +40,7 @@ var ClusterAdmin = declare(Job[AdminRequest]{
 	},
 })
 
-// ToAdminRequest returns the request for the planner of roles.
+// ToAdminRequest converts r to the request type of roles.PlanAdmin.
 func (r AdminRequest) ToAdminRequest() roles.AdminRequest {
 	out := roles.AdminRequest{
 		Name:      r.Name,
@@ -57,24 +58,28 @@ func (r AdminRequest) ToAdminRequest() roles.AdminRequest {
 		On:        r.On,
 		Options:   r.Options,
 	}
+
 	if r.Certificate != nil {
 		out.Permission = r.Certificate.Permission
 	}
 	return out
 }
 
-// LockRequest has either On or Shared. The proof in wire.LockSet stays out of the job.
+// LockRequest is a request either to switch autolock on or off (On) or to replace the cluster's unlock
+// key (Shared). Unlike wire.LockSet, it has no proof code, so that the code is not stored in the job.
 type LockRequest struct {
 	On     *bool   `json:"on,omitempty"`
 	Shared *string `json:"shared,omitempty"` // the public half of the cluster's next unlock key
 
-	repeated bool // by the master itself
+	repeated bool // true if the master itself submits the request; see RepeatLock
 }
 
-// RepeatLock has the master renew the keys that a candidate has locked late.
+// RepeatLock is the request that the master submits after a candidate has locked its data late. The job
+// renews the keys that were readable on that candidate's disk.
 var RepeatLock = LockRequest{On: new(true), repeated: true}
 
-// ClusterLock locks or unlocks the data of the candidates, or replaces the cluster's own unlock key.
+// ClusterLock is the job that switches autolock of the candidates' data on or off, or replaces the
+// cluster's unlock key.
 var ClusterLock = declare(Job[LockRequest]{
 	Info: Info{
 		ID:        opcode.ClusterLock,

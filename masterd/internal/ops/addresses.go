@@ -12,7 +12,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// ResolveAddresses returns the addresses that the node will have.
+// ResolveAddresses validates the addresses in the request, and returns the addresses that n will have
+// once it is applied.
 func (r NodeModifyRequest) ResolveAddresses(n *state.Node) ([]netip.Addr, error) {
 	addrs := slices.Clone(n.Addresses)
 	if len(r.Addresses) > 0 {
@@ -43,8 +44,8 @@ func (r NodeModifyRequest) ResolveAddresses(n *state.Node) ([]netip.Addr, error)
 	return addrs, nil
 }
 
-// replaceSecondAddress replaces the second address. If it is given the primary address again,
-// there will be no second one.
+// replaceSecondAddress returns a copy of addrs with second as the secondary address. If second equals
+// the primary address, the old secondary address is removed without replacement.
 func replaceSecondAddress(addrs []netip.Addr, second netip.Addr) []netip.Addr {
 	rest := addrs[min(2, len(addrs)):]
 	out := []netip.Addr{addrs[0]}
@@ -66,10 +67,12 @@ func (r NodeModifyRequest) ParseSSHPort() (uint16, error) {
 			return 0, Prereq(roles.WrongInput, "Node parameter '%.40s' is not known; there is ssh_port", name)
 		}
 	}
+
 	value, ok := r.NDParams["ssh_port"]
 	if !ok {
 		return 0, nil
 	}
+
 	var port uint16
 	if text, err := json.Marshal(value); err != nil || json.Unmarshal(text, &port) != nil || port == 0 {
 		return 0, Prereq(roles.WrongInput, "Node parameter ssh_port: want a port, from 1 to 65535")

@@ -9,8 +9,8 @@ import (
 	"rolekey/pki"
 )
 
-// AdmissionCreate makes a join token. The state checks that a node that is added again has
-// lost its role.
+// AdmissionCreate is the operation that creates a join token. If a node is being re-added, package
+// state checks that the node's role has already been revoked.
 var AdmissionCreate = declareCall(Call[wire.Admit]{
 	Info: admissionRecord.attachTo(Info{ID: "ADMISSION_CREATE", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true}),
 	Validate: func(r wire.Admit) error {
@@ -42,12 +42,12 @@ var AdmissionCreate = declareCall(Call[wire.Admit]{
 	},
 })
 
-// AdmissionRevoke revokes the join token with an ID.
+// AdmissionRevoke is the operation that revokes the join token with the given ID.
 var AdmissionRevoke = declareCall(Call[cluster.UUID]{
 	Info: revokedAdmissionRecord.attachTo(Info{ID: "ADMISSION_REVOKE", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true}),
 })
 
-// ReadWishes returns the options of the node that a request admits.
+// ReadWishes extracts the options for the new node from a request for a join token.
 func ReadWishes(r wire.Admit) pki.Wishes {
 	w := pki.Wishes{SSHPort: r.SSHPort, MasterCapable: r.MasterCapable, VMCapable: r.VMCapable}
 	if r.SecondaryIP != nil {
@@ -56,11 +56,12 @@ func ReadWishes(r wire.Admit) pki.Wishes {
 	return w
 }
 
-// checkRemoteAdmission refuses requests over the network that would raise privileges. A node that
-// joins becomes a candidate if it is master capable and the pool has room.
+// checkRemoteAdmission refuses a remote request for a join token if it would raise privileges beyond
+// what the cluster's settings allow. A join can do that, because the new node becomes a master
+// candidate if it is master capable and the candidate pool has room.
 func checkRemoteAdmission(s *state.State, body wire.Admit) error {
 	if s.IsMarked(body.Name) {
-		return nil // the state never admits it as master capable
+		return nil // a marked node is never admitted as master capable
 	}
 
 	old := s.NodeByName(body.Name)

@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Commit is a command, and the states before and after it.
+// Commit describes a committed raft command, with the states before and after it.
 type Commit struct {
 	Before, After *state.State
 	Kind          string
@@ -19,18 +19,20 @@ type Commit struct {
 	Result        state.Result
 }
 
-// record declares the line of the audit log for a kind of command, whose body is a C.
+// record defines the audit log entry for one kind of raft command. C is the type of the command's body.
 type record[C any] struct {
 	kind string
-	act  audit.Act // "": audit.ChangeCommitted
-	// describe adds the target and the values; nil: none. It must leave out secrets.
+	act  audit.Act // defaults to audit.ChangeCommitted
+	// describe, if not nil, adds the target and the changed values to the event e. It must omit
+	// secrets.
 	describe func(e *audit.Event, c Commit, body C)
 }
 
-// records has the lines of all direct operations, by the kind of their command.
+// records maps the command kind of each direct (jobless) operation to the function that fills in its
+// audit event.
 var records = map[string]func(*audit.Event, Commit){}
 
-// attachTo enters the record into records, and returns a declaration that names it.
+// attachTo registers r in records, and returns a copy of i with the command kind and audit action of r.
 func (r record[C]) attachTo(i Info) Info {
 	i.Kind = r.kind
 	i.Act = cmp.Or(r.act, audit.ChangeCommitted)
@@ -43,7 +45,8 @@ func (r record[C]) attachTo(i Info) Info {
 	return i
 }
 
-// IsDeclared reports whether the command belongs to the life of a job or to a direct operation.
+// IsDeclared reports whether this package defines the audit event for the command. It does so for job
+// submissions, job updates and direct (jobless) operations.
 func (c Commit) IsDeclared() bool {
 	switch c.Body.(type) {
 	case state.JobSubmit, state.JobUpdate:
@@ -52,9 +55,9 @@ func (c Commit) IsDeclared() bool {
 	return records[c.Kind] != nil
 }
 
-// BuildEvent returns the line of the audit log, without who asked for the command. For a command
-// that is not declared, the line only names the kind. The progress of a job has no line,
-// nor has a report on Ganeti that repeats the last one.
+// BuildEvent returns the audit event for the command, without the caller's identity. If IsDeclared is
+// false, the event describes the command only by its kind. recorded is false if nothing should be
+// logged: for the progress of a job, and for a report on Ganeti that repeats the previous report.
 func (c Commit) BuildEvent() (e audit.Event, recorded bool) {
 	e = audit.Event{Act: audit.ChangeCommitted, Op: c.Kind, Version: c.Result.Version}
 	switch b := c.Body.(type) {
@@ -76,7 +79,8 @@ func (c Commit) BuildEvent() (e audit.Event, recorded bool) {
 	return e, true
 }
 
-// describeOverrides returns which safeguards a job passes.
+// describeOverrides returns audit values for the safeguards that a submitted job bypasses, or nil if it
+// bypasses none.
 func describeOverrides(c state.JobSubmit) audit.Values {
 	if slices.ContainsFunc(state.ParseRequests(c.Ops), func(op opcode.Request) bool { return op.IgnoreHooks }) {
 		return audit.Values{"ignore_hooks": "true"}

@@ -9,10 +9,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// DiffFields returns the fields that differ between two documents of one type, with the old
-// and the new values. A document that is nil has no fields.
+// DiffFields compares the JSON fields of two values of the same type. It returns the old and the new
+// values of the fields that differ. A nil argument is treated as having no fields.
 func DiffFields(before, after any) (was, is audit.Values) {
 	a, b := listFields(before), listFields(after)
+
 	was, is = audit.Values{}, audit.Values{}
 	for k, v := range a {
 		if b[k] != v {
@@ -27,7 +28,7 @@ func DiffFields(before, after any) (was, is audit.Values) {
 	return was, is
 }
 
-// listFields returns the fields of a document as text, strings without quotation marks.
+// listFields returns the top-level JSON fields of v as text. String values are unquoted.
 func listFields(v any) audit.Values {
 	raw := map[string]json.RawMessage{}
 	text, err := json.Marshal(v)
@@ -35,8 +36,9 @@ func listFields(v any) audit.Values {
 		err = json.Unmarshal(text, &raw)
 	}
 	if err != nil {
-		return nil // it is nil, or no JSON object
+		return nil // v does not encode as a JSON object
 	}
+
 	out := audit.Values{}
 	for k, v := range raw {
 		var s string
@@ -48,7 +50,7 @@ func listFields(v any) audit.Values {
 	return out
 }
 
-// JoinNodeNames joins the names of nodes.
+// JoinNodeNames returns the names of the given nodes, separated by commas.
 func JoinNodeNames(s *state.State, ids []cluster.NodeID) (names string) {
 	for _, id := range ids {
 		if names != "" {
@@ -59,7 +61,8 @@ func JoinNodeNames(s *state.State, ids []cluster.NodeID) (names string) {
 	return names
 }
 
-// indexGrants is what the audit log records of the description of the grants.
+// indexGrants returns the configured grants by name, which is the form in which the audit log compares
+// them.
 func indexGrants(s *state.State) map[string]grants.Grant {
 	out := map[string]grants.Grant{}
 	if s.Grants != nil {
@@ -70,8 +73,8 @@ func indexGrants(s *state.State) map[string]grants.Grant {
 	return out
 }
 
-// describeValue identifies a secret or file. It is made with a random salt, so nobody can find a
-// secret by it.
+// describeValue returns the digest that identifies a stored secret or file in the audit log, or nil if
+// it does not exist. The digest includes a random salt, so it cannot be used to guess the secret.
 func describeValue(s *state.State, kind, name string) audit.Values {
 	v := s.Grants.Value(kind, name)
 	if v == nil {
@@ -80,7 +83,8 @@ func describeValue(s *state.State, kind, name string) audit.Values {
 	return audit.Values{"digest": v.Digest.String()}
 }
 
-// describeUser returns what the audit log records of a user of the remote API; nil if there is none.
+// describeUser returns the audit log values for a user of the remote API, or nil if the user does not
+// exist.
 func describeUser(s *state.State, name string) audit.Values {
 	if u := s.RAPI.User(name); u != nil {
 		return audit.Values{"permission": string(u.Permission)}

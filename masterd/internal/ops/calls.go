@@ -9,16 +9,18 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Call declares a direct operation for which rapi.Backend has a method of its own. Each function
-// may be nil.
+// Call declares an operation that runs without a job and is carried out by a dedicated method of
+// rapi.Backend. R is the request type. Each of the function fields may be nil.
 type Call[R any] struct {
 	Info
 
-	// Validate refuses a request that is wrong in any state.
+	// Validate returns an error if the request is invalid regardless of the cluster state.
 	Validate func(R) error
-	// Check refuses a request in this state, and CheckRemote one that came over the network.
+	// Check returns an error if the given state does not allow the request. CheckRemote is an
+	// additional check for requests that came over the network.
 	Check, CheckRemote func(*state.State, R) error
-	// CheckSync refuses a request of Ganeti's sync, which passes CheckRemote, too.
+	// CheckSync is an additional check for requests from "rolekey ganeti sync", which must also pass
+	// CheckRemote.
 	CheckSync func(*state.State, R) error
 	// Level returns the feature level that a request needs beyond Info.Needs.
 	Level func(R) int
@@ -29,7 +31,7 @@ func declareCall[R any](c Call[R]) *Call[R] {
 	return &c
 }
 
-// CheckInput returns an error if a request is wrong in any state.
+// CheckInput returns an error if req is invalid regardless of the cluster state.
 func (c *Call[R]) CheckInput(req R) error {
 	if c.Validate == nil {
 		return nil
@@ -37,7 +39,8 @@ func (c *Call[R]) CheckInput(req R) error {
 	return c.Validate(req)
 }
 
-// CheckState returns an error if a state does not allow a request.
+// CheckState returns an error if state s does not allow req. remote is true if the request came over
+// the network.
 func (c *Call[R]) CheckState(s *state.State, req R, remote bool) (err error) {
 	if c.Check != nil {
 		err = c.Check(s, req)
@@ -51,13 +54,13 @@ func (c *Call[R]) CheckState(s *state.State, req R, remote bool) (err error) {
 	return err
 }
 
-// QueueDrain sets whether the queue refuses new jobs.
+// QueueDrain is the operation that sets whether the queue refuses new jobs.
 var QueueDrain = declareCall(Call[wire.Queue]{
 	Info: drainRecord.attachTo(Info{ID: "QUEUE_DRAIN", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true}),
 })
 
-// JobCancel asks for the end of the job with a number. The audit log gets its line when the job
-// has ended.
+// JobCancel is the operation that requests the cancellation of the job with the given ID. Its audit log
+// entry is written when that job has ended.
 var JobCancel = declareCall(Call[int64]{
 	Info: Info{
 		ID:            "JOB_CANCEL",
@@ -71,10 +74,10 @@ var JobCancel = declareCall(Call[int64]{
 	CheckRemote: func(s *state.State, id int64) error { return checkUnprotected(s, "cancel", id) },
 })
 
-// maxAge is the longest time that a request to archive jobs may name.
+// maxAge is the largest job age that an archive request may specify.
 const maxAge = 100 * 365 * 24 * time.Hour
 
-// JobArchive removes jobs that have ended from the state.
+// JobArchive is the operation that removes finished jobs from the state.
 var JobArchive = declareCall(Call[wire.Archive]{
 	Info: archiveRecord.attachTo(Info{ID: "JOB_ARCHIVE", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true}),
 	Validate: func(r wire.Archive) error {
@@ -89,7 +92,9 @@ var JobArchive = declareCall(Call[wire.Archive]{
 	CheckRemote: func(s *state.State, r wire.Archive) error { return checkUnprotected(s, "archive", r.IDs...) },
 })
 
-// checkUnprotected refuses to cancel or archive root's revocations, and to cancel sync's demotions.
+// checkUnprotected returns an error if a remote caller may not cancel or archive one of the given jobs.
+// Revocations by root on the master are protected, and so are unfinished demotions by Ganeti sync. verb
+// is the action to mention in the error message.
 func checkUnprotected(s *state.State, verb string, ids ...int64) error {
 	for _, id := range ids {
 		if j := s.Jobs[id]; j != nil && j.IsProtected() {
@@ -101,7 +106,8 @@ func checkUnprotected(s *state.State, verb string, ids ...int64) error {
 	return nil
 }
 
-// MasterFailover makes another candidate the master. It is not a job; masterd/rapi/README.rst says why.
+// MasterFailover is the operation that makes another candidate the master. masterd/rapi/README.rst
+// explains why it is not a job.
 var MasterFailover = declareCall(Call[wire.Failover]{
 	Info:      Info{ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover},
 	CheckSync: checkSyncFailover,
@@ -120,8 +126,9 @@ var MasterFailover = declareCall(Call[wire.Failover]{
 	},
 })
 
-// LockProof makes the code that ClusterLock asks for, under the same guard. Another master would
-// not accept the code.
+// LockProof is the operation that issues the encrypted code that is needed to switch on autolock with
+// ClusterLock. It has the same access requirements as ClusterLock. Only the master that issued a code
+// accepts it.
 var LockProof = declareCall(Call[NoRequest]{
 	Info: Info{ID: "LOCK_PROOF", Needs: ClusterLock.Needs, Forbidden: ClusterLock.Forbidden, Traits: ChangesNothing},
 })

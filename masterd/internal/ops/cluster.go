@@ -13,13 +13,13 @@ import (
 // NoRequest is the request of an operation without parameters.
 type NoRequest struct{}
 
-// describeMasterHook returns the description of a hook that runs on the master alone.
+// describeMasterHook returns a Job.Hook function that runs the named hook only on the master.
 func describeMasterHook[R any](hook string) func(*state.State, R, *state.Node) hooks.Op {
 	return func(s *state.State, _ R, _ *state.Node) hooks.Op { return hooks.OnMaster(s, hook) }
 }
 
-// ClusterSetParams changes the cluster's settings. roles.CheckParams decides which of them RAPI
-// may set.
+// ClusterSetParams is the job that changes the cluster's settings. roles.CheckParams decides which
+// settings may be changed over the remote API.
 var ClusterSetParams = declare(Job[wire.ClusterModify]{
 	Info: Info{
 		ID:       opcode.ClusterSetParams,
@@ -32,7 +32,7 @@ var ClusterSetParams = declare(Job[wire.ClusterModify]{
 	Hook:  describeMasterHook[wire.ClusterModify](rpc.HookClusterModify),
 })
 
-// ClusterRename gives the cluster another name.
+// ClusterRename is the job that renames the cluster.
 var ClusterRename = declare(Job[wire.ClusterRename]{
 	Info:  Info{ID: opcode.ClusterRename, Needs: Needs{state.LevelSettings, cluster.PermissionAdmin}, OverRAPI: true, Traits: InForce},
 	About: func(r wire.ClusterRename) string { return string(r.Name) },
@@ -42,12 +42,13 @@ var ClusterRename = declare(Job[wire.ClusterRename]{
 	Unreadable: "The new name of the cluster is not valid",
 })
 
-// ClusterRedistConf delivers map and roster to all nodes again.
+// ClusterRedistConf is the job that delivers the map and the roster to all nodes again.
 var ClusterRedistConf = declare(Job[wire.Redistribute]{
 	Info: Info{ID: opcode.ClusterRedistConf, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true},
 })
 
-// ClusterVerify checks the cluster, and repairs it on request. Its hook is one of the checks.
+// ClusterVerify is the job that checks the cluster and, on request, repairs it. It declares no Hook,
+// because its hook runs as one of the checks.
 var ClusterVerify = declare(Job[wire.Verify]{
 	Info: Info{ID: opcode.ClusterVerify, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, Traits: Yields | CompletesLater},
 	Raise: func(v wire.Verify) (n Needs) {
@@ -61,7 +62,8 @@ var ClusterVerify = declare(Job[wire.Verify]{
 	},
 })
 
-// ClusterGrants waits until the nodes have a change of the grants, which is committed already.
+// ClusterGrants is the job that waits until the nodes have applied a change of the grants. The change
+// itself is committed before the job is submitted.
 var ClusterGrants = declare(Job[opcode.Grants]{
 	Info: Info{ID: opcode.ClusterGrants, Needs: Needs{state.LevelGrants, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true},
 })

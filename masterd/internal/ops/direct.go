@@ -7,11 +7,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Direct declares an operation that commits one command of type C without a job. It runs no hook
-// and does not wait in the queue. It cannot be encoded as a job, so C may contain a secret.
+// Direct declares an operation that commits one raft command with a body of type C, without a job. It
+// runs no hook and does not wait in the queue. The body is never stored in a job, where readers could
+// see it, so it may contain a secret.
 type Direct[C any] struct{ Info }
 
-// declareDirect adds an operation without a job to the table.
+// declareDirect registers an operation that runs without a job, and returns i with the trait WithoutJob
+// added.
 func declareDirect(i Info) Info {
 	if !i.OverRAPI && i.Forbidden == nil {
 		panic("ops: " + i.ID + " has no job that could fail, and no answer to a remote caller")
@@ -21,35 +23,38 @@ func declareDirect(i Info) Info {
 	return i
 }
 
-// declareCommand adds an operation that commits the command of a record.
+// declareCommand registers an operation that commits a command without a job. r supplies the kind of
+// the command and its audit log entry.
 func declareCommand[C any](r record[C], i Info) *Direct[C] {
 	return &Direct[C]{declareDirect(r.attachTo(i))}
 }
 
-// Command is a change of the replicated state. Only a declaration makes one.
+// Command is a change of the replicated state that is ready to commit. It can be created only by
+// Direct.MakeCommand.
 type Command struct {
 	op   Info
 	body any
 }
 
-// MakeCommand returns the command of this operation.
+// MakeCommand returns a Command for this operation with the given body.
 func (d *Direct[C]) MakeCommand(body C) Command { return Command{d.Info, body} }
 
-// Op returns the declaration that made the command.
+// Op returns the declaration of the operation that created the command.
 func (c Command) Op() Info { return c.op }
 
-// Kind returns the kind of the command in the log.
+// Kind returns the kind under which the command is stored in the raft log.
 func (c Command) Kind() string { return c.op.Kind }
 
-// Body returns the body of the command in the log.
+// Body returns the payload of the command for the raft log.
 func (c Command) Body() any { return c.body }
 
-// Simulate returns the state as the command would leave it, or the state's refusal.
+// Simulate returns the state that applying the command to s would produce, or the error with which s
+// would refuse it. It commits nothing.
 func (c Command) Simulate(s *state.State, now time.Time) (*state.State, error) {
 	return SimulateCommand(s, c.op.Kind, c.body, now)
 }
 
-// SimulateCommand is [Command.Simulate] for a command of any kind.
+// SimulateCommand is like [Command.Simulate], but accepts the kind and body of any raft command.
 func SimulateCommand(s *state.State, kind string, body any, now time.Time) (*state.State, error) {
 	proposed, err := state.Propose(s, kind, body, state.Meta{Time: now})
 	if err != nil {
@@ -62,34 +67,37 @@ func SimulateCommand(s *state.State, kind string, body any, now time.Time) (*sta
 	return next, nil
 }
 
-// describeLoginChange declares a change of who may use the API. With one, a remote caller could
-// keep access that was withdrawn.
+// describeLoginChange returns the Info for an operation that changes who may use the remote API. Such
+// operations are forbidden to remote callers, who could otherwise use them to keep access after a
+// revocation.
 func describeLoginChange(id string) Info {
 	return Info{ID: id, Needs: Needs{state.LevelRAPI, cluster.PermissionAdmin}, Forbidden: errLoginsForbidden}
 }
 
-// Changes of who may use the remote API.
+// Operations that change who may use the remote API.
 var (
 	UserSet    = declareCommand(userRecord, describeLoginChange("USER_SET"))
 	UserRemove = declareCommand(userRecord, describeLoginChange("USER_REMOVE"))
 
 	AdminCertIssue = declareCommand(adminCertRecord, describeLoginChange("ADMIN_CERT_ISSUE"))
-	// AdminCertRemove removes a person below state.LevelPeople, where there is no ClusterAdmin.
+	// AdminCertRemove removes a person in a cluster below feature level state.LevelPeople, where the
+	// ClusterAdmin job is not available.
 	AdminCertRemove = declareCommand(adminCertRecord, describeLoginChange("ADMIN_CERT_REMOVE"))
 
 	RAPICertSet      = declareCommand(rapiCertRecord, describeLoginChange("RAPI_CERT_SET"))
 	SuspendedConfirm = declareCommand(suspendedRecord, describeLoginChange("SUSPENDED_CONFIRM"))
 )
 
-// RemainingDismiss takes entries off the list of remaining access.
+// RemainingDismiss is the operation that dismisses entries from the list of remaining access.
 var RemainingDismiss = declareCommand(dismissalRecord, Info{
 	ID:        "REMAINING_DISMISS",
 	Needs:     Needs{state.LevelRAPI, cluster.PermissionAdmin},
 	Forbidden: forbid("remaining access is not dismissed over the remote API", "gnt-cluster remaining dismiss ID"),
 })
 
-// describeGrantsChange declares a change of what services get. With one, a remote caller could get
-// secrets and certificates for any node.
+// describeGrantsChange returns the Info for an operation that changes grants, secrets or files. Such
+// operations are forbidden to remote callers, who could otherwise obtain secrets and certificates for
+// any node.
 func describeGrantsChange(id string, level int) Info {
 	return Info{
 		ID:        id,
@@ -98,7 +106,8 @@ func describeGrantsChange(id string, level int) Info {
 	}
 }
 
-// Changes of what services get. ClusterGrants follows the commit of all but RestartAllow.
+// Operations that change the grants, secrets and files of services. Except for RestartAllow, their
+// commit is followed by a ClusterGrants job, which waits for the nodes.
 var (
 	GrantsApply      = declareCommand(grantsRecord, describeGrantsChange("GRANTS_APPLY", state.LevelGrants))
 	GrantsConfirm    = declareCommand(confirmationRecord, describeGrantsChange("GRANTS_CONFIRM", state.LevelGrants))
@@ -108,8 +117,8 @@ var (
 	RestartAllow     = declareCommand(restartRecord, describeGrantsChange("RESTART_ALLOW", state.LevelServices))
 )
 
-// PersonCertIssue records a certificate that a person fetches. The grant decides who may, so the
-// lowest permission is enough.
+// PersonCertIssue is the operation that records a certificate issued to a person under a grant. The
+// grant determines who may fetch a certificate, so read permission is enough.
 var PersonCertIssue = declareCommand(personCertRecord, Info{
 	ID:       "PERSON_CERT_ISSUE",
 	Needs:    Needs{state.LevelServices, cluster.PermissionRead},

@@ -7,8 +7,8 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// PassesDrain reports whether a drained queue accepts a job: one that changes nothing
-// and says that it wants this.
+// PassesDrain reports whether a job with these operations is accepted although the queue is drained.
+// Each operation must be a ClusterRedistConf, which changes nothing, with EvenIfDrained set.
 func PassesDrain(bodies []json.RawMessage) bool {
 	return !slices.ContainsFunc(bodies, func(body json.RawMessage) bool {
 		op, err := ClusterRedistConf.Decode(body)

@@ -10,7 +10,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// describeGanetiChange declares a change of the record of Ganeti, which no network user may make.
+// describeGanetiChange returns the Info for an operation that changes the stored data about the adopted
+// Ganeti cluster. Remote API users may not request it. If forSync is true, "rolekey ganeti sync" may.
 func describeGanetiChange(id string, forSync bool) Info {
 	return Info{
 		ID:            id,
@@ -20,7 +21,8 @@ func describeGanetiChange(id string, forSync bool) Info {
 	}
 }
 
-// Changes of the record of Ganeti. ClusterGrants follows the roles if a node loses grants.
+// Operations that change the stored data about the adopted Ganeti cluster. If GanetiRolesSet causes a
+// node to lose grants, it is followed by a ClusterGrants job.
 var (
 	GanetiAdopt     = declareCommand(adoptionRecord, describeGanetiChange("GANETI_ADOPT", false))
 	GanetiRelease   = declareCommand(adoptionRecord, describeGanetiChange("GANETI_RELEASE", false))
@@ -28,12 +30,14 @@ var (
 	GanetiReportSet = declareCommand(ganetiReportRecord, describeGanetiChange("GANETI_REPORT_SET", true))
 )
 
-// ErrNotForSync is the answer to a request that sync does not need.
+// ErrNotForSync is returned when "rolekey ganeti sync" makes a request outside the small set that it
+// needs.
 var ErrNotForSync = cluster.Errorf(cluster.CodeForbidden,
 	"rolekey ganeti sync may only read, promote and demote nodes, "+
 		"move the master role, cancel its own jobs, and store roles and reports")
 
-// CheckSyncRequest refuses all but a promotion or a demotion.
+// CheckSyncRequest checks a request from Ganeti sync. It returns ErrNotForSync unless r is a plain
+// promotion or demotion.
 func (r NodeModifyRequest) CheckSyncRequest() error {
 	others := []*bool{r.Drained, r.Offline, r.MasterCapable, r.VMCapable}
 	if r.MasterCandidate == nil || r.AutoPromote || r.Force || r.Moves() || slices.ContainsFunc(others, func(f *bool) bool { return f != nil }) {
@@ -42,7 +46,8 @@ func (r NodeModifyRequest) CheckSyncRequest() error {
 	return nil
 }
 
-// checkSyncFailover lets sync move the master role only to a candidate of Ganeti's.
+// checkSyncFailover returns an error if Ganeti sync tries to move the master role to a node that is not
+// a master candidate in Ganeti.
 func checkSyncFailover(s *state.State, r wire.Failover) error {
 	if n := s.Find(r.To); n != nil && n.Ganeti.Role != cluster.GanetiCandidate {
 		return cluster.Errorf(cluster.CodeConflict, "node %s is no master candidate in Ganeti, so sync does not make it the master", n.Name).
@@ -51,7 +56,7 @@ func checkSyncFailover(s *state.State, r wire.Failover) error {
 	return nil
 }
 
-// checkSyncCancellation lets sync give up its own jobs.
+// checkSyncCancellation returns an error if Ganeti sync tries to cancel a job that it did not submit.
 func checkSyncCancellation(s *state.State, id int64) error {
 	if j := s.Jobs[id]; j != nil && j.Actor != state.GanetiSyncActor {
 		return ErrNotForSync
@@ -100,8 +105,9 @@ func indexGanetiRoles(s *state.State) map[cluster.Name]cluster.GanetiRole {
 	return roles
 }
 
-// repeatsReport reports whether a report has the codes and nodes of the stored one. The timer
-// sends one every few minutes, and texts may contain times.
+// repeatsReport reports whether the Ganeti report b has the same finding codes, nodes and severities as
+// the stored report. Repeats are common, since a timer sends a report every few minutes. Texts are not
+// compared, because they may contain timestamps.
 func repeatsReport(s *state.State, b state.GanetiReportChange) bool {
 	return s.Ganeti != nil && !s.Ganeti.Report.Time.IsZero() && slices.EqualFunc(s.Ganeti.Report.Findings, b.Findings, func(x, y state.GanetiFinding) bool {
 		return x.Code == y.Code && x.Node == y.Node && x.Warning == y.Warning

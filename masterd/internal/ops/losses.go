@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Plan plans the request for a state.
+// Plan checks the request against s, and computes the resulting change to the person's record.
 func (r AdminRequest) Plan(s *state.State, now time.Time) (roles.AdminPlan, error) {
 	return roles.PlanAdmin(s, r.ToAdminRequest(), r.Certificate != nil || s.RAPI.AdminNamed(r.Name) != nil, now)
 }
@@ -22,12 +22,13 @@ func previewAdmin(s *state.State, r AdminRequest, now time.Time) *state.State {
 	if err != nil {
 		return s
 	}
+
 	next := losses.PreviewPerson(s, r.Name, p.Next, now)
 	next.RAPI.Admins = slices.Clone(next.RAPI.Admins)
 	if c := next.RAPI.AdminNamed(r.Name); c != nil && r.Certificate != nil {
 		c.Permission = r.Certificate.Permission
 		if len(r.Certificate.CSR) > 0 {
-			c.Digest = cluster.Digest{} // only the job issues the next one
+			c.Digest = cluster.Digest{} // mark the certificate as replaced; the job issues the new one
 		}
 	}
 	return next
@@ -46,13 +47,15 @@ func previewAddresses(s *state.State, r NodeModifyRequest, _ time.Time) *state.S
 	return losses.PreviewNode(s, n.UUID, &moved)
 }
 
-// DescribeLastKeys returns the warnings and results of a job that takes the last key of a kind.
+// DescribeLastKeys returns the warnings and result flags for a job whose change c removes the last SSH
+// login to the master or the last recipient key. Both are empty for other changes.
 func DescribeLastKeys(c losses.Change) (warnings []roles.Message, results []roles.Flag) {
 	add := func(result string, code finding.Code, text string, remedy finding.Remedy) {
 		f := finding.Finding{Code: code, Text: text, Advisory: true, Remedies: []finding.Remedy{remedy}}
 		warnings = append(warnings, roles.Message{Warning: true, Text: text, Finding: &f})
 		results = append(results, roles.Flag{Name: result, Value: true})
 	}
+
 	if c.LastLogin {
 		add(opcode.ResultLastLogin, "last-login", "This change takes the last SSH login: after it, no administrator can log in to the master",
 			finding.RunOnNode("", "gnt-cluster admin add NAME --ssh-key FILE").WithCondition("to give access, as root on the master"))

@@ -13,26 +13,27 @@ import (
 	"rolekey/rpc"
 )
 
-// NodeRequest names the node of an operation.
+// NodeRequest identifies the node that an operation applies to.
 type NodeRequest struct {
 	Node string `json:"node_name"` // name or UUID
 }
 
 func (r NodeRequest) nameNode() string { return r.Node }
 
-// NodeModifyRequest changes the role of a node, or its addresses.
+// NodeModifyRequest is a request to change a node's role or addresses.
 type NodeModifyRequest struct {
 	NodeRequest
 	wire.NodeModify
-	// RoleRegular marks a request of the route that sets the role "regular", which may promote a
-	// drained or offline node. No body of a request has this member.
+	// RoleRegular is set by the API route that assigns the role "regular". Such a request may promote a
+	// drained or offline node. Clients cannot set this field in a request body.
 	RoleRegular bool `json:"role_regular,omitempty"`
-	// NoPromote names nodes that AutoPromote must not choose, because the same command demotes them.
+	// NoPromote lists the nodes that AutoPromote must not choose, because the same command demotes
+	// them.
 	NoPromote []string `json:"no_promote,omitempty"`
 }
 
-// NodeSetParams changes the role of a node, or its addresses. Promotions and demotions are such jobs.
-// Package nodeops carries it out.
+// NodeSetParams is the job that changes a node's role or addresses, which includes promotions and
+// demotions. Package nodeops implements it.
 var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Info: Info{
 		ID:            opcode.NodeSetParams,
@@ -55,7 +56,7 @@ var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Hook:    describeModifyHook,
 })
 
-// ToModify returns the request for the planner of roles.
+// ToModify converts r and the options o to the request type that package roles plans with.
 func (r NodeModifyRequest) ToModify(o opcode.Options) roles.Modify {
 	return roles.Modify{
 		Node:            r.Node,
@@ -70,7 +71,8 @@ func (r NodeModifyRequest) ToModify(o opcode.Options) roles.Modify {
 	}
 }
 
-// describeModifyHook describes a change of a node that stays in the cluster.
+// describeModifyHook returns the hook invocation for a modification of node n. The hook runs on the
+// master and on n, with variables for the requested flags and the addresses.
 func describeModifyHook(s *state.State, r NodeModifyRequest, n *state.Node) hooks.Op {
 	out := hooks.Op{Hook: rpc.HookNodeModify, Nodes: []cluster.NodeID{s.Master, n.UUID}, Vars: map[string]string{
 		"MASTER_CANDIDATE": hooks.Flag(r.MasterCandidate),
@@ -79,6 +81,7 @@ func describeModifyHook(s *state.State, r NodeModifyRequest, n *state.Node) hook
 		"MASTER_CAPABLE":   hooks.Flag(r.MasterCapable),
 		"VM_CAPABLE":       hooks.Flag(r.VMCapable),
 	}}
+
 	maps.Copy(out.Vars, hooks.Place("NODE_", n.Addresses))
 	addrs, err := r.ResolveAddresses(n)
 	if err == nil && !slices.Equal(addrs, n.Addresses) {
@@ -87,13 +90,13 @@ func describeModifyHook(s *state.State, r NodeModifyRequest, n *state.Node) hook
 	return out
 }
 
-// NodeRenameRequest gives a node another name.
+// NodeRenameRequest is a request to rename a node.
 type NodeRenameRequest struct {
 	NodeRequest
 	wire.NodeRename
 }
 
-// NodeRename gives a node another name.
+// NodeRename is the job that renames a node.
 var NodeRename = declare(Job[NodeRenameRequest]{
 	Info: Info{
 		ID:       opcode.NodeRename,
@@ -114,14 +117,15 @@ func addNewName(op hooks.Op, text string) hooks.Op {
 	return op
 }
 
-// NodeAdd follows the first contact of an admitted node. The master submits it.
+// NodeAdd is the job that completes the addition of a node. The master submits it after its first
+// contact with the newly admitted node.
 var NodeAdd = declare(Job[NodeRequest]{
 	Info:  Info{ID: opcode.NodeAdd, Needs: Needs{1, cluster.PermissionAdmin}, Traits: FollowsChange | CompletesLater},
 	About: NodeRequest.nameNode,
 	Hook:  describeAddHook,
 })
 
-// NodeReadd takes the role of a node away before it joins again.
+// NodeReadd is the job that revokes a node's role before the node joins the cluster again.
 var NodeReadd = declare(Job[NodeRequest]{
 	Info: Info{
 		ID:       opcode.NodeReadd,
@@ -140,13 +144,13 @@ func describeAddHook(s *state.State, _ NodeRequest, n *state.Node) hooks.Op {
 	return op
 }
 
-// NodeRemoveRequest removes a node from the cluster.
+// NodeRemoveRequest is a request to remove a node from the cluster.
 type NodeRemoveRequest struct {
 	NodeRequest
-	Force bool `json:"force,omitempty"` // also if no person can log in to the master afterwards
+	Force bool `json:"force,omitempty"` // remove the node even if nobody can log in to the master afterwards
 }
 
-// NodeRemove removes a node from the cluster.
+// NodeRemove is the job that removes a node from the cluster.
 var NodeRemove = declare(Job[NodeRemoveRequest]{
 	Info: Info{
 		ID:       opcode.NodeRemove,
@@ -157,24 +161,27 @@ var NodeRemove = declare(Job[NodeRemoveRequest]{
 	},
 	About: NodeRemoveRequest.nameNode,
 	Hook: func(s *state.State, _ NodeRemoveRequest, n *state.Node) hooks.Op {
-		return hooks.Op{Hook: rpc.HookNodeRemove, Nodes: hooks.All(s, n.UUID)} // without the node itself: it may be dead
+		// Run the hook on all nodes except the one being removed, which may be dead.
+		return hooks.Op{Hook: rpc.HookNodeRemove, Nodes: hooks.All(s, n.UUID)}
 	},
 })
 
-// NodeRekey gives a candidate new keys after it has lost its own. The master submits it.
+// NodeRekey is the job that gives a candidate new keys when its keys are missing. The master submits
+// it.
 var NodeRekey = declare(Job[NodeRequest]{
 	Info:  Info{ID: opcode.NodeRekey, Needs: Needs{1, cluster.PermissionAdmin}, Traits: CompletesLater},
 	About: NodeRequest.nameNode,
 })
 
-// HostKeysRequest accepts or rejects the pending SSH host keys of a candidate.
+// HostKeysRequest is a request to accept or reject the pending SSH host keys of a candidate.
 type HostKeysRequest struct {
 	NodeRequest
 	wire.HostKeysDecision
 }
 
-// NodeAcceptHostKeys is refused over RAPI: whoever may accept a candidate's host key can put
-// another machine in its place.
+// NodeAcceptHostKeys is the job that accepts or rejects a candidate's new SSH host keys. It is refused
+// over the remote API, because whoever may accept a host key can substitute another machine for the
+// candidate.
 var NodeAcceptHostKeys = declare(Job[HostKeysRequest]{
 	Info:  Info{ID: opcode.NodeAcceptHostKeys, Needs: Needs{state.LevelSSH, cluster.PermissionAdmin}, Traits: InForce},
 	About: HostKeysRequest.nameNode,
@@ -191,7 +198,7 @@ const (
 	TagsOfNode    = "node"
 )
 
-// TagsSet adds tags to a node or to the cluster.
+// TagsSet is the job that adds tags to a node or to the cluster.
 var TagsSet = declare(Job[wire.Tags]{
 	Info: Info{
 		ID:       opcode.TagsSet,
@@ -202,7 +209,8 @@ var TagsSet = declare(Job[wire.Tags]{
 	About: nameTagged,
 })
 
-// TagsDel removes tags. For a node that is a revocation, because grants and scopes follow its tags.
+// TagsDel is the job that removes tags. Removing a node's tags is treated as a revocation, because
+// grants and scopes select nodes by tag.
 var TagsDel = declare(Job[wire.Tags]{
 	Info: Info{
 		ID:       opcode.TagsDel,

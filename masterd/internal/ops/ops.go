@@ -1,9 +1,11 @@
-// Package ops is the table of operations. It declares each one once: its request type, what
-// it needs of the cluster and the caller, its hook, its place in the queue, and its line in the
-// audit log.
+// Package ops declares the operations that the master can perform. Each operation is declared once,
+// with its request type, the feature level and permission that it requires, its hook, its priority in
+// the job queue, and its audit log entry. An operation either runs as a job or is direct, which means
+// that it runs without a job.
 //
-// The remote API builds a job from a declaration, and package engine decodes the job with the
-// same one. The packages below this one have the plans and steps.
+// The remote API encodes a job with a declaration, and package engine decodes the job with the same
+// declaration. The subpackages implement the operations: they contain the plans, which check a request
+// and commit its change, and the steps that run after the commit.
 package ops
 
 import (
@@ -22,13 +24,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Needs is what a request needs of the cluster and of its caller.
+// Needs holds the feature level and the permission that a request requires.
 type Needs struct {
-	Level      int                // feature level: a master of an older release would not know the request
-	Permission cluster.Permission // of a caller of the remote API
+	Level      int                // minimum feature level; an older master would not understand the request
+	Permission cluster.Permission // minimum permission of a remote API caller
 }
 
-// raise returns the higher of each need.
+// raise combines n and by, returning the higher feature level and the higher permission.
 func (n Needs) raise(by Needs) Needs {
 	if by.Permission != "" && !n.Permission.Allows(by.Permission) {
 		n.Permission = by.Permission
@@ -46,52 +48,65 @@ func CheckLevel(s *state.State, level int) error {
 		WithHint("%s", s.LevelHint())
 }
 
-// Info is the part of a declaration that does not depend on the request type.
+// Info is the part of an operation's declaration that does not depend on the request type.
 type Info struct {
 	ID string
 	Needs
 
-	// OverRAPI allows callers other than root on the master.
+	// OverRAPI is true if remote API callers may request the operation, and not only root on the
+	// master.
 	OverRAPI bool
-	// ForGanetiSync allows "rolekey ganeti sync", whatever Permission and OverRAPI say.
+
+	// ForGanetiSync is true if "rolekey ganeti sync" may request the operation, regardless of
+	// Permission and OverRAPI.
 	ForGanetiSync bool
-	// Forbidden is the API's answer to another caller than root without OverRAPI. If it is nil, the job fails instead.
+
+	// Forbidden is the error that the API returns to a remote caller if OverRAPI is false. If Forbidden
+	// is nil, the job is queued and fails when it runs.
 	Forbidden error
-	// Denied is the API's answer to a caller who lacks a permission that Job.Raise adds; nil: a general one.
+
+	// Denied is the error that the API returns to a caller who lacks the higher permission required by
+	// Job.Raise. If it is nil, a generic error is returned.
 	Denied error
-	// Revokes reports whether a request takes access away; nil: none does. The replicated state
-	// orders the queue by opcode.Request.IsRevocation, which must agree.
+
+	// Revokes reports whether a request revokes access. It is nil if the operation never does. It must
+	// agree with opcode.Request.IsRevocation, which the replicated state uses to order the job queue.
 	Revokes func(opcode.Request) bool
 
 	Traits Trait
 
-	// Kind is the command that a request commits, and Act its line in the audit log. They follow
-	// from the job or the record, except for operations that commit nothing themselves.
+	// Kind is the kind of raft command that a request commits, and Act is the action recorded in the
+	// audit log. They are filled in by declare or record.attachTo, except for operations that commit
+	// nothing themselves.
 	Kind string
 	Act  audit.Act
 }
 
-// Trait is a set of properties by which the engine treats a job.
+// Trait is a bit set of properties of an operation that affect how the engine runs it.
 type Trait uint
 
 const (
-	// InForce means that success promises the result on all nodes, except those that the job names.
-	// This also holds if the state needed no change: an earlier job may not have reached all nodes.
+	// InForce means that a successful job guarantees that its result is in effect on all nodes, except
+	// those that the job reports. The nodes are checked even if the state needed no change, because an
+	// earlier job may not have reached all of them.
 	InForce Trait = 1 << iota
-	// ServicesFollow means the same for the services of the nodes alone. InForce includes it.
+	// ServicesFollow is like InForce, but guarantees only that the services on the nodes have applied
+	// the result. InForce implies it.
 	ServicesFollow
-	// CompletesLater means that no finding which the operation reports makes it incomplete, because the
-	// master does the rest by itself. Nodes that have not confirmed the map still do.
+	// CompletesLater means that the operation's findings do not make the job incomplete, because the
+	// master finishes the remaining work by itself. Nodes that have not confirmed the map still make
+	// the job incomplete.
 	CompletesLater
 	// FollowsChange means that the change is committed before the job is submitted.
 	FollowsChange
 	// RollsBack means that the job can be canceled after its commit.
 	RollsBack
-	// OnlyReportsAfterCommit means that the next revocation need not wait for the job's steps.
+	// OnlyReportsAfterCommit means that once the job has committed, the next revocation need not wait
+	// for the job's remaining steps.
 	OnlyReportsAfterCommit
-	// Yields means that even the dry run of a revocation suspends the job.
+	// Yields means that the job is suspended even to let the dry run of a revocation go first.
 	Yields
-	// WithoutJob marks the operations of direct.go and calls.go.
+	// WithoutJob marks the operations that run without a job: those of the types Direct and Call.
 	WithoutJob
 	// ChangesNothing marks an operation that needs no line in the audit log.
 	ChangesNothing
@@ -105,24 +120,35 @@ func (i Info) IsRevocation(body json.RawMessage) bool {
 	return i.Revokes != nil && i.Revokes(opcode.ParseRequest(body))
 }
 
-// Job declares an operation that runs as a job. The state keeps its request and shows it to
-// every reader, so R must not contain a secret.
+// Job declares an operation that runs as a job, with a request of type R. The request is stored in the
+// replicated state, where every reader can see it, so R must not contain a secret.
 type Job[R any] struct {
 	Info
 
-	// Raise returns what a request needs beyond Info.Needs; nil: nothing.
+	// Raise, if not nil, returns the feature level and permission that a particular request requires
+	// beyond Info.Needs.
 	Raise func(R) Needs
-	// Preview returns the state after a request, for losses.Compare; nil: no request takes access from
-	// a person unless its form shows that. It returns s if the request would be refused.
+
+	// Preview returns the state that req would produce, so that losses.Compare can determine whether a
+	// person loses access. It returns s if req would be refused. Preview is nil for operations where
+	// the request alone shows any such loss.
 	Preview func(s *state.State, req R, now time.Time) *state.State
-	// About names the subject of a request in the job's summary; nil: the cluster.
+
+	// About returns the subject of a request, such as a node name, for the job's summary. It is nil if
+	// the subject is the whole cluster.
 	About func(R) string
-	// Hook returns what the administrator's scripts are told; nil: none run. The node is as it
-	// was before the change, or nil if the operation is about the cluster.
+
+	// Hook returns the description of the operation for the administrator's hook scripts. If Hook is
+	// nil, no scripts run. n is the target node as it was before the change, or nil for a cluster-wide
+	// operation.
 	Hook func(s *state.State, req R, n *state.Node) hooks.Op
-	// Refuse words the failure of a job that came over RAPI and must not; nil: a general text.
+
+	// Refuse returns the error for a job that was submitted over the remote API although OverRAPI is
+	// false. If Refuse is nil, a generic error is used.
 	Refuse func(R) *roles.PrereqError
-	// Unreadable begins the error for a request that cannot be decoded; "": a general text.
+
+	// Unreadable is the prefix of the error message for a request that cannot be decoded. If it is
+	// empty, ErrUnreadable is used.
 	Unreadable string
 }
 
@@ -139,7 +165,7 @@ func addToTable(i Info) {
 	table[i.ID] = i
 }
 
-// declare adds a job to the table.
+// declare registers an operation that runs as a job, and returns its completed declaration.
 func declare[R any](j Job[R]) *Job[R] {
 	j.Kind, j.Act = state.KindJobSubmit, audit.JobSubmitted
 	addToTable(j.Info)
@@ -156,7 +182,8 @@ func List() []Info {
 	return slices.DeleteFunc(ListAll(), func(i Info) bool { return i.Has(WithoutJob) })
 }
 
-// Lookup returns the declaration of an encoded request; the zero Info if there is none.
+// Lookup returns the declaration of the operation that body encodes, or the zero Info if the operation
+// is unknown.
 func Lookup(body json.RawMessage) Info { return table[opcode.ID(body)] }
 
 // HasTrait reports whether any operation of a job has any of the traits.
@@ -164,7 +191,7 @@ func HasTrait(j *state.Job, t Trait) bool {
 	return slices.ContainsFunc(j.Ops, func(body json.RawMessage) bool { return Lookup(body).Has(t) })
 }
 
-// NeedsOf returns what a request with these options needs.
+// NeedsOf returns the feature level and permission that req requires with the options o.
 func (j *Job[R]) NeedsOf(req R, o opcode.Options) Needs {
 	n := j.Needs
 	if j.Raise != nil {
@@ -179,7 +206,7 @@ func (j *Job[R]) NeedsOf(req R, o opcode.Options) Needs {
 	return n
 }
 
-// Encode returns the operation as a job stores it.
+// Encode encodes req and the options o in the form in which a job stores an operation.
 func (j *Job[R]) Encode(req R, o opcode.Options) (opcode.Op, error) {
 	about := ""
 	if j.About != nil {
@@ -188,8 +215,8 @@ func (j *Job[R]) Encode(req R, o opcode.Options) (opcode.Op, error) {
 	return opcode.New(j.ID, about, req, o)
 }
 
-// EncodeFor is Encode for the state in which the job is submitted. It marks the operation as a revocation
-// if anybody loses access by it.
+// EncodeFor is like Encode, but also marks the operation as a revocation if anybody would lose access
+// by it. s is the state at the time the job is submitted.
 func (j *Job[R]) EncodeFor(s *state.State, req R, o opcode.Options, now time.Time) (opcode.Op, error) {
 	op, err := j.Encode(req, o)
 	if err != nil || j.Preview == nil || j.IsRevocation(op.Body) {
@@ -210,7 +237,8 @@ func (j *Job[R]) Decode(body json.RawMessage) (req R, err error) {
 	return req, ErrUnreadable
 }
 
-// CheckOrigin returns an error if a request came over RAPI and must not.
+// CheckOrigin returns an error if req came over the remote API although only root on the master may
+// submit the operation.
 func (j *Job[R]) CheckOrigin(req R, o opcode.Options) error {
 	switch {
 	case !o.RAPI || j.OverRAPI:

@@ -9,7 +9,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// What the audit log records of the direct operations; docs/reference/audit-events.rst specifies it.
+// The audit log entries of the operations that run without a job. They are specified in
+// docs/reference/audit-events.rst.
 var (
 	userRecord = record[state.RAPIUserChange]{
 		kind: state.KindRAPIUser,

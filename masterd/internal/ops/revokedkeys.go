@@ -14,7 +14,7 @@ import (
 )
 
 // IndexRevokedKeys returns the SSH keys that are revoked on all nodes, by fingerprint. A key whose
-// access has expired counts as revoked at that time.
+// access has expired is included, with its expiry as the time of revocation.
 func IndexRevokedKeys(r *state.Revocations, now time.Time) map[string]wire.Revocation {
 	index := map[string]wire.Revocation{}
 	for _, k := range r.Keys {
@@ -30,8 +30,9 @@ func IndexRevokedKeys(r *state.Revocations, now time.Time) map[string]wire.Revoc
 	return index
 }
 
-// ListRemovedPeople returns the former administrators, by name. The state knows of a person who
-// had only a certificate as long as it has the job of the removal.
+// ListRemovedPeople returns the removed administrators, sorted by name. A person who had only a
+// certificate leaves no revoked key behind, and so is listed only while the state still holds the job
+// that removed them.
 func ListRemovedPeople(s *state.State, r *state.Revocations) []wire.Revocation {
 	last := map[string]time.Time{}
 	note := func(h remaining.Holder, at time.Time) {

@@ -8,19 +8,20 @@ import (
 	"rolekey/rpc"
 )
 
-// RenewRequest says which keys and certificates to replace. Only the master sets the members
-// that wire.Renew lacks.
+// RenewRequest specifies which keys and certificates to replace. The fields outside wire.Renew are set
+// only by the master.
 type RenewRequest struct {
 	wire.Renew
-	AuthoritiesDue bool `json:"due_service_authorities,omitempty"` // only those that must be renewed
-	AfterRemoval   bool `json:"after_removal,omitempty"`           // the job follows the removal of a node
+	AuthoritiesDue bool `json:"due_service_authorities,omitempty"` // renew only the service CAs that are due
+	AfterRemoval   bool `json:"after_removal,omitempty"`           // the renewal completes the removal of a node
 }
 
-// maxAbout is how many bytes of a name that nobody has checked go into a job's summary.
+// maxAbout is the maximum number of bytes of an unvalidated node name that are copied into a job's
+// summary.
 const maxAbout = 200
 
-// ClusterRenewCrypto replaces keys and certificates. This raises nobody's privileges, so an
-// administrator may ask for it over the network, too.
+// ClusterRenewCrypto is the job that replaces keys and certificates. It raises nobody's privileges, so
+// an administrator may also request it over the remote API.
 var ClusterRenewCrypto = declare(Job[RenewRequest]{
 	Info: Info{
 		ID:       opcode.ClusterRenewCrypto,
@@ -40,13 +41,14 @@ var ClusterRenewCrypto = declare(Job[RenewRequest]{
 	Hook: describeMasterHook[RenewRequest](rpc.HookClusterRenew),
 })
 
-// ClusterRenewDue renews certificates that are due or were missed. The master submits it.
+// ClusterRenewDue is the job that renews certificates that are due, or that an earlier renewal missed.
+// The master submits it.
 var ClusterRenewDue = declare(Job[NoRequest]{
 	Info: Info{ID: opcode.ClusterRenewDue, Needs: Needs{state.LevelRenew, cluster.PermissionAdmin}, Traits: CompletesLater},
 })
 
-// ClusterSSHKeys replaces the candidates' SSH keys where the settings want others. The master
-// submits it.
+// ClusterSSHKeys is the job that replaces the candidates' SSH keys if they do not match the cluster's
+// settings. The master submits it.
 var ClusterSSHKeys = declare(Job[NoRequest]{
 	Info: Info{ID: opcode.ClusterSSHKeys, Needs: Needs{state.LevelSSH, cluster.PermissionAdmin}, Traits: CompletesLater},
 })

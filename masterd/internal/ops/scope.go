@@ -10,12 +10,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// DescribePresentScope says what the scope of a person amounts to, with complete lists.
+// DescribePresentScope returns the nodes and grants that the scope of person a currently covers, and
+// the nodes that are excluded from it. The lists are not truncated.
 func DescribePresentScope(s *state.State, a *state.Admin, now time.Time) wire.Scope {
 	return DescribeScope(roles.CompareNodeAccess(s, a, a, now), math.MaxInt)
 }
 
-// DescribeScope converts what the planner says of a person's nodes. Each list has at most limit entries.
+// DescribeScope converts c, which describes the nodes that a person can access, to its API
+// representation. Each list is truncated to limit entries.
 func DescribeScope(c roles.NodeAccess, limit int) wire.Scope {
 	out := wire.Scope{
 		NodeCount:     c.After,
@@ -25,6 +27,7 @@ func DescribeScope(c roles.NodeAccess, limit int) wire.Scope {
 		GrantCount:    len(c.Grants),
 		Grants:        append([]string{}, c.Grants[:min(len(c.Grants), limit)]...),
 	}
+
 	for _, n := range c.Excluded[:min(len(c.Excluded), limit)] {
 		out.Excluded = append(out.Excluded, wire.ExcludedNode{
 			Node:     n.Name,

@@ -8,7 +8,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// MakePatch returns the change of the state that a request asks for.
+// MakePatch converts the request m into a patch of the cluster's settings.
 func MakePatch(s *state.State, m wire.ClusterModify) (state.ParamsPatch, error) {
 	key, err := ResolveSSHKeySpec(s, m.SSHKeyType, m.SSHKeyBits)
 	patch := state.ParamsPatch{SSHKey: key, MasterAddress: m.MasterAddress, NoMasterAddress: m.NoMasterAddress}
@@ -16,12 +16,14 @@ func MakePatch(s *state.State, m wire.ClusterModify) (state.ParamsPatch, error) 
 	return patch, err
 }
 
-// ResolveSSHKeySpec returns the requested kind of SSH key; nil if none is requested. Bits without
-// a type belong to the present type. The present type without bits keeps its bits.
+// ResolveSSHKeySpec returns the requested SSH key type and size, or nil if keyType and bits are both
+// nil. A nil keyType means the cluster's current type. If bits is nil and the type does not change, the
+// current size is kept.
 func ResolveSSHKeySpec(s *state.State, keyType *string, bits *int) (*cluster.SSHKeySpec, error) {
 	if keyType == nil && bits == nil {
 		return nil, nil
 	}
+
 	spec := s.Params.SSH().KeySpec()
 	if keyType != nil && *keyType != spec.Type {
 		spec = cluster.SSHKeySpec{Type: *keyType}
@@ -29,6 +31,7 @@ func ResolveSSHKeySpec(s *state.State, keyType *string, bits *int) (*cluster.SSH
 	if bits != nil {
 		spec.Bits = *bits
 	}
+
 	spec, err := cluster.ParseSSHKeySpec(spec.Type, spec.Bits)
 	if err != nil {
 		return nil, Prereq(roles.WrongInput, "%v", err)

@@ -15,17 +15,18 @@ import (
 	"rolekey/rpc"
 )
 
-// TeamRequest is the difference between one version of the list of administrators and a file.
+// TeamRequest is the job request that applies a team file. It holds the differences between the file
+// and a particular version of the cluster's list of administrators.
 type TeamRequest struct {
 	Version  string            `json:"version"`
-	People   []teamfile.Person `json:"people,omitempty"` // who are added or changed; see opcode.DropPeople
+	People   []teamfile.Person `json:"people,omitempty"` // people to add or change; opcode.DropPeople clears this when the job ends
 	Subjects []opcode.Subject  `json:"subjects,omitempty"`
 	Readmit  []string          `json:"readmit,omitempty"`
-	Force    bool              `json:"force,omitempty"` // also remove the last key of the cluster
+	Force    bool              `json:"force,omitempty"` // allow the removal of the administrators' last key
 	opcode.Closing
 }
 
-// ClusterAdminApply replaces the list of administrators.
+// ClusterAdminApply is the job that replaces the list of administrators.
 var ClusterAdminApply = declare(Job[TeamRequest]{
 	Info: Info{
 		ID:        opcode.ClusterAdminApply,
@@ -37,7 +38,8 @@ var ClusterAdminApply = declare(Job[TeamRequest]{
 	Hook: describeMasterHook[TeamRequest](rpc.HookClusterModify),
 })
 
-// Plan plans the request again, for the list that it was made for.
+// Plan reconstructs the full list of administrators from s and the differences in r, and plans the
+// change. It fails if the list in s has changed since the request was built.
 func (r TeamRequest) Plan(s *state.State, now time.Time) (roles.TeamPlan, error) {
 	if err := s.CheckAdminsVersion(r.Version); err != nil {
 		return roles.TeamPlan{}, AsPrereq(err)
@@ -54,9 +56,9 @@ func ExportTeam(s *state.State) wire.Team {
 	return wire.Team{People: roles.ExportTeam(s), Version: s.AdminsVersion()}
 }
 
-// PlanTeam compares a file with the list of administrators. It returns the plan for the caller, and
-// the request of the job that carries it out. If the file names an assumed node, no job can, and the
-// request has no version.
+// PlanTeam compares the team file in body with the cluster's list of administrators. It returns the
+// plan to show to the caller, and the request for the job that applies it. If the file refers to a node
+// that exists only in body.AssumeNodes, the plan cannot be applied, and the returned request is zero.
 func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (wire.TeamPlan, TeamRequest, error) {
 	if len(body.People) == 0 {
 		return wire.TeamPlan{}, TeamRequest{}, RefuseInput("The list of administrators is empty")
@@ -93,7 +95,9 @@ func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (w
 	return out, buildTeamRequest(s, body, p, force), err
 }
 
-// RecallTeamPlan returns what a job still tells of its plan, for a caller who has lost the answer.
+// RecallTeamPlan returns a placeholder plan for a caller who repeats a request after losing the
+// response. It holds the ID of the job that was already submitted, and a warning in place of the
+// changes.
 func RecallTeamPlan(s *state.State, job int64) wire.TeamPlan {
 	out := describeTeamPlan(s, roles.TeamPlan{})
 	out.Job, out.Changed = job, true
@@ -101,13 +105,15 @@ func RecallTeamPlan(s *state.State, job int64) wire.TeamPlan {
 	return out
 }
 
-// teamReserve is the part of a command that is left for the update of its job.
+// teamReserve is the number of bytes reserved for the job update in the raft command that applies a
+// team file.
 const teamReserve = 64 << 10
 
-// checkTeamCommand returns the state's reason to refuse a plan.
+// checkTeamCommand returns an error if the state would refuse change, or if change is too large for one
+// raft entry.
 func checkTeamCommand(s *state.State, change state.AdminsChange, p roles.TeamPlan, now time.Time) error {
 	c, err := state.Propose(s, state.KindAdmins, change, state.Meta{Time: now})
-	encoded, _ := state.EncodeCommand(c) // Propose has tried that
+	encoded, _ := state.EncodeCommand(c) // Propose has already checked the encoding
 	if len(encoded) > state.MaxCommand-teamReserve || (cluster.CodeOf(err) == cluster.CodeTooLarge && sizeOfRecipients(p) > teamReserve) {
 		return cluster.Errorf(cluster.CodeTooLarge,
 			"the change does not fit into one entry of the log; the recipient keys of the people who change have %d bytes",
@@ -181,13 +187,15 @@ func describeTeamChange(m roles.MemberPlan) wire.TeamChange {
 	case m.Added:
 		c.Action = wire.TeamAdd
 	}
+
 	c.Nodes = wire.NodeCounts{Before: p.Nodes.Before, After: p.Nodes.After, Gained: len(p.Nodes.Gained), Lost: len(p.Nodes.Lost)}
 	c.Changes = slices.DeleteFunc(slices.Clone(p.Results), func(r [2]string) bool { return r[0] == "nodes_gained" || r[0] == "nodes_lost" })
 	return c
 }
 
-// AddOpenSubjects has the closing options also cover the people for whom the list of remaining
-// access has something that they close.
+// AddOpenSubjects extends the options UnmanagedToo and KillProcesses to people whose keys were revoked
+// earlier. It marks a person as Open in r.Subjects if list has an unmanaged key line or a leftover
+// process of theirs that the requested options would remove.
 func (r *TeamRequest) AddOpenSubjects(list remaining.List) {
 	for _, e := range list {
 		closes := (r.UnmanagedToo && e.Reason == remaining.UnmanagedLine) || (r.KillProcesses && e.Reason == remaining.LeftRunning)

@@ -11,14 +11,17 @@ import (
 	"rolekey/masterd/state"
 )
 
-// maxAssumedNodes limits the nodes that one plan assumes.
+// maxAssumedNodes is the maximum number of future nodes that the plan for a team file may assume to
+// exist.
 const maxAssumedNodes = 4096
 
-// assumedAddress stands for the address of an assumed node. A person needs one to log in from there.
+// assumedAddress is the placeholder address of a node that a plan only assumes to exist. Without an
+// address, the node could not serve as a person's login source.
 var assumedAddress = netip.MustParseAddr("192.0.2.1")
 
-// assumeNodes returns a state that also has nodes with these names, which can be in scopes. It is
-// only good for a plan. If the nodes make no difference to the list, it returns s itself.
+// assumeNodes returns a copy of s with a placeholder node for each of names that does not exist yet.
+// The placeholders can be selected by scopes, and the copy is only suitable for planning. If they
+// affect no node reference in people, assumeNodes returns s itself.
 func assumeNodes(s *state.State, names []string, people []teamfile.Person) (*state.State, error) {
 	if len(names) > maxAssumedNodes {
 		return nil, RefuseInput("A plan can assume %d nodes at most", maxAssumedNodes)
@@ -47,7 +50,8 @@ func assumeNodes(s *state.State, names []string, people []teamfile.Person) (*sta
 	return s, nil
 }
 
-// dropAssumedNodes returns a change without the nodes that s lacks, so that s can check the rest.
+// dropAssumedNodes removes from c the references to placeholder nodes, which exist in assumed but not
+// in s. The rest of the change can then be validated against s.
 func dropAssumedNodes(s *state.State, c state.AdminsChange, assumed *state.State) state.AdminsChange {
 	keepReal := func(ids []cluster.NodeID) (kept []cluster.NodeID) {
 		for _, id := range ids {
@@ -57,6 +61,7 @@ func dropAssumedNodes(s *state.State, c state.AdminsChange, assumed *state.State
 		}
 		return kept
 	}
+
 	for i := range c.Set {
 		a := &c.Set[i]
 		a.FromNodes = keepReal(a.FromNodes)
