@@ -1,5 +1,5 @@
-// Package accessops has the plans and steps of the operations about people and the locks of the
-// candidates. It also records, for every job, the access that remains.
+// Package accessops implements the operations that change people's access and the autolock of the
+// master candidates. At the end of every job, it also records which revoked access may still work.
 package accessops
 
 import (
@@ -10,14 +10,14 @@ import (
 	"rolekey/masterd/roles"
 )
 
-// Operations binds the declarations to their plans.
+// Operations lists the operations that this package implements, each bound to its plan function.
 var Operations = []engine.Operation{
 	engine.Bind(ops.ClusterAdmin, changeAdmin).OnResume(resumeAdmin),
 	engine.Bind(ops.ClusterAdminApply, applyTeam).OnResume(resumeTeam),
 	engine.Bind(ops.ClusterLock, changeLock),
 }
 
-// Steps lists the steps that follow a change of a person or of the locks.
+// Steps lists the steps that run after a change to people or to autolock has been committed.
 var Steps = []engine.Step{
 	makeAdminStep(stepClose, func(ctx context.Context, r *engine.Run, op *adminRequest, left *engine.Checkpoint) {
 		left.Results = append(left.Results, closeAccess(ctx, r, op, op.former.Lost)...)
@@ -36,13 +36,14 @@ var Steps = []engine.Step{
 	{Kind: stepRelock, Run: relockData, DryRun: "have the master candidates encrypt their data with new keys"},
 }
 
-// accessNote is what these steps need to know.
+// accessNote is the data that this package's steps read from the job's checkpoint.
 type accessNote struct {
-	Person string        `json:"person,omitempty"` // who lost access to the locks, for stepRelock; "": nobody
-	Admin  *formerAccess `json:"admin,omitempty"`  // of ops.ClusterAdmin
+	Person string        `json:"person,omitempty"` // whose recipient keys were revoked, for stepRelock; empty if none were
+	Admin  *formerAccess `json:"admin,omitempty"`  // the person's previous access; set only by ops.ClusterAdmin
 }
 
-// makeAdminStep returns a step that follows the change of a person.
+// makeAdminStep returns a step of ops.ClusterAdmin that decodes the request and the person's previous
+// access, and passes them to do. If decoding fails, the step is skipped with a warning.
 func makeAdminStep(kind roles.StepKind, do func(context.Context, *engine.Run, *adminRequest, *engine.Checkpoint)) engine.Step {
 	return engine.Step{Kind: kind, Run: func(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 		req, err := ops.ClusterAdmin.Decode(r.Body())

@@ -21,17 +21,19 @@ import (
 	"rolekey/sshkeys"
 )
 
-// maxScopeResult bounds each list about a scope in a result, so that it fits into a checkpoint.
+// maxScopeResult is the maximum length of each list in the description of a scope in a job's result. It
+// keeps the result small enough for a checkpoint.
 const maxScopeResult = 10
 
-// adminRequest is a request, with what the person had before it.
+// adminRequest is a request to change a person, together with the access that the person had before the
+// change.
 type adminRequest struct {
 	ops.AdminRequest
 	former *formerAccess
 }
 
-// changeAdmin changes the access of a person, or removes all of it. Everything is in one
-// entry of the log, so nobody has half of it.
+// changeAdmin changes a person's access or removes the person. The whole change is committed in one
+// raft entry, so it is never partially applied.
 func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json.RawMessage, error) {
 	op := adminRequest{AdminRequest: req}
 	s := r.State()
@@ -45,7 +47,9 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	r.AdjustSpread = op.former.adjustExpiry
 
 	change := state.AdminChange{Name: op.Name, Set: p.Next}
-	if p.Next != nil { // a removal takes everything
+	// Guard against concurrent changes to the person. A removal needs no guard, because it revokes
+	// everything anyway.
+	if p.Next != nil {
 		change.Was = s.AdminChanged(op.Name)
 	}
 	if op.Certificate != nil && p.Next != nil {
@@ -54,7 +58,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 		}
 	}
 
-	if r.DryRun { // nobody gets the certificate of a dry run
+	if r.DryRun { // a dry run must not hand out the certificate
 		p.Results = slices.DeleteFunc(p.Results, func(c [2]string) bool { return strings.HasPrefix(c[1], "-----BEGIN ") })
 	}
 
@@ -83,7 +87,8 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	return result, err
 }
 
-// announceLastKeys warns if a change takes the last key of a kind, and returns the results that say so.
+// announceLastKeys reports a warning if the change removes the last SSH login to the master or the last
+// recipient key, and returns the corresponding pairs for the job's result.
 func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
 	warnings, flags := ops.DescribeLastKeys(lost)
 	r.ReportMessages(warnings...)
@@ -93,8 +98,8 @@ func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
 	return results
 }
 
-// hasRecipientExpired reports whether the master has removed the expired recipient key of a person
-// since an earlier state, and nobody has changed the person's certificate.
+// hasRecipientExpired reports whether the master removed the named person's expired recipient key
+// between the states before and after, while the person's certificate stayed the same.
 func hasRecipientExpired(before, after *state.State, name string, now time.Time) bool {
 	was, is := before.Admin(name), after.Admin(name)
 	had, has := before.RAPI.AdminNamed(name), after.RAPI.AdminNamed(name)
@@ -102,12 +107,14 @@ func hasRecipientExpired(before, after *state.State, name string, now time.Time)
 	return was != nil && is != nil && was.Expired(now) && was.Recipient != "" && is.Recipient == "" && isSameCert
 }
 
-// setsLimits reports whether the operation binds access to places or to a time.
+// setsLimits reports whether the request sets an expiry time or restricts where the person may log in
+// from.
 func (op *adminRequest) setsLimits() bool {
 	return op.Until != nil || (op.From != nil && len(*op.From) > 0)
 }
 
-// narrowsAccess reports whether the operation limits the access that a person had, or repeats that.
+// narrowsAccess reports whether the request restricts the person's existing access, or repeats such a
+// restriction. Merely postponing the expiry is not a restriction.
 func (op *adminRequest) narrowsAccess() bool {
 	was := op.former
 	extends := op.From == nil && op.Until != nil && !was.Ends.IsZero() && op.Until.Truncate(time.Second).After(was.Ends)
@@ -116,19 +123,23 @@ func (op *adminRequest) narrowsAccess() bool {
 
 func (op *adminRequest) closesAccess() bool { return op.Closing != opcode.Closing{} }
 
-// repeatAdmin carries out an operation that leaves the record of the person as it is.
+// repeatAdmin handles a request that does not change the person's record, such as a repeated command.
+// It still checks that the nodes have the newest map, and runs the follow-up steps.
 func repeatAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.AdminPlan) (json.RawMessage, error) {
-	if err := r.ConfirmMap(ctx); err != nil { // nodes act only on keys that their own map has revoked
+	// Deliver the map first, because a node cleans up only after keys that its own map has revoked.
+	if err := r.ConfirmMap(ctx); err != nil {
 		return nil, err
 	}
 	left := planAdminSteps(r, op, p)
-	if op.closesAccess() { // it changes nodes, so the job cannot be canceled any more
+	if op.closesAccess() {
+		// The steps will modify nodes, so commit first, after which the job cannot be canceled.
 		return r.Commit(ctx, left, engine.UpdateOnly)
 	}
 	return r.RunSteps(ctx, left)
 }
 
-// dryRunAdmin says what an operation would do, and what access would remain.
+// dryRunAdmin reports what the change of a person would do and what access would remain, without
+// committing it.
 func dryRunAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.AdminPlan, change state.AdminChange) (json.RawMessage, error) {
 	left := planAdminSteps(r, op, p)
 	next := r.State()
@@ -139,9 +150,11 @@ func dryRunAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.
 		next = r.SimulateCommand(state.KindAdmin, change)
 		op.former.planned = next
 	}
+
 	if makeSelection(next, r.Body()) != nil {
 		r.Preview = r.Master.PreviewRemaining(ctx, next).SelectHolder(MakePersonHolder(op.Name))
 	}
+
 	left.Results = append(left.Results, closeAccess(ctx, r, op, op.former.Lost)...)
 	adviseAfterRemoval(r, op, len(p.Lost) > 0)
 	if op.touchesSSH() {
@@ -150,12 +163,13 @@ func dryRunAdmin(ctx context.Context, r *engine.Run, op *adminRequest, p *roles.
 	return json.Marshal(left.Results)
 }
 
-// planAdminSteps returns what is left to do when the change of a person is committed.
+// planAdminSteps returns the checkpoint with the steps to run after the change of a person has been
+// committed.
 func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine.Checkpoint {
 	left := &engine.Checkpoint{Op: r.Index, Results: p.Results}
 	note := accessNote{Admin: op.former}
 	if p.Next != nil && p.Next.Scope != nil {
-		text, _ := json.Marshal(ops.DescribeScope(p.Nodes, maxScopeResult)) // plain values marshal
+		text, _ := json.Marshal(ops.DescribeScope(p.Nodes, maxScopeResult)) // cannot fail for these plain types
 		left.Results = append(slices.Clip(left.Results), [2]string{opcode.ResultScope, string(text)})
 	}
 
@@ -169,7 +183,9 @@ func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine
 		left.AddStep(stepRelock)
 		note.Person = op.Name
 	} else if p.GotRecipient() && r.State().Lock.On && !r.DryRun {
-		left.AddStep(stepRelock) // others may lose their keys next
+		// Wait until the new recipient key can unlock the candidates, because the other people's keys
+		// may be revoked next.
+		left.AddStep(stepRelock)
 	}
 	if op.touchesSSH() {
 		left.AddStep(stepOtherLines)
@@ -179,8 +195,9 @@ func planAdminSteps(r *engine.Run, op *adminRequest, p *roles.AdminPlan) *engine
 	return left
 }
 
-// issueCertificate makes the certificate of a person, which ends with the person's access. It adds
-// the certificate to the results.
+// issueCertificate issues a person's remote API certificate, which expires no later than the person's
+// access, and adds it to p.Results. If c has no CSR, only the permission of the existing certificate
+// changes. It returns the change to commit.
 func issueCertificate(s *state.State, c *wire.AdministratorSet, p *roles.AdminPlan, now time.Time) (*state.RAPIAdminChange, error) {
 	name := p.Next.Name
 	old := s.RAPI.AdminNamed(p.Next.Name)
@@ -193,6 +210,7 @@ func issueCertificate(s *state.State, c *wire.AdministratorSet, p *roles.AdminPl
 		}
 		return &state.RAPIAdminChange{Name: name, Permission: c.Permission, Digest: old.Digest, NotAfter: old.NotAfter}, nil
 	}
+
 	change, der, err := directops.IssueAdminCertificate(s, name, *c, p.Next.Until, now)
 	if invalid, ok := errors.AsType[*ops.InputError](err); ok {
 		return nil, ops.Prereq(roles.WrongInput, "%v", invalid)
@@ -200,6 +218,7 @@ func issueCertificate(s *state.State, c *wire.AdministratorSet, p *roles.AdminPl
 	if err != nil {
 		return nil, err
 	}
+
 	p.Results = append(p.Results, [2]string{"permission", string(c.Permission)},
 		[2]string{"certificate", encodePEM(der)}, [2]string{"ca", encodePEM(s.CA.Cert)})
 	return &change, nil
@@ -209,15 +228,15 @@ func encodePEM(der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// formerAccess is what a person had before a change.
+// formerAccess describes the access that a person had before a change.
 type formerAccess struct {
 	Name string    `json:"name"`
 	Ends time.Time `json:"ends,omitzero"`  // when the access would have expired
 	Lost []string  `json:"lost,omitempty"` // fingerprints of the SSH keys that were removed
 
-	Narrowed bool `json:"narrowed,omitempty"` // keys that stay work in fewer cases
+	Narrowed bool `json:"narrowed,omitempty"` // the change restricts the use of keys that the person keeps
 
-	planned *state.State // with the change, which a dry run does not commit; nil: the present state
+	planned *state.State // state after the change, simulated in a dry run; nil means the current state
 }
 
 func recordFormerAccess(name string, p roles.AdminPlan, lost losses.Change) *formerAccess {
@@ -228,18 +247,21 @@ func recordFormerAccess(name string, p roles.AdminPlan, lost losses.Change) *for
 	return f
 }
 
-// adjustExpiry gives unreachable nodes the times at which the keys of the person expire there.
-// Keys of people have another expiry than those of candidates. f may be nil.
+// adjustExpiry returns a copy of s in which the SSHUntil of each unreachable node is the time at which
+// the person's keys expire there. The original times apply to the candidates' keys, which expire
+// differently. If f is nil, s is returned unchanged.
 func (f *formerAccess) adjustExpiry(s engine.Spread) engine.Spread {
 	if f == nil {
 		return s
 	}
+
 	s.Unreachable = append([]state.Unreachable{}, s.Unreachable...)
 	for i, u := range s.Unreachable {
 		end, ok := s.PeopleUntil[u.Node]
 		if !ok || u.EndUnknown != "" {
 			continue
 		}
+
 		if !f.Ends.IsZero() && f.Ends.Before(end) {
 			end = f.Ends
 		}

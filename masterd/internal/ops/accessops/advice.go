@@ -15,11 +15,13 @@ import (
 	"rolekey/pki"
 )
 
-// stepAdvise follows the removal of a person or of SSH keys. Jobs are stored with this name.
+// stepAdvise is the step that gives follow-up advice after a person or SSH keys have been removed. Its
+// value is stored in jobs, so it must not change.
 const stepAdvise roles.StepKind = "farewell"
 
-// adviseAfterRemoval names what only the administrator can judge after a person has lost access: a RAPI
-// user of the same name, open join tokens, and the secrets that the person could read.
+// adviseAfterRemoval warns about things that the administrator must review after a person has lost
+// access: a remote API user with the same name, the person's unused join tokens, and the secrets that
+// the person could read. hadSSH is true if the person lost SSH keys.
 func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 	s := r.State()
 	for _, u := range s.RAPI.Users {
@@ -29,16 +31,18 @@ func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 				finding.RunInCluster("gnt-cluster rapi-user remove "+safetext.QuoteWord(u.Name)).WithCondition("if that is the same person"))
 		}
 	}
+
 	if op.Remove {
 		warnOfAdmissions(r, op.Name)
 	}
+
 	if names := listSecrets(s); names != "" && hadSSH {
 		r.ReportWarning("secrets-known", []finding.Subject{{Kind: finding.KindPerson, Name: op.Name, Detail: names}},
 			"whoever had the SSH keys could read the secrets of services", replaceSecrets)
 	}
 }
 
-// WarnOfRecoveryKey says if a command revokes a key that opens the recovery key.
+// WarnOfRecoveryKey reports a warning if command revokes a key that can decrypt the recovery key.
 func WarnOfRecoveryKey(r *engine.Run, command func() (kind string, body any)) {
 	if kind, body := command(); kind == state.KindAdmin || kind == state.KindAdmins {
 		for _, f := range health.WarnOfRecoveryKey(r.State(), r.SimulateCommand(kind, body), r.Now()) {
@@ -47,7 +51,8 @@ func WarnOfRecoveryKey(r *engine.Run, command func() (kind string, body any)) {
 	}
 }
 
-// warnOfAdmissions names the join tokens that a person has made, and that a machine can still use.
+// warnOfAdmissions reports a warning for each join token that person has created and that is still
+// usable.
 func warnOfAdmissions(r *engine.Run, person string) {
 	for _, a := range slices.SortedFunc(maps.Values(r.State().Admissions), func(a, b pki.Record) int { return a.Created.Compare(b.Created) }) {
 		if a.Person == person && a.State == pki.RecordOpen && r.Now().Before(a.Expires) {
@@ -63,8 +68,8 @@ func warnOfAdmissions(r *engine.Run, person string) {
 	}
 }
 
-// warnOfKeySources names the nodes whose sshd also accepts keys that Rolekey cannot see. Unlike the list
-// of remaining access, it includes those whose sshd does not tell its configuration.
+// warnOfKeySources warns about the nodes whose sshd also accepts keys that Rolekey cannot see. Unlike
+// the list of remaining access, it includes nodes whose sshd does not report its configuration.
 func warnOfKeySources(r *engine.Run) {
 	var nodes []string
 	for _, name := range r.Master.ListKeySources() {
@@ -78,7 +83,7 @@ func warnOfKeySources(r *engine.Run) {
 	}
 }
 
-// warnOfPersonGrants names the grants that still select a person who is removed.
+// warnOfPersonGrants warns if op removes a person to whom grants still refer by name.
 func warnOfPersonGrants(r *engine.Run, op *adminRequest) {
 	var names []string
 	for _, p := range r.State().ListPersonGrants() {
@@ -95,7 +100,8 @@ func warnOfPersonGrants(r *engine.Run, op *adminRequest) {
 
 var replaceSecrets = finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("to replace each secret")
 
-// listSecrets names the secrets of services. The cluster cannot replace them by itself.
+// listSecrets returns the comma-separated names of the services' secrets, which the cluster cannot
+// replace automatically.
 func listSecrets(s *state.State) string {
 	var names []string
 	if s.Grants != nil {

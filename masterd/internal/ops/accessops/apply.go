@@ -15,13 +15,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// stepTeam does for each person of a list what follows the change of one person.
+// stepTeam is the step that runs after a team file has been applied. For each affected person, it does
+// the same follow-up work as after a change to a single person.
 const stepTeam roles.StepKind = "follow-team"
 
-// maxPeopleNamed is the number of people that a message names.
+// maxPeopleNamed is the maximum number of people that a message lists by name.
 const maxPeopleNamed = 10
 
-// applyTeam replaces the list of administrators, in one entry of the log and one map.
+// applyTeam replaces the list of administrators atomically, with one raft entry and one new map.
 func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.RawMessage, error) {
 	s := r.State()
 	p, err := req.Plan(s, r.Now())
@@ -41,7 +42,8 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 	case r.DryRun:
 		return dryRunTeam(ctx, r, req, &p, left)
 	case len(p.People) == 0:
-		if err := r.ConfirmMap(ctx); err != nil { // nodes act only on keys that their own map has revoked
+		// Deliver the map first, because a node cleans up only after keys that its own map has revoked.
+		if err := r.ConfirmMap(ctx); err != nil {
 			return nil, err
 		}
 		return r.Commit(ctx, left, engine.UpdateOnly)
@@ -58,11 +60,13 @@ func resumeTeam(r *engine.Run, _ *engine.Checkpoint) error {
 	return nil
 }
 
-// planTeamSteps returns what is left to do when a list is committed. The steps read the people from
-// the request, because a checkpoint has no room for all of them.
+// planTeamSteps returns the checkpoint with the steps to run after a new list of administrators has
+// been committed. The steps read the affected people from the request, because they would not all fit
+// into a checkpoint.
 func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
 	left := r.NewCheckpoint(stepTeam)
 	left.Results = append(left.Results, [2]string{opcode.ResultPeopleChanged, strconv.Itoa(len(p.People))})
+
 	var losers []string
 	relocks := false
 	for _, m := range p.People {
@@ -71,6 +75,7 @@ func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
 			losers = append(losers, m.Name)
 		}
 	}
+
 	if len(losers) > 0 || (relocks && r.State().Lock.On) {
 		left.AddStep(stepRelock)
 	}
@@ -78,7 +83,8 @@ func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
 	return left
 }
 
-// dryRunTeam says what an operation would do, and what access would remain.
+// dryRunTeam reports what applying a team file would do and what access would remain, without
+// committing it.
 func dryRunTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, p *roles.TeamPlan, left *engine.Checkpoint) (json.RawMessage, error) {
 	next := r.State()
 	change := p.MakeCommand(r.State())
@@ -92,6 +98,7 @@ func dryRunTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, p *role
 		}
 		next = r.SimulateCommand(state.KindAdmins, change)
 	}
+
 	r.Preview = r.Master.PreviewRemaining(ctx, next).SelectPeople()
 	lost := map[string][]string{}
 	for _, m := range p.People {
@@ -110,8 +117,12 @@ func runTeamStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 	return err
 }
 
-// followTeam closes what revoked keys have left, gives advice, and warns of other lines. next has
-// the change. lost has the revoked keys that the present state does not know, by person.
+// followTeam does the follow-up work for each person in req, and returns pairs for the job's result. It
+// removes key lines and processes left by revoked keys if requested, gives advice, and warns about
+// unmanaged key lines.
+//
+// next is the state with the change applied. In a dry run, lost maps each person to the fingerprints of
+// the keys that would be revoked, which the current state does not record.
 func followTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *state.State, lost map[string][]string) [][2]string {
 	var items [][][2]string
 	var keyed []keyedPerson
@@ -122,21 +133,25 @@ func followTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *s
 			results := closeAccess(ctx, r, op, lost[subject.Name])
 			items = append(items, slices.DeleteFunc(results, func(item [2]string) bool { return item[0] == opcode.ResultOption }))
 		}
+
 		adviseAfterRemoval(r, op, subject.LosesKeys)
 		if a := next.Admin(subject.Name); a != nil && len(a.SSH) > 0 {
 			keyed = append(keyed, keyedPerson{Admin: a, narrowed: subject.Narrowed})
 		}
 	}
+
 	warnOfOtherLinesOf(ctx, r, keyed)
 	return limitItems(items)
 }
 
-// leftNodes reports whether a list takes access from a person who has lost nodes.
+// leftNodes reports whether the change revokes access from person p, and s records keys of p that are
+// revoked on only some nodes.
 func leftNodes(s *state.State, p opcode.Subject) bool {
 	return p.Revokes && slices.ContainsFunc(s.Revocations.Partial, func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(p.Name) })
 }
 
-// describeSubject returns the request for one person that has the same steps.
+// describeSubject builds a single-person request for p from the team request req, so that the follow-up
+// steps for a single person can be reused.
 func describeSubject(req ops.TeamRequest, p opcode.Subject) *adminRequest {
 	return &adminRequest{ops.AdminRequest{Name: p.Name, Remove: p.Removed, Closing: req.Closing}, &formerAccess{Name: p.Name}}
 }

@@ -20,47 +20,56 @@ import (
 	"rolekey/rpc"
 )
 
-// stepClose carries out opcode.Closing.
+// stepClose is the step that carries out the options --unmanaged-too and --kill-processes
+// (opcode.Closing).
 const stepClose roles.StepKind = "close-access"
 
-// closeLimit is how long the nodes have for each option.
+// closeLimit is the timeout for the nodes to carry out one cleanup option, such as --kill-processes.
 const closeLimit = 30 * time.Second
 
-// Limits of what a job's result tells of the nodes' replies.
+// Limits on how much of the nodes' replies is included in a job's result.
 const (
 	maxItemsOfNode = 20
-	maxItemText    = 400      // bytes
-	maxItemBytes   = 16 << 10 // of one option, encoded
+	maxItemText    = 400      // maximum length of one item, in bytes
+	maxItemBytes   = 16 << 10 // maximum JSON size of all items for one option
 )
 
-// closingOption is one option of opcode.Closing.
+// closingOption describes one cleanup option of a revocation, such as --kill-processes: its name, the
+// kind of remaining access that it removes, and the function that carries it out on a node.
 type closingOption struct {
 	option string
 	closes remaining.Reason
 	order  func(ctx context.Context, node cluster.NodeID) (closingResult, error)
 }
 
-// closingResult is what one node has done for an option, or would do.
+// closingResult describes what one node did for a cleanup option or, in a dry run, would do.
 type closingResult struct {
-	items    [][2]string // for the job's result
-	done     int         // the number of items that are not skipped
+	items    [][2]string // (kind, text) pairs for the job's result
+	done     int         // number of items that the node handled rather than skipped
 	problems []string
 }
 
-// closeAccess carries out the options of an operation for revoked keys, and returns the results.
+// closeAccess carries out the options --unmanaged-too and --kill-processes, if op has them, for the
+// person's revoked SSH keys. lost holds the fingerprints of the keys that op itself revokes. It returns
+// pairs for the job's result.
 func closeAccess(ctx context.Context, r *engine.Run, op *adminRequest, lost []string) (results [][2]string) {
 	if !op.closesAccess() {
 		return nil
 	}
+
 	s := r.State()
 	keys := listRevokedKeys(cmp.Or(op.former.planned, s), op.Name, lost, r.Now())
+
 	var options []closingOption
-	if op.UnmanagedToo { // first, so that no new session begins after the processes have ended
+	// Disable the key lines first, so that no new session can start after the processes have been
+	// killed.
+	if op.UnmanagedToo {
 		options = append(options, closingOption{opcode.UnmanagedToo, remaining.UnmanagedLine, newLineDisabler(r.Master, s, keys, r.DryRun).disableLines})
 	}
 	if op.KillProcesses {
 		options = append(options, closingOption{opcode.KillProcesses, remaining.LeftRunning, makeKillOrder(r.Master, keys, r.DryRun)})
 	}
+
 	for _, c := range options {
 		results = append(results, [2]string{opcode.ResultOption, c.option})
 		if len(keys.all) == 0 {
@@ -73,8 +82,9 @@ func closeAccess(ctx context.Context, r *engine.Run, op *adminRequest, lost []st
 	return results
 }
 
-// closeOnNodes carries out one option on all nodes that answer, and names the others that had
-// the keys.
+// closeOnNodes carries out the cleanup option c on all responding nodes, and returns pairs for the
+// job's result. It reports the option as incomplete on nodes that had problems, and on nodes that had
+// the keys but could not be reached.
 func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person string, keys revokedKeys) [][2]string {
 	var items [][][2]string
 	var missed []string
@@ -87,7 +97,9 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 		return c.order(ctx, node)
 	}
 
-	r.NoteSkippedWork() // a node acts only on keys that its own map has revoked
+	// A node cleans up only after keys that its own map has revoked, so nodes that lack the new map
+	// miss this step.
+	r.NoteSkippedWork()
 	for _, a := range engine.AskNodes(ctx, r, closeLimit, order) {
 		if a.Err != nil && !keys.wereOn(a.Node.UUID) {
 			continue
@@ -118,7 +130,7 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 	return limitItems(items)
 }
 
-// explainMissed says why a node has not carried out an option completely.
+// explainMissed returns a one-line explanation of why a node did not complete a cleanup option.
 func explainMissed(a engine.Answer[closingResult]) string {
 	why := strings.Join(a.Reply.problems, "; ")
 	switch {
@@ -130,7 +142,8 @@ func explainMissed(a engine.Answer[closingResult]) string {
 	return safetext.Shorten(safetext.Line(why), maxItemText)
 }
 
-// dropFromPreview removes from the list of a dry run what an option would close.
+// dropFromPreview removes the entries with the given node and reason from a dry run's list of remaining
+// access, because a cleanup option would resolve them.
 func dropFromPreview(r *engine.Run, node cluster.Name, reason remaining.Reason) {
 	r.Preview = slices.DeleteFunc(r.Preview, func(e remaining.Entry) bool { return string(e.Node) == string(node) && e.Reason == reason })
 }
@@ -148,7 +161,7 @@ func auditClosing(r *engine.Run, c closingOption, person string, total int, miss
 	r.Master.Audit(e)
 }
 
-// labelItems makes the items of a node printable, and puts its name before each.
+// labelItems sanitizes and shortens the text of each result item, and prefixes it with the node's name.
 func labelItems(node cluster.Name, items [][2]string) (labelled [][2]string) {
 	for _, item := range items {
 		labelled = append(labelled, [2]string{item[0], string(node) + ": " + safetext.Shorten(safetext.Line(item[1]), maxItemText)})
@@ -156,8 +169,8 @@ func labelItems(node cluster.Name, items [][2]string) (labelled [][2]string) {
 	return labelled
 }
 
-// limitItems joins the items of all nodes. If they do not fit, each node gives the same number,
-// and a last item counts the others.
+// limitItems concatenates the result items of all nodes. If they exceed maxItemBytes, it applies the
+// same cap to the items of each node, and appends an item with the number omitted.
 func limitItems(byNode [][][2]string) [][2]string {
 	all := slices.Concat(byNode...)
 	kept := all
@@ -167,6 +180,7 @@ func limitItems(byNode [][][2]string) [][2]string {
 			kept = append(kept, items[:min(each, len(items))]...)
 		}
 	}
+
 	kept = kept[engine.FindTail(kept, len(kept), maxItemBytes, func(item [2]string) int { return engine.MeasureJSON(item) + len(`"",`) }):]
 	if len(kept) < len(all) {
 		kept = append(kept, [2]string{opcode.ResultNotShown, strconv.Itoa(len(all) - len(kept))})
@@ -174,7 +188,8 @@ func limitItems(byNode [][][2]string) [][2]string {
 	return kept
 }
 
-// makeKillOrder returns the order that ends what sessions of the keys left running on a node.
+// makeKillOrder returns a function that asks a node to kill the processes left running by SSH sessions
+// of the revoked keys. If dry is true, the node only lists them.
 func makeKillOrder(nodes engine.Nodes, keys revokedKeys, dry bool) func(context.Context, cluster.NodeID) (closingResult, error) {
 	return func(ctx context.Context, node cluster.NodeID) (closingResult, error) {
 		reply, err := nodes.KillLeftovers(ctx, node, rpc.KillLeftoversRequest{Keys: keys.listOn(node), DryRun: dry})

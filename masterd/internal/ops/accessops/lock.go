@@ -17,19 +17,20 @@ import (
 	"rolekey/masterd/state"
 )
 
-// stepLock has the candidates lock their data, and renews what was readable on their disks.
+// stepLock is the step that waits for the candidates to apply a change of autolock. If autolock is on,
+// it then renews the keys that were readable on their disks.
 const stepLock roles.StepKind = "lock"
 
-// fewCandidates is the number below which a locked candidate may leave the cluster without
-// a master.
+// fewCandidates is the threshold for a warning about autolock: with fewer candidates than this, one
+// locked candidate may leave the cluster without a master.
 const fewCandidates = 3
 
-// changeLock switches the locks of the candidates' data on or off, or replaces the
-// cluster's own unlock key.
+// changeLock switches autolock of the candidates' data on or off, or replaces the cluster's unlock key.
 func changeLock(ctx context.Context, r *engine.Run, op ops.LockRequest) (json.RawMessage, error) {
 	if (op.On == nil) == (op.Shared == nil) {
 		return nil, ops.Prereq(roles.WrongInput, "Please say whether to lock, or give an unlock key")
 	}
+
 	s := r.State()
 	left := r.NewCheckpoint(stepRelock)
 	if op.On != nil {
@@ -37,6 +38,7 @@ func changeLock(ctx context.Context, r *engine.Run, op ops.LockRequest) (json.Ra
 	} else if s.Lock.Shared != "" && s.Lock.Shared != *op.Shared {
 		left.AddNote(accessNote{Person: state.SharedRecipient})
 	}
+
 	if op.On != nil && *op.On {
 		rotateops.NoteExposedKeys(r, left)
 		if n := len(s.Candidates()); n < fewCandidates {
@@ -45,27 +47,33 @@ func changeLock(ctx context.Context, r *engine.Run, op ops.LockRequest) (json.Ra
 					"after a reboot it may have no master until somebody unlocks one", n))
 		}
 	}
+
 	return r.CommitCluster(ctx, state.KindLock, left, func(u *state.JobUpdate) any {
 		return state.LockChange{On: op.On, Shared: op.Shared, Job: u}
 	})
 }
 
-// lockData waits until the data of the candidates is locked. Then it renews the keys that lay
-// readable on their disks, because a deleted file can be found there for a long time.
+// lockData waits until the candidates have locked their data. It then renews the keys that were
+// readable on their disks, because deleted files can be recovered from a disk for a long time. If
+// autolock is off, it waits for the candidates to stop locking instead.
 func lockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	if !r.State().Lock.On {
 		return awaitUnlocked(ctx, r)
 	}
+
 	if err := keepInMemory(ctx, r); err != nil {
 		return err
 	}
+
 	missed := awaitAllLocks(ctx, r)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+
 	if err := renewExposed(ctx, r, left, missed); err != nil {
 		return err
 	}
+
 	s := r.State()
 	for _, n := range s.Candidates() {
 		if slices.Contains(s.Lock.Exposed, n.UUID) {
@@ -83,7 +91,8 @@ func explainMissedLock(err error) string {
 	return err.Error()
 }
 
-// awaitUnlocked waits until the candidates store their data keys readable again.
+// awaitUnlocked waits until the candidates store their data keys in readable form again, after autolock
+// was switched off. It reports the candidates that fail to do so.
 func awaitUnlocked(ctx context.Context, r *engine.Run) error {
 	for id, err := range awaitAllLocks(ctx, r) {
 		r.Report(finding.Finding{
@@ -97,7 +106,8 @@ func awaitUnlocked(ctx context.Context, r *engine.Run) error {
 	return ctx.Err()
 }
 
-// keepInMemory has the candidates keep their SSH keys off their disks.
+// keepInMemory sets ssh_key_storage=agent, so that the candidates keep their SSH keys in memory instead
+// of on disk.
 func keepInMemory(ctx context.Context, r *engine.Run) error {
 	p := r.State().Params
 	if !p.SSHSetup || p.SSH().Storage == cluster.StorageAgent {
@@ -113,8 +123,9 @@ func keepInMemory(ctx context.Context, r *engine.Run) error {
 	return err
 }
 
-// renewExposed renews the keys of the cluster if a candidate has locked its data since they
-// were made. The candidates that have not may have the new keys readable on their disks.
+// renewExposed renews the cluster's keys if they were readable on the disk of a candidate that has
+// since locked its data. missed holds the candidates that have not locked theirs. They are recorded as
+// exposed, because the new keys may be readable on their disks, too.
 func renewExposed(ctx context.Context, r *engine.Run, left *engine.Checkpoint, missed map[cluster.NodeID]error) error {
 	s := r.State()
 	exposed := []cluster.NodeID{}
@@ -129,13 +140,16 @@ func renewExposed(ctx context.Context, r *engine.Run, left *engine.Checkpoint, m
 	if !due {
 		return nil
 	}
+
 	failed := rotateops.RenewExposedKeys(ctx, r, left)
 	if failed != nil || ctx.Err() != nil {
 		return errors.Join(failed, context.Cause(ctx))
 	}
+
 	if names := listSecrets(s); names != "" {
 		r.ReportWarning("secrets-known", nil, "These secrets of services were readable on the disks: "+names, replaceSecrets)
 	}
+
 	_, err := r.CommitPhase(ctx, state.KindLock, func(u *state.JobUpdate) any { return state.LockChange{Exposed: &exposed, Job: u} })
 	return err
 }

@@ -8,20 +8,24 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WarnOfMapFormat names the offline nodes if a command is the first to need map format 4. They do
-// not hold the feature level back, and the state does not say which release they run.
+// WarnOfMapFormat warns about offline nodes if command is the first to require map format 4, which
+// those nodes may not understand. The feature level can rise without offline nodes, and the state does
+// not record which release they run.
 func WarnOfMapFormat(r *engine.Run, command func() (kind string, body any)) {
 	s := r.State()
 	if s.FeatureLevel < state.LevelScopes || s.HeadMap().NeedsFormat4() {
 		return
 	}
+
 	offline := listOfflineNodes(s)
 	if len(offline) == 0 {
 		return
 	}
+
 	if kind, body := command(); kind == state.KindNodeChange || !r.SimulateCommand(kind, body).HeadMap().NeedsFormat4() {
 		return
 	}
+
 	r.ReportWarning("map-format", finding.About(finding.KindNode, offline...),
 		"this change needs map format 4, and the release of an offline node is not known",
 		finding.GiveAdvice("upgrade rolekey there, or they may miss this and all later removals").WithCondition("before they return"))

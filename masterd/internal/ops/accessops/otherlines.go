@@ -16,21 +16,22 @@ import (
 	"rolekey/sshkeys"
 )
 
-// stepOtherLines warns of lines that Rolekey did not write and that defeat a change of a
-// person's access. Releases that do not know the step skip it.
+// stepOtherLines is the step that warns about authorized_keys lines that Rolekey did not write and that
+// undermine a change of a person's access. Older releases that do not have this step skip it.
 const stepOtherLines roles.StepKind = "other-lines"
 
-// touchesSSH reports whether the operation gives SSH keys, or limits them.
+// touchesSSH reports whether the request sets or adds SSH keys, or sets their login sources, expiry or
+// scope.
 func (op *adminRequest) touchesSSH() bool {
 	return op.SSH != nil || len(op.AddSSH) > 0 || op.From != nil || op.Until != nil || op.On != nil
 }
 
-// otherLinesLimit is how long a job waits for the nodes' lists of lines.
+// otherLinesLimit is how long a job waits for the nodes to list their authorized_keys lines.
 const otherLinesLimit = 5 * time.Second
 
-// warnOfOtherLines names the lines because of which the limits of a person do not hold, or the
-// person gets no shell. An operation that limits existing access is incomplete on nodes with
-// such lines, and on offline ones. p may be nil.
+// warnOfOtherLines warns about unmanaged authorized_keys lines that bypass the restrictions of person
+// p, or keep p from getting a shell. If op restricts existing access, the job is incomplete on nodes
+// with such lines and on offline nodes. It does nothing if p is nil.
 func warnOfOtherLines(ctx context.Context, r *engine.Run, op *adminRequest, p *state.Admin) {
 	if p != nil && len(p.SSH) > 0 {
 		s := cmp.Or(op.former.planned, r.State())
@@ -38,14 +39,14 @@ func warnOfOtherLines(ctx context.Context, r *engine.Run, op *adminRequest, p *s
 	}
 }
 
-// keyedPerson is a person whose SSH keys an operation gives or limits.
+// keyedPerson is a person whose SSH keys an operation adds or restricts.
 type keyedPerson struct {
 	*state.Admin
-	narrowed bool // the operation limits access that the keys had
-	repeated bool // it repeats such a limit, which an offline node may have already
+	narrowed bool // the operation restricts access that the keys already had
+	repeated bool // the operation repeats a restriction, which offline nodes may already enforce
 }
 
-// warnOfOtherLinesOf is warnOfOtherLines for many people. It asks each node once.
+// warnOfOtherLinesOf is like warnOfOtherLines for several people. It queries each node only once.
 func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson) {
 	if len(people) == 0 {
 		return
@@ -67,7 +68,9 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 	}
 
 	if len(silent) > 0 && slices.ContainsFunc(people, func(p keyedPerson) bool { return p.narrowed || p.repeated }) {
-		r.NoteSkippedWork() // for other people, such lines are only a warning
+		// The skipped check keeps the job incomplete only if access was restricted. Otherwise,
+		// unmanaged lines would merely cause a warning.
+		r.NoteSkippedWork()
 	}
 	if len(silent) > 0 && slices.ContainsFunc(people, func(p keyedPerson) bool { return p.IsLimited() || p.Scope != nil }) {
 		r.Log(" - INFO: These nodes did not say whether the keys also stand in lines that Rolekey did not write: " +
@@ -75,7 +78,8 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 	}
 }
 
-// judgeOtherLines warns of the lines of one node that have the keys of a person.
+// judgeOtherLines reports the unmanaged authorized_keys lines in one node's answer a that contain a key
+// of p and interfere with p's intended access.
 func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysReply]) {
 	inScope := r.State().IsInScope(p.Admin, a.Node)
 	if p.narrowed && inScope && errors.Is(a.Err, engine.ErrOffline) {
@@ -108,7 +112,9 @@ func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysR
 	}
 }
 
-// judgeOtherLine returns the harm that a line with a key of the person does, or "", and how to end it.
+// judgeOtherLine describes the problem caused by k, an unmanaged authorized_keys line with a key of p,
+// and gives advice on fixing it. text is empty if it finds no problem. inScope is true if p may log in
+// to the node that has the line.
 func judgeOtherLine(p *state.Admin, inScope bool, k rpc.RootKey) (text, advice string) {
 	switch {
 	case !inScope && k.Refuses:
@@ -124,7 +130,8 @@ func judgeOtherLine(p *state.Admin, inScope bool, k rpc.RootKey) (text, advice s
 	return text, "remove that line"
 }
 
-// describeForced qualifies what a line opens, if that is no shell.
+// describeForced returns a message suffix if the key line k allows only a forced command rather than a
+// shell, and "" otherwise.
 func describeForced(k rpc.RootKey) string {
 	if k.ForcesCommand() {
 		return ", for a forced command"

@@ -12,9 +12,9 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// SurveyNodes finds the nodes from which the job has taken a role, and asks all other nodes what is
-// left of their access. The former are not asked: they may be down, and their answers prove nothing.
-// The master keeps the answers for recordProof.
+// SurveyNodes finds the nodes whose role the job has revoked, and asks all other nodes what is left of
+// their access. The revoked nodes themselves are not queried: they may be down, and their answers would
+// prove nothing. The master keeps the answers for recordProof.
 func SurveyNodes(ctx context.Context, r *engine.Run) {
 	var lost []cluster.NodeID
 	for i, raw := range r.Job.Ops {
@@ -29,11 +29,11 @@ func SurveyNodes(ctx context.Context, r *engine.Run) {
 	}
 }
 
-// recordProof reports what the survey has shown about the node from which an operation has taken a
-// role, and returns the entries of remaining access that concern that node or its credentials.
+// recordProof reports what SurveyNodes found out about the node whose role was revoked by the operation
+// with index op. It returns the entries of remaining access that concern that node or its credentials.
 func recordProof(r *engine.Run, op int) remaining.List {
 	id, name := resolveNode(r.State(), opcode.ParseRequest(r.Job.Ops[op]).Node)
-	if r.State().Role(id).Candidate() { // this job or a later one has promoted it
+	if r.State().Role(id).Candidate() { // this job or a later one has promoted the node again
 		r.Log(" - RESULT: Node " + string(name) + " is a master candidate, so it has access to the cluster")
 		return nil
 	}

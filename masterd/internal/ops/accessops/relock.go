@@ -20,24 +20,27 @@ import (
 	"rolekey/rpc"
 )
 
-// stepRelock follows a commit that took a recipient key away. It waits until the candidates
-// have new data keys.
+// stepRelock is the step that runs after recipient keys or the unlock key have changed. It waits until
+// the candidates have applied the change, which requires new data keys if a key was revoked.
 const stepRelock roles.StepKind = "relock"
 
 // lockLimit is how long a candidate may take to encrypt its data with new keys.
 const lockLimit = time.Minute
 
-// relockData waits until the candidates follow a change of those who can unlock them. It names
-// those that do not. If somebody lost access, it also says what that person can still read.
+// relockData waits until the candidates have applied a change to the set of keys that can unlock them,
+// and reports the candidates that have not. If a key was revoked, it also warns about what that key can
+// still decrypt.
 func relockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	note, err := engine.ReadNote[accessNote](left)
 	if err != nil {
 		return err
 	}
+
 	text, again := "has not encrypted its data with new keys yet", false
 	if note.Person == "" {
 		text = "cannot be unlocked with the new key yet"
 	}
+
 	if r.State().Lock.On {
 		missed := awaitAllLocks(ctx, r)
 		for _, n := range r.State().Candidates() {
@@ -47,14 +50,16 @@ func relockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) err
 			}
 		}
 	}
+
 	if note.Person != "" {
 		warnOfOldCopies(r, note.Person, again)
 	}
 	return nil
 }
 
-// warnOfOldCopies says what a removed key still decrypts. owners is accessNote.Person, and again
-// says that a candidate keeps its old data keys.
+// warnOfOldCopies warns that a revoked key can still decrypt earlier backups and disk copies. owners
+// identifies whose key was revoked, as in accessNote.Person. again is true if a candidate still uses
+// its old data keys, so that the remedies must be repeated later.
 func warnOfOldCopies(r *engine.Run, owners string, again bool) {
 	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --all").WithCondition("if somebody may have them")}
 	if names := listSecrets(r.State()); names != "" {
@@ -67,14 +72,17 @@ func warnOfOldCopies(r *engine.Run, owners string, again bool) {
 
 	key := "the recipient key"
 	about := finding.About(finding.KindPerson, owners)
-	if owners == state.SharedRecipient { // for the key of a person, health.WarnOfRecoveryKey gives this advice
+	if owners == state.SharedRecipient {
+		// For the unlock key, also advise replacing the recovery key. For a person's key,
+		// health.WarnOfRecoveryKey gives that advice.
 		key, about = "the earlier unlock key", nil
 		remedies = append(remedies, health.AdviseNewRecoveryKey(r.State()).WithCondition("if it also opens the recovery key"))
 	}
 	r.ReportWarning("old-copies", about, "with "+key+", earlier backups and copies of disks can still be decrypted", remedies...)
 }
 
-// reportNotLocked reports a candidate whose disk does not follow a change of the locks.
+// reportNotLocked reports that candidate n has not applied an autolock change to its disk. why is the
+// cause, or nil if n locked its data only after the keys were renewed.
 func reportNotLocked(r *engine.Run, n *state.Node, text string, why error, remedies ...finding.Remedy) {
 	r.ReportWithResult(finding.Finding{
 		Code:     "not-locked",
@@ -93,8 +101,8 @@ func adviseUnlock(node cluster.Name, why error) []finding.Remedy {
 	return []finding.Remedy{finding.RunInCluster("gnt-cluster unlock " + string(node))}
 }
 
-// awaitAllLocks waits until the keyring of every candidate follows the state. It returns why
-// others do not.
+// awaitAllLocks waits until every candidate's keyring matches the autolock settings in the state. It
+// returns an error for each candidate that failed or timed out.
 func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error {
 	ctx, cancel := context.WithTimeout(ctx, lockLimit)
 	defer cancel()
@@ -124,7 +132,8 @@ func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error 
 	return missed
 }
 
-// warnOfCredentials names the candidates whose TPM has not followed a change of the lock key.
+// warnOfCredentials warns about each candidate whose TPM cannot unlock it after a change of the lock
+// key. credentials[i] is the TPM state of nodes[i].
 func warnOfCredentials(r *engine.Run, nodes []*state.Node, credentials []rpc.TPMState) {
 	for i, n := range nodes {
 		if credentials[i].Broken() {
@@ -134,7 +143,8 @@ func warnOfCredentials(r *engine.Run, nodes []*state.Node, credentials []rpc.TPM
 	}
 }
 
-// awaitLock waits until the keyring of one candidate follows the state.
+// awaitLock polls candidate n until its keyring has the lock mode and key generation in req and, with
+// autolock on, can be unlocked by all usable recipient keys.
 func awaitLock(ctx context.Context, r *engine.Run, n *state.Node, req rpc.LockRequest) (reply rpc.LockReply, err error) {
 	err = engine.RetryWhile(ctx, nodekeys.RetryLimit, nodekeys.RetryPause, engine.IsTransient, func() error {
 		switch reply, err = r.Master.Lock(ctx, n.UUID, req); {
@@ -150,18 +160,21 @@ func awaitLock(ctx context.Context, r *engine.Run, n *state.Node, req rpc.LockRe
 	return reply, explainIfLocked(ctx, r, n, err)
 }
 
-// checkRecipients returns an error if a candidate's lock key is not encrypted to everybody yet. The log
-// entry that adds a person has no generation of its own.
+// checkRecipients returns an error if a candidate's lock key is not yet encrypted to all recipients.
+// Comparing key generations would not detect this, because adding a person does not start a new
+// generation.
 func checkRecipients(s *state.State, reply rpc.LockReply) error {
 	for _, p := range s.Recipients() {
-		if !slices.Contains(reply.Recipients, p.Name) && recipients.Try(p.Key) == nil { // verify reports a key that is of no use
+		// Ignore keys that cannot be used for encryption; "gnt-cluster verify" reports them.
+		if !slices.Contains(reply.Recipients, p.Name) && recipients.Try(p.Key) == nil {
 			return cluster.Errorf(cluster.CodeBusy, "its lock key is not encrypted to %s", p.Name)
 		}
 	}
 	return nil
 }
 
-// explainIfLocked explains an error: a candidate that waits to be unlocked does not answer.
+// explainIfLocked replaces err with errAwaitsUnlock if candidate n is waiting to be unlocked, which
+// explains why it did not respond. Otherwise it returns err.
 func explainIfLocked(ctx context.Context, r *engine.Run, n *state.Node, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
@@ -172,5 +185,5 @@ func explainIfLocked(ctx context.Context, r *engine.Run, n *state.Node, err erro
 	return err
 }
 
-// maxTPMProblem limits what a warning quotes of a node's TPM.
+// maxTPMProblem is the maximum length of a node's TPM error message in a warning.
 const maxTPMProblem = 300

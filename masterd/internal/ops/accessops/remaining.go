@@ -11,11 +11,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// RecordRemaining adds to the job's last update what remains of the access that its operations
-// took away, and where they are incomplete. A job that failed may have changed something, too.
+// RecordRemaining records in the job's final update which of the access that the job revoked may still
+// work, and where its operations are incomplete. It also runs for a failed job, which may have
+// committed changes before it failed.
 func RecordRemaining(ctx context.Context, r *engine.Run) error {
 	list := slices.Concat(r.Preview, grantops.ReportExposed(ctx, r))
-	r.RecordAccess(r.Index, r.Preview.OmitReason(remaining.KnownRoot), nil) // package grantops has reported those
+	// Omit the entries about exposed CA keys, which package grantops has already reported.
+	r.RecordAccess(r.Index, r.Preview.OmitReason(remaining.KnownRoot), nil)
+
 	for i, raw := range r.Job.Ops {
 		if r.Update.OpStatus[i] == state.JobSuccess && opcode.ChangesPeople(opcode.ID(raw)) {
 			r.AppendResults(i, opcode.ResultJobCanceled, r.ListCanceled())
@@ -23,21 +26,25 @@ func RecordRemaining(ctx context.Context, r *engine.Run) error {
 		if !isInEffect(r, i) {
 			continue
 		}
+
 		entries := recordSelection(ctx, r, i)
 		if opcode.ParseRequest(raw).TakesRole() {
 			entries = mergeEntries(recordProof(r, i), entries)
 		}
 		list = append(list, entries...)
+
 		if len(opcode.ParseRequest(raw).ListRemovedPeople()) > 0 {
 			warnOfKeySources(r)
 		}
 		reportReceipt(r, listRevokedPeople(r, opcode.ParseRequest(raw)))
 	}
+
 	r.ClearConfirmed(func(n *state.Node) bool { return isProvedOn(r, n, list) })
 	return r.Update.SetRemaining(list, r.State().FeatureLevel)
 }
 
-// NeedsOnlyMap reports whether all that the job has left to do on a node follows from the map.
+// NeedsOnlyMap reports whether the job is complete on node n as soon as n applies the map, with no
+// other work left there.
 func NeedsOnlyMap(r *engine.Run, n *state.Node) bool {
 	for _, raw := range r.Job.Ops {
 		if request := opcode.ParseRequest(raw); request.TakesRole() || opcode.ID(raw) == opcode.NodeSetParams {
@@ -51,27 +58,29 @@ func NeedsOnlyMap(r *engine.Run, n *state.Node) bool {
 	return true
 }
 
-// isRoleChangeDone reports whether a request only promotes or demotes a node, and the node has installed or
-// destroyed its keys. Other changes of a node have steps that skip it while it lacks the map.
+// isRoleChangeDone reports whether request only promotes or demotes a node, and the node has installed
+// or destroyed its keys. It returns false for other changes to a node, because their steps are skipped
+// while the node lacks the new map.
 func isRoleChangeDone(r *engine.Run, request opcode.Request) bool {
 	changesMore := request.Capable != nil || request.Offline != nil || request.SetsAddresses()
 	return request.ID == opcode.NodeSetParams && !changesMore && !r.HasReported("candidate-not-ready", "cleanup-failed")
 }
 
-// isProvedOn reports whether the list of remaining access speaks for all that the job does on a node,
-// and has nothing there.
+// isProvedOn reports whether list, the remaining access, proves that the job is complete on node n. The
+// job must need nothing from n except applying the map, and list must have no pending entry for n.
 func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
 	isOpen := func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity != remaining.Listed }
 	return NeedsOnlyMap(r, n) && !slices.ContainsFunc(list, isOpen)
 }
 
-// isInEffect reports whether an operation has succeeded, or has failed after its commit.
+// isInEffect reports whether the operation with index op has taken effect: it is not a dry run, and it
+// either succeeded or failed after its commit.
 func isInEffect(r *engine.Run, op int) bool {
 	hasRun := r.Update.OpStatus[op] == state.JobSuccess || (op == r.Index && r.HasCommitted())
 	return hasRun && !opcode.ParseOptions(r.Job.Ops[op]).DryRun
 }
 
-// mergeEntries appends the further entries that a list lacks.
+// mergeEntries appends to list the entries of further whose IDs it does not contain yet.
 func mergeEntries(list, further remaining.List) remaining.List {
 	known := map[string]bool{}
 	for _, e := range list {
@@ -80,7 +89,8 @@ func mergeEntries(list, further remaining.List) remaining.List {
 	return append(list, slices.DeleteFunc(further, func(e remaining.Entry) bool { return known[e.ID] })...)
 }
 
-// recordSelection records and returns the entries that concern an operation.
+// recordSelection finds the entries of remaining access that concern the operation with index op,
+// records them as findings of the job, and returns them.
 func recordSelection(ctx context.Context, r *engine.Run, op int) (entries remaining.List) {
 	part := makeSelection(r.State(), r.Job.Ops[op])
 	switch people := listRevokedPeople(r, opcode.ParseRequest(r.Job.Ops[op])); {
@@ -99,7 +109,7 @@ func recordSelection(ctx context.Context, r *engine.Run, op int) (entries remain
 	return entries
 }
 
-// listRevokedPeople returns the people whom an operation removes, or from whom it has taken SSH keys.
+// listRevokedPeople returns the people whom request removes, or whose SSH keys it has revoked.
 func listRevokedPeople(r *engine.Run, request opcode.Request) []string {
 	if !opcode.ChangesPeople(request.ID) {
 		return nil
@@ -116,21 +126,28 @@ func listRevokedPeople(r *engine.Run, request opcode.Request) []string {
 	return people
 }
 
-// reportReceipt says what the nodes have done about the SSH keys that these people have lost.
+// reportReceipt adds findings to the job that describe what the nodes have done about the revoked SSH
+// keys of people.
 func reportReceipt(r *engine.Run, people []string) {
 	if len(people) == 0 {
 		return
 	}
+
 	for _, e := range r.Master.Remaining() {
 		if e.Reason == remaining.CopiedMachine {
 			r.Report(e.AsFinding())
 		}
 	}
+
 	for _, f := range r.Master.DescribeSearch(people) {
 		if f.Code == remaining.CodeSummary && r.State().FeatureLevel < state.LevelFindings {
-			continue // commands would not recognize it in the log, and would print a second verdict
+			// Skip the summary, which at this feature level would be stored only as a log line.
+			// Commands would not recognize that line, and would print a second summary.
+			continue
 		}
-		if f.Code == remaining.CodeNotSearched { // the names of accounts are those of people
+		if f.Code == remaining.CodeNotSearched {
+			// Mark the finding as mentioning people, because the account names in it are people's
+			// names.
 			f.People = people
 		}
 		r.Report(f)

@@ -10,8 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// makeReturnSelection covers the keys that an operation gives to a person and that earlier maps
-// allowed more, under whatever name. It returns nil if there are none.
+// makeReturnSelection selects the remaining access of the SSH keys that the request raw gives to a
+// person and that had wider access in earlier maps, possibly under another person's name. It returns
+// nil if there are no such keys.
 func makeReturnSelection(s *state.State, raw json.RawMessage) *selection {
 	op, err := ops.ClusterAdmin.Decode(raw)
 	if err != nil {

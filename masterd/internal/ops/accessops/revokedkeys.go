@@ -8,16 +8,17 @@ import (
 	"rolekey/masterd/state"
 )
 
-// revokedKeys are the SSH keys that a person has lost, on all nodes or by leaving a scope.
+// revokedKeys holds a person's revoked SSH keys. A key is revoked either on all nodes, or only on the
+// nodes that have left the person's scope.
 type revokedKeys struct {
-	all     []string           // sorted fingerprints
-	removed []state.RevokedKey // those that no node may accept
+	all     []string           // sorted fingerprints of the keys in removed and partial
+	removed []state.RevokedKey // keys that are revoked on all nodes
 	partial []state.RevokedKey
 	places  state.NodePlaces
 }
 
-// listRevokedKeys returns the SSH keys that a person has lost according to a state, and those that
-// the operation removes.
+// listRevokedKeys returns the SSH keys of the named person that s records as revoked, plus the keys in
+// lost, which holds the fingerprints that the current operation revokes.
 func listRevokedKeys(s *state.State, name string, lost []string, now time.Time) revokedKeys {
 	r := s.ListRevocations()
 	keys := revokedKeys{removed: r.FindPersonKeys(name, now), places: r.Nodes.IndexPlaces()}
@@ -38,7 +39,7 @@ func (r revokedKeys) listOn(node cluster.NodeID) []string {
 	return listFingerprints(append(left, r.removed...))
 }
 
-// wereOn reports whether a map gave a node any of the keys that it must refuse.
+// wereOn reports whether an earlier map authorized any of the revoked keys on the given node.
 func (r revokedKeys) wereOn(node cluster.NodeID) bool {
 	place := r.places.Find(node)
 	return slices.ContainsFunc(slices.Concat(r.removed, r.partial), func(k state.RevokedKey) bool { return k.Has(place) })

@@ -15,7 +15,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// warnOfRevokedKeys says whose keys a change gives to a person although they were revoked.
+// warnOfRevokedKeys warns if plan p gives a person an SSH key or recipient key that was revoked
+// earlier. The warning identifies the key's previous holder.
 func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 	if p.Next == nil {
 		return
@@ -53,12 +54,12 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 	}
 	key, err := recipients.Parse(p.Next.Recipient)
 	if err != nil {
-		return // the plan has accepted it
+		return // not expected: the plan has already validated the key
 	}
 
 	if was, ok := findRevokedRecipient(&records, p.Next.Recipient); ok {
 		warn("recipient", key.Fingerprint, was)
-	} else if was, ok := revoked[key.Fingerprint]; ok { // an SSH key can be a recipient key
+	} else if was, ok := revoked[key.Fingerprint]; ok { // a revoked SSH key may be reused as a recipient key
 		warn("recipient", key.Fingerprint, was)
 	}
 }
@@ -74,7 +75,8 @@ func findRevokedRecipient(r *state.Revocations, text string) (was wire.Revocatio
 	return was, ok
 }
 
-// describeHolder names a person by the name alone, and other holders with their kind.
+// describeHolder formats h for a message: only the name for a person, and the kind and name for any
+// other holder.
 func describeHolder(h remaining.Holder) string {
 	if h.Kind == remaining.Person {
 		return h.Name

@@ -13,25 +13,34 @@ import (
 	"rolekey/masterd/state"
 )
 
-// selection is the part of the list of remaining access that concerns an operation.
+// selection is a filter for the entries of remaining access that concern one operation.
 type selection struct {
 	covers func(remaining.Entry) bool
-	awaits func(remaining.Entry) bool // a pending entry makes the operation incomplete; nil: none does
-	fresh  bool                       // the entries depend on reports that the nodes must give anew
+
+	// awaits reports whether a pending entry makes the operation incomplete. If awaits is nil, no entry
+	// does.
+	awaits func(remaining.Entry) bool
+
+	// fresh is true if new reports must be fetched from the nodes before the entries are selected.
+	fresh bool
 }
 
-// makeSelection returns nil for an operation that takes no access away. It looks at the request and at
-// the record of revocations, so that a repeated command shows the same entries. It leaves the
-// credentials of a node that loses its role to recordProof.
+// makeSelection returns a filter for the remaining access that concerns the request raw, or nil if the
+// request revokes no access. The filter depends on the request and on the recorded revocations, so a
+// repeated command shows the same entries. The credentials of a node that loses its role are handled by
+// recordProof instead.
 func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	renew, err := ops.ClusterRenewCrypto.Decode(raw)
 	request := opcode.ParseRequest(raw)
+
 	switch id := opcode.ID(raw); {
 	case id == opcode.ClusterAdmin && (request.IsRevocation() || repeatsOptions(s, raw) || addsWithLess(s, request)):
 		return makePeopleSelection(request.Name)
 	case id == opcode.ClusterAdmin:
 		return makeReturnSelection(s, raw)
-	case id == opcode.ClusterAdminApply: // the list is about everybody, also those who left it earlier
+	case id == opcode.ClusterAdminApply:
+		// A team file defines the whole team, so select all people, including those who were removed
+		// earlier.
 		holds := func(e remaining.Entry) bool { return e.Holder.Kind == remaining.Person }
 		return &selection{covers: holds, awaits: holds, fresh: true}
 	case id == opcode.ClusterRenewCrypto && err == nil && !renew.AfterRemoval && !renew.AuthoritiesDue:
@@ -48,7 +57,8 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	return nil
 }
 
-// makePeopleSelection covers all credentials of these people. It returns nil if there are none.
+// makePeopleSelection selects the remaining access of all credentials of the named people. It returns
+// nil if names is empty.
 func makePeopleSelection(names ...string) *selection {
 	if len(names) == 0 {
 		return nil
@@ -59,7 +69,8 @@ func makePeopleSelection(names ...string) *selection {
 	return &selection{covers: holds, awaits: holds, fresh: true}
 }
 
-// makeBastionSelection covers the people who may log in from a node, and have lost places.
+// makeBastionSelection selects the remaining access of the people who have node ref as a login source,
+// and whose access has been restricted or who have no source address left.
 func makeBastionSelection(s *state.State, ref string) *selection {
 	var names []string
 	for _, a := range nodeops.ListBastionUsers(s, ref) {
@@ -70,19 +81,22 @@ func makeBastionSelection(s *state.State, ref string) *selection {
 	return makePeopleSelection(names...)
 }
 
-// isNarrowed reports whether earlier maps accepted the keys of a person from more places, or with laxer options.
+// isNarrowed reports whether earlier maps accepted the named person's keys from more source addresses,
+// or with less strict options.
 func isNarrowed(s *state.State, name string) bool {
 	return slices.ContainsFunc(s.Revocations.Narrowed, func(p state.NarrowedPerson) bool { return p.Name == name })
 }
 
-// addsWithLess reports whether an operation adds a person with limits that earlier maps did not have.
+// addsWithLess reports whether r adds a person with restrictions that the same person did not have in
+// earlier maps.
 func addsWithLess(s *state.State, r opcode.Request) bool {
 	hasLostNodes := func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(r.Name) }
 	return r.New && (((r.SSH != nil || len(r.From) > 0) && isNarrowed(s, r.Name)) || (r.SetsScope() && slices.ContainsFunc(s.Revocations.Partial, hasLostNodes)))
 }
 
-// repeatsOptions reports whether an operation gives a key whose options demand more than in an
-// earlier map. The request alone does not show that a key loses no-touch-required.
+// repeatsOptions reports whether the request raw adds a key whose options are stricter than in an
+// earlier map. It consults the recorded revocations, because the request alone does not show that a key
+// loses the option no-touch-required.
 func repeatsOptions(s *state.State, raw json.RawMessage) bool {
 	op, err := ops.ClusterAdmin.Decode(raw)
 	return err == nil && slices.ContainsFunc(s.Revocations.Narrowed, func(p state.NarrowedPerson) bool {
@@ -93,8 +107,8 @@ func repeatsOptions(s *state.State, raw json.RawMessage) bool {
 	})
 }
 
-// makeScopeSelection covers the keys that a node has lost by leaving scopes. It returns nil if
-// there are none.
+// makeScopeSelection selects the remaining access of the keys that were revoked on node ref because it
+// left people's scopes. It returns nil if there are no such keys.
 func makeScopeSelection(s *state.State, ref string) *selection {
 	covers := nodeops.MatchLostKeys(s, s.Find(ref))
 	if covers == nil {
@@ -103,12 +117,13 @@ func makeScopeSelection(s *state.State, ref string) *selection {
 	return &selection{covers: covers, awaits: covers, fresh: true}
 }
 
-// MakePersonHolder returns the holder of a person's credentials.
+// MakePersonHolder returns the Holder that identifies the named person in the list of remaining access.
 func MakePersonHolder(name string) remaining.Holder {
 	return remaining.Holder{Kind: remaining.Person, Name: name}
 }
 
-// resolveNode returns a present or removed node.
+// resolveNode returns the ID and name of the node that ref refers to, even if the node has been
+// removed.
 func resolveNode(s *state.State, ref string) (cluster.NodeID, cluster.Name) {
 	if n := s.Find(ref); n != nil {
 		return n.UUID, n.Name
@@ -117,9 +132,10 @@ func resolveNode(s *state.State, ref string) (cluster.NodeID, cluster.Name) {
 	return removed.UUID, removed.Name
 }
 
-// matchNode returns a test for the credentials that a node had, and those that still work on it
-// because it gets no maps or has not locked its disk anew. It leaves out the entries that say only
-// that a report is missing.
+// matchNode returns a predicate for the remaining access that concerns the named node. It matches the
+// credentials that the node held, except for entries that only state that a report is missing. It also
+// matches credentials that still work on the node because it receives no maps or has not re-encrypted
+// its data.
 func matchNode(name cluster.Name) func(remaining.Entry) bool {
 	reasons := []remaining.Reason{remaining.RemovedMachine, remaining.Offline, remaining.OldLock}
 	return func(e remaining.Entry) bool {
@@ -128,8 +144,9 @@ func matchNode(name cluster.Name) func(remaining.Entry) bool {
 	}
 }
 
-// makeRenewalSelection covers the replaced keys of nodes, and the disks that a revoked key opens.
-// A new authority is incomplete while there is such a disk, because it holds the old one.
+// makeRenewalSelection selects the remaining access that concerns a key renewal: the replaced keys of
+// nodes, and the disks that a revoked key can decrypt. The renewal of the cluster CA is incomplete
+// while such a disk exists, because the disk holds the old CA key.
 func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 	if op.Node != "" {
 		_, name := resolveNode(s, op.Node)
@@ -144,7 +161,8 @@ func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 
 func opensDisk(e remaining.Entry) bool { return e.Credential == remaining.RecipientKey }
 
-// isByNodeKey reports whether an entry is about a node's SSH key, or about what one has opened.
+// isByNodeKey reports whether e is about a node's SSH key, or about a session or process that was
+// started with such a key.
 func isByNodeKey(e remaining.Entry) bool {
 	return (e.Holder.Kind == remaining.Node || e.Holder == remaining.SharedSSHKey) && len(e.Keys) > 0
 }

@@ -15,7 +15,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// lineDisabler has nodes comment out the lines with revoked keys that Rolekey did not write.
+// lineDisabler asks nodes to comment out authorized_keys lines that Rolekey did not write and that
+// contain revoked keys.
 type lineDisabler struct {
 	nodes  engine.Nodes
 	keys   revokedKeys
@@ -28,16 +29,19 @@ func newLineDisabler(nodes engine.Nodes, s *state.State, keys revokedKeys, dry b
 	return lineDisabler{nodes, keys, dry, proofs}
 }
 
-// disableLines gives the order to one node. A node that never held a map with a key skips its
-// lines. Maps are large, so only a node that skips lines gets them.
+// disableLines asks one node to comment out its unmanaged lines with revoked keys. A node skips a key
+// that it has never seen in a map. In that case the request is repeated with the maps that prove the
+// revocation. Maps are large, so the first request does not include them.
 func (d lineDisabler) disableLines(ctx context.Context, node cluster.NodeID) (closingResult, error) {
 	keys := d.keys.listOn(node)
 	reply, err := d.nodes.DisableLines(ctx, node, rpc.DisableLinesRequest{Keys: keys, DryRun: d.dry})
+
 	for _, key := range keys {
 		isSkipped := func(l rpc.DisabledLine) bool { return l.Skipped != "" && sshkeys.Fingerprint(l.Key) == key }
 		if err != nil || !slices.ContainsFunc(reply.Lines, isSkipped) || d.proofs()[key] == nil {
 			continue
 		}
+
 		var again rpc.DisableLinesReply
 		if again, err = d.nodes.DisableLines(ctx, node, rpc.DisableLinesRequest{Keys: []string{key}, Maps: d.proofs()[key], DryRun: d.dry}); err == nil {
 			reply.Lines = slices.DeleteFunc(reply.Lines, func(l rpc.DisabledLine) bool { return isSkipped(l) || containsLine(again.Lines, l) })
@@ -45,6 +49,7 @@ func (d lineDisabler) disableLines(ctx context.Context, node cluster.NodeID) (cl
 			reply.Problems = append(reply.Problems, again.Problems...)
 		}
 	}
+
 	return describeLines(reply), err
 }
 
@@ -66,8 +71,9 @@ func describeLines(reply rpc.DisableLinesReply) closingResult {
 	return c
 }
 
-// findProofs returns for each key the payloads of the newest map that lists it, and of all later
-// maps. A key has none if the chain lacks one of these maps.
+// findProofs returns, for each fingerprint in keys, the maps that prove the key's revocation: the
+// payload of the newest map that lists the key, followed by the payloads of all later maps. A key is
+// omitted if chain lacks any of these maps.
 func findProofs(chain []state.ChainEntry, keys []string) map[string][][]byte {
 	proofs := map[string][][]byte{}
 	var payloads [][]byte
@@ -77,8 +83,10 @@ func findProofs(chain []state.ChainEntry, keys []string) map[string][][]byte {
 		if err != nil || (later != nil && later.Previous != e.Hash) {
 			break
 		}
+
 		payloads = append([][]byte{e.Payload}, payloads...)
 		later = m
+
 		for _, p := range m.ListAllPeople() {
 			for _, k := range p.SSH {
 				if key := sshkeys.Fingerprint(k); slices.Contains(keys, key) && proofs[key] == nil {
