@@ -13,19 +13,22 @@ import (
 	"rolekey/masterd/internal/ops"
 )
 
-// A node acknowledges a switch to --ssh-authorize=command before a slow trial has ended. The job
-// waits for the result, unless another job is waiting.
+// After a switch to --ssh-authorize=command, each node tests whether its sshd asks noded for keys, and
+// may acknowledge the map before a slow test has finished. The job polls for the result every
+// trialPause for up to trialLimit, unless another job is waiting.
 const (
 	trialLimit = 15 * time.Second
 	trialPause = 500 * time.Millisecond
 )
 
-// checkAuthorizeCommand names the nodes whose sshd does not ask noded, if an operation has ordered that.
+// checkAuthorizeCommand reports the nodes whose sshd does not ask noded for authorized keys. It does
+// nothing unless the operation sets --ssh-authorize=command.
 func checkAuthorizeCommand(ctx context.Context, r *engine.Run) {
 	op, err := ops.ClusterSetParams.Decode(r.Body())
 	if r.DryRun || err != nil || op.SSHAuthorize == nil || *op.SSHAuthorize != cluster.AuthorizeCommand {
 		return
 	}
+
 	s := awaitTrials(ctx, r, r.LastSpread)
 	for _, name := range s.NotAskingNodes {
 		r.Report(finding.Finding{
@@ -37,7 +40,8 @@ func checkAuthorizeCommand(ctx context.Context, r *engine.Run) {
 	}
 }
 
-// awaitTrials asks the nodes again while one is in its trial, and returns the last answers.
+// awaitTrials polls the nodes as long as any of them is still testing its sshd configuration, and
+// returns the latest result. It gives up after trialLimit, or when another job is waiting.
 func awaitTrials(ctx context.Context, r *engine.Run, s engine.Spread) engine.Spread {
 	ctx, cancel := context.WithTimeout(ctx, trialLimit)
 	defer cancel()
@@ -46,7 +50,9 @@ func awaitTrials(ctx context.Context, r *engine.Run, s engine.Spread) engine.Spr
 		if err != nil || ctx.Err() != nil {
 			break
 		}
-		if again.Done >= s.Done { // a node that was silent this time has not ended its trial
+		// Ignore a round in which fewer nodes responded: a missing response does not mean that the node
+		// has finished its test.
+		if again.Done >= s.Done {
 			s = again
 		}
 	}

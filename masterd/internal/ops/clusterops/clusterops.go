@@ -1,5 +1,5 @@
-// Package clusterops has the plans of the operations about the whole cluster: its settings and
-// name, the redistribution of the map, verification and repair.
+// Package clusterops implements the operations on the whole cluster: changing its settings and name,
+// redistributing the map, and verifying and repairing it.
 package clusterops
 
 import (
@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// Operations binds the declarations to their plans.
+// Operations lists the operations that this package implements, each bound to its plan function.
 var Operations = []engine.Operation{
 	engine.Bind(ops.ClusterSetParams, setParams).Afterward(checkAuthorizeCommand),
 	engine.Bind(ops.ClusterRename, renameCluster),
@@ -21,18 +21,20 @@ var Operations = []engine.Operation{
 	engine.Bind(ops.ClusterVerify, verifyCluster),
 }
 
-// redistributeMap delivers map and roster to all nodes, even if they have them, and has
-// the nodes rewrite the files that they derive from these. It changes nothing in the
-// state, so the next master may repeat it.
+// redistributeMap delivers the map and the roster to all nodes, even if they are up to date, and makes
+// the nodes rewrite the files derived from them. It does not change the state, so a new master can
+// safely repeat it.
 func redistributeMap(ctx context.Context, r *engine.Run, _ wire.Redistribute) (json.RawMessage, error) {
 	if r.DryRun {
 		r.LogDryRun(fmt.Sprintf("deliver map and roster to %d nodes", len(r.State().Nodes)))
 		return json.RawMessage("null"), nil
 	}
+
 	spread, err := r.Master.Redistribute(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	r.ReportSpread(spread)
 	if len(spread.Problems) > 0 {
 		return nil, fmt.Errorf("not all files follow the cluster's documents:\n%s", strings.Join(spread.Problems, "\n"))

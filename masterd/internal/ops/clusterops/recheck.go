@@ -12,11 +12,11 @@ import (
 
 // recheck compares the findings before and after the repairs.
 type recheck struct {
-	before, after map[topic][]string // causes
-	newErrors     []*verify.Finding  // on topics that had no finding before
+	before, after map[topic][]string // texts of the findings before and after the repairs
+	newErrors     []*verify.Finding  // errors whose code and object had no finding before the repairs
 }
 
-// topic is an error code and its object.
+// topic groups findings by their error code and by the kind and name of the object that they are about.
 type topic struct{ code, kind, name string }
 
 func findTopic(f *verify.Finding) topic { return topic{f.Code, f.Kind, f.Name} }
@@ -29,7 +29,9 @@ func indexCauses(r verify.Report) map[topic][]string {
 	return causes
 }
 
-// verifyAgain verifies without output, and without the optional logins, whose findings have no repair.
+// verifyAgain verifies the cluster again after the repairs, and compares the result with the report
+// first. It logs nothing, and skips the optional login tests, whose findings cannot be repaired
+// automatically.
 func verifyAgain(ctx context.Context, r *engine.Run, op wire.Verify, first verify.Report) (recheck, error) {
 	op.Repair = false
 	op.AllPairs = false
@@ -38,6 +40,7 @@ func verifyAgain(ctx context.Context, r *engine.Run, op wire.Verify, first verif
 	if err != nil {
 		return recheck{}, err
 	}
+
 	second, err := r.Master.Verify(ctx, body, func(string) {})
 	c := recheck{before: indexCauses(first), after: indexCauses(second)}
 	for _, f := range second.Findings {
@@ -48,8 +51,9 @@ func verifyAgain(ctx context.Context, r *engine.Run, op wire.Verify, first verif
 	return c, err
 }
 
-// explainFailure says why a finding does not count as repaired; it returns "" if it does. A new cause
-// on its topic may be the same fault with other values, and a new error may have kept it from being seen.
+// explainFailure returns the reason why f cannot be considered repaired, or "" if it can. It is not
+// enough that f is gone: a new finding with the same code and object may be the same fault with other
+// values, and a new error may have hidden the fault.
 func (c recheck) explainFailure(f *verify.Finding) string {
 	before, after := c.before[findTopic(f)], c.after[findTopic(f)]
 	isNew := func(cause string) bool { return !slices.Contains(before, cause) }

@@ -24,10 +24,11 @@ import (
 	"rolekey/masterd/verify"
 )
 
-// repairFindings repairs what can be repaired safely, and says for everything else what the
-// administrator has to do. It returns whether each error is repaired or has its job queued, and
-// findings for what is left and what was repaired.
-// It notes no steps: the next master verifies again, and every repair may be repeated.
+// repairFindings repairs the findings in report that can be repaired safely, and logs what the
+// administrator must do about the others. The boolean result is true if every error is repaired or has
+// a repair job queued. The returned findings describe what is left and what was repaired.
+//
+// It stores no checkpoint: a new master verifies again, and every repair is safe to repeat.
 func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report verify.Report) (bool, finding.List, error) {
 	r.Log(textform.VerifySectionPrefix + "Repairing")
 	if err := r.FlushLog(ctx); err != nil {
@@ -70,7 +71,8 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 	return whole, found, r.FlushLog(ctx)
 }
 
-// summarizeRepairs returns the summary of a repair.
+// summarizeRepairs returns the summary line of a repair run. put is the number of repaired problems,
+// and all is the total. hasQueued is true if some repairs were queued as jobs.
 func summarizeRepairs(put, all int, hasQueued bool) string {
 	switch {
 	case put == all:
@@ -81,24 +83,27 @@ func summarizeRepairs(put, all int, hasQueued bool) string {
 	return fmt.Sprintf("Repaired: %d of %d. The rest is left to do by hand.", put, all)
 }
 
-// repairer makes the repairs of one report, each once.
+// repairer carries out the repairs for one verify report. A repair that several findings need runs only
+// once.
 type repairer struct {
 	r        *engine.Run
 	report   verify.Report
-	done     map[string]error // by identifyRepair
+	done     map[string]error // result of each attempted repair, keyed by identifyRepair
 	op       wire.Verify
-	lines    map[string]int // by level and cause
+	lines    map[string]int // number of log lines for each level and finding text
 	outcomes finding.List
 
-	said      map[string]bool // outcomes that have a line
+	said      map[string]bool // lines that logOnce has written, keyed by object name and text
 	second    recheck
 	hasQueued bool
 }
 
-// maxRepeats is the number of lines of one level that a cause gets in a report for people.
+// maxRepeats is the maximum number of lines with the same level and cause in the default human-readable
+// report.
 const maxRepeats = 10
 
-// logRow writes a line about the object of a finding.
+// logRow logs text as a report line about the object of finding f. By default, lines with the same
+// level and cause are omitted after maxRepeats.
 func (m *repairer) logRow(level string, f *verify.Finding, text string) {
 	cause := level + f.AsFinding().Text
 	switch m.lines[cause]++; {
@@ -109,14 +114,15 @@ func (m *repairer) logRow(level string, f *verify.Finding, text string) {
 	}
 }
 
-// addOutcome records what a repair has come to for the object of a finding.
+// addOutcome records the outcome of the repair of f as a new finding about the same object.
 func (m *repairer) addOutcome(level string, f *verify.Finding, text string, remedies ...finding.Remedy) {
 	outcome := textform.VerifyRow{Level: level, Code: f.Code, Object: f.Kind, Name: f.Name, Text: safetext.Shorten(text, state.MaxLogText)}.AsFinding()
 	outcome.Remedies = remedies
 	m.outcomes = append(m.outcomes, outcome)
 }
 
-// identifyRepair returns the kind of a finding's repair, with the node if it concerns only that.
+// identifyRepair returns a key that is equal for findings that need the same repair. It consists of the
+// kind of repair and, unless the repair is cluster-wide, the node's name.
 func identifyRepair(f *verify.Finding) string {
 	if slices.Contains([]verify.Repair{verify.RepairPush, verify.RepairPool, verify.RepairSSHKeys, verify.RepairLock}, f.Repair) {
 		return string(f.Repair)
@@ -124,7 +130,8 @@ func identifyRepair(f *verify.Finding) string {
 	return string(f.Repair) + " " + f.Name
 }
 
-// needsJob reports whether a later job makes the repair, so that this one cannot see its effect.
+// needsJob reports whether repair r is carried out by a separate, later job, so that the verify job
+// cannot check its effect.
 func needsJob(r verify.Repair) bool {
 	return r == verify.RepairRekey || r == verify.RepairSSHKeys || r == verify.RepairLock
 }
@@ -134,7 +141,8 @@ func (m *repairer) isQueued(f *verify.Finding) bool {
 	return needsJob(f.Repair) && !m.r.DryRun && m.done[identifyRepair(f)] == nil
 }
 
-// makeRepairs makes each repair once, and verifies again if one may have had an effect.
+// makeRepairs runs each distinct repair once. If any repair may have had an immediate effect, it then
+// verifies the cluster again.
 func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 	hasActed := false
 	for _, f := range m.report.Findings {
@@ -166,7 +174,8 @@ func (m *repairer) makeRepairs(ctx context.Context) (err error) {
 	return err
 }
 
-// logOnce is logRow unless the object has that line already, and reports whether it wrote.
+// logOnce calls logRow unless the same text was already logged for the object of f. It reports whether
+// the text was new.
 func (m *repairer) logOnce(level string, f *verify.Finding, text string) bool {
 	key := f.Name + " " + text
 	if m.said[key] {
@@ -177,7 +186,8 @@ func (m *repairer) logOnce(level string, f *verify.Finding, text string) bool {
 	return true
 }
 
-// reportRepair says what has become of a finding, and reports whether it was seen to be gone.
+// reportRepair logs and records the outcome of the repair of f. It returns true if the second
+// verification confirmed that the fault is gone.
 func (m *repairer) reportRepair(f *verify.Finding) bool {
 	what, _ := m.planRepair(f)
 	level, failure := textform.VerifyWarning, ""
@@ -211,11 +221,12 @@ func (m *repairer) reportRepair(f *verify.Finding) bool {
 	return true
 }
 
-// reportRest names the step that a repair leaves to the administrator, if there is one.
+// reportRest reports the manual step that the administrator must still take after the repair of f, if
+// there is one.
 func (m *repairer) reportRest(f *verify.Finding) {
 	if f.Rest != "" {
 		m.logRow(textform.VerifyNotice, f, "left to do by hand: "+f.Rest)
-		remedies := f.AsFinding().Remedies // the last one is that step
+		remedies := f.AsFinding().Remedies // the last remedy is the manual step
 		m.addOutcome(textform.VerifyWarning, f, "a step is left to do by hand after the repair", remedies[max(len(remedies)-1, 0):]...)
 	}
 }
@@ -258,23 +269,27 @@ func (m *repairer) planRepair(f *verify.Finding) (string, func(context.Context) 
 	return string(f.Repair), func(context.Context) error { return errors.New("this repair is not known") }
 }
 
-// pushMap delivers map and roster to all nodes. Its error concerns only the node of this
-// finding: if others do not answer, they have findings of their own.
+// pushMap delivers the map and the roster to all nodes, and returns an error if nodes report faults or
+// the node of finding f does not respond. Other unresponsive nodes are ignored, because they have
+// findings of their own.
 func (m *repairer) pushMap(ctx context.Context, f *verify.Finding) error {
 	spread, err := m.r.Master.Redistribute(ctx)
 	if err != nil {
 		return err
 	}
 	m.r.ReportSpread(spread)
+
 	var problems []string
 	for _, node := range slices.Sorted(maps.Keys(spread.Faults)) {
-		if faults := spread.Faults[node].OmitCode(fault.SSHDRefuses); len(faults) > 0 { // those are findings of their own
+		// Ignore SSHDRefuses faults, which are reported as separate findings.
+		if faults := spread.Faults[node].OmitCode(fault.SSHDRefuses); len(faults) > 0 {
 			problems = append(problems, string(node)+": "+faults.JoinTexts())
 		}
 	}
 	if len(problems) > 0 {
 		return errors.New(strings.Join(problems, "; "))
 	}
+
 	if slices.ContainsFunc(spread.Unreachable, func(u state.Unreachable) bool { return u.Node == f.Name }) {
 		return errors.New("the node does not answer")
 	}
@@ -292,7 +307,8 @@ func (m *repairer) repairNode(ctx context.Context, id cluster.NodeID) error {
 	return err
 }
 
-// queueJob submits a job that this one need not wait for, unless there is one already.
+// queueJob submits a job for req without waiting for it. It does nothing if a job with the same summary
+// is already queued.
 func queueJob[R any](ctx context.Context, r *engine.Run, job *ops.Job[R], req R) error {
 	op, err := job.Encode(req, opcode.Options{})
 	if err != nil || r.State().HasJob(op.Summary) {

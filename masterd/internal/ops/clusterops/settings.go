@@ -47,8 +47,8 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 	})
 }
 
-// renameCluster changes the cluster's name. Its UUID stays, and everything is bound to
-// that.
+// renameCluster changes the cluster's name. The cluster's UUID does not change, and everything is bound
+// to the UUID rather than to the name.
 func renameCluster(ctx context.Context, r *engine.Run, op wire.ClusterRename) (json.RawMessage, error) {
 	if op.Name == r.State().Cluster.Name {
 		return nil, &roles.PrereqError{Class: roles.WrongInput, Msg: "Neither the name nor the IP address of the cluster has changed"}

@@ -11,14 +11,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// errInterrupted ends a verification that an earlier master began. Verifying is work for
-// all nodes. If that load cost the master its leadership, repeating it could cost the
-// next master the same.
+// errInterrupted is the error for a verification that was interrupted by a change of master. The new
+// master does not restart it: verifying puts load on all nodes, and if that load cost the old master
+// its leadership, it could do the same to the new one.
 var errInterrupted = errors.New("the master changed while it verified the cluster, and the new one does not repeat that automatically; " +
 	"nothing was changed: run the command again")
 
-// These notes tell the next master whether the verification had begun to repair. If so,
-// it is a change and goes on: the next master verifies again and repairs what is left.
+// These values of Job.Data tell a new master whether an interrupted verification had started its
+// repairs. If it had, the job is treated as a change that must be finished: the new master verifies
+// again and repairs what is left.
 var (
 	noteReading   = json.RawMessage(`{"repairing":false}`)
 	noteRepairing = json.RawMessage(`{"repairing":true}`)
