@@ -10,7 +10,8 @@ import (
 	"rolekey/pki"
 )
 
-// PlanAdmission returns which node may join, for a request that ops.AdmissionCreate has checked.
+// PlanAdmission returns the specification of the join token for req: which node may join, and with
+// which options. req must have passed the checks of ops.AdmissionCreate.
 func PlanAdmission(s *state.State, req wire.Admit) pki.RecordSpec {
 	spec := pki.RecordSpec{Name: req.Name, Addresses: req.Addresses, TTL: time.Duration(req.TTLSeconds) * time.Second, Wishes: ops.ReadWishes(req)}
 	spec.Tags = slices.Compact(slices.Sorted(slices.Values(req.Tags)))
@@ -20,8 +21,8 @@ func PlanAdmission(s *state.State, req wire.Admit) pki.RecordSpec {
 	return spec
 }
 
-// PlanArchive divides the jobs that a request names into those that can be archived,
-// active and unknown ones. A remote caller's age does not select root's revocations.
+// PlanArchive sorts the jobs that body selects, by ID or by age, into archivable, still active and
+// unknown jobs. If the caller is remote, selection by age skips revocations by root on the master.
 func PlanArchive(s *state.State, body wire.Archive, remote bool, now time.Time) wire.Archived {
 	out := wire.Archived{Archived: []int64{}, Active: []int64{}, Unknown: []int64{}}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(body.IDs))) {
@@ -34,9 +35,11 @@ func PlanArchive(s *state.State, body wire.Archive, remote bool, now time.Time) 
 			out.Archived = append(out.Archived, id)
 		}
 	}
+
 	if body.AgeSeconds == nil {
 		return out
 	}
+
 	before := now.Add(-time.Duration(*body.AgeSeconds) * time.Second)
 	for _, j := range s.SortedJobs() {
 		if j.Status.Ended() && !j.End.After(before) && (!remote || !j.IsProtected()) {

@@ -1,3 +1,3 @@
-// Package directops has the plans of the operations that run without a job. A plan checks a request
-// against a state and returns the command to commit; it commits nothing itself.
+// Package directops plans the operations that run without a job. Its Plan functions check a request
+// against the cluster state and return the command to commit. They commit nothing themselves.
 package directops

@@ -11,8 +11,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// PlanGanetiReport returns the command that stores a report. It shortens what is too long, because
-// a refusal would let one node hide the findings about all.
+// PlanGanetiReport returns the command that stores a report on the Ganeti cluster. An oversized report
+// is truncated rather than refused, because otherwise one node could suppress the findings about all
+// nodes.
 func PlanGanetiReport(r wire.GanetiReport) (ops.Command, error) {
 	var errs, warnings []state.GanetiFinding
 	for _, f := range r.Findings {
@@ -32,7 +33,7 @@ const showAllFindings = "on Ganeti's master: rolekey ganeti status"
 
 func shortenFinding(f wire.GanetiFinding) state.GanetiFinding {
 	remedy := safetext.Line(f.Remedy)
-	if remedy == "" || len(remedy) > state.MaxGanetiRemedy { // a cut command would be useless
+	if remedy == "" || len(remedy) > state.MaxGanetiRemedy { // a truncated command would be useless
 		remedy = showAllFindings
 	}
 	return state.GanetiFinding{
@@ -44,7 +45,8 @@ func shortenFinding(f wire.GanetiFinding) state.GanetiFinding {
 	}
 }
 
-// limitFindings replaces the end of a long list, whose errors come first, with one finding.
+// limitFindings truncates list to state.MaxGanetiFindings entries, the last of which then states how
+// many findings were dropped. In list, errors must come before warnings.
 func limitFindings(list []state.GanetiFinding) []state.GanetiFinding {
 	if len(list) <= state.MaxGanetiFindings {
 		return list
@@ -58,8 +60,9 @@ func limitFindings(list []state.GanetiFinding) []state.GanetiFinding {
 	})
 }
 
-// TakesGrants reports whether roles remove a node that has grants. For a repeated request every
-// removed node counts, because the first attempt may have taken them.
+// TakesGrants reports whether a node loses its grants because it is missing from the new Ganeti roles.
+// If the request is a retry (repeated), any node already marked as removed also qualifies, because the
+// first attempt may have revoked its grants.
 func TakesGrants(s *state.State, roles wire.GanetiRoles, repeated bool) bool {
 	return s.Grants != nil && slices.ContainsFunc(s.SortedNodes(), func(n *state.Node) bool {
 		isListed := slices.Contains(roles.Candidates, n.Name) || slices.Contains(roles.Regular, n.Name)

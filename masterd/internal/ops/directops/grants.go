@@ -14,31 +14,37 @@ import (
 	"rolekey/masterd/state"
 )
 
-// GrantsChange is a change of what nodes get for their services.
+// GrantsChange is a planned change to the grants, secrets or files that nodes receive for their
+// services.
 type GrantsChange struct {
 	ops.Command
 	DryRun bool
-	Made   bool // the state has it already
+	Made   bool // the state already contains the change
 }
 
-// Effect is what a GrantsChange does.
+// Effect describes the consequences of a GrantsChange.
 type Effect struct {
 	wire.GrantsPlan
 	Next    *state.State
-	Follow  bool // a job must wait until the nodes have it
-	Revokes bool // certificates
+	Follow  bool // whether a job must wait for the nodes to apply the change
+	Revokes bool // whether the change revokes certificates
 }
 
-// PlanEffect returns what the change means for the nodes, or the state's refusal.
+// PlanEffect simulates the change on s and returns its effect on the nodes. It returns an error if the
+// state would refuse the change.
 func (c GrantsChange) PlanEffect(s *state.State, ask AskNode, now time.Time) (Effect, error) {
 	explain := c.Kind() != state.KindGrantsConfirm
-	if c.Made { // an earlier job may not have reached all nodes
+	if c.Made {
+		// There is nothing to commit, but a job may still have to wait for the nodes, because an
+		// earlier job may not have reached all of them.
 		return Effect{GrantsPlan: planForNodes(ask, s, s, explain), Next: s, Follow: explain}, nil
 	}
+
 	next, err := c.Simulate(s, now)
 	if err != nil {
 		return Effect{}, err
 	}
+
 	plan := planForNodes(ask, s, next, explain)
 	addScopedPeople(&plan, s, next)
 	plan.Units = planUnits(s, next)
@@ -55,8 +61,8 @@ func revokesCertificates(s, next *state.State) bool {
 	})
 }
 
-// listWarnings returns the warnings for a change from one state to the next. Only who changes the
-// description is told about all of it.
+// listWarnings returns the warnings for the change from s to next. A change to the grants file gets all
+// warnings that apply to next. Any other change gets only the warnings that it introduces.
 func (c GrantsChange) listWarnings(s, next *state.State, now time.Time) []string {
 	if c.Kind() != state.KindGrants {
 		known := listAllWarnings(s, now)
@@ -68,12 +74,13 @@ func (c GrantsChange) listWarnings(s, next *state.State, now time.Time) []string
 	return append(listAllWarnings(next, now), WarnOfRevokedPeople(s, next)...)
 }
 
-// PlanGrants plans to replace the description of the grants.
+// PlanGrants returns the change that replaces the cluster's grants file with req.Text.
 func PlanGrants(s *state.State, req wire.GrantsPut, now time.Time) (GrantsChange, error) {
 	config, err := parseGrants(s, req.Text)
 	if err != nil {
 		return GrantsChange{}, err
 	}
+
 	c := state.GrantsChange{Text: req.Text, Config: *config, Was: cluster.DigestOf([]byte(s.GrantsText()))}
 	made := s.Grants != nil && s.Grants.Held.IsZero() && s.GrantsText() == req.Text && reflect.DeepEqual(c.Config, s.Grants.Config)
 	if req.Was != "" && !made {
@@ -81,13 +88,15 @@ func PlanGrants(s *state.State, req wire.GrantsPut, now time.Time) (GrantsChange
 			return GrantsChange{}, ops.RefuseInput("Invalid value for was: want the SHA-256 of the text in hex digits")
 		}
 	}
+
 	if c.New, err = generateRoots(s, c.Config.Authorities, now); err != nil {
 		return GrantsChange{}, err
 	}
 	return GrantsChange{Command: ops.GrantsApply.MakeCommand(c), DryRun: req.DryRun, Made: made}, nil
 }
 
-// parseGrants reads a description, and gives the nodes in it their full names.
+// parseGrants parses the text of a grants file, and expands the node references in it to full node
+// names.
 func parseGrants(s *state.State, text string) (*grants.Config, error) {
 	config, err := grants.Parse("grants", text)
 	if err != nil {
@@ -96,24 +105,27 @@ func parseGrants(s *state.State, text string) (*grants.Config, error) {
 	config.Qualify(func(ref string) (cluster.Name, bool) {
 		n := s.Find(ref)
 		if n == nil {
-			return "", false // a warning says so
+			return "", false // unknown nodes are reported later, in a warning
 		}
 		return n.Name, true
 	})
 	return config, nil
 }
 
-// wrapParseError returns the error for a text that describes no grants.
+// wrapParseError wraps a syntax error from package grants in an error with CodeBadFormat, keeping its
+// hint.
 func wrapParseError(err error) error {
 	return cluster.Errorf(cluster.CodeBadFormat, "%v", err).WithHint("%s", cluster.HintOf(err))
 }
 
-// generateRoots makes a certificate for each authority that does not exist yet.
+// generateRoots creates a root certificate and key for each service CA in names that does not exist
+// yet.
 func generateRoots(s *state.State, names []string, now time.Time) (roots []state.NewRoot, err error) {
 	for _, name := range names {
 		if s.Grants.Authority(name) != nil {
 			continue
 		}
+
 		root, err := rotation.MakeRoot(s, name, now)
 		if err != nil {
 			return nil, fmt.Errorf("make authority %s: %w", name, err)
@@ -122,13 +134,15 @@ func generateRoots(s *state.State, names []string, now time.Time) (roots []state
 		if err != nil {
 			return nil, fmt.Errorf("make authority %s: %w", name, err)
 		}
+
 		roots = append(roots, state.NewRoot{Authority: name, Cert: root.Cert.Raw, Key: key})
 	}
 	return roots, nil
 }
 
-// PlanConfirmation plans to give nodes what they would have got already if root had made the
-// changes that came over the remote API.
+// PlanConfirmation returns the change for "gnt-cluster grants confirm". It gives the requested nodes
+// the grants that were withheld because the nodes were changed over the remote API rather than by root
+// on the master.
 func PlanConfirmation(s *state.State, req wire.GrantsConfirm) (GrantsChange, error) {
 	nodes, err := FindNodes(s, req.Nodes)
 	if err != nil {
@@ -138,17 +152,19 @@ func PlanConfirmation(s *state.State, req wire.GrantsConfirm) (GrantsChange, err
 	return GrantsChange{Command: ops.GrantsConfirm.MakeCommand(state.GrantsConfirm{Nodes: ids}), DryRun: req.DryRun, Made: len(ids) == 0}, nil
 }
 
-// PlanRenewal plans that the nodes replace the certificates of a grant.
+// PlanRenewal returns the change that makes the nodes replace their certificates for the grant
+// req.Grant.
 func PlanRenewal(s *state.State, req wire.GrantRenew) GrantsChange {
 	order := state.GrantRenewal{Grant: req.Grant, Number: s.Grants.CountRenewals(req.Grant) + 1}
 	return GrantsChange{Command: ops.GrantRenew.MakeCommand(order), DryRun: req.DryRun}
 }
 
-// FindNodes returns the nodes with these names; none: all.
+// FindNodes returns the nodes that refs refer to, without duplicates, or all nodes if refs is empty.
 func FindNodes(s *state.State, refs []string) ([]*state.Node, error) {
 	if len(refs) == 0 {
 		return s.SortedNodes(), nil
 	}
+
 	var out []*state.Node
 	for _, ref := range refs {
 		n := s.Find(ref)
@@ -162,14 +178,17 @@ func FindNodes(s *state.State, refs []string) ([]*state.Node, error) {
 	return out, nil
 }
 
-// compareGrants compares what all nodes get in two states.
+// compareGrants returns, for each affected node, the grants that are added, changed or removed between
+// the two states.
 func compareGrants(before, after *state.State) wire.GrantsPlan {
 	plan := wire.GrantsPlan{Nodes: []wire.GrantsNodePlan{}, Warnings: []string{}}
 	for _, n := range after.SortedNodes() {
 		had, gets := before.GrantsOf(n.UUID), after.GrantsOf(n.UUID)
-		if had == gets || had.Digest() == gets.Digest() { // lists that do not change are shared
+		// States share unchanged lists, so compare the pointers before the digests.
+		if had == gets || had.Digest() == gets.Digest() {
 			continue
 		}
+
 		added, changed, removed := grants.Diff(had, gets)
 		p := wire.GrantsNodePlan{
 			Node:    string(n.Name),
@@ -184,20 +203,24 @@ func compareGrants(before, after *state.State) wire.GrantsPlan {
 	return plan
 }
 
-// PlanUnconfirmed returns what nodes would get if root confirmed all of them.
+// PlanUnconfirmed returns how the nodes' grants would change if the administrator ran "gnt-cluster
+// grants confirm" for all nodes.
 func PlanUnconfirmed(s *state.State, now time.Time) wire.GrantsPlan {
 	ids := listUnconfirmed(s, nil)
 	if len(ids) == 0 {
 		return compareGrants(s, s)
 	}
 	next, err := ops.GrantsConfirm.MakeCommand(state.GrantsConfirm{Nodes: ids}).Simulate(s, now)
-	if err != nil { // the confirmation itself will say why
+	if err != nil { // report no changes; a real confirmation will return this error
 		return compareGrants(s, s)
 	}
-	return compareGrants(s, next) // held nodes are not in it: their lists stay the same
+	// Nodes that keep their files after a recovery do not appear in the result, because confirming them
+	// does not change their lists of grants.
+	return compareGrants(s, next)
 }
 
-// listUnconfirmed returns those of the nodes that root has something to confirm of; nil: of all.
+// listUnconfirmed returns the IDs of the nodes in among whose grants await the administrator's
+// confirmation. If among is nil, it checks all nodes.
 func listUnconfirmed(s *state.State, among []*state.Node) (ids []cluster.NodeID) {
 	if among == nil {
 		among = s.SortedNodes()

@@ -13,31 +13,36 @@ import (
 	"rolekey/rpc"
 )
 
-// After a recovery, the state does not know what a held node has. It may have the only copy of a
-// newer secret. So plans ask these nodes.
+// After a recovery, a held node keeps its grant files unchanged until the administrator confirms it.
+// The state does not record which files those are, and they may include the only copy of a newer
+// secret. The functions in this file therefore query held nodes to find out what a change would do.
 
-// AskNode returns what the services of a node have.
+// AskNode fetches a node's report on the grants that are installed on it.
 type AskNode func(cluster.NodeID) (rpc.GrantsReport, error)
 
-// MaxAsked is how many nodes are asked at the same time.
+// MaxAsked is the maximum number of nodes that are queried concurrently.
 const MaxAsked = 64
 
-// heldPlan says what changes on a held node when root confirms it.
+// heldPlan describes what changes when the administrator confirms a held node, which has kept its grant
+// files since a recovery.
 type heldPlan struct {
 	wire.GrantsNodePlan
-	losses []string // what cannot be undone
+	losses []string // descriptions of the changes that cannot be undone
 }
 
-// planForNodes is compareGrants with the real files of the nodes that are held before the change.
-// If explain is set, it warns of what confirming the nodes that stay held would do.
+// planForNodes is like compareGrants, but uses ask to compare against the actual files of held nodes,
+// which have kept their files since a recovery. If explain is true, it adds a warning for each node
+// that stays held, describing what confirming the node would do.
 func planForNodes(ask AskNode, before, after *state.State, explain bool) wire.GrantsPlan {
 	plan := compareGrants(before, after)
 	held := slices.DeleteFunc(before.SortedNodes(), func(n *state.Node) bool { return n.HeldGrants.IsZero() || !before.HasUnknownFiles(n) })
 	plan.Nodes = slices.DeleteFunc(plan.Nodes, func(p wire.GrantsNodePlan) bool {
 		return slices.ContainsFunc(held, func(n *state.Node) bool { return string(n.Name) == p.Node })
 	})
+
 	staysHeld := func(n *state.Node) bool { return !after.Node(n.UUID).HeldGrants.IsZero() }
 	held = slices.DeleteFunc(held, func(n *state.Node) bool { return staysHeld(n) && !explain })
+
 	found := task.Map(held, MaxAsked, func(n *state.Node) heldPlan { return planHeld(ask, n, after.GrantsOf(n.UUID)) })
 	for i, p := range found {
 		switch {
@@ -48,13 +53,16 @@ func planForNodes(ask AskNode, before, after *state.State, explain bool) wire.Gr
 			plan.Losses = append(plan.Losses, p.losses...)
 		}
 	}
+
 	plan.Losses = append(plan.Losses, describeUnheardLosses(before, after)...)
 	plan.Warnings = append(plan.Warnings, plan.Losses...)
 	slices.SortFunc(plan.Nodes, func(x, y wire.GrantsNodePlan) int { return strings.Compare(x.Node, y.Node) })
 	return plan
 }
 
-// describeUnheardLosses names the unheard nodes whose grants change. They will not be held.
+// describeUnheardLosses returns a warning for each node whose grants change and that has not been in
+// contact since the recovery. When such a node returns, it overwrites its files without waiting for a
+// confirmation.
 func describeUnheardLosses(before, after *state.State) (losses []string) {
 	for _, n := range before.ListLosingFiles(after) {
 		if n.HeldGrants.IsZero() {
@@ -74,7 +82,8 @@ func (p *heldPlan) describeWaiting() string {
 	return text
 }
 
-// planHeld asks a node what it has, and compares that with a list.
+// planHeld fetches the grants that are installed on n, and compares them with gets, the grants that n
+// should have. If the query fails, all grants are reported as changed.
 func planHeld(ask AskNode, n *state.Node, gets *grants.List) heldPlan {
 	if report, err := ask(n.UUID); err == nil {
 		return compareHeld(n.Name, &report, gets)
@@ -103,6 +112,7 @@ func compareHeld(node cluster.Name, report *rpc.GrantsReport, gets *grants.List)
 			p.planRemoval(g.Name, gets.Item(g.Name))
 		}
 	}
+
 	for _, item := range gets.Items {
 		switch g := has[item.Name]; {
 		case g == nil:
@@ -114,10 +124,12 @@ func compareHeld(node cluster.Name, report *rpc.GrantsReport, gets *grants.List)
 	return p
 }
 
-// maxHeldGrants bounds what the report of one node adds to a plan.
+// maxHeldGrants is the maximum number of grants that are read from one node's report. It bounds the
+// size of a plan.
 const maxHeldGrants = 4096
 
-// planRemoval adds the deletion of files that the node has, unless item replaces them.
+// planRemoval records that the node will delete its files of the named grant, unless they are replaced.
+// item is the replacement, or nil; an item whose secret or file is not set replaces nothing.
 func (p *heldPlan) planRemoval(name string, item *grants.Item) {
 	if item == nil || item.LacksValue() {
 		p.Removed = append(p.Removed, name)
@@ -125,8 +137,9 @@ func (p *heldPlan) planRemoval(name string, item *grants.Item) {
 	}
 }
 
-// planChange compares one grant that the node has and keeps. Earlier releases do not report
-// values, so theirs count as different.
+// planChange compares an installed grant (has) with its new definition (item), and records in p whether
+// the files change and whether a secret or file is overwritten. Older releases do not report which
+// value they have, so their values are treated as different.
 func (p *heldPlan) planChange(has *rpc.GrantReport, item *grants.Item) {
 	if item.Authority() == "" && has.Value == item.Value {
 		return

@@ -17,10 +17,12 @@ import (
 	"rolekey/masterd/state"
 )
 
-// proofLife is how many minutes a code is valid that proves a recipient key.
+// proofLife is the lifetime, in minutes, of the code with which a user proves possession of a recipient
+// key.
 const proofLife = 15
 
-// ProofKey makes the codes of this process. So a code is valid for one master.
+// ProofKey is the HMAC key for the codes that prove possession of a recipient key. Each process has its
+// own key, so a code is valid only on the master that issued it.
 type ProofKey [sha256.Size]byte
 
 // NewProofKey returns a random key.
@@ -29,7 +31,8 @@ func NewProofKey() (k ProofKey) {
 	return k
 }
 
-// makeCode returns the code for a list of recipient keys and a minute.
+// makeCode derives the proof code from the recipient keys in to and from minute, the time in minutes
+// since the Unix epoch.
 func (k ProofKey) makeCode(to []state.Recipient, minute int64) string {
 	m := hmac.New(sha256.New, k[:])
 	_ = binary.Write(m, binary.BigEndian, minute)
@@ -40,7 +43,8 @@ func (k ProofKey) makeCode(to []state.Recipient, minute int64) string {
 	return text[:4] + "-" + text[4:8] + "-" + text[8:12] + "-" + text[12:]
 }
 
-// checkCode reports whether a code was made for these recipient keys a short while ago.
+// checkCode reports whether code was issued for the recipient keys in to within the last proofLife
+// minutes.
 func (k ProofKey) checkCode(code string, to []state.Recipient, now time.Time) bool {
 	code = strings.ToLower(strings.TrimSpace(code))
 	for age := range int64(proofLife) {
@@ -51,19 +55,22 @@ func (k ProofKey) checkCode(code string, to []state.Recipient, now time.Time) bo
 	return false
 }
 
-// MakeProof returns one message for each recipient key, encrypted to it. Whoever can read one of
-// them can unlock candidates.
+// MakeProof returns the current proof code, encrypted separately to each recipient key. By decrypting
+// any one of the messages, a user proves that they could unlock the candidates.
 func (k ProofKey) MakeProof(s *state.State, now time.Time) wire.LockProof {
 	out := wire.LockProof{Messages: []wire.LockMessage{}}
 	plain := cluster.NewSecret([]byte(k.makeCode(s.Recipients(), now.Unix()/60) + "\n"))
+
 	for _, to := range s.Recipients() {
 		m := wire.LockMessage{Name: to.Name, Shared: to.Name == state.SharedRecipient}
 		key, err := recipients.Load(to.Key, now)
 		m.Key = key.Fingerprint
+
 		var sealed []byte
 		if err == nil {
 			sealed, err = recipients.Encrypt([]recipients.Recipient{key}, plain)
 		}
+
 		m.Sealed = string(sealed)
 		if err != nil {
 			m.Problem = err.Error()
@@ -73,8 +80,8 @@ func (k ProofKey) MakeProof(s *state.State, now time.Time) wire.LockProof {
 	return out
 }
 
-// PlanLock returns the request of the job. Locking needs the code of a proof, which stays out of
-// the job; a dry run may leave it out.
+// PlanLock validates req and returns the request for the ops.ClusterLock job. Switching autolock on
+// requires a valid code from MakeProof, which a dry run may omit. The code is not stored in the job.
 func (k ProofKey) PlanLock(s *state.State, req wire.LockSet, dryRun bool, now time.Time) (ops.LockRequest, error) {
 	switch {
 	case (req.On == nil) == (req.Shared == ""):

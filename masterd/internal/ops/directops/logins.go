@@ -12,8 +12,9 @@ import (
 	"rolekey/pki"
 )
 
-// IssueAdminCertificate returns a certificate for the remote API in DER, and the change that makes
-// the API accept it. It expires with the person's access, unless until is zero.
+// IssueAdminCertificate issues a person's remote API certificate. It returns the state change that
+// makes the API accept the certificate, and the certificate in DER. If until, the expiry of the
+// person's access, is not zero, it caps the certificate's lifetime.
 func IssueAdminCertificate(s *state.State, name string, req wire.AdministratorSet, until, now time.Time) (change state.RAPIAdminChange, der []byte, err error) {
 	csr, err := pki.ParseCSR(req.CSR)
 	if err != nil {
@@ -23,6 +24,7 @@ func IssueAdminCertificate(s *state.State, name string, req wire.AdministratorSe
 	if err != nil {
 		return change, nil, err
 	}
+
 	life := pki.ConvertAdminDays(req.Days)
 	if !until.IsZero() {
 		life = min(life, until.Sub(now))
@@ -30,6 +32,7 @@ func IssueAdminCertificate(s *state.State, name string, req wire.AdministratorSe
 	if der, err = ca.IssueAdmin(name, csr.PublicKey, now, life); err != nil {
 		return change, nil, ops.RefuseInput("%v", err)
 	}
+
 	cert, err := pki.ParseCertDER(der)
 	if err != nil {
 		return change, nil, err
@@ -37,8 +40,8 @@ func IssueAdminCertificate(s *state.State, name string, req wire.AdministratorSe
 	return state.RAPIAdminChange{Name: name, Permission: req.Permission, Digest: cluster.DigestOf(der), NotAfter: cert.NotAfter.UTC()}, der, nil
 }
 
-// PlanAdminCertificate plans a certificate that replaces a person's previous one, and returns the
-// answer to the request.
+// PlanAdminCertificate issues a remote API certificate that replaces the named person's previous one.
+// It returns the command to commit and the response for the caller.
 func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet, now time.Time) (c ops.Command, out wire.AdministratorCert, err error) {
 	if err := s.CheckNewAdminName(name); err != nil {
 		return c, out, err
@@ -46,6 +49,7 @@ func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet
 	if err := s.Admin(name).CheckScopedPowers(req.Permission); err != nil {
 		return c, out, err
 	}
+
 	var until time.Time
 	if p := s.Admin(name); p != nil {
 		until = p.Until
@@ -54,12 +58,14 @@ func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet
 	if err != nil {
 		return c, out, err
 	}
+
 	issued := wire.Administrator{Name: name, Permission: change.Permission, Digest: change.Digest, NotAfter: change.NotAfter, Changed: now.UTC()}
 	return ops.AdminCertIssue.MakeCommand(change), wire.AdministratorCert{Administrator: issued, Certificate: der, CA: s.CA.Cert}, nil
 }
 
-// CheckAdminRemoval returns the state's reason to refuse the removal of a person, so that a caller
-// who waits for the commit gets its code and no job.
+// CheckAdminRemoval returns an error if the removal of a person would be refused. It runs before the
+// job is submitted, so that a caller who waits for the commit gets the error code directly instead of a
+// failed job.
 func CheckAdminRemoval(s *state.State, req ops.AdminRequest, now time.Time) error {
 	lost := losses.Compare(s, losses.PreviewPerson(s, req.Name, nil, now), now)
 	if last := lost.ListGuardedKeys(s.Lock.On); len(last) > 0 && !req.Force {
@@ -70,7 +76,8 @@ func CheckAdminRemoval(s *state.State, req ops.AdminRequest, now time.Time) erro
 	return err
 }
 
-// PlanUser plans a user of the remote API. Without a hash, the user keeps the password.
+// PlanUser returns the command that creates or updates a user of the remote API. If req.Hash is empty,
+// the user must exist and keeps the current password.
 func PlanUser(s *state.State, name string, req wire.UserSet) (ops.Command, error) {
 	change := state.RAPIUserChange{Name: name, Permission: req.Permission, Hash: cluster.NewSecret(req.Hash)}
 	if len(req.Hash) == 0 {
@@ -83,7 +90,8 @@ func PlanUser(s *state.State, name string, req wire.UserSet) (ops.Command, error
 	return ops.UserSet.MakeCommand(change), nil
 }
 
-// PlanRAPICertificate plans the installation of a certificate of the administrator's own.
+// PlanRAPICertificate validates a user-supplied server certificate for the remote API, and returns the
+// command that installs it.
 func PlanRAPICertificate(req wire.RAPICertificate, now time.Time) (ops.Command, error) {
 	key := cluster.NewSecret(req.Key)
 	if _, err := pki.WebPair(req.Certificate, key, now); err != nil {

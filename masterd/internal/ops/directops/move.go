@@ -16,17 +16,19 @@ import (
 	"rolekey/rpc"
 )
 
-// revokingLimit takes the place of reloadCheckLimit before a change that revokes certificates.
+// revokingLimit is the timeout for querying the nodes before a change that revokes certificates. Other
+// changes use the longer reloadCheckLimit.
 const revokingLimit = 100 * time.Millisecond
 
-// WarnOfMove names the services that a change of their authorities cuts off. It must be called before
-// the commit, because it asks the nodes whether they have loaded the present files.
+// WarnOfMove adds warnings to e about services that lose connectivity because their grants move to
+// another CA. It must be called before the commit, because it asks the nodes whether their services
+// have loaded the current files.
 func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 	if s.Grants == nil || s.GrantsText() == e.Next.GrantsText() {
 		return
 	}
 
-	holders := map[string][]string{} // by grant
+	holders := map[string][]string{} // maps each grant to the nodes that receive it
 	for _, n := range s.SortedNodes() {
 		for _, i := range s.GrantsOf(n.UUID).Items {
 			holders[i.Name] = append(holders[i.Name], string(n.Name))
@@ -61,7 +63,8 @@ func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
 		"so their services may be cut off until they have loaded their files", e.listUnloaded(ctx, ask, s, m.Prepared))
 }
 
-// listUnloaded returns those of the grants of which a node does not say that its service has the present files.
+// listUnloaded returns the grants in names for which at least one node does not confirm that its
+// service has loaded the current files. If ask is nil, it returns all of names.
 func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State, names []string) []string {
 	if ask == nil || len(names) == 0 {
 		return names

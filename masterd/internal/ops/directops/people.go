@@ -16,8 +16,9 @@ import (
 	"rolekey/pki/services"
 )
 
-// PlanPersonCertificate signs the key of a request. The answer may be sent only after the commit,
-// which checks the entitlement once more.
+// PlanPersonCertificate issues a certificate for the key in csr. It returns the command that records
+// the certificate, and the response for the caller. The response must not be sent until the command is
+// committed, because the commit checks the person's entitlement again.
 func PlanPersonCertificate(e *state.Entitlement, csr pki.CSR, now time.Time) (ops.Command, wire.PersonCertificate, error) {
 	record, der, err := signForPerson(e, csr, now)
 	if err != nil {
@@ -33,13 +34,15 @@ func PlanPersonCertificate(e *state.Entitlement, csr pki.CSR, now time.Time) (op
 	}, nil
 }
 
-// signForPerson returns a certificate in DER, and its record.
+// signForPerson issues the certificate that e entitles a person to. It returns the record to store in
+// the state, and the certificate in DER.
 func signForPerson(e *state.Entitlement, csr pki.CSR, now time.Time) (state.PersonCertificate, []byte, error) {
 	record := e.PlanCertificate(now)
 	root, err := e.Authority.Issuer()
 	if err != nil {
 		return record, nil, err
 	}
+
 	q := services.RequestForPerson(e.Person, e.Grant.Certificate)
 	q.Serial = generateSerial()
 	q.PublicKey = csr.PublicKey
@@ -48,22 +51,23 @@ func signForPerson(e *state.Entitlement, csr pki.CSR, now time.Time) (state.Pers
 	if err != nil {
 		return record, nil, err
 	}
+
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return record, nil, err
 	}
 	record.Serial = q.Serial
-	record.Until = cert.NotAfter.UTC() // the root may end first
+	record.Until = cert.NotAfter.UTC() // earlier than planned if the root certificate expires first
 	return record, der, nil
 }
 
 func generateSerial() (s grants.Serial) {
 	_, _ = rand.Read(s[:])  // never fails
-	s[0] = s[0]&0x7f | 0x40 // positive, and always of the same length
+	s[0] = s[0]&0x7f | 0x40 // make the serial number positive and of fixed length
 	return s
 }
 
-// ListRoots returns the certificates of an authority in DER.
+// ListRoots returns the root certificates of the service CA a, in DER.
 func ListRoots(a *state.GrantAuthority) (ders [][]byte) {
 	for _, root := range a.Roots {
 		ders = append(ders, root.Cert)
@@ -71,7 +75,9 @@ func ListRoots(a *state.GrantAuthority) (ders [][]byte) {
 	return ders
 }
 
-// WarnOfRevokedPeople says until when the certificates of people work that a change revokes.
+// WarnOfRevokedPeople returns a warning for each person and grant whose certificates are revoked
+// between the two states. The warning states until when programs that ignore revocation lists will
+// accept them.
 func WarnOfRevokedPeople(before, after *state.State) (warnings []string) {
 	ends := map[string]time.Time{}
 	for _, c := range after.ListRevokedSince(before) {
@@ -79,6 +85,7 @@ func WarnOfRevokedPeople(before, after *state.State) (warnings []string) {
 			ends[whose] = c.Until
 		}
 	}
+
 	for _, whose := range slices.Sorted(maps.Keys(ends)) {
 		warnings = append(warnings,
 			fmt.Sprintf("this revokes the certificates of %s. Programs that read no revocation list, "+

@@ -13,7 +13,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// ResolveHolder returns the confirmation of the one holder that NAME or HOLDER:NAME stands for.
+// ResolveHolder finds the holder that ref refers to among those whose access a recovery has restored,
+// and returns the command body that confirms this access. ref has the form NAME or HOLDER:NAME, where
+// HOLDER is the kind of holder. It must match exactly one holder.
 func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 	var found []state.ReturnedConfirm
 	var words []string
@@ -26,6 +28,7 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 			words = append(words, string(c.Holder)+":"+c.Name)
 		}
 	}
+
 	switch len(found) {
 	case 0:
 		return state.ReturnedConfirm{}, cluster.Errorf(cluster.CodeNotFound, "nothing of %.80q awaits confirmation", ref).
@@ -37,8 +40,9 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 		WithHint("give one of %s", strings.Join(words, ", "))
 }
 
-// PlanDismissal plans to take entries off a list, and returns them. An ID is that of an entry, or of
-// a cause of entries. It leaves out those that are dismissed already; if these are all, the command is zero.
+// PlanDismissal returns the command that dismisses entries from list, the remaining access, and also
+// the affected entries. Each ID in ids identifies either an entry or a cause of entries. IDs that are
+// already dismissed are skipped; if none is left, the command is zero.
 func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Command, remaining.List, error) {
 	var change state.RemainingDismiss
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
@@ -67,7 +71,8 @@ func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Comma
 	return ops.RemainingDismiss.MakeCommand(change), chosen, nil
 }
 
-// describeCauses returns the detail of an entry without the causes that stay on the list.
+// describeCauses returns a detail text for e that covers only the causes for which isDismissed returns
+// true.
 func describeCauses(e remaining.Entry, isDismissed func(string) bool) string {
 	var details []string
 	for _, cause := range e.Causes {
@@ -78,15 +83,19 @@ func describeCauses(e remaining.Entry, isDismissed func(string) bool) string {
 	return safetext.Line(strings.Join(slices.Compact(details), "; "))
 }
 
-// resolveDismissal returns the IDs that the state stores for one. Whoever dismisses the entry of a
-// session or an account has judged that session or account.
+// resolveDismissal returns the IDs to store in the state in order to dismiss id, or nil if id is
+// already dismissed. For an entry about a session or an account, it includes the entry's causes,
+// because the administrator's decision applies to the session or account itself.
 func resolveDismissal(s *state.State, list remaining.List, id string) ([]string, error) {
 	i := slices.IndexFunc(list, func(e remaining.Entry) bool { return e.ID == id || slices.Contains(e.Causes, id) })
 	isMachine := func(t state.Tombstone) bool { return remaining.IdentifyMachine(t.UUID) == id && s.Node(t.UUID) == nil }
+
 	switch {
 	case i < 0 && slices.Contains(s.Revocations.Dismissed, id):
 		return nil, nil
-	case i < 0 && slices.ContainsFunc(s.Removed, isMachine): // later revocations would give it entries
+	case i < 0 && slices.ContainsFunc(s.Removed, isMachine):
+		// A removed machine can be dismissed even if it has no entries, because later revocations would
+		// add some.
 	case i < 0:
 		return nil, cluster.Errorf(cluster.CodeNotFound, "the list of remaining access has no entry %.64q", id).WithHint("%s", adviseOnUnknownID(s, id))
 	case list[i].ID != id:
@@ -100,8 +109,11 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 	return []string{id}, nil
 }
 
-// adviseOnUnknownID returns the hint for an ID that the list lacks. "noded leave" on a replaced machine
-// prints the ID of its node. That ID must dismiss nothing, because the node's present machine prints it, too.
+// adviseOnUnknownID returns the error hint for an ID that is not in the list of remaining access.
+//
+// On a machine that has been replaced, "noded leave" prints the ID of its node. That ID must not
+// dismiss anything, because the node's current machine prints the same ID. In this case the hint gives
+// the command that dismisses the old machine.
 func adviseOnUnknownID(s *state.State, id string) string {
 	for _, m := range slices.Backward(s.Revocations.Machines) {
 		n := s.NodeByName(m.Name)

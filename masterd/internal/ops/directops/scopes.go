@@ -9,13 +9,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addScopedPeople adds to a plan the scoped people who become root on the nodes that it confirms.
+// addScopedPeople adds to plan, for each node that the change confirms, the people whose scopes then
+// give them root access to that node.
 func addScopedPeople(plan *wire.GrantsPlan, before, after *state.State) {
 	for _, n := range before.SortedNodes() {
 		people := before.ListWithheldPeople(n)
 		if len(people) == 0 || after.Node(n.UUID).Confirmed != nil {
 			continue
 		}
+
 		i := slices.IndexFunc(plan.Nodes, func(p wire.GrantsNodePlan) bool { return p.Node == string(n.Name) })
 		if i < 0 {
 			i = len(plan.Nodes)
@@ -23,11 +25,12 @@ func addScopedPeople(plan *wire.GrantsPlan, before, after *state.State) {
 		}
 		plan.Nodes[i].People = people
 	}
+
 	slices.SortFunc(plan.Nodes, func(x, y wire.GrantsNodePlan) int { return strings.Compare(x.Node, y.Node) })
 }
 
-// DescribeWithheldScopes returns a line for each of the nodes that enters a scope when root confirms
-// it. The lines name no person.
+// DescribeWithheldScopes returns a message for each of the nodes that will enter a person's scope once
+// the administrator confirms the node. The messages contain no names of people.
 func DescribeWithheldScopes(s *state.State, nodes []*state.Node) (lines []string) {
 	for _, n := range nodes {
 		if selectors := s.ListWithheldSelectors(n); len(selectors) > 0 {

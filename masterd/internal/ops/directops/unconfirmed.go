@@ -16,8 +16,9 @@ import (
 	"rolekey/rpc"
 )
 
-// DescribeUnconfirmed names the units of which Rolekey will not know whether they use their new files,
-// and says how to change that. unchanged repeats those lines that are only about grants that stay as they are.
+// DescribeUnconfirmed returns messages about the systemd units for which Rolekey will be unable to
+// confirm that they use their new files, with advice on how to fix that. unchanged is the subset of
+// lines that concern only grants that the change does not modify.
 func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, next *state.State, observed []restarts.Observed) (lines, unchanged []string) {
 	ctx, cancel := slack.WithTimeout(ctx, reloadCheckLimit)
 	defer cancel()
@@ -62,8 +63,9 @@ func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, 
 	return lines, unchanged
 }
 
-// listItemsWithUnits returns a node's grants with a unit that the request concerns, and those among them
-// whose description or files change. A new text of the grants concerns all.
+// listItemsWithUnits returns the grants of node n that have a systemd unit and that c concerns. A new
+// grants file concerns all of them. changed is the subset whose definition or files differ between s
+// and next.
 func (c GrantsChange) listItemsWithUnits(s, next *state.State, n *state.Node) (items, changed []*grants.Item) {
 	had, gets := s.GrantsOf(n.UUID), next.GrantsOf(n.UUID)
 	items = slices.DeleteFunc(slices.Clone(gets.Items), func(i *grants.Item) bool { return i.Unit() == "" })
@@ -83,17 +85,20 @@ func (c GrantsChange) listItemsWithUnits(s, next *state.State, n *state.Node) (i
 	return items, changed
 }
 
-// fetchUnits returns what a node says about the units of some grants, if it answers.
+// fetchUnits asks a node for the state of the systemd units of the given grants. Failed requests are
+// ignored, so the report may be empty, but it is never nil.
 func fetchUnits(ctx context.Context, ask AskUnits, node cluster.NodeID, items []*grants.Item) *rpc.GrantsReport {
 	all := new(rpc.GrantsReport)
 	if ask == nil {
 		return all
 	}
+
 	for part := range slices.Chunk(items, rpc.MaxAskedUnits) {
 		var units []string
 		for _, i := range part {
 			units = append(units, i.Unit())
 		}
+
 		if report, err := ask(ctx, node, strings.Join(units, " ")); err == nil {
 			all.Services = append(all.Services, report.Services...)
 		}
@@ -101,7 +106,8 @@ func fetchUnits(ctx context.Context, ask AskUnits, node cluster.NodeID, items []
 	return all
 }
 
-// listUnprovable returns the parts that the change concerns, and that a running unit cannot confirm.
+// listUnprovable returns the parts of grant i, such as its certificate or CA roots, that the change
+// affects and for which Rolekey cannot verify that a running unit has loaded them.
 func (c GrantsChange) listUnprovable(i *grants.Item, observed []restarts.Observed) []grants.Part {
 	parts, provable := restarts.ListParts(i), restarts.ExpectProvable(i)
 	if c.Kind() == state.KindGrantRenewal {
@@ -116,10 +122,12 @@ func (c GrantsChange) listUnprovable(i *grants.Item, observed []restarts.Observe
 	return slices.DeleteFunc(parts, func(part grants.Part) bool { return slices.Contains(provable, part) })
 }
 
-// describeDoubt says why a unit will not confirm a change, or returns "".
+// describeDoubt explains why it cannot be confirmed that the unit of grant i has loaded a change: the
+// unit is stopped, or some parts cannot be verified. It returns "" if neither applies.
 func describeDoubt(i *grants.Item, unit rpc.ServiceReport, unprovable []grants.Part) string {
 	var clauses []string
-	if restarts.IsStopped(unit) && !unit.Failed && !unit.Died { // the job names those
+	// Skip units that have failed or died, because the job that follows reports them.
+	if restarts.IsStopped(unit) && !unit.Failed && !unit.Died {
 		clauses = append(clauses, restarts.DescribeStop(unit))
 	}
 	if len(unprovable) > 0 {

@@ -9,9 +9,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// planUnits returns the units that a change reloads, and then those that it restarts.
+// planUnits returns the systemd units that the change from s to next reloads, followed by the units
+// that it restarts.
 func planUnits(s, next *state.State) (plan []wire.GrantsUnitPlan) {
-	nodes := map[bool]map[string][]string{false: {}, true: {}} // by restart and unit
+	// nodes[restart][unit] lists the nodes on which the unit is restarted (true) or reloaded (false).
+	nodes := map[bool]map[string][]string{false: {}, true: {}}
 	for _, n := range next.SortedNodes() {
 		for _, i := range listTouchedItems(s, next, n) {
 			if units := nodes[i.Restart != ""]; i.Unit() != "" && n.HeldGrants.IsZero() {
@@ -19,6 +21,7 @@ func planUnits(s, next *state.State) (plan []wire.GrantsUnitPlan) {
 			}
 		}
 	}
+
 	for _, restart := range []bool{false, true} {
 		for _, unit := range slices.Sorted(maps.Keys(nodes[restart])) {
 			plan = append(plan, wire.GrantsUnitPlan{Unit: unit, Restart: restart, Nodes: slices.Compact(nodes[restart][unit])})
@@ -27,8 +30,9 @@ func planUnits(s, next *state.State) (plan []wire.GrantsUnitPlan) {
 	return plan
 }
 
-// listTouchedItems returns the grants of a node whose units follow a change. Only reloads follow the loss
-// of files, another group, and another list of revoked certificates.
+// listTouchedItems returns the grants of node n whose units must be reloaded or restarted after the
+// change from s to next. Removed files, a changed file group and a new certificate revocation list
+// trigger only reloads, not restarts.
 func listTouchedItems(s, next *state.State, n *state.Node) (items []*grants.Item) {
 	had := s.GrantsOf(n.UUID)
 	gets := next.GrantsOf(n.UUID)

@@ -20,12 +20,13 @@ import (
 	"rolekey/rpc"
 )
 
-// AskUnits asks a node about units, given as in rpc.GrantsSettleRequest. It is nil if the daemon
-// cannot ask.
+// AskUnits asks a node for the state of systemd units. units is a space-separated list, as in
+// rpc.GrantsSettleRequest. The function is nil if the daemon cannot query nodes.
 type AskUnits func(ctx context.Context, node cluster.NodeID, units string) (rpc.GrantsReport, error)
 
-// PlanRestart plans that the due restarts of a unit ignore the nodes on which it is down or unknown.
-// If the answer names no node, there is nothing to commit.
+// PlanRestart returns the command that lets the pending restarts of unit proceed despite nodes on which
+// the unit is down or in an unknown state. It also returns the response for the caller. If the response
+// lists no node, there is nothing to commit.
 func PlanRestart(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (ops.Command, wire.AllowedRestarts, error) {
 	found, err := surveyUnit(ctx, askUnits, s, restarts.QualifyUnit(unit), now)
 	if err != nil {
@@ -35,7 +36,8 @@ func PlanRestart(ctx context.Context, askUnits AskUnits, s *state.State, unit st
 	return ops.RestartAllow.MakeCommand(change), describeOverride(found, change.Override), nil
 }
 
-// surveyUnit asks the nodes of a unit that a grant restarts.
+// surveyUnit collects the status of unit from the nodes that have it. It returns an error if no grant
+// restarts the unit.
 func surveyUnit(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (restarts.Situation, error) {
 	found := restarts.Situation{State: s, Unit: unit, Seen: map[cluster.NodeID]restarts.Status{}, Now: now}
 	if !s.RestartsUnit(unit) {
@@ -45,9 +47,10 @@ func surveyUnit(ctx context.Context, askUnits AskUnits, s *state.State, unit str
 	if askUnits == nil {
 		return found, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their units")
 	}
+
 	ask := func(id cluster.NodeID) (rpc.GrantsReport, error) { return askUnits(ctx, id, unit) }
 	for _, got := range task.Collect(found.ListNodes(), MaxAsked, ask) {
-		var status restarts.Status // unknown
+		var status restarts.Status // the zero value means that the status is unknown
 		if got.Err == nil {
 			status = restarts.ReadStatus(&got.Value, unit)
 		}
@@ -67,17 +70,19 @@ func describeOverride(s restarts.Situation, o state.RestartOverride) wire.Allowe
 	return out
 }
 
-// reloadCheckLimit is how long a change of the grants waits for what the nodes say of their units.
+// reloadCheckLimit is the timeout for querying the nodes about their systemd units during a change of
+// the grants.
 const reloadCheckLimit = 2 * time.Second
 
-// reloadCheck is what a node says about the units that its grants reload.
+// reloadCheck is the result of asking one node about the units that its grants reload: which units
+// cannot reload, and whether the query failed.
 type reloadCheck struct {
 	unable []string
 	silent bool
 }
 
-// WarnOfReloads names the units that grants reload although they cannot. With unknown, it also
-// names the nodes that do not say.
+// WarnOfReloads returns a warning for each unit that a grant is configured to reload but that does not
+// support reloading. If unknown is true, it also warns about the nodes that did not respond.
 func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unknown bool) (warnings []string) {
 	if askUnits == nil {
 		return []string{"this daemon cannot ask the nodes whether their units can reload"}
@@ -120,12 +125,14 @@ func checkReloads(ctx context.Context, askUnits AskUnits, node cluster.NodeID, l
 			units = append(units, i.Reload)
 		}
 	}
+
 	for part := range slices.Chunk(units, rpc.MaxAskedUnits) {
 		report, err := askUnits(ctx, node, strings.Join(part, " "))
 		c.silent = err != nil
 		if c.silent {
 			break
 		}
+
 		for _, unit := range part {
 			if slices.ContainsFunc(report.Services, func(s rpc.ServiceReport) bool { return s.Unit == unit && s.CannotReload }) {
 				c.unable = append(c.unable, unit)
@@ -135,7 +142,7 @@ func checkReloads(ctx context.Context, askUnits AskUnits, node cluster.NodeID, l
 	return c
 }
 
-// joinFirstNodes joins the first names, and counts the others.
+// joinFirstNodes joins the first five node names with commas, followed by the number of omitted nodes.
 func joinFirstNodes(names []string) string {
 	const limit = 5
 	return safetext.JoinWithCount(names, limit, ", ", " and %d more nodes")

@@ -11,7 +11,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// PlanValue plans to set a secret or a file. Its errors do not contain any of it.
+// PlanValue returns the change that stores value as the named secret or file. Its errors never contain
+// any part of value.
 func PlanValue(s *state.State, kind, name string, value []byte) (GrantsChange, error) {
 	switch size := len(value); {
 	case size == 0:
@@ -27,7 +28,8 @@ func PlanValue(s *state.State, kind, name string, value []byte) (GrantsChange, e
 	return GrantsChange{Command: ops.GrantValueSet.MakeCommand(change), Made: made}, nil
 }
 
-// PlanValueRemoval plans to remove a secret or file that no grant needs.
+// PlanValueRemoval returns the change that removes a secret or file. It fails if a grant still uses the
+// value.
 func PlanValueRemoval(s *state.State, kind, name string) (GrantsChange, error) {
 	if s.Grants.Value(kind, name) == nil {
 		return GrantsChange{}, RefuseUnknownValue(kind, name)
@@ -47,7 +49,7 @@ func CheckValueName(name string) error {
 	return nil
 }
 
-// ListValueUsers returns the grants that give a secret or file to nodes.
+// ListValueUsers returns the names of the grants that distribute the given secret or file.
 func ListValueUsers(s *state.State, kind, name string) []string {
 	users := []string{}
 	for _, g := range s.Grants.Config.Grants {
@@ -58,7 +60,8 @@ func ListValueUsers(s *state.State, kind, name string) []string {
 	return users
 }
 
-// findValue returns which secret or file a grant consists of. A certificate is neither.
+// findValue returns the kind and name of the secret or file that g distributes. Both are empty for a
+// certificate grant.
 func findValue(g *grants.Grant) (kind, name string) {
 	switch {
 	case g.Secret != "":
@@ -74,7 +77,8 @@ func RefuseUnknownValue(kind, name string) error {
 	return cluster.Errorf(cluster.CodeNotFound, "there is no %s %.80q", kind, name).WithHint("gnt-cluster %s list shows all", kind)
 }
 
-// FormatSetCommand returns the command that stores a secret or else a file.
+// FormatSetCommand returns the shell command that sets the named secret or, if secret is empty, the
+// named file.
 func FormatSetCommand(secret, file string) string {
 	if secret != "" {
 		return "gnt-cluster secret set " + secret + " <FILE"

@@ -11,12 +11,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// listAllWarnings lists what an administrator may not have meant, or has forgotten.
+// listAllWarnings returns warnings about likely mistakes and omissions in the grants of s, such as
+// selectors that match no node.
 func listAllWarnings(s *state.State, now time.Time) []string {
 	out := []string{}
 	if s.Grants == nil {
 		return out
 	}
+
 	all := collectFacts(s)
 	for i := range s.Grants.Config.Grants {
 		g := &s.Grants.Config.Grants[i]
@@ -26,6 +28,7 @@ func listAllWarnings(s *state.State, now time.Time) []string {
 			}
 		}
 	}
+
 	out = slices.Concat(out, findVariables(s), findKeptShortNames(s), describeUnissuable(s))
 	for _, p := range PlanUnconfirmed(s, now).Nodes {
 		out = append(out, fmt.Sprintf("%s was changed over the remote API, and does not get this yet: %s. To give it, run gnt-cluster grants confirm %s",
@@ -34,12 +37,14 @@ func listAllWarnings(s *state.State, now time.Time) []string {
 	return out
 }
 
-// findVariables returns a warning for each grant that replaces what looks like a variable.
+// findVariables returns a warning for each grant whose file or certificate subject contains text like
+// ${name}. Such text looks like a shell variable, but its {name} part is expanded as a template.
 func findVariables(s *state.State) (out []string) {
 	for _, g := range s.Grants.Config.Grants {
 		if c := g.Certificate; c != nil && strings.Contains(fmt.Sprint(c.CommonName, c.Organizations), "${") {
 			out = append(out, fmt.Sprintf("grant %s: the subject keeps the dollar sign before its template. Write {name}, not ${name}", g.Name))
 		}
+
 		v := s.Grants.Value(state.ValueFile, g.File)
 		if v == nil || g.Verbatim {
 			continue
@@ -54,8 +59,8 @@ func findVariables(s *state.State) (out []string) {
 	return out
 }
 
-// findKeptShortNames returns a warning for each grant that replaces the other templates of its file,
-// but not the short name.
+// findKeptShortNames returns a warning for each grant whose file contains the placeholder for the
+// node's short name, if the grant expands the other placeholders but not this one.
 func findKeptShortNames(s *state.State) (out []string) {
 	for _, g := range s.Grants.Config.Grants {
 		v := s.Grants.Value(state.ValueFile, g.File)
@@ -69,7 +74,8 @@ func findKeptShortNames(s *state.State) (out []string) {
 	return out
 }
 
-// describeUnissuable returns a warning for each certificate that its node's name rules out.
+// describeUnissuable returns a warning for each certificate that cannot be issued because of its node's
+// name.
 func describeUnissuable(s *state.State) (out []string) {
 	for _, u := range s.ListUnissuable() {
 		out = append(out, fmt.Sprintf("%s gets no certificate for grant %s: %v", u.Node.Name, u.Item.Name, u.Reason))
@@ -77,8 +83,8 @@ func describeUnissuable(s *state.State) (out []string) {
 	return out
 }
 
-// warnOfUnsetValues lists the grants whose secret or file has no value yet. Jobs say that, too, for the nodes
-// that wait for it.
+// warnOfUnsetValues returns a warning for each grant whose secret or file has not been set yet. Jobs
+// give a similar warning about the nodes that are waiting for the value.
 func warnOfUnsetValues(s *state.State) (out []string) {
 	for i := range s.Grants.Config.Grants {
 		g := &s.Grants.Config.Grants[i]
@@ -97,7 +103,8 @@ func collectFacts(s *state.State) []grants.Facts {
 	return all
 }
 
-// explainNoFetch says why a person cannot fetch any grant, or "".
+// explainNoFetch returns the reason why person cannot fetch any grant, or "" if the person has the
+// necessary remote API certificate.
 func explainNoFetch(s *state.State, person string) string {
 	switch {
 	case s.RAPI.AdminNamed(person) != nil:
@@ -108,14 +115,17 @@ func explainNoFetch(s *state.State, person string) string {
 	return "there is no administrator " + person + "; gnt-cluster admin list shows them"
 }
 
-// explainEmptySelector says why a selector has no effect, or "".
+// explainEmptySelector returns the reason why the grant selector to has no effect, or "" if it has one.
+// all holds the facts of every node.
 func explainEmptySelector(s *state.State, all []grants.Facts, to string) string {
 	if person, ok := strings.CutPrefix(to, grants.ToAdmin); ok {
 		return explainNoFetch(s, person)
 	}
+
 	if slices.ContainsFunc(all, func(f grants.Facts) bool { return f.Selects([]string{to}) }) {
 		return ""
 	}
+
 	node, named := strings.CutPrefix(to, grants.ToNode)
 	switch {
 	case named && s.Find(node) == nil:
