@@ -17,34 +17,37 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of waiting until the services of a node follow the map. A node that tried and failed
-// gets less time, and one that is offline may not answer at all. One that has used up its time
-// in this job gets no more. While another job waits, nobody waits long for new certificates: the
-// next job may take a role from the very node that is slow.
+// Timeouts for waiting until a node's services have applied a change. The default is servicesLimit.
+//
+// ServicesFailed applies to a node that has tried and failed. It also limits the wait for new
+// certificates while another job is queued, because that job may revoke the role of the very node that
+// is slow. servicesOffline applies to an offline node, which may not respond at all, and to a node that
+// this job has already given up on once.
 const (
 	servicesLimit   = 10 * time.Second
 	ServicesFailed  = 2 * time.Second
 	servicesOffline = time.Second
-	servicesRound   = 2 * time.Second // that one call waits
-	servicesAnswer  = 3 * time.Second // that the answer may take after that
+	servicesRound   = 2 * time.Second // how long the node may wait for its services in one call
+	servicesAnswer  = 3 * time.Second // extra time after servicesRound for the reply to arrive
 )
 
-// servicesWait asks nodes whether their services have what the roster says.
+// servicesWait polls nodes until their services have the grants that the roster specifies, and collects
+// the results.
 type servicesWait struct {
 	*engine.Run
-	full  bool // new certificates must be in use, too, not only revocations and removals
+	full  bool // also wait for new certificates, not only for revocations and removals
 	limit time.Duration
 
-	missed  map[cluster.NodeID][]string          // why a node does not follow; empty: it does not answer
-	reports map[cluster.NodeID]*rpc.GrantsReport // of nodes that answered
+	missed  map[cluster.NodeID][]string          // problems of each node that is not up to date; empty if it does not respond
+	reports map[cluster.NodeID]*rpc.GrantsReport // last report from each node that responded
 }
 
-// newServicesWait prepares a servicesWait.
 func newServicesWait(r *engine.Run, full bool, limit time.Duration) *servicesWait {
 	return &servicesWait{Run: r, full: full, limit: limit, missed: map[cluster.NodeID][]string{}, reports: map[cluster.NodeID]*rpc.GrantsReport{}}
 }
 
-// awaitNodes waits for many nodes at once, except for those that did not answer when they got the map.
+// awaitNodes waits for the services of nodes in parallel, and stores the results in g. Nodes that did
+// not respond to the delivery of the map are recorded as missed without being polled.
 func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 	type outcome struct {
 		report *rpc.GrantsReport
@@ -78,8 +81,8 @@ func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 	}
 }
 
-// awaitNode waits until a node follows. If it stops waiting before that, it returns why; nothing if
-// the node does not answer.
+// awaitNode polls n until its services are up to date, and returns the node's last report. If it gives
+// up, ok is false and why lists the problems. why is empty if the node does not respond.
 func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rpc.GrantsReport, why []string, ok bool) {
 	limit := g.limit
 	if n.Flags.Offline || slices.Contains(g.Late, n.UUID) {
@@ -90,16 +93,18 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 
 	began := time.Now()
 	for pause := engine.FollowBackoff.First; ; pause = engine.FollowBackoff.Next(pause) {
-		s := g.State() // the newest one, which the node follows, too
+		s := g.State() // reread the state, because the node also applies newer changes
 		want := MakeSettleRequest(s, n.UUID)
 		want.Full = g.full
-		want.WaitMS = min(servicesRound, max(limit-time.Since(began), 0)/2).Milliseconds() // the answer needs time, too
+		// Let the node wait for at most half of the remaining time, so that its reply arrives before
+		// the timeout.
+		want.WaitMS = min(servicesRound, max(limit-time.Since(began), 0)/2).Milliseconds()
 
 		asking, cancel := context.WithTimeout(ctx, servicesRound+servicesAnswer)
 		reply, err := g.Master.GrantsSettle(asking, n.UUID, want)
 		cancel()
 		switch {
-		case err != nil && ctx.Err() != nil: // the time is over: the last answer stands
+		case err != nil && ctx.Err() != nil: // timed out: return the result of the previous poll
 			return report, why, false
 		case err != nil && !engine.IsNotReady(err):
 			return report, nil, false
@@ -122,7 +127,8 @@ func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rp
 	}
 }
 
-// MakeSettleRequest returns what the roster says about the services of a node.
+// MakeSettleRequest returns the request that asks node id whether its services are up to date. It holds
+// the digests of the trust data and of the node's grant list, as published in the roster.
 func MakeSettleRequest(s *state.State, id cluster.NodeID) (want rpc.GrantsSettleRequest) {
 	roster := s.Roster()
 	if set := roster.Settings(); set != nil {
@@ -134,7 +140,8 @@ func MakeSettleRequest(s *state.State, id cluster.NodeID) (want rpc.GrantsSettle
 	return want
 }
 
-// FindList returns what a node gets; nil if the master does not know it.
+// FindList returns the grants of node id. It returns nil if the node has kept its files since a
+// recovery, so that the master does not know which grants it has.
 func FindList(s *state.State, id cluster.NodeID) *grants.List {
 	if n := s.Node(id); n != nil && !n.HeldGrants.IsZero() {
 		return nil
@@ -142,9 +149,9 @@ func FindList(s *state.State, id cluster.NodeID) *grants.List {
 	return s.GrantsOf(id)
 }
 
-// listProblems returns in which ways the services of a node do not follow. failed tells that the
-// node has tried all of them and could not. list is nil if the master does not know what the
-// node gets: after a recovery, the node keeps what it has.
+// listProblems returns the ways in which a node's services, according to its report r, are not up to
+// date. failed is true if each problem is a failed attempt rather than work in progress. list holds the
+// node's grants, or is nil if they are unknown because the node has kept its files since a recovery.
 func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsReport) (why []string, failed bool) {
 	failed = true
 	add := func(text, problem string) {
@@ -163,7 +170,7 @@ func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsR
 
 	for _, u := range r.Units {
 		switch {
-		case u.Manual, isRestartWaiting(u), restarts.HasDied(&r, u.Unit): // reportManual and reportUnits say that
+		case u.Manual, isRestartWaiting(u), restarts.HasDied(&r, u.Unit): // reportManual and reportUnits report these units
 		case restarts.IsPending(u):
 			add(fmt.Sprintf("the reload of unit %s has not finished yet", u.Unit), "")
 		default:
@@ -187,18 +194,22 @@ func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsR
 	return why, failed
 }
 
-// judgeGrant returns what is wrong with one grant; "" if nothing is that matters.
+// judgeGrant describes how the installed grant g deviates from list, the grants that the node should
+// have. It returns "" if there is no relevant problem. Missing and outdated files matter only if full
+// is true.
 func judgeGrant(full bool, list *grants.List, g rpc.GrantReport) string {
 	if list == nil {
 		return ""
 	}
+
 	item := list.Item(g.Name)
 	switch {
-	case item == nil && g.Cause == rpc.GrantCauseFiles: // of an earlier list; lacking says that
+	case item == nil && g.Cause == rpc.GrantCauseFiles:
+		// The node still uses an earlier list of grants, which listProblems reports.
 		return ""
 	case item == nil:
 		return fmt.Sprintf("files of grant %s, which it does not get any more, are still there", g.Name)
-	case !full || item.LacksValue(): // valueless says that
+	case !full || item.LacksValue(): // warnOfMissingValues reports grants whose value is not set
 		return ""
 	case g.Missing:
 		return fmt.Sprintf("it does not have grant %s", g.Name)

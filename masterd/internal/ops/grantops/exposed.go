@@ -15,13 +15,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A candidate knows the keys of the authorities for services. A job that takes the role away says
-// what their rotation waits for, and does not wait itself.
+// A master candidate knows the private keys of the service CAs, so they must be rotated when it loses
+// its role. The job that revokes the role reports what the rotation is waiting for, but does not wait
+// for the rotation itself.
 
-// exposedLimit is how long such a job asks the nodes. Their answers only refine its text.
+// exposedLimit is the timeout for asking the nodes about the progress of CA rotations. It is short
+// because the answers only add detail to the job's messages.
 const exposedLimit = 100 * time.Millisecond
 
-// ReportExposed reports and returns the remaining access by roots that the job's former candidate knows.
+// ReportExposed warns about the service CA keys and secrets that are known to a candidate whose role
+// the job has revoked. It returns the entries of remaining access for those CA keys.
 func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 	s := r.State()
 	if r.DryRun || s.Grants == nil || !exposesRoots(r, s) {
@@ -33,7 +36,8 @@ func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 	return warnOfKnownRoots(r, s, r.Master.RefreshRotations(ctx), "")
 }
 
-// DryRunExposed does the same for the command of a dry run that takes the role away.
+// DryRunExposed is the counterpart of ReportExposed for a dry run. It simulates the command that would
+// revoke a candidate's role, and adds the resulting remaining access to r.Preview.
 func DryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
 	if r.State().Grants == nil {
 		return
@@ -45,20 +49,22 @@ func DryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
 	r.Preview = append(r.Preview, warnOfKnownRoots(r, next, r.Master.PreviewRotations(ctx, next), "after this change, ")...)
 }
 
-// exposesRoots reports whether the job has taken the role from a candidate, or repeats a demotion
-// whose rotation is not finished.
+// exposesRoots reports whether the job leaves service CA keys known to a former candidate. This is the
+// case if it has revoked a candidate's role, or repeats a demotion whose CA rotation has not finished.
 func exposesRoots(r *engine.Run, s *state.State) bool {
 	return r.Job.HasOp(func(op opcode.Request) bool {
 		switch {
 		case !op.TakesRole() || op.DryRun:
 			return false
-		case r.Began == nil: // an earlier master has made the change
+		case r.Began == nil: // an earlier master made the change, so assume that the node was a candidate
 			return true
 		}
+
 		was := r.Began.Find(op.Node)
 		if was == nil {
 			return false
 		}
+
 		n := s.Node(was.UUID)
 		return (n == nil || !n.Flags.MasterCandidate) && (was.Flags.MasterCandidate || causesRotation(s, was))
 	})
@@ -108,8 +114,9 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 	return list
 }
 
-// warnOfKnownSecrets names the secrets that a former candidate knows. Only from state.LevelEvidence on
-// does the state remember them.
+// warnOfKnownSecrets warns about the secrets that a former candidate knows. Below feature level
+// state.LevelEvidence, the state does not track which secrets are exposed, so the warning lists all of
+// them.
 func warnOfKnownSecrets(r *engine.Run, s *state.State) {
 	var names []string
 	for _, v := range s.Grants.Values {
@@ -124,8 +131,9 @@ func warnOfKnownSecrets(r *engine.Run, s *state.State) {
 	}
 }
 
-// adviseManual names the authorities that wait for no client outside the cluster. It is a warning,
-// which scripts get too, unless root has chosen that for each of them.
+// adviseManual reports the service CAs whose rotation proceeds automatically, without waiting for
+// clients outside the cluster. The finding is a warning, so that scripts see it too, unless the
+// administrator has explicitly chosen that mode for each of the CAs.
 func adviseManual(r *engine.Run, config *grants.Config, rotations []grants.Rotation) {
 	var names []string
 	severity := finding.OK
@@ -138,6 +146,7 @@ func adviseManual(r *engine.Run, config *grants.Config, rotations []grants.Rotat
 			severity = finding.Warning
 		}
 	}
+
 	if len(names) > 0 {
 		r.Report(finding.Finding{
 			Code:     "outside-clients",

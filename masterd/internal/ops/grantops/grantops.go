@@ -1,5 +1,5 @@
-// Package grantops waits until the services of the nodes follow the grants, and reports those that
-// do not. Every job ends with that.
+// Package grantops waits until the services on the nodes have applied changes to their grants, and
+// reports the services that have not. This wait runs at the end of every job.
 package grantops
 
 import (
@@ -20,15 +20,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Operations binds the declarations to their plans.
+// Operations lists the operations that this package implements, each bound to its plan function.
 var Operations = []engine.Operation{engine.Bind(ops.ClusterGrants, awaitGrants)}
 
-// NewCertificatesLimit is how long a node may wait for new certificates. All nodes ask one
-// master.
+// NewCertificatesLimit is how long a node may take to obtain new certificates. It allows for all nodes
+// requesting them from the same master.
 const NewCertificatesLimit = 30 * time.Second
 
-// awaitGrants waits until the nodes have what the description of the grants says, and tells
-// what they lack. It changes nothing in the state, so the next master may repeat it.
+// awaitGrants waits until the nodes have installed their configured grants, and reports what is
+// missing. It does not change the state, so a new master can safely repeat it.
 func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.RawMessage, error) {
 	result := json.RawMessage("null")
 	s := r.State()
@@ -48,7 +48,7 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 	}
 
 	g.awaitNodes(ctx, nodes)
-	if !op.Revoked { // a revocation returns at once
+	if !op.Revoked { // a revocation must not be delayed by this extra check
 		g.recheckReloads(ctx, nodes)
 	}
 	if ctx.Err() != nil {
@@ -62,7 +62,7 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 	return result, nil
 }
 
-// warnOfMissingValues names the secrets and files that grants need and nobody has set.
+// warnOfMissingValues warns about the secrets and files that grants need but that have not been set.
 func warnOfMissingValues(r *engine.Run) {
 	s := r.State()
 	type need struct{ kind, name string }
@@ -78,6 +78,7 @@ func warnOfMissingValues(r *engine.Run) {
 			}
 		}
 	}
+
 	byName := func(a, b need) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name)) }
 	for _, v := range slices.SortedFunc(maps.Keys(nodes), byName) {
 		r.ReportWarning("value-missing", finding.About(finding.KindNode, slices.Compact(nodes[v])...),

@@ -10,8 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WarnOfLostFiles names the nodes on which a command destroys files of grants that a recovery did
-// not know, and those that keep files in spite of it. It asks no node, so that it delays no revocation.
+// WarnOfLostFiles warns about nodes that may have grant files that are unknown to the state since a
+// recovery. It reports where command deletes or overwrites such files, and where files are kept
+// although command revokes their grants. It queries no node, so that it cannot delay a revocation.
 func WarnOfLostFiles(r *engine.Run, command func() (kind string, body any)) {
 	s := r.State()
 	if s.Head().Version.Epoch == 1 || !slices.ContainsFunc(s.SortedNodes(), s.HasUnknownFiles) {

@@ -10,17 +10,20 @@ import (
 	"rolekey/masterd/state"
 )
 
-// WarnOfGrantsByName names the grants that a node loses or gets by a new name. The selector
-// node:NAME stays as it is, because administrators keep the description in a file of their own.
+// WarnOfGrantsByName warns about the grants that n loses or gains by being renamed to name. A rename
+// does not update node:NAME selectors, because administrators maintain the grants in a file of their
+// own.
 func WarnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
 	s := r.State()
 	if s.Grants == nil {
 		return
 	}
+
 	online := n.Flags
-	online.Offline = false // an offline node would miss the grants when it returns
+	online.Offline = false // treat the node as online: it would lack the grants when it returns
 	was := grants.FactsOf(n.Name, n.Addresses, online, n.Tags)
 	is := grants.FactsOf(name, n.Addresses, online, n.Tags)
+
 	if lost := listOnlyFor(s, &was, &is); lost != "" {
 		r.ReportWarning("rename-loses-grants", finding.AboutNode(n.Name, lost), "with the new name, it loses these grants and their files",
 			finding.RunInCluster("gnt-cluster grants edit").WithCondition("to keep them, add "+grants.ToNode+string(name)+" to them"))
@@ -28,10 +31,12 @@ func WarnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
 	if got := listOnlyFor(s, &is, &was); got != "" {
 		r.ReportWarning("rename-gains-grants", finding.AboutNode(n.Name, got), "with the new name, it gets these grants")
 	}
+
 	warnOfUnissuable(r, s, n, name, &is)
 }
 
-// warnOfUnissuable names the certificates that a node keeps and cannot get with a new name.
+// warnOfUnissuable warns about the grants that n keeps after being renamed, but whose certificates
+// cannot be issued for the new name. The last parameter describes the node after the rename.
 func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster.Name, is *grants.Facts) {
 	has := s.GrantsOf(n.UUID)
 	renamed := &grants.List{Node: n.UUID, Name: name, Addresses: has.Addresses, Items: has.Items}
@@ -43,7 +48,8 @@ func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster
 	}
 }
 
-// listOnlyFor names the grants that select a node with the facts a, and none with the facts b.
+// listOnlyFor returns the comma-separated names of the grants that select the node described by a, but
+// not the node described by b.
 func listOnlyFor(s *state.State, a, b *grants.Facts) string {
 	var names []string
 	for _, g := range s.Grants.Config.Grants {

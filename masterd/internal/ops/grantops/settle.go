@@ -15,17 +15,18 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Each job ends here: SettleGrants waits until the services of the nodes follow what the job
-// changed. So whoever loses a role also loses certificates before the job succeeds, and no
-// operation can forget that.
+// The engine calls SettleGrants at the end of each job, to wait until the services on the nodes have
+// applied the job's changes. This ensures that a node that loses a role also loses its certificates
+// before the job succeeds, without each operation having to take care of it.
 
-// mustServicesFollow reports whether the success of a job means that its result is in force.
+// mustServicesFollow reports whether the job guarantees, on success, that the services on the nodes
+// have applied its result.
 func mustServicesFollow(r *engine.Run) bool {
 	return !r.DryRun && ops.HasTrait(r.Job, ops.InForce|ops.ServicesFollow)
 }
 
-// listNodesBehind returns the nodes whose services must follow the changes between two states.
-// If before is nil, these are all nodes that are not offline.
+// listNodesBehind returns the nodes whose services are affected by the changes between the two states.
+// If before is nil, it returns all nodes that are not offline.
 func listNodesBehind(before, after *state.State) (nodes []*state.Node) {
 	for _, n := range after.SortedNodes() {
 		if before == nil {
@@ -34,6 +35,7 @@ func listNodesBehind(before, after *state.State) (nodes []*state.Node) {
 			}
 			continue
 		}
+
 		was, is := MakeSettleRequest(before, n.UUID), MakeSettleRequest(after, n.UUID)
 		if was.List != is.List || (was.Trust != is.Trust && !is.List.IsZero()) {
 			nodes = append(nodes, n)
@@ -42,9 +44,9 @@ func listNodesBehind(before, after *state.State) (nodes []*state.Node) {
 	return nodes
 }
 
-// SettleGrants waits until the nodes have removed the files of grants that they lost, and have
-// the newest lists of revoked certificates. It names those that have not. A job that failed
-// may have changed something, too.
+// SettleGrants waits until the nodes have removed the files of revoked grants and have the newest
+// certificate revocation lists, and reports the nodes that have not. failed is the job's error, or nil.
+// The wait also applies to a failed job, which may have committed changes.
 func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	before := r.Began
 	s := r.State()
@@ -57,7 +59,9 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	warnOfUnpublished(r, before, s)
 
 	if before != nil && failed == nil && mustServicesFollow(r) && before.Head().Version == s.Head().Version {
-		before = nil // an earlier job may not have reached all nodes
+		// This job produced no new map, but an earlier job may not have reached all nodes, so check all
+		// of them.
+		before = nil
 		changed = false
 	}
 	nodes := slices.DeleteFunc(listNodesBehind(before, s), func(n *state.Node) bool { return string(n.Name) == r.Rejoining })
@@ -78,19 +82,22 @@ func SettleGrants(ctx context.Context, r *engine.Run, failed error) {
 	}
 }
 
-// warnOfUnpublished lists the nodes that accept certificates which the job has revoked, because a
-// recovered state that is older than what they trust publishes no list.
+// warnOfUnpublished reports the nodes that still accept certificates that the job has revoked, because
+// no revocation list is being published. This happens after a recovery, if the recovered state is older
+// than the CA data that the nodes trust.
 func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 	until := FindRevokedExpiry(before, s)
 	now := r.Now()
 	if s.Grants == nil || s.Grants.Held.IsZero() || !mustServicesFollow(r) || !until.After(now) {
 		return
 	}
+
 	list := slices.Clone(r.ListUnreachable())
 	for _, id := range rotation.ListHolders(s) {
 		list = addUnreachable(r, list, s.Node(id), "its services keep the revocation lists from before the recovery", nil)
 	}
 	r.RecordLateServices(list)
+
 	r.Report(finding.Finding{
 		Code:     "revocations-held",
 		Text:     "since the recovery, no revocation reaches the services, so they accept the revoked certificates",
@@ -101,8 +108,9 @@ func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 	})
 }
 
-// reportManual names the services that only root can reload, because their nodes do not run
-// systemd, such as in containers. The job does not wait for them.
+// reportManual reports the services that the administrator must reload by hand because their nodes do
+// not run systemd, as in containers. The job does not wait for them. The finding is a warning if the
+// job has revoked certificates (revoked).
 func (g *servicesWait) reportManual(revoked bool) {
 	var manual []string
 	for _, n := range g.State().SortedNodes() {
@@ -114,6 +122,7 @@ func (g *servicesWait) reportManual(revoked bool) {
 			}
 		}
 	}
+
 	f := finding.Finding{Code: "reload-by-hand", Severity: finding.OK, Text: "reload these services yourself, because their nodes do not run systemd"}
 	if revoked {
 		f.Severity = finding.Warning
@@ -122,7 +131,8 @@ func (g *servicesWait) reportManual(revoked bool) {
 	reportServices(g.Run, manual, f)
 }
 
-// reportMissed adds the nodes whose services do not follow to those that are unreachable.
+// reportMissed adds the nodes whose services have not applied the change to the job's list of
+// unreachable nodes. Offline nodes get at most a warning instead.
 func (g *servicesWait) reportMissed(nodes []*state.Node) {
 	list := slices.Clone(g.ListUnreachable())
 	var missed []string
@@ -148,7 +158,7 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 			continue
 		}
 		text := strings.Join(why, "; ")
-		missed = append(missed, string(n.Name)) // the list of unreachable nodes says why
+		missed = append(missed, string(n.Name)) // only the name; the reason goes into the list of unreachable nodes
 		list = addUnreachable(g.Run, list, n, text, until)
 		g.reportLostFiles(n)
 	}
@@ -161,8 +171,9 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 	}
 }
 
-// addUnreachable adds a node whose services do not follow to a list, or says so in its entry.
-// why is empty if the node does not answer.
+// addUnreachable records in list that the services of n are not up to date, by adding or updating the
+// node's entry. why is the reason, or empty if the node does not respond. until is when the node's
+// service certificates expire.
 func addUnreachable(r *engine.Run, list []state.Unreachable, n *state.Node, why string, until *time.Time) []state.Unreachable {
 	at := slices.IndexFunc(list, func(u state.Unreachable) bool { return u.Node == string(n.Name) })
 	if at < 0 {
@@ -177,38 +188,44 @@ func addUnreachable(r *engine.Run, list []state.Unreachable, n *state.Node, why 
 	return list
 }
 
-// FindLastExpiry returns when the last certificate expires that a node got for its services; nil
-// if it has none that is valid.
+// FindLastExpiry returns the latest expiry time of the service certificates issued to n, or nil if none
+// of them is still valid.
 func FindLastExpiry(n *state.Node, now time.Time) *time.Time {
 	if n.Issued == nil {
 		return nil
 	}
+
 	var last time.Time
 	for _, span := range n.Issued.Live {
 		if span.Until.After(last) {
 			last = span.Until
 		}
 	}
+
 	if !last.After(now) {
 		return nil
 	}
 	return &last
 }
 
-// warnOfAccepting says until when services may accept certificates that the job revoked.
+// warnOfAccepting warns that services on the nodes that missed the change may accept the certificates
+// that the job revoked, and states until when.
 func (g *servicesWait) warnOfAccepting(before *state.State) {
 	if len(g.missed) == 0 {
 		return
 	}
+
 	until := FindRevokedExpiry(before, g.State())
 	if !until.After(g.Now()) {
 		return
 	}
+
 	var names []string
 	for id := range g.missed {
 		names = append(names, string(g.NameNode(id)))
 	}
 	slices.Sort(names)
+
 	g.Report(finding.Finding{
 		Code:     "revoked-accepted",
 		Subjects: finding.About(finding.KindNode, names...),
@@ -218,12 +235,14 @@ func (g *servicesWait) warnOfAccepting(before *state.State) {
 	})
 }
 
-// FindRevokedExpiry returns when the last certificate expires by itself that was revoked between two
-// states. If before is nil, all revoked certificates count.
+// FindRevokedExpiry returns the latest expiry time of the certificates that were revoked between the
+// two states, or the zero time if there are none. If before is nil, it considers all revoked
+// certificates.
 func FindRevokedExpiry(before, after *state.State) (last time.Time) {
 	if after.Grants == nil {
 		return last
 	}
+
 	for _, a := range after.Grants.Authorities {
 		var known []state.Revoked
 		if before != nil {
@@ -231,6 +250,7 @@ func FindRevokedExpiry(before, after *state.State) (last time.Time) {
 				known = old.Revoked
 			}
 		}
+
 		for _, r := range a.Revoked {
 			if !r.Until.After(last) {
 				continue
@@ -243,12 +263,12 @@ func FindRevokedExpiry(before, after *state.State) (last time.Time) {
 	return last
 }
 
-// compareSerials is the order of the lists of revoked certificates.
+// compareSerials compares by serial number, which is how the lists of revoked certificates are sorted.
 func compareSerials(a, b state.Revoked) int { return slices.Compare(a.Serial[:], b.Serial[:]) }
 
-// warnOfWithheld names the grants that nodes get only after root has confirmed them, because
-// somebody asked for the change over the remote API. Root's own job names them for the node that it
-// changes, because it confirms no earlier change.
+// warnOfWithheld warns about grants that are withheld from nodes until the administrator confirms them,
+// because the nodes were changed over the remote API. A job by root on the master also gets the warning
+// for the node that it changes, because such a job does not confirm earlier remote changes.
 func warnOfWithheld(r *engine.Run, before, s *state.State) {
 	for _, n := range s.SortedNodes() {
 		names, renamed := s.Withheld(n.UUID)

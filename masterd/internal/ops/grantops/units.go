@@ -16,16 +16,16 @@ import (
 	"rolekey/rpc"
 )
 
-// isRestartWaiting reports whether a unit is due for a restart that has not failed. No job waits
-// for that.
+// isRestartWaiting reports whether u has a pending restart that has not failed. Jobs do not wait for
+// such restarts.
 func isRestartWaiting(u rpc.UnitReport) bool { return u.Restart && u.Pending }
 
-// reportUnits names the services that have died, those whose restart is under way and, if the job has
-// revoked certificates, those that keep an earlier list of them.
+// reportUnits reports the services that have died or have a pending restart. If the job has revoked
+// certificates (revoked), it also reports the services that still use an older revocation list.
 func (g *servicesWait) reportUnits(revoked bool) {
 	s := g.State()
 	var dead, stale []string
-	due := map[string][]*state.Node{} // by unit
+	due := map[string][]*state.Node{} // maps each unit to the nodes on which its restart is pending
 	for _, n := range s.SortedNodes() {
 		report := g.reports[n.UUID]
 		if report == nil {
@@ -73,8 +73,9 @@ func (g *servicesWait) reportUnits(revoked bool) {
 	}
 }
 
-// reportBlocked warns of the due restarts that are blocked, and returns the services that only wait for
-// their turn. due has the nodes of each unit.
+// reportBlocked warns about pending restarts that are blocked, and returns the other services, which
+// are only waiting for their turn to restart. due maps each unit to the nodes on which its restart is
+// pending.
 func (g *servicesWait) reportBlocked(s *state.State, due map[string][]*state.Node) (waiting []string) {
 	for _, unit := range slices.Sorted(maps.Keys(due)) {
 		var services []string
@@ -98,8 +99,10 @@ func (g *servicesWait) reportBlocked(s *state.State, due map[string][]*state.Nod
 	return waiting
 }
 
-// describeBlock says why the restart of a unit on a node is blocked, or returns "". The node may not have
-// asked for its turn yet, so a job that knows the state on all of the unit's nodes works out the answer itself.
+// describeBlock returns the reason why the restart of unit on node is blocked, or "" if it is not known
+// to be blocked. The node may not have requested permission to restart yet. So if the job has results
+// for all nodes with the unit, it derives the answer from them rather than from this node's report
+// alone.
 func (g *servicesWait) describeBlock(s *state.State, unit string, node cluster.NodeID) string {
 	found := restarts.Situation{State: s, Unit: unit, Seen: map[cluster.NodeID]restarts.Status{}, Now: g.Now()}
 	for _, id := range found.ListNodes() {
@@ -107,17 +110,19 @@ func (g *servicesWait) describeBlock(s *state.State, unit string, node cluster.N
 		switch report := g.reports[id]; {
 		case report != nil && restarts.FindService(report, unit).Unit != "":
 			found.Seen[id] = restarts.ReadStatus(report, unit)
-		case (isMissed && report == nil) || s.Node(id).Flags.Offline: // The unit's state is unknown there.
+		case (isMissed && report == nil) || s.Node(id).Flags.Offline: // the unit's state on this node is unknown
 		case restarts.JudgeLoading(g.reports[node], unit) == restarts.LoadingBlocked:
 			return "the unit is down or unknown on another node"
 		default:
 			return ""
 		}
 	}
+
 	return found.DescribeBlock(node)
 }
 
-// reportLostFiles names the units of a node that cannot follow the loss of a grant.
+// reportLostFiles reports the units on n whose reload or restart has failed since the node lost a grant
+// and its files.
 func (g *servicesWait) reportLostFiles(n *state.Node) {
 	report := g.reports[n.UUID]
 	if report == nil {
@@ -127,14 +132,15 @@ func (g *servicesWait) reportLostFiles(n *state.Node) {
 	for _, unit := range restarts.ListUnits(g.State().GrantsOf(n.UUID), report) {
 		if restarts.HasLostFiles(report, unit) {
 			f := restarts.DescribeLostFiles(n.Name, unit)
-			f.Advisory = true // The node's entry among the unreachable ones keeps the change open.
+			// The node is listed as unreachable, which already makes the job incomplete.
+			f.Advisory = true
 			g.Report(f)
 		}
 	}
 }
 
-// reportFailed names the units that have failed by themselves, such as for want of the files that they
-// get by this job.
+// reportFailed warns about the units on n that have failed independently of a reload or restart, for
+// example because they lacked the files that this job delivers.
 func (g *servicesWait) reportFailed(s *state.State, n *state.Node, report *rpc.GrantsReport) {
 	named := map[string]bool{}
 	for _, i := range s.GrantsOf(n.UUID).Items {
@@ -150,8 +156,9 @@ func (g *servicesWait) reportFailed(s *state.State, n *state.Node, report *rpc.G
 
 func nameService(unit string, n *state.Node) string { return unit + " on " + string(n.Name) }
 
-// WarnOfUnconfirmed names the units for whose evidence the rotations of some authorities do not wait.
-// It asks no node.
+// WarnOfUnconfirmed warns about the units that the rotation of the given CAs does not wait for: stopped
+// units, and units for which Rolekey cannot verify that they have loaded the new root certificates. It
+// queries no node.
 func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
 	var stopped, unconfirmed []string
 	for _, o := range r.Master.Rotator().ListServices(s) {
@@ -181,7 +188,8 @@ func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
 	})
 }
 
-// reportServices reports a finding about services, if there are any. No job waits for them.
+// reportServices reports f with the given services as its subjects, unless the list is empty. The
+// finding is advisory, because jobs do not wait for these services.
 func reportServices(r *engine.Run, services []string, f finding.Finding) {
 	slices.Sort(services)
 	if len(services) > 0 {
@@ -191,11 +199,12 @@ func reportServices(r *engine.Run, services []string, f finding.Finding) {
 	}
 }
 
-// deathDelay is how long a program may take to end after a signal that it does not handle.
+// deathDelay is how long a program may take to exit after a reload signal that it does not handle.
 const deathDelay = time.Second
 
-// recheckReloads asks the nodes with units to reload once more, because systemctl returns before a
-// program dies of its reload. No other job waits for that.
+// recheckReloads waits for deathDelay and then polls the nodes that reload units once more, because
+// systemctl returns before a program that is killed by its reload has exited. The check is skipped if
+// other jobs are waiting.
 func (g *servicesWait) recheckReloads(ctx context.Context, nodes []*state.Node) {
 	s := g.State()
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *state.Node) bool {
