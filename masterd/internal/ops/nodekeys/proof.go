@@ -8,15 +8,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Prover has a candidate prove that it can use its keys: its masterd answers with the
-// certificate in the map.
+// Prover checks that a candidate can use its keys. The proof is that the candidate's masterd responds
+// with the certificate that the map lists.
 type Prover interface {
 	Alive(ctx context.Context, candidate cluster.NodeID) error
 }
 
-// Proved returns an error if a cluster locks its data, and a candidate does not prove that
-// its keys are unlocked. Such a candidate gets no other keys. What its noded says proves
-// nothing, because the key of noded is not locked: a thief of the disk can use it.
+// Proved returns an error if autolock is on and candidate n cannot prove that its keys are unlocked.
+// Such a candidate must not receive further keys. The proof must come from masterd: noded's key is not
+// locked, so anyone who steals the disk can use it.
 func Proved(ctx context.Context, c Prover, s *state.State, n *state.Node) error {
 	if !s.Lock.On || n.Keys == nil || n.UUID == s.Master {
 		return nil
@@ -27,8 +27,8 @@ func Proved(ctx context.Context, c Prover, s *state.State, n *state.Node) error 
 	return nil
 }
 
-// awaitProof waits a moment for the proof, because masterd may just have got its
-// certificate.
+// awaitProof retries Proved for a short time, because the candidate's masterd may have only just
+// received its certificate.
 func awaitProof(ctx context.Context, c Prover, s *state.State, n *state.Node) error {
 	return RetryWhileBehind(ctx, func() error {
 		if err := Proved(ctx, c, s, n); err != nil {

@@ -11,9 +11,9 @@ import (
 	"rolekey/rpc"
 )
 
-// KeyRequest returns the order that has a node make or keep its candidate keys as the
-// state wants them, with the SSH key that the map lists. With a certificate, the node
-// also installs that.
+// KeyRequest builds the request that tells n to create or keep its candidate keys according to the
+// settings in s, including the shared SSH key if the map lists one. If cert is not empty, the node also
+// installs that certificate.
 func KeyRequest(s *state.State, n *state.Node, cert []byte) rpc.KeyCreateRequest {
 	r := rpc.KeyCreateRequest{Incarnation: n.Incarnation, Certificate: cert, SSHSetup: new(s.Params.SSHSetup)}
 	if s.Params.SSHSetup && s.FeatureLevel >= state.LevelSSH {
@@ -23,16 +23,19 @@ func KeyRequest(s *state.State, n *state.Node, cert []byte) rpc.KeyCreateRequest
 		}
 		r.SSHKey = MakeSSHOrder(s, shared, nil)
 	}
+
 	if n.Keys != nil && s.FeatureLevel >= state.LevelRenew {
 		r.Signing = &rpc.SigningOrder{Keep: n.Keys.Signing}
 	}
+
 	if s.Lock.On {
 		r.Lock = new(LockOrder(s))
 	}
 	return r
 }
 
-// LockOrder returns how the candidates lock their keyrings.
+// LockOrder returns the autolock settings to send to a candidate: whether to lock its keyring, the key
+// generation, and the recipients who can unlock it.
 func LockOrder(s *state.State) rpc.LockOrder {
 	o := rpc.LockOrder{On: s.Lock.On, Generation: s.Lock.Generation}
 	for _, r := range s.Recipients() {
@@ -41,20 +44,24 @@ func LockOrder(s *state.State) rpc.LockOrder {
 	return o
 }
 
-// AskKeys sends the order to a node, and also the shared SSH key if the node lacks it.
-// That key leaves this machine only encrypted to the node.
+// AskKeys sends req to node n and returns the node's public keys. If the node lacks the shared SSH key,
+// AskKeys sends that key in a second request. The private key leaves this machine only encrypted to the
+// node.
 func AskKeys(ctx context.Context, c Nodes, s *state.State, n *state.Node, req rpc.KeyCreateRequest) (rpc.CandidateKeys, error) {
 	keys, err := c.KeyCreate(ctx, n.UUID, req)
 	if err != nil || len(keys.Recipient) == 0 || req.SSHKey == nil || req.SSHKey.Shared == nil {
 		return keys, err
 	}
+
 	if err := awaitProof(ctx, c, s, n); err != nil {
 		return keys, err
 	}
+
 	again := *req.SSHKey
 	if again.Sealed, err = sealShared(s, n, *again.Shared, keys.Recipient); err != nil {
 		return keys, err
 	}
+
 	req.SSHKey = &again
 	keys, err = c.KeyCreate(ctx, n.UUID, req)
 	if err == nil && !roles.HasSSHKey(keys.SSH, *again.Shared) {
@@ -63,8 +70,8 @@ func AskKeys(ctx context.Context, c Nodes, s *state.State, n *state.Node, req rp
 	return keys, err
 }
 
-// Remains returns an error if a node may still have keys after it was told to destroy
-// them.
+// Remains returns an error if a node may still have keys after a request to destroy them. reply and err
+// are the results of that request.
 func Remains(node cluster.Name, reply rpc.KeyDestroyReply, err error) error {
 	if err != nil {
 		return fmt.Errorf("node %s has not confirmed that its keys are destroyed; they open nothing any more: %w", node, err)

@@ -1,4 +1,5 @@
-// Package nodekeys has nodes make, install and destroy the keys of a master candidate.
+// Package nodekeys contains the master's side of creating, installing and destroying a master
+// candidate's keys on a node.
 package nodekeys
 
 import (
@@ -11,23 +12,25 @@ import (
 	"rolekey/rpc"
 )
 
-// Nodes makes the calls that concern the keys of a candidate.
+// Nodes contains the calls to nodes that this package needs to manage a candidate's keys.
 type Nodes interface {
 	Prover
 	KeyCreate(ctx context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error)
 }
 
-// The first order to a node is repeated every RetryPause, for RetryLimit: a node that has
-// just joined may have heard no beacon yet, and a busy machine may be slow to answer.
+// The first request to a node is retried every RetryPause for up to RetryLimit. A node that has just
+// joined may not have received a beacon yet, and a busy machine may be slow to respond.
 const (
 	RetryLimit = 4 * time.Second
 	RetryPause = 250 * time.Millisecond
 )
 
-// behindPause is how often a node is asked that does not have the newest map.
+// behindPause is the interval between retries of a call to a node that does not have the newest map
+// yet.
 const behindPause = 50 * time.Millisecond
 
-// WithRetry returns Nodes that repeat an order for keys while repeats accepts its error.
+// WithRetry wraps nodes so that KeyCreate is retried, for up to RetryLimit, as long as repeats returns
+// true for its error.
 func WithRetry(nodes Nodes, repeats func(error) bool) Nodes { return retrying{nodes, repeats} }
 
 type retrying struct {
@@ -35,7 +38,8 @@ type retrying struct {
 	repeats func(error) bool
 }
 
-// KeyCreate has a node make candidate keys.
+// KeyCreate asks a node to create its candidate keys, and retries for up to RetryLimit while p.repeats
+// returns true for the error.
 func (p retrying) KeyCreate(ctx context.Context, id cluster.NodeID, req rpc.KeyCreateRequest) (keys rpc.CandidateKeys, err error) {
 	end := time.Now().Add(RetryLimit)
 	err = task.Retry(ctx, task.Backoff{First: RetryPause, Max: RetryPause}, func() (bool, error) {
@@ -48,7 +52,8 @@ func (p retrying) KeyCreate(ctx context.Context, id cluster.NodeID, req rpc.KeyC
 	return keys, err
 }
 
-// RetryWhileBehind repeats a call while the node does not have the newest map.
+// RetryWhileBehind retries call for up to RetryLimit while its error indicates that the node is busy or
+// does not have the newest map.
 func RetryWhileBehind(ctx context.Context, call func() error) error {
 	isBehind := func(err error) bool { return engine.IsNotReady(err) || cluster.CodeOf(err) == cluster.CodeConflict }
 	return engine.RetryWhile(ctx, RetryLimit, behindPause, isBehind, call)

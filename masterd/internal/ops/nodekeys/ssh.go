@@ -10,8 +10,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// MakeSSHOrder returns the order for a shared SSH key, or, if shared is nil, for one of the
-// node's own.
+// MakeSSHOrder returns the specification of the SSH key that a node must have: the key shared or, if
+// shared is nil, a key of its own. avoid lists the keys that are being replaced.
 func MakeSSHOrder(s *state.State, shared *cluster.SSHKey, avoid []cluster.SSHKey) *rpc.SSHKeyOrder {
 	set := s.Params.SSH()
 	o := &rpc.SSHKeyOrder{SSHKeySpec: set.KeySpec(), Storage: set.Storage, Avoid: avoid, Shared: shared}
@@ -20,21 +20,23 @@ func MakeSSHOrder(s *state.State, shared *cluster.SSHKey, avoid []cluster.SSHKey
 		return o
 	}
 	if spec, err := sshkeys.SpecOf(*shared); err == nil {
-		o.SSHKeySpec = spec // the shared key keeps its kind until it is replaced
+		o.SSHKeySpec = spec // the shared key keeps its type and size until it is replaced
 	}
 	return o
 }
 
-// CheckSSH checks the SSH keys that a node returned.
+// CheckSSH returns an error if the SSH keys that node n returned are malformed or do not match the
+// specification o. o is nil if no particular key was requested.
 func CheckSSH(n *state.Node, o *rpc.SSHKeyOrder, keys []cluster.SSHKey) error {
 	for _, k := range keys {
 		if _, err := sshkeys.ParseKey(k); err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}
 	}
+
 	switch {
 	case o == nil, o.Shared != nil && len(keys) == 0:
-		return nil // the node still needs the shared key, or gets none
+		return nil // no key was specified, or the node has yet to receive the shared key
 	case len(keys) != 1:
 		return fmt.Errorf("node %s: %d SSH keys instead of one", n.Name, len(keys))
 	case o.Shared != nil && !roles.HasSSHKey(keys, *o.Shared):
@@ -47,8 +49,9 @@ func CheckSSH(n *state.Node, o *rpc.SSHKeyOrder, keys []cluster.SSHKey) error {
 	return nil
 }
 
-// ListEntryKeys returns the SSH keys that the map lists for a new candidate: the shared ones
-// while there are any, else the one that the node returned.
+// ListEntryKeys returns the SSH keys to list in the map for a new candidate: the shared keys if there
+// are any, and otherwise answered, which the node returned. It returns nil if Rolekey does not manage
+// SSH.
 func ListEntryKeys(s *state.State, answered []cluster.SSHKey) []cluster.SSHKey {
 	switch listed := roles.ListedSharedKeys(s); {
 	case !s.Params.SSHSetup:
@@ -59,8 +62,8 @@ func ListEntryKeys(s *state.State, answered []cluster.SSHKey) []cluster.SSHKey {
 	return answered
 }
 
-// sealShared encrypts the private half of the shared key to the recipient that a node
-// named.
+// sealShared encrypts the private half of the shared SSH key public for node n. recipient is the
+// encryption key that the node has supplied.
 func sealShared(s *state.State, n *state.Node, public cluster.SSHKey, recipient []byte) (*rpc.SealedKey, error) {
 	for _, k := range s.Shared {
 		if !k.Public.Equal(public) {
