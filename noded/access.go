@@ -20,25 +20,31 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Every release of the master waits 5 s for an access report. A check that is not complete before that
-// counts as not made, because the whole node would otherwise count as unreachable.
+// Time limits for an access report. Masters of all releases wait 5 s for the report, and then treat the
+// whole node as unreachable. So the node answers earlier, and reports any unfinished check as not
+// performed.
 const (
 	accessReportTime = 4500 * time.Millisecond
-	minSearchTime    = time.Second // even if the other checks hang
-	// headStart is how long a check runs alone. Each profits from the one before: sessions are judged by
-	// the present configuration of sshd, and are not mixed with the connections of the search.
+	// minSearchTime is the time reserved for the search for revoked keys, even if the other checks
+	// hang.
+	minSearchTime = time.Second
+	// headStart is the longest time that one check of an access report runs before the next one starts.
+	// The order helps: the session check uses the sshd configuration that the key file check has just
+	// refreshed, and does not see the test connections that the key search opens afterwards.
 	headStart = 400 * time.Millisecond
 )
 
-// accessChecks are the three checks of a report.
+// accessChecks holds the three checks that make up an access report: root's key files, the open SSH
+// sessions, and the search for revoked keys.
 type accessChecks struct {
 	rootKeys late.Check[enforced, rpc.RootKeysReply]
 	logins   late.Check[enforced, rpc.LoginsReport]
 	search   late.Check[enforced, rpc.KeySearch]
-	found    atomic.Pointer[rpc.KeySearch] // by the last search that has ended
+	found    atomic.Pointer[rpc.KeySearch] // result of the last completed search
 }
 
-// enforced is the map that a node holds, and whether authorized_keys follows it.
+// enforced describes what the node was enforcing when a check began: the version of its map, and
+// whether authorized_keys had been written for that map.
 type enforced struct {
 	version   cluster.Version
 	isWritten bool
@@ -49,29 +55,31 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 	return m.reportAccess(ctx, accessquery.Parse(q.HTTP.URL.Query())), nil
 }
 
-// reportAccess collects the evidence of who can still act as root on this node: root's key files, the open
-// sessions, the local denials, and a search for revoked keys in other places. The query says which
-// of its cached results that search must refresh; see package keysearch.
+// reportAccess collects the evidence of who can still act as root on this node: root's key files, the
+// open sessions, the people blocked by "noded deny", and a search for revoked keys in other places. q
+// specifies which cached results that search must refresh; see package keysearch.
 //
-// The report has no conclusion; the master, noded deny and noded check draw their own. A check that fails
-// must appear in the report, so that they do not take it for a check that found nothing.
+// The report contains only facts, which the master, "noded deny" and "noded check" each evaluate. A
+// failed check must appear in the report, so that it is not mistaken for a check that found nothing.
 func (m *member) reportAccess(ctx context.Context, q accessquery.Query) rpc.AccessReport {
 	deadline := time.Now().Add(slack.Add(accessReportTime))
 	v := m.view()
 	c := &m.checks
-	// The version comes first, so that the report is at least as new as it says.
+	// Read the map version before running the checks, so that their results are at least as new as the
+	// reported version.
 	out := rpc.AccessReport{Version: v.At(), Denied: m.denied.List()}
 	basis := enforced{v.At(), m.upkeep.Follows(v)}
 	ctx = proctable.WithLook(m.sshd.ShareEndpoints(ctx), proctable.BeginFull())
 
 	rootKeys := c.rootKeys.Begin(ctx, basis, q.Again, m.listRootKeys)
-	_ = wake.Pause(ctx, headStart, rootKeys.Done()) // the checks do not end with ctx
+	_ = wake.Pause(ctx, headStart, rootKeys.Done()) // ignore cancellation: the checks outlive ctx
 	logins := c.logins.Begin(ctx, basis, q.Again, m.logins.Report)
 	_ = wake.Pause(ctx, headStart, logins.Done())
 
 	search := c.search.Begin(ctx, basis, q.Again || len(q.Keys) > 0, func(ctx context.Context) rpc.KeySearch {
 		hasOtherSource := true
-		// That check finds the other sshd, whose key files the search must read.
+		// Wait for the check of root's key files, because it discovers any additional sshd instances,
+		// whose key files the search must read.
 		_ = wake.Pause(ctx, time.Until(deadline)-minSearchTime, rootKeys.Done())
 		if rootKeys.HasEnded() {
 			root, err := rootKeys.Await(deadline)
@@ -105,14 +113,16 @@ func (m *member) listLostKeys(v *candmap.View) keysearch.Lost {
 	return keysearch.Lost{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust())}
 }
 
-// searchKeys offers the revoked keys to sshd, and meanwhile looks for them in other accounts.
+// searchKeys looks for places where revoked keys still work. It tests whether sshd accepts them, and
+// concurrently searches the key files of other accounts. hasOtherSource is true if sshd may also get
+// keys from somewhere other than root's key files.
 func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSource bool) *rpc.KeySearch {
 	v := m.view()
 	out := &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
 	canSearch := err == nil && v.Map != nil && !m.cfg.simulated
 	if !canSearch {
-		return out // listRootKeys reports an error of the settings
+		return out // if err is set, listRootKeys reports it
 	}
 
 	lost := m.listLostKeys(v)
@@ -143,8 +153,9 @@ func (m *member) searchKeys(ctx context.Context, q accessquery.Query, hasOtherSo
 	return out
 }
 
-// serveRootKeys reports the keys that open root's account independently of the map. A node in a scope also
-// reports which private keys root has, because a person could use them to reach nodes outside the scope.
+// serveRootKeys reports the keys that give access to root's account independently of the map. If this
+// node is in a scope (a set of nodes to which a person's access is limited), it also reports which
+// private keys root has, because that person could use them to reach nodes outside the scope.
 func (m *member) serveRootKeys(ctx context.Context, _ *rpc.Request) (any, error) {
 	out := m.listRootKeys(ctx)
 	m.accounts.AddSources(&out)
@@ -158,8 +169,8 @@ func (m *member) serveRootKeys(ctx context.Context, _ *rpc.Request) (any, error)
 	return out, nil
 }
 
-// listRootKeys lists the keys in root's key files that Rolekey did not write. If sshd does not tell sessions
-// which key opened them, the field Sessions says why.
+// listRootKeys lists the keys in root's key files that Rolekey did not write. If sshd does not expose
+// which key authenticated a session, the reply's Sessions field gives the reason.
 func (m *member) listRootKeys(ctx context.Context) rpc.RootKeysReply {
 	out := m.ssh.RootKeys(ctx)
 	switch tells, err := m.command.Tells(); {

@@ -27,18 +27,21 @@ func (m *member) auditAddress(a cluster.MasterAddress, held bool) {
 	m.audit.Write(audit.Event{Act: act, Target: a.Address.String(), After: audit.Values{"netdev": a.Netdev}})
 }
 
-// wantAddress is what map, roster and lease ask of this node. A stale node
-// gives the address up under any policy: another may be master by now.
+// wantAddress collects the facts from the map, the roster and the lease that decide whether this node
+// should hold the cluster address (the master's extra IP address). A node with a stale map releases the
+// address regardless of the cluster's policy, because another node may have become the master.
 func (m *member) wantAddress() masterip.Want {
 	v := m.keeper.View()
 	left := m.keeper.Left()
 	if left > 0 {
 		m.heard.Store(true)
 	}
+
 	w := masterip.Want{Left: left, Heard: m.heard.Load()}
 	if v.Map == nil || v.Roster == nil {
 		return w
 	}
+
 	w.Master = !v.Map.Master.IsZero() && v.Map.Master == m.id.Node
 	if s := v.Roster.Settings(); s != nil {
 		w.Address = s.Address
@@ -46,7 +49,8 @@ func (m *member) wantAddress() masterip.Want {
 	return w
 }
 
-// stateOfAddress tells verify what became of the cluster address.
+// stateOfAddress records in s whether this node holds the cluster address, and any problem with it, for
+// "gnt-cluster verify".
 func (m *member) stateOfAddress(s *rpc.NodeState) {
 	if got := m.address.Status(); got.Address != nil {
 		s.MasterAddress = &rpc.AddressState{

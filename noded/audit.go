@@ -21,8 +21,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// nodeName is what the audit calls this machine: the node's name, or the
-// machine's own when it is in no cluster.
+// nodeName returns this machine's name for the audit log: the node name, or the host name if no cluster
+// member is running.
 func (d *Daemon) nodeName() string {
 	if m := d.runningMember(); m != nil {
 		return string(m.name())
@@ -41,7 +41,8 @@ func (d *Daemon) heldVersion() cluster.Version {
 	return cluster.Version{}
 }
 
-// audited writes down what local root ordered, and what became of it.
+// audited wraps h, the handler of a local administrator's request, so that each request and its outcome
+// are written to the audit log as the action act.
 func audited[T any](d *Daemon, act audit.Act, h func(context.Context, *T) (any, error)) func(context.Context, *T) (any, error) {
 	return func(ctx context.Context, req *T) (any, error) {
 		reply, err := h(ctx, req)
@@ -53,8 +54,8 @@ func audited[T any](d *Daemon, act audit.Act, h func(context.Context, *T) (any, 
 	}
 }
 
-// ordered says what an order of local root is about, and what it led to. The
-// string of a join is a secret: only what came of it has a name.
+// ordered builds the audit event for a local administrator's request, with the request's target and
+// result. A join request contains the secret join token, so a join is described from its reply alone.
 func ordered(req, reply any) (e audit.Event) {
 	switch q := req.(type) {
 	case *rpc.InitRequest:
@@ -72,7 +73,7 @@ func ordered(req, reply any) (e audit.Event) {
 	switch r := reply.(type) {
 	case rpc.InitReply:
 		if r.Cluster.IsZero() {
-			return e // nothing came of it
+			return e // init did not create a cluster
 		}
 		e.After = audit.Values{"cluster": r.Cluster.String(), "node": r.Node.String(), "version": r.Version.String(), "hash": r.Hash.String()}
 	case rpc.JoinReply:
@@ -90,7 +91,7 @@ func ordered(req, reply any) (e audit.Event) {
 
 func (m *member) auditServed(s rpc.Served) {
 	if s.Method == rpc.MethodHooks.Name {
-		return // each script that it ran has a line of its own
+		return // each hook script gets its own audit entry instead
 	}
 	m.audit.Write(audit.Event{Act: audit.RPCServed, Caller: s.Caller, Op: s.Method, Version: s.Stamp.Version})
 }
@@ -112,8 +113,8 @@ func (m *member) auditStale(stale bool) {
 	m.audit.Write(audit.Event{Act: act})
 }
 
-// auditView writes down what a new view changes: the map, and host keys of the
-// roster.
+// auditView writes audit events for the differences between old and next: a new map, the resulting
+// changes of access, and changed host keys or SSH ports in the roster.
 func (m *member) auditView(ctx context.Context, old, next *candmap.View) {
 	if next.Map != old.Map {
 		e := audit.Event{Act: audit.MapAccepted, Caller: audit.CallerOf(ctx), Version: next.At(), After: mapValues(next)}
@@ -172,7 +173,8 @@ func candidateNames(v *candmap.View) []string {
 	return names
 }
 
-// difference lists what only the one and only the other has.
+// difference returns the strings that are only in a and those that are only in b, each as a
+// comma-separated list.
 func difference(a, b []string) (onlyA, onlyB string) {
 	only := func(a, b []string) string {
 		return strings.Join(slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) }), ",")
@@ -180,7 +182,7 @@ func difference(a, b []string) (onlyA, onlyB string) {
 	return only(a, b), only(b, a)
 }
 
-// fingerprints are those that ssh-keygen -l prints.
+// fingerprints returns the comma-separated fingerprints of keys, in the format of "ssh-keygen -l".
 func fingerprints(keys []cluster.SSHKey) string {
 	var list []string
 	for _, k := range keys {
@@ -195,25 +197,29 @@ func (m *member) auditKeys(ctx context.Context, act audit.Act, files []string, e
 	m.audit.Write(e.Of(err))
 }
 
-// loggedAccess is who can log in to this node according to its audit log. The log has a complete list
-// from each start and each rotation, and the changes in between. So a reader depends neither on
-// deleted files nor on lines that an earlier crash has lost.
+// loggedAccess tracks who can log in to this node, as last written to the audit log. The log gets a
+// complete list at each start and each log rotation, and only the changes in between. So its readers
+// need neither deleted log files nor lines that were lost in an earlier crash.
 type loggedAccess struct {
 	mu            sync.Mutex
-	people, nodes map[string]audit.Values // by name
+	people, nodes map[string]audit.Values // logged values, keyed by person or node name
 	listed        chan struct{}           // wakes auditUnmanagedKeys
 }
 
-// auditAllAccess writes a complete list. The first map of a node adds everybody.
+// auditAllAccess writes to the audit log the complete list of people and nodes that can log in to this
+// node. If isFirstMap is set, the node has just entered its cluster, and people are logged as added
+// rather than merely listed.
 func (m *member) auditAllAccess(isFirstMap bool) {
 	m.logged.mu.Lock()
 	defer m.logged.mu.Unlock()
+
 	v := m.view()
 	begin := audit.Event{Act: audit.AccessListed}
 	if v.Map == nil {
 		begin.Outcome, begin.Code = audit.Failed, cluster.CodeNoMap
 	}
 	m.audit.Write(begin)
+
 	m.logged.people = describePeople(v, m.id.Node, m.denied.List()...)
 	m.logged.nodes = describeNodeKeys(v)
 	for _, e := range compareAccess(audit.PersonChanged, nil, m.logged.people) {
@@ -222,20 +228,25 @@ func (m *member) auditAllAccess(isFirstMap bool) {
 		}
 		m.audit.Write(e)
 	}
+
 	for _, e := range compareAccess(audit.NodeAccess, nil, m.logged.nodes) {
 		e.Op = "listed"
 		m.audit.Write(e)
 	}
+
 	poke(m.logged.listed)
 }
 
-// auditAccessChanges writes a line for each person and node whose access differs from the log.
+// auditAccessChanges writes an audit event for each person and node whose SSH access to this node has
+// changed since it was last logged.
 func (m *member) auditAccessChanges(ctx context.Context) {
 	m.logged.mu.Lock()
 	defer m.logged.mu.Unlock()
+
 	v := m.view()
 	people := describePeople(v, m.id.Node, m.denied.List()...)
 	nodes := describeNodeKeys(v)
+
 	for _, e := range append(compareAccess(audit.PersonChanged, m.logged.people, people), compareAccess(audit.NodeAccess, m.logged.nodes, nodes)...) {
 		caller := audit.CallerOf(ctx)
 		caller.Person = e.Person
@@ -243,11 +254,12 @@ func (m *member) auditAccessChanges(ctx context.Context) {
 		e.Version = v.At()
 		m.audit.Write(e)
 	}
+
 	m.logged.people, m.logged.nodes = people, nodes
 }
 
-// auditUnmanagedKeys completes each list with the keys that Rolekey did not install. It runs on its
-// own, because it waits for sshd and the disk.
+// auditUnmanagedKeys logs root's authorized keys that Rolekey did not install, after each call of
+// auditAllAccess. It runs in its own goroutine, because it has to wait for sshd and the disk.
 func (m *member) auditUnmanagedKeys(ctx context.Context) error {
 	for {
 		select {
@@ -255,22 +267,26 @@ func (m *member) auditUnmanagedKeys(ctx context.Context) error {
 			return context.Cause(ctx)
 		case <-m.logged.listed:
 		}
+
 		found := m.ssh.RootKeys(ctx)
 		for _, k := range found.Keys {
 			if !k.Refuses {
 				m.audit.Write(audit.Event{Act: audit.UnmanagedKey, Target: fmt.Sprintf("%s:%d", k.File, k.Line), After: describeUnmanagedKey(k)})
 			}
 		}
+
 		if isIncomplete := len(found.Problems)+len(found.Sources) > 0; isIncomplete {
 			m.audit.Write(audit.Event{Act: audit.UnmanagedKey, Outcome: audit.Failed})
 		}
 	}
 }
 
-// compareAccess returns the events that lead from one list to another, sorted by name.
+// compareAccess returns an audit event for each name that was added, changed or removed between old and
+// next, sorted by name.
 func compareAccess(act audit.Act, old, next map[string]audit.Values) (events []audit.Event) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(next))
 	slices.Sort(names)
+
 	for _, name := range slices.Compact(names) {
 		e := audit.Event{Act: act, Op: "changed", Target: name, Before: old[name], After: next[name]}
 		switch {
@@ -281,15 +297,18 @@ func compareAccess(act audit.Act, old, next map[string]audit.Values) (events []a
 		case e.After == nil:
 			e.Op = "removed"
 		}
+
 		if act == audit.PersonChanged {
 			e.Person = name
 		}
 		events = append(events, e)
 	}
+
 	return events
 }
 
-// describePeople returns what a map says about each person who logs in to a node, by name.
+// describePeople returns the audit log values for each person whom v's map allows to log in to node,
+// keyed by the person's name.
 func describePeople(v *candmap.View, node cluster.NodeID, denials ...rpc.Denial) map[string]audit.Values {
 	people := map[string]audit.Values{}
 	if v.Map != nil {
@@ -303,7 +322,8 @@ func describePeople(v *candmap.View, node cluster.NodeID, denials ...rpc.Denial)
 	return people
 }
 
-// describeNodeKeys returns the keys with which a map lets nodes log in, by name.
+// describeNodeKeys returns the fingerprints of the nodes' SSH keys that v's map authorizes, keyed by
+// node name.
 func describeNodeKeys(v *candmap.View) map[string]audit.Values {
 	nodes := map[string]audit.Values{}
 	if v.Map != nil {
@@ -325,7 +345,8 @@ func describeUnmanagedKey(k rpc.RootKey) audit.Values {
 	return values
 }
 
-// describePerson gives each key a value of its own, because the audit log cuts long values.
+// describePerson returns the audit log values for p's keys and their restrictions. Each key gets a
+// separate value, because the audit log truncates long values.
 func describePerson(p candmap.Person, denials ...rpc.Denial) audit.Values {
 	values := audit.Values{}
 	var denied []string

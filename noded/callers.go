@@ -14,15 +14,16 @@ import (
 	"rolekey/rpc"
 )
 
-// callers remembers who has called this node lately.
+// callers records which nodes have called this node recently. The record helps to detect a machine that
+// is unreachable or is a copy of another node.
 type callers struct {
 	self    cluster.NodeID
-	reached wake.Bell // rings at each call of another candidate's masterd
+	reached wake.Bell // signalled whenever another candidate's masterd calls
 
 	mu     sync.Mutex
-	last   time.Time // of such a call
-	local  net.Addr  // at which it came in
-	recent []call    // of other noded, the newest last
+	last   time.Time // when another candidate's masterd last called
+	local  net.Addr  // local address that received the last call from a masterd
+	recent []call    // calls from other nodes' noded, oldest first
 }
 
 type call struct {
@@ -30,10 +31,12 @@ type call struct {
 	at time.Time
 }
 
-// noteCall keeps two instances of each node, so that one node cannot push out the others.
+// noteCall records an incoming call from another authenticated node. It keeps at most two instances
+// (noded processes) per node in c.recent, so that one node cannot crowd out the others.
 func (c *callers) noteCall(q *rpc.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if q.Grant.Tier == rpc.TierOpen || q.Grant.Node == c.self {
 		return
 	}
@@ -43,10 +46,12 @@ func (c *callers) noteCall(q *rpc.Request) {
 		c.reached.Ring()
 		return
 	}
+
 	caller := rpc.Instance{Node: q.Grant.Node, ID: q.ReadInstance()}
 	if caller.ID.IsZero() {
 		return
 	}
+
 	isOfNode := func(o call) bool { return o.Node == caller.Node }
 	c.recent = slices.DeleteFunc(c.recent, func(o call) bool { return o.Instance == caller })
 	if i := slices.IndexFunc(c.recent, isOfNode); i >= 0 && slices.ContainsFunc(c.recent[i+1:], isOfNode) {
@@ -67,7 +72,8 @@ func (c *callers) listRecent(within time.Duration) (list []rpc.Instance) {
 	return list
 }
 
-// findReached returns the address of this machine at which a candidate has reached it lately.
+// findReached returns the local address at which another candidate last called this node. ok reports
+// whether that call is more recent than within.
 func (c *callers) findReached(within time.Duration) (local netip.Addr, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,14 +83,16 @@ func (c *callers) findReached(within time.Duration) (local netip.Addr, ok bool) 
 	return local, time.Since(c.last) < within
 }
 
-// awaitReached reports whether a candidate has called lately, or does before ctx ends.
+// awaitReached waits for a call from another candidate, unless the last one is more recent than within.
+// It returns false if ctx ends or an hour passes without a call.
 func (c *callers) awaitReached(ctx context.Context, within time.Duration) bool {
 	called := c.reached.Wait()
 	_, ok := c.findReached(within)
 	return ok || wake.Pause(ctx, time.Hour, called) == nil
 }
 
-// instance is this start of noded.
+// instance identifies one run of the noded process. Two machines with the same node identity can be
+// told apart by it.
 type instance struct {
 	id    cluster.UUID
 	began time.Time

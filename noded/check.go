@@ -21,16 +21,17 @@ import (
 	"rolekey/rpc"
 )
 
-// checkTime bounds the checks of the machine, which run other programs.
+// checkTime is the timeout for checking this machine's setup, which involves running other programs.
 const checkTime = time.Minute
 
-// detachCheck returns the context of a check. A caller who leaves must not interrupt a
-// question to sshd, because the rest of noded uses its answer.
+// detachCheck returns a context that ignores the cancellation of ctx and times out after checkTime. A
+// client that disconnects must not interrupt a query of sshd's configuration, because the rest of noded
+// uses the result too.
 func detachCheck(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), checkTime)
 }
 
-// serveCheck answers noded check.
+// serveCheck handles "noded check", which tests whether this machine is set up to work as a node.
 func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, error) {
 	ctx, cancel := detachCheck(ctx)
 	defer cancel()
@@ -55,7 +56,8 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 		return nil, idErr
 	}
 	subject := d.describeMachine()
-	if id != nil { // a node that cannot start, for example because its port is taken
+	if id != nil {
+		// The machine is a node but cannot start, for example because its port is in use.
 		subject.Cluster = id.Cluster
 		subject.Node = id.Node
 		subject.Ports = id.Ports
@@ -70,8 +72,9 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 	return reply, nil
 }
 
-// addFailedStart reports why a machine with the files of a node serves no cluster. id and idErr
-// are the result of reading its identity.
+// addFailedStart adds a finding to reply if this machine has a node's files but is not running as a
+// cluster member. The finding gives the cause and remedies. id and idErr are the results of
+// identity.Read.
 func (d *Daemon) addFailedStart(reply *rpc.CheckReply, id *identity.Identity, idErr error) {
 	d.mu.Lock()
 	m, problem := d.member, d.problem
@@ -86,7 +89,8 @@ func (d *Daemon) addFailedStart(reply *rpc.CheckReply, id *identity.Identity, id
 	})
 
 	switch {
-	case idErr != nil: // noded leave needs the identity
+	case idErr != nil:
+		// "noded leave" fails without a readable identity, so advise moving the directory away instead.
 		machinecheck.AddFailedStart(reply, idErr, adviseRejoin("mv "+safetext.QuoteWord(dir)+" "+safetext.QuoteWord(dir+".lost"), "NAME")...)
 	case newer.Is(problem):
 		machinecheck.AddFailedStart(reply, problem, finding.GiveAdvice(newer.Hint))
@@ -99,8 +103,9 @@ func (d *Daemon) addFailedStart(reply *rpc.CheckReply, id *identity.Identity, id
 	}
 }
 
-// adviseRejoin returns the remedies for a node that cannot load its files. The command leave takes
-// it out of the cluster, and must not destroy the state of a candidate.
+// adviseRejoin returns the remedies for a node that cannot load its files. leave is the suggested shell
+// command for taking the machine out of the cluster. It must not be one that destroys a candidate's
+// copy of the cluster state.
 func adviseRejoin(leave string, name cluster.Name) []finding.Remedy {
 	return []finding.Remedy{
 		finding.RunOnNode("", "systemctl restart rolekey-noded").WithCondition("if you have corrected the cause, or put the file back"),
@@ -124,7 +129,8 @@ func (m *machine) describeSSH(address netip.Addr) *machinecheck.SSH {
 	}
 }
 
-// guessAddress returns an address by which other nodes may know this machine, or zero.
+// guessAddress returns an address at which other nodes can probably reach this machine, or the zero
+// Addr if it finds none.
 func (m *machine) guessAddress() netip.Addr {
 	found, _ := m.cfg.machine()
 	if i := slices.IndexFunc(found, netip.Addr.IsGlobalUnicast); i >= 0 {
@@ -133,20 +139,23 @@ func (m *machine) guessAddress() netip.Addr {
 	return m.cfg.bindAddress()
 }
 
-// describeNode describes this machine by the settings of its cluster.
+// describeNode returns the description of this node that machinecheck.Run needs, using the cluster's
+// settings in v.
 func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinecheck.Machine {
 	subject := m.describeMachine()
 	subject.Cluster = m.id.Cluster
 	subject.Node = m.id.Node
 	subject.Ports = m.id.Ports
+
 	if sshd.Managed(v) {
-		_, _ = m.sshd.CurrentFor(ctx, v, m.id.Node) // the checks report an error
+		_, _ = m.sshd.CurrentFor(ctx, v, m.id.Node) // the machine checks report any error later
 		subject.SSH = m.describeSSH(m.id.Addresses[0])
 		subject.SSH.People = sshd.ListPeopleOn(v.Map.Map, m.id.Node, m.cfg.now())
 		subject.SSH.ListLinkedBlocks = m.ssh.ListLinkedBlocks
 		subject.SSH.NoReach = sshd.ForbidsReach(v)
 		subject.SSH.AsksNoded, _ = m.command.State()
 	}
+
 	return &subject
 }
 
@@ -158,19 +167,22 @@ func (m *machine) checkEntry(ctx context.Context) error {
 	return machinecheck.RefuseEntry(ctx, m.describeMachine())
 }
 
-// checkForVerify returns the findings that verify does not get in another way.
+// checkForVerify runs the machine checks for "gnt-cluster verify" and returns their findings. It omits
+// the checks whose results verify gets in another way.
 func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 	if m.cfg.simulated {
 		return nil
 	}
+
 	ctx, cancel := detachCheck(ctx)
 	defer cancel()
 	reply := machinecheck.Run(ctx, m.describeNode(ctx, m.view()), rpc.CheckFiles, rpc.CheckPorts, rpc.CheckSELinux, rpc.CheckSharing)
 	for i := range reply.Findings {
 		reply.Findings[i].Remedy = ""
 	}
+
 	for _, u := range reply.Unchecked {
-		if u.Reason != machinecheck.UnknownKeyFiles { // the node's state reports that
+		if u.Reason != machinecheck.UnknownKeyFiles { // serveState already reports unknown key files
 			reply.Findings = append(reply.Findings, rpc.CheckFinding{
 				Check:    u.Check,
 				Severity: rpc.CheckWarning,
@@ -178,10 +190,12 @@ func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 			})
 		}
 	}
+
 	return reply.Findings
 }
 
-// addMasterdDamage reports that this candidate's raft state keeps its masterd from serving.
+// addMasterdDamage adds an error to reply if this node is a candidate whose masterd cannot serve
+// because its raft state is damaged.
 func (m *member) addMasterdDamage(ctx context.Context, reply *rpc.CheckReply) {
 	text := m.describeMasterdDamage(ctx)
 	if text == "" {

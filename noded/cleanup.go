@@ -12,25 +12,29 @@ import (
 	"rolekey/sshkeys"
 )
 
-// serveDisableLines comments out the lines of others that hold revoked keys of people.
+// serveDisableLines comments out the authorized_keys lines that Rolekey did not write and that contain
+// a person's revoked key. It then closes the SSH connections made with those keys.
 func (m *member) serveDisableLines(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.DisableLinesRequest
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
+
 	var reply rpc.DisableLinesReply
 	err := rpc.Effect(ctx, func() (err error) {
 		reply, err = m.ssh.DisableLines(ctx, m.view(), &req)
 		return err
 	})
+
 	if err == nil && !req.DryRun {
 		reply.Problems = append(reply.Problems, m.endConnectionsOfLines(ctx, reply.Lines)...)
 	}
 	return reply, err
 }
 
-// endConnectionsOfLines ends the connections that disabled lines have let in since the removal.
-// It spares the keys of which a line was skipped, because sshd still accepts them.
+// endConnectionsOfLines closes the SSH connections that use the keys of the given disabled
+// authorized_keys lines. Those lines could still admit a person after the person's removal. A key is
+// exempt if one of its lines was skipped rather than disabled, because sshd still accepts that key.
 func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.DisabledLine) (problems []string) {
 	var refused sshkeys.Person
 	for _, l := range lines {
@@ -41,6 +45,7 @@ func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.Disabled
 	if len(refused.Keys) == 0 {
 		return nil
 	}
+
 	m.logins.RevokePeople([]sshkeys.Person{refused}, nil)
 	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
 		return []string{"connections with these keys may remain: " + err.Error()}
@@ -48,13 +53,15 @@ func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.Disabled
 	return nil
 }
 
-// serveKillLeftovers ends what the sessions of revoked keys left running. It leaves out the keys
-// that the map lists for this node, except in a dry run, which may come before the removal.
+// serveKillLeftovers kills the processes left running by SSH sessions of revoked keys. It skips keys
+// that the map still authorizes on this node. A dry run includes those keys, because it may be
+// previewing a removal that has not happened yet.
 func (m *member) serveKillLeftovers(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.KillLeftoversRequest
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
+
 	v := m.view()
 	var refused []string
 	req.Keys = slices.DeleteFunc(req.Keys, func(key string) bool {
@@ -64,6 +71,7 @@ func (m *member) serveKillLeftovers(ctx context.Context, q *rpc.Request) (any, e
 		}
 		return listed
 	})
+
 	var reply rpc.KillLeftoversReply
 	err := rpc.Effect(ctx, func() error {
 		reply = m.logins.KillLeftovers(ctx, req)

@@ -15,17 +15,18 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of a comparison of clocks.
+// Limits for comparing this node's clock with the clocks of other nodes.
 const (
-	clockPeers = 14                      // how many other nodes are asked
-	clockLimit = 1500 * time.Millisecond // for all answers
-	clockGrace = 200 * time.Millisecond  // for the remaining answers, once most clocks have agreed
+	clockPeers = 14                      // maximum number of nodes to query
+	clockLimit = 1500 * time.Millisecond // timeout for the whole comparison
+	clockGrace = 200 * time.Millisecond  // extra wait for slow nodes once a majority of clocks agree
 )
 
 const checkClock rpc.CheckName = "clock"
 
-// compareClocks asks other nodes for their time, which needs neither a master nor a fresh map. The
-// result is only displayed. noded does not know the feature level, so it assumes the larger allowance.
+// compareClocks queries other nodes for their time and returns findings about clock skew, which are
+// only displayed. It needs neither a master nor a fresh map. The permitted skew depends on the
+// cluster's feature level, which noded does not know, so it assumes the larger value.
 func (m *member) compareClocks(ctx context.Context) finding.List {
 	v := m.view()
 	if v.Map == nil || v.Roster == nil {
@@ -38,7 +39,8 @@ func (m *member) compareClocks(ctx context.Context) finding.List {
 	return clocks.ListFindings(readings, clocks.FindAllowance(clocks.Level, v.Map.Lease()), m.cfg.now())
 }
 
-// chooseClockPeers returns the voters, followed by other nodes that are in service.
+// chooseClockPeers returns up to clockPeers nodes to compare clocks with, voters first. It omits self
+// and offline nodes.
 func chooseClockPeers(v *candmap.View, self cluster.NodeID) []candmap.RosterNode {
 	var voters, others []candmap.RosterNode
 	for _, n := range v.Roster.Nodes() {
@@ -54,13 +56,16 @@ func chooseClockPeers(v *candmap.View, self cluster.NodeID) []candmap.RosterNode
 	return peers[:min(len(peers), clockPeers)]
 }
 
-// readClocks returns the readings of this node and of the peers that answer in time.
+// readClocks queries peers in parallel and returns the clock readings of this node and of each peer
+// that answers in time.
 func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []clocks.Reading {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	began := time.Now()
 	limit := time.AfterFunc(clockLimit, cancel)
 	defer limit.Stop()
+
 	var mu sync.Mutex
 	readings := []clocks.Reading{{Node: m.name()}}
 	majority := (len(peers)+1)/2 + 1
@@ -69,6 +74,7 @@ func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []c
 		if m.client.Call(ctx, rpc.Target{Node: n.UUID, Daemon: rpc.Noded}, rpc.MethodHealth, "", nil, &h) != nil || h.Time.IsZero() {
 			return
 		}
+
 		r := clocks.MakeReading(n.Name, h.Time, m.cfg.now(), time.Since(began))
 		mu.Lock()
 		defer mu.Unlock()
@@ -77,6 +83,7 @@ func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []c
 			limit.Reset(min(clockGrace+time.Since(began), clockLimit-time.Since(began)))
 		}
 	})
+
 	return readings
 }
 
@@ -88,8 +95,9 @@ func (m *member) isClockConfirmed() bool {
 	return isRecent && !m.isMaster() && lease.Skew(now).Abs() <= clocks.MinAllowance
 }
 
-// addClockFindings completes noded check. It fails only if this node's clock may be the one that is
-// beyond the allowance.
+// addClockFindings adds findings about clock skew to the reply of "noded check". A finding fails the
+// check only if the skew exceeds the limit and this node's own clock may be the wrong one. The other
+// findings become warnings.
 func (m *member) addClockFindings(ctx context.Context, reply *rpc.CheckReply) {
 	for _, f := range m.compareClocks(ctx) {
 		isAboutOther := len(f.Subjects) > 0 && f.Subjects[0].Name != string(m.name())
@@ -103,6 +111,7 @@ func (m *member) addClockFindings(ctx context.Context, reply *rpc.CheckReply) {
 			reply.OK = false
 			reply.Findings = append(reply.Findings, row)
 		}
+
 		reply.Report = append(reply.Report, f)
 	}
 }

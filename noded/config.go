@@ -29,44 +29,50 @@ import (
 	"rolekey/rpc"
 )
 
-// Config is what noded reads from noded.toml, and what tests replace.
+// Config holds the settings from noded.toml, and the dependencies that tests can replace.
 type Config struct {
-	Paths     paths.Layout
-	Addresses []netip.Addr  // the node's own; to listen on and to call from. Empty: all, and the system's choice
-	Ports     cluster.Ports // zero fields: cluster.DefaultPorts
+	Paths paths.Layout
+	// Addresses are the local addresses to listen on; outgoing calls use the first. If it is empty,
+	// noded listens on all addresses and the system chooses the source address.
+	Addresses []netip.Addr
+	Ports     cluster.Ports // fields that are zero default to cluster.DefaultPorts
 	LogLevel  zapcore.Level
 	SSH       SSHConfig
-	// MetricsAddress is where /metrics, /healthz and /readyz are; zero: nowhere.
+	// MetricsAddress is the address that serves /metrics, /healthz and /readyz. The zero value disables
+	// them.
 	MetricsAddress netip.AddrPort
-	metricsClients []netip.Prefix        // other machines that get all metrics
-	Log            *zap.Logger           // nil: none
-	Now            func() time.Time      // nil: time.Now
-	Clocks         func() candmap.Clocks // nil: candmap.SystemClocks
+	metricsClients []netip.Prefix        // networks of other machines that may read all metrics
+	Log            *zap.Logger           // nil disables logging
+	Now            func() time.Time      // defaults to time.Now
+	Clocks         func() candmap.Clocks // defaults to candmap.SystemClocks
 
-	// The outside world; nil means this machine's own.
+	// The following fields let tests replace the network and the operating system. If a field is nil,
+	// the real implementation is used.
 	Listen      func(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 	Dial        func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
-	DialSSH     func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error) // for test logins
+	DialSSH     func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error) // connects to sshd for test logins
 	ListenLocal func(path string, mode os.FileMode) (net.Listener, error)
 	DialLocal   func(ctx context.Context, path string) (net.Conn, error)
 	Gossip      gossip.Network
-	FileTime    func(path string) (time.Time, error) // when a file was changed, by the same clock as Now
-	Kernel      masterip.Kernel                      // puts the cluster address onto a device
-	Processes   processes.Dir                        // where SSH logins are looked for; empty: /proc
-	Program     string                               // that sshd asks with; empty: this one
+	FileTime    func(path string) (time.Time, error) // returns a file's modification time, on the same clock as Now
+	Kernel      masterip.Kernel                      // adds the cluster address to a network device
+	Processes   processes.Dir                        // process table to search for SSH logins; defaults to /proc
+	Program     string                               // program for sshd's AuthorizedKeysCommand; defaults to this executable
 	ReloadSSHD  func(ctx context.Context, pidFile string) error
-	ReloadUnit  func(ctx context.Context, unit string) error // nil: that of Units
-	Units       unitctl.Manager                              // systemd; nil: that of the machine, or none if ReloadUnit is set
-	// ShowsHostKeys returns nil if the sshd at an address shows these host keys.
+	ReloadUnit  func(ctx context.Context, unit string) error // reloads a systemd unit; if nil, Units does it
+	// Units controls systemd. If it is nil, this machine's systemd is used, unless ReloadUnit is set.
+	Units unitctl.Manager
+	// ShowsHostKeys returns nil if the sshd at the given address presents the given host keys.
 	ShowsHostKeys func(ctx context.Context, at netip.AddrPort, keys []cluster.SSHKey) error
-	Unwatched     bool // do not ask the kernel about changes of files
+	Unwatched     bool // disables inotify watches for file changes
 
-	askSSHPort bool                         // sshd may know better than the default
-	simulated  bool                         // the network is not this machine's, so its checks say nothing
-	machine    func() ([]netip.Addr, error) // the addresses that this machine has
+	askSSHPort bool                         // no SSH port was configured, so query sshd for it
+	simulated  bool                         // the network is simulated, so checks of the real machine are skipped
+	machine    func() ([]netip.Addr, error) // lists this machine's IP addresses
 }
 
-// SSHConfig says where SSH's files are, if not where sshd itself says.
+// SSHConfig overrides the SSH account and file locations that noded would otherwise determine itself,
+// mostly by querying sshd.
 type SSHConfig struct {
 	// The file in which noded maintains root's authorized keys. By default noded asks sshd which file it
 	// reads.
@@ -88,7 +94,7 @@ type SSHConfig struct {
 	SSHDConfig string `toml:"sshd_config"`
 }
 
-// file is noded.toml.
+// file is the structure into which noded.toml is decoded.
 type file struct {
 	// The IP addresses on which the daemon listens and from which it connects. By default it listens on all
 	// addresses. When the machine becomes a node, the cluster records these addresses as the node's, unless
@@ -122,8 +128,8 @@ type filePorts struct {
 	SSH uint16 `toml:"ssh"`
 }
 
-// LoadConfig reads noded.toml below the root. A missing file means the
-// defaults; an unknown key is an error that names its line.
+// LoadConfig reads noded.toml from its place in the given layout. It returns the defaults if the file
+// is missing. An unknown key causes an error that includes the line number.
 func LoadConfig(at paths.Layout) (Config, error) {
 	cfg := Config{Paths: at, LogLevel: zapcore.InfoLevel, MetricsAddress: monitor.DefaultAddr(nil, monitor.NodedPort)}
 	path := at.NodedConfig()
@@ -157,7 +163,7 @@ func LoadConfig(at paths.Layout) (Config, error) {
 	return cfg, nil
 }
 
-// complete fills in defaults and checks the rest.
+// complete fills in the default ports, and validates the addresses, ports and SSH settings.
 func (c *Config) complete() error {
 	for i, a := range c.Addresses {
 		if err := cluster.CheckAddr(a); err != nil {
@@ -197,7 +203,7 @@ func (c *Config) sshd() sshd.Config {
 	return sshd.Config{Paths: c.Paths, Overrides: sshd.Overrides(c.SSH), Addresses: c.Addresses, Port: c.Ports.SSH, FixedPort: !c.askSSHPort, Log: c.Log}
 }
 
-// world fills in this machine.
+// world sets unset dependencies, such as Listen and ReloadSSHD, to their real implementations.
 func (c *Config) world() {
 	c.simulated = c.Listen != nil
 	if !c.simulated {
@@ -212,10 +218,12 @@ func (c *Config) world() {
 	}
 
 	if c.Program == "" {
-		c.Program, _ = os.Executable() // empty if unknown, which sshd is not told
+		c.Program, _ = os.Executable() // empty on error; an empty path is not given to sshd
 	}
 	if c.ReloadSSHD == nil {
-		own := c.Paths.Root == "" // otherwise other nodes' sshd runs here too
+		// With a non-empty root directory, several nodes share this machine, and the sshd processes of
+		// the other nodes must not be reloaded.
+		own := c.Paths.Root == ""
 		c.ReloadSSHD = func(_ context.Context, pidFile string) error { return sshcommand.Reload(pidFile, own) }
 	}
 
@@ -253,8 +261,8 @@ func (c *Config) clocks() func() candmap.Clocks {
 	return candmap.SystemClocks
 }
 
-// bindAddress is where calls come from, so that other nodes' sshd and
-// firewalls see it. Invalid: the system's choice.
+// bindAddress returns the source address for outgoing connections, which is the address that other
+// nodes' sshd and firewalls see. It returns the zero Addr if the system should choose.
 func (c *Config) bindAddress() netip.Addr {
 	if len(c.Addresses) > 0 {
 		return c.Addresses[0]

@@ -26,7 +26,7 @@ func (m *member) openDenials() (err error) {
 	return err
 }
 
-// serveDenied lists the people whom this node refuses.
+// serveDenied lists the people whom "noded deny" has blocked on this node.
 func (d *Daemon) serveDenied(context.Context, *struct{}) (any, error) {
 	m, err := d.serving()
 	if err != nil {
@@ -35,8 +35,9 @@ func (d *Daemon) serveDenied(context.Context, *struct{}) (any, error) {
 	return m.describeDenials(false, nil), nil
 }
 
-// serveDeny makes this node refuse a person, or ends that. It continues if the caller leaves,
-// whose own session may be among those that end.
+// serveDeny handles "noded deny": it blocks a person's SSH access to this node, or lifts the block if
+// r.Undo is set. It keeps going if the client disconnects, because the client's own SSH session may be
+// among those that it closes.
 func (d *Daemon) serveDeny(ctx context.Context, r *rpc.DenyRequest) (any, error) {
 	m, err := d.serving()
 	if err != nil {
@@ -61,13 +62,16 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 	if err != nil {
 		return rpc.DenyReply{}, err
 	}
+
 	changed, err := m.denied.Add(r.Name, keys, candmap.Stamp(m.cfg.now()))
 	if err != nil {
 		return rpc.DenyReply{}, err
 	}
 	m.log.Warn("root has denied a person", zap.String("name", r.Name), zap.Bool("changed", changed))
+
 	m.logins.RevokePeople([]sshkeys.Person{{Name: r.Name, Keys: keys}}, nil)
 	problems := m.storeDenials(ctx)
+
 	denial, _ := m.denied.Find(r.Name)
 	remaining, warnings := m.findAccessDespite(ctx, denial)
 	reply := m.describeDenials(changed, append(problems, remaining...))
@@ -75,15 +79,18 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 	return reply, nil
 }
 
-// diskPatience is how long noded deny waits for the disk.
+// diskPatience is how long "noded deny" waits for its disk writes before it reports them as stalled.
 const diskPatience = 10 * time.Second
 
-// stalledEffect is what holds while authorized_keys is not replaced.
+// stalledEffect is the part of an error message that explains what happens until noded manages to
+// rewrite authorized_keys.
 const stalledEffect = "Until then sshd accepts the key, and noded ends each session that it recognizes"
 
-// storeDenials enforces and saves the denials, and returns what has failed or has not ended in time.
+// storeDenials enforces the list of denied people and saves it to disk. It returns a finding for each
+// failure, or a single finding if the work takes longer than diskPatience.
 func (m *member) storeDenials(ctx context.Context) finding.List {
 	time.AfterFunc(earlySweep, m.logins.Wake)
+
 	done := make(chan finding.List, 1)
 	go func() {
 		var problems finding.List
@@ -95,6 +102,7 @@ func (m *member) storeDenials(ctx context.Context) finding.List {
 		}
 		done <- problems
 	}()
+
 	select {
 	case problems := <-done:
 		return problems
@@ -104,7 +112,7 @@ func (m *member) storeDenials(ctx context.Context) finding.List {
 }
 
 func (m *member) undoDenial(ctx context.Context, name string) (rpc.DenyReply, error) {
-	denial, _ := m.denied.Find(name) // Remove fails without it
+	denial, _ := m.denied.Find(name) // if there is no such denial, Remove fails below
 	if err := m.denied.Remove(name); err != nil {
 		return rpc.DenyReply{}, err
 	}
@@ -113,17 +121,19 @@ func (m *member) undoDenial(ctx context.Context, name string) (rpc.DenyReply, er
 	return m.describeDenials(true, append(problems, describeErrors("not-restored", m.findUnrestored(ctx, denial)...)...)), nil
 }
 
-// findUnrestored names the keys of a denial that has ended which the map allows here, and which no key
-// file has.
+// findUnrestored checks that a person's keys are back after the denial d was lifted. It returns a
+// message for each key of d that the map allows on this node but that is missing from root's key files.
 func (m *member) findUnrestored(ctx context.Context, d rpc.Denial) (problems []string) {
 	v := m.view()
 	if v.Map == nil {
 		return []string{"this node holds no candidate map, so it cannot restore a key; " + howToTrust}
 	}
+
 	_, written, err := m.ssh.Written(ctx)
 	if err != nil && sshd.Managed(v) {
 		return []string{"whether the keys are restored is not known: " + err.Error()}
 	}
+
 	for _, p := range sshd.ListPeopleOn(v.Map.Map, m.id.Node, m.cfg.now()) {
 		for _, k := range p.Keys {
 			if print := sshkeys.Fingerprint(k); slices.Contains(d.Keys, print) && !hasKey(written, k) {
@@ -131,6 +141,7 @@ func (m *member) findUnrestored(ctx context.Context, d rpc.Denial) (problems []s
 			}
 		}
 	}
+
 	return problems
 }
 
@@ -157,12 +168,14 @@ func (m *member) describeDenials(changed bool, problems finding.List) rpc.DenyRe
 	return rpc.DenyReply{Denied: append([]rpc.Denial{}, m.denied.List()...), Changed: changed, Problems: formatProblems(problems), Findings: problems}
 }
 
-// findKeysToDeny returns the keys that the map lists for a person, also outside the person's scope,
-// which may grow. It returns none for a person who is denied and was removed since.
+// findKeysToDeny returns the SSH keys that the map lists for the named person. It does so even if this
+// node is outside the person's scope, because the scope may grow. For a person who is already denied
+// and has since been removed from the map, it returns nil, nil.
 func (m *member) findKeysToDeny(v *candmap.View, name string) ([]cluster.SSHKey, error) {
 	if v.Map == nil {
 		return nil, cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map")
 	}
+
 	var names []string
 	for _, p := range v.Map.ListAllPeople() {
 		if p.Name == name {
@@ -173,6 +186,7 @@ func (m *member) findKeysToDeny(v *candmap.View, name string) ([]cluster.SSHKey,
 	if _, ok := m.denied.Find(name); ok {
 		return nil, nil
 	}
+
 	err := cluster.Errorf(cluster.CodeNotFound, "map %s lists no SSH key of %.64q", v.At(), name)
 	if sshd.Managed(v) && !m.upkeep.Follows(v) {
 		err.Message += ", but noded has not been able to write authorized_keys for that map"
@@ -184,8 +198,8 @@ func (m *member) findKeysToDeny(v *candmap.View, name string) ([]cluster.SSHKey,
 	return nil, err
 }
 
-// checkOtherPeople refuses to deny the last keys with which a person can log in to this node. The
-// running sshd may read only one of the key files, so each must keep another key.
+// checkOtherPeople returns an error if denying keys could leave no person able to log in to this node.
+// It checks each authorized keys file separately, because the running sshd may read only one of them.
 func (m *member) checkOtherPeople(ctx context.Context, v *candmap.View, name string, keys []cluster.SSHKey) error {
 	isOther := func(k cluster.SSHKey) bool { return !slices.ContainsFunc(keys, k.Equal) }
 	isLast := func(working []cluster.SSHKey) bool { return len(working) > 0 && !slices.ContainsFunc(working, isOther) }
@@ -198,14 +212,16 @@ func (m *member) checkOtherPeople(ctx context.Context, v *candmap.View, name str
 	return cluster.Errorf(cluster.CodeConflict, "%s", why).WithHint("if you have the console or a key of your own: noded deny %s --yes-do-it", name)
 }
 
-// enforceDenials makes the key files and the sessions follow the denials, and returns what failed.
+// enforceDenials updates root's key files for the current list of denied people, and closes those
+// people's sessions. It returns any failures as findings.
 func (m *member) enforceDenials(ctx context.Context) finding.List {
 	defer m.changed()
 	defer m.auditAccessChanges(ctx)
 	if m.view().Map == nil {
 		return nil
 	}
-	// In this order: a login between the two fails, or is found.
+	// Rewrite the key files before closing sessions, so that a concurrent login is either refused or
+	// found and closed.
 	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
 		return describeErrors("not-enforced", strings.Split(err.Error(), "\n")...)
 	}

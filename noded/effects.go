@@ -12,15 +12,17 @@ import (
 	"rolekey/noded/sshd"
 )
 
-// Revoke implements candmap.Effects. It is the first of the two steps by which a new view takes effect
-// on this machine; Apply is the second. The RPC server already authorizes new calls by next.
+// Revoke implements candmap.Effects. It is the first of the two steps by which a new view (map and
+// roster) takes effect on this machine; Apply is the second. When Revoke is called, the RPC server is
+// already authorizing new calls against next.
 //
-// Revoke closes the connections with every peer whose tier has changed, in both directions, and waits
-// for that peer's running calls. It also records what old allowed and next does not: SSH keys, their
-// sessions, and this node's own role. That comparison belongs here because Revoke sees every change of
-// the view, whereas Apply gets only the newest view.
+// Revoke closes the incoming and outgoing connections of every peer whose tier (privilege level) has
+// changed, and waits for that peer's running calls. It also records what old allowed and next does not:
+// SSH keys, their sessions, and this node's own role. That comparison belongs here because Revoke sees
+// every change of the view, whereas Apply gets only the newest view.
 func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
-	defer m.auditView(ctx, old, next) // last, so that it delays no revocation
+	defer m.auditView(ctx, old, next) // log last, so that logging cannot delay a revocation
+
 	m.ssh.Revoked(old, next)
 	m.address.Poke()
 	m.grants.Look()
@@ -29,18 +31,22 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 		m.markRevokedLogins(old.Map.Map, next.Map.Map)
 	}
 	m.overruled.Follow(old, next)
+
 	isDemoted := m.candidate(old) && !m.candidate(next)
 	if isDemoted {
 		m.role.Lose()
 	}
+
 	m.revoke(old, next, m.log)
 }
 
-// earlySweep is the time after which sessions end although authorized_keys is not replaced yet.
+// earlySweep is the delay after which revoked SSH sessions are closed even if authorized_keys has not
+// been rewritten yet.
 const earlySweep = 100 * time.Millisecond
 
-// markRevokedLogins makes the next sweeps end the SSH sessions of the nodes and people whom old admits
-// to this node and next does not. A person whom local root has denied counts as not admitted.
+// markRevokedLogins schedules the termination of the SSH sessions of nodes and people that may log in
+// here under the map old but not under next. A person blocked by "noded deny" is treated as absent from
+// next.
 func (m *member) markRevokedLogins(old, next *candmap.Map) {
 	now := m.cfg.now()
 	isRevoked := m.logins.Revoke(sshd.Authorized(old), sshd.Authorized(next))
@@ -51,21 +57,24 @@ func (m *member) markRevokedLogins(old, next *candmap.Map) {
 	}
 }
 
-// Apply implements candmap.Effects. It does the work that must precede the acknowledgement of a map.
-// Three parts run concurrently, so that a slow one does not delay the others:
+// Apply implements candmap.Effects. It does the work that must be finished before this node
+// acknowledges a map. Three parts run concurrently, so that a slow one does not delay the others:
 //
 //   - It writes authorized_keys, and then ends the sessions of revoked keys.
-//   - It passes the view to masterd, if masterd may be acting for a candidate.
-//   - It deletes the files of services, if the node departs. Otherwise they are updated in the background.
+//   - It passes the view to masterd, if masterd may be acting as a candidate.
+//   - It deletes the files granted to services, if the node was removed, re-added or set offline.
+//     Otherwise those files are updated in the background.
 //
-// Then it updates ssh's client files, because whoever ordered the change may want to log in next.
-// They come last, so that no revocation waits while known_hosts is synced.
+// Then it updates ssh's client files, because whoever requested the change may want to log in next.
+// They come last, so that syncing known_hosts cannot delay a revocation.
 //
-// A part that fails does not stop the others. After an error the view stays in force, the acknowledgement
-// says that it is not enforced, and the keeper calls Apply again. So every part must be idempotent.
+// A part that fails does not stop the others. After an error the view stays in force, the
+// acknowledgement reports it as not enforced, and the candmap.Keeper calls Apply again. So every part
+// must be idempotent.
 func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 	m.evicted.Follow(next)
-	rootsErr := m.followRoots(next) // first, because masterd gets the authorities with the view
+	// Update the trusted CA certificates first, because they are sent to masterd along with the view.
+	rootsErr := m.followRoots(next)
 
 	var wg task.Fanout
 	var keysErr, sessionsErr, masterdErr, grantsErr error
@@ -73,13 +82,14 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 		wg.Go(func() { grantsErr = task.Contain(m.grants.Lose) })
 	}
 	wg.Go(func() {
-		// The file comes first. Otherwise a revoked key could log in again after its sessions were ended.
+		// Write authorized_keys first. Otherwise a revoked key could log in again after its sessions
+		// were ended.
 		keysErr = task.Contain(func() error { return m.upkeep.Authorize(ctx) })
 		sessionsErr = m.logins.Settle(ctx)
 	})
 
 	masterdMayAct := m.candidate(next) || !m.masterd.Idle()
-	if masterdMayAct { // otherwise followMasterd passes the view on later
+	if masterdMayAct { // an idle masterd gets the view later, from followMasterd
 		limited, cancel := m.masterd.LimitWait(ctx)
 		defer cancel()
 		wg.Go(func() { masterdErr = m.tellMasterd(limited, next) })
@@ -87,7 +97,7 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 
 	wg.Wait()
 	m.overruled.SaveProof()
-	if m.ssh.FindClientDelay(next) == 0 { // otherwise package upkeep writes them after the delay
+	if m.ssh.FindClientDelay(next) == 0 { // if there is a delay, package upkeep writes the files after it
 		m.deriveClientFiles(ctx, next)
 	}
 
@@ -110,9 +120,9 @@ func (m *member) deriveClientFiles(ctx context.Context, v *candmap.View) {
 	}
 }
 
-// isDeparting reports whether a view has removed this node, admitted it anew or set it offline. The
-// master does not ask such a node about the files of its services. It relies on the acknowledgement, so
-// the files must be gone by then.
+// isDeparting reports whether v shows this node as removed, re-added with another incarnation, or
+// offline. Such a node must delete the files granted to its services before it acknowledges the map,
+// because the master relies on the acknowledgement and does not check those files separately.
 func (m *member) isDeparting(v *candmap.View) bool {
 	if !v.Complete() {
 		return false

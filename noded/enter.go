@@ -41,8 +41,8 @@ func (d *Daemon) newInstaller() *entry.Installer {
 	})
 }
 
-// inTurn keeps others from changing what this machine belongs to while h does.
-// Meanwhile noded status shows the phase.
+// inTurn wraps h so that it runs while holding Daemon.turn, the lock for changing this machine's
+// cluster membership. While h runs, "noded status" can show phase as the machine's state.
 func inTurn[T, R any](d *Daemon, phase string, h func(context.Context, *T) (R, error)) func(context.Context, *T) (any, error) {
 	return func(ctx context.Context, req *T) (any, error) {
 		end, err := d.begin(phase)
@@ -54,7 +54,8 @@ func inTurn[T, R any](d *Daemon, phase string, h func(context.Context, *T) (R, e
 	}
 }
 
-// serveRestore takes no turn for a dry run, which changes nothing.
+// serveRestore restores a cluster from a backup. A dry run changes nothing, so it skips the lock on
+// membership changes.
 func (d *Daemon) serveRestore(ctx context.Context, r *rpc.RestoreRequest) (any, error) {
 	if r.DryRun {
 		return d.entry.Restore(ctx, r)
@@ -62,33 +63,39 @@ func (d *Daemon) serveRestore(ctx context.Context, r *rpc.RestoreRequest) (any, 
 	return inTurn(d, "initializing", d.entry.Restore)(ctx, r)
 }
 
-// contactLimit bounds how long a join waits for the keyserver to hear of it.
+// contactLimit is how long a join waits for the master to learn that this node has joined.
 const contactLimit = 5 * time.Second
 
-// reachLimit bounds how long a join waits for a call of the master.
+// reachLimit is how long a join waits for an incoming call from the master, which proves that the new
+// node is reachable.
 const reachLimit = 15 * time.Second
 
-// join returns when the keyserver knows that this node has joined, so that the
-// administrator's next change waits for this node too, and the services of this
-// node have their grants. If that takes longer it goes on by itself: the node is a
-// member already. With the parameter await it also waits for a call of the master.
+// join makes this machine a node of an existing cluster. It then waits until the master knows that the
+// node has joined, so that the administrator's next change waits for this node too. It also waits until
+// the node's services have the files of their grants.
+//
+// If a wait times out, the join still succeeds, and the work continues in the background. With the
+// query parameter "await", join also waits for an incoming call from the master.
 func (d *Daemon) join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, error) {
 	reply, err := d.entry.Join(ctx, r)
 	m := d.runningMember()
 	if err != nil || m == nil {
 		return reply, err
 	}
-	if reply.Version.IsZero() { // it had joined before
+	if reply.Version.IsZero() { // the machine had already joined earlier
 		reply.Version = m.keeper.View().At()
 	}
+
 	reach, cancel := slack.WithTimeout(ctx, reachLimit)
 	defer cancel()
 	m.awaitContact(ctx)
 	reply.Lacks = strings.Join(m.awaitGrants(ctx), "\n")
+
 	if n := m.self(); n != nil && rpc.LocalQuery(ctx, "await") != "" && !m.isMaster() && !m.callers.awaitReached(reach, m.readLease()) {
 		reply.Unreached = netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)
 		reply.Ports = n.Ports
 	}
+
 	return reply, nil
 }
 
@@ -102,8 +109,8 @@ func (r *running) awaitContact(ctx context.Context) {
 	}
 }
 
-// firstKey makes root's SSH key for a new node: as a new cluster wants it, or one
-// of the default kind.
+// firstKey creates root's SSH key for a new node. When a cluster is being created, init specifies the
+// key's type and storage. If init is nil, the defaults apply.
 func (d *Daemon) firstKey(ctx context.Context, node cluster.NodeID, init *rpc.InitRequest) (cluster.SSHKey, error) {
 	if init == nil {
 		return d.keys.Ensure(node)
@@ -115,9 +122,9 @@ func (d *Daemon) firstKey(ctx context.Context, node cluster.NodeID, init *rpc.In
 	return d.keys.Create(ctx, rpc.SSHKeyOrder{SSHKeySpec: spec, Storage: cmp.Or(init.SSHKeyStorage, cluster.StorageFile)}, node)
 }
 
-// insteadOfAnew says what to do on a machine that is to become a node, and is one
-// already. It never leads to the loss of one that is well. The machine may be a copy of
-// the node, so no command for the master has the node's name.
+// insteadOfAnew returns the hint for a user who tries to make this machine a node although it already
+// is one. Following the hint must not destroy a healthy node. This machine may be a clone, so commands
+// suggested for the master omit the node's name, which would refer to the original.
 func (d *Daemon) insteadOfAnew(id *identity.Identity) string {
 	m := d.runningMember()
 	switch {

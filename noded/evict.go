@@ -20,7 +20,8 @@ func (m *member) openEvictions() (err error) {
 	return err
 }
 
-// serveEvict evicts a candidate on this node, for local root, or takes it back.
+// serveEvict handles "noded evict": it makes this node refuse calls from a master candidate, or accept
+// them again if r.Undo is set.
 func (d *Daemon) serveEvict(ctx context.Context, r *rpc.EvictRequest) (any, error) {
 	m, err := d.serving()
 	switch {
@@ -41,8 +42,8 @@ func (d *Daemon) serveEvicted(context.Context, *struct{}) (any, error) {
 	return rpc.EvictReply{Evicted: m.evicted.List()}, nil
 }
 
-// enforceEvictions closes the connections of who is evicted, here and in
-// masterd. What is told of masterd is told again when it starts.
+// enforceEvictions closes the connections of evicted nodes, both in noded and in the local masterd. A
+// masterd that starts later is sent the evictions again.
 func (m *member) enforceEvictions(ctx context.Context) error {
 	v := m.keeper.View()
 	if err := m.server.Revoke(v, v); err != nil {

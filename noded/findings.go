@@ -5,7 +5,8 @@ import (
 	"rolekey/internal/finding/textform"
 )
 
-// describeError returns a finding about this machine, for its own root.
+// describeError returns a finding of severity Error about this machine, to be shown to the local
+// administrator.
 func describeError(code finding.Code, text string, remedies ...finding.Remedy) finding.Finding {
 	return finding.Finding{Code: code, Severity: finding.Error, Text: text, Remedies: remedies}
 }
@@ -18,7 +19,8 @@ func describeErrors(code finding.Code, texts ...string) (list finding.List) {
 	return list
 }
 
-// formatProblems returns findings as the lines that the released members hold. The result is never nil.
+// formatProblems formats each finding and its remedies as one line, for the plain-text problem fields
+// that replies keep for compatibility. The result is never nil.
 func formatProblems(list finding.List) []string {
 	lines := make([]string, len(list))
 	for i, f := range list {

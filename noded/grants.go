@@ -16,24 +16,26 @@ import (
 	"rolekey/rpc"
 )
 
-// The files of the node folder that belong to grants.
+// Files in the node directory that track grants, which supply services with certificates and secrets.
 const (
-	grantsFile = "grants.json" // what the files of services follow
-	unitsFile  = "units.json"  // the units to reload
+	grantsFile = "grants.json" // records the grants for which the services' files were written
+	unitsFile  = "units.json"  // records the systemd units that need a reload
 )
 
-// grantsTime is how long a join waits for the grants of the new node.
+// grantsTime is how long a join waits for the new node's services to receive the files of their grants.
 const grantsTime = 15 * time.Second
 
-// settleTime is how long a node waits at most before it tells the master how its grants are.
+// settleTime is the longest that settleGrants waits for grants to be applied before it reports their
+// state to the master.
 const settleTime = 50 * time.Second
 
 func (m *machine) grantFiles() (*grantfiles.Store, error) {
 	return grantfiles.Open(grantfiles.Config{Dir: m.cfg.Paths.GrantsDir(), Step: m.step})
 }
 
-// prepareGrants makes what gives the services of this node their files. Whatever is wrong with
-// the disk, the node must serve: the follower tries again, and reports it.
+// prepareGrants creates the components that write the files granted to this node's services and reload
+// their units. Disk errors are only logged, because the node must start regardless. The
+// services.Follower retries later and reports the problem.
 func (m *member) prepareGrants() {
 	files, err := m.grantFiles()
 	if err != nil {
@@ -69,13 +71,14 @@ func (m *member) prepareGrants() {
 	})
 }
 
-// wantGrants returns what the map in force says about the services of this node. A node that was
-// removed, or admitted anew, gets nothing.
+// wantGrants returns the grants that the current map and roster assign to this node's services. The
+// list is empty if the node was removed, or re-added with another incarnation.
 func (m *member) wantGrants() services.Want {
 	v := m.keeper.View()
 	if !v.Complete() {
 		return services.Want{}
 	}
+
 	w := services.Want{Known: true, Master: v.Map.Master}
 	if s := v.Roster.Settings(); s != nil {
 		w.Trust = s.Grants
@@ -86,6 +89,7 @@ func (m *member) wantGrants() services.Want {
 	if id, err := m.certs.Caller.Identify(); err == nil {
 		w.Caller = id.Digest
 	}
+
 	return w
 }
 
@@ -99,7 +103,8 @@ func (m *member) askRestartTurn(ctx context.Context, r rpc.RestartTurnRequest) (
 	return reply, err
 }
 
-// findPlace returns the position of this node in the roster, from 0 to 1.
+// findPlace returns this node's relative position in the roster, from 0 (first) to 1 (last). It returns
+// 1 if the roster is incomplete.
 func (m *member) findPlace() float64 {
 	v := m.keeper.View()
 	if !v.Complete() {
@@ -110,7 +115,7 @@ func (m *member) findPlace() float64 {
 	return float64(max(n, 0)) / float64(max(len(nodes)-1, 1))
 }
 
-// grantMaster asks the master's masterd.
+// grantMaster implements services.Master by calling masterd on the master node.
 type grantMaster struct{ m *member }
 
 // Grants implements services.Master.
@@ -125,14 +130,16 @@ func (g grantMaster) Certificates(ctx context.Context, master cluster.NodeID, r 
 	return reply, err
 }
 
-// awaitGrants returns what the services of a new node lack, and why.
+// awaitGrants waits up to grantsTime for a new node's services to receive their files. It returns
+// messages that say what is still missing, and why.
 func (r *running) awaitGrants(ctx context.Context) (lacks []string) {
 	ctx, cancel := context.WithTimeout(ctx, grantsTime)
 	defer cancel()
 	return r.grants.Await(ctx)
 }
 
-// settleGrants tells the master whether the services of this node have what the map says.
+// settleGrants handles the master's query whether this node's services have the files that the map
+// grants them. It first waits for pending updates, for the requested time but at most settleTime.
 func (m *member) settleGrants(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.GrantsSettleRequest
 	if err := q.Decode(&req); err != nil {
@@ -141,12 +148,14 @@ func (m *member) settleGrants(ctx context.Context, q *rpc.Request) (any, error) 
 	if req.WaitMS < 0 {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "wait_ms is negative")
 	}
+
 	wait := settleTime
 	if ms := settleTime.Milliseconds(); req.WaitMS < ms {
 		wait = time.Duration(req.WaitMS) * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+
 	report := m.grants.Settle(ctx, req)
 	if req.SendTrust {
 		report.Authorities = m.grants.FindTrust(req.Trust)
@@ -154,7 +163,7 @@ func (m *member) settleGrants(ctx context.Context, q *rpc.Request) (any, error) 
 	return report, nil
 }
 
-// dropGrants removes the files of all services, because this machine leaves its cluster.
+// dropGrants removes all files granted to services. It is called when this machine leaves its cluster.
 func (m *machine) dropGrants() error {
 	files, err := m.grantFiles()
 	return errors.Join(err, files.RemoveAll())

@@ -15,11 +15,12 @@ import (
 	"rolekey/rpc"
 )
 
-// noded deny, noded check and noded leave work without a master, so they read the node's report
-// themselves.
+// The commands "noded deny", "noded check" and "noded leave" must work without a master. So the
+// functions in this file evaluate the node's access report locally, which is otherwise the master's
+// job.
 
-// findAccessDespite lists the ways in which denied keys may still work on this node, and warns of the
-// checks that gave no answer.
+// findAccessDespite returns, as problems, the ways in which the keys denied by d may still work on this
+// node. warnings lists the checks that could not be completed.
 func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) (problems, warnings finding.List) {
 	r := m.reportAccess(ctx, accessquery.Query{Again: true, Keys: d.Keys})
 	for _, f := range describeErrors("not-listed", keysearch.FormatNotes(slices.Concat(r.Search.Unchecked, r.Logins.Unchecked))...) {
@@ -94,19 +95,21 @@ func findDeniedSessions(r rpc.LoginsReport, d rpc.Denial) (problems finding.List
 	return problems
 }
 
-// addInventory adds sshd's listeners and root's sessions to the result of noded check. A lost key that
-// sshd accepts for an unknown reason is a fault.
+// addInventory adds sshd's listening addresses and root's sessions to the reply of "noded check". It
+// fails the check if sshd accepts a revoked key for an unknown reason.
 func (m *member) addInventory(ctx context.Context, reply *rpc.CheckReply) {
 	set, err := m.sshd.Settings(ctx)
 	if err != nil {
-		return // the reply has it
+		return // reply already contains this error
 	}
+
 	r := m.reportAccess(ctx, accessquery.Query{Again: true})
-	endpoints, _ := m.sshd.ListEndpoints(ctx, set) // the report has the error
+	endpoints, _ := m.sshd.ListEndpoints(ctx, set) // the access report r includes any error
 	for _, e := range endpoints {
 		reply.Inventory = append(reply.Inventory, "sshd listens at "+e.Name)
 	}
 	reply.Inventory = slices.Concat(reply.Inventory, r.RootKeys.Sources, r.RootKeys.Problems, m.describeSessions(r.Logins), r.Search.Notes)
+
 	for _, o := range r.ListUnexplainedOffers() {
 		f := describeError("check-sshd", fmt.Sprintf("sshd at %s accepts the revoked key %s", o.AcceptedBy, o.Key), adviseOnAccepted)
 		reply.OK = false
@@ -116,12 +119,14 @@ func (m *member) addInventory(ctx context.Context, reply *rpc.CheckReply) {
 	}
 }
 
-// describeSessions returns a line for each connection of root, and for each session that has outlived its own.
+// describeSessions returns a human-readable line for each of root's SSH connections, for each session
+// whose processes have outlived its connection, and for each problem in r.
 func (m *member) describeSessions(r rpc.LoginsReport) (lines []string) {
 	describeOwner := func(key, method string) string {
 		o := findKeyOwner(m.view(), key)
 		return cmp.Or(o.Person, string(o.Node), key, method, "unknown key")
 	}
+
 	for _, c := range slices.Concat(r.Connections, r.Unfinished) {
 		lines = append(lines, fmt.Sprintf("connection from %s since %s, process %d: %s",
 			c.DescribeOrigin(), c.Since.Format(time.RFC3339), c.PID, describeOwner(c.Key, c.Method)))
@@ -132,10 +137,12 @@ func (m *member) describeSessions(r rpc.LoginsReport) (lines []string) {
 	for _, c := range r.Unchecked {
 		lines = append(lines, "processes of sessions were not checked: "+c.Reason)
 	}
+
 	return append(lines, r.Problems...)
 }
 
-// adviseStop returns the command that ends what a session has left running, and nothing of Ganeti's.
+// adviseStop returns a shell command that stops the processes left running by an SSH session, without
+// stopping Ganeti's daemons or instances.
 func adviseStop(l rpc.Leftover) string {
 	if l.HasGaneti || l.HasPanes || l.Unscoped {
 		return l.FormatKill()
@@ -143,8 +150,10 @@ func adviseStop(l rpc.Leftover) string {
 	return "systemctl stop session-" + l.Session + ".scope"
 }
 
-// mayBeDenied reports whether a connection may have been made with a denied key. One that began
-// after the denial counts if sshd names the key: another line may have let it in.
+// mayBeDenied reports whether connection c may have been authenticated with a key that d denies. If the
+// key or a set of possible keys is known, that decides, even for a connection made after the denial:
+// another authorized_keys line may have admitted it. If nothing is known, connections that began before
+// the denial are suspect.
 func mayBeDenied(c rpc.SSHConnection, d rpc.Denial) bool {
 	switch {
 	case c.Key != "" || c.Method != "":
@@ -155,20 +164,24 @@ func mayBeDenied(c rpc.SSHConnection, d rpc.Denial) bool {
 	return !c.Since.After(d.Since)
 }
 
-// serveLocalRootKeys answers "rolekey ganeti", which asks before the machine has joined, too.
+// serveLocalRootKeys reports root's authorized keys and key files to "rolekey ganeti". It also works
+// before the machine has joined a cluster.
 func (d *Daemon) serveLocalRootKeys(ctx context.Context, r *rpc.LocalRootKeysRequest) (any, error) {
 	ctx, cancel := detachCheck(ctx)
 	defer cancel()
+
 	set, err := d.sshd.Current(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	files := d.sshFiles(identity.Identity{}, d.audit)
 	if m := d.runningMember(); m != nil {
 		files = m.ssh
 	}
+
 	reply := rpc.LocalRootKeysReply{RootKeysReply: files.RootKeys(ctx), Files: set.ReadOrder(), Offers: keysearch.OfferOnce(ctx, d.sshd, r.Offer)}
-	reply.Emergency, _ = files.ListEmergencyKeys(ctx, set) // Problems names unreadable files
+	reply.Emergency, _ = files.ListEmergencyKeys(ctx, set) // reply.Problems already lists unreadable files
 	for _, f := range set.Targets {
 		reply.Written = append(reply.Written, f.Path)
 	}

@@ -13,15 +13,18 @@ import (
 	"rolekey/rpc"
 )
 
-// keyGuard lets masterd replace a candidate's keys only after the map, roster and authorities that belong to
-// the new keys are on disk. A full disk may have no room for those, but still let the old keys be
-// destroyed. After a restart, the saved map would list only keys that the candidate no longer has.
+// keyGuard lets masterd replace a candidate's keys only after the map, roster and CA certificates that
+// go with the new keys are on disk. On a full disk, saving those files could fail while destroying the
+// old keys succeeds. After a restart, the saved map would then list only keys that the candidate has
+// destroyed.
 type keyGuard struct {
 	rolekeys.Masterd
 	m *member
 }
 
-// CreateKeys implements rolekeys.Masterd. The master repeats an order that is refused as busy.
+// CreateKeys implements rolekeys.Masterd. On a candidate, it fails with CodeBusy while the map, the CA
+// certificates or (during a renewal) the roster still need to be saved. The master retries after that
+// error.
 func (g keyGuard) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
 	unsaved := ""
 	switch v := g.m.view(); {
@@ -30,13 +33,14 @@ func (g keyGuard) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.C
 		unsaved = "map " + v.At().String()
 	case !g.areRootsSaved():
 		unsaved = g.m.cfg.Paths.CACert()
-	case len(v.Map.Candidate(g.m.id.Node).Client) > 1 && !g.isRosterSaved(v): // during a renewal
+	case len(v.Map.Candidate(g.m.id.Node).Client) > 1 && !g.isRosterSaved(v): // several certificates mean a renewal is in progress
 		unsaved = "the roster"
 	}
 	if unsaved != "" {
 		return rpc.CandidateKeys{}, cluster.Errorf(cluster.CodeBusy, "this candidate keeps its keys until it has saved %s", unsaved).
 			WithHint("check whether its disk is full")
 	}
+
 	return g.Masterd.CreateKeys(ctx, r)
 }
 
@@ -49,7 +53,8 @@ func (g keyGuard) isEntrySaved(v *candmap.View) bool {
 	return len(saved) > 0 && !listsOtherKeys(saved[0], v.Map.Candidate(g.m.id.Node))
 }
 
-// listsOtherKeys reports whether a map has the candidate, but with other certificates or another signing key.
+// listsOtherKeys reports whether m lists candidate c with different certificates or a different signing
+// key.
 func listsOtherKeys(m *candmap.Map, c *candmap.Candidate) bool {
 	return slices.ContainsFunc(m.Candidates, func(listed candmap.Candidate) bool {
 		hasSameKeys := slices.Equal(listed.Client, c.Client) && bytes.Equal(listed.Signing, c.Signing)
@@ -57,7 +62,8 @@ func listsOtherKeys(m *candmap.Map, c *candmap.Candidate) bool {
 	})
 }
 
-// areRootsSaved reports whether the authorities on disk are those that this node trusts.
+// areRootsSaved reports whether the CA certificates on disk match those that this node currently
+// trusts.
 func (g keyGuard) areRootsSaved() bool {
 	text, err := os.ReadFile(g.m.cfg.Paths.CACert())
 	if err != nil {
@@ -67,7 +73,8 @@ func (g keyGuard) areRootsSaved() bool {
 	return err == nil && bytes.Equal(saved.Encode(), g.m.certs.Roots().Encode())
 }
 
-// isRosterSaved reports whether the roster on disk is that of v. A candidate names it there after the sync.
+// isRosterSaved reports whether v's roster is safely on disk. Comparing the stored hash is enough,
+// because a candidate writes that hash only after it has synced the roster's files.
 func (g keyGuard) isRosterSaved(v *candmap.View) bool {
 	saved, err := candmap.OpenFileStore(g.m.cfg.Paths.MapDir()).Load()
 	return err == nil && v.Complete() && saved.Roster == v.Roster.Hash()

@@ -18,55 +18,62 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Limits of the question whether root's authorized keys can be written.
+// Limits for the probe that tests whether root's authorized keys files are writable.
 const (
-	keyProbePatience = 200 * time.Millisecond // then the caller gets the previous answer
+	keyProbePatience = 200 * time.Millisecond // how long to wait for a probe before using the previous result
 	maxKeyProblem    = 500
 )
 
-// keyHealth knows whether noded can write root's authorized keys. It probes the files only
-// when somebody asks, and a disk that hangs does not hold the caller.
+// keyHealth caches whether noded can write root's authorized keys files. The files are probed on demand
+// in a separate goroutine, so that a hung disk does not block the caller.
 type keyHealth struct {
 	wanted  chan struct{}
 	probed  wake.Bell
 	problem atomic.Pointer[string]
 
-	emergencyKeys atomic.Pointer[[]string] // as in readiness.Node
-	account       atomic.Pointer[string]   // as in readiness.Node; nil: not known
+	emergencyKeys atomic.Pointer[[]string] // fingerprints of root's emergency keys; nil if unknown
+	account       atomic.Pointer[string]   // name of the account that people log in to; nil if unknown
 }
 
 // answerKeyProbes probes the key files each time that findKeyProblem asks for it.
 func (m *member) answerKeyProbes(ctx context.Context) error {
 	m.probeEmergencyKey(ctx)
+
 	for {
 		select {
 		case <-m.keyHealth.wanted:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+
 		var problem string
 		if err := task.Contain(func() error { return m.checkKeyFiles(ctx) }); err != nil {
 			problem = safetext.Shorten(err.Error(), maxKeyProblem)
 		}
 		m.keyHealth.problem.Store(&problem)
+
 		m.probeEmergencyKey(ctx)
 		m.keyHealth.probed.Ring()
 	}
 }
 
-// probeEmergencyKey notes the account, and its emergency keys.
+// probeEmergencyKey records in m.keyHealth the name of the managed SSH account and its emergency keys,
+// which give access independently of the cluster.
 func (m *member) probeEmergencyKey(ctx context.Context) {
 	if !sshd.Managed(m.view()) {
 		return
 	}
+
 	ctx, cancel := detachCheck(ctx)
 	defer cancel()
+
 	var found *[]string
-	_ = task.Contain(func() error { // after an error it is not known
+	_ = task.Contain(func() error { // on error, found stays nil, which means unknown
 		set, err := m.sshd.Settings(ctx)
 		if err != nil {
 			return err
 		}
+
 		m.keyHealth.account.Store(new(cmp.Or(nameSharedAccount(set.Account), "root")))
 		if keys, isCertain := m.ssh.ListEmergencyKeys(ctx, set); isCertain {
 			found = new(slices.Clone(keys[:min(len(keys), readiness.MaxEmergencyKeys)]))
@@ -76,7 +83,8 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 	m.keyHealth.emergencyKeys.Store(found)
 }
 
-// nameSharedAccount returns the name of an account that needs sudo, and "" for the daemon's own.
+// nameSharedAccount returns a's name if it is a shared login account, from which people use sudo. It
+// returns "" if a is the account that noded runs as, normally root.
 func nameSharedAccount(a sshkeys.Account) string {
 	if a.UID == os.Geteuid() {
 		return ""
@@ -86,7 +94,8 @@ func nameSharedAccount(a sshkeys.Account) string {
 
 func (h *keyHealth) getAccount() string { return *cmp.Or(h.account.Load(), new("")) }
 
-// reportReadiness returns the result of the last probe, and a candidate's last backup.
+// reportReadiness reports how well this node is prepared for an emergency: the emergency keys found by
+// the last probe and, on a candidate, the last backup.
 func (m *member) reportReadiness() readiness.Node {
 	r := readiness.Node{EmergencyKeys: m.keyHealth.emergencyKeys.Load(), Account: m.keyHealth.getAccount()}
 	if r.EmergencyKeys != nil {
@@ -98,11 +107,12 @@ func (m *member) reportReadiness() readiness.Node {
 	return r
 }
 
-// findKeyProblem returns why noded cannot write root's authorized keys, or "".
+// findKeyProblem triggers a probe of root's authorized keys files and returns the reason why noded
+// cannot write them, or "" if it can.
 func (m *member) findKeyProblem(ctx context.Context) string {
 	probed := m.keyHealth.probed.Wait()
 	wake.Poke(m.keyHealth.wanted)
-	_ = wake.Pause(ctx, slack.Add(keyProbePatience), probed) // the previous answer is returned then
+	_ = wake.Pause(ctx, slack.Add(keyProbePatience), probed) // on timeout, fall back to the previous result
 	return m.keyHealth.recallProblem()
 }
 
@@ -113,7 +123,8 @@ func (h *keyHealth) recallProblem() string {
 	return ""
 }
 
-// findKeyProblem returns why this daemon cannot write root's authorized keys, or "".
+// findKeyProblem returns the reason why noded cannot write root's authorized keys. It returns "" if
+// there is no problem, or if the node has no map.
 func (d *Daemon) findKeyProblem() string {
 	if m := d.runningMember(); m != nil && m.view().Map != nil {
 		return m.findKeyProblem(context.Background())
@@ -127,16 +138,19 @@ func (m *member) checkKeyFiles(ctx context.Context) error {
 	if !sshd.Managed(m.view()) {
 		return nil
 	}
+
 	ctx, cancel := detachCheck(ctx)
 	defer cancel()
 	set, err := m.sshd.Settings(ctx)
 	if err != nil {
 		return err
 	}
+
 	for _, f := range set.Targets {
 		if err := machinecheck.ProbeKeyFile(f); err != nil {
 			return err
 		}
 	}
+
 	return m.ssh.LastError()
 }

@@ -27,8 +27,8 @@ func (m *member) openCertificates() (err error) {
 	return err
 }
 
-// askCertificate calls the master's masterd, and keeps the gossip keys that come
-// with every answer.
+// askCertificate sends req to the master and returns the certificate from its reply. It also stores the
+// gossip encryption keys, which every reply includes.
 func (m *member) askCertificate(ctx context.Context, req rpc.CertificateRequest) ([]byte, error) {
 	v := m.keeper.View()
 	if v.Map == nil || v.Map.Master.IsZero() {
@@ -54,11 +54,11 @@ func (m *member) newRoleKeys() *rolekeys.Keys {
 		FileTime:    m.cfg.FileTime,
 		Log:         m.log,
 		Audit:       m.auditKeys,
-		Changed:     m.news.Ring, // the configuration of ssh names the keys
+		Changed:     m.news.Ring, // triggers an update of ssh's client configuration, which lists the keys
 	})
 }
 
-// newHosts returns what tells the master about changes of this machine's sshd.
+// newHosts returns the watcher that reports changes of sshd's host keys and port to the master.
 func (m *member) newHosts() *hostkeys.Watch {
 	return hostkeys.New(hostkeys.Config{
 		ID:    m.id,
@@ -73,7 +73,8 @@ func (m *member) newHosts() *hostkeys.Watch {
 	})
 }
 
-// tellHosts sends a statement about sshd to the master.
+// tellHosts sends the master a signed report of this node's SSH host keys and port, and returns the
+// master's verdict.
 func (m *member) tellHosts(ctx context.Context, master cluster.NodeID, s pki.SignedHosts) (verdict string, err error) {
 	var reply rpc.HostKeysReply
 	err = m.client.Call(ctx, masterdOf(master), rpc.MethodHostKeys, "", s, &reply)

@@ -22,9 +22,9 @@ import (
 	"rolekey/rpc"
 )
 
-// leaveCluster takes this machine out of its cluster, whatever the cluster thinks:
-// local root decides. It removes the identity last, so that running it again
-// completes it.
+// leaveCluster handles "noded leave", which takes this machine out of its cluster. The local
+// administrator does not need the cluster's consent for that. The node's identity is removed last, so
+// that an interrupted leave can be completed by running it again.
 func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, error) {
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
 	if err != nil {
@@ -60,7 +60,8 @@ func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, er
 	return reply, nil
 }
 
-// previewLeave says what leaving would do to the SSH keys of the administrators.
+// previewLeave reports what leaving the cluster would do to the administrators' SSH keys on this
+// machine.
 func (d *Daemon) previewLeave(ctx context.Context, _ *struct{}) (any, error) {
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
 	if err != nil {
@@ -72,11 +73,13 @@ func (d *Daemon) previewLeave(ctx context.Context, _ *struct{}) (any, error) {
 }
 
 func (d *Daemon) findSharedAccount() string {
-	account, _ := d.sshd.Account() // leaving reports the error
+	account, _ := d.sshd.Account() // the leave operation itself reports this error
 	return nameSharedAccount(account)
 }
 
-// leaveAgain serves a machine that is in no cluster. It may still have keys of administrators.
+// leaveAgain handles "noded leave" on a machine that is not in a cluster. If r.DeleteAdminKeys is set,
+// it deletes the administrators' SSH keys that an earlier leave has kept. If there is nothing to do, it
+// returns an error.
 func (d *Daemon) leaveAgain(ctx context.Context, r *rpc.LeaveRequest) (rpc.LeaveReply, error) {
 	if r.DeleteAdminKeys {
 		if reply, found, err := d.sshFiles(identity.Identity{}, d.audit).DeleteKept(ctx); found || err != nil {
@@ -89,9 +92,11 @@ func (d *Daemon) leaveAgain(ctx context.Context, r *rpc.LeaveRequest) (rpc.Leave
 
 func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKeys bool) (reply rpc.LeaveReply, err error) {
 	defer d.shutDown()()
+
 	if err := d.destroyKeys(ctx); err != nil {
 		return reply, err
 	}
+
 	if id != nil {
 		reply, err = d.sshFiles(*id, d.audit).Leave(ctx, deleteAdminKeys)
 	} else if deleteAdminKeys {
@@ -100,16 +105,18 @@ func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKe
 	if err != nil {
 		return reply, fmt.Errorf("take the cluster out of SSH's files: %w", err)
 	}
+
 	if err := masterip.Release(d.cfg.Kernel, d.file(addressNote)); err != nil {
 		return reply, err
 	}
 	if err := (ssconf.Dir{Path: d.cfg.Paths.SSConf}).Remove(); err != nil {
 		return reply, err
 	}
+
 	return reply, d.entry.Erase()
 }
 
-// destroyKeys destroys the keys of this node's role, and what its services got by grants.
+// destroyKeys destroys the private keys of this node's role, and the files granted to its services.
 func (d *Daemon) destroyKeys(ctx context.Context) error {
 	if err := d.masterd.Forget(ctx); err != nil {
 		return err
@@ -128,17 +135,20 @@ func (d *Daemon) destroyRoleKeys(ctx context.Context) error {
 	return err
 }
 
-// leaveAsk bounds the question to the other candidates whether this one is still
-// needed.
+// leaveAsk is the timeout for checking with the other candidates, before leaving, whether this node is
+// still a candidate.
 const leaveAsk = 3 * time.Second
 
-// mayLeave refuses where the cluster counts on this node: a master candidate
-// holds the cluster's state, and may hold the last copy of it. A node that was
-// removed or demoted a moment ago hears it here.
+// mayLeave returns an error if this node is a master candidate, because it may then hold the last copy
+// of the cluster's state. It first fetches the newest map from the other candidates, so that a node
+// that was just removed or demoted is allowed to leave.
 func (d *Daemon) mayLeave(ctx context.Context, id *identity.Identity) error {
-	if err := d.needsUpgrade(ctx); err != nil { // this release cannot tell what would be lost
+	if err := d.needsUpgrade(ctx); err != nil {
+		// The state was written by a newer release, so this release cannot tell what leaving would
+		// destroy.
 		return err
 	}
+
 	m := d.runningMember()
 	if m == nil {
 		if !atomicfile.Exists(d.cfg.Paths.CandidateCert()) {
@@ -148,6 +158,7 @@ func (d *Daemon) mayLeave(ctx context.Context, id *identity.Identity) error {
 			"and does not run: the last copy of that cluster's state may lie here", id.Cluster).
 			WithHint("noded status says why it does not run; to destroy all of it: noded leave --yes-do-it")
 	}
+
 	if !m.candidate(m.keeper.View()) {
 		return nil
 	}
@@ -162,8 +173,8 @@ func notLeaving(format string, args ...any) *cluster.Error {
 	return cluster.Errorf(cluster.CodeConflict, format, args...)
 }
 
-// askCandidates pulls from all other candidates at once. It tells how many
-// answered, and whether one of them says that this node was removed.
+// askCandidates fetches the newest map from all other candidates in parallel. It returns how many of
+// them answered successfully, and whether any reported that this node was removed.
 func (m *member) askCandidates(ctx context.Context) (answered int, dropped bool) {
 	ctx, cancel := slack.WithTimeout(ctx, leaveAsk)
 	defer cancel()
@@ -176,7 +187,8 @@ func (m *member) askCandidates(ctx context.Context) (answered int, dropped bool)
 	return answered, dropped
 }
 
-// explainNeed says what would be lost, and what to do instead.
+// explainNeed returns the error that stops a candidate from leaving. The error explains what would be
+// lost and what to do instead. answered is the number of other candidates that responded.
 func (m *member) explainNeed(answered int) error {
 	held := m.keeper.View().Map
 	others := []string{}
@@ -185,6 +197,7 @@ func (m *member) explainNeed(answered int) error {
 			others = append(others, string(c.Name))
 		}
 	}
+
 	is := fmt.Sprintf("%s is a master candidate by map %s", m.name(), held.At())
 	switch {
 	case len(others) == 0:
@@ -200,7 +213,8 @@ func (m *member) explainNeed(answered int) error {
 	}
 }
 
-// howToGoOn is for a candidate whose cluster has no majority.
+// howToGoOn returns advice for the administrator of a candidate whose cluster has lost the majority of
+// its voters.
 func (m *member) howToGoOn() string {
 	if v := m.keeper.View(); v.Map != nil && v.Map.Recovery.Threshold == 0 {
 		return "bring the other candidates back: without a recovery key, this cluster cannot continue without them"

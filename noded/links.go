@@ -17,26 +17,27 @@ import (
 	"rolekey/rpc"
 )
 
-// logCallsOutlive is logged when a revocation has stopped waiting for calls.
+// logCallsOutlive is the message logged when noded gives up waiting for a revoked peer's calls to
+// finish.
 const logCallsOutlive = "calls of a revoked peer still run"
 
-// links are the connections with other nodes, in both directions, and what decides
-// about them.
+// links holds the RPC server and client that connect this node to others, and the state used to
+// authenticate and authorize those connections.
 type links struct {
 	certs   *identity.Certificates
 	terms   *rpc.TermFile
 	evicted *evict.Evictions
-	server  *rpc.Server // nil until the member is open
+	server  *rpc.Server // nil until member.open has run
 	client  *rpc.Client
 
-	undone atomic.Bool // calls of a revoked peer still ran at the last look
+	undone atomic.Bool // a revoked peer's calls were still running at the last check
 }
 
-// revoke closes the connections of all whose tier changed between two views, in both
-// directions, and waits for their handlers in flight.
+// revoke closes the incoming and outgoing connections of every peer whose tier (privilege level)
+// differs between old and next, and waits for those peers' running calls.
 func (l *links) revoke(old, next *candmap.View, log *zap.Logger) {
 	if l.server == nil {
-		return // the first map, before anything is served
+		return // the initial map is loaded before the server exists
 	}
 	err := l.server.Revoke(old, next)
 	l.undone.Store(err != nil)
@@ -46,7 +47,8 @@ func (l *links) revoke(old, next *candmap.View, log *zap.Logger) {
 	l.client.Recheck()
 }
 
-// finishRevoke looks again for calls that outlived their revocation.
+// finishRevoke waits again for the calls of revoked peers, if revoke gave up on any. It returns an
+// error if some are still running.
 func (l *links) finishRevoke(next *candmap.View) error {
 	if !l.undone.Load() {
 		return nil
@@ -58,8 +60,9 @@ func (l *links) finishRevoke(next *candmap.View) error {
 	return nil
 }
 
-// followRoots trusts the authorities that the roster names. Callers whose
-// certificate is of an authority that was not trusted before connect anew.
+// followRoots makes this node trust the CA certificates listed in v's roster. If they have changed, it
+// disconnects peers whose CA was untrusted when they connected, so that they reconnect and are verified
+// again.
 func (l *links) followRoots(v *candmap.View) error {
 	changed, err := l.certs.FollowRoots(v)
 	if changed && l.server != nil {
@@ -70,18 +73,20 @@ func (l *links) followRoots(v *candmap.View) error {
 
 func (l *links) close() error { return errors.Join(l.server.Close(), l.client.Close()) }
 
-// nodedOf is the noded of a node.
+// nodedOf returns the RPC target for noded on the given node.
 func nodedOf(id cluster.NodeID) rpc.Target { return rpc.Target{Node: id, Daemon: rpc.Noded} }
 
-// masterdOf is the masterd of a candidate.
+// masterdOf returns the RPC target for masterd on the given candidate.
 func masterdOf(id cluster.NodeID) rpc.Target { return rpc.Target{Node: id, Daemon: rpc.Masterd} }
 
-// serve listens to other nodes. Their calls are served when run runs.
+// serve opens the RPC port and creates the server. The server does not handle calls until m.run starts
+// it.
 func (m *member) serve(ctx context.Context) error {
 	listeners, err := m.cfg.listen(ctx, m.id.Ports.Noded)
 	if err != nil {
 		return err
 	}
+
 	m.server, err = rpc.NewServer(rpc.ServerConfig{
 		Listeners:   listeners,
 		Certificate: m.certs.Server.TLS,
@@ -100,7 +105,8 @@ func (m *member) serve(ctx context.Context) error {
 	return err
 }
 
-// connect makes a client that knows other nodes by the view given.
+// connect creates an RPC client that looks up other nodes in the map and roster returned by view. hints
+// supplies additional addresses.
 func (m *member) connect(view func() *candmap.View, hints *news.Hints) (*rpc.Client, error) {
 	return rpc.NewClient(m.makeClientConfig(view, hints))
 }
@@ -119,7 +125,7 @@ func (m *member) makeClientConfig(view func() *candmap.View, hints *news.Hints) 
 	}
 }
 
-// listen opens the RPC port on the given addresses, or on all.
+// listen opens the RPC port on c.Addresses, or on all addresses if none are configured.
 func (c *Config) listen(ctx context.Context, port uint16) ([]net.Listener, error) {
 	addrs := c.Addresses
 	if len(addrs) == 0 {
@@ -127,8 +133,9 @@ func (c *Config) listen(ctx context.Context, port uint16) ([]net.Listener, error
 		if err == nil {
 			return list, nil
 		}
-		addrs = []netip.Addr{netip.IPv4Unspecified()} // a machine without IPv6
+		addrs = []netip.Addr{netip.IPv4Unspecified()} // fall back to IPv4 on a machine without IPv6
 	}
+
 	var at []netip.AddrPort
 	for _, a := range addrs {
 		at = append(at, netip.AddrPortFrom(a, port))

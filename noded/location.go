@@ -20,10 +20,11 @@ import (
 	"rolekey/rpc"
 )
 
-// instanceLimit is how long another noded may take to answer.
+// instanceLimit is the timeout for querying a noded for its instance ID.
 const instanceLimit = time.Second
 
-// hasAddress reports whether this machine has one of the addresses. In doubt it has.
+// hasAddress reports whether this machine has any of the addresses in list. It returns true if that
+// cannot be determined.
 func (m *machine) hasAddress(list ...netip.Addr) bool {
 	if m.cfg.simulated {
 		return true
@@ -32,8 +33,9 @@ func (m *machine) hasAddress(list ...netip.Addr) bool {
 	return err != nil || slices.ContainsFunc(list, func(a netip.Addr) bool { return a.IsLoopback() || slices.Contains(own, a) })
 }
 
-// listHints returns where masterd finds nodes. Behind NAT it must not call its own noded at the node's
-// address, because many routers do not send such packets back.
+// listHints returns the extra addresses at which the local masterd should look for nodes. On a
+// candidate behind NAT, they include a local address for this node, because many routers do not let a
+// machine reach itself through its public address.
 func (m *member) listHints() map[cluster.NodeID][]netip.Addr {
 	hints := map[cluster.NodeID][]netip.Addr{}
 	if n := m.self(); n != nil && m.candidate(m.view()) && !m.hasAddress(n.Addresses...) {
@@ -43,7 +45,9 @@ func (m *member) listHints() map[cluster.NodeID][]netip.Addr {
 	return hints
 }
 
-// callIfUnreached lets the master notice a copy. Gossip keeps its map fresh, so it would call only after a change.
+// callIfUnreached lets the master detect that this machine is a clone of a node. Once per lease it
+// calls a candidate, if the machine lacks the node's addresses and no candidate has called it recently.
+// Otherwise a clone would make a call only after a map change, because gossip keeps its map fresh.
 func (m *member) callIfUnreached(ctx context.Context) error {
 	for !m.cfg.simulated {
 		if err := pause(ctx, cmp.Or(m.readLease(), time.Minute), nil); err != nil {
@@ -51,7 +55,7 @@ func (m *member) callIfUnreached(ctx context.Context) error {
 		}
 		_, lately := m.callers.findReached(m.readLease())
 		if n, others := m.self(), m.feed.Sources(); !lately && n != nil && len(others) > 0 && !m.hasAddress(n.Addresses...) {
-			_, _ = m.askInstance(ctx, others[0]) // the call itself is the message
+			_, _ = m.askInstance(ctx, others[0]) // the reply is irrelevant: the peer records who called
 		}
 	}
 	return nil
@@ -65,7 +69,8 @@ func (m *member) askInstance(ctx context.Context, node cluster.NodeID) (cluster.
 	return reply.Instance, err
 }
 
-// compareWithRoster returns the warnings of noded check about this machine.
+// compareWithRoster returns warnings for "noded check" if this machine's address or SSH port differs
+// from its entry in the roster.
 func (m *member) compareWithRoster(ctx context.Context) finding.List {
 	list := m.guessMove(ctx)
 	if ports := m.listOtherSSHPorts(ctx); len(ports) > 0 {
@@ -83,13 +88,16 @@ func (m *member) compareWithRoster(ctx context.Context) finding.List {
 	return list
 }
 
-// guessMove compares this machine with its entry in the roster. The result changes no exit code.
+// guessMove returns a warning if this machine lacks the addresses in its roster entry and seems to have
+// moved or to be a clone of the node. The warning is advisory, so it does not affect a command's exit
+// code.
 func (m *member) guessMove(ctx context.Context) finding.List {
 	n := m.self()
 	if n == nil || m.hasAddress(n.Addresses...) {
 		return nil
 	}
-	if local, lately := m.callers.findReached(m.readLease()); (lately || m.isMaster()) && m.hasAddress(local) { // behind NAT
+	if local, lately := m.callers.findReached(m.readLease()); (lately || m.isMaster()) && m.hasAddress(local) {
+		// The node is reachable although it lacks the listed address, so it is behind NAT.
 		return nil
 	}
 
@@ -123,14 +131,16 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 	return finding.List{f}
 }
 
-// listOtherSSHPorts returns the ports of sshd, unless the roster has one of them.
+// listOtherSSHPorts returns the ports on which sshd listens, if none of them is this node's SSH port in
+// the roster. Otherwise it returns nil.
 func (m *member) listOtherSSHPorts(ctx context.Context) (ports []uint16) {
 	set, err := m.sshd.Settings(ctx)
 	n := m.self()
 	if err != nil || n == nil || m.cfg.simulated || !sshd.Managed(m.view()) {
 		return nil
 	}
-	endpoints, _ := keysearch.ListEndpointsNear(ctx, m.sshd, set, n.Ports.SSH) // the access report has the error
+
+	endpoints, _ := keysearch.ListEndpointsNear(ctx, m.sshd, set, n.Ports.SSH) // reportAccess reports this error
 	for _, e := range endpoints {
 		if e.Address.Port() == n.Ports.SSH {
 			return nil
@@ -142,7 +152,8 @@ func (m *member) listOtherSSHPorts(ctx context.Context) (ports []uint16) {
 	return ports
 }
 
-// servePeers takes from local root where other nodes are.
+// servePeers handles "noded peers", with which the local administrator supplies addresses of other
+// nodes.
 func (d *Daemon) servePeers(_ context.Context, r *rpc.PeersRequest) (any, error) {
 	m, err := d.serving()
 	if err != nil {
@@ -156,9 +167,9 @@ func (d *Daemon) servePeers(_ context.Context, r *rpc.PeersRequest) (any, error)
 	return m.feed.TakeHints(r)
 }
 
-// followSelf keeps the identity on disk in step with what the roster calls this
-// node and where it has it, so that both are right when the roster is lost, and
-// warns when the cluster looks for the node where it does not listen.
+// followSelf copies changes of this node's name and addresses from the roster to the identity file, so
+// that both are still correct if the roster is lost. It also prunes obsolete address hints, and logs a
+// warning if noded listens on none of its addresses in the roster. It runs until ctx ends.
 func (m *member) followSelf(ctx context.Context) error {
 	id := m.id
 	told := ""
@@ -196,18 +207,20 @@ func (m *member) followSelf(ctx context.Context) error {
 	}
 }
 
-// unheard says, for people, that this node listens at none of the addresses
-// which the roster has for it; "" if all is well.
+// unheard returns a human-readable warning if noded listens on none of the addresses that the roster
+// lists for this node. Otherwise it returns "".
 func (m *member) unheard() string {
 	n := m.self()
 	if n == nil || len(m.cfg.Addresses) == 0 {
 		return ""
 	}
+
 	for _, a := range n.Addresses {
 		if slices.Contains(m.cfg.Addresses, a) {
 			return ""
 		}
 	}
+
 	return fmt.Sprintf("this node listens at %v alone, and the cluster looks for it at %v: "+
 		"correct addresses in noded.toml and restart noded; or, "+
 		"if this machine has moved and is no copy of the node, run gnt-node modify --address on the master",

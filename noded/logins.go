@@ -14,7 +14,7 @@ import (
 	"rolekey/sshkeys"
 )
 
-// loginsFile is in the node folder. It has what noded remembers about open SSH connections.
+// loginsFile is the file in the node directory in which noded records the open SSH connections.
 const loginsFile = "logins.json"
 
 func (m *member) newSessions() *logins.Sessions {
@@ -35,7 +35,7 @@ func (m *member) newSessions() *logins.Sessions {
 	}
 
 	if m.cfg.Paths.Root != "" {
-		cfg.Local = m.cfg.Addresses // other nodes share this machine
+		cfg.Local = m.cfg.Addresses // other nodes share this machine, so watch only this node's addresses
 	}
 	if host := systemd.Open(m.cfg.Paths); host != nil {
 		cfg.Journal, cfg.Logind = host, host
@@ -50,23 +50,26 @@ func (m *member) newSessions() *logins.Sessions {
 	return sessions
 }
 
-// refreshSSHD finds each sshd, and asks those whose configuration has changed. Reports name the errors.
+// refreshSSHD discovers the running sshd instances and reads the settings of those whose configuration
+// has changed. Errors are ignored here, because access reports include them.
 func (m *member) refreshSSHD(ctx context.Context) {
 	if set, err := m.sshd.Current(ctx); err == nil {
 		_, _ = m.sshd.ListKeySources(ctx, set)
 	}
 }
 
-// watched returns whose sessions end if a key is revoked.
+// watched describes the account and the sshd whose sessions noded closes when a key is revoked.
 func (m *member) watched(ctx context.Context) (logins.SSHD, error) {
 	set, err := m.sshd.Settings(ctx)
 	if err != nil {
 		return logins.SSHD{}, err
 	}
+
 	port := m.id.Ports.SSH
 	if n := m.self(); n != nil {
 		port = n.Ports.SSH
 	}
+
 	tells, _ := m.command.Tells()
 	return logins.SSHD{
 		Account:        set.Account.Name,
@@ -78,9 +81,9 @@ func (m *member) watched(ctx context.Context) (logins.SSHD, error) {
 	}, nil
 }
 
-// settleSSH serves the master's question whether the SSH logins are decided that are
-// under way when it asks. After that the master can withdraw keys that only those
-// logins may need.
+// settleSSH handles the master's request to wait until the SSH logins that are currently in progress
+// have succeeded or failed. After that, the master can withdraw old keys that only those logins might
+// still need.
 func (m *member) settleSSH(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.SSHSettleRequest
 	if err := q.Decode(&req); err != nil {
@@ -91,15 +94,16 @@ func (m *member) settleSSH(ctx context.Context, q *rpc.Request) (any, error) {
 	return rpc.SSHSettleReply{Settled: settled}, err
 }
 
-// underWay returns how to look for the logins that may go by an older map than the
-// master asks about: those that ssh makes here, or those that sshd receives here. It
-// fails unless ssh, or sshd, reads files that follow the map, so that no more of them
-// begin.
+// underWay returns a function that lists the SSH logins in progress, which may rely on a map older than
+// req.Version. It covers outgoing logins if req.Clients is set, and incoming ones otherwise. underWay
+// fails unless the files that ssh or sshd reads are up to date, which ensures that no new login relies
+// on the older map.
 func (m *member) underWay(ctx context.Context, req rpc.SSHSettleRequest) (logins.Look, error) {
 	v := m.keeper.View()
 	if v.Map == nil || v.Roster == nil || req.Version.Newer(v.At()) {
 		return nil, cluster.Errorf(cluster.CodeConflict, "this node holds map %s", v.At())
 	}
+
 	if req.Clients {
 		set, err := m.sshd.Settings(ctx)
 		if err == nil {
@@ -108,9 +112,11 @@ func (m *member) underWay(ctx context.Context, req rpc.SSHSettleRequest) (logins
 		ports := portsOfSSH(v.Roster)
 		return func() (map[string]bool, error) { return m.logins.Connecting(set.Account.UID, ports) }, err
 	}
+
 	if !m.upkeep.Follows(v) {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "authorized_keys does not follow map %s", v.At())
 	}
+
 	var from []netip.Prefix
 	for _, c := range v.Map.Candidates {
 		from = append(from, c.From...)
@@ -128,7 +134,9 @@ func portsOfSSH(r *candmap.Roster) []uint16 {
 	return slices.Compact(ports)
 }
 
-// findKeyOwner returns to whom the map gives the key with a fingerprint, on whichever nodes.
+// findKeyOwner returns the person or candidate that owns the SSH key with the given fingerprint,
+// according to v's map. It includes people who have no access to this node. The result is zero if the
+// key is unknown.
 func findKeyOwner(v *candmap.View, fingerprint string) logins.Owner {
 	if v.Map == nil {
 		return logins.Owner{}
@@ -136,7 +144,8 @@ func findKeyOwner(v *candmap.View, fingerprint string) logins.Owner {
 	return findOwnerAmong(v.Map.ListAllPeople(), v.Map.Candidates, fingerprint)
 }
 
-// findOwnerAmong names the first of the candidates if they share the key.
+// findOwnerAmong returns the person or candidate that owns the SSH key with the given fingerprint, or
+// the zero Owner. If several candidates share the key, it returns the first.
 func findOwnerAmong(people []candmap.Person, candidates []candmap.Candidate, fingerprint string) logins.Owner {
 	matches := func(k cluster.SSHKey) bool { return sshkeys.Fingerprint(k) == fingerprint }
 	for _, p := range people {

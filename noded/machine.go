@@ -18,21 +18,22 @@ import (
 	"rolekey/noded/sshfiles"
 )
 
-// machine is what noded uses of this machine, in a cluster or not.
+// machine holds the local resources that noded uses whether or not the machine is in a cluster.
 type machine struct {
 	cfg      *Config
 	log      *zap.Logger
 	sshd     *sshd.Server
 	command  *sshcommand.Command
-	keys     *rootkey.Set // of root
+	keys     *rootkey.Set // root's SSH keys for logging in to other nodes
 	masterd  *localmasterd.Masterd
-	crash    func(step string) error // nil, or a test's failure before a step
+	crash    func(step string) error // test hook that injects a failure before the named step; normally nil
 	instance instance
 }
 
 func newMachine(cfg *Config) *machine {
 	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: localmasterd.New(cfg.Paths, cfg.DialLocal)}
 	m.instance = instance{cluster.NewUUID(), time.Now()}
+
 	m.command = sshcommand.New(sshcommand.Config{
 		SSHD:    m.sshd,
 		Paths:   cfg.Paths,
@@ -44,14 +45,15 @@ func newMachine(cfg *Config) *machine {
 		Log:     m.log,
 		Step:    m.step,
 	})
+
 	m.keys = rootkey.New(rootkey.Config{Dir: cfg.Paths.SSHDir(), Now: cfg.now, FileTime: cfg.FileTime, Step: m.step})
 	return m
 }
 
-// file returns the path of a file in the node folder.
+// file returns the path of the named file in the node directory.
 func (m *machine) file(name string) string { return filepath.Join(m.cfg.Paths.NodeDir(), name) }
 
-// step is where tests make a crash.
+// step marks a point at which tests can simulate a crash. Outside tests it returns nil.
 func (m *machine) step(name string) error {
 	if m.crash == nil {
 		return nil
@@ -59,7 +61,8 @@ func (m *machine) step(name string) error {
 	return m.crash(name)
 }
 
-// sshFiles returns the SSH files of this machine for an identity.
+// sshFiles returns the manager of this machine's SSH files, such as authorized_keys, for the cluster
+// and node in id.
 func (m *machine) sshFiles(id identity.Identity, log *audit.Log) *sshfiles.Files {
 	return sshfiles.New(m.configureSSHFiles(id, log))
 }
@@ -79,8 +82,9 @@ func (m *machine) configureSSHFiles(id identity.Identity, log *audit.Log) sshfil
 	}
 }
 
-// Harden keeps the process's memory, which holds keys, away from disks and
-// from other processes of the same user: no core dumps, not dumpable (G6).
+// Harden disables core dumps and marks the process as not dumpable. This keeps the keys in its memory
+// from being dumped to disk or read by other processes of the same user (guarantee G6 in
+// docs/security.rst).
 func Harden() error {
 	if err := unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}); err != nil {
 		return fmt.Errorf("forbid core dumps: %w", err)

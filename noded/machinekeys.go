@@ -10,23 +10,22 @@ import (
 	"rolekey/sshkeys"
 )
 
-// keyProver proves to the master which keys root's ssh offers by default. It signs again only when
-// a file changes, and keeps no private key.
+// keyProver proves to the master which default SSH keys (~/.ssh/id_*) root has, by signing a claim with
+// each key. It caches each signature until the key file changes, and does not retain the private keys.
 type keyProver struct {
 	claim  []byte
-	turn   chan struct{}       // held while files are read, so that a file system that hangs holds one call only
-	proofs map[string]keyProof // by the name of the file
+	turn   chan struct{}       // lock held while reading files, so that only one call can get stuck on a hung disk
+	proofs map[string]keyProof // cached results, keyed by file name
 }
 
-// keyProof is what a file has yielded.
+// keyProof is the cached result of signing with one private key file.
 type keyProof struct {
 	text      cluster.Digest
 	key       cluster.SSHKey
-	signature []byte // nil: the file has no key that can sign
-	err       error  // why the file may have a key nevertheless
+	signature []byte // nil if the file contains no key that can sign
+	err       error  // why signing failed, if ssh might still be able to use the file
 }
 
-// newKeyProver returns the prover of a node.
 func newKeyProver(id cluster.UUID, node cluster.NodeID) *keyProver {
 	return &keyProver{claim: machinekey.FormatClaim(id, node), turn: make(chan struct{}, 1), proofs: map[string]keyProof{}}
 }
@@ -43,7 +42,8 @@ func (m *member) newMachineKeysHandler() rpc.Handler {
 	}
 }
 
-// proveKeys returns the default keys in a home directory that can sign.
+// proveKeys signs p.claim with each usable default SSH key in home/.ssh, and returns the public keys
+// with their signatures.
 func (p *keyProver) proveKeys(ctx context.Context, home string) (rpc.MachineKeysReply, error) {
 	out := rpc.MachineKeysReply{Keys: []rpc.MachineKey{}}
 	select {
@@ -52,6 +52,7 @@ func (p *keyProver) proveKeys(ctx context.Context, home string) (rpc.MachineKeys
 	case <-ctx.Done():
 		return out, ctx.Err()
 	}
+
 	for _, name := range machinekey.ListDefaultFiles() {
 		path := filepath.Join(home, ".ssh", name)
 		text, err := machinekey.ReadFile(path)
@@ -64,6 +65,7 @@ func (p *keyProver) proveKeys(ctx context.Context, home string) (rpc.MachineKeys
 		}
 		clear(text)
 	}
+
 	return out, nil
 }
 

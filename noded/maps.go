@@ -24,7 +24,8 @@ func (m *member) serveHealth(_ context.Context, q *rpc.Request) (any, error) {
 	return h, nil
 }
 
-// putMap takes maps from anybody.
+// putMap handles the delivery of signed maps and returns this node's acknowledgement. Any caller may
+// deliver maps, since their signatures are verified.
 func (m *member) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 	var d rpc.MapDelivery
 	if err := q.Decode(&d); err != nil {
@@ -33,11 +34,13 @@ func (m *member) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := d.ExpandDelta(q.Grant.Tier, m.keeper.FindMap); err != nil {
 		return nil, err
 	}
+
 	before := m.keeper.View()
 	ack, err := m.feed.Deliver(ctx, &d)
 	if err != nil {
 		return nil, err
 	}
+
 	r := m.ack(ack)
 	m.inform(ctx, q, &r, m.keeper.View() == before || len(ack.Faults) > 0)
 	if v := m.keeper.View(); v == before && q.Grant.Tier == rpc.TierMaster {
@@ -46,8 +49,9 @@ func (m *member) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 	return r, nil
 }
 
-// rederive rewrites the derived files when the master delivers what is known:
-// gnt-cluster redist-conf, or a new master that goes on with a job.
+// rederive rewrites ssh's client files and the ssconf files, and returns any failure as a fault. It is
+// called when the master delivers a map that this node already has, which happens for "gnt-cluster
+// redist-conf" and when a new master resumes a job.
 func (m *member) rederive(ctx context.Context, v *candmap.View) fault.List {
 	if err := m.derive(ctx, v); err != nil {
 		return fault.MakeList(fault.NotDerived, err.Error())
@@ -55,7 +59,8 @@ func (m *member) rederive(ctx context.Context, v *candmap.View) fault.List {
 	return nil
 }
 
-// putBeacon takes a beacon from anybody.
+// putBeacon handles the delivery of a beacon, the signed message that renews the map's lease. Any
+// caller may deliver one.
 func (m *member) putBeacon(ctx context.Context, q *rpc.Request) (any, error) {
 	var env candmap.Envelope
 	if err := q.Decode(&env); err != nil {
@@ -70,7 +75,8 @@ func (m *member) putBeacon(ctx context.Context, q *rpc.Request) (any, error) {
 	return r, nil
 }
 
-// ack adds to the keeper's acknowledgement when trust ends.
+// ack builds the reply to a delivered map or beacon. It extends a with the state of SSH on this node,
+// including when the authorized keys expire, and with the expiry of the map's lease.
 func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	r := rpc.MapAck{
 		Node:        m.id.Node,
@@ -100,31 +106,39 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	return r
 }
 
-// addFaults adds faults to an acknowledgement, also in the form that older masters read.
+// addFaults appends faults to r.Faults, and also as text to r.Problems, which masters of older releases
+// read.
 func addFaults(r *rpc.MapAck, faults fault.List) {
 	r.Faults = append(r.Faults, faults...).LimitSize()
 	r.Problems = append(r.Problems, textform.FormatAckProblems(faults)...)
 }
 
-// inform adds what only candidates are told, because strangers need not know it. Without probe it
-// does not look at the key files again, so that a new map is acknowledged at once.
+// inform adds details of this node's health to the acknowledgement r. Callers other than master
+// candidates get only the current time. If probe is false, inform uses the last probe of root's key
+// files instead of running a new one, so that a new map is acknowledged without delay.
 func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, probe bool) {
-	r.Time = m.cfg.now().UTC() // public, as in serveHealth: a node that is years ahead recognizes no candidate
+	// Send the time to any caller, as serveHealth does. A node whose clock is years ahead would not
+	// recognize any caller as a candidate.
+	r.Time = m.cfg.now().UTC()
 	if q.Grant.Tier < rpc.TierCandidate {
 		return
 	}
+
 	r.Forks = m.keeper.Forks()
 	r.TooFewAnswers = m.keeper.Doubt() != candmap.Sure
 	r.Resources = report.Resources(m.cfg.Paths.StateDir())
 	r.MasterdLocked = m.masterdLocked()
 	r.Software = buildinfo.Version()
 	r.Instance = rpc.Instance{Node: m.id.Node, ID: m.instance.id, AgeMS: time.Since(m.instance.began).Milliseconds()}
-	if m.candidate(m.view()) { // a copy calls once in a lease
+	if m.candidate(m.view()) {
+		// Report the callers of the last three leases, because a clone of a node calls once per lease
+		// (see callIfUnreached).
 		r.Callers = m.callers.listRecent(3 * m.readLease())
 	}
 	for _, d := range m.denied.List() {
 		r.Denied = append(r.Denied, d.Name)
 	}
+
 	r.KeysProblem = m.keyHealth.recallProblem()
 	if probe {
 		r.KeysProblem = m.findKeyProblem(ctx)

@@ -17,11 +17,12 @@ import (
 	"rolekey/rpc"
 )
 
-// viewPoll is how long a request for the next view waits.
+// viewPoll is the longest that a long-polling request to serveView waits for a change.
 const viewPoll = 25 * time.Second
 
-// localView describes this node for masterd, which holds the view since; nil
-// means none. The roster and the chain are of use only as far as it lacks them.
+// localView builds the message that gives the local masterd this node's identity and the view v. since
+// is the view that masterd already has, or nil if it has none. Earlier maps and roster documents are
+// included only if masterd lacks them.
 func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	r := rpc.LocalViewReply{
 		Cluster:     m.id.Cluster,
@@ -69,16 +70,19 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	return r
 }
 
-// docsSince lists the documents of the roster of v that masterd with the view
-// since lacks. Of a roster that is not the one that the map names it keeps none.
+// docsSince returns the documents of v's roster that masterd lacks, given that it already has the view
+// since. If since's roster does not match its map, masterd has not kept that roster, so all documents
+// are returned.
 func docsSince(v, since *candmap.View) (docs [][]byte) {
 	if v.Roster == nil {
 		return nil
 	}
+
 	var have map[cluster.Digest][]byte
 	if since != nil && since.Complete() {
 		have = since.Roster.Docs()
 	}
+
 	for digest, doc := range v.Roster.Docs() {
 		if have[digest] == nil {
 			docs = append(docs, doc)
@@ -87,9 +91,9 @@ func docsSince(v, since *candmap.View) (docs [][]byte) {
 	return docs
 }
 
-// absent returns nil if this machine is in no cluster. A member that has not
-// started, or starts again, is no reason for masterd to forget the cluster and
-// give up what it leads.
+// absent explains why no member is running. It returns nil if this machine is not in a cluster, and an
+// error if the member is still starting or restarting. The error keeps masterd from concluding that the
+// node has left, which would make it forget the cluster and give up leadership.
 func (d *Daemon) absent() error {
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
 	if err == nil && id != nil {
@@ -98,13 +102,14 @@ func (d *Daemon) absent() error {
 	return err
 }
 
-// serveView answers local root on noded's socket. With ?serial=N it waits until
-// something differs from what had that number.
+// serveView returns this node's identity, map and roster on noded's local socket. With ?serial=N it
+// long-polls: if the change counter is still N, it first waits up to viewPoll for a change.
 func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
 	m := d.runningMember()
 	if m == nil {
 		return rpc.LocalViewReply{}, d.absent()
 	}
+
 	known, err := strconv.ParseUint(rpc.LocalQuery(ctx, "serial"), 10, 64)
 	news := m.news.Wait()
 	if err == nil && known == m.serial.Load() {
@@ -112,6 +117,7 @@ func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
 		defer cancel()
 		_ = pause(ctx, viewPoll, news)
 	}
+
 	v := m.keeper.View()
 	if v.Map == nil {
 		return nil, cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map")
@@ -120,15 +126,16 @@ func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
 }
 
 const (
-	// masterdRound is how often noded looks whether masterd was started anew.
+	// masterdRound is the interval at which noded checks whether masterd has restarted.
 	masterdRound = time.Second
-	// masterdRest is how long news wait for more of them while masterd has
-	// nothing to do but to know.
+	// masterdRest is the base delay for batching updates to an idle masterd. On a node that is not a
+	// candidate, masterd enforces nothing, so updates are not urgent.
 	masterdRest = 500 * time.Millisecond
 )
 
-// followMasterd tells masterd of everything that changes between deliveries:
-// beacons, freshness, and all of it to a masterd that was just started.
+// followMasterd keeps the local masterd up to date until ctx ends. It forwards what changes between map
+// deliveries, such as beacons and the map's freshness, and sends the whole view to a masterd that has
+// just started.
 func (m *member) followMasterd(ctx context.Context) error {
 	var told uint64
 	var pacer burst.Pacer
@@ -165,9 +172,9 @@ func (m *member) tellMasterd(ctx context.Context, v *candmap.View) error {
 		func(since *candmap.View) rpc.LocalViewReply { return m.localView(v, since) })
 }
 
-// takeOffered takes what masterd knows and this node does not: the newest news, if
-// this node was restarted, and the map of a recovery that was interrupted after
-// its commit.
+// takeOffered applies the updates that the local masterd has but noded lacks. These are the latest map
+// and beacon, after a restart of noded, and the map of a recovery that was interrupted after its
+// commit.
 func (m *member) takeOffered(ctx context.Context) {
 	m.overruled.Save()
 	if news := m.masterd.TakeNews(); news != nil && !m.keeper.Fresh() {

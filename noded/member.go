@@ -35,18 +35,17 @@ import (
 	"rolekey/rpc"
 )
 
-// The files of the node folder that package paths does not name.
+// Names of the files in the node directory that package paths does not define.
 const (
 	gossipFile    = entry.GossipFile
 	termFile      = "term"
-	sweepFile     = "sweep.json"     // exists while SSH sessions are to be ended
-	hostsFile     = "sshd.json"      // what sshd was like when the roster agreed
-	overruledFile = "overruled.json" // what a recovery did not know
-	addressNote   = "address.json"   // exists while the cluster address is held
+	sweepFile     = "sweep.json"     // exists while revoked SSH sessions still have to be closed
+	hostsFile     = "sshd.json"      // sshd's ports at the time when they last matched the roster
+	overruledFile = "overruled.json" // describes a map that a recovery replaced without having seen it
+	addressNote   = "address.json"   // exists while this node holds the cluster address
 )
 
-// member is this machine's life as a node of a cluster: all that runs while it
-// has an identity.
+// member holds all the components that run while this machine is a node of a cluster.
 type member struct {
 	*machine
 	standing
@@ -68,21 +67,24 @@ type member struct {
 	reloads   *units.Reloader
 	keyHealth keyHealth
 	denied    *deny.Denials
-	denying   sync.Mutex // held while a denial changes
+	denying   sync.Mutex // serializes changes to denied
 
 	checks   accessChecks
 	offers   keysearch.Offers
 	accounts keysearch.Accounts
 	callers  callers
 
-	awaitsMasterd atomic.Pointer[candmap.View] // a view that is applied, except that masterd has not confirmed it
+	// awaitsMasterd is the last applied view if only masterd's confirmation of it is missing, and nil
+	// otherwise.
+	awaitsMasterd atomic.Pointer[candmap.View]
 }
 
-// newMember opens what the node folder holds, and listens. Its end is close, or that of
-// run.
+// newMember loads the node's state from the node directory and opens the RPC port. The caller must then
+// call either close or run, which closes the member when it returns.
 func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, error) {
 	m := &member{machine: d.machine, standing: standing{id: id, began: d.cfg.now()}, callers: callers{self: id.Node}}
 	m.audit = d.audit.With(func() string { return string(m.name()) }, func() cluster.Version { return m.view().At() })
+
 	if err := m.openDenials(); err != nil {
 		return nil, err
 	}
@@ -90,30 +92,37 @@ func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, 
 	if err := d.keys.Recover(id.Node); err != nil {
 		d.log.Warn("the files of this node's SSH keys are not in order", zap.Error(err))
 	}
+
 	for _, open := range []func() error{m.openAddress, m.openCertificates, m.openEvictions, m.openKeeper} {
 		if err := open(); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := m.followRoots(m.view()); err != nil {
 		m.log.Warn("the authorities of the roster are not kept on disk", zap.Error(err))
 	}
+
 	return m, m.open(ctx)
 }
 
-// prepare makes what needs no connection, and looks at the map later.
+// prepare creates the components that need no network connection. It runs before the map is loaded; the
+// components read the map later, through callbacks.
 func (m *member) prepare() {
 	m.hooks = hooks.New(m.cfg.Paths, m.audit)
+
 	files := m.configureSSHFiles(m.id, m.audit)
 	files.ConfirmedAt = func() time.Time { return m.keeper.Lease().ConfirmedAt(m.cfg.clocks()()) }
 	m.ssh = sshfiles.New(files)
 	m.ssh.FilterPeople(m.denied.Filter)
+
 	m.facts = ssconf.NewFiles(ssconf.Dir{Path: m.cfg.Paths.SSConf}, m.view)
 	m.keyHealth.wanted = make(chan struct{}, 1)
 	m.logged.listed = make(chan struct{}, 1)
 	m.role = m.newRoleKeys()
 	m.prepareGrants()
 	m.logins = m.newSessions()
+
 	m.upkeep = upkeep.New(upkeep.Config{
 		Files:     m.ssh,
 		Sessions:  m.logins,
@@ -153,7 +162,7 @@ func (m *member) openKeeper() error {
 		return err
 	}
 
-	m.announced.Store(m.view()) // every loop begins with it
+	m.announced.Store(m.view()) // the initial view needs no notification: each loop reads it at startup
 	m.overruled = overruled.New(overruled.Config{
 		File:   m.file(overruledFile),
 		Keeper: m.keeper,
@@ -164,22 +173,26 @@ func (m *member) openKeeper() error {
 	return nil
 }
 
-// open makes client and server. What it opened before an error is closed.
+// open creates the RPC client and server, and the components that depend on them. On error, it closes
+// what it has already opened.
 func (m *member) open(ctx context.Context) (err error) {
 	if m.terms, err = rpc.OpenTermFile(m.file(termFile)); err != nil {
 		return err
 	}
+
 	hints := news.OpenHints(m.cfg.Paths.NodeDir(), m.log)
 	m.hosts = m.newHosts()
 	if m.client, err = m.connect(m.view, hints); err != nil {
 		return err
 	}
+
 	if m.feed, err = m.newFeed(hints); err == nil {
 		err = m.serve(ctx)
 	}
 	if err != nil {
 		return errors.Join(err, m.client.Close())
 	}
+
 	m.reach = m.newReach(hints)
 	m.routes()
 	return nil
@@ -190,6 +203,7 @@ func (m *member) newFeed(hints *news.Hints) (*news.Feed, error) {
 	if n := m.self(); n != nil {
 		own = n.Addresses[0]
 	}
+
 	return news.New(news.Config{
 		Cluster: m.id.Cluster,
 		Self:    m.id.Node,
@@ -229,6 +243,7 @@ func (m *member) run(ctx context.Context) error {
 	g.Go("host keys", m.hosts.Run)
 	g.Go("grants", m.grants.Run)
 	g.Go("reloads", m.reloads.Run)
+
 	return errors.Join(g.Wait(), m.close())
 }
 
@@ -238,7 +253,7 @@ func (m *member) close() error {
 	return err
 }
 
-// changed tells all who wait for news.
+// changed wakes the loops that react to a change of the map, the beacon or related state.
 func (m *member) changed() {
 	m.serial.Add(1)
 	m.news.Ring()
@@ -250,7 +265,7 @@ func (m *member) changed() {
 // poke wakes the loop that reads c.
 func poke(c chan struct{}) { wake.Poke(c) }
 
-// pause waits for d, or until c wakes it. An end of ctx is an error.
+// pause waits until d has elapsed or c is signalled. It returns an error if ctx ends first.
 func pause(ctx context.Context, d time.Duration, c <-chan struct{}) error {
 	return wake.Pause(ctx, d, c)
 }

@@ -43,7 +43,7 @@ var metricDescs = []monitor.Desc{
 	metricSSH, metricGrantEnd, metricGrantDue, metricGrantFail, metricReloads, metricReceived, metricNews, metricDropped,
 }
 
-// newMonitor makes the endpoint for those who watch this daemon.
+// newMonitor creates the HTTP server for /metrics, /healthz and /readyz.
 func (d *Daemon) newMonitor() (*monitor.Server, error) {
 	return monitor.New(monitor.Config{
 		Addr:    d.cfg.MetricsAddress,
@@ -73,11 +73,13 @@ func (d *Daemon) common() monitor.Common {
 	if m == nil {
 		return c
 	}
+
 	c.Version = m.keeper.View().At()
 	c.Fresh = m.keeper.Fresh()
 	c.Forks = m.keeper.Forks()
 	c.Age = m.keeper.Lease().Age(m.cfg.clocks()())
 	c.Refusals = m.server.Refusals()
+
 	c.Certificates = map[string]time.Time{}
 	for kind, pair := range map[string]*identity.Pair{rpc.CertServer: m.certs.Server, rpc.CertIdentity: m.certs.Caller} {
 		if id, err := pair.Identify(); err == nil {
@@ -119,7 +121,7 @@ func (d *Daemon) collect(add monitor.Add) {
 	collectGossip(add, m.feed.GossipStats())
 }
 
-// unixOrZero returns a time as metrics have it. There, 0 is no time.
+// unixOrZero returns t in Unix seconds for use as a metric value, or 0 if t is the zero time.
 func unixOrZero(t time.Time) float64 {
 	if t.IsZero() {
 		return 0
@@ -138,17 +140,20 @@ func collectGossip(add monitor.Add, s gossip.Stats) {
 	}
 }
 
-// ready tells why this node does not gate calls by a complete and fresh map.
+// ready implements /readyz. It returns nil if this node has a fresh map and a complete roster that
+// lists it. Otherwise the error says what is missing.
 func (d *Daemon) ready() error {
 	d.mu.Lock()
 	m, problem := d.member, d.problem
 	d.mu.Unlock()
+
 	switch {
 	case m == nil && problem != nil:
 		return problem
 	case m == nil:
 		return cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster")
 	}
+
 	v := m.keeper.View()
 	switch {
 	case v.Map == nil:

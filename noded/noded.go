@@ -24,38 +24,40 @@ import (
 	"rolekey/rpc"
 )
 
-// retryStart is how long a member waits that could not start.
+// retryStart is the delay before the daemon tries again to start its cluster member after a failure.
 const retryStart = time.Second
 
-// Daemon is noded. Without an identity it only serves its socket.
+// Daemon is the node daemon, noded. Until the machine is in a cluster, it takes commands on its local
+// socket but does not serve other nodes.
 type Daemon struct {
 	*machine
 	audit *audit.Log
 	entry *entry.Installer
 
-	// turn is held by whoever changes what this node belongs to.
+	// turn is a lock that allows only one change of this machine's cluster membership at a time, such
+	// as an init, join or leave.
 	turn chan struct{}
 
 	mu      sync.Mutex
-	member  *running  // nil: in no cluster, or not started
-	problem error     // why it is not started
-	phase   string    // "initializing" or "joining" while that is under way
-	changed wake.Bell // member or problem changed
+	member  *running  // nil if the machine is not in a cluster or the member has not started
+	problem error     // the error that keeps member from running, if any
+	phase   string    // "initializing" or "joining" during those operations, otherwise ""
+	changed wake.Bell // signalled when member or problem changes
 
-	starting chan struct{}              // held while a member is being started
-	leaving  atomic.Bool                // no member may be started
-	first    atomic.Pointer[entry.News] // for the next member
+	starting chan struct{}              // lock held while a member is being started
+	leaving  atomic.Bool                // set during a leave, to keep the member from restarting
+	first    atomic.Pointer[entry.News] // initial map and beacon for the next member that starts
 	wake     chan struct{}
 }
 
-// running is a member and the end of its run.
+// running is a started member, with the means to stop it and to wait until it has stopped.
 type running struct {
 	*member
 	stop  context.CancelFunc
 	ended chan struct{}
 }
 
-// New makes a daemon; Run runs it once.
+// New validates cfg and creates a daemon. Call Run, only once, to start it.
 func New(cfg Config) (*Daemon, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, fmt.Errorf("configure noded: %w", err)
@@ -71,8 +73,8 @@ func New(cfg Config) (*Daemon, error) {
 	return d, nil
 }
 
-// Run serves until ctx ends. Ready is called when the socket answers and, on a
-// node of a cluster, the first attempt to serve it has been made.
+// Run runs the daemon until ctx ends. It calls ready once the local socket is listening and, if the
+// machine is in a cluster, the first attempt to start as a member has been made.
 func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	defer d.masterd.Close()
 	defer d.keys.Wait()
@@ -109,8 +111,9 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	return g.Wait()
 }
 
-// Reload opens the audit log anew, which may have been renamed. It asks sshd anew what it is and how it is configured, after an upgrade
-// or a change of sshd_config, and writes SSH's files by the answer.
+// Reload reopens the audit log, which may have been rotated. It also queries sshd's version and
+// configuration again and updates the SSH files accordingly, as is needed after an upgrade of sshd or a
+// change of sshd_config.
 func (d *Daemon) Reload() {
 	d.audit.Reopen()
 	d.sshd.Forget()
@@ -123,16 +126,17 @@ func (d *Daemon) Reload() {
 	}
 }
 
-// follow runs the member as long as there is an identity. A member that fails
-// is started again: nothing else on this machine enforces revocations.
+// follow keeps the member running whenever this machine has a node identity, until ctx ends. It
+// restarts a member that fails, because nothing else on this machine enforces revocations.
 func (d *Daemon) follow(ctx context.Context, ready func()) error {
 	for {
 		err := d.live(ctx, ready)
 		ready = func() {}
 		if ctx.Err() != nil {
-			return nil // a start that failed is no failure of the end
+			return nil // a failed start does not make the shutdown an error
 		}
-		wait := time.Duration(1<<63 - 1) // for d.wake
+
+		wait := time.Duration(1<<63 - 1) // wait indefinitely, until d.wake is signalled
 		if err != nil {
 			d.log.Error("this node does not take part in its cluster; trying again", zap.Error(err))
 			wait = retryStart
@@ -144,10 +148,12 @@ func (d *Daemon) follow(ctx context.Context, ready func()) error {
 	}
 }
 
-// live runs one member; nil without an identity, or when it was stopped.
+// live starts a member, calls ready, and runs the member until it stops. It returns nil if the machine
+// has no node identity, or if the member was stopped deliberately.
 func (d *Daemon) live(ctx context.Context, ready func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	r, err := d.start(ctx, cancel)
 	if r == nil {
 		d.set(nil, err)
@@ -156,36 +162,42 @@ func (d *Daemon) live(ctx context.Context, ready func()) error {
 	if r == nil {
 		return err
 	}
+
 	defer close(r.ended)
 	err = r.run(ctx)
 	if ctx.Err() != nil {
 		err = nil
 	}
+
 	d.set(nil, err)
 	return err
 }
 
-// start makes a member of the identity on disk; nil if there is none, or if
-// that is about to be removed.
+// start creates a member from the node identity on disk. It returns nil, nil if there is no identity,
+// or if the machine is leaving its cluster.
 func (d *Daemon) start(ctx context.Context, stop context.CancelFunc) (*running, error) {
 	d.starting <- struct{}{}
 	defer func() { <-d.starting }()
 	if d.leaving.Load() {
 		return nil, nil
 	}
+
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
 	if err != nil || id == nil {
 		return nil, err
 	}
+
 	m, err := d.newMember(ctx, *id)
 	if err != nil {
 		return nil, fmt.Errorf("start as %s: %w", id.Name, err)
 	}
+
 	n := d.first.Swap(nil)
 	m.auditAllAccess(n != nil)
 	if n != nil {
 		m.feed.DeliverFirst(ctx, n.Map, n.Beacon)
 	}
+
 	r := &running{member: m, stop: stop, ended: make(chan struct{})}
 	d.set(r, nil)
 	return r, nil
@@ -198,18 +210,21 @@ func (d *Daemon) set(r *running, problem error) {
 	d.changed.Ring()
 }
 
-// runningMember returns the parts that run while the node is in a cluster, or nil.
+// runningMember returns the running member, or nil if the machine is not in a cluster or the member has
+// not started.
 func (d *Daemon) runningMember() *running {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.member
 }
 
-// startUp has the member of a new identity started, and waits for it. It is
-// fresh before it serves: the master's first order follows at once.
+// startUp triggers the start of the member after a new identity was installed, and waits until it runs.
+// The member receives the map and beacon in n before it serves calls, because the master's first
+// request follows immediately and needs a fresh map.
 func (d *Daemon) startUp(ctx context.Context, n entry.News) error {
 	d.first.Store(&n)
 	poke(d.wake)
+
 	for {
 		changed := d.changed.Wait()
 		d.mu.Lock()
@@ -218,6 +233,7 @@ func (d *Daemon) startUp(ctx context.Context, n entry.News) error {
 		if m != nil {
 			return nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -226,11 +242,11 @@ func (d *Daemon) startUp(ctx context.Context, n entry.News) error {
 	}
 }
 
-// shutDown ends the member, if one runs, waits for its end, and keeps it from
-// being started again until resume is called.
+// shutDown stops the member, if one is running, and waits for it to finish. No member is started again
+// until resume is called.
 func (d *Daemon) shutDown() (resume func()) {
 	d.leaving.Store(true)
-	d.starting <- struct{}{} // whoever starts one now does not see the order
+	d.starting <- struct{}{} // wait for a start in progress, which may have missed d.leaving
 	m := d.runningMember()
 	<-d.starting
 	if m != nil {
@@ -243,21 +259,25 @@ func (d *Daemon) shutDown() (resume func()) {
 	}
 }
 
-// begin takes the turn to change what this node belongs to.
+// begin acquires the lock for changing this machine's cluster membership, and returns the function that
+// releases it. It fails with CodeBusy if the lock is held. phase is "initializing" or "joining" if the
+// machine is becoming a node, and "" otherwise.
 func (d *Daemon) begin(phase string) (end func(), err error) {
-	if phase != "" { // this machine is to become a node
+	if phase != "" { // the machine is about to become a node
 		if err := d.needsUpgrade(context.Background()); err != nil {
 			return nil, err
 		}
 	}
+
 	select {
 	case d.turn <- struct{}{}:
 	default:
 		return nil, cluster.Errorf(cluster.CodeBusy, "another init, join, leave or trust is under way on this node")
 	}
+
 	d.setPhase(phase)
 	if phase != "" {
-		d.sshd.Forget() // a node joins with the host keys that sshd has now
+		d.sshd.Forget() // drop cached settings, so that the node joins with sshd's current host keys
 	}
 	return func() { d.setPhase(""); <-d.turn }, nil
 }
@@ -268,8 +288,8 @@ func (d *Daemon) setPhase(phase string) {
 	d.phase = phase
 }
 
-// findIdentity returns the identity in use, or else the one on disk. So commands keep working on a
-// node that has lost the file, and can repair it.
+// findIdentity returns the identity of the running member, or else the identity on disk. Preferring the
+// copy in memory lets commands, including a repair, work on a node that has lost its identity file.
 func (d *Daemon) findIdentity() (*identity.Identity, error) {
 	if m := d.runningMember(); m != nil {
 		return &m.id, nil
@@ -277,7 +297,7 @@ func (d *Daemon) findIdentity() (*identity.Identity, error) {
 	return identity.Read(d.cfg.Paths.NodeDir())
 }
 
-// serving is the member that runs; the error tells why there is none.
+// serving returns the running member, or an error that explains why this node is not serving a cluster.
 func (d *Daemon) serving() (*member, error) {
 	id, err := d.findIdentity()
 	if err != nil {
@@ -286,6 +306,7 @@ func (d *Daemon) serving() (*member, error) {
 	if id == nil {
 		return nil, cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster")
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.member == nil && newer.Is(d.problem) {
@@ -312,7 +333,8 @@ func (d *Daemon) awaitMember(ctx context.Context) (*running, error) {
 	}
 }
 
-// heldMap returns the map in force, or nil. It tells whose key an SSH session has.
+// heldMap returns the current map, or nil if there is none. The local socket uses it to identify the
+// person whose key opened the caller's SSH session.
 func (d *Daemon) heldMap() *candmap.Verified {
 	if m := d.runningMember(); m != nil {
 		return m.keeper.View().Map

@@ -10,8 +10,9 @@ import (
 	"rolekey/noded/masterip"
 )
 
-// listPending returns the pending work of this machine's daemons. It is never nil, so that a
-// caller can tell it from the answer of a release that reports none.
+// listPending returns the background work that this machine's daemons have not finished yet. The result
+// is never nil, so that a client can distinguish "nothing pending" from the reply of an older release
+// that does not report pending work.
 func (d *Daemon) listPending(ctx context.Context) []pending.Work {
 	list := []pending.Work{}
 	m := d.runningMember()
@@ -26,12 +27,15 @@ func (d *Daemon) listPending(ctx context.Context) []pending.Work {
 	return list
 }
 
-// listPending asks each part before those to which it passes work on.
+// listPending collects the unfinished background work of the member's components. Each component is
+// queried before the components to which it hands work, so that work that is handed over in the
+// meantime is not missed.
 func (m *member) listPending(ctx context.Context) []pending.Work {
 	v := m.view()
 	if v.Map == nil {
 		return pending.Report(pending.Map, "", "this node holds no map")
 	}
+
 	return slices.Concat(
 		m.listMapWork(v),
 		m.role.ListPending(),

@@ -14,8 +14,9 @@ import (
 	"rolekey/rpc"
 )
 
-// serveProbe calls a node with the certificate of this node's role. A candidate never falls back to
-// its identity, because the refusal would look like a demotion.
+// serveProbe makes a test call to the node r.Node, using the certificate of this node's role, and
+// reports the outcome. A candidate never falls back to its ordinary node certificate, because the
+// resulting refusal would look as if it had been demoted.
 func (d *Daemon) serveProbe(ctx context.Context, r *probe.Request) (any, error) {
 	m, err := d.serving()
 	if err != nil {
@@ -54,9 +55,11 @@ func (m *member) probeAsCandidate(ctx context.Context, to probe.Target) (result 
 	return result, err
 }
 
-// probeAsMember uses its own client, so that the result names the right certificate during a renewal.
+// probeAsMember makes the test call with this node's identity certificate. It uses a separate client
+// with a fixed certificate, so that the result shows the certificate that was really used, even during
+// a renewal.
 func (m *member) probeAsMember(ctx context.Context, to probe.Target) (probe.Result, error) {
-	cert, _ := m.certs.Caller.TLS() // never fails
+	cert, _ := m.certs.Caller.TLS() // TLS never returns an error
 	cfg := m.makeClientConfig(m.view, m.feed.Hints())
 	cfg.Certificate = func() (*tls.Certificate, error) { return cert, nil }
 	client, err := rpc.NewClient(cfg)

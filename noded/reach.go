@@ -36,8 +36,8 @@ func (m *member) newReach(hints *news.Hints) *reach.Reach {
 	})
 }
 
-// serveSSHWay tells local root how ssh reaches a node, by the map and the roster
-// and nothing else.
+// serveSSHWay tells a local command how to connect to the node q.Node with ssh. The node is looked up
+// only in the map and the roster.
 func (d *Daemon) serveSSHWay(ctx context.Context, q *rpc.SSHWayRequest) (any, error) {
 	m, err := d.serving()
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"rolekey/rpc"
 )
 
-// serveRecover recovers the cluster with this node as its only candidate. It is called twice.
-// The first call finds the newest map and returns the next one, which masterd proposes. The
-// second call has the recovery keys' signatures of that map: masterd commits the map, and
+// serveRecover recovers the cluster with this node as its only candidate. A recovery takes two calls.
+// The first call finds the newest existing map and returns its successor, as proposed by masterd. The
+// second call carries the recovery keys' signatures of that successor; masterd then commits it, and
 // noded enforces it.
 func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, error) {
 	end, err := d.begin("")
@@ -69,8 +69,9 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 	return reply, err
 }
 
-// mayRecover refuses where another node has the better claim, or where the
-// newest map may not be known.
+// mayRecover returns an error if the cluster must not be recovered on this node, for example because
+// another node has already recovered it, or because this node may lack the newest map. before and held
+// are this node's views before and after it queried the other nodes, and nodes holds their answers.
 func (m *member) mayRecover(before, held *candmap.View, nodes []rpc.RecoverNode) error {
 	switch {
 	case held.Map.Epoch != before.Map.Epoch:
@@ -98,8 +99,9 @@ func (m *member) mayRecover(before, held *candmap.View, nodes []rpc.RecoverNode)
 	return nil
 }
 
-// enforceRecovered puts the committed map in force. Local root asked for it, and
-// the recovery keys signed it: so it does not matter how long this node slept.
+// enforceRecovered puts the map of a committed recovery in force. The map is accepted however long this
+// node has been out of contact, because the local administrator requested it and the recovery keys
+// signed it.
 func (m *member) enforceRecovered(ctx context.Context, d rpc.MapDelivery, reply *rpc.RecoverReply) error {
 	ctx = context.WithoutCancel(ctx)
 	ack, err := m.feed.DeliverRecovered(ctx, &d)

@@ -13,12 +13,13 @@ import (
 	"rolekey/rpc"
 )
 
-// mendTime is how long a repair waits for the files of services. These may need the master.
+// mendTime is how long a repair waits for the files granted to services to be restored, which may
+// require calling the master. It also limits the wait for masterd to rewrite its keys.
 const mendTime = 10 * time.Second
 
-// repair has this node put its own files right: those of SSH, those that follow
-// from map and roster, those that a start needs, and the modes of what others
-// must not read. The caller supplies no content.
+// repair handles a request to repair this node's files. It rewrites the SSH files, the files derived
+// from the map and roster, and damaged files that are needed at startup. It also corrects the
+// permissions of private files. The request supplies no file content.
 func (m *member) repair(ctx context.Context, q *rpc.Request) (any, error) {
 	var req struct{}
 	if err := q.Decode(&req); err != nil {
@@ -41,20 +42,23 @@ func (m *member) repairFiles(ctx context.Context, v *candmap.View, reply *rpc.Re
 		reply.Done = append(reply.Done, done)
 		m.log.Info("repaired for the master", zap.String("what", done))
 	}
+
 	report.MendModes(m.cfg.Paths, func(fault string, err error) { note("put right: "+fault, err) })
 	m.rewriteStartFiles(ctx, note)
 	if v.Map == nil {
 		return
 	}
+
 	note("authorized_keys follows the map", m.upkeep.Authorize(ctx))
 	note("known_hosts, ssh's configuration and the ssconf files follow the roster", m.derive(ctx, v))
+
 	ctx, cancel := context.WithTimeout(ctx, mendTime)
 	defer cancel()
 	note("the files of services are as their grants say", m.grants.Mend(ctx))
 }
 
-// derive writes the files that follow from map and roster for the convenience of
-// other programs. Nothing is trusted because of them.
+// derive writes ssh's client files and the ssconf files, which are generated from the map and roster
+// for the convenience of other programs. They grant no access to this node.
 func (m *member) derive(ctx context.Context, v *candmap.View) error {
 	sshErr := m.ssh.Derive(ctx, v, true)
 	if sshErr != nil {

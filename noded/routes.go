@@ -8,7 +8,7 @@ import (
 	"rolekey/rpc"
 )
 
-// routes registers all methods of noded.
+// routes registers the handlers of all RPC methods that noded serves to other nodes.
 func (m *member) routes() {
 	m.server.Handle(rpc.MethodVersion, m.serveVersion)
 	m.server.Handle(rpc.MethodHealth, m.serveHealth)
@@ -37,7 +37,8 @@ func (m *member) routes() {
 	m.server.Handle(rpc.MethodProbe, m.reach.ServeForbidden)
 }
 
-// localRoutes are the calls on noded's socket, for local root and masterd.
+// localRoutes returns the handler for noded's unix socket, which serves the local administrator and
+// masterd.
 func (d *Daemon) localRoutes() http.Handler {
 	mux := http.NewServeMux()
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalInit, audited(d, audit.ClusterInit, inTurn(d, "initializing", d.entry.Init)))

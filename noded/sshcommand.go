@@ -14,12 +14,12 @@ import (
 	"rolekey/rpc"
 )
 
-// askWait is how long an answer waits until this node serves its cluster, and has a fresh
-// map. The program that asks waits for rpc.AskTime.
+// askWait is how long a key lookup by sshd may wait for this node to start up and get a fresh map. It
+// is slightly shorter than rpc.AskTime, the timeout of the program that sshd runs for the lookup.
 const askWait = rpc.AskTime - 100*time.Millisecond
 
-// serveAuthorizedKeys answers sshd, which asks at each login whether to accept a key.
-// Without a fresh map it accepts none, unless the cluster's policy is best_effort.
+// serveAuthorizedKeys answers sshd's AuthorizedKeysCommand, which asks at each login whether to accept
+// a key. Without a fresh map no key is accepted, unless the cluster's policy is best_effort.
 func (d *Daemon) serveAuthorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysRequest) (any, error) {
 	if d.command.Tried(q.Blob) {
 		return rpc.AuthorizedKeysReply{}, nil
@@ -33,10 +33,10 @@ func (d *Daemon) serveAuthorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysR
 	return m.authorizedKeys(ctx, q)
 }
 
-// authorizedKeys returns the line of authorized_keys for a key, or none if the map does not
-// let anybody in with it.
+// authorizedKeys returns the authorized_keys line for the key in q. The reply is empty if the map does
+// not authorize that key for a node, or if q is about another account.
 func (m *member) authorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysRequest) (any, error) {
-	account, err := m.sshd.Account() // Settings may have to wait for several runs of sshd
+	account, err := m.sshd.Account() // avoid m.sshd.Settings, which may have to wait for several runs of sshd
 	if err != nil {
 		return nil, err
 	}
@@ -64,8 +64,8 @@ func (m *member) authorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysReques
 	return rpc.AuthorizedKeysReply{Lines: lines}, nil
 }
 
-// awaitFresh returns the current view. After a start it waits a moment for the first news that
-// makes the map fresh.
+// awaitFresh returns the current view. If the map has not been fresh since noded started, and the
+// cluster's policy requires a fresh one, it first waits briefly for an update that renews the lease.
 func (m *member) awaitFresh(ctx context.Context) *candmap.View {
 	for {
 		news := m.news.Wait()
@@ -76,8 +76,8 @@ func (m *member) awaitFresh(ctx context.Context) *candmap.View {
 	}
 }
 
-// asked reports whether sshd asks noded for keys. problems says what of sshd's configuration
-// is not as the cluster wants it.
+// asked reports whether sshd is set up to query noded for keys through its AuthorizedKeysCommand.
+// problems lists the ways in which sshd's configuration differs from what the cluster requires.
 func (m *member) asked() (asks bool, problems fault.List) {
 	asks, err := m.command.State()
 	if err != nil {
@@ -87,6 +87,7 @@ func (m *member) asked() (asks bool, problems fault.List) {
 		}
 		problems = append(problems, f)
 	}
+
 	if v := m.keeper.View(); v.Map != nil && len(v.Map.ListPeopleOn(m.id.Node)) > 0 {
 		if _, err := m.command.Tells(); err != nil && !fault.HasCode(err, fault.JournalOnly) {
 			problems = append(problems, fault.Fault{
@@ -95,11 +96,13 @@ func (m *member) asked() (asks bool, problems fault.List) {
 			})
 		}
 	}
+
 	return asks, problems
 }
 
-// sshUntil returns when sshd stops accepting the cluster's keys if this node hears nothing
-// more. It is zero if sshd accepts none, or accepts them without a limit.
+// sshUntil returns the time at which sshd will stop accepting the cluster's keys, unless this node
+// receives another map or beacon. It returns the zero time if sshd accepts none of those keys, or if
+// they do not expire.
 func (m *member) sshUntil() time.Time {
 	asks, _ := m.command.State()
 	if !asks {
@@ -112,12 +115,13 @@ func (m *member) sshUntil() time.Time {
 	return m.keeper.Lease().Until(v.Map.Lease())
 }
 
-// expiredGrace is how long a noded that has just been started waits for news before it ends
+// expiredGrace is how long after startup noded waits for a new map or beacon before it closes SSH
 // sessions because its map is stale.
 const expiredGrace = 10 * time.Second
 
-// sessionsUntil returns when noded ends the sessions of the cluster's keys if it hears nothing
-// more. It is zero if time does not end them.
+// sessionsUntil returns the time at which noded will close the SSH sessions opened with the cluster's
+// keys, unless it receives another map or beacon. It returns the zero time if the sessions do not
+// expire.
 func (m *member) sessionsUntil() time.Time {
 	until := m.sshUntil()
 	if asks, _ := m.command.State(); !asks || until.IsZero() {
@@ -129,8 +133,8 @@ func (m *member) sessionsUntil() time.Time {
 	return until
 }
 
-// stateOfAsking adds the keys that noded accepts when sshd asks, as if authorized_keys had
-// them.
+// stateOfAsking records in s whether sshd queries noded for keys, and any problems with that setup. It
+// adds the keys that noded would accept to s.Authorized, as if they were in authorized_keys.
 func (m *member) stateOfAsking(v *candmap.View, s *rpc.NodeState) {
 	var problems fault.List
 	s.SSHCommand, problems = m.asked()

@@ -26,10 +26,11 @@ import (
 	"rolekey/rpc"
 )
 
-// masterdFilesTime is how long masterd may take to compare its files.
+// masterdFilesTime is the timeout for masterd to compare its files on disk with its state in memory.
 const masterdFilesTime = 3 * time.Second
 
-// checkStartFiles has both daemons compare the files that their next start needs with what they use.
+// checkStartFiles reports problems with the files that noded and masterd will need at their next start.
+// Each daemon compares its files on disk with its state in memory.
 func (m *member) checkStartFiles(ctx context.Context) *startfiles.Report {
 	report := m.checkMasterdFiles(ctx)
 	report.Faults = append(report.Faults, startfiles.FindFaults(ctx, m.listStartFiles())...)
@@ -49,7 +50,9 @@ func (m *member) checkMasterdFiles(ctx context.Context) *startfiles.Report {
 	switch {
 	case err != nil && m.candidate(m.view()):
 		return &startfiles.Report{Unchecked: "masterd has not compared its files: " + err.Error()}
-	case reply.StartFiles == nil: // an older masterd, or none on a node that needs none
+	case reply.StartFiles == nil:
+		// Either masterd is too old for this check, or it did not answer on a non-candidate, which does
+		// not need it.
 		return &startfiles.Report{OlderMasterd: err == nil}
 	}
 	return reply.StartFiles
@@ -61,9 +64,10 @@ func (m *member) callMasterd(ctx context.Context, verb, path string, request, re
 	return client.Do(ctx, verb, path, request, reply)
 }
 
-// rewriteStartFiles has both daemons write their faulty files again from memory.
+// rewriteStartFiles makes noded and masterd restore their damaged startup files from memory. It passes
+// the outcome of each repair to note.
 func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, err error)) {
-	_ = atomicfile.MakeDir(m.cfg.Paths.NodeDir()) // if it stays missing, each write says so
+	_ = atomicfile.MakeDir(m.cfg.Paths.NodeDir()) // if this fails, the writes below report the error
 	startfiles.RewriteFaulty(ctx, m.listStartFiles(), note)
 
 	if m.checkMasterdFiles(ctx).HasFault(startfiles.Keyring, startfiles.CandidateKey) {
@@ -73,7 +77,8 @@ func (m *member) rewriteStartFiles(ctx context.Context, note func(done string, e
 	}
 }
 
-// listStartFiles lists the files of newMember that a node needs before it can reach the others.
+// listStartFiles lists the files that newMember must load before this node can reach other nodes, each
+// with functions to check and to rewrite it.
 func (m *member) listStartFiles() []startfiles.File {
 	files := []startfiles.File{
 		describeNodeFile(m.file(identity.File), m.compareIdentity, m.rewriteIdentity),
@@ -92,12 +97,12 @@ func describeNodeFile(path string, compare, rewrite func() error) startfiles.Fil
 	return startfiles.File{Path: path, Kind: startfiles.NodeFile, Compare: compare, Rewrite: rewrite}
 }
 
-// describePair describes a certificate and its key. pki.Files.Load is of no use here, because it
-// completes a renewal.
+// describePair returns the entries that check and rewrite pair's key file and certificate file. The
+// checks avoid pki.Files.Load, because it would complete a pending renewal as a side effect.
 func (m *member) describePair(name string, pair *identity.Pair) []startfiles.File {
 	keyPath, certPath := m.file(name+".key"), m.file(name+".pem")
 	getCert := func() *x509.Certificate {
-		used, _ := pair.TLS() // never fails
+		used, _ := pair.TLS() // TLS never returns an error
 		return used.Leaf
 	}
 
@@ -135,7 +140,8 @@ func (m *member) compareCert(path string, used *x509.Certificate) error {
 	return startfiles.RequireEqual(stored.Equal(used), nil)
 }
 
-// compareIdentity ignores the name and the addresses, which a start takes from the roster.
+// compareIdentity returns an error if the identity file differs from the identity in use. It ignores
+// the name and the addresses, because noded takes those from the roster at startup.
 func (m *member) compareIdentity() error {
 	id, err := identity.Read(m.cfg.Paths.NodeDir())
 	equal := id != nil && id.Cluster == m.id.Cluster && id.Node == m.id.Node && id.Incarnation == m.id.Incarnation && id.Ports == m.id.Ports
@@ -172,8 +178,9 @@ func (m *member) compareGossipKeys() error {
 	return startfiles.RequireEqual(slices.Equal(stored, m.feed.GossipKeys()), err)
 }
 
-// checkTerm accepts a missing or older term, as a start does. With a newer one, the node would
-// refuse the master.
+// checkTerm returns an error if the raft term on disk is unreadable or newer than the one in memory. A
+// newer term would make the node refuse the master after a restart. A missing or older term is
+// accepted, as it is at startup.
 func (m *member) checkTerm() error {
 	stored, err := rpc.OpenTermFile(m.file(termFile))
 	return startfiles.RequireEqual(err == nil && !stored.Highest().Newer(m.terms.Highest()), err)
@@ -201,7 +208,9 @@ func (m *member) rewriteEvictions() error {
 
 func (m *member) compareMap() error {
 	used := m.view().Map
-	if used == nil || !m.keeper.Ack().Durable { // the keeper is saving it, or reports why it cannot
+	if used == nil || !m.keeper.Ack().Durable {
+		// There is no saved map to compare yet. The keeper is still saving it, or reports the failure
+		// itself.
 		return nil
 	}
 
@@ -213,10 +222,11 @@ func (m *member) compareMap() error {
 	return startfiles.RequireEqual(err == nil && bytes.Equal(stored.Encode(), used.Envelope.Encode()), err)
 }
 
-// checkRoster accepts an older roster, as a start does. The keeper saves a new one with a delay.
+// checkRoster returns an error if no usable roster is on disk. An older roster is accepted, as it is at
+// startup, because new rosters are saved with a delay.
 func (m *member) checkRoster() error {
 	used := m.view().Roster
-	if used == nil || len(m.keeper.Unsaved()) > 0 { // verify reports both conditions separately
+	if used == nil || len(m.keeper.Unsaved()) > 0 { // "gnt-cluster verify" reports both conditions separately
 		return nil
 	}
 
@@ -230,7 +240,8 @@ func (m *member) checkRoster() error {
 	return nil
 }
 
-// syncRoster syncs the files of the roster, which a candidate must have after a power failure.
+// syncRoster flushes the roster's files to disk, because a candidate must still have them after a power
+// failure.
 func (m *member) syncRoster() error {
 	dir := m.cfg.Paths.RosterDir()
 	entries, err := os.ReadDir(dir)
@@ -243,8 +254,9 @@ func (m *member) syncRoster() error {
 	return errors.Join(append(errs, atomicfile.SyncDir(dir))...)
 }
 
-// rewriteMap also saves the roster, since the whole folder may be gone. It repeats that if a map
-// arrives meanwhile, so that it leaves no older one on the disk.
+// rewriteMap saves the current map to disk, along with the roster, since the whole directory may be
+// gone. If a new map arrives in the meantime, it saves again, so that it does not leave an outdated map
+// on disk.
 func (m *member) rewriteMap() error {
 	store, err := candmap.NewFileStore(m.cfg.Paths.MapDir())
 	if err != nil {

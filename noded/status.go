@@ -24,22 +24,28 @@ import (
 	"rolekey/rpc"
 )
 
-// serveStatus adds the denials and the name of the cluster to the status, and on request the
-// pending work.
+// serveStatus returns this node's status, including the cluster's name and the locally denied people.
+// Query parameters can also request the pending background work, and checks of the clock and the
+// address.
 func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 	var r rpc.StatusReply
 	var wg task.Fanout
-	if rpc.LocalQuery(ctx, pending.Query) != "" { // beside the status, which also asks masterd
+	if rpc.LocalQuery(ctx, pending.Query) != "" {
+		// Run concurrently with readCheckedStatus, since both have to wait for masterd.
 		wg.Go(func() { r.Pending = d.listPending(ctx) })
 	}
 	var err error
 	r.LocalStatusReply, r.Findings, err = d.readCheckedStatus(ctx)
 	wg.Wait()
+
 	if m := d.runningMember(); m != nil {
 		r.ClusterName = readClusterName(m.view())
 		r.Denied = m.denied.List()
 		r.SSHAccount = m.keyHealth.getAccount()
-		compares := rpc.LocalQuery(ctx, "compare") != "" // it may take a second, and all commands read the status
+
+		// The comparison with other nodes is opt-in, because it may take a second and all commands read
+		// the status.
+		compares := rpc.LocalQuery(ctx, "compare") != ""
 		if rpc.LocalQuery(ctx, "clocks") != "" || (compares && !m.isClockConfirmed()) {
 			r.Findings = append(r.Findings, m.compareClocks(ctx)...)
 		}
@@ -47,19 +53,23 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 			r.Findings = append(r.Findings, m.guessMove(ctx)...)
 		}
 	}
+
 	return r, err
 }
 
-// readCheckedStatus is readStatus with a key file that noded cannot write among the problems.
+// readCheckedStatus is like readStatus, but also reports an unwritable authorized keys file or a faulty
+// SSH account as a problem. found holds the problems as findings.
 func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply, found finding.List, err error) {
 	s, err = d.readStatus(ctx)
 	if s.Problem != "" {
 		found = describeErrors("node-problem", s.Problem)
 	}
+
 	m := d.runningMember()
 	if err != nil || m == nil || s.State != "member" {
 		return s, found, err
 	}
+
 	if err := m.checkKeyFiles(ctx); err != nil {
 		found = append(found, describeError("cannot-write", err.Error(), finding.RunOnNode("", "noded check").WithCondition("for the remedy")))
 		s.Problem = strings.Join(formatProblems(found), "; also, ")
@@ -140,7 +150,8 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	switch {
 	case m.feed.Removed():
 		s.State, s.Problem = "removed", "the cluster no longer lists this node: run noded leave --yes, and noded join - with a new join token to come back"
-	case m.masterdLocked(): // if all candidates are, nothing else helps
+	case m.masterdLocked():
+		// Report the lock before a stale map: if all candidates are locked, only unlocking helps.
 		s.Problem = fmt.Sprintf("this master candidate is locked: on your workstation, run gnt-cluster unlock %s --identity FILE", s.Name)
 	case !s.Fresh && m.certs.Lapsed() != "":
 		s.Problem = m.certs.Lapsed()
@@ -160,7 +171,7 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	}
 }
 
-// readClusterName returns the name in the roster, or "" if there is none.
+// readClusterName returns the cluster's name from v's roster, or "" if it is not available.
 func readClusterName(v *candmap.View) cluster.Name {
 	if v.Roster == nil || v.Roster.Settings() == nil {
 		return ""
@@ -168,7 +179,8 @@ func readClusterName(v *candmap.View) cluster.Name {
 	return v.Roster.Settings().Name
 }
 
-// locks reports whether the master candidates lock their data.
+// locks reports whether autolock is on, which keeps a candidate's secrets unreadable after a reboot
+// until they are unlocked.
 func locks(v *candmap.View) bool {
 	if v.Roster == nil || v.Roster.Settings() == nil {
 		return false
@@ -177,7 +189,8 @@ func locks(v *candmap.View) bool {
 	return l != nil && l.On
 }
 
-// describeStaleMap gives the times from which this node concludes that its map is stale.
+// describeStaleMap returns a message saying that the map is stale, with the evidence: the time of the
+// last beacon and the current time on this node.
 func (m *member) describeStaleMap() string {
 	lease := m.keeper.Lease()
 	now := m.cfg.clocks()()
@@ -192,15 +205,17 @@ func (m *member) describeStaleMap() string {
 	return text + "; this clock shows " + clocks.FormatTime(now.Wall)
 }
 
-// statusRest is how long the line lags behind a new map. Making it probes the key files and asks
-// masterd, which must not delay the acknowledgement of that map.
+// statusRest is the base delay between a new map and the update of the status line for systemd.
+// Building that line probes the key files and queries masterd, which must not slow down the
+// acknowledgement of the map.
 const statusRest = 250 * time.Millisecond
 
-// showStatus keeps the line that systemctl status shows.
+// showStatus keeps the status line in "systemctl status" up to date until ctx ends.
 func (d *Daemon) showStatus(ctx context.Context) error {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return nil
 	}
+
 	var pacer burst.Pacer
 	for shown := ""; ; {
 		changed := d.changed.Wait()
@@ -209,12 +224,14 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 		if m != nil {
 			news = m.news.Wait()
 		}
+
 		if reply, _, err := d.readCheckedStatus(ctx); err != nil {
 			d.log.Warn("cannot find out where this node stands", zap.Error(err))
 		} else if line := statusLine(reply); line != shown {
 			shown = line
-			_ = sdnotify.Status("%s", line) // it only informs people
+			_ = sdnotify.Status("%s", line) // the line is only informational, so ignore errors
 		}
+
 		rest := func() time.Duration { return pacer.ChoosePause(m.view(), statusRest) }
 		if err := awaitStatusChange(ctx, changed, news, rest); err != nil {
 			return err
@@ -222,7 +239,8 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 	}
 }
 
-// awaitStatusChange returns when the daemon's state has changed, or after news and a rest.
+// awaitStatusChange waits until the status line should be rebuilt. It returns as soon as changed is
+// signalled. After a signal on news, it first waits for the delay that rest returns.
 func awaitStatusChange(ctx context.Context, changed, news <-chan struct{}, rest func() time.Duration) error {
 	select {
 	case <-changed:
@@ -234,7 +252,8 @@ func awaitStatusChange(ctx context.Context, changed, news <-chan struct{}, rest 
 	}
 }
 
-// statusLine says where a node stands, and what to do if it is in no cluster.
+// statusLine summarizes the node's state and problem in one line. For a machine that is not in a
+// cluster, the line says how to create or join one.
 func statusLine(s rpc.LocalStatusReply) string {
 	var line string
 	switch s.State {
@@ -245,16 +264,19 @@ func statusLine(s rpc.LocalStatusReply) string {
 	default:
 		line = s.State
 	}
+
 	if s.Problem != "" {
 		line += "; problem: " + s.Problem
 	}
-	if s.Problem != "" && !s.Fresh && !s.Version.IsZero() { // only news updates this line
+	if s.Problem != "" && !s.Fresh && !s.Version.IsZero() {
+		// The line is rebuilt only when something changes, so the times in it become outdated.
 		line += " (noded status shows the current times)"
 	}
 	return line
 }
 
-// describeMasterdDamage returns why this candidate's raft state keeps its masterd from serving, or "".
+// describeMasterdDamage returns a message if this node is a candidate whose masterd cannot serve
+// because its raft state is damaged. Otherwise it returns "".
 func (m *member) describeMasterdDamage(ctx context.Context) string {
 	if !m.candidate(m.view()) {
 		return ""

@@ -18,7 +18,8 @@ import (
 	"rolekey/rpc"
 )
 
-// serveState tells a candidate what verify compares.
+// serveState reports this node's map, certificates, keys and SSH setup to a candidate, for "gnt-cluster
+// verify" to compare with the expected state.
 func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	v := m.keeper.View()
 	s := rpc.NodeState{
@@ -80,17 +81,21 @@ func (m *member) stateOfKeys(ctx context.Context, s *rpc.NodeState) {
 	for _, h := range m.keys.Held() {
 		s.HeldKeys = append(s.HeldKeys, rpc.HeldSSHKey{Key: h.Public, Storage: h.Storage()})
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, time.Second)
 	defer cancel()
 	held, err := m.masterd.Keys(ctx)
-	if err != nil { // without an answer from masterd, its files show whether it has keys
+	if err != nil {
+		// masterd did not answer, so infer from its files whether it has keys.
 		files, lookErr := m.masterd.Present()
 		held.Present = len(files) > 0 || lookErr != nil
 	}
+
 	s.MasterKeys = held.Present
 	s.Client = held.Client
 	s.MasterdLocked = held.Locked
 	s.MasterdNeedsUpgrade, s.MasterdDamage = held.NeedsUpgrade, held.Damage
+
 	candidate := m.candidate(m.keeper.View())
 	if !candidate {
 		s.KeyFiles = append(m.role.Files(), m.keys.Strays()...)
@@ -100,14 +105,15 @@ func (m *member) stateOfKeys(ctx context.Context, s *rpc.NodeState) {
 	}
 }
 
-// serveFacts tells what verify wants to know beyond the node's state.
+// serveFacts reports the results of the checks that "gnt-cluster verify" needs in addition to
+// serveState, such as file digests, permissions and stray copies of keys.
 func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.FactsRequest
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
 
-	if err := m.facts.CatchUp(); err != nil { // verify reports the files that differ
+	if err := m.facts.CatchUp(); err != nil { // only log the error: "gnt-cluster verify" reports outdated files
 		m.log.Warn("ssconf files do not follow the map", zap.Error(err))
 	}
 	if v := m.view(); m.ssh.FindClientDelay(v) > 0 {
@@ -137,15 +143,17 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	return f, nil
 }
 
-// without returns the nodes of a roster that are not in a list.
+// without returns the nodes of r that are not in list.
 func without(r *candmap.Roster, list []cluster.NodeID) (others []cluster.NodeID) {
 	if r == nil {
 		return nil
 	}
+
 	listed := make(map[cluster.NodeID]bool, len(list))
 	for _, id := range list {
 		listed[id] = true
 	}
+
 	for _, n := range r.Nodes() {
 		if !listed[n.UUID] {
 			others = append(others, n.UUID)
@@ -154,8 +162,9 @@ func without(r *candmap.Roster, list []cluster.NodeID) (others []cluster.NodeID)
 	return others
 }
 
-// keyCopies searches for private halves of the keys outside of the place where this node
-// keeps its own. A node that is no candidate keeps none.
+// keyCopies searches this machine for stray copies of the private keys that match the given public
+// keys. On a candidate, the directory of the node's own SSH keys is exempt. Other nodes should have no
+// such key anywhere.
 func (m *member) keyCopies(keys []cluster.SSHKey) (copies []rpc.KeyCopy, unsearched []string) {
 	account, err := m.sshd.Account()
 	if err != nil && len(keys) > 0 {
@@ -168,7 +177,8 @@ func (m *member) keyCopies(keys []cluster.SSHKey) (copies []rpc.KeyCopy, unsearc
 	return report.KeyCopies(m.cfg.Paths, account.Home, own, keys)
 }
 
-// shutKeys finds candidates' keys whose lines in authorized_keys do not let them in.
+// shutKeys returns the candidates' keys that are in authorized_keys but do not work, because their
+// lines have expired or do not allow the candidate's address.
 func (m *member) shutKeys(ctx context.Context) []rpc.ShutKey {
 	v := m.keeper.View()
 	set, err := m.sshd.Settings(ctx)
@@ -177,7 +187,7 @@ func (m *member) shutKeys(ctx context.Context) []rpc.ShutKey {
 	}
 	texts, err := sshfiles.Texts(set)
 	if err != nil {
-		return nil // the node's state reports it
+		return nil // serveState reports this error
 	}
 	return report.ShutKeys(texts, sshd.Authorized(v.Map.Map), m.cfg.now())
 }

@@ -13,8 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// holdsLevel reports whether root wants the cluster's feature level to stay. It looks each time,
-// so that no restart is needed.
+// holdsLevel reports whether the administrator has created the marker file that keeps the cluster's
+// feature level from being raised. It checks the file on every call, so that a change needs no restart.
 func (m *machine) holdsLevel() bool { return atomicfile.Exists(m.cfg.Paths.HoldFeatureLevel()) }
 
 func (m *member) serveVersion(_ context.Context, q *rpc.Request) (any, error) {
@@ -25,6 +25,7 @@ func (m *member) serveVersion(_ context.Context, q *rpc.Request) (any, error) {
 		HoldsLevel:   m.holdsLevel(),
 		NeedsUpgrade: m.keeper.NeedsUpgrade() != nil,
 	}
+
 	if q.Grant.Tier > rpc.TierOpen {
 		v.Instance = m.instance.id
 	}
@@ -35,9 +36,10 @@ func (m *member) serveVersion(_ context.Context, q *rpc.Request) (any, error) {
 	return v, nil
 }
 
-// heldLevel returns the level that a holding node reports to masters of 0.1.0 and 0.2.0. They
-// raise the cluster to the lowest level that a node reports, and refuse a node that reports less
-// than the cluster has. So it is the highest level that has the format of the node's map.
+// heldLevel returns the feature level that a node reports when it wants to keep the cluster's level
+// from being raised. Masters of releases 0.1.0 and 0.2.0 raise the cluster to the lowest level that any
+// node reports, and refuse a node that reports less than the cluster's level. So the result is the
+// highest level that uses the format of the node's current map.
 func heldLevel(v *candmap.View) int {
 	switch {
 	case v.Map == nil || v.Map.Type() == candmap.MapType:
@@ -45,13 +47,15 @@ func heldLevel(v *candmap.View) int {
 	case v.Map.Type() == candmap.MapType2:
 		return 5
 	}
-	return cluster.FeatureLevel // a master that could go beyond 6 reads HoldsLevel
+	return cluster.FeatureLevel // masters that support levels above 6 read the HoldsLevel field instead
 }
 
-// masterdAsk bounds how long noded status waits for a masterd that hangs.
+// masterdAsk is the timeout for status queries to masterd, so that a hung masterd does not block "noded
+// status".
 const masterdAsk = 500 * time.Millisecond
 
-// needsUpgrade returns an error if noded or masterd has met state of a newer release.
+// needsUpgrade returns an error if noded or masterd has found state that was written by a newer
+// release.
 func (m *member) needsUpgrade(ctx context.Context) error {
 	if err := m.keeper.NeedsUpgrade(); err != nil || !m.candidate(m.view()) {
 		return err
@@ -64,8 +68,9 @@ func (m *member) needsUpgrade(ctx context.Context) error {
 	return nil
 }
 
-// needsUpgrade returns an error if a daemon on this machine has met state of a newer release.
-// That state explains every other problem, and nothing may replace it.
+// needsUpgrade returns an error if a daemon on this machine has found state that was written by a newer
+// release. That error takes precedence over other problems, since it explains them, and the state must
+// not be overwritten.
 func (d *Daemon) needsUpgrade(ctx context.Context) error {
 	d.mu.Lock()
 	m, problem := d.member, d.problem
