@@ -13,18 +13,20 @@ import (
 	"rolekey/cluster"
 )
 
-// ownAddresses returns where other nodes reach this one: what local root says, or
-// noded.toml, or the only address that the machine has. If it has several, it is the one
-// from which the machine calls the masters.
+// ownAddresses determines the addresses at which other nodes will reach this node. It prefers said, the
+// addresses from the command line, then those in noded.toml, and then the machine's only address. If
+// the machine has several, it picks the source address that it would use to call masters.
 func (i *Installer) ownAddresses(said []netip.Addr, masters ...netip.AddrPort) ([]netip.Addr, error) {
 	if len(said) == 0 {
 		said = i.cfg.Addresses
 	}
+
 	if len(said) == 0 {
 		found, err := i.cfg.World.Addresses()
 		if err != nil {
 			return nil, err
 		}
+
 		if said, err = onlyAddress(found); err != nil {
 			from := i.callsFrom(masters, found)
 			if !from.IsValid() {
@@ -33,10 +35,11 @@ func (i *Installer) ownAddresses(said []netip.Addr, masters ...netip.AddrPort) (
 			said = []netip.Addr{from}
 		}
 	}
+
 	return said, CheckAddresses(said)
 }
 
-// CheckAddresses fails unless a node can have these addresses.
+// CheckAddresses returns an error unless list is a valid, non-empty list of addresses for a node.
 func CheckAddresses(list []netip.Addr) error {
 	if len(list) == 0 {
 		return cluster.Errorf(cluster.CodeBadFormat, "this node's address is not known").
@@ -45,6 +48,7 @@ func CheckAddresses(list []netip.Addr) error {
 	if len(list) > candmap.MaxAddresses {
 		return badRequest("%d addresses, the limit is %d", len(list), candmap.MaxAddresses)
 	}
+
 	for _, a := range list {
 		if err := cluster.CheckAddr(a); err != nil {
 			return badRequest("%v", err)
@@ -53,8 +57,9 @@ func CheckAddresses(list []netip.Addr) error {
 	return nil
 }
 
-// onlyAddress takes the one address by which others can reach a machine. An IPv6
-// address beside one of IPv4 leaves no doubt: machines give themselves several.
+// onlyAddress returns the single global unicast address in found, or an error if there are several.
+// IPv6 addresses are ignored if there is an IPv4 address, because machines assign themselves several
+// IPv6 addresses automatically.
 func onlyAddress(found []netip.Addr) ([]netip.Addr, error) {
 	four, six := reachable(found)
 	list := four
@@ -62,7 +67,7 @@ func onlyAddress(found []netip.Addr) ([]netip.Addr, error) {
 		list = six
 	}
 	if len(list) <= 1 {
-		return list, nil // none: CheckAddresses says what to do
+		return list, nil // if list is empty, CheckAddresses reports that later
 	}
 	return nil, cluster.Errorf(cluster.CodeBadFormat,
 		"this machine has several addresses (%s), and nothing says by which the other nodes reach it",
@@ -70,8 +75,9 @@ func onlyAddress(found []netip.Addr) ([]netip.Addr, error) {
 		WithHint("give it with --address, or write addresses = [\"%s\"] into noded.toml", list[0])
 }
 
-// callsFrom returns the address from which this machine calls the first master that it has a
-// route to. It is invalid if there is none, or if others cannot know the address.
+// callsFrom returns the source address that this machine would use to call one of masters, trying them
+// in order. The address must be a global unicast address in found. If there is no such address, it
+// returns the zero Addr.
 func (i *Installer) callsFrom(masters []netip.AddrPort, found []netip.Addr) netip.Addr {
 	four, six := reachable(found)
 	for _, m := range masters {
@@ -82,8 +88,8 @@ func (i *Installer) callsFrom(masters []netip.AddrPort, found []netip.Addr) neti
 	return netip.Addr{}
 }
 
-// Source returns the address that this machine's routes choose for calls to another one. It
-// sends nothing. The address is invalid if there is no route.
+// Source returns the source address that the routing table selects for the destination to, or the zero
+// Addr if there is no route. It sends no packets.
 func Source(to netip.AddrPort) netip.Addr {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))
 	if err != nil {
@@ -93,7 +99,7 @@ func Source(to netip.AddrPort) netip.Addr {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 }
 
-// reachable returns the addresses that other machines can know.
+// reachable returns the global unicast addresses in found, split into IPv4 and IPv6.
 func reachable(found []netip.Addr) (four, six []netip.Addr) {
 	for _, a := range found {
 		a = a.Unmap().WithZone("")
@@ -122,14 +128,16 @@ func MachineAddresses() ([]netip.Addr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var found []netip.Addr
 	for _, i := range interfaces {
 		if i.Flags&net.FlagUp == 0 {
 			continue
 		}
+
 		addrs, err := i.Addrs()
 		if err != nil {
-			continue // it has just gone
+			continue // the interface has just been removed
 		}
 		for _, a := range addrs {
 			if p, err := netip.ParsePrefix(a.String()); err == nil {
@@ -137,20 +145,22 @@ func MachineAddresses() ([]netip.Addr, error) {
 			}
 		}
 	}
+
 	return found, nil
 }
 
-// mustHave refuses addresses at which this machine cannot listen: nobody would
-// reach the first node of a cluster there.
+// mustHave returns an error if one of addrs is not assigned to this machine, which it tests by
+// listening on it. The first node of a cluster would be unreachable at such an address.
 func (i *Installer) mustHave(ctx context.Context, addrs []netip.Addr) error {
 	for _, a := range addrs {
 		l, err := i.cfg.World.Listen(ctx, []netip.AddrPort{netip.AddrPortFrom(a, 0)})
 		for _, open := range l {
-			_ = open.Close() // nobody has called
+			_ = open.Close() // the listener was only a test, so ignore errors
 		}
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			continue
 		}
+
 		found, err := i.cfg.World.Addresses()
 		if err != nil {
 			return err
@@ -160,5 +170,6 @@ func (i *Installer) mustHave(ctx context.Context, addrs []netip.Addr) error {
 		}
 		return badRequest("this machine does not have the address %s; it has %s", a, texts(found))
 	}
+
 	return nil
 }

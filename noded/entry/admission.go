@@ -22,30 +22,32 @@ import (
 )
 
 const (
-	admissionLimit = 90 * time.Second // after the first failure; an election may take a minute (G11)
+	// admissionLimit is how long a join keeps retrying after its first failure. It allows for the
+	// election of a new master, which may take a minute (guarantee G11 in docs/security.rst).
+	admissionLimit = 90 * time.Second
 	admissionPause = time.Second
 )
 
-// admission asks candidates of a cluster, which it knows by the hash of one map
-// alone, for a place in it.
+// admission is the client side of the exchange in which this machine uses a join token to join a
+// cluster. It authenticates the cluster solely by the map hash in the token.
 type admission struct {
 	token          pki.TokenFields
 	body           rpc.AdmitBody
-	server, caller identity.Request // for its certificates
+	server, caller identity.Request // requests for the node's server and client certificates
 	client         *rpc.Client
 	now            func() time.Time
-	needHostKeys   error             // why there are none; nil if there are
-	seen           *candmap.Verified // the map of the candidate that answered last; nil: none has
+	needHostKeys   error             // error from reading sshd's host keys, if any
+	seen           *candmap.Verified // newest map of the last candidate that answered; nil if none has
 }
 
-// welcome is a reply that was verified.
+// welcome holds a candidate's reply to a join request, and the parts of it that have been verified.
 type welcome struct {
 	reply  rpc.AdmitReply
 	pinned candmap.Envelope
 	chain  []candmap.Envelope
 	newest *candmap.Verified
 	self   *candmap.RosterNode
-	cas    [][]byte // DER, of the authorities to trust
+	cas    [][]byte // CA certificates to trust, in DER form
 }
 
 func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs []netip.Addr) (*admission, error) {
@@ -54,6 +56,7 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 	if a.server, a.caller, err = identity.Prepare(i.joinDir()); err != nil {
 		return nil, err
 	}
+
 	a.body = rpc.AdmitBody{
 		Record:    t.Record,
 		Name:      t.Name,
@@ -64,19 +67,23 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 		Features:  cluster.FeatureLevel,
 	}
 	a.body.HostKeys, a.body.Ports, a.needHostKeys = i.sshd(ctx)
+
 	from := addrs[0]
-	if i.mustHave(ctx, addrs[:1]) != nil { // it is behind NAT
+	if i.mustHave(ctx, addrs[:1]) != nil {
+		// The address is not a local one, so this machine is behind NAT. Let the system choose the
+		// source address.
 		from = netip.Addr{}
 	}
 	a.client, err = rpc.NewClient(rpc.ClientConfig{LocalAddr: from, Dial: i.cfg.World.Dial, Log: i.cfg.Log})
 	return a, err
 }
 
-// errNotYet says that asking again soon may help.
+// errNotYet marks a temporary failure of a join, which is worth retrying soon.
 var errNotYet = errors.New("the cluster has no master at present")
 
-// run finds the master and asks it. Whom it asks has proved before to be a
-// candidate of the map that the string pins, or of one that follows from it.
+// run finds the master and requests admission, retrying temporary failures for up to admissionLimit.
+// Before a server gets the request, it must prove that it is a candidate in the map whose hash is in
+// the join token, or in a verified successor of that map.
 func (a *admission) run(ctx context.Context) (*welcome, error) {
 	w, err := a.round(ctx)
 	for failed := time.Now(); errors.Is(err, errNotYet) && time.Since(failed) < admissionLimit; {
@@ -88,8 +95,11 @@ func (a *admission) run(ctx context.Context) (*welcome, error) {
 	return w, err
 }
 
-// round asks every candidate of the string, the voters that it has learned of, and whom they call master.
-// Once a candidate has answered, the network works, and silence may be a change of master.
+// round makes one attempt to find the master and be admitted. It tries the candidates in the join
+// token, the voters of the last map that it has seen, and any master that those nodes point to.
+//
+// If no master is reached although a candidate has answered, the error wraps errNotYet: the network
+// works, so the master may just be changing.
 func (a *admission) round(ctx context.Context) (*welcome, error) {
 	queue := slices.Concat(a.token.Candidates, listVoterAddresses(a.seen))
 	var tried []netip.AddrPort
@@ -112,7 +122,7 @@ func (a *admission) round(ctx context.Context) (*welcome, error) {
 		case err == nil:
 			queue = append(masterAddresses(w.newest), queue...)
 			continue
-		case code == cluster.CodeTokenUnknown && !isMaster: // this candidate may lag behind
+		case code == cluster.CodeTokenUnknown && !isMaster: // the candidate may not have received the token's map yet
 			unknownPin = err
 		case !isTransient(err), ctx.Err() != nil:
 			return nil, err
@@ -128,20 +138,23 @@ func (a *admission) round(ctx context.Context) (*welcome, error) {
 	return nil, cmp.Or(unknownPin, err)
 }
 
-// isTransient reports whether a call may succeed later, or with another master. Repeating it is safe:
-// the token is bound to the first key that it admits, and that key gets the same answer again.
+// isTransient reports whether a join request that failed with err may succeed later, or with another
+// master. Retrying is safe: the join token is bound to the first key that uses it, and a repeated
+// request with that key gets the same answer.
 func isTransient(err error) bool {
 	e, ok := errors.AsType[*cluster.Error](err)
 	return ok && !errors.Is(err, errNoSSH) && slices.Contains([]cluster.Code{
 		cluster.CodeNotMaster, cluster.CodeNoQuorum, cluster.CodeUnavailable, cluster.CodeBusy,
-		cluster.CodeInternal, // from a master of 0.6.0 or older that has lost its leadership
+		cluster.CodeInternal, // masters up to release 0.6.0 return this after losing leadership
 	}, e.Code)
 }
 
-// errNoSSH marks a fault of this machine, which no other master would accept.
+// errNoSSH marks a problem with this machine's sshd. Retrying the join with another master would not
+// help.
 var errNoSSH = errors.New("check sshd")
 
-// ask speaks to one address. If that is not the master's, the welcome has only maps.
+// ask contacts the candidate at the address to, and requests admission if that candidate is the master.
+// Otherwise isMaster is false, and w contains only the candidate's verified maps.
 func (a *admission) ask(ctx context.Context, to netip.AddrPort) (w *welcome, isMaster bool, err error) {
 	conn, err := a.client.DialAdmission(ctx, to, nil)
 	if err != nil {
@@ -188,8 +201,8 @@ func masterAddresses(m *candmap.Verified) []netip.AddrPort {
 	return list
 }
 
-// meet makes the first call, which tells nothing but the pin, and verifies
-// that the server is a candidate.
+// meet makes the first call of a join, which reveals only the map hash from the join token. It verifies
+// the maps in the reply, checks that the server is a candidate, and returns the server's node ID.
 func (a *admission) meet(ctx context.Context, conn *rpc.AdmissionConn, to netip.AddrPort) (*welcome, cluster.NodeID, error) {
 	w := &welcome{}
 	if err := conn.Call(ctx, rpc.MethodAdmit, "", rpc.AdmitRequest{Pin: a.token.MapPin}, &w.reply); err != nil {
@@ -210,12 +223,14 @@ func impostor(to netip.AddrPort, err error) error {
 		WithHint("an impostor may be at that address; nothing secret was told. Find out who answers there; the join token is still good")
 }
 
-// follow verifies the maps of a reply from the pinned one on.
+// follow verifies the chain of maps in w.reply, starting at the map whose hash is in the join token t,
+// and stores the result in w.
 func (w *welcome) follow(t pki.TokenFields) error {
 	at := slices.IndexFunc(w.reply.Maps, func(e candmap.Envelope) bool { return e.Hash() == t.MapPin })
 	if at < 0 {
 		return errors.New("it does not show the map that the token pins")
 	}
+
 	first, err := candmap.Genesis(w.reply.Maps[at], t.MapPin)
 	if err != nil {
 		return err
@@ -223,26 +238,31 @@ func (w *welcome) follow(t pki.TokenFields) error {
 	if first.Cluster != t.Cluster {
 		return fmt.Errorf("the map is of cluster %s", first.Cluster)
 	}
+
 	newest, taken, err := candmap.FollowChain(first, w.reply.Maps[at+1:])
 	if err != nil && !errors.Is(err, candmap.ErrKnown) {
 		return err
 	}
+
 	w.pinned = w.reply.Maps[at]
 	w.chain = taken
 	w.newest = newest
 	return nil
 }
 
-// candidate returns whose certificate the server has, by the newest map.
+// candidate returns the ID of the candidate whose certificate the server presented in cs. It fails if
+// the newest verified map does not list that certificate.
 func (w *welcome) candidate(cs tls.ConnectionState) (cluster.NodeID, error) {
 	if len(cs.PeerCertificates) != 1 {
 		return cluster.NodeID{}, fmt.Errorf("it showed %d certificates", len(cs.PeerCertificates))
 	}
+
 	cert := cs.PeerCertificates[0]
 	id, err := pki.Identify(cert)
 	if err != nil {
 		return cluster.NodeID{}, err
 	}
+
 	c := w.newest.ByClient(pki.DigestOf(cert))
 	if c == nil || id.Kind != pki.KindCandidate || id.Node != c.UUID {
 		return cluster.NodeID{}, errors.New("its certificate is not in the candidate map")
@@ -250,8 +270,8 @@ func (w *welcome) candidate(cs tls.ConnectionState) (cluster.NodeID, error) {
 	return c.UUID, nil
 }
 
-// apply makes the second call: the request, and the proof of the string over
-// this very connection. What it answers is verified against what is known.
+// apply makes the second call of a join. It sends the admission request, with a proof of possession of
+// the join token that is bound to this TLS connection. It stores the reply in w and verifies it.
 func (a *admission) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welcome) error {
 	raw, err := json.Marshal(a.body)
 	if err != nil {
@@ -285,10 +305,12 @@ func (a *admission) apply(ctx context.Context, conn *rpc.AdmissionConn, w *welco
 	return nil
 }
 
-// check finds this node, with its own keys, in the roster that the verified
-// map names, and the server's certificate below an authority that the roster
-// names: while that is changed there are two, and the node's own certificates may
-// be of either. A cluster of a lower feature level has one, which is sent along.
+// check verifies the master's admission reply in w. The roster of the verified map must list this node
+// with its own keys, and the master's certificate, server, must be issued by a trusted CA.
+//
+// The trusted CAs are those in the roster. During a CA rotation there are two, and either may have
+// issued this node's certificates. At lower feature levels the roster lists none, and the single CA in
+// the reply is used.
 func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 	docs := map[cluster.Digest][]byte{}
 	for _, d := range w.reply.Docs {
@@ -296,7 +318,8 @@ func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 	}
 	roster, err := candmap.AssembleRoster(w.newest.Roster, func(d cluster.Digest) []byte { return docs[d] })
 	if err != nil {
-		// The map moved on between its parts; the same request is answered again.
+		// The map changed while the master was assembling its reply. Return a temporary error, since
+		// the same request can be repeated.
 		return cluster.Errorf(cluster.CodeUnavailable, "%v", err)
 	}
 

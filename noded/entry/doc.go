@@ -1,11 +1,11 @@
-// Package entry makes a machine a node: it founds a cluster (Init), is admitted
-// to one (Join), or brings a cluster back from a backup (Restore). Erase takes
-// back what they did to the state on disk.
+// Package entry turns a machine into a node of a cluster. It bootstraps a new cluster (Init), joins an
+// existing one (Join), or restores a cluster from a backup (Restore). Erase removes the state that
+// these operations have written to disk.
 //
-// Guarantees: until the node folder gets its name, by one rename, everything is
-// only prepared in a folder of its own. After a crash at any instant the same
-// command completes what was begun, with the same keys. A new node trusts the map
-// whose hash is in its join token, and nothing that does not follow from it.
+// Each operation prepares its files in a temporary directory, and commits by renaming that directory to
+// the node directory. After a crash at any point, running the same command again completes the
+// operation with the same keys. A joining node trusts only the map whose hash is in its join token, and
+// what can be verified starting from that map.
 //
-// Of the packages of noded it knows identity alone.
+// The only other package of noded that it imports is identity.
 package entry

@@ -10,26 +10,28 @@ import (
 	"rolekey/noded/identity"
 )
 
-// Erase removes the state of this node, and what interrupted entries left. The
-// keys go first and the identity last, so that a machine on which it was
-// interrupted is still a node, and can leave again.
+// Erase removes this node's state, and anything left by an interrupted init, join or restore. It
+// removes the identity file last, after the keys. So if it is interrupted, the machine is still a node,
+// and "noded leave" can be run again.
 func (i *Installer) Erase() error {
 	for _, p := range []string{i.initDir(), i.joinDir(), i.restoreDir(), i.cfg.Paths.MapDir()} {
 		if err := os.RemoveAll(p); err != nil {
 			return fmt.Errorf("remove state: %w", err)
 		}
 	}
+
 	dir := i.cfg.Paths.NodeDir()
 	if err := errors.Join(identity.Destroy(dir), eraseNotes(dir)); err != nil {
 		return fmt.Errorf("remove state: %w", err)
 	}
+
 	if err := atomicfile.Remove(filepath.Join(dir, identity.File)); err != nil {
 		return fmt.Errorf("remove state: %w", err)
 	}
 	return os.RemoveAll(dir)
 }
 
-// eraseNotes removes all but the identity from the node folder.
+// eraseNotes removes everything in the node directory dir except the identity file.
 func eraseNotes(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {

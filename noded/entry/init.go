@@ -17,17 +17,17 @@ import (
 	"rolekey/rpc"
 )
 
-// founding is what an init was asked for. It is written first, so that a
-// second run goes on with the same cluster.
+// founding records the parameters and new IDs of a "gnt-cluster init". It is saved first, so that
+// rerunning an interrupted init continues with the same cluster.
 type founding struct {
 	Cluster cluster.UUID    `json:"cluster"`
 	Node    cluster.NodeID  `json:"node"`
 	Init    rpc.InitRequest `json:"init"`
 }
 
-// Init founds a cluster with this node alone. Two steps decide: masterd's first
-// snapshot, and here the node folder that gets its name. Before them everything is
-// only prepared.
+// Init bootstraps a new cluster with this machine as its only node. It has two commit points: masterd
+// writes its first snapshot, and then the temporary directory is renamed to the node directory.
+// Everything before them is only preparation.
 func (i *Installer) Init(ctx context.Context, r *rpc.InitRequest) (reply rpc.InitReply, err error) {
 	if err := i.mayEnter(); err != nil {
 		return reply, err
@@ -63,7 +63,7 @@ func (i *Installer) Init(ctx context.Context, r *rpc.InitRequest) (reply rpc.Ini
 	return made, nil
 }
 
-// completeInit fills in defaults and refuses what cannot be.
+// completeInit fills in the defaults of r and validates it.
 func (i *Installer) completeInit(r *rpc.InitRequest) error {
 	for _, n := range []cluster.Name{r.Cluster, r.Node} {
 		if _, err := cluster.ParseName(string(n)); err != nil {
@@ -94,8 +94,8 @@ func (i *Installer) completeInit(r *rpc.InitRequest) error {
 	return checkRecovery(r)
 }
 
-// completeSettings fills in the defaults that every release of masterd expects, and checks the
-// ranges.
+// completeSettings fills in the defaults of the settings that every release of masterd expects to find
+// in r, and checks that each setting is within its range.
 func completeSettings(r *rpc.InitRequest) error {
 	for _, s := range settings.ListIn(settings.InInit) {
 		if v, _ := settings.Read(s, r); v == (settings.Value{}) && s.Level == 1 {
@@ -108,8 +108,9 @@ func completeSettings(r *rpc.InitRequest) error {
 	return nil
 }
 
-// checkRecovery wants a decision: a cluster that lost its majority is lost
-// without a recovery key.
+// checkRecovery requires r either to name valid recipients for the recovery key or to decline the key
+// explicitly. There is no default, because without that key a cluster cannot be recovered after losing
+// the majority of its voters.
 func checkRecovery(r *rpc.InitRequest) error {
 	switch {
 	case r.NoRecoveryKey && len(r.RecoveryRecipient) > 0:
@@ -120,13 +121,15 @@ func checkRecovery(r *rpc.InitRequest) error {
 		return cluster.Errorf(cluster.CodeBadFormat, "who shall be able to recover the cluster is not said").
 			WithHint("give --recovery-recipient with an age or ssh public key, or --no-recovery-key")
 	}
+
 	if err := pki.CheckRecipients(r.RecoveryRecipient); err != nil {
 		return badRequest("--recovery-recipient: %v", err)
 	}
 	return nil
 }
 
-// initLine is the command that made a request, as far as init asks for its flags.
+// initLine reconstructs the "gnt-cluster init" command line for r, with only the flags for the node's
+// name, its addresses and the recovery key.
 func initLine(r rpc.InitRequest) string {
 	line := fmt.Sprintf("gnt-cluster init %s --node-name %s", r.Cluster, r.Node)
 	for _, a := range r.Addresses {
@@ -141,8 +144,8 @@ func initLine(r rpc.InitRequest) string {
 	return line
 }
 
-// beginInit makes the temporary folder, or takes up the one of an interrupted
-// run. Then that run's parameters count.
+// beginInit creates the temporary directory for an init and saves r in it. If an interrupted init has
+// left that directory, it returns that run's parameters instead, and completed is true.
 func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, err error) {
 	if err := i.goesOn(i.initDir()); err != nil {
 		return f, false, err
@@ -150,7 +153,9 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 
 	path := filepath.Join(i.initDir(), requestFile)
 	if ok, err := atomicfile.ReadJSON(path, &f); err != nil || ok {
-		otherKeys := len(r.RecoveryRecipient) > 0 && !slices.Equal(f.Init.RecoveryRecipient, r.RecoveryRecipient) // they would be dropped
+		// Refuse different recovery recipients, because resuming the interrupted init would silently
+		// ignore them.
+		otherKeys := len(r.RecoveryRecipient) > 0 && !slices.Equal(f.Init.RecoveryRecipient, r.RecoveryRecipient)
 		if err == nil && (f.Init.Cluster != r.Cluster || f.Init.Node != r.Node || otherKeys) {
 			err = cluster.Errorf(cluster.CodeConflict, "an interrupted init of cluster %s with node %s is under way on this node", f.Init.Cluster, f.Init.Node).
 				WithHint("run it again to complete it: %s; or give it up with noded leave --yes", initLine(f.Init))
@@ -173,7 +178,8 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 	return f, false, atomicfile.WriteJSON(path, f)
 }
 
-// found has masterd found the cluster, and installs what it answers.
+// found bootstraps the cluster. It creates the node's keys and the recovery key, asks masterd to create
+// the initial state, and installs the certificates and the first map that masterd returns.
 func (i *Installer) found(ctx context.Context, f founding, r *rpc.InitRequest) (reply rpc.InitReply, first candmap.Envelope, err error) {
 	reply = rpc.InitReply{Cluster: f.Cluster, Node: f.Node}
 
@@ -224,18 +230,20 @@ func (i *Installer) bootstrapRequest(ctx context.Context, f founding) (rpc.Boots
 		return boot, err
 	}
 	boot.Server, boot.Identity = server.DER, caller.DER
+
 	boot.HostKeys, boot.Ports, err = i.hostKeys(ctx, f.Init.SSHSetup, f.Init.SSHReach == cluster.ReachNone,
 		"install and configure sshd, write [ssh] into noded.toml, or give --no-ssh-setup")
 	if err != nil || !f.Init.SSHSetup {
 		return boot, err
 	}
+
 	key, err := i.cfg.World.RootKey(ctx, f.Node, &f.Init)
 	boot.SSH = []cluster.SSHKey{key}
 	return boot, err
 }
 
-// recoveryNote is in the folder of an init, and holds the public half of the
-// recovery key that is stored.
+// recoveryNote is the file in init's temporary directory that holds the public recovery key. It is
+// written once the private key is safely stored.
 const recoveryNote = "recovery.json"
 
 // recoveryFile is where the encrypted recovery key of a cluster is stored.
@@ -243,8 +251,9 @@ func (i *Installer) recoveryFile(id cluster.UUID) string {
 	return filepath.Join(i.cfg.Paths.StateDir(), "recovery-"+id.String()+".age")
 }
 
-// recovery makes the recovery key and confirms that its private half is stored
-// before anything depends on it. A second run finds what the first stored.
+// recovery creates the cluster's recovery key, and returns the public key and the path of the encrypted
+// private key. It reads that file back to confirm that it is stored before anything depends on it. When
+// an interrupted init is rerun, it returns the key of the first run.
 func (i *Installer) recovery(f founding, recipients []string) (candmap.Recovery, string, error) {
 	if f.Init.NoRecoveryKey {
 		return candmap.Recovery{Keys: []candmap.SigningKey{}}, "", nil

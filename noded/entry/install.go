@@ -18,47 +18,51 @@ import (
 	"rolekey/pki"
 )
 
-// installation is all that makes this machine a node. It is put together in a
-// temporary folder, which becomes the node folder in one step.
+// installation holds everything that must be written to disk to make this machine a node. The files are
+// assembled in a temporary directory, which is then atomically renamed to the node directory.
 type installation struct {
 	id      identity.Identity
-	cas     [][]byte // DER, of the authorities that are trusted
-	server  []byte   // DER, of the certificate to serve with
-	caller  []byte   // DER, of the certificate to call others with
+	cas     [][]byte // trusted CA certificates, in DER form
+	server  []byte   // the node's TLS server certificate, in DER form
+	caller  []byte   // the node's TLS client certificate, in DER form
 	gossip  []byte
-	first   candmap.Envelope // the map that is pinned
+	first   candmap.Envelope // the initial map, which is trusted by its hash
 	chain   []candmap.Envelope
 	docs    [][]byte
-	older   []candmap.Envelope // maps before first, which others may need
-	contact bool               // the keyserver is to be told of the first contact
+	older   []candmap.Envelope // maps that precede first, kept for other nodes that may need them
+	contact bool               // the node must notify the master once it has joined
 }
 
-// install verifies everything once more, writes it to the temporary folder and
-// the map folder, and commits.
+// install verifies the certificates of in, writes its files to the temporary directory tmp and its maps
+// to the map directory, and then renames tmp to the node directory.
 func (i *Installer) install(ctx context.Context, tmp string, in installation) error {
 	roots, err := in.verify(i.cfg.Now())
 	if err != nil {
 		return err
 	}
+
 	if err := i.cfg.Step("write"); err != nil {
 		return err
 	}
 	if err := in.write(tmp, roots); err != nil {
 		return err
 	}
+
 	if err := i.cfg.Step("map"); err != nil {
 		return err
 	}
 	if err := i.installMap(ctx, in); err != nil {
 		return err
 	}
+
 	if err := i.cfg.Step("commit"); err != nil {
 		return err
 	}
 	return i.commit(tmp)
 }
 
-// verify checks the CA and the certificates against each other and the node.
+// verify checks that the CAs belong to the node's cluster, and that they issued both certificates to
+// this node. It returns the parsed CA certificates.
 func (in *installation) verify(now time.Time) (*pki.Roots, error) {
 	roots, err := identity.RootsOf(in.cas)
 	if err != nil {
@@ -90,28 +94,31 @@ func (in *installation) verify(now time.Time) (*pki.Roots, error) {
 	return roots, nil
 }
 
-// write puts everything but the map into the temporary folder. Install refuses
-// certificates that do not fit the prepared keys.
+// write saves everything except the maps in the temporary directory tmp. It fails if the certificates
+// do not match the keys that were prepared there.
 func (in *installation) write(tmp string, roots *pki.Roots) error {
 	if err := identity.Install(tmp, in.server, in.caller); err != nil {
 		return err
 	}
+
 	if in.contact {
 		if err := atomicfile.Write(filepath.Join(tmp, identity.ContactFile), nil, atomicfile.Durable(0o600)); err != nil {
 			return err
 		}
 	}
+
 	if err := atomicfile.Write(filepath.Join(tmp, GossipFile), in.gossip, atomicfile.Durable(0o600)); err != nil {
 		return err
 	}
 	if err := atomicfile.Write(filepath.Join(tmp, "ca.pem"), roots.Encode(), atomicfile.Durable(0o644)); err != nil {
 		return err
 	}
+
 	return in.id.Write(tmp)
 }
 
-// installMap makes the map folder anew. What an interrupted run left there is of
-// no use.
+// installMap recreates the map directory and stores the maps and roster of in there. Anything left by
+// an interrupted run is discarded.
 func (i *Installer) installMap(ctx context.Context, in installation) error {
 	if err := os.RemoveAll(i.cfg.Paths.MapDir()); err != nil {
 		return fmt.Errorf("clear map directory: %w", err)
@@ -143,14 +150,15 @@ func (i *Installer) installMap(ctx context.Context, in installation) error {
 	return atomicfile.SyncDir(i.cfg.Paths.StateDir())
 }
 
-// commit makes the temporary folder the node folder. An empty node folder may be
-// there, from the installation of the package.
+// commit renames the temporary directory tmp to the node directory. An empty node directory may already
+// exist, created when the software package was installed.
 func (i *Installer) commit(tmp string) error {
 	if err := atomicfile.SyncDir(tmp); err != nil {
 		return err
 	}
 
-	// A node that lost its folder while it ran may have stored its term and other notes in a new one.
+	// Remove stray files that would make the rename fail. If the node directory was lost while noded
+	// was running, noded may have written its raft term and other state to a new one.
 	dir := i.cfg.Paths.NodeDir()
 	if atomicfile.Missing(filepath.Join(dir, identity.File)) && atomicfile.Missing(i.cfg.Paths.ServerKey()) {
 		if err := eraseNotes(dir); err != nil {
@@ -166,7 +174,7 @@ func (i *Installer) commit(tmp string) error {
 	}
 	for _, name := range []string{requestFile, recoveryNote} {
 		if err := atomicfile.Remove(filepath.Join(dir, name)); err != nil {
-			i.cfg.Log.Warn("a file of the installation is left behind", zap.Error(err)) // it means nothing there
+			i.cfg.Log.Warn("a file of the installation is left behind", zap.Error(err)) // harmless: nothing reads the file there
 		}
 	}
 	return nil

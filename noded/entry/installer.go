@@ -20,10 +20,10 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Config is what an Installer needs from its daemon.
+// Config holds the settings and dependencies of an Installer.
 type Config struct {
 	Paths     paths.Layout
-	Addresses []netip.Addr // of noded.toml; empty: it names none
+	Addresses []netip.Addr // addresses configured in noded.toml, if any
 	Ports     cluster.Ports
 	Now       func() time.Time
 	Clocks    func() candmap.Clocks
@@ -32,74 +32,77 @@ type Config struct {
 	World     World
 	Masterd   Masterd
 
-	// Start has the daemon serve the new node, and returns when it does.
+	// Start makes the daemon run as the newly installed node, and returns once it is running.
 	Start func(context.Context, News) error
-	// Member says what to do instead on a machine that is a node already.
+	// Member returns the hint to show when the machine is already a node, with the given identity.
 	Member func(*identity.Identity) string
-	// Check fails if this machine cannot work as a node. It is called before anything is
-	// changed. nil: the machine is not checked.
+	// Check returns an error if this machine cannot work as a node. It is called before anything is
+	// changed. If Check is nil, the machine is not checked.
 	Check func(context.Context) error
-	// DestroyKeys destroys the candidate's keys that a refused restore has made. nil: its files stay.
+	// DestroyKeys destroys the candidate keys that were created for a restore that was then refused. If
+	// it is nil, the files of such a restore are left in place.
 	DestroyKeys func(context.Context) error
-	// Step fails where a test makes a crash.
+	// Step is called before each named step. Tests return an error from it to simulate a crash.
 	Step func(name string) error
 }
 
-// World is what the new node finds on its machine and in its network.
+// World gives the Installer access to the machine and its network.
 type World struct {
 	Listen    func(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 	Dial      func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
-	Addresses func() ([]netip.Addr, error)    // that this machine has
-	Source    func(netip.AddrPort) netip.Addr // from which it calls that one; invalid: it cannot
-	// SSHD returns the port of this machine's sshd and its host keys. It fails if there
-	// are none; the port is known even then.
+	Addresses func() ([]netip.Addr, error)    // lists this machine's IP addresses
+	Source    func(netip.AddrPort) netip.Addr // returns the source address for a destination; zero if there is no route
+	// SSHD returns the port and the host keys of this machine's sshd. If there are no host keys it
+	// returns an error, but port is still valid.
 	SSHD func(context.Context) (port uint16, keys []cluster.SSHKey, err error)
-	// RootKey makes root's SSH key for a new node. A nil request is for one of the
-	// default kind.
+	// RootKey creates root's SSH key for a new node. If the request is nil, the key has the default
+	// type.
 	RootKey func(context.Context, cluster.NodeID, *rpc.InitRequest) (cluster.SSHKey, error)
 }
 
-// Masterd is masterd on this machine.
+// Masterd is the interface to the masterd process on this machine.
 type Masterd interface {
-	// Running fails, with a hint, if it does not answer.
+	// Running returns an error, with a hint for the user, if masterd does not respond.
 	Running(context.Context) error
-	// Present lists the files of a master candidate that it has.
+	// Present lists the files in masterd's directory that hold a master candidate's keys or state.
 	Present() ([]string, error)
-	// Bootstrap makes the state of a new cluster.
+	// Bootstrap creates the initial state of a new cluster.
 	Bootstrap(context.Context, rpc.BootstrapRequest) (rpc.BootstrapReply, error)
-	// Refound makes the state of a backup go on with this node.
+	// Refound recreates a cluster's state from a backup, with this machine as its first node.
 	Refound(context.Context, rpc.RefoundRequest) (rpc.RefoundReply, error)
 }
 
-// News is what a new node holds: the newest map, and how fresh it is.
+// News is what a new node starts with: the newest map, and the beacon that shows that the map is still
+// fresh.
 type News struct {
 	Map    candmap.Envelope
-	Beacon *candmap.Envelope // nil: none
+	Beacon *candmap.Envelope // may be nil
 }
 
 // Installer makes this machine a node. One call may run at a time.
 type Installer struct {
 	cfg Config
-	// ownsRestore is set if the latest run of a restore began without the files of an earlier one.
+	// ownsRestore is true if the current restore began from scratch rather than resuming an interrupted
+	// one. Only then may its files be discarded after a failure.
 	ownsRestore bool
 }
 
-// New makes an Installer.
+// New returns an Installer that uses cfg.
 func New(cfg Config) *Installer { return &Installer{cfg: cfg} }
 
-// requestFile is in the folder of an entry that is under way, and says what was
-// asked for.
+// requestFile is the file that records the parameters of an init, join or restore in progress, in that
+// operation's temporary directory.
 const requestFile = "request.json"
 
-// GossipFile is the name of the file with the gossip keys in the node folder.
+// GossipFile is the name of the file in the node directory that holds the gossip encryption keys.
 const GossipFile = "gossip.key"
 
 func (i *Installer) initDir() string    { return filepath.Join(i.cfg.Paths.StateDir(), "init.tmp") }
 func (i *Installer) joinDir() string    { return filepath.Join(i.cfg.Paths.StateDir(), "join.tmp") }
 func (i *Installer) restoreDir() string { return filepath.Join(i.cfg.Paths.StateDir(), "restore.tmp") }
 
-// Interrupted returns the state of a machine on which an entry was interrupted,
-// as noded status calls it, and what to do; "": none was.
+// Interrupted checks for an interrupted init, restore or join. It returns the state that "noded status"
+// should show, and a message that says what to do. Both are "" if nothing was interrupted.
 func (i *Installer) Interrupted() (state, problem string) {
 	switch {
 	case atomicfile.Exists(i.initDir()):
@@ -132,7 +135,8 @@ func (i *Installer) checkMachine(ctx context.Context) error {
 	return i.cfg.Check(ctx)
 }
 
-// goesOn fails if an entry of another kind was interrupted. Its folder is not dir.
+// goesOn returns an error if a different operation (init, join or restore) was interrupted and is still
+// unfinished. dir is the temporary directory of the operation that is about to run.
 func (i *Installer) goesOn(dir string) error {
 	for other, what := range map[string]string{i.initDir(): "gnt-cluster init", i.joinDir(): "noded join", i.restoreDir(): "gnt-cluster restore"} {
 		if other != dir && atomicfile.Exists(filepath.Join(other, requestFile)) {
@@ -143,8 +147,8 @@ func (i *Installer) goesOn(dir string) error {
 	return nil
 }
 
-// noCandidateFiles fails if masterd has the files of a master candidate: nothing
-// says of which cluster, and giving up a new entry would destroy them.
+// noCandidateFiles returns an error if masterd already has a master candidate's keys or state. It is
+// unknown which cluster they belong to, and abandoning a new init or restore would destroy them.
 func (i *Installer) noCandidateFiles() error {
 	found, err := i.cfg.Masterd.Present()
 	if err != nil || len(found) == 0 {
@@ -154,8 +158,8 @@ func (i *Installer) noCandidateFiles() error {
 		WithHint("it may be the last copy of that cluster's state: move the files in that directory elsewhere, and run this command again")
 }
 
-// sshd returns sshd's host keys and the node's ports. The ports are known even if
-// the keys are not.
+// sshd returns sshd's host keys and the node's ports, including sshd's actual port. The ports are valid
+// even if it returns an error.
 func (i *Installer) sshd(ctx context.Context) ([]cluster.SSHKey, cluster.Ports, error) {
 	ports := i.cfg.Ports
 	port, keys, err := i.cfg.World.SSHD(ctx)
@@ -163,7 +167,8 @@ func (i *Installer) sshd(ctx context.Context) ([]cluster.SSHKey, cluster.Ports, 
 	return keys, ports, err
 }
 
-// hostKeys is sshd. It fails only if SSH is to be set up, and then with a hint.
+// hostKeys returns sshd's host keys and the node's ports, like i.sshd. It fails only if setup is true
+// and the problem prevents setting up SSH; the error then includes hint.
 func (i *Installer) hostKeys(ctx context.Context, setup, noReach bool, hint string) ([]cluster.SSHKey, cluster.Ports, error) {
 	keys, ports, err := i.sshd(ctx)
 	if !setup || !preventsSetup(err, noReach) {
@@ -172,8 +177,9 @@ func (i *Installer) hostKeys(ctx context.Context, setup, noReach bool, hint stri
 	return nil, ports, cluster.Errorf(cluster.CodeUnavailable, "SSH cannot be set up on this node: %v", err).WithHint("%s", hint)
 }
 
-// preventsSetup reports whether SSH cannot be set up because of an error of sshd. Host keys are
-// needed only if nodes log in to each other.
+// preventsSetup reports whether err, an error from querying sshd, makes it impossible to set up SSH.
+// Missing host keys are acceptable if noReach is set, which means that nodes do not log in to each
+// other.
 func preventsSetup(err error, noReach bool) bool {
 	return err != nil && (!noReach || !errors.Is(err, sshkeys.ErrNoHostKeys))
 }

@@ -16,25 +16,28 @@ import (
 	"rolekey/rpc"
 )
 
-// joining is what a join was asked for; the keys beside it are bound to it.
+// joining records which join token a join in progress uses. The keys in the same temporary directory
+// are valid only for that token.
 type joining struct {
 	Record  cluster.UUID `json:"record"`
 	Cluster cluster.UUID `json:"cluster"`
 	Name    cluster.Name `json:"name"`
 }
 
-// Join makes this machine a node by a join token. The keys are kept until
-// it is one, so that a second run with the same string gets the same answer. The
-// reply has no version if the string made this machine a node before.
+// Join adds this machine to a cluster, using a join token. The generated keys are kept after a failure,
+// so that a retry with the same token gets the same answer from the master. If the machine has already
+// joined with this token, Join succeeds and the reply's Version is zero.
 func (i *Installer) Join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, error) {
 	token, err := pki.ParseToken(r.Token)
 	if err != nil {
 		return rpc.JoinReply{}, err
 	}
+
 	fields := token.Fields()
 	if reply, ok := i.joined(fields); ok {
 		return reply, nil
 	}
+
 	if err := i.mayEnter(); err != nil {
 		return rpc.JoinReply{}, err
 	}
@@ -44,14 +47,15 @@ func (i *Installer) Join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply
 	if err := i.checkMachine(ctx); err != nil {
 		return rpc.JoinReply{}, err
 	}
+
 	if err := i.beginJoin(fields); err != nil {
 		return rpc.JoinReply{}, err
 	}
 	return i.join(ctx, fields, r.Addresses)
 }
 
-// joined reports whether this string made this machine a node before: then the
-// reply of that run was lost.
+// joined reports whether this machine has already joined with the token t. If so, the user presumably
+// missed the reply of that run, so joined reconstructs it.
 func (i *Installer) joined(t pki.TokenFields) (rpc.JoinReply, bool) {
 	id, err := identity.Read(i.cfg.Paths.NodeDir())
 	if err != nil || id == nil || id.Record != t.Record || id.Cluster != t.Cluster {
@@ -60,24 +64,27 @@ func (i *Installer) joined(t pki.TokenFields) (rpc.JoinReply, bool) {
 	return rpc.JoinReply{Cluster: id.Cluster, Node: id.Node, Name: id.Name}, true
 }
 
-// beginJoin makes the temporary folder, or takes up the one of an interrupted
-// run with the same string. Keys of another string are no use any more.
+// beginJoin creates the temporary directory for a join, or reuses the directory of an interrupted join
+// with the same token. Keys that were prepared for a different token are deleted.
 func (i *Installer) beginJoin(t pki.TokenFields) error {
 	if err := i.goesOn(i.joinDir()); err != nil {
 		return err
 	}
+
 	want := joining{Record: t.Record, Cluster: t.Cluster, Name: t.Name}
 	path := filepath.Join(i.joinDir(), requestFile)
 	var have joining
 	if ok, err := atomicfile.ReadJSON(path, &have); err == nil && ok && have == want {
 		return nil
 	}
+
 	if err := os.RemoveAll(i.joinDir()); err != nil {
 		return fmt.Errorf("clear directory: %w", err)
 	}
 	if err := os.MkdirAll(i.joinDir(), 0o700); err != nil {
 		return fmt.Errorf("make directory: %w", err)
 	}
+
 	if err := i.cfg.Step("request"); err != nil {
 		return err
 	}
@@ -119,7 +126,7 @@ func (i *Installer) join(ctx context.Context, t pki.TokenFields, addrs []netip.A
 	return reply, nil
 }
 
-// installation is what the welcome brought.
+// installation converts the master's verified reply into the data to install on this machine.
 func (w *welcome) installation(t pki.TokenFields, addrs []netip.Addr, ports cluster.Ports) installation {
 	return installation{
 		id: identity.Identity{
@@ -142,7 +149,8 @@ func (w *welcome) installation(t pki.TokenFields, addrs []netip.Addr, ports clus
 	}
 }
 
-// unreachable explains a join for which nobody was found.
+// unreachable returns the error for a join that could not reach a master at any of the addresses in
+// tried.
 func unreachable(tried []netip.AddrPort, reasons []string, own cluster.Ports) error {
 	var at []string
 	for _, a := range tried {

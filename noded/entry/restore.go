@@ -16,7 +16,8 @@ import (
 	"rolekey/rpc"
 )
 
-// restoring is what a restore was asked for; the keys beside it are bound to it.
+// restoring records which cluster and node a restore in progress is for. The keys in the same temporary
+// directory were created for that node.
 type restoring struct {
 	Cluster     cluster.UUID   `json:"cluster"`
 	Node        cluster.NodeID `json:"node"`
@@ -24,9 +25,9 @@ type restoring struct {
 	Name        cluster.Name   `json:"name"`
 }
 
-// Restore makes this machine the first node of the cluster in a backup. As with
-// Init, two steps decide: masterd's commit, and here the node folder that gets its
-// name. A dry run changes nothing, and may run beside other calls.
+// Restore restores a cluster from a backup, with this machine as its first node. Like Init, it has two
+// commit points: masterd commits the state, and then the temporary directory is renamed to the node
+// directory. A dry run changes nothing and may run concurrently with other calls.
 func (i *Installer) Restore(ctx context.Context, r *rpc.RestoreRequest) (reply rpc.RecoverReply, err error) {
 	if r.DryRun {
 		return i.rehearseRestore(ctx, r)
@@ -63,7 +64,8 @@ func (i *Installer) Restore(ctx context.Context, r *rpc.RestoreRequest) (reply r
 	return reply, fmt.Errorf("restore cluster %s: %w", as.Cluster, err)
 }
 
-// isRefusal reports whether masterd has decided against a commit. After other errors it may still commit.
+// isRefusal reports whether err means that masterd has definitely refused to commit a restore. After
+// any other error, the commit may still happen.
 func isRefusal(err error) bool {
 	code := cluster.CodeOf(err)
 	return code == cluster.CodeConflict || code == cluster.CodeMapOlder || code == cluster.CodeBadSignature
@@ -81,8 +83,9 @@ func (i *Installer) discardRestore(ctx context.Context) error {
 	return os.RemoveAll(i.restoreDir())
 }
 
-// checkRestore checks that this machine can become the node, and completes the request's addresses.
-// If it resumes an interrupted run, it returns that run's node, for which the keys were made.
+// checkRestore checks that the restore r can run on this machine, fills in r.Addresses, and returns the
+// node that the machine will become. If an interrupted restore is being resumed, resumes is true and
+// the node is taken from that run, because the keys were created for it.
 func (i *Installer) checkRestore(ctx context.Context, r *rpc.RestoreRequest) (as restoring, resumes bool, err error) {
 	if r.Addresses, err = i.ownAddresses(r.Addresses); err != nil {
 		return as, false, err
@@ -116,7 +119,8 @@ func (i *Installer) checkRestore(ctx context.Context, r *rpc.RestoreRequest) (as
 	return as, true, err
 }
 
-// beginRestore makes the temporary folder.
+// beginRestore creates the temporary directory for a restore and records the restore's parameters in
+// it.
 func (i *Installer) beginRestore(as restoring) error {
 	if err := os.MkdirAll(i.restoreDir(), 0o700); err != nil {
 		return fmt.Errorf("make directory: %w", err)
@@ -124,7 +128,8 @@ func (i *Installer) beginRestore(as restoring) error {
 	return atomicfile.WriteJSON(filepath.Join(i.restoreDir(), requestFile), as)
 }
 
-// rehearseRestore returns what a restore would do. On a member it leaves out the checks of the machine.
+// rehearseRestore performs a dry run and reports what the restore would do. If this machine is already
+// in a cluster, it skips the checks of the machine and lists the membership as a reason for refusal.
 func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) (reply rpc.RecoverReply, err error) {
 	var member *cluster.Error
 	var resumes bool
@@ -155,7 +160,7 @@ func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) 
 	}
 
 	reply, err = describeRestore(r, made)
-	reply.Payload, reply.Hash = nil, cluster.Digest{} // nobody must sign or trust this map
+	reply.Payload, reply.Hash = nil, cluster.Digest{} // withhold the dry run's map, so that nobody signs or trusts it
 	return reply, err
 }
 
@@ -166,6 +171,7 @@ func describeRestore(r *rpc.RestoreRequest, made rpc.RefoundReply) (rpc.RecoverR
 	if err != nil {
 		return rpc.RecoverReply{}, err
 	}
+
 	return rpc.RecoverReply{
 		Cluster:  r.Cluster,
 		Node:     r.Name,
@@ -219,7 +225,8 @@ func (i *Installer) restore(ctx context.Context, as restoring, r *rpc.RestoreReq
 	return reply, nil
 }
 
-// prepareRestore adds this machine's own keys.
+// prepareRestore adds this machine's certificate requests, host keys and ports to req, and root's SSH
+// public key if SSH is to be set up.
 func (i *Installer) prepareRestore(ctx context.Context, req *rpc.RefoundRequest) error {
 	server, caller, err := identity.Prepare(i.restoreDir())
 	if err != nil {
