@@ -1,8 +1,8 @@
-// Package evict keeps the list of the candidates that local root wants this node to
-// refuse, for a cluster whose master cannot demote them.
+// Package evict keeps the list of master candidates that the local administrator has told this node to
+// refuse. Eviction is meant for a cluster whose master cannot demote them.
 //
-// An entry ends by itself with the life that it is about: when a map is in force
-// that no longer has the node as a candidate, or has it in a later incarnation.
+// An eviction ends automatically once the current map does not list the node as a candidate, or lists
+// it with a later incarnation, which means that it was re-added.
 package evict
 
 import (
@@ -22,13 +22,13 @@ import (
 	"rolekey/rpc"
 )
 
-// Config is what Evictions need.
+// Config holds the settings and dependencies of Evictions.
 type Config struct {
-	Dir     string // the node folder
+	Dir     string // the node directory, which contains evicted.json
 	Self    identity.Identity
 	View    func() *candmap.View
 	Enforce func(context.Context) error // closes the connections of evicted nodes
-	Step    func(name string) error     // fails where a test makes a crash
+	Step    func(name string) error     // test hook that returns an error to simulate a crash
 	Now     func() time.Time
 	Log     *zap.Logger
 }
@@ -39,13 +39,13 @@ type Evictions struct {
 	cfg  Config
 	path string
 
-	mu    sync.Mutex // for writers
-	saved bool       // the file holds what held has
+	mu    sync.Mutex // serializes changes; readers use held without locking
+	saved bool       // the file on disk matches held
 	held  atomic.Pointer[[]rpc.Eviction]
 }
 
-// Evict makes this node refuse a candidate, given by name or UUID. It is durable
-// before it has an effect.
+// Evict makes this node refuse the candidate whose name or UUID is ref. The eviction is saved to disk
+// before it takes effect.
 func (e *Evictions) Evict(ctx context.Context, ref string) (reply rpc.EvictReply, err error) {
 	v := e.cfg.View()
 	switch {
@@ -78,7 +78,7 @@ func (e *Evictions) Evict(ctx context.Context, ref string) (reply rpc.EvictReply
 	return e.enforce(ctx, changed), nil
 }
 
-// Undo takes an eviction back.
+// Undo ends the eviction of the node whose name or UUID is ref.
 func (e *Evictions) Undo(ctx context.Context, ref string) (reply rpc.EvictReply, err error) {
 	v := e.cfg.View()
 	i := slices.IndexFunc(e.List(), func(x rpc.Eviction) bool {
@@ -88,16 +88,19 @@ func (e *Evictions) Undo(ctx context.Context, ref string) (reply rpc.EvictReply,
 	if i < 0 {
 		return reply, cluster.Errorf(cluster.CodeNotFound, "'%.64s' is not evicted on this node", ref)
 	}
+
 	x := e.List()[i]
 	changed, err := e.remove(x.Node)
 	if err != nil {
 		return reply, fmt.Errorf("take back the eviction of %s: %w", x.Name, err)
 	}
+
 	e.cfg.Log.Warn("root has taken an eviction back", zap.String("node", string(x.Name)))
 	return e.enforce(ctx, changed), nil
 }
 
-// enforce has all gates follow, and tells whether they do.
+// enforce applies the current evictions to the open connections and builds the reply. A failure is
+// reported in the reply's Problem field.
 func (e *Evictions) enforce(ctx context.Context, changed bool) rpc.EvictReply {
 	reply := rpc.EvictReply{Evicted: e.List(), Changed: changed}
 	if err := e.cfg.Enforce(ctx); err != nil {
@@ -106,8 +109,8 @@ func (e *Evictions) enforce(ctx context.Context, changed bool) rpc.EvictReply {
 	return reply
 }
 
-// findCandidate finds one by name or UUID, or by the first label of its name
-// when that is the label of one only.
+// findCandidate returns the candidate whose name or UUID is ref, or nil. ref may also be a short name
+// (the part before the first dot), if that is unambiguous.
 func findCandidate(v *candmap.View, ref string) *candmap.Candidate {
 	var short []*candmap.Candidate
 	for i := range v.Map.Candidates {
@@ -119,14 +122,14 @@ func findCandidate(v *candmap.View, ref string) *candmap.Candidate {
 			short = append(short, c)
 		}
 	}
+
 	if len(short) != 1 {
 		return nil
 	}
 	return short[0]
 }
 
-// matches reports whether a reference means the name: in full, or its first
-// label.
+// matches reports whether ref is name, or the part of name before the first dot.
 func matches(name cluster.Name, ref string) bool {
 	label, _, _ := strings.Cut(string(name), ".")
 	return ref != "" && (string(name) == ref || label == ref)

@@ -14,14 +14,16 @@ import (
 	"rolekey/rpc"
 )
 
-// File is the name of the file in the node folder; noded/identity/README.rst lists it.
+// File is the name of the file in the node directory that stores the evictions. Its format is described
+// in noded/identity/README.rst.
 const File = "evicted.json"
 
-// Open reads the file. It fails if it cannot: an evicted node must not come back
-// unnoticed.
+// Open loads the saved evictions, if there are any. An unreadable file is an error, because ignoring it
+// would silently readmit the evicted nodes.
 func Open(cfg Config) (*Evictions, error) {
 	e := &Evictions{cfg: cfg, path: filepath.Join(cfg.Dir, File), saved: true}
 	e.held.Store(new([]rpc.Eviction))
+
 	var f evictfile.Content
 	ok, err := atomicfile.ReadFormat(e.path, evictfile.Format, &f)
 	switch {
@@ -31,14 +33,15 @@ func Open(cfg Config) (*Evictions, error) {
 		return e, nil
 	case f.Format != evictfile.Format:
 		return nil, fmt.Errorf("read evictions: %s has format %d, want %d", e.path, f.Format, evictfile.Format)
-	case f.Cluster != cfg.Self.Cluster: // left by a life in another one
+	case f.Cluster != cfg.Self.Cluster: // ignore a file left over from another cluster
 		return e, nil
 	}
+
 	e.held.Store(&f.Evicted)
 	return e, nil
 }
 
-// List returns the entries. The caller must not change them.
+// List returns the current evictions. The caller must not modify the slice.
 func (e *Evictions) List() []rpc.Eviction { return *e.held.Load() }
 
 // Has reports whether the node is evicted.
@@ -46,7 +49,8 @@ func (e *Evictions) Has(id cluster.NodeID) bool {
 	return slices.ContainsFunc(e.List(), func(x rpc.Eviction) bool { return x.Node == id })
 }
 
-// add evicts a node; it is durable before it has an effect.
+// add saves the eviction x to disk and then puts it into effect. changed is false if the node was
+// already evicted.
 func (e *Evictions) add(x rpc.Eviction) (changed bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -61,17 +65,18 @@ func (e *Evictions) add(x rpc.Eviction) (changed bool, err error) {
 	return true, nil
 }
 
-// remove takes an eviction back.
+// remove ends the eviction of node id.
 func (e *Evictions) remove(id cluster.NodeID) (changed bool, err error) {
 	return e.keep(func(x rpc.Eviction) bool { return x.Node != id })
 }
 
-// Follow drops the entries that the map has settled: the node is no candidate any
-// more, or was added again.
+// Follow drops the evictions that v's map makes obsolete, because the node is not a candidate in it or
+// has been re-added.
 func (e *Evictions) Follow(v *candmap.View) {
 	if v.Map == nil {
 		return
 	}
+
 	changed, err := e.keep(func(x rpc.Eviction) bool {
 		c := v.Map.Candidate(x.Node)
 		return c != nil && c.Incarnation <= x.Incarnation
@@ -84,8 +89,8 @@ func (e *Evictions) Follow(v *candmap.View) {
 	}
 }
 
-// keep drops all others. What cannot be written has its effect all the same, and
-// is written later.
+// keep drops every eviction for which the function of returns false. The change takes effect even if it
+// cannot be saved; a later call retries the write.
 func (e *Evictions) keep(of func(rpc.Eviction) bool) (changed bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
