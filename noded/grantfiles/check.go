@@ -14,8 +14,8 @@ import (
 	"syscall"
 )
 
-// sums lists the hashes of a generation's other files, in the format of sha256sum(1). It
-// tells whether somebody else changed them.
+// sums is the name of the file that lists the hashes of the other files in its directory, in the format
+// of sha256sum(1). It is used to detect changes made by other programs.
 const sums = ".sums"
 
 func sumsOf(files map[string][]byte) []byte {
@@ -28,7 +28,8 @@ func sumsOf(files map[string][]byte) []byte {
 
 const missing = "the files are missing"
 
-// access says what is wrong with the owner, group or mode of a file, or "".
+// access checks that a file is owned by this process's user and has the given group and mode. It
+// returns a description of the first mismatch, or "".
 func access(info os.FileInfo, gid int, mode os.FileMode) string {
 	st := info.Sys().(*syscall.Stat_t)
 	switch {
@@ -42,7 +43,8 @@ func access(info os.FileInfo, gid int, mode os.FileMode) string {
 	return ""
 }
 
-// wrong says what is wrong with a file of a generation, apart from its content, or "".
+// wrong checks the type, link count, ownership and mode of the file at path, but not its content. It
+// returns a description of the first problem, or "".
 func (f folder) wrong(path string, who readers) string {
 	info, err := f.Lstat(path)
 	switch {
@@ -55,13 +57,17 @@ func (f folder) wrong(path string, who readers) string {
 	case int(info.Sys().(*syscall.Stat_t).Nlink) > f.names(info, filepath.Base(path)):
 		return "has a hard link elsewhere"
 	}
-	if info.Mode().Perm() == fileMode { // release 0.3.0 gives every secret this mode, which Ready corrects
+
+	if info.Mode().Perm() == fileMode {
+		// Accept fileMode even for a root-only secret. Release 0.3.0 writes all secrets with that mode,
+		// and Store.Ready corrects it.
 		return access(info, who.gid, fileMode)
 	}
 	return access(info, who.gid, who.chooseMode(filepath.Base(path)))
 }
 
-// names counts in how many generations a file is.
+// names returns how many of the two generation directories contain a hard link called name to the file
+// that info describes.
 func (f folder) names(info os.FileInfo, name string) (n int) {
 	for _, g := range generations {
 		if other, err := f.Lstat(filepath.Join(g, name)); err == nil && os.SameFile(info, other) {
@@ -71,7 +77,8 @@ func (f folder) names(info os.FileInfo, name string) (n int) {
 	return n
 }
 
-// problems says what differs from the state in which publish left the folder.
+// problems returns a message for each way in which the grant's directory differs from the state that
+// publish leaves it in.
 func (f folder) problems(who readers) (list []string) {
 	add := func(name, what string) {
 		if name == "." {
@@ -100,7 +107,7 @@ func (f folder) problems(who readers) (list []string) {
 		return append(list, err.Error())
 	}
 	if gone := removed(files); len(gone) > 0 {
-		return append(list, gone...) // the rest follows from that
+		return append(list, gone...) // skip the other checks, which would only report consequences
 	}
 
 	names, _ := f.list(live)
@@ -111,26 +118,29 @@ func (f folder) problems(who readers) (list []string) {
 	return slices.Concat(list, changed(files), f.strays(names))
 }
 
-// changed names the files that do not have the content that publish wrote.
+// changed returns a message for each file whose content does not match its hash in the sums file. It
+// deletes the sums entry from files.
 func changed(files map[string][]byte) (list []string) {
 	was := files[sums]
 	delete(files, sums)
 	if bytes.Equal(was, sumsOf(files)) {
 		return nil
 	}
+
 	for name, data := range files {
 		if !bytes.Contains(was, sumsOf(map[string][]byte{name: data})) {
 			list = append(list, name+" was changed by somebody else")
 		}
 	}
 	slices.Sort(list)
+
 	if list == nil {
 		return []string{sums + " was changed by somebody else"}
 	}
 	return list
 }
 
-// removed names the files that publish wrote and that are gone.
+// removed returns a message for each file that is listed in the sums file but missing from files.
 func removed(files map[string][]byte) (list []string) {
 	for line := range strings.Lines(string(files[sums])) {
 		_, name, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "  ")
@@ -141,11 +151,12 @@ func removed(files map[string][]byte) (list []string) {
 	return list
 }
 
-// strays names what services should not find, or do not find. names are the files of the
-// generation that is in force.
+// strays returns a message for each unexpected entry in the grant's directory, and for each missing or
+// outdated link. names lists the files of the active generation.
 func (f folder) strays(names []string) (list []string) {
 	has := func(name string) bool { return slices.Contains(names, name) }
 	spare := other(f.live())
+
 	for _, name := range names {
 		a, _ := f.Lstat(filepath.Join(f.live(), name))
 		if b, err := f.Lstat(filepath.Join(spare, name)); err != nil || !os.SameFile(a, b) {
@@ -155,6 +166,7 @@ func (f folder) strays(names []string) (list []string) {
 			list = append(list, name+" does not lead to the current file")
 		}
 	}
+
 	for _, dir := range []string{".", spare} {
 		found, _ := f.list(dir)
 		for _, name := range found {
@@ -164,6 +176,7 @@ func (f folder) strays(names []string) (list []string) {
 			list = append(list, filepath.Join(dir, name)+" does not belong here")
 		}
 	}
+
 	slices.Sort(list)
 	return list
 }

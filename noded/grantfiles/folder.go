@@ -14,21 +14,22 @@ import (
 )
 
 const (
-	current     = ".current" // leads to the generation that is in force
+	current     = ".current" // symlink to the directory with the active set of files
 	folderMode  = 0o750
 	fileMode    = 0o640
-	privateMode = 0o600 // of a secret without a group; ssh ignores a key with any other
+	privateMode = 0o600 // mode of a secret without a group; ssh ignores keys that others can read
 )
 
-// generations are the two folders that .current leads to in turn.
+// generations are the two subdirectories that each hold a complete set of a grant's files. The .current
+// symlink alternates between them.
 var generations = [2]string{".a", ".b"}
 
-// folder holds the files of one grant.
+// folder is the directory that holds the files of one grant.
 type folder struct{ tree }
 
 var errNoFolder = errors.New("is not a directory")
 
-// enter opens the folder of a grant. It follows no link.
+// enter opens the directory of the named grant. It fails if that entry is a symlink.
 func (t tree) enter(grant string) (folder, error) {
 	info, err := t.Lstat(grant)
 	if err != nil {
@@ -41,7 +42,8 @@ func (t tree) enter(grant string) (folder, error) {
 	return folder{tree{root, t.step}}, err
 }
 
-// made reports whether this package has made a folder, or has begun to.
+// made reports whether the grant's directory appears to have been created by this package: it is empty,
+// or it contains one of the package's own entries.
 func (t tree) made(grant string) bool {
 	f, err := t.enter(grant)
 	if err != nil {
@@ -52,7 +54,8 @@ func (t tree) made(grant string) bool {
 	return err == nil && (len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return reserved(name) || f.exposes(name) }))
 }
 
-// live returns the generation that is in force, or "" if there is none.
+// live returns the name of the active generation, which is the directory that .current points to. It
+// returns "" if there is none.
 func (f folder) live() string {
 	to, err := f.root.Readlink(current)
 	if err != nil || !slices.Contains(generations[:], to) {
@@ -64,7 +67,7 @@ func (f folder) live() string {
 	return to
 }
 
-// other returns the other generation.
+// other returns ".b" for the generation ".a", and ".a" otherwise.
 func other(generation string) string {
 	if generation == generations[0] {
 		return generations[1]
@@ -72,7 +75,7 @@ func other(generation string) string {
 	return generations[0]
 }
 
-// read returns the regular files of a generation.
+// read returns the contents of the regular files in a generation directory, keyed by file name.
 func (f folder) read(generation string) (map[string][]byte, error) {
 	names, err := f.list(generation)
 	files := map[string][]byte{}
@@ -80,24 +83,29 @@ func (f folder) read(generation string) (map[string][]byte, error) {
 		path := filepath.Join(generation, name)
 		info, lookErr := f.Lstat(path)
 		if lookErr != nil || !info.Mode().IsRegular() {
-			continue // Problems reports it
+			continue // Store.Problems reports such entries
 		}
+
 		if link, err := f.Lstat(filepath.Join(other(generation), name)); err == nil && os.SameFile(info, link) {
-			path = filepath.Join(other(generation), name) // see LocateCurrent
+			// Read through the hard link in the other generation, so that a watch on the active
+			// directory does not mistake this read for a service's. See LocateCurrent.
+			path = filepath.Join(other(generation), name)
 		}
 		b, readErr := f.root.ReadFile(path)
 		files[name] = b
 		err = errors.Join(err, readErr)
 	}
+
 	return files, err
 }
 
-// publish puts files in force. done is true from the moment at which services see them,
-// even if an error follows.
+// publish atomically replaces the grant's files with files. done is true if the new files have become
+// visible to services, even if a later step returned an error.
 func (f folder) publish(files map[string][]byte, who readers) (done bool, err error) {
 	files = maps.Clone(files)
 	files[sums] = sumsOf(files)
 	next := other(f.live())
+
 	for _, g := range generations {
 		if err := f.own(g, who.gid, folderMode); err != nil {
 			return false, err
@@ -106,16 +114,18 @@ func (f folder) publish(files map[string][]byte, who readers) (done bool, err er
 	if err := f.fill(next, files, who); err != nil {
 		return false, err
 	}
+
 	if err := f.expose(next); err != nil {
 		return false, err
 	}
 	if err := f.symlink(next, current); err != nil {
 		return false, err
 	}
+
 	return true, errors.Join(f.sync("."), f.settle())
 }
 
-// fill makes a generation hold exactly these files, on disk.
+// fill makes a generation directory contain exactly the given files, and syncs the changes to disk.
 func (f folder) fill(generation string, files map[string][]byte, who readers) error {
 	var written []string
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -149,7 +159,8 @@ func (f folder) fill(generation string, files map[string][]byte, who readers) er
 	return nil
 }
 
-// intact reports whether a file is as it should be, so that it need not be written.
+// intact reports whether the file at path already has the content data and the right ownership and
+// mode, so that it need not be rewritten.
 func (f folder) intact(path string, data []byte, who readers) bool {
 	if f.wrong(path, who) != "" {
 		return false
@@ -158,7 +169,7 @@ func (f folder) intact(path string, data []byte, who readers) bool {
 	return err == nil && bytes.Equal(b, data)
 }
 
-// keep removes all entries of a folder but those that stay.
+// keep removes every entry of dir for which stays returns false.
 func (f folder) keep(dir string, stays func(name string) bool) error {
 	names, err := f.list(dir)
 	errs := []error{err}
@@ -170,12 +181,14 @@ func (f folder) keep(dir string, stays func(name string) bool) error {
 	return errors.Join(errs...)
 }
 
-// expose makes the links through which services find the files of a generation.
+// expose creates a symlink NAME -> .current/NAME for each non-hidden file of generation. Services open
+// the files through these links.
 func (f folder) expose(generation string) error {
 	names, err := f.list(generation)
 	if err != nil {
 		return err
 	}
+
 	for _, name := range names {
 		if hidden(name) || f.exposes(name) {
 			continue
@@ -192,32 +205,34 @@ func (f folder) exposes(name string) bool {
 	return err == nil && to == filepath.Join(current, name)
 }
 
-// has reports whether exactly these files are in force.
+// has reports whether the grant's active files have exactly the names and contents in files.
 func (f folder) has(files map[string][]byte) bool {
 	now, err := f.read(f.live())
 	delete(now, sums)
 	return err == nil && maps.EqualFunc(now, files, bytes.Equal)
 }
 
-// reserved reports whether a name in the folder is this package's own.
+// reserved reports whether name is one of this package's internal entries: .current, .a or .b.
 func reserved(name string) bool { return name == current || slices.Contains(generations[:], name) }
 
 func hidden(name string) bool { return strings.HasPrefix(name, ".") }
 
-// settle makes everything follow the generation that is in force: the links, and the other
-// generation, which may still hold old keys. Whatever else is there is removed. It also
-// cleans up after a crash.
+// settle cleans up the grant's directory after an update or a crash. It replaces the files of the
+// inactive generation, which may still hold old keys, with hard links to the active files. It also
+// restores the symlinks for services, and removes all other entries.
 func (f folder) settle() error {
 	live := f.live()
 	names, err := f.list(live)
 	if err != nil {
 		return err
 	}
+
 	spare := other(live)
 	var errs []error
 	for _, name := range names {
 		errs = append(errs, f.mirror(filepath.Join(live, name), filepath.Join(spare, name)))
 	}
+
 	has := func(name string) bool { return slices.Contains(names, name) }
 	return errors.Join(append(
 		errs, f.keep(spare, has), f.expose(live),
@@ -225,8 +240,8 @@ func (f folder) settle() error {
 	)...)
 }
 
-// mirror makes two names lead to the same file. A rename between such names would do
-// nothing, and would leave the temporary one.
+// mirror makes to a hard link to from, unless it already is one. That check is required: renaming a
+// link over another link to the same file does nothing, and would leave the temporary link behind.
 func (f folder) mirror(from, to string) error {
 	a, err := f.Lstat(from)
 	if err != nil {

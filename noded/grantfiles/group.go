@@ -12,7 +12,7 @@ import (
 	"rolekey/internal/grants"
 )
 
-// systemGroup looks up a group of this machine.
+// systemGroup returns the ID of the named Unix group on this machine.
 func systemGroup(name string) (gid int, err error) {
 	g, err := user.LookupGroup(name)
 	if unknown := user.UnknownGroupError(""); errors.As(err, &unknown) {
@@ -28,7 +28,7 @@ func systemGroup(name string) (gid int, err error) {
 // readers says who may read the files of a grant.
 type readers struct {
 	gid      int
-	onlyRoot bool // the grant names no group, and gid is root's
+	onlyRoot bool // the grant specifies no group, so gid is root's group
 }
 
 func (s *Store) findReaders(group string) (readers, error) {
@@ -49,7 +49,8 @@ func (r readers) chooseMode(file string) os.FileMode {
 	return fileMode
 }
 
-// restrictSecret gives a secret the private mode. The file stays the same, so nothing is reloaded.
+// restrictSecret changes the mode of the grant's secret from fileMode to privateMode. It does not
+// replace the file, so no service is reloaded.
 func (t tree) restrictSecret(grant string) error {
 	path := filepath.Join(grant, current, grants.SecretFile)
 	if info, err := t.Lstat(path); err == nil && info.Mode() == fileMode {

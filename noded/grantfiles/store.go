@@ -14,23 +14,23 @@ import (
 	"rolekey/internal/selinux"
 )
 
-// Config is what a Store needs.
+// Config holds the settings of a Store.
 type Config struct {
-	Dir   string                                 // holds a folder for each grant, and nothing else
-	Group func(name string) (gid int, err error) // nil: the groups of this machine
-	Step  func(name string) error                // is called before each change of the disk; tests let a crash happen here
+	Dir   string                                 // directory that contains only the grants' subdirectories
+	Group func(name string) (gid int, err error) // looks up a Unix group; defaults to the system's groups
+	Step  func(name string) error                // called before each change on disk, so that tests can simulate a crash
 }
 
-// Store is the folder with all grants of this node.
+// Store manages the directory that holds the files of all of this node's grants.
 type Store struct {
 	cfg   Config
 	mu    sync.Mutex
-	locks map[string]*sync.Mutex // by grant
+	locks map[string]*sync.Mutex // one lock per grant, keyed by the grant's name
 }
 
-// Open makes the folder, and cleans up after a crash. If it cannot clean up, Names and
-// Problems tell what is left. The Store is complete even after an error, and works as soon as
-// the disk does.
+// Open creates cfg.Dir if needed, and cleans up updates that a crash has interrupted. Whatever it
+// cannot clean up is reported later by Names and Problems. The returned Store is valid even if there is
+// an error, and works once the disk problem is fixed.
 func Open(cfg Config) (*Store, error) {
 	if cfg.Group == nil {
 		cfg.Group = systemGroup
@@ -62,7 +62,7 @@ func (t tree) recover(grant string) error {
 	return f.settle()
 }
 
-// lock waits until nobody else works on the grant.
+// lock acquires the named grant's lock and returns the function that releases it.
 func (s *Store) lock(grant string) (unlock func()) {
 	s.mu.Lock()
 	l := s.locks[grant]
@@ -75,13 +75,15 @@ func (s *Store) lock(grant string) (unlock func()) {
 	return l.Unlock
 }
 
-// open opens the folder of all grants. It may have been deleted since the last time.
+// open opens the top-level grants directory. It creates the directory if needed, since it may have been
+// deleted since the last call.
 func (s *Store) open() (tree, error) {
 	at, err := os.OpenRoot(filepath.Dir(s.cfg.Dir))
 	if err != nil {
 		return tree{}, fmt.Errorf("open directory of grants: %w", err)
 	}
 	defer func() { _ = at.Close() }()
+
 	name := filepath.Base(s.cfg.Dir)
 	if info, err := at.Lstat(name); err == nil && !info.IsDir() {
 		return tree{}, cluster.Errorf(cluster.CodeConflict, "%s is not a directory", s.cfg.Dir).
@@ -90,11 +92,12 @@ func (s *Store) open() (tree, error) {
 	if err := (tree{at, s.cfg.Step}).own(name, os.Getegid(), 0o711); err != nil {
 		return tree{}, fmt.Errorf("make directory of grants: %w", err)
 	}
+
 	root, err := at.OpenRoot(name)
 	return tree{root, s.cfg.Step}, err
 }
 
-// locked calls do with the folder of all grants, while nobody else works on this grant.
+// locked calls do with the top-level grants directory, while holding the named grant's lock.
 func (s *Store) locked(grant string, do func(all tree) error) error {
 	if err := grants.CheckName(grant); err != nil {
 		return err
@@ -108,19 +111,23 @@ func (s *Store) locked(grant string, do func(all tree) error) error {
 	return do(all)
 }
 
-// Put makes these the files of a grant, which the group may read; root's if it is "".
-// changed is true if services find something else than before, even if an error follows.
-// After any other error they find what they found before.
+// Put atomically replaces the files of grant with files, and makes them readable by group. An empty
+// group means root's group.
+//
+// changed is true if the new files have become visible to services, even if a later step failed. If
+// changed is false, services still see the previous files.
 func (s *Store) Put(grant, group string, files map[string][]byte) (changed bool, err error) {
 	for name := range files {
 		if err := grants.CheckName(name); err != nil {
 			return false, err
 		}
 	}
+
 	who, err := s.findReaders(group)
 	if err != nil {
 		return false, err
 	}
+
 	err = s.locked(grant, func(all tree) (err error) {
 		if changed, err = all.put(grant, who, files); err != nil {
 			return errors.Join(err, all.recover(grant))
@@ -137,6 +144,7 @@ func (t tree) put(grant string, who readers, files map[string][]byte) (changed b
 	if t.holds(grant, who, files) {
 		return false, nil
 	}
+
 	if err := t.own(grant, who.gid, folderMode); err != nil {
 		return false, err
 	}
@@ -145,10 +153,12 @@ func (t tree) put(grant string, who readers, files map[string][]byte) (changed b
 		return false, err
 	}
 	defer f.close()
+
 	fresh := f.live() == ""
 	if fresh {
-		selinux.LabelNew(f.root.Name()) // the files inherit it
+		selinux.LabelNew(f.root.Name()) // files created in the directory inherit its SELinux label
 	}
+
 	changed, err = f.publish(files, who)
 	if err == nil && fresh {
 		err = t.sync(".")
@@ -156,7 +166,8 @@ func (t tree) put(grant string, who readers, files map[string][]byte) (changed b
 	return changed, err
 }
 
-// holds reports whether a grant has exactly these files, and no problem.
+// holds reports whether the grant's directory already contains exactly the given files, with correct
+// links and permissions.
 func (t tree) holds(grant string, who readers, files map[string][]byte) bool {
 	f, err := t.enter(grant)
 	if err != nil {
@@ -166,36 +177,39 @@ func (t tree) holds(grant string, who readers, files map[string][]byte) bool {
 	return len(f.problems(who)) == 0 && f.has(files)
 }
 
-// Ready reports whether the group of a grant exists. If it does not, its number may soon be that of
-// another group. So only root can read the files of the grant until Put finds the group.
-// Without a group, it corrects the mode of a secret.
+// Ready returns an error if the grant's Unix group does not exist. In that case it also restricts the
+// grant's files to root until a later Put finds the group, because the old group ID may be reused for
+// another group. If group is "", Ready instead makes sure that the grant's secret has the private mode.
 func (s *Store) Ready(grant, group string) error {
 	if group == "" {
 		return s.locked(grant, func(all tree) error { return all.restrictSecret(grant) })
 	}
+
 	_, err := s.findReaders(group)
 	if cluster.CodeOf(err) != cluster.CodeNotFound {
 		return err
 	}
+
 	closeErr := s.locked(grant, func(all tree) error {
 		if _, err := all.Lstat(grant); err != nil {
-			return nil // there are no files
+			return nil // no directory, so there are no files to protect
 		}
 		return all.own(grant, os.Getegid(), folderMode)
 	})
 	if closeErr != nil {
 		return fmt.Errorf("%w; its number may get another group, which can read the files: %w", err, closeErr)
 	}
+
 	return err
 }
 
-// Remove deletes a grant's folder with all that is in it. It is no error if there is none.
-// After an error it still removes whatever it can, because the files may hold keys.
+// Remove deletes a grant's directory and its contents. A missing directory is not an error. After an
+// error it still removes whatever it can, because the files may hold keys.
 func (s *Store) Remove(grant string) error {
 	err := s.locked(grant, func(all tree) error {
 		var errs []error
 		if f, err := all.enter(grant); err == nil {
-			errs = append(errs, f.removeAll(current)) // services lose all files at one moment
+			errs = append(errs, f.removeAll(current)) // remove .current first, so that all files disappear at once
 			f.close()
 		}
 		return errors.Join(append(errs, all.removeAll(grant), all.sync("."))...)
@@ -227,6 +241,7 @@ func (s *Store) Files(grant string) (files map[string][]byte, err error) {
 			return err
 		}
 		defer f.close()
+
 		if live := f.live(); live != "" {
 			files, err = f.read(live)
 			delete(files, sums)
@@ -236,11 +251,12 @@ func (s *Store) Files(grant string) (files map[string][]byte, err error) {
 	return files, err
 }
 
-// LocateCurrent returns the folder in which services open the files of a grant. The Store reads them
-// by their links in the other generation, so that a watch of this folder sees only others.
+// LocateCurrent returns the directory in which services open the files of a grant. The Store itself
+// reads those files through their hard links in the inactive generation, so that an inotify watch on
+// this directory reports only other programs' reads.
 func (s *Store) LocateCurrent(grant string) string { return filepath.Join(s.cfg.Dir, grant, current) }
 
-// Names lists the grants that have a folder, even if it is incomplete.
+// Names returns the sorted names of the grants that have a directory, even an incomplete one.
 func (s *Store) Names() ([]string, error) {
 	all, err := s.open()
 	if err != nil {
@@ -256,7 +272,8 @@ func (s *Store) Names() ([]string, error) {
 	return list, nil
 }
 
-// Problems says what is wrong with the files of a grant, one line each. Put repairs it.
+// Problems returns one message for each problem with the files of a grant. Calling Put repairs the
+// files.
 func (s *Store) Problems(grant, group string) (list []string) {
 	who, err := s.findReaders(group)
 	if err == nil {

@@ -10,17 +10,18 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// tree executes file operations below one folder. No path can lead out of it.
+// tree performs file operations inside one directory. Paths cannot escape from that directory.
 type tree struct {
 	root *os.Root
-	step func(name string) error // is called before each operation that changes something
+	step func(name string) error // test hook, called before each operation that modifies the disk
 }
 
 var _ atomicfile.FS = tree{}
 
 func (t tree) close() { _ = t.root.Close() }
 
-// do executes an operation that changes something.
+// do runs op, an operation that modifies the disk, unless the test hook t.step returns an error for
+// name.
 func (t tree) do(name string, op func() error) error {
 	if err := t.step(name); err != nil {
 		return err
@@ -35,6 +36,7 @@ func (t tree) OpenFile(name string, flag int, perm os.FileMode) (atomicfile.File
 		f, err = t.root.OpenFile(name, flag, perm)
 		return err
 	}
+
 	var err error
 	if flag&os.O_CREATE != 0 {
 		err = t.do("create "+name, open)
@@ -44,6 +46,7 @@ func (t tree) OpenFile(name string, flag int, perm os.FileMode) (atomicfile.File
 	if err != nil {
 		return nil, err
 	}
+
 	return file{f, name, t}, nil
 }
 
@@ -70,10 +73,11 @@ func (t tree) Remove(name string) error {
 	return t.do("remove "+name, func() error { return t.root.Remove(name) })
 }
 
-// file is an open file of a tree.
+// file is an open file in a tree. Its modifications go through tree.do, so that tests can make them
+// fail.
 type file struct {
 	*os.File
-	path string // below the tree's folder
+	path string // relative to the tree's root
 	tree tree
 }
 
@@ -95,7 +99,7 @@ func (f file) Chmod(mode os.FileMode) error {
 
 func (f file) Sync() error { return f.tree.do("sync "+f.path, f.File.Sync) }
 
-// list returns the names in a folder. A missing folder has none.
+// list returns the names of the entries in dir, or nil if dir does not exist.
 func (t tree) list(dir string) ([]string, error) {
 	d, err := t.root.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -117,6 +121,7 @@ func (t tree) removeAll(name string) error {
 	if err != nil {
 		return err
 	}
+
 	var errs []error
 	if info.IsDir() {
 		names, err := t.list(name)
@@ -128,21 +133,21 @@ func (t tree) removeAll(name string) error {
 	return errors.Join(append(errs, t.Remove(name))...)
 }
 
-// symlink makes a link, and replaces what has its name.
+// symlink creates name as a symbolic link with the target to, replacing any existing entry.
 func (t tree) symlink(to, name string) error {
 	return t.replace(name, func(temp string) error {
 		return t.do("link "+name, func() error { return t.root.Symlink(to, temp) })
 	})
 }
 
-// hardlink gives a file a second name, and replaces what has that name.
+// hardlink creates name as a hard link to the file from, replacing any existing entry.
 func (t tree) hardlink(from, name string) error {
 	return t.replace(name, func(temp string) error {
 		return t.do("link "+name, func() error { return t.root.Link(from, temp) })
 	})
 }
 
-// replace makes an entry under a temporary name, and then gives it its own name.
+// replace calls create to make an entry under a temporary name, and then renames that entry to name.
 func (t tree) replace(name string, create func(temp string) error) error {
 	temp := atomicfile.TempName(name)
 	if err := t.removeAll(temp); err != nil {
@@ -151,6 +156,7 @@ func (t tree) replace(name string, create func(temp string) error) error {
 	if err := create(temp); err != nil {
 		return err
 	}
+
 	if info, err := t.Lstat(name); err == nil && info.IsDir() {
 		if err := t.removeAll(name); err != nil {
 			return err
@@ -159,7 +165,8 @@ func (t tree) replace(name string, create func(temp string) error) error {
 	return t.Rename(temp, name)
 }
 
-// own makes a folder that belongs to the group, or corrects an existing one.
+// own makes sure that name is a directory owned by this process's user, with the given group and mode.
+// It creates, corrects or replaces the entry as needed.
 func (t tree) own(name string, gid int, mode os.FileMode) error {
 	info, err := t.Lstat(name)
 	if err == nil && !info.IsDir() {
@@ -191,7 +198,7 @@ func (t tree) own(name string, gid int, mode os.FileMode) error {
 	return d.Chmod(mode) // last, because chown may clear mode bits
 }
 
-// sync writes a file or a folder's list of names to disk.
+// sync flushes the named file or directory to disk.
 func (t tree) sync(name string) error {
 	f, err := t.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
