@@ -1,9 +1,8 @@
-// Package hooks runs the administrator's scripts on this node when the master asks
-// for it.
+// Package hooks runs the administrator's hook scripts on this node at the master's request.
 //
-// The master's call must still be allowed at the moment when a script starts. The
-// runner then waits for the script, without holding up newer maps. A script ends with
-// its call: if the caller loses its role or its connection, the script is killed.
+// A script is started only if the master's call is still authorized at that moment. Waiting for the
+// script does not delay the enforcement of newer maps. If the caller loses its role or its connection,
+// the script is killed.
 //
 // Scripts that somebody other than root could have written are refused.
 //

@@ -16,22 +16,22 @@ import (
 	"rolekey/rpc"
 )
 
-// Runner runs scripts for the master.
+// Runner runs this node's hook scripts at the master's request.
 type Runner struct {
 	audit   *audit.Log
-	dir     string          // the folder of all hooks
-	above   []string        // its parent folders, which must be safe, too
-	turns   chan struct{}   // limits the calls that run scripts
-	script  time.Duration   // limit of one script
-	phase   time.Duration   // limit of all scripts of a call
-	running sync.WaitGroup  // scripts that have not ended
-	owners  map[uint32]bool // who may own scripts: root and the user of this daemon
+	dir     string          // top-level hooks directory
+	above   []string        // parent directories of dir, whose permissions are also checked
+	turns   chan struct{}   // semaphore that limits concurrent calls to maxCalls
+	script  time.Duration   // timeout for one script
+	phase   time.Duration   // total timeout for all scripts of one call
+	running sync.WaitGroup  // counts the scripts that are still running
+	owners  map[uint32]bool // UIDs that may own scripts: root and this daemon's user
 }
 
 // maxCalls limits the calls that run scripts at the same time.
 const maxCalls = 4
 
-// New returns a runner for the scripts in this machine's hooks folder.
+// New returns a Runner for the scripts in this machine's hooks directory.
 func New(at paths.Layout, log *audit.Log) *Runner {
 	return &Runner{
 		audit:  log,
@@ -54,6 +54,7 @@ func (h *Runner) Serve(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := req.Check(); err != nil {
 		return nil, err
 	}
+
 	reply, err := h.run(ctx, req, func(start func() error) error { return rpc.Effect(ctx, start) })
 	for _, r := range reply.Results {
 		h.audit.Write(audit.Event{
@@ -65,6 +66,7 @@ func (h *Runner) Serve(ctx context.Context, q *rpc.Request) (any, error) {
 			Version: q.Stamp.Version,
 		})
 	}
+
 	return reply, err
 }
 
@@ -72,11 +74,12 @@ var outcomes = map[rpc.HookStatus]audit.Outcome{
 	rpc.HookSucceeded: audit.OK, rpc.HookFailed: audit.Failed, rpc.HookRefused: audit.Refused,
 }
 
-// Has reports whether there are scripts for a hook and phase, or a reason not to run them.
+// Has reports whether running the given hook and phase would produce any result: there are scripts, or
+// their directory is unsafe or unreadable.
 func (h *Runner) Has(hook, phase string) bool { return len(h.find(hook+"-"+phase+".d")) > 0 }
 
-// run runs the scripts one after another. Each starts inside effect, whose error ends the
-// call. Without scripts it does nothing.
+// run runs the scripts for req, if there are any, one after another. Each script is started through
+// effect, which checks that the caller is still authorized. An error from effect aborts the run.
 func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func() error) error) (rpc.HooksReply, error) {
 	folder := req.Hook + "-" + req.Phase + ".d"
 	found := h.find(folder)
@@ -129,8 +132,9 @@ func (h *Runner) run(ctx context.Context, req rpc.HooksRequest, effect func(func
 // processes may still write.
 const drainDelay = 500 * time.Millisecond
 
-// one runs a script and returns why it failed, or "". An error means that the call has
-// ended. If there is also a reason, the script had already started.
+// one runs a single script and returns the reason why it failed, or "" if it succeeded. A non-nil err
+// means that the master's call was cancelled or has lost its authorization. If reason is set as well,
+// the script had already started and was killed.
 func (h *Runner) one(
 	ctx context.Context, path string, env []string, out *output, limit time.Duration, effect func(func() error) error,
 ) (reason string, err error) {
@@ -144,7 +148,7 @@ func (h *Runner) one(
 	cmd.Stdout = out
 	cmd.Stderr = out
 	cmd.WaitDelay = drainDelay
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a process group of its own, and no terminal
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // give the script its own process group and no terminal
 
 	var failed error
 	if err := effect(func() error { failed = cmd.Start(); return nil }); err != nil {
@@ -187,5 +191,5 @@ func endOfScript(err error) string {
 	}
 }
 
-// Wait returns when all scripts have ended. No call may be running.
+// Wait blocks until all scripts have exited. It must not be called while Serve is running.
 func (h *Runner) Wait() { h.running.Wait() }

@@ -14,32 +14,32 @@ import (
 	"unicode"
 )
 
-// Bounds on what hooks can make an answer hold.
+// Limits on the number of scripts and the bytes of output in one reply to the master.
 const (
 	maxScripts      = 64
 	maxScriptOutput = 2 << 10
 	maxOutput       = 8 << 10
 )
 
-// script is a file in a hook's folder. A refused one is not run.
+// script is a file in a hook's directory.
 type script struct {
 	name    string
-	refused string // the reason; empty: it may run
+	refused string // why the script must not be run; empty if it may run
 }
 
-// scriptName matches the valid names of scripts, as in run-parts(8). Backup copies of
-// editors and packages do not match.
+// scriptName matches the valid names of scripts, as in run-parts(8). Backup files left by editors and
+// package managers do not match.
 var scriptName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z0-9_-]+$`) })
 
 func trustedOwners() map[uint32]bool {
 	return map[uint32]bool{0: true, uint32(os.Geteuid()): true}
 }
 
-// find returns the scripts of a folder in their order. It ignores files that are not
-// executable, and marks scripts as refused that others than root could have written.
+// find returns the scripts in the named subdirectory of h.dir, sorted by name. It ignores files that
+// are not executable. Scripts that somebody other than root could have written are marked as refused.
 func (h *Runner) find(folder string) []script {
 	dir := filepath.Join(h.dir, folder)
-	entries, err := os.ReadDir(dir) // sorted
+	entries, err := os.ReadDir(dir) // ReadDir sorts by name
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0) {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (h *Runner) find(folder string) []script {
 
 		info, err := e.Info()
 		if err != nil || (info.Mode().IsRegular() && info.Mode().Perm()&0o111 == 0) {
-			continue // gone meanwhile, or a text beside the scripts
+			continue // the file was just deleted, or is not executable
 		}
 
 		if len(found) == maxScripts {
@@ -73,12 +73,14 @@ func (h *Runner) find(folder string) []script {
 	return found
 }
 
-// unsafe returns why a file or folder cannot be trusted, or "".
+// unsafe returns the reason why path cannot be trusted (wrong type, owner or mode), or "" if it can.
+// kind tests for the expected file type, and want names that type in the message.
 func (h *Runner) unsafe(path string, kind func(fs.FileMode) bool, want string) string {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return fmt.Sprintf("cannot be examined: %v", err)
 	}
+
 	st, ok := info.Sys().(*syscall.Stat_t)
 	switch {
 	case !kind(info.Mode()):
@@ -91,8 +93,8 @@ func (h *Runner) unsafe(path string, kind func(fs.FileMode) bool, want string) s
 	return ""
 }
 
-// notStarted explains why the kernel did not start a script. Usually its first line is
-// wrong.
+// notStarted turns err, the failure to execute the script at path, into a helpful message. The usual
+// cause is a wrong "#!" line.
 func notStarted(path string, err error) string {
 	first := firstLine(path)
 	switch {
@@ -106,14 +108,15 @@ func notStarted(path string, err error) string {
 	return "it is not a program for this machine, and does not begin with a line such as #!/bin/sh"
 }
 
-// firstLine returns the part of a file's first line that the kernel reads.
+// firstLine returns the first line of a file, limited to the 256 bytes that the kernel reads of a "#!"
+// line.
 func firstLine(path string) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
-	b, _ := io.ReadAll(io.LimitReader(f, 256)) // a part of the line is sufficient
+	b, _ := io.ReadAll(io.LimitReader(f, 256)) // ignore errors: a partial line is good enough
 	line, _, _ := strings.Cut(string(b), "\n")
 	return line
 }
@@ -141,12 +144,14 @@ func (o *output) Write(p []byte) (int, error) {
 func (o *output) text() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	text := strings.Map(func(r rune) rune {
 		if r != '\n' && r != '\t' && !unicode.IsPrint(r) {
 			return '?'
 		}
 		return r
 	}, strings.ToValidUTF8(string(o.said), "?"))
+
 	text = strings.TrimSpace(text)
 	if o.more {
 		text += " …"
