@@ -1,5 +1,5 @@
-// Package hookstest makes hooks for tests, and tells when their scripts begin and
-// end.
+// Package hookstest creates hook scripts for tests, and lets tests wait for those scripts to start and
+// exit.
 package hookstest
 
 import (
@@ -18,10 +18,11 @@ import (
 // patience is how long a test waits for a script.
 const patience = 20 * time.Second
 
-// PreModify asks for the scripts in Dir.
+// PreModify is a request to run the pre phase of the node-modify hook, whose script directory Dir
+// creates.
 var PreModify = rpc.HooksRequest{Hook: rpc.HookNodeModify, Phase: rpc.HooksPre, Vars: map[string]string{"NODE_NAME": "node2.example"}}
 
-// Dir makes the folder of node-modify's pre phase.
+// Dir creates the script directory for the pre phase of the node-modify hook, and returns its path.
 func Dir(t *testing.T, at paths.Layout) string {
 	t.Helper()
 	dir := filepath.Join(at.HooksDir(), "node-modify-pre.d")
@@ -36,8 +37,8 @@ func Dir(t *testing.T, at paths.Layout) string {
 	return dir
 }
 
-// Script writes a shell script. No process starts meanwhile: it would inherit the open file,
-// and running the script would fail with ETXTBSY.
+// Script writes an executable shell script. It blocks forks in the meantime, because a child process
+// would inherit the open file, and running the script would then fail with ETXTBSY.
 func Script(t *testing.T, path, text string) {
 	t.Helper()
 	syscall.ForkLock.RLock()
@@ -50,40 +51,44 @@ func Script(t *testing.T, path, text string) {
 	}
 }
 
-// Life is a named pipe that tells when a script has begun, and when the last
-// process that it started has ended.
+// Life is a named pipe through which a test can detect when a script has started, and when the script
+// and all its child processes have exited.
 type Life struct {
 	t    *testing.T
 	Path string
-	read chan string // what came until the first line's end, then the end
+	read chan string // receives the first line from the pipe, and then "" at EOF
 }
 
-// NewLife makes the pipe. The script opens it for writing, and says "began" there.
+// NewLife creates the named pipe. The script under test must open Path for writing and write the line
+// "began" to it.
 func NewLife(t *testing.T) *Life {
 	t.Helper()
 	l := &Life{t, filepath.Join(t.TempDir(), "alive"), make(chan string, 2)}
 	if err := syscall.Mkfifo(l.Path, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	go func() {
 		f, err := os.Open(l.Path)
 		if err != nil {
 			return
 		}
 		defer f.Close()
+
 		r := bufio.NewReader(f)
 		line, _ := r.ReadString('\n')
 		l.read <- line
 		_, _ = io.Copy(io.Discard, r)
 		l.read <- ""
 	}()
+
 	return l
 }
 
 // Begun waits until the script has begun.
 func (l *Life) Begun() { l.await("began\n") }
 
-// Ended waits until the script and all that it started have ended.
+// Ended waits until the script and all its child processes have exited.
 func (l *Life) Ended() { l.await("") }
 
 func (l *Life) await(want string) {
