@@ -19,12 +19,14 @@ import (
 	"rolekey/sshkeys"
 )
 
-// maxPostdating is how far a statement is dated ahead, so that it follows the last one after the clock
-// was set back. The master refuses more.
+// maxPostdating limits how far in the future a host key statement may be dated. After the clock was set
+// back, a statement is postdated so that it is still newer than the previous one. The master refuses a
+// larger offset.
 const maxPostdating = 5 * time.Minute
 
-// tell signs a statement and sends it to the master. A change of sshd's configuration counts
-// only after sshd has been restarted with it.
+// tell sends the master a signed statement of sshd's host keys and port. same is true if they match the
+// roster. If they do not, tell first checks that the running sshd really uses them, because a changed
+// configuration takes effect only when sshd is restarted.
 func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port uint16, same bool) error {
 	if !same {
 		if err := w.shows(ctx, n, own.keys, port); err != nil {
@@ -61,12 +63,13 @@ func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port
 
 	w.recordVerdict(n, verdict, own.keys)
 	if !w.open && len(own.ports) > 0 {
-		w.agree(own.ports) // the roster will follow
+		w.agree(own.ports) // the master has accepted the statement, so the roster will match
 	}
 	return nil
 }
 
-// recordVerdict notes and logs the master's verdict.
+// recordVerdict updates w.open from the master's verdict on the reported host keys, and logs the
+// verdict if it is new.
 func (w *Watch) recordVerdict(n *candmap.RosterNode, verdict string, keys []cluster.SSHKey) {
 	w.open = verdict == "pending" || verdict == "waits" || verdict == "rejected"
 	fields := []zap.Field{zap.String("verdict", verdict), zap.String("host_keys", fingerprints(keys))}
@@ -80,17 +83,19 @@ func (w *Watch) recordVerdict(n *candmap.RosterNode, verdict string, keys []clus
 	default:
 		w.cfg.Log.Info("the master has taken the host keys of this machine's sshd", fields...)
 	}
+
 	w.logged = verdict
 }
 
-// shows returns nil if the sshd that runs at one of the node's addresses has the keys that
-// the roster lacks, or the first key if the roster lacks none.
+// shows returns nil if the running sshd, at one of n's addresses, presents each of keys that is not in
+// the roster yet. If no key is new, it checks only the first key.
 func (w *Watch) shows(ctx context.Context, n *candmap.RosterNode, keys []cluster.SSHKey, port uint16) error {
 	keys = w.selectOffered(ctx, keys)
 	ask := newKeys(keys, n.HostKeys)
 	if len(ask) == 0 {
 		ask = keys[:1]
 	}
+
 	var errs []error
 	for _, a := range n.Addresses {
 		err := w.showsAt(ctx, netip.AddrPortFrom(a, port), ask)
@@ -102,7 +107,8 @@ func (w *Watch) shows(ctx context.Context, n *candmap.RosterNode, keys []cluster
 	return errors.Join(errs...)
 }
 
-// selectOffered leaves out the keys that HostKeyAlgorithms excludes, unless that is all of them.
+// selectOffered returns the keys that sshd's HostKeyAlgorithms option allows. If it allows none of
+// them, or is unknown, all keys are returned.
 func (w *Watch) selectOffered(ctx context.Context, keys []cluster.SSHKey) []cluster.SSHKey {
 	set, err := w.cfg.SSHD.Settings(ctx)
 	if err != nil || !slices.ContainsFunc(keys, set.OffersHostKey) {
@@ -116,7 +122,8 @@ func (w *Watch) showsAt(ctx context.Context, at netip.AddrPort, keys []cluster.S
 		return w.cfg.Shows(ctx, at, keys)
 	}
 	for _, k := range keys {
-		// Without a common algorithm no scan is possible, and sshd's files are all the evidence.
+		// If the probe and sshd have no algorithm in common, the key cannot be checked over the
+		// network, so rely on sshd's files.
 		if err := sshprobe.ShowsKey(ctx, at, k); err != nil && !fault.HasCode(err, fault.NoCommonAlgorithm) {
 			return fmt.Errorf("sshd at %s does not show its host key %s: %w", at, sshkeys.Fingerprint(k), err)
 		}

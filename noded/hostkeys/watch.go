@@ -24,65 +24,68 @@ import (
 
 const (
 	lookEvery = 5 * time.Second
-	askEvery  = 30 * time.Second // after the master has refused a statement
-	tellAgain = 10 * time.Minute // the same statement
+	askEvery  = 30 * time.Second // longest retry delay, used at once if the master refuses a report
+	tellAgain = 10 * time.Minute // interval for resending an unchanged report to the master
 )
 
-// Config says what a Watch works with.
+// Config holds the settings and dependencies of a Watch.
 type Config struct {
 	ID   identity.Identity
-	File string // keeps the ports that sshd had when the roster agreed
+	File string // file that records sshd's ports as of their last match with the roster
 	SSHD *sshd.Server
 	View func() *candmap.View
-	Key  func() crypto.Signer // of this node's certificate as a caller
-	// Tell sends a statement to the master and returns its verdict.
+	Key  func() crypto.Signer // returns the private key of this node's client certificate
+	// Tell sends a signed statement of sshd's host keys and port to the master, and returns the
+	// master's verdict.
 	Tell func(ctx context.Context, master cluster.NodeID, s pki.SignedHosts) (verdict string, err error)
-	// Shows returns nil if the sshd at an address has all these host keys. Without it the
-	// node connects to sshd and sees.
+	// Shows returns nil if the sshd at the given address presents all the given host keys. If Shows is
+	// nil, the Watch connects to sshd to check.
 	Shows func(ctx context.Context, at netip.AddrPort, keys []cluster.SSHKey) error
 	Now   func() time.Time
 	Log   *zap.Logger
 }
 
-// Watch compares this machine's sshd with the roster. Only Run uses the fields from agreed to
-// logged.
+// Watch periodically compares the host keys and port of this machine's sshd with the roster, and
+// reports differences to the master. The fields from agreed to logged need no lock, because only Run's
+// goroutine uses them.
 type Watch struct {
-	// Wake makes Run compare at once, and tell the master of a difference even if the last
-	// attempt has just failed.
+	// Wake can be signalled to make Run check sshd immediately. A difference is then reported to the
+	// master even if the last attempt has just failed.
 	Wake chan struct{}
 
 	cfg Config
 
-	agreed []uint16  // the content of Config.File
-	said   string    // the last statement that the master has answered
-	saidAt time.Time // when it did
-	tried  string    // the last statement that was due
-	hold   time.Time // the earliest time to try it again
+	agreed []uint16  // sshd's ports as of their last match with the roster; saved in Config.File
+	said   string    // summary of the last statement that the master has answered
+	saidAt time.Time // when the master last answered a statement
+	tried  string    // summary of the last statement that Run tried to send
+	hold   time.Time // earliest time to retry after a failed attempt
 	pause  time.Duration
-	issued time.Time // of the newest statement
-	open   bool      // the master may keep a statement that the roster does not follow
+	issued time.Time // timestamp of the newest signed statement
+	open   bool      // the master may still hold reported keys that it has not put in the roster
 	logged string    // the last problem or verdict, so that each is logged once
 
 	mu   sync.Mutex
 	seen []cluster.SSHKey
 
-	progress pending.Progress[string] // by describeInput
+	progress pending.Progress[string] // tracks which result of describeInput was last handled
 }
 
-// found is what sshd is configured with.
+// found holds the host keys and ports in sshd's configuration.
 type found struct {
-	keys  []cluster.SSHKey // sorted
-	ports []uint16         // empty: unknown
+	keys  []cluster.SSHKey // sorted by pki.CompareHostKeys
+	ports []uint16         // empty if unknown
 }
 
-// note is the content of Config.File.
+// note is the JSON content of Config.File: sshd's ports as of their last match with the roster.
 type note struct {
 	Ports []uint16 `json:"ports"`
 }
 
-// New returns a watch that does not run yet.
+// New returns a Watch. Call Run to start it.
 func New(cfg Config) *Watch {
-	// A statement may be pending since before the last restart, so open begins true.
+	// Start with open set, because host keys reported before noded restarted may still be awaiting
+	// confirmation on the master.
 	w := &Watch{cfg: cfg, Wake: make(chan struct{}, 1), open: true}
 	var n note
 	if _, err := atomicfile.ReadJSON(cfg.File, &n); err != nil {
@@ -92,17 +95,18 @@ func New(cfg Config) *Watch {
 	return w
 }
 
-// Seen returns the host keys that sshd was configured with at the last look.
+// Seen returns the host keys that sshd was configured with at the last check.
 func (w *Watch) Seen() []cluster.SSHKey {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.seen
 }
 
-// Run compares every few seconds until the context ends.
+// Run compares sshd's host keys and port with the roster every few seconds, until ctx ends.
 func (w *Watch) Run(ctx context.Context) error {
 	for {
 		w.look(ctx)
+
 		timer := time.NewTimer(w.choosePause())
 		select {
 		case <-timer.C:
@@ -111,14 +115,16 @@ func (w *Watch) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		timer.Stop()
+
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// choosePause returns the time until the next look. It is not shortened while a statement is to be
-// tried again, because the attempt could then miss its look.
+// choosePause returns the delay until the next check. Normally it is shortened to align with the
+// process's other timers. While a retry is scheduled it is not, because the check could then come just
+// before w.hold and skip the retry.
 func (w *Watch) choosePause() time.Duration {
 	if w.cfg.Now().Before(w.hold) {
 		return lookEvery
@@ -126,7 +132,7 @@ func (w *Watch) choosePause() time.Duration {
 	return wake.Align(lookEvery)
 }
 
-// look compares sshd with the roster, and tells the master of a difference.
+// look compares sshd's host keys and port with the roster once, and reports a difference to the master.
 func (w *Watch) look(ctx context.Context) {
 	own, err := w.find(ctx)
 	if err != nil {
@@ -178,7 +184,8 @@ func (w *Watch) look(ctx context.Context) {
 	w.saidAt = w.cfg.Now()
 }
 
-// describeInput returns what decides whether the master must be told of sshd.
+// describeInput summarizes the facts that decide whether the master needs a new report about sshd. The
+// result is compared with an earlier one to detect pending work.
 func describeInput(own found, n *candmap.RosterNode) string {
 	text := fmt.Sprint(own.ports, fingerprints(own.keys))
 	if !sameKeys(own.keys, n.HostKeys) {
@@ -187,7 +194,8 @@ func describeInput(own found, n *candmap.RosterNode) string {
 	return text
 }
 
-// ListPending reports a change of sshd until the master has answered the statement about it.
+// ListPending reports pending work while sshd's host keys or port have changed and the master has not
+// yet answered this node's report of the change.
 func (w *Watch) ListPending(ctx context.Context) []pending.Work {
 	v := w.cfg.View()
 	n := w.cfg.ID.Entry(v)
@@ -201,7 +209,8 @@ func (w *Watch) ListPending(ctx context.Context) []pending.Work {
 	return w.progress.Report(pending.HostKeys, describeInput(own, n))
 }
 
-// due reports whether it is time to make a statement.
+// due reports whether the statement summarized by what should be sent to the master now. It returns
+// false if the master has recently answered the same statement, or if a retry delay is still running.
 func (w *Watch) due(what string) bool {
 	now := w.cfg.Now()
 	switch {
@@ -209,13 +218,13 @@ func (w *Watch) due(what string) bool {
 		return false
 	case what != w.tried:
 		w.tried, w.pause = what, lookEvery
-	case now.Before(w.hold) && w.hold.Sub(now) <= askEvery: // longer only if the clock was set back
+	case now.Before(w.hold) && w.hold.Sub(now) <= askEvery: // a delay above askEvery means the clock was set back
 		return false
 	}
 	return true
 }
 
-// failed delays the next attempt, more each time.
+// failed schedules the next attempt after the error err, with an increasing delay.
 func (w *Watch) failed(err error) {
 	if refused(err) {
 		w.pause = askEvery
@@ -224,7 +233,7 @@ func (w *Watch) failed(err error) {
 	w.pause = task.Backoff{First: lookEvery, Max: askEvery}.Next(w.pause)
 }
 
-// refused reports whether the master has understood a statement and rejects it.
+// refused reports whether err is a deliberate rejection by the master, rather than a temporary failure.
 func refused(err error) bool {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeNotMaster, cluster.CodeNoQuorum, cluster.CodeUnavailable, cluster.CodeInternal:
@@ -233,13 +242,13 @@ func refused(err error) bool {
 	return true
 }
 
-// takesStatements reports whether the cluster's level lets the master take statements. The
-// settings about SSH came with the same level.
+// takesStatements reports whether the cluster's feature level is high enough for the master to accept
+// host key statements. It tests for the roster's SSH settings, which require the same level.
 func takesStatements(r *candmap.Roster) bool {
 	return r != nil && r.Settings() != nil && r.Settings().SSH != nil
 }
 
-// find reads what sshd is configured with.
+// find returns the host keys and ports in sshd's configuration.
 func (w *Watch) find(ctx context.Context) (found, error) {
 	keys, ports, err := w.cfg.SSHD.HostKeys(ctx)
 	if err != nil {
@@ -250,9 +259,10 @@ func (w *Watch) find(ctx context.Context) (found, error) {
 	return found{keys[:min(len(keys), pki.MaxHostKeys)], ports}, nil
 }
 
-// port returns the port that the roster should have. sshd may listen on several ports, and
-// the administrator may have set another one, such as that of a gateway. So the roster's port
-// stays until sshd's own ports change.
+// port returns the SSH port that the roster should list, given the currently listed port and sshd's
+// actual ports. It keeps listed until sshd's ports change and do not include it, because sshd may
+// listen on several ports, and the administrator may have deliberately listed a different one, such as
+// a gateway's.
 func (w *Watch) port(listed uint16, ports []uint16) uint16 {
 	switch {
 	case len(ports) == 0:
