@@ -20,42 +20,42 @@ import (
 	"rolekey/rpc"
 )
 
-// ContactFile is in the node folder of a new node until the keyserver has heard
-// from it.
+// ContactFile is the name of a marker file in a new node's directory. The file exists until the node
+// has notified the master that it has joined.
 const ContactFile = "first-contact"
 
-// Config is what the certificates of a node need from their daemon.
+// Config holds the settings and dependencies of Certificates.
 type Config struct {
 	Paths    paths.Layout
 	Identity Identity
-	View     func() *candmap.View // the view in force
-	News     *wake.Bell           // rings when the view or a certificate changes
+	View     func() *candmap.View // returns the current map and roster
+	News     *wake.Bell           // signalled when the view or a certificate changes
 	Now      func() time.Time
 	Log      *zap.Logger
 	Audit    *audit.Log
 
-	// Ask requests a certificate from the master's keyserver. A request without a kind
-	// only reports that this node has joined.
+	// Ask requests a certificate from the master. A request with an empty Kind only notifies the master
+	// that this node has joined.
 	Ask func(context.Context, rpc.CertificateRequest) ([]byte, error)
-	// Candidate makes masterd install the certificate of a master candidate. Without a
-	// certificate, masterd makes the key for the next one.
+	// Candidate asks the local masterd to install a new master candidate certificate. If certificate is
+	// nil, masterd instead creates the key for the next such certificate.
 	Candidate func(ctx context.Context, certificate []byte) (rpc.CandidateKeys, error)
 }
 
-// Certificates holds the certificates of this node and the authorities that it trusts.
-// All methods may be called concurrently.
+// Certificates holds this node's certificates and the CAs that it trusts. All methods may be called
+// concurrently.
 type Certificates struct {
-	Server *Pair // for the server
-	Caller *Pair // for calls to other nodes
+	Server *Pair // TLS server certificate, for incoming calls
+	Caller *Pair // TLS client certificate, for calls to other nodes
 
 	cfg         Config
 	authorities authorities
-	contacted   chan struct{} // closed once the keyserver knows that this node has joined
+	contacted   chan struct{} // closed once the master knows that this node has joined
 
-	progress pending.Progress[<-chan struct{}] // of Renew, by News
+	progress pending.Progress[<-chan struct{}] // tracks whether Renew has handled the latest signal on cfg.News
 }
 
-// Open loads the certificates from the node folder.
+// Open loads the certificates from the node directory.
 func Open(cfg Config) (*Certificates, error) {
 	c := &Certificates{cfg: cfg, contacted: make(chan struct{})}
 	if !atomicfile.Exists(c.contactPath()) {
@@ -74,23 +74,23 @@ func (c *Certificates) contactPath() string {
 	return filepath.Join(c.cfg.Paths.NodeDir(), ContactFile)
 }
 
-// Contacted is closed once the keyserver knows that this node has joined.
+// Contacted returns a channel that is closed once the master knows that this node has joined.
 func (c *Certificates) Contacted() <-chan struct{} { return c.contacted }
 
-// Roots returns the authorities that this node trusts.
+// Roots returns the CA certificates that this node trusts.
 func (c *Certificates) Roots() *pki.Roots { return c.authorities.get() }
 
-// RootDigests returns the digests of their certificates.
+// RootDigests returns the digests of the trusted CA certificates.
 func (c *Certificates) RootDigests() []cluster.Digest { return c.authorities.digests() }
 
-// FollowRoots replaces the trusted authorities by those that the roster lists, and
-// reports whether they changed. An error means that the roster's authorities are invalid
-// or could not be saved.
+// FollowRoots replaces the trusted CAs with those listed in v's roster, and reports whether they
+// changed. It returns an error if the roster's CA certificates are invalid or could not be saved.
 func (c *Certificates) FollowRoots(v *candmap.View) (changed bool, err error) {
 	return c.authorities.follow(v, c.cfg.Identity.Cluster)
 }
 
-// pair returns the certificate of a kind, or nil if masterd keeps it.
+// pair returns the certificate and key of the given kind. It returns nil for an unknown kind, and for
+// the candidate certificate, which masterd holds.
 func (c *Certificates) pair(kind string) *Pair {
 	return map[string]*Pair{rpc.CertServer: c.Server, rpc.CertIdentity: c.Caller}[kind]
 }
@@ -98,11 +98,13 @@ func (c *Certificates) pair(kind string) *Pair {
 // name returns this node's current name.
 func (c *Certificates) name() string { return string(c.cfg.Identity.NameIn(c.cfg.View())) }
 
-// use installs a certificate that has been checked.
+// use installs the already verified cert in p and logs the renewal. old and id describe the previous
+// and the new certificate.
 func (c *Certificates) use(p *Pair, kind string, cert *x509.Certificate, old, id pki.Identity) error {
 	if err := p.install(cert); err != nil {
 		return err
 	}
+
 	c.cfg.Audit.Write(audit.Event{
 		Act:    audit.CertificateRenewed,
 		Op:     kind,
@@ -111,6 +113,7 @@ func (c *Certificates) use(p *Pair, kind string, cert *x509.Certificate, old, id
 		After:  audit.Values{"not_after": id.NotAfter.Format(time.RFC3339)},
 	})
 	c.cfg.Log.Info("certificate renewed", zap.String("kind", kind), zap.Time("not_after", id.NotAfter))
+
 	c.cfg.News.Ring()
 	return nil
 }

@@ -15,11 +15,11 @@ import (
 // format is the format version of identity.json.
 const format = 1
 
-// File is the name of the identity's file in the node folder.
+// File is the name of the identity file in the node directory.
 const File = "identity.json"
 
-// Identity tells which node of which cluster this machine is. A machine without one
-// belongs to no cluster.
+// Identity records which node of which cluster this machine is. A machine without an identity is not in
+// a cluster.
 type Identity struct {
 	Format      int            `json:"format"`
 	Cluster     cluster.UUID   `json:"cluster"`
@@ -28,10 +28,10 @@ type Identity struct {
 	Name        cluster.Name   `json:"name"`
 	Addresses   []netip.Addr   `json:"addresses"`
 	Ports       cluster.Ports  `json:"ports"`
-	Record      cluster.UUID   `json:"record"` // admission record; zero: this node founded the cluster
+	Record      cluster.UUID   `json:"record"` // ID of the join token's record; zero if this node created or restored the cluster
 }
 
-// Read returns the identity in the node folder, and nil if there is none.
+// Read loads the identity from the node directory dir. It returns nil, nil if there is none.
 func Read(dir string) (*Identity, error) {
 	var id Identity
 	ok, err := atomicfile.ReadFormat(filepath.Join(dir, File), format, &id)
@@ -60,7 +60,7 @@ func (id *Identity) check() error {
 	return err
 }
 
-// Write saves the identity in a folder and syncs it to disk.
+// Write saves the identity in dir and syncs it to disk.
 func (id *Identity) Write(dir string) error {
 	id.Format = format
 	return atomicfile.WriteJSON(filepath.Join(dir, File), id)

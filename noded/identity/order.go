@@ -13,11 +13,11 @@ import (
 	"rolekey/rpc"
 )
 
-// A renewal that the master leads has two orders: ServePrepare makes new keys, and
-// ServeInstall uses their certificates once the roster lists the keys.
+// A certificate renewal driven by the master takes two requests. ServePrepare creates the new keys.
+// Once the roster lists those keys, ServeInstall switches to their certificates.
 
-// checkOrder refuses an order for another incarnation of this node, or for certificates
-// of an unknown kind.
+// checkOrder validates a renewal request from the master. It fails if the request is for another
+// incarnation of this node, or if kinds contains an unknown or duplicate kind of certificate.
 func (c *Certificates) checkOrder(incarnation uint64, kinds []string) error {
 	if own := c.cfg.Identity.Incarnation; incarnation != own {
 		return cluster.Errorf(cluster.CodeConflict, "the request is for incarnation %d of this node, but the node has incarnation %d", incarnation, own)
@@ -71,6 +71,7 @@ func (c *Certificates) prepare(ctx context.Context, kind string) (rpc.CertReques
 		keys, err := c.cfg.Candidate(ctx, nil)
 		return rpc.CertRequest{Kind: rpc.CertCandidate, CSR: keys.CSR, Used: keys.Installed}, err
 	}
+
 	key, err := p.nextByOrder(c.cfg.Now())
 	if err != nil {
 		return rpc.CertRequest{}, err
@@ -79,12 +80,13 @@ func (c *Certificates) prepare(ctx context.Context, kind string) (rpc.CertReques
 	if err != nil {
 		return rpc.CertRequest{}, err
 	}
+
 	id, err := p.Identify()
 	return rpc.CertRequest{Kind: kind, CSR: csr.DER, Used: id.Pin}, err
 }
 
-// ServeInstall replaces the certificates. Open connections keep the old ones, and new
-// connections use the new ones.
+// ServeInstall handles the master's request to switch to renewed certificates. Open connections keep
+// the old certificates, and new connections use the new ones.
 func (c *Certificates) ServeInstall(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.CertInstallRequest
 	if err := q.Decode(&req); err != nil {

@@ -11,10 +11,10 @@ import (
 	"rolekey/pki"
 )
 
-// The names of the two certificates' files in the node folder.
+// Base names of the node's certificate and key files in the node directory.
 const (
-	serverPair = "server" // this node serves with it
-	callerPair = "node"   // this node calls others with it
+	serverPair = "server" // TLS server certificate, for incoming calls
+	callerPair = "node"   // TLS client certificate, for calls to other nodes
 )
 
 // Pair is a certificate and its key. A renewal can replace them at any time.

@@ -18,70 +18,78 @@ import (
 	"rolekey/rpc"
 )
 
-// Pauses of the renewal.
+// Delays and intervals of the certificate renewal loop.
 const (
-	renewFirst = 100 * time.Millisecond // retries double from here
+	renewFirst = 100 * time.Millisecond // first retry delay; doubles up to renewRetry
 	renewRetry = time.Minute
-	renewRound = time.Minute // timers do not notice when the clock is set
+	renewRound = time.Minute // polling interval; one long timer would miss changes of the clock
 )
 
-// Renew renews this node's certificates when they are due, until ctx ends. It also tells
-// the keyserver that a new node has joined, which invalidates the node's admission
-// string.
+// Renew renews this node's certificates when they are due, until ctx ends. On a new node it also
+// notifies the master that the node has joined, which invalidates the node's join token.
 func (c *Certificates) Renew(ctx context.Context) error {
 	wait := renewFirst
 	told := false
 	for {
-		news := c.cfg.News.Wait() // the roster may have a new name or address
+		news := c.cfg.News.Wait() // wake on roster changes: a new name or address needs new certificates
 		next, err := c.renewDue(ctx)
 		c.progress.Finish(news, err)
+
 		if err != nil && ctx.Err() == nil {
 			c.cfg.Log.Info("certificates are not renewed yet", zap.Error(err))
 			if text := c.Lapsed(); text != "" && !told {
 				told = true
 				c.cfg.Log.Error(text)
 			}
+
 			next = wait
 			wait = task.Backoff{First: renewFirst, Max: renewRetry}.Next(wait)
 			news = nil
 		} else {
 			wait = renewFirst
 		}
+
 		if err := wake.Pause(ctx, next, news); err != nil {
 			return err
 		}
 	}
 }
 
-// ListPending reports the renewal until it has succeeded since the last news.
+// ListPending reports pending work until Renew has successfully checked, and if necessary renewed, the
+// certificates since the last signal on Config.News.
 func (c *Certificates) ListPending() []pending.Work {
 	return c.progress.Report(pending.Certificates, c.cfg.News.Wait())
 }
 
-// renewDue renews what is due, and returns the time until the next check.
+// renewDue renews each certificate that has reached its renewal time or has an outdated name or
+// address. It returns the delay until the next check.
 func (c *Certificates) renewDue(ctx context.Context) (time.Duration, error) {
 	if err := c.reportContact(ctx); err != nil {
 		return 0, err
 	}
+
 	next := wake.Align(renewRound)
 	for _, kind := range []string{rpc.CertServer, rpc.CertIdentity} {
 		id, err := c.pair(kind).Identify()
 		if err != nil {
 			return 0, err
 		}
+
 		if left := id.RenewAt().Sub(c.cfg.Now()); left > 0 && !c.misnamed(id) {
 			next = min(next, left)
 			continue
 		}
+
 		if err := c.renewOne(ctx, c.pair(kind), kind, id); err != nil {
 			return 0, fmt.Errorf("renew %s certificate: %w", kind, err)
 		}
 	}
+
 	return next, nil
 }
 
-// reportContact tells the keyserver that this node has joined. It does nothing once the
-// keyserver has answered.
+// reportContact notifies the master that this node has joined. Once that has succeeded, further calls
+// do nothing.
 func (c *Certificates) reportContact(ctx context.Context) error {
 	if !atomicfile.Exists(c.contactPath()) {
 		return nil
@@ -97,8 +105,8 @@ func (c *Certificates) reportContact(ctx context.Context) error {
 	return nil
 }
 
-// Lapsed returns an error text with advice if a certificate of this node ended too long
-// ago to be renewed, by this node's clock, and otherwise "".
+// Lapsed returns an error message with advice if one of this node's certificates expired too long ago
+// to be renewed, according to the local clock. Otherwise it returns "".
 func (c *Certificates) Lapsed() string {
 	for _, p := range []*Pair{c.Server, c.Caller} {
 		if id, err := p.Identify(); err == nil && id.Lapsed(c.cfg.Now()) {
@@ -112,8 +120,8 @@ func (c *Certificates) Lapsed() string {
 	return ""
 }
 
-// misnamed reports whether a certificate differs from the roster in this node's name or
-// addresses.
+// misnamed reports whether the name or addresses in the certificate id differ from this node's entry in
+// the roster.
 func (c *Certificates) misnamed(id pki.Identity) bool {
 	n := c.cfg.Identity.Entry(c.cfg.View())
 	return n != nil && (n.Name != id.Name || !slices.Equal(n.Addresses, id.Addresses))

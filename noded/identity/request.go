@@ -8,14 +8,14 @@ import (
 	"rolekey/pki"
 )
 
-// Request is a certificate request and the pin of its key.
+// Request holds a certificate signing request and its pin, which is the hash of its public key.
 type Request struct {
 	DER []byte
 	Pin cluster.Digest
 }
 
-// Prepare returns the certificate requests of a machine that becomes a node. The first
-// call makes the keys in the folder.
+// Prepare returns the requests for the server and client certificates of a new node. The first call
+// creates the keys in dir, and later calls reuse them.
 func Prepare(dir string) (server, caller Request, err error) {
 	if server, err = prepare(dir, serverPair); err != nil {
 		return server, caller, err
@@ -24,8 +24,9 @@ func Prepare(dir string) (server, caller Request, err error) {
 	return server, caller, err
 }
 
-// prepare uses the key of an installed certificate if an interrupted run left one,
-// because the cluster may already know this machine by that key.
+// prepare returns a certificate request for the named key in dir, creating the key if needed. If an
+// interrupted run has already installed a certificate, its key is reused, because the cluster may know
+// this machine by that key.
 func prepare(dir, name string) (Request, error) {
 	files := pki.Files{Dir: dir, Name: name}
 	if p, err := files.Load(); err == nil {
@@ -47,8 +48,8 @@ func requestFor(key crypto.Signer) (Request, error) {
 	return Request{der, pin}, err
 }
 
-// Install saves the two certificates, in DER, with their keys. It refuses certificates
-// that do not match the keys.
+// Install saves the DER-encoded server and client certificates in dir, next to the keys that Prepare
+// created. It fails if a certificate does not match its key.
 func Install(dir string, server, caller []byte) error {
 	for name, der := range map[string][]byte{serverPair: server, callerPair: caller} {
 		cert, err := pki.ParseCertDER(der)
@@ -62,7 +63,7 @@ func Install(dir string, server, caller []byte) error {
 	return nil
 }
 
-// Destroy removes the two certificates and their keys.
+// Destroy removes the node's server and client certificates and their keys from dir.
 func Destroy(dir string) error {
 	return errors.Join(
 		pki.Files{Dir: dir, Name: serverPair}.Remove(),

@@ -16,15 +16,15 @@ import (
 	"rolekey/pki"
 )
 
-// authorities holds the authorities that this node trusts, and saves them in ca.pem. They
-// follow the roster, which the signed map names. So the old authority passes trust to the
-// next one.
+// authorities holds the CA certificates that this node trusts, and saves them in ca.pem. They are taken
+// from the roster, which the signed map authenticates. This is how trust passes from an old CA to its
+// successor.
 type authorities struct {
 	path string
 	held atomic.Pointer[pki.Roots]
 
-	mu    sync.Mutex // guards changes
-	saved []byte     // the content of the file; nil: unknown
+	mu    sync.Mutex // serializes updates of held and of the file
+	saved []byte     // current content of the file, or nil if unknown
 }
 
 func (a *authorities) open(path string) error {
@@ -51,8 +51,8 @@ func (a *authorities) digests() []cluster.Digest {
 	return out
 }
 
-// set trusts other authorities at once, even if they cannot be saved, for example on a
-// full disk. It returns when they are on disk.
+// set replaces the trusted CAs with next, and then saves them to disk. They are trusted even if saving
+// fails, for example on a full disk.
 func (a *authorities) set(next *pki.Roots) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -60,8 +60,8 @@ func (a *authorities) set(next *pki.Roots) error {
 	return a.saveLocked()
 }
 
-// save returns when the trusted authorities are on disk. Call it before installing a certificate:
-// after a restart, this node must trust the issuer of its own certificates.
+// save makes sure that the trusted CA certificates are on disk. Call it before installing a
+// certificate: after a restart, this node must trust the issuer of its own certificates.
 func (a *authorities) save() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -81,12 +81,13 @@ func (a *authorities) saveLocked() error {
 	return nil
 }
 
-// follow trusts the authorities that the roster lists, if they belong to the given
-// cluster. An older master does not list any; then nothing changes.
+// follow replaces the trusted CAs with those listed in v's roster, provided that they belong to the
+// given cluster. If the roster lists none, as with a master of an older release, nothing changes.
 func (a *authorities) follow(v *candmap.View, of cluster.UUID) (changed bool, err error) {
 	if !v.Complete() || v.Roster.Settings() == nil || len(v.Roster.Settings().CA) == 0 {
 		return false, nil
 	}
+
 	next, err := a.decodeRoots(v.Roster.Settings().CA)
 	if err != nil {
 		return false, fmt.Errorf("authorities of the roster: %w", err)
@@ -94,13 +95,14 @@ func (a *authorities) follow(v *candmap.View, of cluster.UUID) (changed bool, er
 	if next.Cluster() != of {
 		return false, fmt.Errorf("authorities of the roster: they are of cluster %s", next.Cluster())
 	}
+
 	was := a.get()
 	err = a.set(next)
 	return !bytes.Equal(was.Encode(), next.Encode()), err
 }
 
-// decodeRoots is RootsOf, but does not check the trusted authorities again. Nearly every map
-// lists these.
+// decodeRoots is like RootsOf, but skips parsing and validation if ders are the currently trusted CA
+// certificates. That is the case for nearly every new map.
 func (a *authorities) decodeRoots(ders [][]byte) (*pki.Roots, error) {
 	held := a.get()
 	if slices.EqualFunc(held.Certificates(), ders, func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) }) {
@@ -109,8 +111,7 @@ func (a *authorities) decodeRoots(ders [][]byte) (*pki.Roots, error) {
 	return RootsOf(ders)
 }
 
-// RootsOf decodes certificates of authorities in DER. The first authority issues new
-// certificates.
+// RootsOf parses DER-encoded CA certificates. The first CA is the one that issues new certificates.
 func RootsOf(ders [][]byte) (*pki.Roots, error) {
 	certs, err := lists.ConvertAll(ders, pki.ParseCertDER)
 	if err != nil {
