@@ -1,5 +1,6 @@
-// Package burst paces work that follows each map and for which no acknowledgement waits. In a burst
-// of maps, as while many nodes join, that work is then done for few of them.
+// Package burst rate-limits background work that each new map triggers, but that the map's
+// acknowledgement does not wait for. When maps arrive in a burst, for example while many nodes join,
+// the work then runs for only a few of them.
 package burst
 
 import (
@@ -8,22 +9,27 @@ import (
 	"rolekey/candmap"
 )
 
-// The work grows with the roster, and so does the time between two rounds.
+// The work after a new map grows with the number of nodes, so the minimum interval between two runs
+// grows too.
 const (
-	fewNodes    = 8 // need no pacing
+	fewNodes    = 8 // clusters up to this size are not rate-limited
 	perNode     = 125 * time.Millisecond
 	maxInterval = 5 * time.Second
 )
 
-// ChooseInterval returns the least time between two rounds.
+// ChooseInterval returns the minimum interval between two runs of the rate-limited work, in a cluster
+// with the given number of nodes.
 func ChooseInterval(nodes int) time.Duration {
 	return min(maxInterval, time.Duration(max(0, nodes-fewNodes))*perNode)
 }
 
-// Pacer belongs to one loop. The zero value is ready to use.
+// Pacer spaces out the iterations of one loop. It must not be shared between loops. The zero value is
+// ready to use.
 type Pacer struct{ last time.Time }
 
-// ChoosePause returns how long the loop waits before its next round. That is least for a single map.
+// ChoosePause returns how long the loop should wait before it handles the new view v. After a quiet
+// period the delay equals least. During a burst of maps it grows as needed to keep iterations
+// ChooseInterval apart.
 func (p *Pacer) ChoosePause(v *candmap.View, least time.Duration) time.Duration {
 	if v.Roster == nil {
 		return least
