@@ -1,8 +1,10 @@
-// Package deny keeps the list of the people whom local root wants this node to refuse,
-// whatever the map says. It is for a cluster that cannot remove them, because it has no majority.
+// Package deny keeps the list of people whom the local administrator has blocked on this node,
+// regardless of the map. It is meant for a cluster that cannot remove them because it has lost the
+// majority of its voters.
 //
-// A denial binds to keys, so another name does not evade it. Only local root ends it. If a map
-// could, whoever controls the master would remove the person and add them again.
+// A denial applies to SSH keys, so using another name does not evade it. Only the local administrator
+// can lift it. If a map could end a denial, whoever controls the master could bypass it by removing the
+// person and adding them again.
 package deny
 
 import (
@@ -19,13 +21,15 @@ import (
 	"rolekey/sshkeys"
 )
 
-// File is the name of the file in the node folder; noded/identity/README.rst lists it.
+// File is the name of the file in the node directory that stores the denials. Its format is described
+// in noded/identity/README.rst.
 const File = "denied.json"
 
-// format is the number of the file's format.
+// format is the format version of denied.json.
 const format = 1
 
-// maxKeys limits the keys of all denials, so that the file can always be read.
+// maxKeys limits the total number of denied keys, so that the file never becomes too large to be read
+// back.
 const maxKeys = 500
 
 type content struct {
@@ -39,14 +43,15 @@ type Denials struct {
 	path    string
 	cluster cluster.UUID
 
-	mu   sync.Mutex // for writers
+	mu   sync.Mutex // serializes changes; readers use held without locking
 	held atomic.Pointer[[]rpc.Denial]
 }
 
-// Open reads the file in a node folder. It fails if it cannot, because a denied person must
-// not return unnoticed.
+// Open loads the denials for cluster id from the node directory dir, if there are any. An unreadable
+// file is an error, because ignoring it would silently restore the denied people's access.
 func Open(dir string, id cluster.UUID) (*Denials, error) {
 	d := &Denials{path: filepath.Join(dir, File), cluster: id}
+
 	var f content
 	ok, err := atomicfile.ReadFormat(d.path, format, &f)
 	switch {
@@ -57,6 +62,7 @@ func Open(dir string, id cluster.UUID) (*Denials, error) {
 	case f.Cluster != id: // there is no file, or it is from another cluster
 		f.Denied = nil
 	}
+
 	d.held.Store(&f.Denied)
 	return d, nil
 }
@@ -77,8 +83,8 @@ func findName(list []rpc.Denial, name string) int {
 	return slices.IndexFunc(list, func(x rpc.Denial) bool { return x.Name == name })
 }
 
-// Filter returns the people without the denied keys, and without those who have no other key.
-// It does not change its argument.
+// Filter returns people with the denied keys removed, omitting anyone who is left without a key. It
+// does not modify its argument.
 func (d *Denials) Filter(people []sshkeys.Person) []sshkeys.Person {
 	denials := d.List()
 	if len(denials) == 0 {
@@ -94,8 +100,8 @@ func (d *Denials) Filter(people []sshkeys.Person) []sshkeys.Person {
 	return out
 }
 
-// Add denies keys of a person, in addition to those that are denied already. It takes effect
-// without the disk, which may be full or hang: call Save afterwards.
+// Add denies the given keys of the named person, in addition to any that are already denied. It changes
+// only the list in memory, so that a full or hung disk cannot prevent the denial. Call Save afterwards.
 func (d *Denials) Add(name string, keys []cluster.SSHKey, now time.Time) (changed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -139,15 +145,18 @@ func (d *Denials) Save() error {
 	return d.writeFile(d.List())
 }
 
-// Remove ends the denial of a person. It takes effect only when it is on the disk.
+// Remove lifts the denial of the named person. The change takes effect only after it has been saved to
+// disk.
 func (d *Denials) Remove(name string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	next := slices.Clone(d.List())
 	i := findName(next, name)
 	if i < 0 {
 		return cluster.Errorf(cluster.CodeNotFound, "%.64q is not denied on this node", name).WithHint("noded deny lists who is")
 	}
+
 	next = slices.Delete(next, i, i+1)
 	if err := d.writeFile(next); err != nil {
 		return err
