@@ -6,10 +6,11 @@ import (
 	"rolekey/rpc"
 )
 
-// Format is the number of the file's format.
+// Format is the format version of evicted.json.
 const Format = 1
 
-// Content is what local root decided. It is on disk before it has an effect.
+// Content is the content of evicted.json: the candidates that the local administrator has told this
+// node to refuse. An eviction is saved there before it takes effect.
 type Content struct {
 	Format  int            `json:"format"`
 	Cluster cluster.UUID   `json:"cluster"`
