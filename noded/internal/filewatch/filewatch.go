@@ -1,12 +1,12 @@
-// Package filewatch reports soon after files may have changed, and which ones were opened.
+// Package filewatch uses inotify to report promptly that files may have changed (Watcher), and which
+// files were opened.
 //
-// A Watcher watches the folder of each file, because programs replace files by renaming them. It
-// also watches the parent folder, because folders can be replaced or created, too.
+// A Watcher watches the directory of each file, because programs replace files by renaming. It also
+// watches that directory's parent, because directories can be replaced or created, too.
 //
-// Changes may be missed: the kernel's queue can overflow, its limits
-// (fs.inotify.max_user_watches and max_user_instances) can be reached, and network file
-// systems report nothing. So callers must also check their files regularly; this package
-// only makes that faster.
+// Changes may be missed: the kernel's queue can overflow, its limits (fs.inotify.max_user_watches and
+// max_user_instances) can be reached, and network file systems report nothing. So callers must also
+// poll their files; this package only lets them react sooner.
 //
 // Methods may be called concurrently. Call Run once.
 package filewatch
@@ -27,8 +27,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// again is the time between two attempts to watch missing folders, and between checks
-// whether the right folders are watched.
+// again is the interval at which a Watcher retries after a failure, and checks that it is watching the
+// right directories, including any that were missing.
 const again = 20 * time.Second
 
 // Watcher watches files. Create it with New.
@@ -37,21 +37,20 @@ type Watcher struct {
 	news chan struct{}
 	set  chan struct{}
 	open func() (*fsnotify.Watcher, error)
-	wait time.Duration // again, or another time in tests
+	wait time.Duration // retry and recheck interval; tests override the default
 
 	mu    sync.Mutex
 	files []string
 	quiet map[string]bool // files that have had no event since PopChanged asked about them
 }
 
-// New returns a watcher without files.
+// New returns a Watcher that watches no files until Set is called.
 func New(log *zap.Logger) *Watcher {
 	return &Watcher{log: log, news: make(chan struct{}, 1), set: make(chan struct{}, 1), open: fsnotify.NewWatcher, wait: again, quiet: map[string]bool{}}
 }
 
-// Set replaces the list of watched files. The paths must be absolute. Neither the files
-// nor their folders need to exist. The last part of a path may be a pattern of
-// filepath.Match.
+// Set replaces the list of watched files. The paths must be absolute. Neither the files nor their
+// directories need to exist. The last element of a path may be a filepath.Match pattern.
 func (w *Watcher) Set(files []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -62,11 +61,11 @@ func (w *Watcher) Set(files []string) {
 	poke(w.set)
 }
 
-// News receives a signal after a change of one of the files. One signal may stand for
-// several changes. Changes by this process count, too.
+// News returns a channel that is signalled after a watched file changes. Several changes may be merged
+// into one signal. Changes made by this process are reported, too.
 func (w *Watcher) News() <-chan struct{} { return w.news }
 
-// PopChanged reports whether one of the files may have changed since the last call about it.
+// PopChanged reports whether any of files may have changed since it was last passed to PopChanged.
 func (w *Watcher) PopChanged(files ...string) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,7 +76,8 @@ func (w *Watcher) PopChanged(files ...string) (changed bool) {
 	return changed
 }
 
-// reportChange reports an event of a file, or of all files in a folder; "" stands for all.
+// reportChange marks the file at path, or all files below that directory, as changed, and signals the
+// News channel. An empty path marks all files.
 func (w *Watcher) reportChange(path string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -117,7 +117,7 @@ func (w *Watcher) rest(ctx context.Context) {
 	}
 }
 
-// watch watches with one kernel queue until that fails or ctx ends.
+// watch opens an inotify instance and handles its events until it fails or ctx ends.
 func (w *Watcher) watch(ctx context.Context) (err error) {
 	n, err := w.open()
 	if err != nil {
@@ -135,7 +135,7 @@ func (w *Watcher) watch(ctx context.Context) (err error) {
 			return err
 		}
 		if added {
-			w.reportChange("") // earlier changes there were not reported
+			w.reportChange("") // files may have changed before their directory was watched
 		}
 
 		select {
@@ -148,7 +148,7 @@ func (w *Watcher) watch(ctx context.Context) (err error) {
 			}
 			s.happened(e)
 		case err := <-n.Errors:
-			w.reportChange("") // events were lost
+			w.reportChange("") // events were lost, so assume that every file has changed
 			if !errors.Is(err, fsnotify.ErrEventOverflow) {
 				return err
 			}
@@ -166,7 +166,7 @@ func (w *Watcher) list() []string {
 	return w.files
 }
 
-// concerns reports whether path is a watched file or one of its parent folders.
+// concerns reports whether path is a watched file or a directory above one.
 func (w *Watcher) concerns(path string) bool {
 	return slices.ContainsFunc(w.list(), func(f string) bool {
 		match, _ := filepath.Match(f, path) // an invalid pattern does not match
@@ -174,7 +174,7 @@ func (w *Watcher) concerns(path string) bool {
 	})
 }
 
-// wanted returns the folders to watch: for each file the two nearest ones that exist.
+// wanted returns the directories to watch, which are the two nearest existing ancestors of each file.
 func (w *Watcher) wanted() map[string]id {
 	found := map[string]id{}
 	for _, f := range w.list() {
@@ -191,10 +191,12 @@ func (w *Watcher) wanted() map[string]id {
 			}
 		}
 	}
+
 	return found
 }
 
-// id distinguishes a folder from a later one with the same name.
+// id identifies a directory by device and inode, to distinguish it from a replacement with the same
+// name.
 type id struct{ dev, inode uint64 }
 
 func identify(dir string) (id, bool) {
@@ -206,15 +208,15 @@ func identify(dir string) (id, bool) {
 	return id{uint64(s.Dev), s.Ino}, ok
 }
 
-// session is one queue of the kernel.
+// session is one inotify instance and the directories that it watches.
 type session struct {
 	n       *fsnotify.Watcher
-	folders map[string]id // the watched folders
+	folders map[string]id // watched directories, keyed by path
 }
 
-// happened makes the session watch a folder again that was removed or created. Name and
-// inode number do not show such a change, because a new folder may get the number of the
-// old one.
+// happened drops the watch on a directory that the event e reports as created, removed or renamed, so
+// that follow sets it up again. Comparing inode numbers would not be enough, because a new directory
+// may reuse the number of the old one.
 func (s *session) happened(e fsnotify.Event) {
 	if _, ok := s.folders[e.Name]; ok && e.Op&(fsnotify.Create|fsnotify.Remove|fsnotify.Rename) != 0 {
 		s.forget(e.Name)
@@ -222,30 +224,32 @@ func (s *session) happened(e fsnotify.Event) {
 }
 
 func (s *session) forget(dir string) {
-	_ = s.n.Remove(dir) // the kernel may have done so already
+	_ = s.n.Remove(dir) // the kernel may have removed the watch already
 	delete(s.folders, dir)
 }
 
-// follow makes the session watch exactly the wanted folders, and reports whether there
-// are new ones.
+// follow makes the session watch exactly the directories in wanted, and reports whether it added any
+// watches.
 func (s *session) follow(wanted map[string]id) (added bool, err error) {
 	for dir, have := range s.folders {
 		if wanted[dir] != have {
 			s.forget(dir)
 		}
 	}
+
 	for dir, want := range wanted {
 		if _, ok := s.folders[dir]; ok {
 			continue
 		}
 		if err := s.n.Add(dir); err != nil {
 			if errors.Is(err, os.ErrNotExist) {
-				continue // removed meanwhile; the next check finds the new state
+				continue // the directory was just removed; the next iteration adapts to that
 			}
 			return added, err
 		}
 		s.folders[dir], added = want, true
 	}
+
 	return added, nil
 }
 

@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Opens tells which files were opened in some folders, by whatever process. An open by a hard link in
-// another folder does not count. fsnotify does not offer these events. The zero value is ready to use,
-// by one goroutine at a time.
+// Opens reports which files any process has opened in a set of watched directories. Opening a file
+// through a hard link in another directory is not reported. It uses inotify directly, because fsnotify
+// does not offer these events. The zero value is ready to use. It is not safe for concurrent use.
 type Opens struct {
-	queue   int // of inotify, if watches is not nil
+	queue   int // inotify file descriptor; valid only if watches is not nil
 	watches map[string]openWatch
 	closed  bool
 }
@@ -24,18 +24,20 @@ type openWatch struct {
 	id   int
 }
 
-// SetFolders replaces the watched folders, each of which has a name. It follows symbolic links, and
-// leaves out missing folders.
+// SetFolders replaces the set of watched directories. paths maps a name chosen by the caller to each
+// directory's path. Symbolic links are followed, and missing directories are skipped.
 func (o *Opens) SetFolders(paths map[string]string) (err error) {
 	if o.closed || (o.watches == nil && len(paths) == 0) {
 		return nil
 	}
+
 	if o.watches == nil {
 		if o.queue, err = unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC); err != nil {
 			return fmt.Errorf("inotify: %w", err)
 		}
 		o.watches = map[string]openWatch{}
 	}
+
 	for name := range o.watches {
 		if paths[name] == "" {
 			o.removeWatch(name)
@@ -47,7 +49,7 @@ func (o *Opens) SetFolders(paths map[string]string) (err error) {
 	return err
 }
 
-// renewWatch watches the folder to which a path leads at present.
+// renewWatch points the named watch at the directory that path currently resolves to.
 func (o *Opens) renewWatch(name, path string) error {
 	// Without IN_MASK_ADD, the kernel drops the events that come while it replaces the mask.
 	id, err := unix.InotifyAddWatch(o.queue, path, unix.IN_OPEN|unix.IN_ONLYDIR|unix.IN_MASK_ADD)
@@ -64,15 +66,16 @@ func (o *Opens) renewWatch(name, path string) error {
 }
 
 func (o *Opens) removeWatch(name string) {
-	_, _ = unix.InotifyRmWatch(o.queue, uint32(o.watches[name].id)) // the folder may be gone
+	_, _ = unix.InotifyRmWatch(o.queue, uint32(o.watches[name].id)) // fails harmlessly if the directory is gone
 	delete(o.watches, name)
 }
 
-// IsWatching reports whether the folder with this name is watched.
+// IsWatching reports whether the directory passed to SetFolders under this name is being watched.
 func (o *Opens) IsWatching(name string) bool { return o.watches[name].path != "" }
 
-// TakeOpens returns the files that were opened since its last call, by the name of their folder. It
-// leaves out hidden files, and those of a folder to which its path does not lead any more.
+// TakeOpens returns the files opened since the previous call, keyed by the name that their directory
+// was given in SetFolders. It omits hidden files, and drops a directory's events if its path has since
+// come to resolve to a different directory.
 func (o *Opens) TakeOpens() map[string][]string {
 	if len(o.watches) == 0 {
 		return nil
@@ -87,7 +90,8 @@ func (o *Opens) TakeOpens() map[string][]string {
 	return found
 }
 
-// maxReads is enough for a full queue of the default size.
+// maxReads limits the number of reads in readQueue. It is enough to drain a full inotify queue of the
+// default size.
 const maxReads = 256
 
 func (o *Opens) readQueue() map[int][]string {
@@ -96,8 +100,9 @@ func (o *Opens) readQueue() map[int][]string {
 	for range maxReads {
 		n, err := unix.Read(o.queue, buffer[:])
 		if err != nil {
-			break // it is empty
+			break // no more events are queued
 		}
+
 		for rest := buffer[:n]; len(rest) >= unix.SizeofInotifyEvent; {
 			id := int(int32(binary.NativeEndian.Uint32(rest)))
 			end := unix.SizeofInotifyEvent + binary.NativeEndian.Uint32(rest[12:])
@@ -107,10 +112,11 @@ func (o *Opens) readQueue() map[int][]string {
 			rest = rest[end:]
 		}
 	}
+
 	return byID
 }
 
-// Close ends the watching for good.
+// Close removes all watches. Later calls of SetFolders do nothing.
 func (o *Opens) Close() {
 	if o.watches != nil {
 		_ = unix.Close(o.queue)
