@@ -1,5 +1,5 @@
-// Package handshake finds out which certificate a TLS server of this machine presents, and which roots
-// it accepts. It sends no certificate and no data.
+// Package handshake finds out which certificate a TLS server on this machine presents, and which CAs it
+// accepts for client certificates. It sends no certificate and no application data.
 package handshake
 
 import (
@@ -16,23 +16,23 @@ import (
 	"syscall"
 )
 
-// Target is a server.
+// Target is the TLS server to probe.
 type Target struct {
 	Address netip.AddrPort `json:"address"`
-	Name    string         `json:"name"` // for SNI
+	Name    string         `json:"name"` // server name to send with SNI
 }
 
-// Result is what a server has sent.
+// Result holds what a probed server sent during the TLS handshake.
 type Result struct {
-	Answered    bool // it has finished or refused the handshake, or has replied in another protocol
+	Answered    bool // the server completed or refused the handshake, or spoke another protocol
 	Certificate *x509.Certificate
-	Requested   [][]byte // the subjects in its request for a client certificate, in DER
+	Requested   [][]byte // DER subjects of the CAs that the server accepts for client certificates
 }
 
 var errRequested = errors.New("the server asks for a client certificate")
 
-// ProbeServer runs a handshake up to the server's request for a certificate. With an error, the result
-// has what came before it.
+// ProbeServer starts a TLS handshake with t, and aborts it if the server requests a client certificate.
+// On error, r still holds whatever was received before the failure.
 func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
 	if !isLocalAddress(t.Address.Addr()) {
 		return r, fmt.Errorf("%s is no address of this machine", t.Address.Addr())
@@ -54,7 +54,7 @@ func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
 
 	switch conn, err := dialer.DialContext(ctx, "tcp", t.Address.String()); {
 	case err == nil:
-		_ = conn.Close() // nothing was written
+		_ = conn.Close() // no data was written, so ignore errors
 	case !errors.Is(err, errRequested):
 		r.Answered = ctx.Err() == nil && !isTransportError(err)
 		return r, err
@@ -64,13 +64,14 @@ func ProbeServer(ctx context.Context, t Target) (r Result, err error) {
 	return r, nil
 }
 
-// isTransportError includes a connection that was accepted and closed, as by a proxy without its service.
+// isTransportError reports whether err is a network failure rather than a reply from the server. That
+// includes a connection that is accepted and then closed, as by a proxy whose backend is down.
 func isTransportError(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || os.IsTimeout(err) || errors.As(err, new(syscall.Errno))
 }
 
 func isLocalAddress(address netip.Addr) bool {
-	own, _ := net.InterfaceAddrs() // then only loopback is known
+	own, _ := net.InterfaceAddrs() // on error, only loopback addresses are treated as local
 	return address.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(address.AsSlice())
