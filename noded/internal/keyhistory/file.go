@@ -14,22 +14,23 @@ import (
 )
 
 const (
-	fileName   = "key_history.json" // in the node folder
+	fileName   = "key_history.json" // name of the history file in the node directory
 	fileFormat = 1
 	maxFile    = 2 << 20
 	// storedMaps is how many of the stored maps Open reads.
 	storedMaps = 2 * candmap.MaxRecent
 )
 
-// document is the content of the file.
+// document is the JSON structure of key_history.json.
 type document struct {
 	Format  int          `json:"format"`
 	Cluster cluster.UUID `json:"cluster"`
 	Keys    []record     `json:"keys"`
 }
 
-// Open reads the history, and adds the keys of the stored maps: the file may be missing or out of
-// date after an upgrade, a crash or a full disk. The history is usable even after an error.
+// Open loads the key history from its file. It also adds the keys of the stored maps, because the file
+// may be missing or outdated after an upgrade, a crash or a full disk. The returned History is usable
+// even if there is an error.
 func Open(at paths.Layout, id cluster.UUID, node cluster.NodeID) (*History, error) {
 	h := &History{cluster: id, node: node, file: filepath.Join(at.NodeDir(), fileName), records: map[cluster.Digest]record{}}
 	err := h.readFile()
@@ -47,6 +48,7 @@ func (h *History) readFile() error {
 	if err != nil {
 		return err
 	}
+
 	var d document
 	if err := json.Unmarshal(text, &d); err != nil {
 		return err
@@ -54,6 +56,7 @@ func (h *History) readFile() error {
 	if d.Format != fileFormat || d.Cluster != h.cluster {
 		return fmt.Errorf("it has format %d and cluster %s, want %d and %s", d.Format, d.Cluster, fileFormat, h.cluster)
 	}
+
 	for _, r := range d.Keys {
 		if limits[r.Origin] > 0 {
 			h.records[r.Key] = r
@@ -62,8 +65,9 @@ func (h *History) readFile() error {
 	return nil
 }
 
-// Save writes the history if keys were added, so a revocation needs no write. After an error the
-// next call tries again. Calls must not overlap.
+// Save writes the history to its file if keys were added since the last save. A map that only revokes
+// keys therefore causes no write. After an error, the next call tries again. Save must not be called
+// concurrently with itself.
 func (h *History) Save() error {
 	d, due := h.takeUnsaved()
 	if !due {

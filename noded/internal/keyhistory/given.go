@@ -9,13 +9,14 @@ import (
 	"rolekey/cluster"
 )
 
-// budget is an amount of public keys in the file.
+// budget measures the full public keys stored in the history file, by total size and by count.
 type budget struct{ bytes, keys int }
 
-// publicBudgets are separate for the same reason as limits.
+// publicBudgets limits the full public keys stored in the history file. People and nodes have separate
+// budgets, so that frequent role changes cannot displace the keys of people.
 var publicBudgets = map[origin]budget{ofPerson: {256 << 10, 2048}, ofNode: {128 << 10, 512}}
 
-// holderBytes is the size of one of a record's holders in the file.
+// holderBytes is the approximate space that one node ID in record.Holders takes in the history file.
 const holderBytes = 40
 
 func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
@@ -29,8 +30,9 @@ func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
 	}
 }
 
-// noteHolders records which candidates have which keys, and marks the keys that a former candidate
-// has had. A map that forbids all logins between nodes also takes away the keys that earlier ones gave.
+// noteHolders records which of m's candidates hold which SSH keys. It marks a key as Exposed if one of
+// its holders is not a candidate in m. If m forbids all logins between nodes, it also marks the node
+// keys that earlier maps authorized.
 func (h *History) noteHolders(m *candmap.Map) {
 	isCandidate := map[cluster.NodeID]bool{}
 	givesKeys := m.SSHReach != cluster.ReachNone
@@ -64,12 +66,14 @@ func (h *History) noteHolders(m *candmap.Map) {
 	}
 }
 
-// ListGivenKeys returns the keys with which people could log in to this node, or still can, and the
-// keys that nodes had before they lost their role. A key that candidates have only renewed is not
-// among them. Those of the newest maps come first.
+// ListGivenKeys returns the keys that are worth testing after a revocation, most recently authorized
+// first. ofPeople holds the keys with which people can or once could log in to this node. ofNodes holds
+// the keys of nodes that have lost their role or their SSH access, but not keys that were merely
+// replaced by a renewal.
 func (h *History) ListGivenKeys() (ofPeople, ofNodes []cluster.SSHKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	var list []record
 	for _, r := range h.records {
 		if r.Public != nil {
@@ -77,6 +81,7 @@ func (h *History) ListGivenKeys() (ofPeople, ofNodes []cluster.SSHKey) {
 		}
 	}
 	slices.SortFunc(list, func(a, b record) int { return cmp.Or(b.Given.Compare(a.Given), bytes.Compare(a.Key[:], b.Key[:])) })
+
 	for _, r := range list {
 		if r.Origin == ofPerson {
 			ofPeople = append(ofPeople, *r.Public)
@@ -87,13 +92,16 @@ func (h *History) ListGivenKeys() (ofPeople, ofNodes []cluster.SSHKey) {
 	return ofPeople, ofNodes
 }
 
-// limitPublicKeys drops the public keys of the last records, so that the file stays small.
+// limitPublicKeys keeps the history file small. Once the records at the front of list have used up
+// publicBudgets, it strips the full public key and the holders from the remaining ones. It modifies
+// list in place.
 func limitPublicKeys(list []record) []record {
 	used := map[origin]budget{}
 	for i, r := range list {
 		if r.Public == nil {
 			continue
 		}
+
 		u := used[r.Origin]
 		limit := publicBudgets[r.Origin]
 		u = budget{u.bytes + len(r.Public.Blob) + holderBytes*len(r.Holders), u.keys + 1}
@@ -102,5 +110,6 @@ func limitPublicKeys(list []record) []record {
 			list[i] = record{Key: r.Key, Origin: r.Origin, Listed: r.Listed}
 		}
 	}
+
 	return list
 }

@@ -1,7 +1,8 @@
-// Package keyhistory remembers the SSH keys that the verified maps of this node have listed.
+// Package keyhistory keeps a record of the SSH keys that this node's verified maps have listed.
 //
-// noded needs them to recognise its lines in authorized_keys when another program has moved
-// them out of their markers, and to know which keys a map has revoked. The history grants no access.
+// noded needs the record to recognise its own lines in authorized_keys after another program has moved
+// them outside the BEGIN and END markers, and to know which keys a map has revoked. The history grants
+// no access.
 package keyhistory
 
 import (
@@ -19,30 +20,33 @@ import (
 type origin string
 
 const (
-	ofPerson origin = "person" // a map listed it for a person, on whichever nodes
-	ofNode   origin = "node"   // a map listed it for a candidate
-	ofBlock  origin = "block"  // only the cluster's block in authorized_keys had it
+	ofPerson origin = "person" // a map listed the key for a person, for any set of nodes
+	ofNode   origin = "node"   // a map listed the key for a master candidate
+	ofBlock  origin = "block"  // the key was seen only in the cluster's block in authorized_keys
 )
 
-// limits bound the number of keys of each origin. Each exceeds what one map can list. They are
-// separate, so that many role changes do not displace the keys of people.
+// limits is the maximum number of keys kept for each origin. Each limit exceeds what one map can list.
+// The limits are separate, so that frequent role changes cannot displace the keys of people.
 var limits = map[origin]int{ofPerson: 4096, ofNode: 1024, ofBlock: 1024}
 
-// record is one key.
+// record is the history's entry for one SSH key.
 type record struct {
-	Key    cluster.Digest  `json:"key"` // of its blob
+	Key    cluster.Digest  `json:"key"` // digest of the public key's blob
 	Origin origin          `json:"origin"`
-	Listed cluster.Version `json:"listed"` // the newest map that is known to list it
-	// Given is the newest map that is known to give it to a candidate, or to a person for this node. Public is
-	// the key itself, so that noded can offer it to sshd after the revocation. The file has it of the latest keys.
+	Listed cluster.Version `json:"listed"` // newest map known to list the key
+	// Given is the newest map known to authorize the key on this node, for a candidate or a person.
+	// Public is the full public key, which noded needs to test after a revocation whether sshd still
+	// accepts it. The history file stores Public only for the most recent keys.
 	Given  cluster.Version `json:"given,omitzero"`
 	Public *cluster.SSHKey `json:"public,omitempty"`
-	// Holders are the nodes that have had it. Exposed says that one of them has lost its role since.
+	// Holders lists the nodes that have held the key. Exposed is true if one of them has since lost the
+	// candidate role, or if logins between nodes have been turned off.
 	Holders []cluster.NodeID `json:"holders,omitempty"`
 	Exposed bool             `json:"exposed,omitempty"`
 }
 
-// History is the set of keys. All methods may be called concurrently.
+// History is the set of SSH keys that this node's maps have listed, now or in the past. All methods
+// except Save may be called concurrently.
 type History struct {
 	cluster cluster.UUID
 	node    cluster.NodeID
@@ -50,7 +54,7 @@ type History struct {
 
 	mu      sync.Mutex // never held during I/O
 	records map[cluster.Digest]record
-	unsaved bool // keys were added
+	unsaved bool // records has additions that Save has not written yet
 }
 
 // RecordMap adds the keys of a verified map. It ignores a map of another cluster.
@@ -58,25 +62,29 @@ func (h *History) RecordMap(m *candmap.Map) {
 	if m.Cluster != h.cluster {
 		return
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for _, c := range m.Candidates {
 		h.addKeys(c.SSH, ofNode, m.At())
 	}
 	for _, p := range m.ListAllPeople() {
 		h.addKeys(p.SSH, ofPerson, m.At())
 	}
+
 	for _, p := range m.ListPeopleOn(h.node) {
 		if p.Until.IsZero() || p.Until.After(m.Issued) {
 			h.noteGiven(p.SSH, m.At())
 		}
 	}
 	h.noteHolders(m)
+
 	h.dropSurplus()
 }
 
-// RecordBlock adds the keys that an earlier run has written into the cluster's block, and that
-// no known map lists. at is the version of the map in force.
+// RecordBlock adds keys that an earlier run of noded wrote to the cluster's block in authorized_keys.
+// Keys that are already known from a map are left unchanged. at is the version of the current map.
 func (h *History) RecordBlock(keys []cluster.SSHKey, at cluster.Version) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -99,7 +107,7 @@ func (h *History) addKeys(keys []cluster.SSHKey, from origin, at cluster.Version
 	}
 }
 
-// dropSurplus forgets the keys beyond the limits that have not been listed for the longest time.
+// dropSurplus enforces limits by deleting the least recently listed keys of each origin.
 func (h *History) dropSurplus() {
 	if !h.unsaved || len(h.records) <= limits[ofNode] {
 		return
