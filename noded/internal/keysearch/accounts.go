@@ -22,14 +22,19 @@ import (
 	"rolekey/sshkeys"
 )
 
-// The budget of a search in other accounts.
+// Limits for searching the authorized keys of accounts other than root.
 const (
-	accountTime    = 500 * time.Millisecond // after which the next account is begun
+	accountTime    = 500 * time.Millisecond // how long to wait for one account before starting the next
 	accountsTime   = 3 * time.Second
 	accountsAtOnce = 8
-	maxBlocked     = 64 // reads that have not returned; each holds a thread. Privileged accounts get as many more
-	keysOfAccount  = 16 // limit for the keys of present people, and again for unknown keys
-	// maxAge is how long a result is used unless the master asks for a new one. Reading homes may mount them.
+	// maxBlocked limits the number of unfinished reads, because each one occupies a thread. The limit
+	// is doubled for accounts that are known to be able to become root.
+	maxBlocked = 64
+	// keysOfAccount limits how many non-revoked keys are reported per account. It applies separately to
+	// the keys of known people and to unknown keys.
+	keysOfAccount = 16
+	// maxAge is how long search results are cached, unless the master requests a new search. Searches
+	// should be rare, because reading a home directory may mount it.
 	maxAge = time.Hour
 )
 
@@ -41,41 +46,49 @@ type Query struct {
 	ListFiles   func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error)
 	Lost        Lost
 	IsPersonKey func(cluster.SSHKey) bool
-	Connections []rpc.AccountKey // the open ones, without their privileges; an empty key or account is not known
+	// Connections lists the open SSH connections to other accounts, with Privilege not filled in. An
+	// empty Key or Account means that it is unknown.
+	Connections []rpc.AccountKey
 	Again       bool
 }
 
-// Accounts searches the key files of other accounts than root's. The zero value is ready to use.
+// Accounts searches the authorized keys files of accounts other than root, and caches the results. The
+// zero value is ready to use.
 type Accounts struct {
 	mu       sync.Mutex
 	searched time.Time
-	lost     map[string]bool    // the keys that the last search looked for
-	contents map[string]content // by account
+	lost     map[string]bool    // fingerprints of the revoked keys that the last search looked for
+	contents map[string]content // cached results, keyed by account name
 
-	authorities atomic.Pointer[map[string]cluster.Digest] // by privileged account
+	// authorities maps each account that can become root and has cert-authority lines to a digest of
+	// those lines' keys.
+	authorities atomic.Pointer[map[string]cluster.Digest]
 	files       readers[content]
 	homes       readers[[]os.DirEntry]
 }
 
-// content is what the key files of one account have.
+// content is the result of reading one account's authorized keys files.
 type content struct {
-	keys        []rpc.AccountKey // without their privileges
-	authorities cluster.Digest   // of the keys in lines with cert-authority; zero without such a line
+	keys        []rpc.AccountKey // keys found; their Privilege field is filled in later
+	authorities cluster.Digest   // digest of the keys in cert-authority lines; zero if there are none
 	authority   rpc.AccountKey   // the first line with cert-authority
-	privilege   string           // the account's privilege when it was read, which decides whether unknown keys are kept
-	err         error            // why there may be more
+	// privilege is the reason why the account could become root when it was read, or "". Unknown keys
+	// are collected only if it is set.
+	privilege string
+	err       error // read error; if set, keys may be incomplete
 }
 
 // Found is the result of a search in other accounts.
 type Found struct {
-	// Keys has the lost keys, and then some other keys of privileged accounts, which may have been
-	// revoked before this node joined, or belong to a machine that has lost its role.
+	// Keys lists the revoked keys first, and then a limited number of other keys, preferring accounts
+	// that can become root. Those other keys may have been revoked before this node joined, or may
+	// belong to a machine that has lost its role.
 	Keys      []rpc.AccountKey
 	Unchecked []unchecked.Check
 }
 
-// AddSources adds the cert-authority lines that the last search found in privileged accounts to root's
-// other sources of keys. It waits for no search.
+// AddSources reports in r, as additional ways to become root, the privileged accounts in which the last
+// search found cert-authority lines. It does not wait for a running search.
 func (s *Accounts) AddSources(r *rpc.RootKeysReply) {
 	found := s.authorities.Load()
 	if found == nil {
@@ -90,7 +103,8 @@ func (s *Accounts) AddSources(r *rpc.RootKeysReply) {
 	}
 }
 
-// Search looks for lost keys in other accounts. It always reads those that it could not read last time.
+// Search looks for revoked keys in the accounts other than root. It uses cached results where possible,
+// but always retries the accounts that it could not read last time.
 func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,8 +155,8 @@ func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	return out
 }
 
-// separateUnidentified takes the connections without a known key from Keys. Those of accounts that can
-// become root are not checked.
+// separateUnidentified removes the connections with an unknown key from f.Keys. If such a connection is
+// to an account that can become root, it is reported in f.Unchecked instead.
 func (f *Found) separateUnidentified() {
 	var gaps []unchecked.Check
 	named := map[string]bool{}
@@ -153,7 +167,8 @@ func (f *Found) separateUnidentified() {
 		}
 	}
 
-	// A check without a subject stands for all accounts.
+	// Name at most maxNamed accounts. Replace the rest with one entry without a Subject, which applies
+	// to all accounts.
 	if len(gaps) > maxNamed {
 		reason := fmt.Sprintf("sshd does not report the keys of connections to %d accounts that can become root", len(gaps))
 		gaps = append(gaps[:maxNamed], unchecked.Check{Kind: unchecked.Connection, Reason: reason})
@@ -163,8 +178,10 @@ func (f *Found) separateUnidentified() {
 	f.Unchecked = append(f.Unchecked, gaps...)
 }
 
-// truncateKeys keeps the keys that matter most. Among keys that are not lost, connections come first,
-// because the homes of a directory service alone may have more lines than fit.
+// truncateKeys sorts f.Keys by importance and cuts the list to rpc.MaxAccountKeys. Revoked keys (those
+// in lost) rank highest, and then keys in privileged accounts. Among non-revoked keys, open connections
+// rank above lines in key files, because a directory service's home directories alone may contain
+// enough lines to fill the list.
 func (f *Found) truncateKeys(lost, ofPerson map[string]bool) {
 	rank := func(k rpc.AccountKey) int {
 		isPreferred := ofPerson[k.Key] || (!lost[k.Key] && k.File == "")
@@ -192,11 +209,13 @@ func indexKeys(keys []cluster.SSHKey) map[string]bool {
 	return index
 }
 
-// guessDirectoryAccounts returns an account for each folder in /home that is no local account's. If
-// /home cannot be listed, it adds a gap to rights, and returns those of the last search.
+// guessDirectoryAccounts guesses the accounts of a directory service such as LDAP: one for each entry
+// of /home that does not belong to a local account. If /home cannot be listed, it records that in
+// rights.gaps and reuses the account names of the last search.
 func (s *Accounts) guessDirectoryAccounts(ctx context.Context, rights *privileges) (list []account) {
 	ctx, cancel := slack.WithTimeout(ctx, accountTime)
 	defer cancel()
+
 	dir := rights.at.In("/home")
 	entries, err := s.homes.beginRead(ctx, dir, 1, func() ([]os.DirEntry, error) { return os.ReadDir(dir) })(ctx)
 	var names []string
@@ -207,6 +226,7 @@ func (s *Accounts) guessDirectoryAccounts(ctx context.Context, rights *privilege
 		rights.gaps = append(rights.gaps, describeUnread("", fmt.Errorf("/home cannot be listed: %w", err)))
 		names = slices.Sorted(maps.Keys(s.contents))
 	}
+
 	for _, name := range names {
 		a := sshkeys.Account{Name: name, UID: -1, GID: -1, Home: filepath.Join(dir, name)}
 		if !slices.ContainsFunc(rights.local, func(l sshkeys.Account) bool { return l.Name == name || l.Home == a.Home }) {
@@ -216,7 +236,8 @@ func (s *Accounts) guessDirectoryAccounts(ctx context.Context, rights *privilege
 	return list
 }
 
-// updateContents reads the accounts whose content is outdated or not known.
+// updateContents refreshes s.contents by reading the key files of each account whose cached result is
+// missing, incomplete or outdated.
 func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []account) {
 	lost := indexKeys(slices.Concat(q.Lost.People, q.Lost.Nodes))
 	outdated := q.Again || !maps.Equal(lost, s.lost) || time.Since(s.searched) > maxAge
@@ -252,7 +273,8 @@ func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []accou
 	s.contents = next
 }
 
-// addEarlier keeps what an earlier search found, so that a failure closes no entry.
+// addEarlier merges the results of an earlier search into c after a failed read, so that the failure
+// does not make reported keys appear to be gone.
 func (c *content) addEarlier(earlier content) {
 	c.authorities = cmp.Or(earlier.authorities, c.authorities)
 	for _, k := range earlier.keys {
@@ -262,22 +284,26 @@ func (c *content) addEarlier(earlier content) {
 	}
 }
 
-// beginAccount starts to read an account, and waits for at most accountTime.
+// beginAccount starts reading a's key files in the background, and waits up to accountTime for that to
+// finish. The returned function yields the result.
 func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost map[string]bool) awaitFunc[content] {
 	limit := maxBlocked
 	if a.isAdmin {
 		limit *= 2
 	}
-	// sshd's answer serves later searches, even if it is too late for this one.
+	// Do not cancel the read with ctx. It queries sshd for the account's key files, and later searches
+	// can reuse the answer even if it comes too late for this one.
 	await := s.files.beginRead(ctx, a.Name, limit, func() (content, error) { return readAccount(context.WithoutCancel(ctx), q, a, lost) })
 	turn, cancel := context.WithTimeout(ctx, accountTime)
 	defer cancel()
-	_, _ = await(turn) // the caller takes the result
+	_, _ = await(turn) // only wait here; the caller calls await again for the result
 	return await
 }
 
-// readAccount returns the first line of each key: all lost ones, some of present people, and in a
-// privileged account some unknown ones, among which the master looks for the keys of machines.
+// readAccount scans a's authorized keys files, and reports the first line on which each relevant key
+// appears. It reports all revoked keys (those in lost) and up to keysOfAccount other keys of known
+// people. If a can become root, it also reports up to keysOfAccount unknown keys, which the master
+// compares with the machines' own keys.
 func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
 

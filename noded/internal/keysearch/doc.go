@@ -1,17 +1,19 @@
-// Package keysearch looks for lost keys where root's key files do not show them. A lost key is a key
-// of a person or a node that must no longer open this machine. The package changes nothing.
+// Package keysearch looks for revoked SSH keys that still work although root's key files do not list
+// them. Identifiers call these keys "lost": they belong to a person or a node that has lost access to
+// this machine. The package changes nothing.
 //
 // Removing a key from authorized_keys does not prove that it is useless. sshd may get it from an
-// AuthorizedKeysCommand or run with an older configuration, and the key may open another account that
-// can become root. So there are two searches:
+// AuthorizedKeysCommand or run with an older configuration, and the key may give access to another
+// account that can become root (a privileged account). So there are two searches:
 //
 //   - [Offers] offers the public key to every sshd of the machine. SSH lets a client ask whether a key
-//     is acceptable before it signs, so this needs no private key and is no login.
+//     is acceptable before it signs, so an offer needs no private key and is not a login.
 //   - [Accounts] reads the key files of other accounts, and finds out which of them can become root.
 //
-// Both have side effects: sshd logs each connection, and reading a home directory may mount it. So
-// both have a budget, and cache their results between reports.
+// Both have side effects: sshd logs each connection, and reading a home directory may mount it. So both
+// limit their work, and cache their results between access reports.
 //
-// A search that fails must not look like one that found nothing. An sshd that does not answer and an
-// account that cannot be read are returned as gaps, of type [unchecked.Check].
+// A search that fails must not look like one that found nothing. So an sshd that does not answer or an
+// account that cannot be read is returned as a gap: an [unchecked.Check] that says what could not be
+// checked, and why.
 package keysearch

@@ -11,7 +11,7 @@ import (
 	"rolekey/rpc"
 )
 
-// maxNamed is how many of the accounts that were not searched get a check of their own.
+// maxNamed is the number of accounts that a report lists by name for one kind of problem.
 const maxNamed = 5
 
 func describeUnasked(endpoint string, err error) unchecked.Check {
@@ -22,7 +22,8 @@ func describeUnasked(endpoint string, err error) unchecked.Check {
 	return c
 }
 
-// describeAuthority returns the gap for a line with cert-authority in an account that cannot become root.
+// describeAuthority returns a "not checked" entry for a cert-authority line in an account that cannot
+// become root.
 func describeAuthority(line rpc.AccountKey) unchecked.Check {
 	c := describeUnread(line.Account, fmt.Errorf("line %d of %s has cert-authority", line.Line, line.File))
 	c.Lasting = unchecked.CertAuthority
@@ -33,7 +34,8 @@ func describeUnread(account string, err error) unchecked.Check {
 	return unchecked.Check{Kind: unchecked.Home, Subject: account, Reason: sshprobe.OneLine(err)}
 }
 
-// unlistedConnections says that any account may have a connection with any key.
+// unlistedConnections is the "not checked" entry for when the SSH connections to other accounts could
+// not be listed, so that any of them might use a revoked key.
 var unlistedConnections = unchecked.Check{Kind: unchecked.Connection, Reason: "the connections to other accounts could not be listed"}
 
 func describeUnidentified(k rpc.AccountKey) unchecked.Check {
@@ -45,7 +47,8 @@ func describeUnidentified(k rpc.AccountKey) unchecked.Check {
 	return unchecked.Check{Kind: unchecked.Connection, Subject: k.Account, Reason: reason}
 }
 
-// summarizeUnread replaces all but the first accounts by their number.
+// summarizeUnread shortens a long list of unchecked accounts to the first maxNamed, plus one entry that
+// counts the rest.
 func summarizeUnread(gaps []unchecked.Check) []unchecked.Check {
 	if len(gaps) <= maxNamed+1 {
 		return gaps
@@ -55,7 +58,8 @@ func summarizeUnread(gaps []unchecked.Check) []unchecked.Check {
 	return append(gaps[:maxNamed:maxNamed], rest)
 }
 
-// FormatNotes returns the checks as text, for noded check and for masters up to release 0.4.0.
+// FormatNotes formats gaps, the checks that could not be completed, as text for "noded check" and for
+// masters up to release 0.4.0.
 func FormatNotes(gaps []unchecked.Check) (notes []string) {
 	var accounts []string
 	var why string
@@ -72,14 +76,16 @@ func FormatNotes(gaps []unchecked.Check) (notes []string) {
 			notes = append(notes, "not checked: "+g.Reason)
 		}
 	}
+
 	if len(accounts) > 0 {
 		notes = append(notes, fmt.Sprintf("the key files of these accounts were not searched: %s (%s)", strings.Join(accounts, ", "), why))
 	}
 	return notes
 }
 
-// DescribeUnfinished stands in for a search that has not ended. It has no refusal, and keeps what the
-// last search has found, which may be nil.
+// DescribeUnfinished returns a placeholder result for a key search that has not finished. It marks
+// everything as unchecked and reports no key as refused, but keeps the keys that the previous search
+// found. last is that search's result, or nil.
 func DescribeUnfinished(last *rpc.KeySearch, why error) *rpc.KeySearch {
 	out := &rpc.KeySearch{NodeKeys: true, Unchecked: []unchecked.Check{describeUnasked("", why), describeUnread("", why), unlistedConnections}}
 	out.Notes = FormatNotes(out.Unchecked)

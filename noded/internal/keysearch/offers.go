@@ -16,52 +16,59 @@ import (
 	"rolekey/rpc"
 )
 
-// The budget of the offers, for people and for nodes each. sshd logs each connection.
+// Limits for testing revoked keys against sshd, which logs each connection. The limits on the number of
+// keys apply separately to people and to nodes.
 const (
-	repeatedKeys    = 5                       // the latest lost keys, which are offered again on request
-	maxOfferedKeys  = 40                      // that are offered once, as after the removal of many people
-	maxRefusals     = 5                       // on one connection; by default sshd logs a sixth as an error
-	offerTime       = 3500 * time.Millisecond // for all connections of a report
-	backlogTime     = time.Minute             // for those in the background
-	retryPause      = 30 * time.Second        // until a routine report repeats the offers that got no answer
+	repeatedKeys    = 5                       // number of most recently revoked keys that are retested on request
+	maxOfferedKeys  = 40                      // number of revoked keys tested at least once, as after a mass removal
+	maxRefusals     = 5                       // refused keys per connection; by default sshd logs a sixth as an error
+	offerTime       = 3500 * time.Millisecond // timeout for all test connections of one access report
+	backlogTime     = time.Minute             // timeout for the key tests that run in the background
+	retryPause      = 30 * time.Second        // delay before a routine report retests keys that got no answer
 	endpointsAtOnce = 4
 )
 
-// Lost has the keys that must not work any more, each list with the latest first. The two lists have
-// separate budgets, so that neither displaces the other.
+// Lost holds the revoked keys of people and of nodes, most recently revoked first. The two lists are
+// limited separately, so that neither can crowd out the other.
 type Lost struct {
 	People, Nodes []cluster.SSHKey
-	// HasOtherSource says that sshd also takes keys that no file lists. Without such a source, the files
-	// show where a node's key works, and an offer that sshd has refused is not repeated.
+	// HasOtherSource is true if sshd may also accept keys that are not in a key file, for example from
+	// an AuthorizedKeysCommand. If it is false, the files show where a node's key works, so a node key
+	// that sshd has refused is normally not tested again.
 	HasOtherSource bool
-	// ListValid returns the keys that sshd must accept from any address at present. It may be nil.
+	// ListValid returns the keys that sshd should currently accept from any address. One is used as a
+	// control, to detect an sshd that refuses every key. ListValid may be nil.
 	ListValid func() []cluster.SSHKey
 }
 
-// Offers asks sshd about lost keys, and caches its answers. The zero value is ready to use.
+// Offers tests whether sshd still accepts revoked keys, by offering their public keys without logging
+// in, and caches the answers. The zero value is ready to use.
 //
-// A key is accepted if any endpoint of sshd accepts it, refused if all that were asked refuse it, and
-// unanswered otherwise. An accepted key is offered at every call, so that a repair shows at once.
+// A key is accepted if any listener of sshd accepts it, refused if all the tested listeners refuse it,
+// and unanswered otherwise. An accepted key is offered again on every call, so that a fix becomes
+// visible at once.
 type Offers struct {
-	mu      sync.Mutex        // guards all fields, and is not held during offers
-	answers map[string]answer // by fingerprint
-	rounds  int               // of offers, that have begun
-	offered time.Time         // when the last round ended
-	gaps    []unchecked.Check // of that round
-	backlog chan struct{}     // is closed when the round in the background ends; nil: none runs
+	mu      sync.Mutex        // guards all fields; released while talking to sshd
+	answers map[string]answer // sshd's cached answers, keyed by key fingerprint
+	rounds  int               // number of test rounds started so far
+	offered time.Time         // when the last test round ended
+	gaps    []unchecked.Check // sshd listeners that the last round could not test
+	backlog chan struct{}     // closed when the background round ends; nil if none is running
 }
 
 type answer struct {
 	rpc.KeyOffer
-	round int // an answer never replaces that of a later round
+	round int // test round that gave this answer; older rounds cannot overwrite it
 }
 
 func (a answer) isMissing() bool { return !a.Refused && a.AcceptedBy == "" }
 
-// Ask returns sshd's answers about the latest lost keys, and the listeners that gave none. It offers the
-// keys that are new, were accepted or got no answer, and repeats the refused ones that the query demands.
+// Ask reports whether sshd accepts each of the most recently revoked keys in lost, and which listeners
+// could not be tested. It tests the keys that are new, were accepted before, or got no answer. Keys
+// that sshd has refused are retested only if q requests it.
 //
-// A proof waits only for the keys that it names, and for accepted ones. The others follow in the background.
+// If q.IsProof is set, a revoking command is waiting for the result. Ask then waits only for q.Keys and
+// for keys that were accepted before, and tests the others in the background.
 func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, q accessquery.Query) ([]rpc.KeyOffer, []unchecked.Check) {
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
@@ -79,14 +86,14 @@ func (o *Offers) updateAnswers(ctx context.Context, lost Lost, q accessquery.Que
 	first, later := o.selectDue(lost, q)
 	o.runRound(ctx, first, offer)
 
-	// A round in the background may have ended meanwhile.
+	// Skip the keys for which a background round got an answer while runRound had released the lock.
 	later = slices.DeleteFunc(later, func(k cluster.SSHKey) bool { return !o.answers[k.Fingerprint()].isMissing() })
 	if len(later) > 0 && o.backlog == nil {
 		o.startBacklog(ctx, backlogTime, func(ctx context.Context) { o.runRound(ctx, later, offer) })
 	}
 	if backlog := o.backlog; backlog != nil && !q.IsProof && o.lacksRefusal(o.rounds) {
 		o.mu.Unlock()
-		_ = wake.Pause(ctx, backlogTime, backlog) // the keys then have no answer yet
+		_ = wake.Pause(ctx, backlogTime, backlog) // on timeout, the pending keys are reported as unanswered
 		o.mu.Lock()
 	}
 
@@ -99,8 +106,8 @@ func (o *Offers) updateAnswers(ctx context.Context, lost Lost, q accessquery.Que
 	return offers, gaps
 }
 
-// selectDue returns the keys to offer at once, and those for the background. Afterwards answers has
-// exactly the keys that count.
+// selectDue returns the keys to test against sshd immediately (first) and in the background (later). It
+// also rebuilds o.answers, so that it has an entry for exactly the keys that are to be reported.
 func (o *Offers) selectDue(lost Lost, q accessquery.Query) (first, later []cluster.SSHKey) {
 	answers := map[string]answer{}
 	mayRetry := q.Again || time.Since(o.offered) >= retryPause
@@ -135,37 +142,45 @@ func (o *Offers) selectDue(lost Lost, q accessquery.Query) (first, later []clust
 	return slices.Concat(named, first, accepted), later
 }
 
-// runRound offers keys, and notes the answers. The caller holds mu, which is released meanwhile.
+// runRound offers keys to sshd and caches the answers. The caller must hold o.mu, which is released
+// while waiting for sshd.
 func (o *Offers) runRound(ctx context.Context, keys []cluster.SSHKey, offer offerFunc) {
 	if len(keys) == 0 {
 		return
 	}
+
 	o.rounds++
 	round := o.rounds
 	finish := o.collectAnswers(round, func() outcome { return offer(ctx, keys) }).finish
 	if finish == nil {
 		return
 	}
+
 	collectRest := func(ctx context.Context) { o.collectAnswers(round, func() outcome { return finish(ctx) }) }
 	if o.backlog == nil {
 		o.startBacklog(ctx, slack.Add(lateAnswerTime), collectRest)
-	} else { // ctx has ended, so this closes the connections, which must not pile up at a hung sshd
+	} else {
+		// A background round is already running, so give up on late answers. ctx has expired, so this
+		// call just closes the connections, which must not pile up at a hung sshd.
 		collectRest(ctx)
 	}
 }
 
-// collectAnswers notes the outcome of a round. The caller holds mu, which is released while await runs.
+// collectAnswers calls await and caches the answers that it returns, as those of the given round. The
+// caller must hold o.mu, which is released while await runs.
 func (o *Offers) collectAnswers(round int, await func() outcome) (out outcome) {
 	o.mu.Unlock()
 	if err := task.ContainFunc(func() { out = await() }); err != nil {
 		out.gaps = []unchecked.Check{describeUnasked("", err)}
 	}
 	o.mu.Lock()
+
 	for _, a := range out.offers {
 		if last, counts := o.answers[a.Key]; counts && last.round <= round {
 			o.answers[a.Key] = answer{a, round}
 		}
 	}
+
 	o.offered = time.Now()
 	if round == o.rounds || (len(o.gaps) == 0 && o.lacksRefusal(round)) {
 		o.gaps = out.gaps
@@ -173,7 +188,8 @@ func (o *Offers) collectAnswers(round int, await func() outcome) (out outcome) {
 	return out
 }
 
-// lacksRefusal reports whether some key is not known to be refused, and was not offered after a round.
+// lacksRefusal reports whether any key is still accepted or unanswered. It ignores keys whose answer
+// comes from a round later than the given one.
 func (o *Offers) lacksRefusal(round int) bool {
 	for _, a := range o.answers {
 		if a.round <= round && !a.Refused {
@@ -183,7 +199,8 @@ func (o *Offers) lacksRefusal(round int) bool {
 	return false
 }
 
-// startBacklog runs work in the background. Both the caller and work hold mu.
+// startBacklog runs work in a new goroutine, with the timeout limit. The caller must hold o.mu, and
+// work is also called with o.mu held.
 func (o *Offers) startBacklog(ctx context.Context, limit time.Duration, work func(context.Context)) {
 	o.backlog = make(chan struct{})
 	go func() {
@@ -197,8 +214,8 @@ func (o *Offers) startBacklog(ctx context.Context, limit time.Duration, work fun
 	}()
 }
 
-// OfferOnce returns sshd's answer about each key, and caches none. A key without an answer is neither
-// accepted nor refused.
+// OfferOnce tests whether sshd accepts each of keys, without caching the results. If sshd gives no
+// answer for a key, the result is marked neither as accepted nor as refused.
 func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer) {
 	for some := range slices.Chunk(keys, repeatedKeys) {
 		answers, _ := new(Offers).Ask(ctx, server, Lost{People: some}, accessquery.Query{})

@@ -15,27 +15,32 @@ import (
 
 var errNoListener = errors.New("noded finds no sshd that listens on a TCP port")
 
-// OfferAtPort offers keys to one listener of sshd, preferably at the port that other nodes use. It
-// returns whether sshd accepts each of the first keys, and an error if those are not all.
+// OfferAtPort tests keys against one listener of the local sshd, preferably on port, which is the port
+// that other nodes use. accepted[i] reports whether sshd accepts keys[i]. If not all keys could be
+// tested, accepted is shorter than keys and err is set.
 func OfferAtPort(ctx context.Context, server *sshd.Server, port uint16, keys []cluster.SSHKey) (accepted []bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.MaxSSHProbeTime)
 	defer cancel()
+
 	set, err := server.Settings(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	endpoints, err := ListEndpointsNear(ctx, server, set, port)
 	e, ok := selectEndpoint(endpoints, port)
 	if !ok {
 		return nil, cmp.Or(err, errNoListener)
 	}
+
 	penalties, known := server.FindPenalties(ctx, e)
 	connect := func(ctx context.Context) (net.Conn, error) { return connectTCP(ctx, e.Address, penalties, known) }
 	return target{user: set.Account.Name, connect: connect, maxAuthTries: server.FindMaxAuthTries(ctx, e)}.offerInGroups(ctx, keys)
 }
 
-// ListEndpointsNear lists the endpoints for a caller that needs only one at a port. It examines all
-// processes only if no known sshd listens there.
+// ListEndpointsNear lists sshd's listeners for a caller that only needs one on the given port. It tries
+// cached process information first, and examines all processes only if that shows no listener on the
+// port.
 func ListEndpointsNear(ctx context.Context, server *sshd.Server, set *sshd.Settings, port uint16) ([]sshd.Endpoint, error) {
 	endpoints, err := server.ListEndpoints(proctable.WithLook(ctx, proctable.ForLogin), set)
 	if slices.ContainsFunc(endpoints, func(e sshd.Endpoint) bool { return e.Address.Port() == port }) {
@@ -44,7 +49,8 @@ func ListEndpointsNear(ctx context.Context, server *sshd.Server, set *sshd.Setti
 	return server.ListEndpoints(ctx, set)
 }
 
-// selectEndpoint prefers the port, and then IPv4, which has many loopback addresses.
+// selectEndpoint picks a TCP listener of sshd to test. It prefers listeners on port, and among those
+// IPv4, whose many loopback addresses let the test use a source address of its own.
 func selectEndpoint(all []sshd.Endpoint, port uint16) (e sshd.Endpoint, ok bool) {
 	for _, fits := range []func(sshd.Endpoint) bool{
 		func(e sshd.Endpoint) bool { return e.Address.Port() == port && e.Address.Addr().Is4() },

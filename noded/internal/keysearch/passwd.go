@@ -15,37 +15,42 @@ import (
 	"rolekey/sshkeys"
 )
 
-// account is another account than root's.
+// account is a user account other than root, with what is known about its ability to become root.
 type account struct {
 	sshkeys.Account
 	groups    []string
-	privilege string // why it can become root; empty: nothing shows that
-	isAdmin   bool   // the privilege was read, and not assumed
+	privilege string // why the account can become root; empty if nothing suggests that
+	isAdmin   bool   // the ability to become root was found in the system's files, not just assumed
 }
 
-// notLocal is the privilege of an account of a directory service.
+// notLocal is the account.privilege text for accounts from a directory service such as LDAP, which are
+// assumed to be able to become root.
 const notLocal = "assumed: it is not a local account"
 
-// adminGroups give root's rights on common systems, by sudo, polkit, a daemon's socket or a device.
+// adminGroups lists the groups whose members can become root on common systems, through sudo, polkit, a
+// daemon's socket or a device.
 var adminGroups = []string{"sudo", "wheel", "admin", "docker", "lxd", "incus-admin", "libvirt", "disk"}
 
 // privileges is what the machine's files say about who can become root.
 type privileges struct {
 	at         paths.Layout
 	local      []sshkeys.Account
-	groupNames map[string]string   // by ID
-	memberOf   map[string][]string // IDs of groups, by the name of the account
-	sudoers    map[string]bool     // the words that stand for users in rules
+	groupNames map[string]string   // group names, keyed by group ID
+	memberOf   map[string][]string // supplementary group IDs, keyed by account name
+	sudoers    map[string]bool     // users and groups that have sudoers rules, such as "alice" or "%wheel"
 
-	doubt        string            // why the rights of no account can be read in full; empty: they can
+	// doubt is the reason why privileges could not be fully determined, or "". If it is set, every
+	// account is assumed to be able to become root.
+	doubt        string
 	hasDirectory bool              // accounts may also come from a directory service
-	gaps         []unchecked.Check // why there may be further accounts
+	gaps         []unchecked.Check // reasons why the list of accounts may be incomplete
 }
 
 func readPrivileges(at paths.Layout) *privileges {
 	p := &privileges{at: at, groupNames: map[string]string{}, memberOf: map[string][]string{}}
 	p.readNameServices()
 	p.readAccounts()
+
 	groups, _ := p.readTable("group", 4)
 	for _, f := range groups {
 		p.groupNames[f[2]] = f[0]
@@ -53,6 +58,7 @@ func readPrivileges(at paths.Layout) *privileges {
 			p.memberOf[name] = append(p.memberOf[name], f[2])
 		}
 	}
+
 	p.sudoers = p.readSudoers()
 	if slices.ContainsFunc([]string{"/etc/doas.conf", "/etc/doas.d", "/usr/local/etc/doas.conf"}, p.mayExist) {
 		p.noteDoubt("doas is configured")
@@ -67,7 +73,8 @@ func (p *privileges) mayExist(path string) bool {
 	return !isMissing(err)
 }
 
-// readFile takes a missing file for an empty one. It notes any other error as a doubt.
+// readFile returns the content of a system file, or "" if it is missing. Any other error is also
+// recorded in p.doubt, because the unread file might grant privileges.
 func (p *privileges) readFile(path string) (string, error) {
 	f, err := openRegular(p.at.In(path))
 	var text []byte
@@ -81,12 +88,14 @@ func (p *privileges) readFile(path string) (string, error) {
 	return string(text), err
 }
 
-// readAccounts takes the first line of each name, as the C library does.
+// readAccounts loads the local accounts from /etc/passwd. If a name occurs twice, the first line wins,
+// as in the C library.
 func (p *privileges) readAccounts() {
 	rows, err := p.readTable("passwd", 7)
 	if err != nil {
 		p.gaps = append(p.gaps, describeUnread("", err))
 	}
+
 	seen := map[string]bool{}
 	for _, f := range rows {
 		uid, errUID := strconv.Atoi(f[2])
@@ -98,18 +107,21 @@ func (p *privileges) readAccounts() {
 	}
 }
 
-// readNameServices notes the directory services in nsswitch.conf(5) that can give accounts or rights.
+// readNameServices records the directory services in nsswitch.conf(5), such as LDAP, that can supply
+// accounts, groups or sudo rules.
 func (p *privileges) readNameServices() {
 	text, err := p.readFile("/etc/nsswitch.conf")
 	if err != nil {
 		p.gaps = append(p.gaps, unchecked.Check{Kind: unchecked.Directory, Reason: err.Error()})
 	}
+
 	for line := range strings.Lines(text) {
 		line, _, _ = strings.Cut(line, "#")
 		words := strings.Fields(nssPunctuation().ReplaceAllString(line, " "))
 		if len(words) == 0 || !slices.Contains([]string{"passwd", "group", "initgroups", "sudoers"}, words[0]) {
 			continue
 		}
+
 		for _, service := range words[1:] {
 			if p.isDirectory(service) {
 				p.noteDirectory(words[0], service)
@@ -118,15 +130,17 @@ func (p *privileges) readNameServices() {
 	}
 }
 
-// nssPunctuation matches the colon after a database, and actions such as [NOTFOUND=return].
+// nssPunctuation matches the parts of an nsswitch.conf line that are to be ignored: the colon after the
+// database name, and actions such as [NOTFOUND=return].
 var nssPunctuation = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`:|\[[^\]]*\]`) })
 
 func (p *privileges) isDirectory(service string) bool {
-	if service == "sss" { // RHEL and Ubuntu name it even if sssd has no configuration
+	if service == "sss" {
+		// RHEL and Ubuntu list sss even if sssd is unused, so check whether it is configured.
 		snippets, err := os.ReadDir(p.at.In("/etc/sssd/conf.d"))
 		return p.mayExist("/etc/sssd/sssd.conf") || len(snippets) > 0 || (err != nil && !isMissing(err))
 	}
-	return !slices.Contains([]string{"files", "systemd", "compat"}, service) // readTable judges compat
+	return !slices.Contains([]string{"files", "systemd", "compat"}, service) // for compat, readTable looks for NIS entries
 }
 
 func (p *privileges) noteDirectory(database, service string) {
@@ -153,6 +167,7 @@ func (p *privileges) describeAccount(a sshkeys.Account) account {
 			words = append(words, "%"+p.groupNames[id])
 		}
 	}
+
 	switch i := slices.IndexFunc(out.groups, func(g string) bool { return slices.Contains(adminGroups, g) }); {
 	case a.UID == 0:
 		out.privilege = "uid 0"
@@ -161,12 +176,14 @@ func (p *privileges) describeAccount(a sshkeys.Account) account {
 	case slices.ContainsFunc(words, func(w string) bool { return p.sudoers[w] }):
 		out.privilege = "named in sudoers"
 	}
+
 	out.isAdmin = out.privilege != ""
 	out.privilege = cmp.Or(out.privilege, p.doubt)
 	return out
 }
 
-// listAccounts returns the local accounts, the privileged ones first. It leaves out root under any name.
+// listAccounts returns the local accounts, starting with those known to be able to become root. It
+// omits root itself, and any alias with the same UID and home directory.
 func (p *privileges) listAccounts(root sshkeys.Account) []account {
 	var first, others []account
 	for _, local := range p.local {
@@ -181,8 +198,9 @@ func (p *privileges) listAccounts(root sshkeys.Account) []account {
 	return append(first, others...)
 }
 
-// readTable returns the lines of /etc/passwd or /etc/group that have so many fields. A line that begins
-// with a plus sign includes entries of NIS.
+// readTable splits the lines of /etc/passwd or /etc/group into fields, and returns the rows with the
+// expected number of fields. A line that starts with "+" pulls in NIS entries, and is recorded as the
+// use of a directory service.
 func (p *privileges) readTable(database string, fields int) (rows [][]string, err error) {
 	text, err := p.readFile("/etc/" + database)
 	for line := range strings.Lines(text) {

@@ -16,12 +16,12 @@ import (
 	"rolekey/sshkeys"
 )
 
-// maxLine limits the length of a line.
+// maxLine is the maximum length of a line in an authorized keys file, in bytes.
 const maxLine = 1 << 20
 
-// openRegular opens a file whose path a user may control. It follows links, as sshd does, but opens
-// nothing but a regular file that has a size: opening a device, or reading a file of /proc or /sys, may
-// have effects. For other files and missing ones it returns nil.
+// openRegular safely opens a file whose path a user may control. It follows symlinks, as sshd does, but
+// opens only non-empty regular files, because opening a device or reading from /proc or /sys may have
+// side effects. For any other file, or a missing one, it returns nil, nil.
 func openRegular(path string) (*os.File, error) {
 	place, err := os.OpenFile(path, unix.O_PATH, 0)
 	if isMissing(err) {
@@ -31,10 +31,12 @@ func openRegular(path string) (*os.File, error) {
 		return nil, err
 	}
 	defer func() { _ = place.Close() }()
+
 	info, err := place.Stat()
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || isKernelFile(place) {
 		return nil, err
 	}
+
 	f, err := os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", place.Fd()), os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, errors.Unwrap(err))
@@ -54,14 +56,15 @@ func isKernelFile(f *os.File) bool {
 	return st.Type == unix.PROC_SUPER_MAGIC || st.Type == unix.SYSFS_MAGIC || st.Type == unix.DEBUGFS_MAGIC
 }
 
-// scanLines calls visit for each line that is not empty, in a file that openRegular opens. With an error
-// the last lines are missing.
+// scanLines calls visit for each non-empty line of the file at path. It does nothing for files that
+// openRegular skips. If it returns an error, the rest of the file was not visited.
 func scanLines(path string, visit func(number int, line []byte)) error {
 	f, err := openRegular(path)
 	if f == nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
+
 	rest := &io.LimitedReader{R: f, N: sshkeys.MaxFile + 1}
 	lines := bufio.NewScanner(rest)
 	lines.Buffer(nil, maxLine)
@@ -70,6 +73,7 @@ func scanLines(path string, visit func(number int, line []byte)) error {
 			visit(number, lines.Bytes())
 		}
 	}
+
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
@@ -87,10 +91,13 @@ type readers[T any] struct {
 	running map[string]bool
 }
 
-// awaitFunc returns the result of a read, or errNoAnswer if ctx ends first. It may be called again.
+// awaitFunc waits for a background read and returns its result, or errNoAnswer if ctx ends first. It
+// may be called more than once.
 type awaitFunc[T any] func(ctx context.Context) (T, error)
 
-// beginRead starts a read, unless ctx has ended, or one of that name or limit others have not returned.
+// beginRead runs read in a new goroutine and returns a function that waits for the result. If ctx has
+// ended, a read with the same name is still running, or the number of running reads has reached limit,
+// it starts nothing, and the returned function fails with errNoAnswer.
 func (r *readers[T]) beginRead(ctx context.Context, name string, limit int, read func() (T, error)) awaitFunc[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,7 +130,7 @@ func (r *readers[T]) beginRead(ctx context.Context, name string, limit int, read
 		}
 
 		select {
-		case <-done: // also if both have happened
+		case <-done: // prefer a finished result, even if ctx has ended too
 			return value, err
 		default:
 			return none, errNoAnswer

@@ -11,14 +11,17 @@ import (
 	"rolekey/noded/sshprobe"
 )
 
-// reply is what one target has said.
+// reply holds one sshd listener's answers to the keys that were offered to it.
 type reply struct {
-	accepted []bool // in the order of the keys; shorter if some got no answer
-	credible bool   // its refusals count: it has accepted a valid key, or there is none to offer
+	accepted []bool // whether sshd accepts each key, in order; shorter if some got no answer
+	// credible is true if sshd's refusals are meaningful: it has accepted a valid key offered as a
+	// control, or no such key was available.
+	credible bool
 }
 
-// askTwice offers the keys, and after a failure tries the remaining ones once more. It abandons no
-// connection while there is time, because a second one would only make a slow sshd slower.
+// askTwice offers keys to this sshd listener, and after a failure retries the unanswered keys once. It
+// does not abandon a slow connection before ctx ends, because a second connection would only make a
+// slow sshd slower.
 func (t target) askTwice(ctx context.Context, keys []cluster.SSHKey) (r reply, err error) {
 	r, err = t.offerFirstKeys(ctx, keys)
 	if err == nil {
@@ -30,14 +33,15 @@ func (t target) askTwice(ctx context.Context, keys []cluster.SSHKey) (r reply, e
 	return r, err
 }
 
-// countRefusals returns how many keys sshd refuses on one connection without logging an error.
+// countRefusals returns how many keys can be refused on one connection before sshd logs an error for
+// reaching MaxAuthTries. The result is between 1 and maxRefusals.
 func (t target) countRefusals() int {
 	return min(max(cmp.Or(t.maxAuthTries, maxRefusals+1)-1, 1), maxRefusals)
 }
 
-// offerFirstKeys offers the latest lost keys and a valid one on the same connection, because
-// connections to sshd are the largest cost of a proof. The valid key comes last, since an accepted
-// key ends the connection.
+// offerFirstKeys offers as many of the revoked keys as fit on one connection, followed by a valid key
+// as a control. They share the connection because connecting to sshd is the most expensive part of
+// confirming a revocation. The valid key comes last, since an accepted key ends the connection.
 func (t target) offerFirstKeys(ctx context.Context, keys []cluster.SSHKey) (reply, error) {
 	lost := keys[:min(len(keys), t.countRefusals())]
 	valid := t.chooseValidKey()
@@ -49,8 +53,9 @@ func (t target) offerFirstKeys(ctx context.Context, keys []cluster.SSHKey) (repl
 	return reply{accepted: answers[:n], credible: err == nil}, err
 }
 
-// completeReply makes the offers to which r has no answer. The valid key gets a connection of its own,
-// so that the refusals of a slow sshd count even if it does not get to the last key.
+// completeReply offers the keys that have no answer in r yet, and adds the answers to r. If the control
+// with a valid key has not succeeded yet, it runs on a parallel connection. That way a slow sshd's
+// refusals are credible even if time runs out before the last key.
 func (t target) completeReply(ctx context.Context, keys []cluster.SSHKey, r *reply) error {
 	var control task.Fanout
 	var controlErr error
@@ -64,8 +69,8 @@ func (t target) completeReply(ctx context.Context, keys []cluster.SSHKey, r *rep
 	return cmp.Or(err, controlErr)
 }
 
-// offerInGroups offers keys that sshd should refuse. It returns the answers for the first keys, and an
-// error if those are not all.
+// offerInGroups offers keys that sshd is expected to refuse, a few per connection. accepted[i] is the
+// answer for keys[i]. On error, accepted covers only the keys that were answered until then.
 func (t target) offerInGroups(ctx context.Context, keys []cluster.SSHKey) (accepted []bool, err error) {
 	for group := range slices.Chunk(keys, t.countRefusals()) {
 		answers, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, group)
@@ -79,8 +84,9 @@ func (t target) offerInGroups(ctx context.Context, keys []cluster.SSHKey) (accep
 
 var errRefusesValid = errors.New("it refuses a valid key, too, from the loopback address of the probe")
 
-// offerValidKey detects an sshd that refuses every key from the probe's address, as with AllowUsers. It
-// signs nothing, so it is no login.
+// offerValidKey offers a key that should work, and returns errRefusesValid if sshd refuses it. This
+// detects an sshd that refuses every key from the probe's address, for example because of AllowUsers.
+// Nothing is signed, so no login takes place.
 func (t target) offerValidKey(ctx context.Context) error {
 	accepted, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, t.chooseValidKey())
 	if slices.Contains(accepted, false) {
@@ -89,8 +95,8 @@ func (t target) offerValidKey(ctx context.Context) error {
 	return err
 }
 
-// chooseValidKey returns one key that sshd must accept, or none. It is chosen for each try, because the
-// last one may just have been revoked.
+// chooseValidKey returns a slice with at most one key that sshd should accept. It is called for each
+// attempt, because the key used last time may just have been revoked.
 func (t target) chooseValidKey() []cluster.SSHKey {
 	if t.listValid == nil {
 		return nil

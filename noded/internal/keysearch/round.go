@@ -16,41 +16,45 @@ import (
 	"rolekey/rpc"
 )
 
-// A round offers some keys to all endpoints of sshd. It opens no connection after its time limit. But it
-// keeps an endpoint's first connection open, because closing it would waste the work of a slow sshd, and
-// the same keys would need another one.
+// A round tests a set of keys against all listeners of sshd. After its deadline it opens no more
+// connections. But if the first connection to a listener is still in progress, it stays open: closing
+// it would waste the work that a slow sshd has done, and the same keys would need another connection.
 
-// lateAnswerTime is how long such a connection stays open after the time limit.
+// lateAnswerTime is how long a test connection to a slow sshd may stay open after the deadline, so that
+// its answers can still be collected.
 const lateAnswerTime = 15 * time.Second
 
 var errNoAnswerYet = errors.New("it has not answered in time")
 
-// outcome is the result of a round, with one offer for each key.
+// outcome is the result of one round of testing keys against sshd. offers has one entry for each key.
 type outcome struct {
 	offers []rpc.KeyOffer
 	gaps   []unchecked.Check
-	// finish is nil unless connections are still open, and must then be called. It waits for them until
-	// the context ends, closes them, and returns the final outcome.
+	// finish is non-nil if connections to sshd are still open, and must then be called. It waits for
+	// their answers until the context ends, closes them, and returns the final outcome.
 	finish func(context.Context) outcome
 }
 
-// exchange is the part of a round with one endpoint.
+// exchange tracks the test of a set of keys against one sshd listener.
 type exchange struct {
 	endpoint string
 	cancel   context.CancelFunc
-	done     chan struct{} // reply and err are set when it is closed
+	done     chan struct{} // closed once reply and err are set
 	reply    reply
 	err      error
 }
 
-// offerKeys makes a round whose time limit is that of ctx.
+// offerKeys tests keys against every sshd listener in list, and returns the answers received by the
+// time ctx ends.
 func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.SSHKey) outcome {
 	o.mu.Lock()
 	earlier := maps.Clone(o.answers)
 	o.mu.Unlock()
+
 	all := task.Map(list.targets, endpointsAtOnce, func(t target) *exchange { return t.runExchange(ctx, keys) })
 	isOpen := slices.ContainsFunc(all, (*exchange).isOpen)
 	out := combineReplies(list, keys, earlier, all)
+
 	if isOpen {
 		out.finish = func(ctx context.Context) outcome {
 			for _, e := range all {
@@ -63,8 +67,10 @@ func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.
 	return out
 }
 
-// runExchange returns when the endpoint has answered, or ctx has ended. It leaves only a first connection
-// open, because after that one there may be answers, which the report needs at once.
+// runExchange offers keys to this listener, and returns once it has answered or ctx has ended. If the
+// first connection is still in progress at that point, it is left open to finish later. If there have
+// been further connections, the exchange is stopped instead, because it may already have answers that
+// the report needs at once.
 func (t target) runExchange(ctx context.Context, keys []cluster.SSHKey) *exchange {
 	open, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e := &exchange{endpoint: t.name, cancel: cancel, done: make(chan struct{})}
@@ -119,8 +125,8 @@ func (e *exchange) isOpen() bool {
 	}
 }
 
-// combineReplies judges each key by what the endpoints have said so far. An endpoint that has accepted a
-// key earlier and does not answer counts as accepting it.
+// combineReplies merges the listeners' answers so far into one result per key. A listener that accepted
+// a key in an earlier round is assumed to still accept it, unless it has now credibly refused it.
 func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]answer, all []*exchange) outcome {
 	var offers []rpc.KeyOffer
 	for _, k := range keys {
@@ -159,7 +165,8 @@ func combineReplies(list targetList, keys []cluster.SSHKey, earlier map[string]a
 	return outcome{offers: offers, gaps: slices.Clip(gaps)}
 }
 
-// markInconclusive marks the offers without an answer, if lasting properties explain all gaps of their round.
+// markInconclusive marks the unanswered offers as Inconclusive if gaps is not empty and all of its
+// entries have a permanent cause, such as sshd's configuration, rather than a temporary failure.
 func markInconclusive(offers []rpc.KeyOffer, gaps []unchecked.Check) {
 	hasFailure := slices.ContainsFunc(gaps, func(c unchecked.Check) bool { return !c.IsLasting() })
 	if len(gaps) == 0 || hasFailure {

@@ -11,20 +11,22 @@ import (
 )
 
 var (
-	// A number sign before a digit begins an ID, and no comment.
+	// sudoComment matches a comment in sudoers. A "#" followed by a digit starts a numeric ID instead.
 	sudoComment   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`#(\D.*)?$`) })
 	sudoSeparator = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\s*([,=:])\s*`) })
 )
 
-// stockSudoers are the users in the sudoers files that distributions ship. The groups need not exist.
+// stockSudoers lists the users and groups in the default sudoers files of distributions. It is normal
+// for these groups not to exist on a machine.
 var stockSudoers = []string{"root", "%sudo", "%admin", "%wheel"}
 
-// otherAliases begin the lines that define no users.
+// otherAliases lists the sudoers keywords that define aliases for something other than the invoking
+// users. Such lines are skipped.
 var otherAliases = []string{"Host_Alias", "Runas_Alias", "Cmnd_Alias", "Cmd_Alias"}
 
-// readSudoers returns the words that stand for users in the rules of sudoers(5), also through aliases.
-// It does not judge what a rule allows: most programs lead to a shell. A word that it cannot resolve
-// may stand for any account.
+// readSudoers returns the set of users and groups that have a rule in sudoers(5), with aliases
+// expanded. It ignores which commands a rule allows, because most programs can be used to get a shell.
+// A name that it cannot resolve might match any account, and is recorded in p.doubt.
 func (p *privileges) readSudoers() map[string]bool {
 	var users []string
 	aliases := map[string][]string{}
@@ -61,7 +63,8 @@ func (p *privileges) readSudoers() map[string]bool {
 	return named
 }
 
-// indexLocalWords returns the words by which sudoers can name the local accounts and groups.
+// indexLocalWords returns the set of all local accounts and groups in sudoers syntax: "name", "#uid",
+// "%group" and "%#gid".
 func (p *privileges) indexLocalWords() map[string]bool {
 	words := map[string]bool{}
 	for _, a := range p.local {
@@ -73,7 +76,8 @@ func (p *privileges) indexLocalWords() map[string]bool {
 	return words
 }
 
-// readSudoersLines returns the lines of a file and of those that it includes.
+// readSudoersLines returns the lines of the sudoers file at path, with include directives expanded.
+// seen holds the files already read, which are skipped.
 func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines []string) {
 	if seen[path] {
 		return nil
@@ -96,7 +100,8 @@ func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines 
 			lines = append(lines, p.readSudoersLines(name, seen)...)
 		case "@includedir", "#includedir":
 			entries, err := os.ReadDir(p.at.In(name))
-			// sudo accepts a missing folder, but may read a name with these characters differently.
+			// sudo ignores a missing include directory, so that is harmless. But if the name contains
+			// special characters, sudo may resolve it to a different directory that does exist.
 			if isAbsent := isMissing(err) && !strings.ContainsAny(name, `%\ "`); err != nil && !isAbsent {
 				p.noteDoubt("sudoers includes " + name)
 			}

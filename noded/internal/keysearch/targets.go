@@ -18,19 +18,20 @@ import (
 	"rolekey/sshkeys"
 )
 
-// target is an endpoint of sshd to which keys can be offered.
+// target is one listening socket of sshd against which keys can be tested.
 type target struct {
 	name, user   string
 	connect      func(context.Context) (net.Conn, error)
-	maxAuthTries int                     // 0: not known
-	listValid    func() []cluster.SSHKey // nil: no valid key is offered
+	maxAuthTries int                     // sshd's MaxAuthTries setting, or 0 if unknown
+	listValid    func() []cluster.SSHKey // returns keys that should work, as a control; nil skips the control
 }
 
-// targetList has a target or a gap for each endpoint.
+// targetList divides sshd's listeners into those that can be tested (targets) and those that cannot
+// (gaps).
 type targetList struct {
 	targets []target
 	gaps    []unchecked.Check
-	partial bool // some endpoints may be missing
+	partial bool // listing sshd's listeners failed, so some may be missing
 }
 
 func listTargets(ctx context.Context, server *sshd.Server, listValid func() []cluster.SSHKey) (list targetList) {
@@ -81,20 +82,26 @@ func connectUnix(ctx context.Context, path string) (net.Conn, error) {
 
 var errPenalty = errors.New("a refused key could make it block an address that is in use (PerSourcePenalties)")
 
-// connectTCP connects from an address that nobody else uses, because sshd and fail2ban block clients
-// that fail. IPv6 has no such address, but a socket for all its addresses may serve IPv4, too.
+// connectTCP connects to the local sshd from an otherwise unused loopback address, because sshd and
+// fail2ban block addresses that fail to authenticate. IPv6 has no spare loopback address, so for an
+// IPv6 wildcard listener it tries IPv4 first.
+//
+// p holds sshd's PerSourcePenalties settings, if known is true. connectTCP returns errPenalty if the
+// test could get an address blocked that is in use.
 func connectTCP(ctx context.Context, at netip.AddrPort, p sshkeys.Penalties, known bool) (net.Conn, error) {
 	blocks := p != sshkeys.Penalties{}
 	if at.Addr().Is4() || at.Addr().IsUnspecified() {
-		if blocks && p.Bits <= 8 { // all loopback addresses count as one
+		if blocks && p.Bits <= 8 { // sshd would block all of 127.0.0.0/8 at once
 			return nil, errPenalty
 		}
+
 		conn, err := connectIPv4(ctx, at)
 		if at.Addr().Is4() || !errors.Is(err, syscall.ECONNREFUSED) {
 			return conn, err
 		}
 		at = netip.AddrPortFrom(netip.IPv6Loopback(), at.Port())
 	}
+
 	if blocks || !known {
 		return nil, errPenalty
 	}
@@ -105,15 +112,19 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 	if at.Addr().IsUnspecified() {
 		at = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
 	}
+
 	sockets, err := processes.System.ListTCPListeners()
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range sockets { // any user can take the port of an sshd that listens for IPv6 only
+	// Do not connect if another user owns the IPv4 socket. If sshd listens only on IPv6, any user could
+	// have bound the same port for IPv4.
+	for _, l := range sockets {
 		reached := l.Local == at || (l.Local.Port() == at.Port() && l.Local.Addr() == netip.IPv4Unspecified())
 		if reached && l.UID != 0 && int(l.UID) != os.Geteuid() {
 			return nil, syscall.ECONNREFUSED
 		}
 	}
+
 	return loopback.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }
