@@ -1,5 +1,6 @@
-// Package late runs the checks of a report, which may be slow or hang. A report does not wait beyond its
-// budget, but the check goes on, and a later report gets its result. So slowness causes no more work.
+// Package late runs the checks for an access report, which may be slow or hang. A report waits for a
+// check only until its deadline. The check then continues in the background, and a later report can use
+// its result. So a slow check does not cause additional runs to pile up.
 package late
 
 import (
@@ -13,17 +14,19 @@ import (
 	"rolekey/internal/wake"
 )
 
-// maxAge limits how long a check may take, and how long after its start a late result is used.
+// maxAge is the timeout for one run of a check. It is also the maximum age, measured from the start of
+// the run, at which a late result is still used.
 const maxAge = 2 * time.Minute
 
-// ErrLate says that a check has not ended.
+// ErrLate is returned for a check that is still running.
 var ErrLate = errors.New("the check takes too long, and goes on in the background")
 
-// Check is one kind of check, with results of type T. A basis is what the node enforced when a run
-// began; the result says nothing about another one. The zero value is ready to use.
+// Check manages the runs of one kind of check, with results of type T. B is the type of a run's basis:
+// the state that the node was enforcing when the run began, such as its map version. A result is reused
+// only for the same basis. The zero value is ready to use.
 type Check[B comparable, T any] struct {
 	mu   sync.Mutex
-	late *Run[B, T] // the last one that has missed its report, until its result is used
+	late *Run[B, T] // the last run that missed its deadline, until Begin reuses or discards it
 }
 
 // Run is one run of a check.
@@ -36,11 +39,15 @@ type Run[B comparable, T any] struct {
 	err   error
 }
 
-// Begin returns the run for a report. While a late run goes on, no other begins, and nobody waits for
-// it. Once it has ended, it serves the next report with its basis, unless that must be fresh.
+// Begin starts check in the background and returns its Run, unless an earlier run missed its deadline.
+//
+// If that late run is still going, Begin starts nothing and returns a Run that fails at once with
+// ErrLate. If it has finished, Begin returns it instead of starting a new one, provided that it has the
+// same basis, it is younger than maxAge, and mustBeFresh is false.
 func (c *Check[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, check func(context.Context) T) *Run[B, T] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	r := &Run[B, T]{check: c, basis: basis, began: time.Now(), done: make(chan struct{})}
 	if last := c.late; last != nil {
 		if !last.HasEnded() {
@@ -48,11 +55,13 @@ func (c *Check[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, chec
 			close(r.done)
 			return r
 		}
+
 		c.late = nil
 		if last.basis == basis && !mustBeFresh && time.Since(last.began) < maxAge {
 			return last
 		}
 	}
+
 	go func() {
 		defer close(r.done)
 		ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), maxAge)
@@ -62,10 +71,10 @@ func (c *Check[B, T]) Begin(ctx context.Context, basis B, mustBeFresh bool, chec
 	return r
 }
 
-// Done is closed when Await would return at once.
+// Done returns a channel that is closed when the run has finished.
 func (r *Run[B, T]) Done() <-chan struct{} { return r.done }
 
-// HasEnded reports whether Done is closed.
+// HasEnded reports whether the run has finished, without blocking.
 func (r *Run[B, T]) HasEnded() bool {
 	select {
 	case <-r.done:
@@ -75,7 +84,8 @@ func (r *Run[B, T]) HasEnded() bool {
 	}
 }
 
-// Await returns the result, or ErrLate after a deadline.
+// Await waits for the run and returns its result. If deadline passes first, it returns ErrLate, and the
+// run is kept for a later call of Begin.
 func (r *Run[B, T]) Await(deadline time.Time) (value T, err error) {
 	_ = wake.Pause(context.Background(), time.Until(deadline), r.done)
 	if r.HasEnded() {
