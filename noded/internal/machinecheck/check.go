@@ -1,7 +1,8 @@
-// Package machinecheck finds out whether noded can do its work on this machine. The daemon
-// runs the checks, so they see what its sandbox allows. They change nothing.
+// Package machinecheck finds out whether noded can do its work on this machine. The checks run inside
+// the daemon, so they are subject to the same systemd sandbox. They change nothing.
 //
-// noded check, init, join, restore, noded status and gnt-cluster verify all use them.
+// They are used by "noded check", "noded status" and "gnt-cluster verify", and before an init, join or
+// restore.
 package machinecheck
 
 import (
@@ -17,26 +18,27 @@ import (
 	"rolekey/rpc"
 )
 
-// Machine is what the checks know of this machine and its cluster.
+// Machine describes this machine and its cluster, as input for the checks.
 type Machine struct {
 	Paths     paths.Layout
-	Addresses []netip.Addr // on which noded listens; empty: all
+	Addresses []netip.Addr // addresses on which noded listens; empty means all
 	Ports     cluster.Ports
-	Metrics   netip.AddrPort // of noded; zero: none
-	Cluster   cluster.UUID   // zero: the machine is no node
+	Metrics   netip.AddrPort // address of noded's metrics server; zero if disabled
+	Cluster   cluster.UUID   // zero if the machine is not in a cluster
 	Node      cluster.NodeID
-	SSH       *SSH // nil: the cluster does not manage SSH
+	SSH       *SSH // nil if the cluster does not manage SSH
 }
 
 func (m *Machine) isMember() bool { return !m.Cluster.IsZero() }
 
-// UnknownKeyFiles is the reason for which checks are incomplete without an answer of sshd.
+// UnknownKeyFiles is the reason given for a check that is incomplete because sshd's configuration could
+// not be obtained.
 const UnknownKeyFiles = "root's key files are not known, because sshd does not tell its configuration"
 
-// check is one of the checks.
+// check is a named test of one aspect of the machine's setup.
 type check struct {
 	name   rpc.CheckName
-	forSSH bool // it applies only if the cluster manages SSH
+	forSSH bool // skip the check unless the cluster manages SSH
 	run    func(context.Context, *Machine, *result)
 }
 
@@ -81,7 +83,8 @@ func Run(ctx context.Context, m *Machine, names ...rpc.CheckName) rpc.CheckReply
 
 // RefuseEntry returns an error if the machine cannot work as a node at all.
 func RefuseEntry(ctx context.Context, m Machine) error {
-	m.SSH = nil // no fault of SSH is fatal
+	m.SSH = nil // skip the SSH checks, since no SSH problem is fatal
+
 	var texts, hints []string
 	for _, f := range Run(ctx, &m, rpc.CheckFiles, rpc.CheckPorts).Findings {
 		if f.Severity != rpc.CheckFatal {
@@ -92,9 +95,11 @@ func RefuseEntry(ctx context.Context, m Machine) error {
 			hints = append(hints, f.Remedy)
 		}
 	}
+
 	if len(texts) == 0 {
 		return nil
 	}
+
 	if len(hints) > 1 {
 		hints[0] = "noded check  # prints a remedy for each fault"
 	}
@@ -109,13 +114,16 @@ type result struct {
 	noted bool
 }
 
-// addFinding reports a fault, and derives the released form. people are those whom it names.
+// addFinding reports a problem, unless it is a duplicate. The problem is added to the reply's Report,
+// and also to Findings, the older format that is kept for compatibility. people lists the people whom
+// text mentions.
 func (r *result) addFinding(severity rpc.CheckSeverity, text string, cure remedies, people ...string) {
 	row := rpc.CheckFinding{Check: r.name, Severity: severity, Text: text, Remedy: cure.formatLine()}
 	r.noted = true
 	if slices.Contains(r.reply.Findings, row) {
 		return
 	}
+
 	f := finding.Finding{
 		Code:     finding.Code("check-" + r.name),
 		Severity: finding.Error,
@@ -130,20 +138,21 @@ func (r *result) addFinding(severity rpc.CheckSeverity, text string, cure remedi
 	case rpc.CheckFatal:
 		f.Subjects[0].Detail = "this machine cannot become a node"
 	}
+
 	r.reply.Findings = append(r.reply.Findings, row)
 	r.reply.Report = append(r.reply.Report, f)
 }
 
-// addUnchecked names something that applies to this machine and could not be checked.
+// addUnchecked reports something that should have been checked on this machine, but could not be.
 func (r *result) addUnchecked(format string, args ...any) {
 	r.noted = true
 	r.reply.Unchecked = append(r.reply.Unchecked, rpc.CheckOmission{Check: r.name, Reason: fmt.Sprintf(format, args...)})
 }
 
-// addNotes says what is unusual, and no fault.
+// addNotes adds informational notes about things that are unusual but are not problems.
 func (r *result) addNotes(notes ...string) { r.reply.Inventory = append(r.reply.Inventory, notes...) }
 
-// skip says why the check does not apply.
+// skip records that the check does not apply to this machine, and why.
 func (r *result) skip(reason string) {
 	r.noted = true
 	r.reply.Skipped = append(r.reply.Skipped, rpc.CheckOmission{Check: r.name, Reason: reason})

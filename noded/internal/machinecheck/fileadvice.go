@@ -21,6 +21,7 @@ func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 	if errors.Is(err, errUnreadable) {
 		return adviseOnReading(f)
 	}
+
 	dir := filepath.Dir(f.Path)
 	if !errors.Is(err, sshkeys.ErrUnsafe) {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -28,6 +29,7 @@ func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 		}
 		return m.adviseOnWrite(dir, err)
 	}
+
 	for _, path := range []string{dir, f.Path} {
 		if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 {
 			link := safetext.QuoteWord(path)
@@ -35,6 +37,7 @@ func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 			return runHere("cp -RL "+link+" "+copied, "chmod go-rwx "+copied, "rm "+link, "mv "+copied+" "+link).addCondition("to replace the link by a copy")
 		}
 	}
+
 	if folders := listUnsafeFolders(f); len(folders) > 0 {
 		words := strings.Join(folders, " ")
 		return runHere("chown "+safetext.QuoteWord(f.Account.Name)+" "+words, "chmod go-w "+words)
@@ -42,7 +45,9 @@ func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 	return giveAdvice("make " + f.Path + " a regular file")
 }
 
-// adviseOnReading gives the account what is in its home, and lets it read what is elsewhere.
+// adviseOnReading returns commands that let f's account read its key file. They make the account the
+// owner of the unreadable paths inside its home directory, and open up the permissions of the paths
+// elsewhere.
 func adviseOnReading(f sshkeys.File) remedies {
 	var commands []string
 	for _, path := range sshd.ListUnreadable(f) {
@@ -58,11 +63,12 @@ func adviseOnReading(f sshkeys.File) remedies {
 	return runHere(commands...)
 }
 
-// adviseOnLinkedBlock deletes the cluster's lines. A merge of key files may have moved them out of
-// the markers, so these count only if the file has lines of another cluster, too.
+// adviseOnLinkedBlock returns commands that delete this cluster's lines from the key file at path. They
+// normally search the whole file, because merging key files may have moved lines outside the BEGIN and
+// END markers. They stay within the markers only if the file also has another cluster's block.
 func (m *Machine) adviseOnLinkedBlock(path string) remedies {
 	script := fmt.Sprintf(`/ ROLEKEY %s/d;/ rolekey:[^ ]*$/d`, m.Cluster)
-	text, _ := os.ReadFile(path) // then sed reports the error
+	text, _ := os.ReadFile(path) // if the file is unreadable, the suggested sed command will say so
 	if slices.ContainsFunc(listBlocks(text), func(id cluster.UUID) bool { return id != m.Cluster }) {
 		script = fmt.Sprintf(`/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{%s}`, m.Cluster, script)
 	}
@@ -70,7 +76,8 @@ func (m *Machine) adviseOnLinkedBlock(path string) remedies {
 		"systemctl reload rolekey-noded").addCondition("to delete the cluster's lines there")
 }
 
-// listUnsafeFolders returns, quoted, the folders above a key file that sshd refuses.
+// listUnsafeFolders returns the shell-quoted directories above the key file f whose owner or
+// permissions make sshd reject the file.
 func listUnsafeFolders(f sshkeys.File) (words []string) {
 	for dir := filepath.Dir(f.Path); ; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil {
@@ -85,7 +92,7 @@ func listUnsafeFolders(f sshkeys.File) (words []string) {
 	}
 }
 
-// adviseOnWrite returns the remedy for an error of a write in a folder.
+// adviseOnWrite returns the remedy for err, which occurred when writing in the directory dir.
 func (m *Machine) adviseOnWrite(dir string, err error) remedies {
 	var attribute *attributeError
 	var at *fs.PathError
@@ -103,12 +110,14 @@ func (m *Machine) adviseOnWrite(dir string, err error) remedies {
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
 		return giveAdvice("let noded change " + dir + ". If SELinux or AppArmor denies it, journalctl -g denied names the rule")
 	}
+
 	return giveAdvice("correct what the error says about " + dir)
 }
 
-// adviseOnReadOnly tells a read-only file system from a sandbox that makes it look so.
+// adviseOnReadOnly returns the remedy for a read-only dir. It distinguishes a file system that is
+// really mounted read-only from one that only appears so inside noded's systemd sandbox.
 func (m *Machine) adviseOnReadOnly(dir string) remedies {
-	outside, _ := readMounts(systemMounts) // if it cannot be read, the sandbox is the likely cause
+	outside, _ := readMounts(systemMounts) // on error, assume that the sandbox is the cause
 	switch holder := outside.findHolder(resolvePath(dir)); {
 	case slices.Contains(holder.options, "ro"):
 		return runHere("mount -o remount,rw "+safetext.QuoteWord(holder.point), restartNoded).addCondition("unless dmesg shows that the disk fails")
@@ -120,14 +129,15 @@ func (m *Machine) adviseOnReadOnly(dir string) remedies {
 
 const dropIns = "/systemd/system/rolekey-noded.service.d"
 
-// openSandbox returns commands that let the unit write a folder. The drop-in has a name that
-// makes it the last one.
+// openSandbox returns commands that add a systemd drop-in which allows noded's unit to write to dir.
+// The drop-in's name starts with "zz", so that it is applied last.
 func (m *Machine) openSandbox(dir string) remedies {
 	var commands []string
 	if findExisting(dir) != dir {
 		commands = append(commands, "mkdir -p -m 700 "+safetext.QuoteWord(dir))
 	}
 	commands = append(commands, m.disableRestrictions(dir)...)
+
 	lines := []string{"[Service]", "ReadWritePaths=-" + dir}
 	if strings.ContainsAny(dir, " \t") {
 		lines[1] = `ReadWritePaths="-` + dir + `"`
@@ -135,13 +145,14 @@ func (m *Machine) openSandbox(dir string) remedies {
 	if isWithin(dir, "/root") || isWithin(dir, "/home") {
 		lines = append(lines, "ProtectHome=no")
 	}
+
 	folder := m.Paths.In("/etc" + dropIns)
 	return runHere(append(commands, "mkdir -p "+safetext.QuoteWord(folder), appendLines(filepath.Join(folder, "zz-writable.conf"), lines...),
 		"systemctl daemon-reload", restartNoded)...)
 }
 
-// disableRestrictions returns commands that comment out the lines of drop-ins which would win
-// against ReadWritePaths for the folder.
+// disableRestrictions returns commands that comment out the lines in noded's systemd drop-ins that
+// would override a ReadWritePaths entry for dir.
 func (m *Machine) disableRestrictions(dir string) (commands []string) {
 	for _, top := range []string{"/etc", "/run"} {
 		files, _ := filepath.Glob(filepath.Join(m.Paths.In(top+dropIns), "*.conf"))

@@ -18,18 +18,20 @@ import (
 	"rolekey/sshkeys"
 )
 
-// checkFiles checks that noded can write its own folders and the files of SSH.
+// checkFiles checks that noded can write to its own directories and to the SSH files that it manages.
 func checkFiles(ctx context.Context, m *Machine, r *result) {
 	checkOwnFolders(m, r)
 	if m.SSH == nil {
 		return
 	}
+
 	set, err := m.SSH.Server.Current(ctx)
 	if err != nil {
 		r.addUnchecked(UnknownKeyFiles)
 		return
 	}
 	checkKeyFiles(m, set, r)
+
 	var files []string
 	if !m.SSH.NoReach {
 		files = []string{set.KnownHosts.Path, m.Paths.SSHDropIn()}
@@ -37,6 +39,7 @@ func checkFiles(ctx context.Context, m *Machine, r *result) {
 	if !atomicfile.Missing(filepath.Dir(m.Paths.SSHDAuthInfo())) {
 		files = append(files, m.Paths.SSHDAuthInfo())
 	}
+
 	for _, path := range files {
 		if err := probeFile(path); err != nil {
 			r.addFinding(rpc.CheckError, fmt.Sprintf("noded cannot write %s: %v", path, err), m.adviseOnWrite(filepath.Dir(path), err))
@@ -52,12 +55,18 @@ func checkKeyFiles(m *Machine, set *sshd.Settings, r *result) {
 			r.addFinding(rpc.CheckError, err.Error(), m.adviseOnKeyFile(f, err))
 		}
 	}
+
 	for _, f := range set.Others {
-		if err := probeReading(f); err != nil && isWithin(f.Path, f.Account.Home) { // one elsewhere may be meant for root alone
+		// Report unreadable key files only inside the account's home directory. A file elsewhere may be
+		// meant for root alone.
+		if err := probeReading(f); err != nil && isWithin(f.Path, f.Account.Home) {
 			r.addFinding(rpc.CheckError, err.Error(), adviseOnReading(f))
 		}
 	}
-	if !works || m.SSH.ListLinkedBlocks == nil { // the lines behind a link may be the only ones that work
+
+	// Advise deleting the cluster's keys from symlinked files only if the files that noded writes work.
+	// Otherwise those keys may be the only ones that still give access.
+	if !works || m.SSH.ListLinkedBlocks == nil {
 		return
 	}
 	for _, path := range m.SSH.ListLinkedBlocks(set) {
@@ -85,6 +94,7 @@ func checkOwnFolders(m *Machine, r *result) {
 		if err == nil || slices.Contains(failed, filepath.Dir(dir)) {
 			continue
 		}
+
 		failed = append(failed, dir)
 		severity := rpc.CheckError
 		if !m.isMember() && isWithin(dir, at.StateDir()) && dir != at.GrantsDir() {
@@ -117,7 +127,7 @@ func ProbeKeyFile(f sshkeys.File) error {
 	return probeReading(f)
 }
 
-// attributeError means that an attribute of chattr(1) forbids changes.
+// attributeError reports that a chattr(1) attribute, such as immutable, prevents changes to path.
 type attributeError struct{ path, flag string }
 
 func (e *attributeError) Error() string { return e.path + " has the attribute " + e.flag }
@@ -143,25 +153,28 @@ func probeFile(path string) error {
 	return probeAttribute(path)
 }
 
-// probeFolder writes a file without a name in the folder, or in the nearest one above it if
-// it is missing. Other programs do not see that file, and a crash leaves nothing behind.
+// probeFolder tests whether dir is writable, or its nearest existing ancestor if dir is missing. It
+// writes an unnamed file (O_TMPFILE), which other programs cannot see and which a crash does not leave
+// behind.
 func probeFolder(dir string) error {
 	dir = findExisting(dir)
 	if err := probeAttribute(dir); err != nil {
 		return err
 	}
+
 	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EISDIR) { // the file system has no such files
+	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EISDIR) { // the file system does not support O_TMPFILE
 		return unix.Access(dir, unix.W_OK)
 	}
 	if err != nil {
 		return err
 	}
+
 	_, err = unix.Write(fd, []byte{'\n'})
 	return errors.Join(err, unix.Close(fd))
 }
 
-// findExisting returns the path, or the nearest folder above it that exists.
+// findExisting returns path if it exists, and otherwise its nearest existing ancestor.
 func findExisting(path string) string {
 	for path != filepath.Dir(path) {
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {

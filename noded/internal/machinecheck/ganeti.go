@@ -8,8 +8,8 @@ import (
 	"rolekey/internal/paths"
 )
 
-// ganetiPorts are the ports of Ganeti's daemons. They count as taken while Ganeti is
-// installed, because a daemon that is stopped needs its port at its next start.
+// ganetiPorts maps the ports of Ganeti's daemons to the daemons' names. These ports are treated as
+// taken whenever Ganeti is installed, because even a stopped daemon needs its port at its next start.
 var ganetiPorts = map[port]string{
 	{"tcp", 1811}: "ganeti-noded",
 	{"udp", 1814}: "ganeti-confd",
@@ -33,7 +33,8 @@ func HasGaneti(at paths.Layout) bool {
 	return false
 }
 
-// isGanetiScript tells Ganeti's command from Rolekey's of the same name, which is no script.
+// isGanetiScript reports whether path is a script that mentions Ganeti. This distinguishes Ganeti's
+// gnt-cluster from Rolekey's command of the same name, which is a binary.
 func isGanetiScript(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {

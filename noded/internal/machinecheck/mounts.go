@@ -10,22 +10,22 @@ import (
 
 const (
 	ownMounts    = "/proc/self/mountinfo"
-	systemMounts = "/proc/1/mountinfo" // outside of the sandbox
+	systemMounts = "/proc/1/mountinfo" // the mounts as seen from outside noded's systemd sandbox
 )
 
 // mount is a line of mountinfo; see proc_pid_mountinfo(5).
 type mount struct {
 	id, parent string
-	device     string // major:minor
-	root       string // the path in the file system that is mounted
+	device     string // device number, as "major:minor"
+	root       string // the directory within the file system that appears at the mount point
 	point      string
 	kind       string // the type of the file system
 	source     string
-	readOnly   bool     // this mount is
-	options    []string // of the file system
+	readOnly   bool     // this mount is read-only, even if its file system is not
+	options    []string // superblock options, shared by all mounts of the file system
 }
 
-// mounts are the mounts of one namespace.
+// mounts is the mount table of one mount namespace.
 type mounts []mount
 
 func readMounts(file string) (mounts, error) {
@@ -36,7 +36,7 @@ func readMounts(file string) (mounts, error) {
 	return parseMounts(string(text)), nil
 }
 
-// parseMounts leaves out lines of another form.
+// parseMounts parses the text of a mountinfo file, skipping malformed lines.
 func parseMounts(text string) (list mounts) {
 	for line := range strings.Lines(text) {
 		before, after, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " - ")
@@ -44,6 +44,7 @@ func parseMounts(text string) (list mounts) {
 		if len(own) < 6 || len(fs) < 3 {
 			continue
 		}
+
 		list = append(list, mount{
 			id:       own[0],
 			parent:   own[1],
@@ -56,6 +57,7 @@ func parseMounts(text string) (list mounts) {
 			options:  strings.Split(fs[2], ","),
 		})
 	}
+
 	return list
 }
 
@@ -75,13 +77,14 @@ func unescapeField(field string) string {
 	return b.String()
 }
 
-// findChain returns the mounts that a lookup of the path passes, beginning with the root. The
-// last one holds the path. The path must have no symbolic links.
+// findChain returns the mounts that are traversed when path is resolved, starting with the root mount.
+// The last one contains path. path must not contain symbolic links.
 func (l mounts) findChain(path string) (chain mounts) {
 	known := map[string]bool{}
 	for _, m := range l {
 		known[m.id] = true
 	}
+
 	for len(chain) < len(l) {
 		next := -1
 		for i, m := range l {
@@ -89,20 +92,24 @@ func (l mounts) findChain(path string) (chain mounts) {
 			if len(chain) > 0 {
 				follows = m.parent == chain[len(chain)-1].id && m.parent != m.id
 			}
-			// A mount on a higher folder hides those below it.
+
+			// Among mounts with the same parent, prefer the shortest mount point, because that mount
+			// hides the ones on its subdirectories.
 			if follows && isWithin(path, m.point) && (next < 0 || len(m.point) <= len(l[next].point)) {
 				next = i
 			}
 		}
+
 		if next < 0 {
 			break
 		}
 		chain = append(chain, l[next])
 	}
+
 	return chain
 }
 
-// findHolder returns the mount that holds a path; zero if there is none.
+// findHolder returns the mount that contains path, or the zero mount if there is none.
 func (l mounts) findHolder(path string) mount {
 	chain := l.findChain(path)
 	if len(chain) == 0 {
@@ -111,17 +118,19 @@ func (l mounts) findHolder(path string) mount {
 	return chain[len(chain)-1]
 }
 
-// locatePath returns where in its file system the mount has a path.
+// locatePath translates path, which lies under m's mount point, into a path from the root of m's file
+// system.
 func (m mount) locatePath(path string) string {
 	return filepath.Join(m.root, strings.TrimPrefix(path, m.point))
 }
 
-// isWithin reports whether a path is the folder or lies below it.
+// isWithin reports whether path is dir or lies below it.
 func isWithin(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
 
-// resolvePath follows the symbolic links in that part of a path which exists.
+// resolvePath resolves the symbolic links in the longest existing prefix of path, and appends the rest
+// unchanged.
 func resolvePath(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real

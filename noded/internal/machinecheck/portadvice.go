@@ -12,14 +12,14 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// move gives a setting another port.
+// move is a proposal to change an endpoint's port to a free one.
 type move struct {
 	endpoint
 	to uint16
 }
 
-// otherPorts are tried first, by daemon and setting. They are those of a new installation
-// beside Ganeti, where it needs others.
+// otherPorts holds the first alternative to suggest for a conflicting port, keyed by daemon and
+// setting. Where a new installation has to avoid Ganeti's ports, it uses these same alternatives.
 var otherPorts = map[[2]string]uint16{
 	{"noded", "noded"}: 1821, {"masterd", "masterd"}: 1822, {"noded", "gossip"}: 1823,
 	{"noded", metricsKey}: 1824, {"masterd", metricsKey}: 1825, {"masterd", "rapi"}: 5081,
@@ -34,10 +34,12 @@ func planMoves(conflicts []conflict, all []endpoint, table *socketTable) (moves 
 	for _, s := range table.sockets {
 		used[s.Local.Port()] = true
 	}
+
 	for _, c := range conflicts {
 		if slices.ContainsFunc(moves, func(m move) bool { return m.hasSetting(c.endpoint) }) {
 			continue
 		}
+
 		to := otherPorts[[2]string{c.daemon, c.key}]
 		for used[to] {
 			to += 10
@@ -45,13 +47,15 @@ func planMoves(conflicts []conflict, all []endpoint, table *socketTable) (moves 
 		used[to] = true
 		moves = append(moves, move{c.endpoint, to})
 	}
+
 	return moves
 }
 
 func (e endpoint) hasSetting(o endpoint) bool { return e.daemon == o.daemon && e.key == o.key }
 
-// adviseOnPort returns the remedy for a conflict. The ports in [ports] count only when the
-// machine becomes a node; one command moves all of them.
+// adviseOnPort returns the remedy for the port conflict c, given the proposed new ports in moves. The
+// [ports] table of noded.toml takes effect only when the machine becomes a node. So only before that
+// does it suggest changing those ports, with a single command for all of them.
 func (m *Machine) adviseOnPort(c conflict, moves []move) remedies {
 	switch {
 	case c.key == metricsKey:
@@ -65,7 +69,8 @@ func (m *Machine) adviseOnPort(c conflict, moves []move) remedies {
 	return runHere(fmt.Sprint("ps -f -p ", c.holder.pid)).addCondition("a node keeps its ports, so give this program another one if it can be stopped")
 }
 
-// moveMetrics puts the setting into the first line, which is before every table.
+// moveMetrics returns commands that change a daemon's metrics port and restart the daemon. They insert
+// the setting as the first line of the configuration file, so that it is outside any TOML table.
 func (m *Machine) moveMetrics(to move) remedies {
 	file, restart := m.findConfig(to.daemon)
 	setting := fmt.Sprintf("%s = %q", metricsKey, netip.AddrPortFrom(to.addresses[0], to.to))
@@ -76,12 +81,15 @@ func (m *Machine) moveMetrics(to move) remedies {
 	return runHere(commands...)
 }
 
-// otherTableForm matches the forms of the table ports that movePorts cannot edit.
+// otherTableForm matches unusual ways of writing the [ports] table in TOML, which the sed command from
+// movePorts cannot edit.
 var otherTableForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^\s*("?ports"?\s*[.=]|\[\s+ports|\[ports\s|\["ports)|^[ \t]+\[ports`)
 })
 
-// movePorts returns commands that may be repeated.
+// movePorts returns a command that writes the new ports in moves to noded.toml and restarts noded. The
+// command is safe to run more than once. If it could not edit the file, movePorts returns instructions
+// instead.
 func (m *Machine) movePorts(moves []move) remedies {
 	file := m.Paths.NodedConfig()
 	var settings, edits []string
@@ -107,7 +115,8 @@ func (m *Machine) adviseOnAddress(e endpoint) remedies {
 	return giveAdvice(fmt.Sprintf("set %s in %s to what this machine has (see ip address)", key, file)).addStep(restart)
 }
 
-// findConfig returns the configuration file of a daemon, and the command that makes it read it.
+// findConfig returns the path of a daemon's configuration file, and the command that restarts the
+// daemon.
 func (m *Machine) findConfig(daemon string) (file, restart string) {
 	if daemon == "masterd" {
 		return m.Paths.MasterdConfig(), restartMasterd

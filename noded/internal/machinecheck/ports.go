@@ -15,7 +15,7 @@ import (
 	"rolekey/rpc"
 )
 
-// port is a port of TCP or UDP.
+// port is a TCP or UDP port.
 type port struct {
 	network string
 	number  uint16
@@ -23,15 +23,15 @@ type port struct {
 
 func (p port) String() string { return fmt.Sprintf("%d/%s", p.number, p.network) }
 
-// metricsKey is the setting for the port of metrics, in the files of both daemons.
+// metricsKey is the key that sets the metrics address in both noded.toml and masterd.toml.
 const metricsKey = "metrics_address"
 
 // endpoint is a port that a daemon listens on.
 type endpoint struct {
 	port
-	daemon    string       // noded or masterd
-	key       string       // its setting: in [ports] of noded.toml, or metricsKey
-	addresses []netip.Addr // empty: all
+	daemon    string       // "noded" or "masterd"
+	key       string       // setting for this port: a key in noded.toml's [ports], or metricsKey
+	addresses []netip.Addr // addresses to listen on; empty means all
 }
 
 func (e endpoint) String() string {
@@ -46,9 +46,9 @@ func (e endpoint) String() string {
 type conflict struct {
 	endpoint
 	text   string
-	holder holder // zero: nobody listens there, or it is not known who does
+	holder holder // process that occupies the port; zero if there is none or it is unknown
 	ganeti bool   // the port is one of Ganeti's
-	latent bool   // it does no harm until Ganeti's daemon starts
+	latent bool   // the conflict is harmless until Ganeti's daemon starts
 }
 
 // checkPorts checks that the ports of both daemons are free, or in use by these daemons.
@@ -87,7 +87,8 @@ func checkPorts(ctx context.Context, m *Machine, r *result) {
 	}
 }
 
-// ratePort returns how much it matters that an endpoint cannot be used.
+// ratePort returns the severity of being unable to listen on e. It is fatal for a machine that is not a
+// node yet, except for a metrics port.
 func (m *Machine) ratePort(e endpoint) rpc.CheckSeverity {
 	if m.isMember() || e.key == metricsKey {
 		return rpc.CheckError
@@ -95,15 +96,18 @@ func (m *Machine) ratePort(e endpoint) rpc.CheckSeverity {
 	return rpc.CheckFatal
 }
 
-// findConflict returns nil if the daemon can use the endpoint. It opens no port that a daemon
-// of a node may open at the same moment.
+// findConflict returns the conflict that keeps e's daemon from using its port, or nil if there is none.
+// On a cluster member it does not test-bind a free port, because a daemon might be opening that port at
+// the same moment.
 func (m *Machine) findConflict(e endpoint, table *socketTable) (*conflict, error) {
 	c := &conflict{endpoint: e}
 	user, reserved := ganetiPorts[e.port]
 	c.ganeti = reserved && HasGaneti(m.Paths)
 
 	listeners := table.findOverlapping(e)
-	mayHold := m.isMember() || e.key == metricsKey || e.daemon == "masterd" // which needs a moment after a leave
+	// Decide whether the daemon itself may legitimately hold the port. masterd may do so even outside a
+	// cluster, because it needs a moment to close its ports after the node has left.
+	mayHold := m.isMember() || e.key == metricsKey || e.daemon == "masterd"
 	foreign := slices.DeleteFunc(slices.Clone(listeners), func(s socket) bool { return mayHold && table.belongsTo(s, e.daemon) })
 	var err error
 	if len(foreign) == len(listeners) && (len(foreign) > 0 || !m.isMember()) {
@@ -134,6 +138,7 @@ func tryListening(e endpoint) error {
 	for _, a := range e.addresses {
 		targets = append(targets, netip.AddrPortFrom(a, e.number).String())
 	}
+
 	for _, at := range targets {
 		if err := openAndClose(e.network, at); err != nil {
 			return err
@@ -157,8 +162,9 @@ func openAndClose(network, at string) error {
 	return l.Close()
 }
 
-// listEndpoints returns the endpoints of both daemons. With an error, it assumes that masterd
-// has the addresses of noded.
+// listEndpoints returns the ports and addresses on which noded and masterd listen. If masterd's
+// configuration cannot be read, it returns the error along with a list that assumes noded's addresses
+// for masterd.
 func (m *Machine) listEndpoints() ([]endpoint, error) {
 	addresses, metrics, err := m.readMasterdConfig()
 	first := m.Addresses[:min(len(m.Addresses), 1)]
@@ -169,6 +175,7 @@ func (m *Machine) listEndpoints() ([]endpoint, error) {
 		{port{"udp", m.Ports.Gossip}, "noded", "gossip", first},
 		{port{"tcp", m.Ports.RAPI}, "masterd", "rapi", addresses},
 	}
+
 	if m.Metrics.IsValid() {
 		list = append(list, endpoint{port{"tcp", m.Metrics.Port()}, "noded", metricsKey, []netip.Addr{m.Metrics.Addr()}})
 	}
@@ -178,20 +185,24 @@ func (m *Machine) listEndpoints() ([]endpoint, error) {
 	return list, err
 }
 
-// readMasterdConfig reads from masterd.toml where masterd listens. masterd judges the rest.
+// readMasterdConfig reads the listening addresses from masterd.toml. It ignores the other settings,
+// which masterd validates itself.
 func (m *Machine) readMasterdConfig() (addresses []netip.Addr, metrics netip.AddrPort, err error) {
 	var f struct {
 		Addresses []netip.Addr       `toml:"addresses"`
 		Metrics   *string            `toml:"metrics_address"`
 		Clients   strictoml.Networks `toml:"metrics_clients"`
 	}
+
 	err = strictoml.DecodeKnownKeys(m.Paths.MasterdConfig(), &f)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && m.Paths.Root != "": // other nodes have the machine's other addresses
+	case errors.Is(err, fs.ErrNotExist) && m.Paths.Root != "":
+		// Several nodes share this machine, so assume only this node's addresses instead of all.
 		return m.Addresses, metrics, nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return m.Addresses, metrics, err
 	}
+
 	metrics, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.MasterdPort, f.Clients...)
 	return f.Addresses, metrics, err
 }

@@ -17,11 +17,12 @@ import (
 	"rolekey/rpc"
 )
 
-// sharingHarm says why two nodes must not have the same key file.
+// sharingHarm is the part of a warning that explains why two nodes must not share an authorized keys
+// file.
 const sharingHarm = "if it is shared with another node, that node can write revoked keys back"
 
-// checkSharing looks for signs that another node writes the same key file, and for other
-// accounts that it opens.
+// checkSharing warns if another node seems to write to the same authorized keys file as this one, or if
+// that file also gives access to other accounts.
 func checkSharing(ctx context.Context, m *Machine, r *result) {
 	set, err := m.SSH.Server.Current(ctx)
 	if err != nil {
@@ -52,11 +53,13 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 	}
 }
 
-// checkAccounts reports a file with the cluster's keys that opens another account, too.
+// checkAccounts warns if sshd also uses the file at path, which contains the cluster's keys, for an
+// account other than the managed one.
 func checkAccounts(ctx context.Context, m *Machine, set *sshd.Settings, path string, r *result) {
-	if !set.Told() || m.SSH.Server.Problem() != "" { // checkSSHD reports that
+	if !set.Told() || m.SSH.Server.Problem() != "" { // sshd's configuration is unknown, which checkSSHD reports
 		return
 	}
+
 	name, setting, err := m.SSH.Server.FindOtherAccount(ctx, set, path)
 	if err != nil {
 		r.addUnchecked("%v", err)
@@ -64,6 +67,7 @@ func checkAccounts(ctx context.Context, m *Machine, set *sshd.Settings, path str
 	if name == "" {
 		return
 	}
+
 	text := fmt.Sprintf("the cluster's keys in %s also open other accounts than %s, such as %s, "+
 		"whose sessions no removal ends: AuthorizedKeysFile names the file for them", path, set.Account.Name, name)
 	if setting != "" {
@@ -74,11 +78,13 @@ func checkAccounts(ctx context.Context, m *Machine, set *sshd.Settings, path str
 			set.Account.Name)).addStep(m.restartSSHD()))
 }
 
-// checkPresenceFiles reports the first key file that other nodes of the cluster have marked as theirs.
+// checkPresenceFiles warns about the first authorized keys file for which it finds another node's
+// marker file, which shows that the two nodes share it. It reports whether it found one.
 func checkPresenceFiles(m *Machine, set *sshd.Settings, r *result) (found bool) {
 	if !m.isMember() {
 		return false
 	}
+
 	shared, err := sshfiles.ListSharedFiles(set, m.Cluster, m.Node)
 	if err != nil {
 		r.addUnchecked("%v", err)
@@ -86,23 +92,27 @@ func checkPresenceFiles(m *Machine, set *sshd.Settings, r *result) (found bool) 
 	if len(shared) == 0 {
 		return false
 	}
+
 	text := fmt.Sprintf("%s is shared with node %s, which writes revoked keys back while it lacks the newest map", shared[0].File, shared[0].Nodes[0])
 	r.addFinding(rpc.CheckWarning, text, m.adviseOnSharing(set, shared[0].File))
 	return true
 }
 
-// checkMounts reports the first key file that other machines may see. noded writes only the
-// targets, but sshd accepts what another node writes to any of its files.
+// checkMounts warns about the first authorized keys file that is on a mount which other machines may
+// share. It checks every file that sshd reads, not only those that noded writes, because sshd would
+// accept keys that another node writes to any of them.
 func checkMounts(m *Machine, set *sshd.Settings, r *result) {
 	table, err := readMounts(ownMounts)
 	if err != nil {
 		r.addUnchecked("%v", err)
 	}
+
 	for _, path := range set.Reads() {
 		if holder := table.findHolder(resolvePath(path)); holder.kind == "tmpfs" && holder.readOnly {
 			r.addUnchecked("the sandbox of noded hides %s", holder.point)
 			return
 		}
+
 		if why := table.explainSharing(resolvePath(path), resolvePath(set.Account.Home), resolvePath(m.Paths.StateDir())); why != "" {
 			r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s %s: %s", path, why, sharingHarm), m.adviseOnSharing(set, path))
 			return
@@ -116,21 +126,24 @@ var sharedKinds = []string{
 	"fuse", "fuse.ceph-fuse", "fuse.glusterfs", "fuse.juicefs", "fuse.mfs", "fuse.rclone", "fuse.s3fs", "fuse.sshfs", "fuse.vmhgfs-fuse",
 }
 
-// explainSharing returns why other machines may see a file, or "". The folder state holds
-// the node's identity, so what comes from the same tree as it does is this node's own.
+// explainSharing returns the reason why other machines may see the file at path, or "" if there is
+// none. home is the account's home directory. state is the directory with the node's identity, which is
+// specific to this node, so a file from the same directory tree is considered unshared too.
 func (l mounts) explainSharing(path, home, state string) string {
 	chain := l.findChain(path)
-	// A sandbox mounts folders onto themselves.
+	// Ignore bind mounts of a directory onto itself, which systemd's sandbox creates.
 	for n := len(chain); n > 1 && chain[n-1].showsSame(chain[n-2], path); n-- {
 		chain = chain[:n-1]
 	}
 	if len(chain) == 0 {
 		return ""
 	}
+
 	holder := chain[len(chain)-1]
 	if slices.ContainsFunc(append(l.findChain(state), chain[0]), func(own mount) bool { return holder.sharesTree(path, own, state) }) {
 		return ""
 	}
+
 	whole := holder.root == "/" || slices.Contains(holder.options, "subvol="+holder.root)
 	switch {
 	case slices.Contains(sharedKinds, holder.kind):
@@ -141,33 +154,37 @@ func (l mounts) explainSharing(path, home, state string) string {
 	return fmt.Sprintf("comes from a mount on %s (%s of %s)", holder.point, holder.root, holder.source)
 }
 
-// showsSame reports whether two mounts lead a path to the same file.
+// showsSame reports whether path refers to the same file through mount m as through mount o.
 func (m mount) showsSame(o mount, path string) bool {
 	return m.device == o.device && m.locatePath(path) == o.locatePath(path)
 }
 
-// sharesTree reports whether two paths lie in their file system as they do in this machine's
-// tree, relative to each other.
+// sharesTree reports whether path (on mount m) and other (on mount o) come from the same directory
+// tree. That is the case if they are on the same device, at PREFIX/path and PREFIX/other for one common
+// PREFIX.
 func (m mount) sharesTree(path string, o mount, other string) bool {
 	top, ok := strings.CutSuffix(m.locatePath(path), path)
 	return ok && m.device == o.device && o.locatePath(other) == top+other
 }
 
-// adviseOnSharing has sshd read a copy of the key files that is this machine's own. That works
-// for every kind of mount, and nobody loses access.
+// adviseOnSharing returns commands that copy the authorized keys to a local file in /etc/ssh and make
+// sshd read only that copy. This works for every kind of mount, and nobody loses access. If the copy is
+// already in use, or noded.toml sets the key file, it returns general advice instead.
 func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) remedies {
 	own := m.Paths.In("/etc/ssh/" + set.Account.Name + "_authorized_keys")
 	if slices.Contains(set.Reads(), own) || m.SSH.NamedKeyFile {
 		return giveAdvice("put " + shared + " on a file system of this machine alone")
 	}
+
 	mode := "600"
-	if set.Account.UID != os.Geteuid() { // sshd reads the copy as that account
+	if set.Account.UID != os.Geteuid() { // sshd reads the root-owned copy with the account's permissions
 		mode = "644"
 	}
 	read := "grep -hs ''"
 	for _, path := range set.Reads() {
 		read += " " + safetext.QuoteWord(path)
 	}
+
 	return runHere(
 		"{ "+read+" || true; } >"+safetext.QuoteWord(own), "chmod "+mode+" "+safetext.QuoteWord(own),
 		m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
@@ -176,7 +193,8 @@ func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) remedies {
 
 var blockBegin = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^[ \t]*# BEGIN ROLEKEY (\S+)`) })
 
-// listBlocks returns the clusters that have a block in a key file.
+// listBlocks returns the IDs of the clusters that have a "BEGIN ROLEKEY" block in text, the content of
+// an authorized keys file.
 func listBlocks(text []byte) (list []cluster.UUID) {
 	for _, match := range blockBegin().FindAllSubmatch(text, -1) {
 		if id, err := cluster.ParseUUID(string(match[1])); err == nil && !slices.Contains(list, id) {
@@ -186,7 +204,8 @@ func listBlocks(text []byte) (list []cluster.UUID) {
 	return list
 }
 
-// removeBlock keeps the lines of people, because one of them may be root's last key.
+// removeBlock returns a command that deletes the markers and node keys of cluster id from the key file
+// at path. It keeps people's keys, because one of them may be the last way to log in as root.
 func removeBlock(path string, id cluster.UUID) remedies {
 	return runHere(
 		fmt.Sprintf(

@@ -13,10 +13,11 @@ const (
 	restartMasterd = "systemctl restart rolekey-masterd"
 )
 
-// remedies cure one finding.
+// remedies lists the commands or advice suggested to the user for fixing one finding.
 type remedies []finding.Remedy
 
-// runHere returns commands for this machine, as one line that ends at the first failure.
+// runHere returns a remedy that tells the user to run commands on this machine. They are joined with
+// "&&", so that they stop at the first failure.
 func runHere(commands ...string) remedies {
 	return remedies{finding.RunOnNode("", strings.Join(commands, " && "))}
 }
@@ -27,19 +28,19 @@ func runOnMaster(command string) remedies {
 
 func giveAdvice(advice string) remedies { return remedies{finding.GiveAdvice(advice)} }
 
-// addCondition says when or why to choose the last remedy.
+// addCondition attaches a note to the last remedy in r that says when or why to apply it.
 func (r remedies) addCondition(condition string) remedies {
 	r[len(r)-1].Condition = condition
 	return r
 }
 
-// addStep adds a command for this machine.
+// addStep appends a follow-up command that the user should run on this machine.
 func (r remedies) addStep(command string) remedies {
 	return append(r, runHere(command)...).addCondition("then")
 }
 
-// formatLine returns rpc.CheckFinding.Remedy. Scripts pass a single command to a shell, so its
-// condition becomes a comment.
+// formatLine formats r as one line for rpc.CheckFinding.Remedy. If r is a single command, its condition
+// is written as a shell comment, because scripts pass the line to a shell.
 func (r remedies) formatLine() string {
 	if len(r) == 1 && r[0].Command != "" && r[0].Condition != "" {
 		return r[0].Command + "  # " + r[0].Condition

@@ -17,13 +17,14 @@ import (
 	"rolekey/noded/processes"
 )
 
-// socket is a socket that listens.
+// socket is a listening TCP or UDP socket.
 type socket = processes.Listener
 
-// socketTable has the sockets of this machine that listen, and knows the daemons' processes.
+// socketTable holds this machine's listening sockets, and can tell which of them belong to noded or
+// masterd.
 type socketTable struct {
 	sockets []socket
-	masterd *unix.Ucred // nil: it does not run
+	masterd *unix.Ucred // PID and UID of masterd; nil if it is not running
 }
 
 func readSocketTable(ctx context.Context, at paths.Layout) (*socketTable, error) {
@@ -72,8 +73,8 @@ func (t *socketTable) findOverlapping(e endpoint) (list []socket) {
 	return list
 }
 
-// belongsTo reports whether a daemon has the socket. Only root may see the files of masterd,
-// so for others the user decides.
+// belongsTo reports whether the socket s belongs to the named daemon. Only root can list masterd's file
+// descriptors. If that fails, belongsTo compares the socket's UID with masterd's instead.
 func (t *socketTable) belongsTo(s socket, daemon string) bool {
 	if daemon == "noded" {
 		has, _ := hasSocket(os.Getpid(), s)
@@ -101,7 +102,7 @@ func hasSocket(pid int, s socket) (bool, error) {
 	return false, err
 }
 
-// holder is the process that has a socket. It is zero if that is not known.
+// holder identifies the process that owns a socket. The zero value means that the process is unknown.
 type holder struct {
 	pid  int
 	name string

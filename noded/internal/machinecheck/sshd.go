@@ -20,23 +20,26 @@ import (
 	"rolekey/sshkeys"
 )
 
-// SSH is what the checks know of sshd, and of the keys that it must accept.
+// SSH describes sshd and the keys that it must accept, as input for the checks.
 type SSH struct {
 	Server       *sshd.Server
-	ConfigFile   string           // sshd_config
-	NamedKeyFile bool             // noded.toml names the key file
-	Address      netip.Addr       // of this machine; zero: not known
-	Keys         []cluster.SSHKey // stand for those of the candidates if there is no map; they need only a type
-	People       []sshkeys.Person
-	AsksNoded    bool // sshd needs no key file
-	NoReach      bool // nodes do not log in to each other, and noded does not configure ssh
-	// CheckSessions returns why sshd will not report the keys of sessions.
+	ConfigFile   string     // path of sshd_config
+	NamedKeyFile bool       // noded.toml explicitly sets the authorized keys file
+	Address      netip.Addr // this machine's address; zero if unknown
+	// Keys are placeholders for the candidates' SSH keys, used when there is no map yet. Only their
+	// Type needs to be set.
+	Keys      []cluster.SSHKey
+	People    []sshkeys.Person
+	AsksNoded bool // sshd queries noded for keys, so it needs no key file
+	NoReach   bool // nodes do not log in to each other, and noded does not configure ssh
+	// CheckSessions returns an error if sshd will not report which key authenticated each session.
 	CheckSessions func(context.Context) error
-	// ListLinkedBlocks returns the files behind links that have keys of the cluster. It is nil without a cluster.
+	// ListLinkedBlocks returns the files that contain the cluster's keys and that sshd reads through a
+	// symlink. It is nil if the machine is not in a cluster.
 	ListLinkedBlocks func(*sshd.Settings) []string
 }
 
-// DescribeKey returns a key of a kind that has only its type.
+// DescribeKey returns a placeholder key for spec, in which only the Type field is set.
 func DescribeKey(spec cluster.SSHKeySpec) cluster.SSHKey {
 	switch spec.Type {
 	case "ecdsa":
@@ -72,7 +75,8 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 	}
 
 	refusals := set.ListFaults(m.SSH.AsksNoded)
-	if len(m.SSH.Keys) > 0 { // no candidates are known, so this machine stands for them
+	if len(m.SSH.Keys) > 0 {
+		// No candidates are known yet, so evaluate a login from this machine's own address instead.
 		own, err := m.SSH.Server.ListLoginFaults(ctx, m.SSH.Address, m.SSH.Keys)
 		if err != nil {
 			r.addUnchecked("%v", err)
@@ -87,7 +91,8 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 	checkPeople(ctx, m, r)
 }
 
-// checkAccount checks that noded uses the account that noded.toml means, and reports whether it has any.
+// checkAccount checks that the SSH account that noded manages is the one configured in noded.toml. It
+// returns false if noded has no usable account at all.
 func checkAccount(m *Machine, r *result) bool {
 	a, err := m.SSH.Server.Account()
 	for _, f := range m.SSH.Server.ListAccountFaults() {
@@ -96,12 +101,14 @@ func checkAccount(m *Machine, r *result) bool {
 	return err == nil
 }
 
-// adviseOnAccount returns the remedy that makes noded.toml name the account in use.
+// adviseOnAccount returns a remedy that sets the SSH user in noded.toml to name, the account that noded
+// is currently managing.
 func (m *Machine) adviseOnAccount(name string) remedies {
 	path := m.Paths.NodedConfig()
-	text, _ := os.ReadFile(path) // a missing file is created
+	text, _ := os.ReadFile(path) // if the file is missing, the suggested command creates it
 	setting := fmt.Sprintf("user = %q", name)
 	lines := strings.Split(string(text), "\n")
+
 	_, err := user.Lookup(name)
 	switch {
 	case err != nil:
@@ -111,12 +118,13 @@ func (m *Machine) adviseOnAccount(name string) remedies {
 	case !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(strings.TrimLeft(l, "[ \t\"'"), "ssh") }):
 		return runHere(appendLines(path, "", "[ssh]", setting), restartNoded).addCondition("to keep " + name)
 	}
+
 	return giveAdvice("set user in [ssh] of " + path + " to an account in /etc/passwd").addStep(restartNoded)
 }
 
 var silenceRemedies = giveAdvice("install openssh-server, and correct what sshd -t reports. If sshd is not /usr/sbin/sshd, set sshd in [ssh] of noded.toml")
 
-// checkPeople checks the keys of the administrators.
+// checkPeople checks that sshd's configuration allows the administrators' keys.
 func checkPeople(ctx context.Context, m *Machine, r *result) {
 	for _, p := range m.SSH.People {
 		refusals, err := m.judgeKeys(ctx, p.Keys)
@@ -132,7 +140,8 @@ func checkPeople(ctx context.Context, m *Machine, r *result) {
 	}
 }
 
-// judgeKeys returns the reasons for which sshd refuses these keys and not every key.
+// judgeKeys returns the reasons why sshd would refuse these particular keys. It omits reasons that
+// apply to every key.
 func (m *Machine) judgeKeys(ctx context.Context, keys []cluster.SSHKey) ([]string, error) {
 	always, err := m.SSH.Server.JudgeLogin(ctx, m.SSH.Address, nil)
 	if err != nil {
@@ -142,8 +151,8 @@ func (m *Machine) judgeKeys(ctx context.Context, keys []cluster.SSHKey) ([]strin
 	return slices.DeleteFunc(refusals, func(why string) bool { return slices.Contains(always, why) }), err
 }
 
-// checkSessions checks that sshd tells by which key a session was made. Otherwise noded
-// cannot end the sessions of a person who loses access.
+// checkSessions checks that sshd reports which key authenticated each session. Without that, noded
+// cannot close the sessions of a person who loses access.
 func checkSessions(ctx context.Context, m *Machine, r *result) {
 	set, err := m.SSH.Server.Current(ctx)
 	if err != nil || !set.Told() || m.SSH.Server.Problem() != "" {

@@ -23,7 +23,7 @@ var (
 	matchLine    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^\s*match\s`) })
 )
 
-// workingValues are the values that Rolekey needs.
+// workingValues maps sshd settings to values with which Rolekey works. Remedies suggest these values.
 var workingValues = map[string]string{
 	"PermitRootLogin": "prohibit-password", "PubkeyAuthentication": "yes", "AuthenticationMethods": "publickey",
 	"MaxSessions": "10", "RefuseConnection": "no", "AuthorizedKeysFile": ".ssh/authorized_keys", "ExposeAuthInfo": "yes",
@@ -32,11 +32,12 @@ var workingValues = map[string]string{
 // setting is a line of sshd's configuration.
 type setting struct {
 	name string
-	file string // "": not known
+	file string // configuration file that contains the line; "" if unknown
 	line int
 }
 
-// locateSetting returns the first line of the setting that causes a refusal.
+// locateSetting returns the name of the sshd setting that causes refusal and, if known, the first file
+// and line where it is set.
 func locateSetting(refusal fault.Fault) setting {
 	s := setting{name: refusal.Setting}
 	if match := settingPlace().FindStringSubmatch(refusal.Place); match != nil {
@@ -53,8 +54,9 @@ func (s setting) followsMatch() bool {
 	return slices.ContainsFunc(lines[:min(s.line, len(lines))], matchLine().MatchString)
 }
 
-// adviseOnRefusal returns the remedy for a finding that names a setting of sshd. It changes
-// nothing for other accounts, unless the setting is in a Match block that covers them.
+// adviseOnRefusal returns the remedy for refusal, a problem that an sshd setting causes for account a.
+// The suggested commands do not affect other accounts, unless the setting is in a Match block that also
+// covers them.
 func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusal fault.Fault) remedies {
 	s := locateSetting(refusal)
 	value, known := workingValues[s.name]
@@ -63,7 +65,9 @@ func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusa
 		return m.adviseOnKeyType(ctx)
 	case s.name == "UsePAM":
 		return runHere("usermod -p '*' " + safetext.QuoteWord(a.Name))
-	case refusal.Code == fault.NoPlainFile: // other keys may depend on the patterns
+	case refusal.Code == fault.NoPlainFile:
+		// Advise adding a file instead of replacing the setting, because other keys may be found only
+		// through its wildcard patterns.
 		return giveAdvice("add a plain file, such as .ssh/authorized_keys, to the end of that setting").addStep(m.restartSSHD())
 	case refusal.Code == fault.UnusedFile:
 		return runHere(`sed -i --follow-symlinks '/^\s*authorized_keys\s*=/d' `+safetext.QuoteWord(m.Paths.NodedConfig()), restartNoded)
@@ -74,10 +78,12 @@ func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusa
 	case known:
 		return runHere(m.setForAccount(a.Name, s.name, value), m.restartSSHD())
 	}
+
 	return giveAdvice("change what the finding names").addStep(m.restartSSHD())
 }
 
-// adviseOnKeyType names a kind of key that sshd accepts.
+// adviseOnKeyType returns a remedy that switches the cluster to an SSH key type that this sshd accepts.
+// If there is no such type, it advises changing sshd's configuration.
 func (m *Machine) adviseOnKeyType(ctx context.Context) remedies {
 	for _, spec := range []cluster.SSHKeySpec{
 		{Type: "ed25519"}, {Type: "ecdsa", Bits: 256}, {Type: "ecdsa", Bits: 384}, {Type: "ecdsa", Bits: 521}, {Type: "rsa"},
@@ -85,18 +91,21 @@ func (m *Machine) adviseOnKeyType(ctx context.Context) remedies {
 		if refusals, err := m.judgeKeys(ctx, []cluster.SSHKey{DescribeKey(spec)}); err != nil || len(refusals) > 0 {
 			continue
 		}
+
 		kind := spec.Type
 		if spec.Type == "rsa" {
 			kind += " --ssh-key-bits=4096"
 		} else if spec.Bits > 256 {
 			kind += fmt.Sprintf(" --ssh-key-bits=%d", spec.Bits)
 		}
+
 		modify := runOnMaster("gnt-cluster modify --ssh-key-type=" + kind)
 		if m.isMember() {
 			return modify
 		}
 		return append(giveAdvice("create the cluster with the option --ssh-key-type="+kind), modify...).addCondition("if it exists, on its master")
 	}
+
 	return giveAdvice("add ssh-ed25519 or ecdsa-sha2-nistp256 to PubkeyAcceptedAlgorithms").addStep(m.restartSSHD())
 }
 
@@ -108,14 +117,15 @@ func (m *Machine) setForAccount(account, name, value string) string {
 	return appendLines(m.SSH.ConfigFile, "", "Match User "+account, "  "+name+" "+value)
 }
 
-// restartSSHD returns a command that has sshd read its configuration, if that is valid. Sessions
-// go on. A reload would end an sshd that ssh.socket has started.
+// restartSSHD returns a command that validates sshd's configuration and then restarts sshd. Open
+// sessions survive that. It avoids a reload, which would terminate an sshd that was started by
+// ssh.socket.
 func (m *Machine) restartSSHD() string {
 	return "sshd -t && systemctl try-restart " + cmp.Or(FindSSHDUnit(m.Paths), "sshd")
 }
 
-// FindSSHDUnit returns the name of sshd's service on this machine, or "". On Debian, sshd is an alias
-// that exists only while ssh is enabled.
+// FindSSHDUnit returns the name of sshd's systemd service on this machine, or "" if there is none. It
+// tries "ssh" first, because on Debian "sshd" is an alias that exists only while "ssh" is enabled.
 func FindSSHDUnit(at paths.Layout) string {
 	for _, unit := range []string{"ssh", "sshd"} {
 		for _, top := range []string{"/etc", "/lib", "/usr/lib"} {
@@ -123,7 +133,7 @@ func FindSSHDUnit(at paths.Layout) string {
 				if info.Mode().IsRegular() {
 					return unit
 				}
-				break // it is masked
+				break // the unit is masked (linked to /dev/null)
 			}
 		}
 	}

@@ -6,10 +6,12 @@ import (
 	"rolekey/rpc"
 )
 
-// checkStart is the check that the daemons could start with the files on the disk.
+// checkStart is the name of the check that tests whether the daemons could start from the files
+// currently on disk.
 const checkStart rpc.CheckName = "start"
 
-// AddStartFiles adds what the running daemons report about their files.
+// AddStartFiles adds the result of the "start" check to reply. report lists the problems that the
+// running daemons found in the files that they need for their next start.
 func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report) {
 	r := &result{name: checkStart, reply: reply}
 	for _, f := range report.Faults {
@@ -33,7 +35,8 @@ func AddStartFiles(reply *rpc.CheckReply, report *startfiles.Report) {
 	}
 }
 
-// AddFailedStart adds the reason why noded does not serve the cluster of this machine.
+// AddFailedStart adds an error to reply which says that noded could not start as a member of its
+// cluster, with the given reason and remedies.
 func AddFailedStart(reply *rpc.CheckReply, reason error, cure ...finding.Remedy) {
 	r := &result{name: checkStart, reply: reply}
 	r.addFinding(rpc.CheckError, "this node does not take part in its cluster: "+reason.Error(), cure)
