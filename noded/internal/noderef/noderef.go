@@ -1,4 +1,4 @@
-// Package noderef finds the node of the roster that a user means.
+// Package noderef resolves a node name, address or UUID given by a user to a node of the roster.
 package noderef
 
 import (
@@ -15,6 +15,7 @@ func Find(r *candmap.Roster, ref string) (*candmap.RosterNode, error) {
 	if n := r.Find(ref); n != nil {
 		return n, nil
 	}
+
 	addr, _ := netip.ParseAddr(ref)
 	var found []*candmap.RosterNode
 	nodes := r.Nodes()
@@ -24,6 +25,7 @@ func Find(r *candmap.Roster, ref string) (*candmap.RosterNode, error) {
 			found = append(found, &nodes[i])
 		}
 	}
+
 	switch len(found) {
 	case 0:
 		return nil, cluster.Errorf(cluster.CodeNotFound, "Node '%.64s' not known", ref)
