@@ -13,8 +13,9 @@ import (
 	"rolekey/noded/processes"
 )
 
-// ReadFile reads stat, cgroup or environ of a process. The kernel fills the buffer if it can, so a
-// short read is the last one. That takes half of the system calls of os.ReadFile.
+// ReadFile reads the stat, cgroup or environ file of a process. For these files the kernel fills the
+// buffer if it can, so a short read means end of file. ReadFile needs half as many system calls as
+// os.ReadFile.
 func ReadFile(dir processes.Dir, pid int, name string) (text []byte, _ error) {
 	path := string(dir) + "/" + strconv.Itoa(pid) + "/" + name
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
@@ -22,6 +23,7 @@ func ReadFile(dir processes.Dir, pid int, name string) (text []byte, _ error) {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
 	defer func() { _ = unix.Close(fd) }()
+
 	var buf [8 << 10]byte
 	for {
 		n, err := unix.Read(fd, buf[:])
@@ -31,6 +33,7 @@ func ReadFile(dir processes.Dir, pid int, name string) (text []byte, _ error) {
 		if err != nil {
 			return text, &fs.PathError{Op: "read", Path: path, Err: err}
 		}
+
 		text = append(text, buf[:n]...)
 		if n < len(buf) {
 			return text, nil
@@ -38,7 +41,8 @@ func ReadFile(dir processes.Dir, pid int, name string) (text []byte, _ error) {
 	}
 }
 
-// stat is what tells a bystander from other processes.
+// stat holds the values from /proc/PID/stat that are needed to decide whether a process is unrelated to
+// SSH.
 type stat struct {
 	parent              int
 	began               time.Duration
@@ -48,10 +52,10 @@ type stat struct {
 
 var imageSeed = maphash.MakeSeed()
 
-// parseStat reads the file of proc_pid_stat(5), which numbers the fields.
+// parseStat parses the content of /proc/PID/stat. The field numbers are those of proc_pid_stat(5).
 func parseStat(text []byte) (s stat) {
 	const tick = 10 * time.Millisecond
-	end := bytes.LastIndexByte(text, ')') + 1 // the name may contain anything
+	end := bytes.LastIndexByte(text, ')') + 1 // find the last ")", since the command name may contain any character
 	s.namesSSHD = bytes.Contains(text[:end], []byte("sshd"))
 
 	var image maphash.Hash

@@ -1,8 +1,10 @@
-// Package proctable lists the processes of a machine at a cost that follows its SSH logins.
+// Package proctable lists the processes of a machine. It caches them, so that the cost depends mainly
+// on the number of SSH logins rather than on the number of processes.
 //
-// Most processes of a busy machine are bystanders: they are old, and are neither sshd's nor started by one
-// of its connections. A bystander becomes something else only by executing another program. So the table
-// remembers it, and a Look says whether to check for that. A reused PID has another inode, and so is new.
+// Most processes of a busy machine are bystanders: they are older than a few seconds, do not belong to
+// sshd, and do not descend from an SSH connection. That can change only if the process executes another
+// program. So a Table caches bystanders, and the caller's Look specifies whether to check them again. A
+// process that reuses a PID has a different inode in /proc, and is treated as new.
 package proctable
 
 import (
@@ -15,27 +17,33 @@ import (
 	"rolekey/noded/processes"
 )
 
-// oldEnough is the age from which a process is remembered. One that systemd has just forked for a
-// connection still has to execute sshd.
+// oldEnough is the minimum age at which a process is cached. A younger process may have just been
+// forked by systemd for a connection, and may be about to execute sshd.
 const oldEnough = 10 * time.Second
 
-// Look says how recent the facts about old processes must be. New processes are always read.
+// Look specifies how recent the cached information about a process must be for a listing to use it. New
+// processes are always read from /proc.
 type Look struct {
-	bystanders, others time.Duration // facts from before these times since the boot are read again
+	// Cache entries that were read before these times, measured since boot, are read again. bystanders
+	// applies to processes unrelated to SSH, and others to the rest.
+	bystanders, others time.Duration
 }
 
 var (
-	// ForSweep reads sshd's processes and their descendants, and no known bystander.
+	// ForSweep rereads sshd's processes and their descendants, but uses the cache for processes known
+	// to be unrelated to SSH.
 	ForSweep = Look{others: math.MaxInt64}
-	// ForLogin reads only new processes, and those of sshd that serve no session yet.
+	// ForLogin uses the cache as much as possible. It reads only new processes, and sshd processes that
+	// do not serve a session yet.
 	ForLogin = Look{}
 )
 
-// BeginFull returns a Look that misses nothing that is true at this moment. All lists that use it
-// together read each bystander once.
+// BeginFull returns a Look that ignores everything cached before this call. If several listings share
+// the returned Look, each process unrelated to SSH is reread only once.
 func BeginFull() Look { return Look{processes.SinceBoot(), math.MaxInt64} }
 
-// IsCurrent reports whether a fact about an old process, which was read at a time since the boot, may be used.
+// IsCurrent reports whether cached information about a process is recent enough for l. read is the time
+// since boot at which it was read. isBystander is true for a process unrelated to SSH.
 func (l Look) IsCurrent(read time.Duration, isBystander bool) bool {
 	if isBystander {
 		return read >= l.bystanders
@@ -45,12 +53,13 @@ func (l Look) IsCurrent(read time.Duration, isBystander bool) bool {
 
 type lookKey struct{}
 
-// WithLook returns a context whose checks share a Look.
+// WithLook returns a context that carries l, so that all checks using the context share the same cache
+// policy.
 func WithLook(ctx context.Context, l Look) context.Context {
 	return context.WithValue(ctx, lookKey{}, l)
 }
 
-// FindLook returns the Look of a context, or else a full one.
+// FindLook returns the Look that WithLook stored in ctx, or BeginFull() if there is none.
 func FindLook(ctx context.Context) Look {
 	if l, ok := ctx.Value(lookKey{}).(Look); ok {
 		return l
@@ -58,25 +67,27 @@ func FindLook(ctx context.Context) Look {
 	return BeginFull()
 }
 
-// Entry is a process. Lists share entries, so nobody may change one.
+// Entry describes one process. Entries are shared between lists and must not be modified.
 type Entry struct {
-	processes.Process        // of a bystander, only the exported fields are set
-	Image             uint64 // changes when the process executes a program
+	processes.Process        // if IsBystander is true, only the exported fields are set
+	Image             uint64 // hash that changes when the process executes another program
 	IsOld             bool
 	IsBystander       bool
 	read              time.Duration
 }
 
-// Table remembers the old processes of a folder. It is safe for concurrent use, and no list waits for another.
+// Table caches the long-running processes in a /proc directory. It is safe for concurrent use, and
+// concurrent listings do not block each other.
 type Table struct {
 	Dir   processes.Dir
 	known atomic.Pointer[List]
 }
 
-// System is the table of this machine.
+// System is the shared Table for this machine's /proc.
 var System = &Table{Dir: processes.System}
 
-// FindTable returns System, or an empty table for another folder, whose inodes may be used again.
+// FindTable returns System if dir is the real /proc. For any other directory it returns a new, empty
+// Table, because inode numbers may be reused there, which would make cached entries unreliable.
 func FindTable(dir processes.Dir) *Table {
 	if dir == processes.System {
 		return System
@@ -84,13 +95,14 @@ func FindTable(dir processes.Dir) *Table {
 	return &Table{Dir: dir}
 }
 
-// List has all processes.
+// List is a snapshot of all processes.
 type List struct {
 	Entries []*Entry
 	ByPID   map[int]*Entry
 }
 
-// SelectInvolved returns the processes that are no bystanders.
+// SelectInvolved returns the processes in l that may be related to SSH, which are those without
+// IsBystander.
 func (l *List) SelectInvolved() (list []processes.Process) {
 	for _, e := range l.Entries {
 		if !e.IsBystander {
@@ -100,13 +112,14 @@ func (l *List) SelectInvolved() (list []processes.Process) {
 	return list
 }
 
-// ListInvolved returns the processes that are no bystanders.
+// ListInvolved lists the processes that may be related to SSH, which are those without IsBystander.
 func (t *Table) ListInvolved(look Look) ([]processes.Process, error) {
 	list, err := t.ListAll(look)
 	return list.SelectInvolved(), err
 }
 
-// ListAll returns all processes. With an error the list is empty.
+// ListAll returns all processes, using cached entries as far as look allows. On error, the list is
+// empty.
 func (t *Table) ListAll(look Look) (*List, error) {
 	now := processes.SinceBoot()
 	ids, err := t.Dir.IDs()
@@ -151,9 +164,12 @@ func (l *List) findServing() map[int]bool {
 	return serving
 }
 
-// readEntry returns nil for a process that has ended. last is what is known of it, or nil.
+// readEntry reads the process id from /proc, and returns nil if it has exited. last is its cached
+// entry, or nil.
 func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entry {
-	if last != nil && !last.IsBystander && last.BelongsToSSHD() { // no fact about sshd's processes depends on Image
+	if last != nil && !last.IsBystander && last.BelongsToSSHD() {
+		// Skip recomputing Image for a known sshd process, because nothing that is cached about such
+		// processes depends on it.
 		if p := t.Dir.Describe(id); p.BelongsToSSHD() {
 			return &Entry{Process: p, Image: last.Image, IsOld: true, read: now}
 		}
@@ -182,8 +198,9 @@ func (t *Table) readEntry(id processes.ID, last *Entry, now time.Duration) *Entr
 	return e
 }
 
-// involveRelatives takes two kinds of processes from the bystanders: the descendants of connections, and
-// the parents of sshd's processes, which may have executed sshd.
+// involveRelatives reclassifies two kinds of processes in list as related to SSH (not bystanders): the
+// descendants of SSH connections, and the parents of sshd processes, which may have executed sshd
+// themselves.
 func (t *Table) involveRelatives(list *List, now time.Duration) {
 	connections, parents := map[int]bool{}, map[int]bool{}
 	for _, e := range list.Entries {
@@ -192,8 +209,9 @@ func (t *Table) involveRelatives(list *List, now time.Duration) {
 			parents[e.Parent] = true
 		}
 	}
+
 	descends := func(e *Entry) bool {
-		for depth := 0; e != nil && e.Parent > 1 && depth < len(list.Entries); depth++ { // reused PIDs can make a cycle
+		for depth := 0; e != nil && e.Parent > 1 && depth < len(list.Entries); depth++ { // limit the depth, since reused PIDs can form a cycle
 			if connections[e.Parent] {
 				return true
 			}
@@ -201,6 +219,7 @@ func (t *Table) involveRelatives(list *List, now time.Duration) {
 		}
 		return false
 	}
+
 	for i, e := range list.Entries {
 		if e.IsBystander && (parents[e.PID] || descends(e)) {
 			list.Entries[i] = &Entry{Process: t.Dir.Describe(e.ID), Image: e.Image, IsOld: true, read: now}
