@@ -1,8 +1,8 @@
-// Package backup is the format of backups: the replicated state and the signed
-// maps, to be encrypted by age. See masterd/backup/README.rst.
+// Package backup reads and writes the file format of cluster backups. A backup contains the replicated
+// state and the signed maps, and is encrypted with age. See masterd/backup/README.rst.
 //
-// Its functions may be called concurrently. They hold the whole state in memory,
-// as masterd does.
+// The functions of this package may be called concurrently. They hold the whole state in memory, as
+// masterd does.
 package backup
 
 import (
@@ -27,41 +27,43 @@ const (
 	format = 1
 )
 
-// Bounds of the fields.
+// Size limits, in bytes, of the encoded header and the encoded maps in a backup.
 const (
 	maxHeader = 64 << 10
 	maxMaps   = 64 << 20
 )
 
-// Header says what a backup is.
+// Header is the metadata at the start of a backup. It identifies the cluster, the node that wrote the
+// backup, and how recent the contents are.
 type Header struct {
 	Cluster      cluster.UUID    `json:"cluster"`
 	Name         cluster.Name    `json:"name"`
 	Created      time.Time       `json:"created"`
 	Node         cluster.Name    `json:"node"`
-	Index        uint64          `json:"index"` // of raft, as far as it was applied
+	Index        uint64          `json:"index"` // last raft log index applied to the state
 	Term         uint64          `json:"term"`
-	Version      cluster.Version `json:"version"` // of the newest map that is signed
+	Version      cluster.Version `json:"version"` // version of the newest signed map
 	Hash         cluster.Digest  `json:"hash"`
 	Nodes        int             `json:"nodes"`
 	FeatureLevel int             `json:"feature_level"`
 	Software     string          `json:"software"`
 }
 
-// Backup is a whole one. It holds secrets.
+// Backup is the complete, decrypted content of a backup file. It contains the cluster's secrets.
 type Backup struct {
 	Header Header
-	Maps   []candmap.Envelope // oldest first
+	Maps   []candmap.Envelope // the chain of signed maps, oldest first
 	State  *state.State
 }
 
-// Newest returns the newest map that is signed, verified against its own voters.
+// Newest returns the newest signed map in the backup. It verifies the signatures against the voters
+// that this map itself lists, not against the previous map.
 func (b *Backup) Newest() (*candmap.Verified, error) {
 	env := b.Maps[len(b.Maps)-1]
 	return candmap.Genesis(env, env.Hash())
 }
 
-// Write writes the clear text of a backup.
+// Write encodes b and writes it to w, unencrypted. Use Encrypt to get a writer that encrypts.
 func Write(w io.Writer, b *Backup) error {
 	header, err := json.Marshal(b.Header)
 	if err != nil {
@@ -100,7 +102,8 @@ func writeField(w io.Writer, f []byte) error {
 	return err
 }
 
-// Read reads a backup to its end and checks that its parts agree.
+// Read decodes an unencrypted backup, reading r until EOF. It checks that the header, the maps and the
+// state belong together.
 func Read(r io.Reader) (*Backup, error) {
 	b, err := read(r)
 	if err != nil && cluster.CodeOf(err) == cluster.CodeInternal {
@@ -143,13 +146,14 @@ func read(r io.Reader) (*Backup, error) {
 	return b, b.check()
 }
 
-// IsPlain reports whether the next bytes begin the clear text of a backup.
+// IsPlain reports whether r starts with the magic bytes of an unencrypted backup. It consumes no input.
 func IsPlain(r *bufio.Reader) bool {
-	start, _ := r.Peek(len(magic)) // the next read has the error again
+	start, _ := r.Peek(len(magic)) // a read error is reported again by the caller's next read
 	return string(start) == magic
 }
 
-// ReadHeader reads what stands first; the rest is not looked at.
+// ReadHeader reads the header at the start of an unencrypted backup. It neither reads nor checks the
+// rest of the backup.
 func ReadHeader(r io.Reader) (Header, error) {
 	var h Header
 	var head [len(magic) + 1]byte
@@ -162,18 +166,23 @@ func ReadHeader(r io.Reader) (Header, error) {
 	if head[len(magic)] != format {
 		return h, newer.Errorf("backup format %d", head[len(magic)])
 	}
+
 	text, err := readField(r, maxHeader)
 	if err != nil {
 		return h, err
 	}
-	_ = json.Unmarshal(text, &h) // for the level alone: a higher one may add members
+
+	// Decode leniently first, to check the feature level. A backup of a higher level may have
+	// additional JSON fields, which the strict decoding would report as a format error.
+	_ = json.Unmarshal(text, &h)
 	if err := newer.CheckLevel(h.FeatureLevel); err != nil {
 		return h, err
 	}
 	return h, strict(text, &h)
 }
 
-// readField trusts the length only as far as bytes follow.
+// readField reads one length-prefixed field of at most limit bytes. The buffer grows as the data
+// arrives, so a false length cannot cause a large allocation.
 func readField(r io.Reader, limit uint32) ([]byte, error) {
 	var n uint32
 	if err := binary.Read(r, binary.BigEndian, &n); err != nil {
@@ -206,6 +215,7 @@ func (b *Backup) check() error {
 	if !b.State.Founded() || len(b.Maps) == 0 {
 		return errors.New("it holds no cluster")
 	}
+
 	newest, err := b.Newest()
 	if err != nil {
 		return err
@@ -214,7 +224,9 @@ func (b *Backup) check() error {
 		newest.At() != b.Header.Version || newest.Hash != b.Header.Hash {
 		return errors.New("header, maps and state do not belong together")
 	}
-	if b.Header.Index >= math.MaxInt64 { // a cluster that goes on from there could write nothing
+
+	if b.Header.Index >= math.MaxInt64 {
+		// A cluster restored with such an index could not append to its raft log.
 		return errors.New("no log can be as long as the header says")
 	}
 	return nil

@@ -12,14 +12,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Readers are the administrators who can open a backup.
+// Readers lists the administrators who will be able to decrypt a backup, and those who will not.
 type Readers struct {
 	Keys  []recipients.Recipient
-	Names []string // of the administrators, with their keys
-	Left  []string // why others cannot open it
+	Names []string // "NAME: KEY" for each element of Keys, for display
+	Left  []string // "NAME: REASON" for each administrator whose key cannot be used
 }
 
-// Administrators returns all administrators with a recipient key that is good at this time.
+// Administrators returns the recipient keys in s to which a backup can be encrypted at the time now:
+// the administrators' keys and the cluster's unlock key. It skips unusable keys and expired
+// administrators, and returns an error if no key is left.
 func Administrators(s *state.State, now time.Time) (Readers, error) {
 	var out Readers
 	for _, r := range s.Recipients() {
@@ -27,6 +29,7 @@ func Administrators(s *state.State, now time.Time) (Readers, error) {
 		if name == state.SharedRecipient {
 			name = "the unlock key"
 		}
+
 		key, err := recipients.Load(r.Key, now)
 		if a := s.Admin(r.Name); a != nil && a.Expired(now) {
 			err = errors.New("all access of this administrator has expired")
@@ -35,9 +38,11 @@ func Administrators(s *state.State, now time.Time) (Readers, error) {
 			out.Left = append(out.Left, fmt.Sprintf("%s: %v", name, err))
 			continue
 		}
+
 		out.Keys = append(out.Keys, key)
 		out.Names = append(out.Names, fmt.Sprintf("%s: %s", name, key))
 	}
+
 	if len(out.Keys) == 0 {
 		return out, cluster.Errorf(cluster.CodeConflict, "no administrator has a recipient key that can be used%s", leftOut(out.Left)).
 			WithHint("gnt-cluster admin modify NAME --recipient KEY, or give --recipient")
@@ -45,7 +50,8 @@ func Administrators(s *state.State, now time.Time) (Readers, error) {
 	return out, nil
 }
 
-// leftOut lists the keys that cannot be used, and why.
+// leftOut formats the descriptions of unusable keys as the suffix of an error message. It returns "" if
+// keys is empty.
 func leftOut(keys []string) string {
 	if len(keys) == 0 {
 		return ""
@@ -53,8 +59,11 @@ func leftOut(keys []string) string {
 	return ": " + strings.Join(keys, "; ")
 }
 
-// Encrypt encrypts what is written to all keys, as one file of age. OpenPGP keys share an age
-// key that is made for this file. Its private half is in the header, encrypted to them.
+// Encrypt returns a writer that encrypts its input for all the given recipients, and writes it to w as
+// a single age file.
+//
+// Because age does not support OpenPGP, the OpenPGP recipients share one age key that is generated for
+// this file. Its private key is stored in the file's header, encrypted to their OpenPGP keys.
 func Encrypt(w io.Writer, to []recipients.Recipient) (io.WriteCloser, error) {
 	out, err := recipients.NewWriter(w, to)
 	if err != nil {
@@ -63,8 +72,8 @@ func Encrypt(w io.Writer, to []recipients.Recipient) (io.WriteCloser, error) {
 	return out, nil
 }
 
-// OpenPGPMessage returns the message in the header of a backup for people with OpenPGP keys.
-// It holds the age identity that opens the backup.
+// OpenPGPMessage extracts the OpenPGP message from the header of an encrypted backup. A recipient with
+// an OpenPGP key decrypts this message to get the age identity that decrypts the backup.
 func OpenPGPMessage(r io.Reader) ([]byte, error) {
 	message, err := recipients.FindSealedKey(r)
 	switch {
