@@ -1,9 +1,9 @@
-// Package bootstrap creates a cluster that consists of this node alone.
+// Package bootstrap creates a new cluster with this node as its only member.
 //
-// Found makes the authority and the candidate keys, and writes the whole first
-// state as the first snapshot of raft. The rename of that snapshot is the commit:
-// a request that is repeated before it starts anew, one that is repeated after it
-// gets the same answer.
+// [Found] generates the cluster CA and this node's candidate keys, and writes the whole initial state
+// as raft's first snapshot. Renaming the snapshot file into place is the commit point. A request that
+// is retried before that point starts from scratch; a request that is retried afterwards gets the same
+// reply as the first one.
 package bootstrap
 
 import (
@@ -25,8 +25,9 @@ import (
 	"rolekey/seal"
 )
 
-// Found creates the cluster, or returns the answer of the call that created it.
-// Nothing else may use the vault or the files of the candidate meanwhile.
+// Found bootstraps the cluster that r describes. If an earlier call has already created that cluster,
+// Found returns the same reply again. While it runs, nothing else may use the vault v or masterd's
+// candidate files.
 func Found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
 	self := seal.Context{Cluster: r.Cluster, Node: r.Node, Incarnation: 1}
 	if err := Open(at, v, self); err != nil {
@@ -42,9 +43,9 @@ func Found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (rpc.Bootst
 	return replyOf(v, first)
 }
 
-// Open opens the vault for a node that is to found a cluster. It refuses if the
-// machine still holds files of another cluster or node: whoever lost the identity
-// of a machine may still have a cluster's last state there.
+// Open opens the vault v for a node that is about to bootstrap a cluster. It returns an error if the
+// machine still has masterd's files from another cluster or node, because a machine that has lost its
+// identity may still hold the last copy of a cluster's state.
 func Open(at paths.Layout, v *vault.Vault, self seal.Context) error {
 	err := v.Open(self)
 	if errors.Is(err, seal.ErrKeyringForeign) || errors.Is(err, seal.ErrKeyringMissing) {
@@ -54,7 +55,8 @@ func Open(at paths.Layout, v *vault.Vault, self seal.Context) error {
 	return err
 }
 
-// Founded returns the state of the newest snapshot, or nil if none was committed.
+// Founded returns the state in the newest raft snapshot on this machine, or nil if there is no snapshot
+// yet. It returns an error if the state belongs to a cluster other than id.
 func Founded(at paths.Layout, v *vault.Vault, id cluster.UUID) (*state.State, error) {
 	ring := v.Keyring()
 	if ring == nil {
@@ -86,17 +88,20 @@ func Founded(at paths.Layout, v *vault.Vault, id cluster.UUID) (*state.State, er
 	return s, err
 }
 
-// found makes the keys and the first state, and commits them.
+// found generates the CA, the node's keys and the initial state of a new cluster, and commits that
+// state to disk.
 func found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (*state.State, error) {
 	ca, err := pki.NewCA(r.Cluster, r.Init.Cluster, r.Now)
 	if err != nil {
 		return nil, err
 	}
+
 	local := rpc.LocalKeysRequest{Cluster: r.Cluster, Node: r.Node, Incarnation: 1, Name: r.Init.Node}
 	keys, err := v.Ensure(local, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	node, err := FirstNode(ca, r, keys)
 	if err != nil {
 		return nil, err
@@ -105,6 +110,7 @@ func found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (*state.Sta
 	if _, err := v.Ensure(local, nil); err != nil {
 		return nil, err
 	}
+
 	first, err := firstState(ca, r, node)
 	if err != nil {
 		return nil, err
@@ -119,7 +125,7 @@ func commit(at paths.Layout, ring *seal.Keyring, first *state.State, id raft.Ser
 	}
 	snaps, err := consensus.OpenSnapshots(consensus.SnapshotsConfig{Dir: at.SnapshotDir(), Keyring: ring})
 	if err == nil {
-		err = signer.Mark(store, first.Head()) // replyOf signs it
+		err = signer.Mark(store, first.Head()) // record the first map as signed, since replyOf will sign it
 	}
 	if err == nil {
 		err = consensus.Found(id, store, snaps, first)
@@ -127,14 +133,16 @@ func commit(at paths.Layout, ring *seal.Keyring, first *state.State, id raft.Ser
 	return errors.Join(err, store.Close())
 }
 
-// replyOf signs map 1, whose only voter is this node. Ed25519 is deterministic,
-// so a repeated call gets the same signature.
+// replyOf builds the reply to a bootstrap request from the initial state. It signs the cluster's first
+// map, whose only voter is this node. Ed25519 is deterministic, so a repeated call returns the same
+// signature.
 func replyOf(v *vault.Vault, first *state.State) (rpc.BootstrapReply, error) {
 	e := first.Chain[0]
 	sig, err := candmap.SignMap(v.Signer(), e.Payload)
 	if err != nil {
 		return rpc.BootstrapReply{}, err
 	}
+
 	m, err := candmap.DecodeMap(e.Payload)
 	if err != nil {
 		return rpc.BootstrapReply{}, err

@@ -12,11 +12,11 @@ import (
 	"rolekey/rpc"
 )
 
-// gossipKeySize is memberlist's for AES-256.
+// gossipKeySize is the size of the gossip key in bytes. With this size, memberlist uses AES-256.
 const gossipKeySize = 32
 
-// FirstNode is the entry of the only node, with the certificates that ca issues to
-// it.
+// FirstNode builds the state's record of the first node of a new cluster. It uses ca to issue the
+// node's server, identity and candidate certificates.
 func FirstNode(ca *pki.CA, r *rpc.BootstrapRequest, keys rpc.CandidateKeys) (state.Node, error) {
 	n := state.Node{
 		UUID:        r.Node,
