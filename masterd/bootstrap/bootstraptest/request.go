@@ -1,4 +1,4 @@
-// Package bootstraptest has what tests need to create clusters.
+// Package bootstraptest provides helpers with which tests bootstrap a single-node cluster.
 package bootstraptest
 
 import (
@@ -17,7 +17,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Layout is a folder in which nothing lies yet.
+// Layout returns a file layout below a new temporary directory, with an empty state directory.
 func Layout(t *testing.T) paths.Layout {
 	t.Helper()
 	at := paths.Layout{Root: t.TempDir()}
@@ -27,7 +27,7 @@ func Layout(t *testing.T) paths.Layout {
 	return at
 }
 
-// CSR is a request for a certificate, with a key that nobody holds.
+// CSR returns a certificate signing request for a new key. The private key is discarded.
 func CSR(t *testing.T) []byte {
 	t.Helper()
 	key, err := pki.GenerateKey()
@@ -41,7 +41,8 @@ func CSR(t *testing.T) []byte {
 	return csr
 }
 
-// Request asks for the cluster of the tests, with node 1.
+// Request returns a request to bootstrap the test cluster "lab.test", with statetest's node 1 as its
+// only node.
 func Request(t *testing.T) *rpc.BootstrapRequest {
 	t.Helper()
 	p := state.DefaultParams
@@ -57,13 +58,15 @@ func Request(t *testing.T) *rpc.BootstrapRequest {
 	}
 }
 
-// View founds that cluster, and returns what noded then tells.
+// View bootstraps the test cluster that Request describes, and returns the view of that cluster which
+// noded would report to masterd.
 func View(t *testing.T, at paths.Layout) *rpc.LocalViewReply {
 	t.Helper()
 	return Found(t, at, Request(t))
 }
 
-// Found founds a cluster, and returns what noded then tells.
+// Found bootstraps the cluster that r describes, and returns the view of that cluster which noded would
+// report to masterd.
 func Found(t *testing.T, at paths.Layout, r *rpc.BootstrapRequest) *rpc.LocalViewReply {
 	t.Helper()
 	reply, err := bootstrap.Found(at, vault.New(at), r)
