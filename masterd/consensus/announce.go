@@ -8,28 +8,31 @@ import (
 	"rolekey/internal/task"
 )
 
-// AnnounceCommit tells each follower which entries this leader has applied, as soon as the follower
-// has stored them. Raft sends the same message, but only after a pause. Unlike Kick, AnnounceCommit
-// adds no entry to the log, so nobody waits for a disk. It ignores failures, because raft's
-// message follows.
+// AnnounceCommit notifies each follower that the entries which this leader has applied are committed,
+// as soon as that follower has stored them. Raft sends the same notification, but only after a delay.
+// Unlike Kick, AnnounceCommit appends no entry to the log, so it needs no disk write. It ignores
+// failures, because raft's own notification follows anyway.
 func (n *Node) AnnounceCommit(ctx context.Context) {
 	commit := n.buildAnnouncement()
 	servers, err := n.Servers()
 	if err != nil || commit.PrevLogTerm == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, n.transport.findTimeout())
 	defer cancel()
 	task.ForEach(servers, task.Unlimited, func(_ int, s raft.Server) {
-		// Only the leader of a term gets confirmations in it.
+		// There is no need to check that this node leads: followers confirm entries in a term only to
+		// that term's leader.
 		if s.ID != n.cfg.ID && n.transport.awaitConfirmation(ctx, s.ID, commit.Term, commit.PrevLogEntry) {
 			_ = n.transport.callPeerUntil(ctx, s.ID, MessageAppendEntries, wire{Message: commit}, new(raft.AppendEntriesResponse))
 		}
 	})
 }
 
-// buildAnnouncement returns a message without entries that commits the log up to the last applied
-// entry. A follower accepts it only if it has that entry with the same term.
+// buildAnnouncement returns an empty AppendEntries request that marks the log as committed up to the
+// last entry which this node has applied. A follower accepts the request only if it has that entry with
+// the same term.
 func (n *Node) buildAnnouncement() *raft.AppendEntriesRequest {
 	index := n.fsm.applied.Load()
 	self := n.transport.EncodePeer(n.cfg.ID, "")
@@ -42,8 +45,8 @@ func (n *Node) buildAnnouncement() *raft.AppendEntriesRequest {
 	}
 }
 
-// awaitConfirmation waits until a peer has confirmed an entry to this node in the given term. It
-// returns false if ctx ends first.
+// awaitConfirmation waits until peer id has confirmed, in the given term, that it has stored the log up
+// to index. It returns false if ctx is done first.
 func (t *Transport) awaitConfirmation(ctx context.Context, id raft.ServerID, term, index uint64) bool {
 	for {
 		news := t.watchConfirmations()
@@ -58,7 +61,8 @@ func (t *Transport) awaitConfirmation(ctx context.Context, id raft.ServerID, ter
 	}
 }
 
-// watchConfirmations returns a channel that closes at the next confirmation of any peer.
+// watchConfirmations returns a channel that is closed the next time any peer confirms that it has
+// stored log entries.
 func (t *Transport) watchConfirmations() <-chan struct{} {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()

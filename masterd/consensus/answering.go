@@ -8,24 +8,27 @@ import (
 	"rolekey/cluster"
 )
 
-// IsAnswering reports whether a server answers the heartbeats of this leader. They are sent
-// ten times in each Timing.Heartbeat, so a few lost ones do not matter.
+// IsAnswering reports whether server id has answered this leader within the last 1.5 times
+// Timing.Heartbeat. The leader sends several heartbeats in that time, so a few lost ones do not change
+// the result.
 func (n *Node) IsAnswering(id raft.ServerID) bool {
 	n.transport.matchMu.Lock()
 	defer n.transport.matchMu.Unlock()
 	return time.Since(n.transport.answered[id]) < n.cfg.Timing.Heartbeat*3/2
 }
 
-// RefusesLog reports whether a server runs, but claims to have other committed entries than this
-// leader, or a later term.
+// RefusesLog reports whether server id is running but rejects this leader's log, because it claims to
+// have different committed entries or a later term.
 func (n *Node) RefusesLog(id raft.ServerID) bool {
 	n.transport.matchMu.Lock()
 	defer n.transport.matchMu.Unlock()
 	return n.transport.refusing[id]
 }
 
-// noteRefusal records what the result of a message means for RefusesLog. An accepted heartbeat
-// means nothing, because it has no entry to compare.
+// noteRefusal updates the flag that RefusesLog returns, after an AppendEntries call to server id has
+// returned err. hasStored is true if the server accepted a request other than a heartbeat. An accepted
+// heartbeat does not clear the flag, because it contains no entry that the server could compare with
+// its log.
 func (t *Transport) noteRefusal(id raft.ServerID, err error, hasStored bool) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()

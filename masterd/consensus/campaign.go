@@ -15,18 +15,20 @@ import (
 	"rolekey/cluster"
 )
 
-// errNoVote is returned by a node without a vote, which cannot be elected.
+// errNoVote is returned when a non-voter tries to become leader. Only voters can be elected.
 var errNoVote = errors.New("ask for leadership: this node has no vote")
 
-// AskLeader asks the leader to transfer its leadership to this node. It sends a vote request
-// with the mark that raft uses for a leadership transfer. The leader then accepts no more
-// commands, sends the rest of the log, and lets this node be elected. This gives a voter
-// no additional power: it could also campaign, but then the cluster would have no leader
-// for a moment. AskLeader returns when the leader has started the transfer.
+// AskLeader asks the leader to transfer its leadership to this node, by sending it a vote request with
+// raft's LeadershipTransfer flag. The leader then stops accepting commands, sends the rest of the log,
+// and lets this node be elected. AskLeader returns once the leader has started the transfer.
+//
+// This gives a voter no additional power. The voter could start an election instead, but that would
+// leave the cluster without a leader for a moment.
 func (n *Node) AskLeader(ctx context.Context, leader raft.ServerID) error {
 	if !n.Votes(n.cfg.ID) {
 		return errNoVote
 	}
+
 	last, term := n.lastEntry()
 	ask := raft.RequestVoteRequest{
 		RPCHeader:          n.buildHeader(),
@@ -35,8 +37,10 @@ func (n *Node) AskLeader(ctx context.Context, leader raft.ServerID) error {
 		LastLogTerm:        term,
 		LeadershipTransfer: true,
 	}
+
 	ended := make(chan error, 1)
-	go func() { // ends with the call, which has a time limit
+	go func() {
+		// This goroutine cannot leak, because the call times out after voteTimeout.
 		ended <- n.transport.callPeer(leader, MessageRequestVote, voteTimeout, wire{Message: &ask}, new(raft.RequestVoteResponse))
 	}()
 	select {
@@ -47,10 +51,10 @@ func (n *Node) AskLeader(ctx context.Context, leader raft.ServerID) error {
 	}
 }
 
-// Campaign starts an election although there is a leader. It sends its own raft the
-// message that a leader sends to its successor. The usual rules of raft still apply: a
-// voter with a longer log than this node refuses its vote. Campaign returns when the
-// election has started.
+// Campaign makes this node start an election, even if there is a leader. It does so by passing the
+// local raft instance a TimeoutNow request, which a leader normally sends to its successor. The usual
+// rules of raft still apply: a voter with a longer log than this node refuses its vote. Campaign
+// returns once the election has started.
 func (n *Node) Campaign(ctx context.Context) error {
 	if n.Leads() {
 		return errors.New("ask for leadership: this node leads")
@@ -62,11 +66,12 @@ func (n *Node) Campaign(ctx context.Context) error {
 	return err
 }
 
-// Campaigns reports whether this node is asking for votes.
+// Campaigns reports whether this node is running for election, that is, in raft's candidate state.
 func (n *Node) Campaigns() bool { return n.raft.State() == raft.Candidate }
 
-// yieldLeadership starts a leadership transfer to a voter that requested it with AskLeader, and
-// returns the answer. ok is false if raft itself must answer the request; see isHandoverRequest.
+// yieldLeadership handles a vote request with which a voter asks this leader for the leadership (see
+// AskLeader). It either starts the transfer and returns the encoded response, or refuses with an error.
+// ok is false if the caller must pass the request on to raft instead; see isHandoverRequest.
 func (n *Node) yieldLeadership(ctx context.Context, v *raft.RequestVoteRequest) (answer []byte, ok bool, err error) {
 	to := raft.ServerID(v.ID)
 	rules := n.readRules()
@@ -98,30 +103,38 @@ func (n *Node) yieldLeadership(ctx context.Context, v *raft.RequestVoteRequest) 
 	return answer, true, err
 }
 
-// isHandoverRequest reports whether a vote request asks this leader to hand over. Two other kinds have
-// the same mark: that of the successor during a transfer, and a late one from an election that is over.
-// The latter must change nothing, because checkVoteRequest admits it without applying any rule.
+// isHandoverRequest reports whether the vote request v asks this leader to transfer its leadership to
+// the sender.
+//
+// Two other kinds of vote request also have the LeadershipTransfer flag, and yield false: the request
+// from the target of a running transfer, and a delayed request from an election that is over. A delayed
+// request must have no effect, because checkVoteRequest lets it through unchecked.
 func (n *Node) isHandoverRequest(v *raft.RequestVoteRequest) bool {
 	isSuccessor := *n.transferTarget.Load() == Office{v.Term - 1, raft.ServerID(v.ID)}
 	return v.LeadershipTransfer && n.Leads() && v.Term > n.Term() && !isSuccessor
 }
 
-// Transfer hands leadership to a server. The caller must have seen it store an entry; see isTransferHung.
+// Transfer transfers this node's leadership to the given server. The caller must first have verified
+// that the server can store log entries, since a transfer can otherwise hang; see isTransferHung.
 func (n *Node) Transfer(ctx context.Context, to raft.ServerID) error {
 	n.handing.Add(1)
 	return addErrorCode("transfer leadership", n.awaitFuture(ctx, n.beginTransfer(to)))
 }
 
-// Resign hands leadership to a voter that stores entries. It chooses at random, so that two voters which
-// cannot work do not pass it back and forth. Where the others elect only the master, it chooses that one.
+// Resign transfers the leadership to another voter that is able to store log entries. It picks the
+// voter at random, so that two voters that cannot do the master's work do not pass the leadership back
+// and forth.
 //
-// That master itself resigns only if the other voters are a working majority without it. Otherwise a single
-// voter could make the master's work fail by withholding its part, and be given the role.
+// With failover-by=master (Rules.Master), Resign prefers the node that the map lists as master. If this
+// node is that master, it resigns only if the other voters form a working majority without it.
+// Otherwise a single voter could make the master's work fail by refusing to cooperate, and be given the
+// leadership as a result.
 func (n *Node) Resign(ctx context.Context) error {
 	others := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return id == n.cfg.ID || !n.IsAnswering(id) })
 	if len(others) > 0 {
 		others = slices.Collect(maps.Keys(n.Storing(ctx, others)))
 	}
+
 	switch {
 	case len(others) == 0:
 		return errors.New("transfer leadership: no other voter stores entries")
@@ -133,13 +146,15 @@ func (n *Node) Resign(ctx context.Context) error {
 	return n.Transfer(ctx, others[rand.N(len(others))])
 }
 
-// transfer is a leadership transfer. If it fails, this leader hands over to nobody.
+// transfer is the future of a leadership transfer. If the transfer fails, its Error method clears the
+// Node's transferTarget.
 type transfer struct {
 	raft.Future
 	n *Node
 }
 
-// beginTransfer starts a transfer. The caller has counted it in handing, and must call Error once.
+// beginTransfer starts a leadership transfer to the given server. The caller must already have
+// incremented n.handing, and must call Error on the result exactly once, which decrements the counter.
 func (n *Node) beginTransfer(to raft.ServerID) raft.Future {
 	return transfer{n.raft.LeadershipTransferToServer(to, raft.ServerAddress(to)), n}
 }
@@ -161,8 +176,8 @@ func (n *Node) buildHeader() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID), Addr: []byte(n.cfg.ID)}
 }
 
-// lastEntry returns index and term of the newest entry on disk. It returns zeros if raft
-// does not report them, and then the other voters refuse.
+// lastEntry returns the index and term of the newest log entry on disk. It returns zeros if raft does
+// not report them; other voters refuse a vote request with these zeros.
 func (n *Node) lastEntry() (index, term uint64) {
 	s := n.raft.Stats()
 	index, err := strconv.ParseUint(s["last_log_index"], 10, 64)

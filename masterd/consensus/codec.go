@@ -10,7 +10,8 @@ import (
 	"rolekey/seal"
 )
 
-// Versions of the encodings inside sealed records.
+// Format versions of an encoded log entry and of encoded snapshot metadata. The version is the first
+// byte of a record's plaintext.
 const (
 	entryFormat = 1
 	metaFormat  = 1
@@ -24,8 +25,8 @@ func appendField[T ~string | ~[]byte](b []byte, field T) []byte {
 	return append(b, field...)
 }
 
-// encodeEntry encodes a log entry without its index, which is the key of the record and
-// part of its seal.
+// encodeEntry encodes a log entry for storage. It omits the index, which is the record's database key
+// and is authenticated when the record is encrypted.
 func encodeEntry(l *raft.Log) []byte {
 	b := make([]byte, 0, 30+len(l.Data)+len(l.Extensions))
 	b = append(b, entryFormat)
@@ -44,19 +45,21 @@ func decodeEntry(b []byte, index uint64, l *raft.Log) error {
 	entry := raft.Log{Index: index, Term: d.readUint64(), Type: raft.LogType(d.readUint8())}
 	seconds, nanos := int64(d.readUint64()), d.readUint32()
 	entry.Data, entry.Extensions = d.readField(), d.readField()
+
 	if nanos >= uint32(time.Second) {
 		d.markFailed()
 	}
 	if err := d.expectEnd(); err != nil {
 		return err
 	}
+
 	entry.AppendedAt = time.Unix(seconds, int64(nanos)).UTC()
 	*l = entry
 	return nil
 }
 
-// encodeMeta encodes the metadata of a snapshot without its ID, which is part of the
-// seal.
+// encodeMeta encodes the metadata of a snapshot for storage. It omits the ID, which is in the file name
+// and is authenticated when the metadata is encrypted.
 func encodeMeta(m *raft.SnapshotMeta) []byte {
 	b := []byte{metaFormat}
 	b = binary.BigEndian.AppendUint64(b, m.Index)
@@ -103,7 +106,8 @@ func decodeMeta(b []byte, id string) (*raft.SnapshotMeta, error) {
 	return m, d.expectEnd()
 }
 
-// decoder reads these encodings. After the first error it returns only zeros.
+// decoder reads the values that encodeEntry and encodeMeta write. After the first error, its methods
+// return zero values.
 type decoder struct {
 	b   []byte
 	err error
@@ -154,7 +158,8 @@ func (d *decoder) readUint64() uint64 {
 	return 0
 }
 
-// readField returns nil for an empty field, because raft does not distinguish nil from empty.
+// readField reads a length-prefixed byte string. It returns nil for an empty one, because raft does not
+// distinguish nil from empty.
 func (d *decoder) readField() []byte {
 	n := d.readUint32()
 	if n == 0 || uint64(n) > uint64(len(d.b)) {

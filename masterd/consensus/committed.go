@@ -12,37 +12,41 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A committed entry must never change. Raft assumes that every elected server has all committed
-// entries, so it lets any leader replace entries. But a hostile voter can lie about its log, and
-// win. So each message of a leader is compared with what this node knows to be committed. If they
-// differ, this node refuses all messages of that server for a while.
+// This file ensures that a committed log entry never changes. Raft assumes that every elected server
+// has all committed entries, so it lets any leader replace entries. But a hostile voter can win an
+// election by lying about its log. This node therefore compares each message from a leader with the
+// entries that it knows to be committed. If they differ, it refuses all messages from that server for a
+// while.
 
-// keyCommitted is the key for the index up to which the log is committed. Raft itself
-// forgets it when it ends. It is written about once a second, so kill -9 or a power failure can
-// leave it too low. The entries themselves are on disk.
+// keyCommitted is the stable store's key for the commit index, which raft itself does not keep across
+// restarts. The value is written about once a second, so it can be too low after kill -9 or a power
+// failure. The entries themselves are still on disk in that case.
 var keyCommitted = []byte("rolekey/committed")
 
-// maxIndexJump limits how far a snapshot may be ahead of this node's log. No cluster ever
-// writes so many entries. After the last possible index, nothing more could be written.
+// maxIndexJump is the number of entries by which a received snapshot may be ahead of this node's log.
+// No real cluster writes that many. The limit keeps a snapshot from moving the log to the highest
+// possible index, after which nothing could be appended.
 const maxIndexJump = 1 << 40
 
-// errContradicts is in the error for a leader that would change what is committed.
+// errContradicts is wrapped in the error for a leader's message that conflicts with entries which this
+// node has committed.
 var errContradicts = errors.New("it contradicts what this voter has committed")
 
 // findCommitIndex returns the index up to which the log is known to be committed.
 func (n *Node) findCommitIndex() uint64 { return max(n.raft.CommitIndex(), n.floor) }
 
-// findIndexOfMap returns the index of the entry after floor that yields the map with this hash, or floor if
-// there is none.
+// findIndexOfMap returns the index of the log entry that contains the map whose hash is held. It
+// searches only the entries after index floor, and returns floor if none of them matches.
 func (h *history) findIndexOfMap(held cluster.Digest, floor uint64) uint64 {
 	for i := h.start.Index; i > floor; i-- {
 		var l raft.Log
 		if h.logs.GetLog(i, &l) != nil {
-			break // the earlier ones are in a snapshot
+			break // this entry and the earlier ones were compacted into a snapshot
 		}
 		if l.Type != raft.LogCommand {
 			continue
 		}
+
 		if c, err := state.DecodeCommand(l.Data); err == nil && len(c.Map) > 0 && cluster.DigestOf(c.Map) == held {
 			return i
 		}
@@ -50,7 +54,8 @@ func (h *history) findIndexOfMap(held cluster.Digest, floor uint64) uint64 {
 	return floor
 }
 
-// findNewestSnapshot returns the newest snapshot, or a zero one.
+// findNewestSnapshot returns the metadata of the newest snapshot, or zero metadata if there is no
+// snapshot.
 func (n *Node) findNewestSnapshot() (*raft.SnapshotMeta, error) {
 	metas, err := n.cfg.Snapshots.List()
 	if err != nil || len(metas) == 0 {
@@ -59,20 +64,22 @@ func (n *Node) findNewestSnapshot() (*raft.SnapshotMeta, error) {
 	return metas[0], nil
 }
 
-// checkTrusted refuses a server that has recently tried to change a committed entry.
+// checkTrusted returns an error if the sender of m has recently tried to change a committed entry.
 func (n *Node) checkTrusted(m *Message) error {
 	if !n.liars.isPaused(m.from, time.Now()) {
 		return nil
 	}
 
 	code := cluster.CodeConflict
-	if m.name == MessageAppendEntries { // the leader must recognise this refusal; see RefusesLog
+	if m.name == MessageAppendEntries {
+		// Use the error code by which the leader recognizes that its log is rejected; see RefusesLog.
 		code = cluster.CodeMapFork
 	}
 	return cluster.Errorf(code, "refused for a while: this server's log contradicted what this voter has committed")
 }
 
-// distrustIfContradicting refuses a server for a while if a message contradicts what is committed.
+// distrustIfContradicting blocks the sending server for a while if err, the result of checking its
+// message, wraps errContradicts. It returns err unchanged.
 func (n *Node) distrustIfContradicting(from raft.ServerID, err error) error {
 	if errors.Is(err, errContradicts) {
 		n.distrustServer(from, err)
@@ -80,7 +87,8 @@ func (n *Node) distrustIfContradicting(from raft.ServerID, err error) error {
 	return err
 }
 
-// distrustServer refuses the messages of a server for a while.
+// distrustServer makes this node refuse all messages from server id for a while, and logs why. It does
+// nothing if the server is already blocked.
 func (n *Node) distrustServer(id raft.ServerID, why error) {
 	if !n.liars.beginPause(id, time.Now()) {
 		return
@@ -92,18 +100,26 @@ func (n *Node) distrustServer(id raft.ServerID, why error) {
 	}
 }
 
-// alignEntries compares entries with the committed ones. It also makes the message start after the
-// newest snapshot if it starts earlier: before raft stores entries, it looks for the previous
-// one in its log only, which may have a gap or entries of a deposed leader there. Without
-// this, raft would refuse the first entries after a snapshot if their answer was lost once,
-// and the leader would send the snapshot again and again.
+// alignEntries returns an error if the request a conflicts with this node's committed entries.
+//
+// If the request starts at or before the end of the newest snapshot, alignEntries also trims it to
+// start after the snapshot. This is needed because raft looks up the entry that precedes a request only
+// in its log, which at that index may have a gap or an entry from a deposed leader. Without the
+// trimming, one lost response would make raft reject the first entries after a snapshot, and the leader
+// would send the snapshot again and again.
 func (n *Node) alignEntries(a *raft.AppendEntriesRequest) error {
 	end := a.PrevLogEntry + uint64(len(a.Entries))
-	a.LeaderCommitIndex = min(a.LeaderCommitIndex, end) // raft would count later entries that this leader may not have
+	// Cap the commit index at the end of the request. Raft would otherwise commit later entries in the
+	// local log, which this leader may not have.
+	a.LeaderCommitIndex = min(a.LeaderCommitIndex, end)
+
 	done := n.findCommitIndex()
 	if end == 0 || a.PrevLogEntry > done || (n.history.findTerm(a.PrevLogEntry) == a.PrevLogTerm && (len(a.Entries) == 0 || a.PrevLogEntry == done)) {
-		return nil // a heartbeat, or entries after the committed ones
+		return nil
+		// The request is a heartbeat or overwrites no committed entry, so there is nothing to
+		// compare.
 	}
+
 	snap, err := n.findNewestSnapshot()
 	if err != nil {
 		return fmt.Errorf("read the newest snapshot: %w", err)
@@ -111,15 +127,17 @@ func (n *Node) alignEntries(a *raft.AppendEntriesRequest) error {
 	if err := n.compareEntries(a, snap, done); err != nil {
 		return err
 	}
+
 	if a.PrevLogEntry <= snap.Index {
 		a.Entries = a.Entries[min(snap.Index-a.PrevLogEntry, uint64(len(a.Entries))):]
-		a.PrevLogEntry, a.PrevLogTerm = 0, 0 // skips the comparison
+		a.PrevLogEntry, a.PrevLogTerm = 0, 0 // makes raft skip its check of the preceding entry
 	}
 	return nil
 }
 
-// compareEntries returns an error if an entry, or the one before them, differs from a committed one.
-// What the log holds up to the newest snapshot may be older than that, and does not count.
+// compareEntries returns an error if an entry in the request a, or the entry that precedes the request,
+// differs from this node's committed entry at the same index. done is the commit index. Local log
+// entries up to the end of the newest snapshot, snap, are not compared, because they may be stale.
 func (n *Node) compareEntries(a *raft.AppendEntriesRequest, snap *raft.SnapshotMeta, done uint64) error {
 	if a.PrevLogEntry > snap.Index {
 		if t := n.history.findTerm(a.PrevLogEntry); t != 0 && t != a.PrevLogTerm {
@@ -128,6 +146,7 @@ func (n *Node) compareEntries(a *raft.AppendEntriesRequest, snap *raft.SnapshotM
 	} else if a.PrevLogEntry == snap.Index && snap.Term != a.PrevLogTerm {
 		return newContradictionError(snap.Index, snap.Term, a.PrevLogTerm)
 	}
+
 	for _, e := range a.Entries {
 		var own raft.Log
 		switch {
@@ -149,8 +168,9 @@ func newContradictionError(index, own, got uint64) error {
 	return fmt.Errorf("%w: entry %d is of term %d, not %d", errContradicts, index, own, got)
 }
 
-// checkSnapshot checks a snapshot before raft writes it to disk. If raft could not read it, this node
-// would not start again.
+// checkSnapshot verifies that a snapshot from the leader can be decoded and agrees with what this node
+// has committed. It runs before raft writes the snapshot to disk, because an unreadable snapshot there
+// would keep this node from starting again.
 func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) error {
 	if last := n.LastIndex(); r.LastLogIndex > last && r.LastLogIndex-last > maxIndexJump {
 		return cluster.Errorf(cluster.CodeConflict, "a snapshot up to entry %d, and this log ends at %d", r.LastLogIndex, last)
@@ -165,7 +185,8 @@ func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) er
 		return fmt.Errorf("read the newest snapshot: %w", err)
 	}
 
-	// The entry at the snapshot's end is compared like the one before a message's entries.
+	// To compare the snapshot's last entry with the committed log, pass it to compareEntries as the
+	// preceding entry of an empty request.
 	end := &raft.AppendEntriesRequest{PrevLogEntry: r.LastLogIndex, PrevLogTerm: r.LastLogTerm}
 	own := n.State()
 	done := n.findCommitIndex()
@@ -187,8 +208,9 @@ func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) er
 	return nil
 }
 
-// checkMapChain returns an error if a state does not contain the chain of maps of this node's
-// state. later says that it includes all entries that this node has committed.
+// checkMapChain returns an error if the history of maps in next, the state from a received snapshot,
+// contradicts the history in own, this node's state. later is true if the snapshot covers all entries
+// that this node has committed; next must then not end at an older map than own.
 func checkMapChain(own, next *state.State, later bool) error {
 	if !own.Founded() {
 		return nil
@@ -196,10 +218,12 @@ func checkMapChain(own, next *state.State, later bool) error {
 	if own.Cluster.UUID != next.Cluster.UUID {
 		return fmt.Errorf("%w: it is of cluster %s", errContradicts, next.Cluster.UUID)
 	}
+
 	head := next.Head().Version
 	if later && own.Head().Version.Newer(head) {
 		return fmt.Errorf("%w: it ends at map %s, and this voter has %s", errContradicts, head, own.Head().Version)
 	}
+
 	for _, e := range own.Chain {
 		got, ok := next.Entry(e.Version)
 		if (ok && got.Hash != e.Hash) || (!ok && e.Authority && head.Newer(e.Version)) {

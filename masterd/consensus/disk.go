@@ -12,21 +12,21 @@ import (
 // keyTerm is the key under which raft stores the current term.
 const keyTerm = "CurrentTerm"
 
-// retryTerm is the pause between two attempts to store the term.
+// retryTerm is the delay between two attempts to write the current term to disk.
 const retryTerm = 500 * time.Millisecond
 
-// retryingStore is a stable store that keeps trying to store the current term, where raft
-// would panic after an error. Until it succeeds, this node does not answer the others.
-// When the disk has room again, the node continues by itself.
+// retryingStore wraps a stable store and retries a failed write of the current term, because raft would
+// panic on that error. Until the write succeeds, this node does not answer the other servers. Once the
+// disk has room again, the node continues without intervention.
 type retryingStore struct {
 	raft.StableStore
-	end context.Context // ends with the node
+	end context.Context // cancelled when the Node shuts down
 	say func(error)
 }
 
-// SetUint64 implements raft.StableStore. If the node is shutting down, it returns without
-// storing the term. That is safe because the node sends nothing more, and a vote is
-// stored separately.
+// SetUint64 implements raft.StableStore. It retries a failed write of the current term until the write
+// succeeds or the node shuts down. On shutdown it returns nil without having stored the term. That is
+// safe because the node sends no more messages, and votes are stored separately.
 func (s retryingStore) SetUint64(key []byte, v uint64) error {
 	for {
 		err := s.StableStore.SetUint64(key, v)
@@ -42,12 +42,14 @@ func (s retryingStore) SetUint64(key []byte, v uint64) error {
 	}
 }
 
-// failingStore is a store that can fail. One in memory cannot.
+// failingStore is implemented by stores that can report a disk problem. An in-memory store does not
+// implement it.
 type failingStore interface{ Problem() string }
 
 var _ failingStore = (*Store)(nil)
 
-// Disk returns why this node cannot store raft's log, or "".
+// Disk describes the disk problem that keeps this node from storing raft's log. It returns "" if there
+// is none.
 func (n *Node) Disk() string {
 	if s, ok := n.cfg.Stable.(failingStore); ok {
 		return s.Problem()
@@ -55,21 +57,23 @@ func (n *Node) Disk() string {
 	return ""
 }
 
-// checkTermStorable refuses a message with a higher term while the disk accepts no writes.
-// Otherwise raft would wait for the disk, and block all later messages.
+// checkTermStorable returns an error if an incoming message has a higher term than this node while the
+// disk accepts no writes. Raft would have to store that term, and would block all later messages while
+// it waits for the disk.
 func (n *Node) checkTermStorable(ctx context.Context, term uint64) error {
 	if term <= n.Term() || n.Disk() == "" {
 		return nil
 	}
-	if n.probes.Load() > 0 { // another write would only make the disk slower
+	if n.probes.Load() > 0 {
+		// A test write is still pending. Do not start another, which would only slow the disk down.
 		return errors.New("an earlier write still waits for the disk")
 	}
 	return n.storeCommitIndex(ctx)
 }
 
-// storeCommitIndex stores how far the log is committed, and so tests whether the stable store accepts a
-// write within the time limit. It does not wait for the goroutine that writes, which may hang
-// for ever.
+// storeCommitIndex writes the commit index to the stable store, which also tests whether the disk
+// accepts writes. It returns errHangs if the disk completes no write for Timing.Hung. In that case it
+// abandons the writing goroutine, which may hang forever.
 func (n *Node) storeCommitIndex(ctx context.Context) error {
 	done := make(chan error, 1)
 	n.probes.Add(1)
@@ -93,7 +97,9 @@ func (n *Node) storeCommitIndex(ctx context.Context) error {
 		if a == (diskActivity{}) || a.silence >= n.cfg.Timing.Hung {
 			return fmt.Errorf("%w for %s", errHangs, n.cfg.Timing.Hung)
 		}
-		limit.Reset(n.cfg.Timing.Hung - a.silence) // it has waited for other writes, which have ended
+		// Keep waiting: this write was queued behind others, and the disk has completed one of them
+		// recently.
+		limit.Reset(n.cfg.Timing.Hung - a.silence)
 	}
 }
 

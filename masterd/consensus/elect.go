@@ -10,38 +10,53 @@ import (
 	"rolekey/masterd/internal/votes"
 )
 
-// Raft lets every voter begin an election at any time: with the mark of a leadership
-// transfer also while there is a leader. Each request with a higher term ends the leadership of
-// a leader, or an election that others are about to win. So a voter may do that once, and
-// then only after pauses that grow, until it becomes master.
+// This file limits how often a voter may force an election. Raft lets every voter start an election at
+// any time, even while there is a leader if the request has the LeadershipTransfer flag. Each request
+// with a higher term deposes the leader, or aborts an election that another server is about to win. So
+// a voter may do that once, and must then wait for a growing back-off period (a pause) before each
+// further attempt, until it becomes master.
 //
-// Honest voters earn these pauses, too: through slow disks, lost answers, refused handovers, and terms
-// in which they could not become master. So a voter without a leader shortens them; see limitPause.
+// Honest voters incur these pauses, too, through slow disks, lost responses, refused leadership
+// transfers, and terms in which they could not become master. So a voter without a leader shortens the
+// pauses that it imposes; see limitPause.
 
-// setPauses sets the pauses of servers that disturb this node.
+// setPauses initializes the per-server back-off timers, whose durations are derived from the election
+// timeout. It also initializes n.followed and n.transferTarget.
 func (n *Node) setPauses(election time.Duration) {
 	n.followed.Store(new(Office))
 	n.transferTarget.Store(new(Office))
-	n.claims = newPauses(4*election, 300*election) // an election must end before the next disturbance
+
+	// The shortest back-off lets an election finish before the same server can disrupt it again.
+	n.claims = newPauses(4*election, 300*election)
 	n.unsupported = newPauses(election/8, election/8)
 	n.absent = newPauses(election, election)
 	n.liars = newPauses(10*election, 1800*election)
 }
 
-// masterWait is how long, as a multiple of Timing.Election, a voter waits for a master that
-// answers and is not elected, before it elects another server. It is that long because a hostile
-// voter can prevent the master's election while another voter is down.
+// masterWait applies with failover-by=master. It is how long a voter without a leader keeps refusing to
+// elect other servers while the master is reachable but does not get elected, as a multiple of
+// Timing.Election. The wait is long because a hostile voter can prevent the master's election while
+// another voter is down.
 const masterWait = 300
 
-// The times for shortening a pause, as multiples of Timing.Election.
+// These durations determine when and how far limitPause shortens the back-off between a server's vote
+// requests. They are multiples of Timing.Election.
 const (
-	voteWait   = 2  // for the vote of a voter with a slow disk
-	leaderWait = 5  // for the election of a server that has no pause
-	shortPause = 10 // leaves the other servers time for their elections
+	// voteWait is the time allowed for a voter with a slow disk to store its vote.
+	voteWait = 2
+
+	// leaderWait is the time allowed for electing a server that is not backing off.
+	leaderWait = 5
+
+	// shortPause is the shortened back-off. It still leaves the other servers time to hold their
+	// elections.
+	shortPause = 10
 )
 
-// limitPause returns how much of a pause for votes applies. All of it does while the request could end a
-// leadership, or an election in which this node has voted.
+// limitPause returns the current upper limit on the back-off between one server's vote requests. The
+// full back-off applies while a request could depose a leader, or disrupt an election in which this
+// node has voted. After leaderWait without a leader, and outside such an election, the limit drops to
+// shortPause.
 func (n *Node) limitPause() time.Duration {
 	election := n.cfg.Timing.Election
 	isElecting := n.votes.writes.Load() > 0 || min(n.measureSilence(), n.campaigned.measureAge()) < voteWait*election
@@ -51,62 +66,73 @@ func (n *Node) limitPause() time.Duration {
 	return shortPause * election
 }
 
-// isVotePaused reports whether a server must wait before it asks for this node's vote.
+// isVotePaused reports whether server id is in a back-off period, during which it may not request this
+// node's vote.
 func (n *Node) isVotePaused(id raft.ServerID) bool {
 	return n.claims.isPausedWithin(id, time.Now(), n.limitPause())
 }
 
-// TookOffice records that a server has become master, which ends the limits on its elections.
+// TookOffice records that server id has become master. This resets the back-off that limits how often
+// the server may start an election.
 func (n *Node) TookOffice(id raft.ServerID) { n.claims.resetPause(id) }
 
-// setTransferTarget records the target of this leader's transfer. The other voters ask for it before they
-// vote.
+// setTransferTarget records the server to which this leader is transferring its leadership. The other
+// voters query this target, through Stance, before they vote.
 func (n *Node) setTransferTarget(to raft.ServerID) { n.transferTarget.Store(&Office{n.Term(), to}) }
 
-// ballot describes a request for a vote.
+// ballot describes an incoming vote or pre-vote request.
 type ballot struct {
 	from     raft.ServerID
-	term     uint64 // the one to begin
-	transfer bool   // it also counts while there is a leader
-	real     bool   // it is no pre-vote, which changes nothing
+	term     uint64 // the term in which the sender wants to be elected
+	transfer bool   // LeadershipTransfer is set, so raft may vote even if there is a leader
+	real     bool   // true for a vote; false for a pre-vote, which changes no state
 }
 
-// isTransferTarget reports whether a leader in this stance hands over to the server that asks.
+// isTransferTarget reports whether the vote request b comes from the target of a leadership transfer.
+// target holds that server and the term in which the leader started the transfer.
 func (b ballot) isTransferTarget(target Office) bool { return target == Office{b.term - 1, b.from} }
 
-// checkVoteRequest refuses a vote request that this node does not pass to raft.
+// checkVoteRequest returns an error if the vote request b must not reach raft. That is the case if its
+// sender has started elections too often, or if failover-by=master protects the current master.
 func (n *Node) checkVoteRequest(ctx context.Context, b ballot) error {
 	rules := n.readRules()
 	leader := n.Leader()
 	switch {
 	case !rules.Majority, b.term < n.Term(), b.from == leader, b.isTransferTarget(*n.transferTarget.Load()):
 		return nil
-	case b.term == n.Term() && n.hasVoted(b.term): // it changes nothing
+	case b.term == n.Term() && n.hasVoted(b.term):
+		// This node has already voted in this term, so the request cannot change anything.
 		return nil
-	case leader != "" && !b.transfer: // raft refuses it
+	case leader != "" && !b.transfer:
+		// Raft itself refuses an ordinary vote request while there is a leader.
 		return nil
 	case rules.Master && n.masterStays(ctx, b):
 		n.noteRefusal(b.from, votes.MasterStays)
 		return cluster.Errorf(cluster.CodeConflict, "the master is there, and does not hand over to this server (failover-by=master)")
-	case !b.real && !n.isVotePaused(b.from): // a paused server would raise its term in vain
+	case !b.real && !n.isVotePaused(b.from):
+		// Allow a pre-vote if the sender is not backing off. A server that is backing off would raise
+		// its term after the pre-vote, only to have its real vote request refused.
 		return nil
 	case b.real && n.claims.beginPauseAfter(b.from, time.Now(), n.limitPause()):
 		return nil
 	case leader != "" && leader != n.cfg.ID && n.isLeaderLeaving(ctx, leader, b):
 		return nil
 	}
+
 	n.noteRefusal(b.from, votes.Paused)
 	return cluster.Errorf(cluster.CodeConflict, "this server has asked for votes too often, and did not become master")
 }
 
-// isLeaderLeaving reports whether a leader is gone, or hands over to the server that asks.
+// isLeaderLeaving queries leader, and reports whether it is gone or is transferring its leadership to
+// the sender of the vote request b.
 func (n *Node) isLeaderLeaving(ctx context.Context, leader raft.ServerID, b ballot) bool {
 	s, err := n.askStance(ctx, leader)
 	return (err == nil && b.isTransferTarget(s.Heir)) || n.hasResigned(leader, s, err)
 }
 
-// masterStays reports whether the master is there, and does not hand over to the server that
-// asks.
+// masterStays reports whether the vote request b must be refused in favour of the current master. That
+// is the case if the master is reachable, can store the log, and is not transferring its leadership to
+// the sender of b. mayWaitFor limits how long the master is protected.
 func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 	master := n.findMaster()
 	if master == b.from || !n.mayWaitFor(master) || n.absent.isPaused(master, time.Now()) {
@@ -115,6 +141,7 @@ func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 	if master == n.cfg.ID {
 		return n.Disk() == ""
 	}
+
 	s, err := n.askStance(ctx, master)
 	if err != nil || s.Stuck {
 		n.absent.beginPause(master, time.Now())
@@ -124,14 +151,16 @@ func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 	return !b.isTransferTarget(s.Heir)
 }
 
-// mayWaitFor reports whether the master has a vote, and masterWait is not over.
+// mayWaitFor reports whether this node may keep waiting for master to be elected: master must be a
+// voter, and this node must not have been without a leader for more than masterWait election timeouts.
 func (n *Node) mayWaitFor(master raft.ServerID) bool {
 	isVoter := n.Votes(master) || n.isNewVoter(master)
 	return isVoter && n.measureLeaderless() <= masterWait*n.cfg.Timing.Election
 }
 
-// measureLeaderless returns how long this node has had no contact with a leader since it started.
-// Unlike in measureSilence, a vote is no such contact.
+// measureLeaderless returns how long this node has been without a leader, counting from its start at
+// the earliest. It returns 0 while there is a leader. Unlike in measureSilence, granting a vote does
+// not reset the time.
 func (n *Node) measureLeaderless() time.Duration {
 	if n.Leader() != "" {
 		return 0
@@ -139,7 +168,7 @@ func (n *Node) measureLeaderless() time.Duration {
 	return min(n.led.measureAge(), time.Since(n.began))
 }
 
-// findMaster returns the master by the map, or "".
+// findMaster returns the server that the signed map lists as master, or "" if that is unknown.
 func (n *Node) findMaster() raft.ServerID {
 	if ask := n.cfg.Hooks.Master; ask != nil {
 		return ask()

@@ -14,16 +14,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// fsm holds the replicated state. Raft calls Apply and Restore from one goroutine.
-// Readers load the pointer.
+// fsm is the raft state machine that holds the replicated state. Raft calls Apply and Restore from a
+// single goroutine. Other goroutines read the state by loading the atomic pointer current.
 type fsm struct {
 	current atomic.Pointer[state.State]
-	applied atomic.Uint64 // index of the newest entry in current; 0: none since the snapshot
-	stopped atomic.Bool   // an entry could not be applied
+	applied atomic.Uint64 // index of the last entry that Apply has applied; 0 if none yet
+	stopped atomic.Bool   // set once an entry or a snapshot could not be understood
 	fatal   func(error)
 
 	mu      sync.Mutex
-	changed chan struct{} // closed and replaced at every change
+	changed chan struct{} // closed and replaced whenever the state changes
 }
 
 func newFSM(fatal func(error)) *fsm {
@@ -32,7 +32,7 @@ func newFSM(fatal func(error)) *fsm {
 	return f
 }
 
-// watchState returns a channel that closes at the next change.
+// watchState returns a channel that is closed when the replicated state next changes.
 func (f *fsm) watchState() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -47,8 +47,8 @@ func (f *fsm) setState(s *state.State) {
 	f.changed = make(chan struct{})
 }
 
-// errStopped is the result of every entry after the first one that this release does not
-// understand.
+// errStopped is the result of applying a log entry that this release does not understand, and of
+// applying any entry after that one.
 var errStopped = cluster.Errorf(cluster.CodeUnsupportedFormat, "raft's log holds an entry that this release does not understand").
 	WithHint("upgrade this node")
 
@@ -59,12 +59,14 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if f.stopped.Load() {
 		return state.Result{Err: errStopped}
 	}
+
 	cmd, err := state.DecodeCommand(l.Data)
 	if err != nil {
 		f.stopped.Store(true)
 		f.fatal(fmt.Errorf("apply raft entry %d: %w", l.Index, err))
 		return state.Result{Err: errStopped}
 	}
+
 	next, result := f.current.Load().Apply(cmd, l.Index, l.Term)
 	f.setState(next)
 	f.applied.Store(l.Index)
@@ -73,7 +75,8 @@ func (f *fsm) Apply(l *raft.Log) any {
 
 // Snapshot implements raft.FSM. It copies nothing, because the state is immutable.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if f.stopped.Load() { // it lacks an entry that raft counts as applied
+	if f.stopped.Load() {
+		// The state lacks an entry that raft considers applied, so a snapshot of it would be wrong.
 		return nil, fmt.Errorf("snapshot: %w", errStopped)
 	}
 	return snapshot{f.current.Load()}, nil
@@ -86,9 +89,13 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
-	if f.stopped.Load() { // raft would go on with an older snapshot
+
+	if f.stopped.Load() {
+		// When a snapshot fails to restore, raft tries an older one. Refuse that, too, so that the node
+		// does not continue with an outdated state.
 		return fmt.Errorf("restore snapshot: %w", errStopped)
 	}
+
 	s, err := state.DecodeSnapshot(b)
 	if newer.Is(err) {
 		f.stopped.Store(true)
@@ -97,6 +104,7 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
+
 	f.setState(s)
 	return nil
 }

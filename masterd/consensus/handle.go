@@ -9,23 +9,29 @@ import (
 	"rolekey/masterd/internal/votes"
 )
 
-// Handle passes a message to raft and returns the encoded answer.
+// Handle checks a message from another server, passes it to raft if it is acceptable, and returns the
+// encoded response.
 func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 	if err := n.admitMessage(ctx, m); err != nil {
 		return nil, err
 	}
+
 	if m.from == n.Leader() {
 		n.led.setNow()
 	}
 	if term, index, ok := m.Position(); ok && n.transport.hooks.Confirmed != nil {
 		n.transport.hooks.Confirmed(m.from, term, index)
 	}
+
 	if _, elect := m.cmd.(*raft.TimeoutNowRequest); elect || termOf(m) > n.Term() {
-		if err := n.elections.Acquire(ctx, 1); err != nil { // this node's own election may wait for the disk
+		// This message may start a new term, so wait while this node starts an election of its own.
+		// That can block on the disk, so ctx limits the wait.
+		if err := n.elections.Acquire(ctx, 1); err != nil {
 			return nil, err
 		}
 		defer n.elections.Release(1)
 	}
+
 	if v, ok := m.cmd.(*raft.RequestVoteRequest); ok {
 		if answer, ok, err := n.yieldLeadership(ctx, v); ok {
 			return answer, err
@@ -37,17 +43,20 @@ func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 	return n.transport.Handle(ctx, m)
 }
 
-// admitMessage refuses a message that raft must not see. Raft itself believes every server.
+// admitMessage returns an error if the message m must not reach raft. These checks are needed because
+// raft itself trusts every server.
 func (n *Node) admitMessage(ctx context.Context, m *Message) error {
 	if err := n.transport.terms.checkTerm(m.from, n.Term(), termOf(m)); err != nil {
 		return cluster.Errorf(cluster.CodeConflict, "%s: %v", m.name, err)
 	}
+
 	if err := n.checkTrusted(m); err != nil {
 		if m.name == MessageRequestVote || m.name == MessageRequestPreVote {
 			n.noteRefusal(m.from, votes.ContradictingLog)
 		}
 		return err
 	}
+
 	if err := n.checkMessage(ctx, m); err != nil {
 		return err
 	}
@@ -84,9 +93,9 @@ func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 	return nil
 }
 
-// keepsTerm reports whether raft handles a heartbeat of a term without storing that term. Only such a
-// heartbeat may bypass the main loop. Any other could overwrite a later term in which this node has
-// voted meanwhile (hashicorp/raft#695).
+// keepsTerm reports whether raft can handle a heartbeat with the given term without writing that term
+// to disk. Only such a heartbeat may bypass raft's main loop. Any other heartbeat could overwrite a
+// later term in which this node has voted in the meantime (hashicorp/raft#695).
 func (n *Node) keepsTerm(term uint64) bool {
 	return term < n.Term() || (term == n.Term() && n.raft.State() == raft.Follower)
 }

@@ -13,21 +13,26 @@ import (
 )
 
 const (
-	// slowWrite is how much longer than the last one a write may take before it counts as hanging.
+	// slowWrite is the margin for detecting a hung disk: a write is reported as hanging once it has
+	// taken this much longer than the previous write.
 	slowWrite = 2 * time.Second
-	// maxWrite is the longest write, of two syncs, for which the time limits allow.
+
+	// maxWrite is the longest duration of one write (two syncs) that raft's timeouts are extended for.
+	// A disk that repeatedly takes longer is reported as too slow.
 	maxWrite = 3 * time.Second
-	// slowMemory is how long a disk counts as too slow without another write that shows it.
+
+	// slowMemory is how long after its last slow write a disk is still reported as too slow.
 	slowMemory = 20 * time.Second
 )
 
-// health records the results of the writes to a file.
+// health tracks the duration and the result of writes to raft.db, in order to detect a slow, hung or
+// failing disk.
 type health struct {
 	mu      sync.Mutex
-	waiting int              // unfinished writes; the file accepts one at a time
+	waiting int              // number of unfinished writes; only one runs at a time
 	since   time.Time        // when the last write began or ended
-	failed  error            // the result of the last write
-	took    [2]time.Duration // of the last write and the one before, without the wait for other writes
+	failed  error            // error of the last write; nil if it succeeded
+	took    [2]time.Duration // durations of the last two writes, newest first, excluding time queued
 }
 
 func (h *health) beginWrite() {
@@ -48,11 +53,16 @@ func (h *health) endWrite(err error) {
 	h.failed = err
 }
 
-// diskActivity is what a store's writes are doing.
+// diskActivity describes a store's current and most recent writes.
 type diskActivity struct {
 	isWriting bool
-	silence   time.Duration // since a write ended, or began on an idle disk
-	write     time.Duration // how long the last one took, at most maxWrite; zero on a healthy disk
+
+	// silence is the time since the last write finished, or since a write began on an idle disk.
+	silence time.Duration
+
+	// write is the duration of the last write, capped at maxWrite. It is rounded down, so it is zero on
+	// a healthy disk.
+	write time.Duration
 }
 
 func (h *health) readActivity() diskActivity {
@@ -62,7 +72,7 @@ func (h *health) readActivity() diskActivity {
 	return diskActivity{h.waiting > 0, time.Since(h.since), min(h.took[0], maxWrite).Truncate(resolution)}
 }
 
-// checkWrites returns why writes do not work, or nil.
+// checkWrites returns an error if a write is hanging, the disk is too slow, or the last write failed.
 func (h *health) checkWrites() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -75,7 +85,7 @@ func (h *health) checkWrites() error {
 	return h.failed
 }
 
-// runUpdate runs a write transaction.
+// runUpdate runs change in a bbolt write transaction, and records the duration and result in s.health.
 func (s *Store) runUpdate(change func(*bolt.Tx) error) (err error) {
 	s.health.beginWrite()
 	defer func() { s.health.endWrite(err) }()
@@ -87,12 +97,13 @@ func (s *Store) runUpdate(change func(*bolt.Tx) error) (err error) {
 	return s.db.Update(change)
 }
 
-// minRoom is the free space below which the file counts as not writable. A full disk
-// still accepts some writes, into free pages of the file. If the node got a vote because
-// of these, the next write would fail.
+// minRoom is the free disk space, in bytes, below which raft.db is reported as not writable. Successful
+// writes are not enough evidence, because on a full disk bbolt can still write into free pages of the
+// file. If the node became a voter on the strength of such writes, a later write would fail.
 const minRoom = 1 << 20
 
-// Problem returns why the file cannot be written, or soon will not be, or "".
+// Problem describes why raft.db cannot be written, or soon will not be writable because the disk is
+// nearly full. It returns "" if there is no problem.
 func (s *Store) Problem() string {
 	err := s.health.checkWrites()
 	if room, ok := measureFreeSpace(s.path); err == nil && ok && room < minRoom {
@@ -100,15 +111,17 @@ func (s *Store) Problem() string {
 	} else if err == nil {
 		return ""
 	}
-	var cause *fs.PathError // the rest of the text names functions and pages
+
+	// Report only the underlying cause. The rest of the message lists internal functions and pages.
+	var cause *fs.PathError
 	if errors.As(err, &cause) {
 		err = cause.Err
 	}
 	return fmt.Sprintf("%s: %v", s.path, err)
 }
 
-// measureFreeSpace returns how many bytes this process can still write to the file system of a
-// file.
+// measureFreeSpace returns how many bytes this process can still write to the file system that contains
+// path. ok is false if that is unknown.
 func measureFreeSpace(path string) (bytes uint64, ok bool) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil || st.Blocks == 0 {

@@ -9,16 +9,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader steps down, and a candidate gives up, when one server answers with a higher term.
-// An honest voter may be ahead after it was cut off, and would never follow again without
-// that. So this leader takes the higher term over, and is elected again at once. Each voter
-// can cause that once, and then only after pauses that grow.
+// This file handles responses that claim a higher term. In raft, a single such response makes a leader
+// step down and a candidate abandon its election. The response cannot simply be ignored: an honest
+// voter may be ahead after a network partition, and would then never follow the leader again. So a
+// leader that still has a majority adopts the higher term and immediately runs for re-election. Each
+// voter can cause that once, and after that only with a growing back-off.
 
-// checkHigherTerm decides whether raft may see an answer with a higher term than that of the request. It
-// returns an error if not.
+// checkHigherTerm returns an error if a response from server id must be hidden from raft because of its
+// term. own is the term of the request, and said is the term of the response. A higher term is hidden
+// while a majority still follows this leader. Otherwise raft gets to see it, after a delay if
+// Rules.Majority applies and this leader is not transferring its leadership.
 func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 	if said <= own || !n.readRules().Majority || n.transferTarget.Load().Term == own {
-		return nil // the term of a transfer target is expected
+		return nil // during a leadership transfer, a higher term is expected
 	}
 	ctx, cancel := context.WithTimeout(n.transport.ctx, messageTimeout)
 	defer cancel()
@@ -27,9 +30,10 @@ func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 		return fmt.Errorf("%s claims term %d, and a majority follows this leader in term %d", id, said, own)
 	}
 
-	wait := n.cfg.Timing.Election / 2 // the other voters answer before
+	// Delay this response, so that raft sees the responses of the other voters first.
+	wait := n.cfg.Timing.Election / 2
 	if n.Campaigns() && n.Term() == own {
-		wait = voteWait * n.cfg.Timing.Election // they must store their votes first
+		wait = voteWait * n.cfg.Timing.Election // in an election, voters must first write their votes to disk
 	}
 	select {
 	case <-time.After(wait):
@@ -39,25 +43,30 @@ func (n *Node) checkHigherTerm(id raft.ServerID, own, said uint64) error {
 	}
 }
 
-// hasMajorityWithout reports whether a majority follows this leader without the given server.
-// Voters that store nothing do not count, because the leader cannot commit with them.
+// hasMajorityWithout reports whether a majority of the voters follows this leader in term, not counting
+// the server passed as without. Voters that cannot store entries are not counted either, because they
+// cannot help the leader to commit.
 func (n *Node) hasMajorityWithout(ctx context.Context, term uint64, without raft.ServerID) bool {
 	o := Office{term, n.cfg.ID}
 	stuck := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return !n.Stuck(id) })
 	return n.findSupport(ctx, o, [][]raft.ServerID{n.listVoters()}, map[raft.ServerID]bool{n.cfg.ID: true}, append(stuck, without)...)
 }
 
-// adoptTerm moves this leader to a higher term that a server claims, and has it elected again,
-// unless the server must wait. The message that raises the term gets no vote, because it says
-// that its log is empty.
+// adoptTerm raises this leader's term from own to said, the higher term that server id has claimed, and
+// then runs for re-election. It does nothing while that server is in a back-off period.
+//
+// The term is raised by passing raft a made-up vote request from the server. Raft does not grant that
+// vote, because the request claims an empty log.
 func (n *Node) adoptTerm(ctx context.Context, id raft.ServerID, own, said uint64) {
 	if !n.elections.TryAcquire(allElections) {
 		return // a message about another election is being handled
 	}
 	defer n.elections.Release(allElections)
+
 	if !n.Leads() || n.Term() != own || !n.claims.beginPause(id, time.Now()) {
 		return
 	}
+
 	n.cfg.Logger.Info("raft: a voter is in a later term, and this leader follows it there", "server", id, "term", said)
 	raise := raft.RequestVoteRequest{
 		RPCHeader:          raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)},
@@ -68,6 +77,7 @@ func (n *Node) adoptTerm(ctx context.Context, id raft.ServerID, own, said uint64
 		n.cfg.Logger.Warn("raft: the term was not raised", "error", err)
 		return
 	}
+
 	if err := n.Campaign(ctx); err != nil {
 		n.cfg.Logger.Warn("raft: no election after a later term", "error", err)
 	}

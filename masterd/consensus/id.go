@@ -10,8 +10,9 @@ import (
 	"rolekey/cluster"
 )
 
-// ServerID returns the name of a raft server: the node and its incarnation. So a node
-// that is admitted again is a new server, and never votes with its old log.
+// ServerID returns the raft server ID of a node, in the form UUID/INCARNATION. The incarnation
+// increases when a node is added to the cluster again, so raft treats such a node as a new server, and
+// it never votes with its old log.
 func ServerID(node cluster.NodeID, incarnation uint64) raft.ServerID {
 	return raft.ServerID(node.String() + "/" + strconv.FormatUint(incarnation, 10))
 }

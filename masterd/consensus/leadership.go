@@ -7,17 +7,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Office is the leadership of one server in one term.
+// Office identifies a leader and the raft term in which it leads. The same pair of server and term is
+// also used to record a vote and the target of a leadership transfer.
 type Office struct {
 	Term   uint64
 	Leader raft.ServerID
 }
 
-// Rules restrict which servers this node follows and elects. They apply from the feature level at
-// which all nodes implement them.
+// Rules are restrictions, in addition to raft's own, on which servers this node follows and votes for.
+// They are enabled once the cluster has the feature level at which all nodes implement them.
 type Rules struct {
-	Majority bool // it follows only a leader that a majority of the voters supports
-	Master   bool // while the master is there, it elects another server only if the master hands over
+	// Majority makes this node follow a leader only if a majority of the voters supports that leader.
+	Majority bool
+
+	// Master implements failover-by=master: while the master is available, this node votes for another
+	// server only if the master is transferring its leadership to that server.
+	Master bool
 }
 
 func (n *Node) readRules() Rules {
@@ -27,21 +32,23 @@ func (n *Node) readRules() Rules {
 	return Rules{}
 }
 
-// Keys under which raft stores its last vote. It writes the term first.
+// Keys under which raft stores its last vote in the stable store. Raft writes the term first, then the
+// server.
 const (
 	keyVoteTerm   = "LastVoteTerm"
 	keyVoteServer = "LastVoteCand"
 )
 
-// voteStore is a stable store that remembers for whom this node voted last.
+// voteStore wraps raft's stable store and observes the writes, in order to track which server this node
+// last voted for.
 type voteStore struct {
 	raft.StableStore
 	term   uint64
 	last   atomic.Pointer[Office]
-	stored func()       // is called after each write of a number
-	writes atomic.Int32 // that have not ended
+	stored func()       // called after each SetUint64
+	writes atomic.Int32 // number of writes in progress
 
-	raising chan struct{} // held while the current term is written
+	raising chan struct{} // lock that is held while the current term is written
 	current uint64        // the highest term that was written
 }
 
@@ -50,7 +57,7 @@ func newVoteStore(s raft.StableStore) *voteStore {
 	v.last.Store(new(Office))
 	term, err := s.GetUint64([]byte(keyVoteTerm))
 	if err != nil {
-		return v // it has never voted
+		return v // this node has never voted
 	}
 	if server, err := s.Get([]byte(keyVoteServer)); err == nil {
 		v.last.Store(&Office{term, raft.ServerID(server)})
@@ -58,12 +65,13 @@ func newVoteStore(s raft.StableStore) *voteStore {
 	return v
 }
 
-// SetUint64 implements raft.StableStore. It refuses to lower the current term, which a heartbeat could
-// still try in the moment in which this node becomes a candidate; see keepsTerm.
+// SetUint64 implements raft.StableStore. It refuses to lower the stored current term. Raft's heartbeat
+// handler could attempt that if it races with the start of an election on this node; see keepsTerm.
 func (v *voteStore) SetUint64(key []byte, n uint64) error {
 	defer v.stored()
 	v.writes.Add(1)
 	defer v.writes.Add(-1)
+
 	if string(key) == keyTerm {
 		v.raising <- struct{}{}
 		defer func() { <-v.raising }()
@@ -72,6 +80,7 @@ func (v *voteStore) SetUint64(key []byte, n uint64) error {
 		}
 		v.current = n
 	}
+
 	err := v.StableStore.SetUint64(key, n)
 	if string(key) == keyVoteTerm && err == nil {
 		v.term = n
@@ -90,6 +99,7 @@ func (v *voteStore) Set(key, value []byte) error {
 	return err
 }
 
-// isStoringOwnVote reports whether this node has begun an election, and may not have asked for the votes yet.
-// On a slow disk that lasts long enough for another voter to begin one, too, which would split the votes.
+// isStoringOwnVote reports whether this node has started an election but is still writing its term or
+// vote to disk, so that it may not have sent its vote requests yet. On a slow disk this lasts long
+// enough for another voter to start an election, too, which would split the votes.
 func (n *Node) isStoringOwnVote() bool { return n.Campaigns() && n.votes.writes.Load() > 0 }

@@ -17,19 +17,19 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Timing holds raft's time limits. They determine how soon a dead master is replaced, and
-// how long a healthy one may pause without losing its leadership.
+// Timing holds raft's timeouts. They determine how soon a dead master is replaced, and how long a
+// healthy master may stall without losing its leadership.
 type Timing struct {
-	Heartbeat   time.Duration // how long a follower hears nothing before it starts an election
+	Heartbeat   time.Duration // a follower starts an election after this time without a message
 	Election    time.Duration
 	LeaderLease time.Duration // a leader steps down after this time without a majority
-	Commit      time.Duration // how far a follower may be behind while the cluster is idle
-	Hung        time.Duration // a leader whose disk hangs for so long is replaced
+	Commit      time.Duration // how long an idle leader waits before it sends the commit index
+	Hung        time.Duration // a leader is replaced if its disk hangs for this long
 }
 
-// DefaultTiming keeps a master that is silent for up to two seconds because its
-// machine is busy. A killed master is replaced within one second (see watchLeader), and
-// one that lost power or network within two to seven.
+// DefaultTiming holds the default timeouts. They let a master on a busy machine be unresponsive for up
+// to two seconds without losing its leadership. A killed master is replaced within one second (see
+// watchLeader), and a master that has lost power or network within two to seven seconds.
 var DefaultTiming = Timing{
 	Heartbeat:   2 * time.Second,
 	Election:    2 * time.Second,
@@ -38,12 +38,13 @@ var DefaultTiming = Timing{
 	Hung:        5 * time.Second,
 }
 
-// outstanding limits the proposals that wait for their commit. Raft writes those that
-// wait for the disk together. It must stay below TrailingLogs; see hashicorp/raft#697.
+// outstanding is the maximum number of proposals that may be waiting for their commit at once. Raft
+// batches waiting proposals into one disk write. The value must stay below raft's TrailingLogs; see
+// hashicorp/raft#697.
 const outstanding = 64
 
-// logCache is the number of decrypted entries in memory, for sending them to the
-// followers.
+// logCache is the number of recent log entries that are cached in memory, decrypted, for replication to
+// the followers.
 const logCache = 128
 
 // Config configures a Node.
@@ -54,25 +55,28 @@ type Config struct {
 	Snapshots raft.SnapshotStore
 	Sender    Sender
 	Hooks     Hooks
-	Timing    Timing // zero: DefaultTiming
+	Timing    Timing // the zero value selects DefaultTiming
 	Logger    hclog.Logger
-	// Held is the hash of the newest map that this node holds. A majority has signed it, so all
-	// entries up to it are committed.
+
+	// Held is the hash of the newest signed map that this node has. A majority of the voters has signed
+	// that map, so the log is known to be committed up to the entry that contains it.
 	Held cluster.Digest
-	// Fatal is called when the node must not continue: after an unknown command, or if the
-	// leader's disk or a transfer of its leadership hangs. It must not block.
+
+	// Fatal is called when the node must not continue: if the log contains an unknown command, or if
+	// this node leads and its disk or a leadership transfer hangs. Fatal must not block.
 	Fatal func(error)
 }
 
-// Node is the raft server of this candidate. All methods may be called concurrently.
+// Node is the raft server that runs on this master candidate. All methods may be called concurrently.
 //
-// Raft assumes that all servers are honest, but root on one voter may be hostile. So Node checks
-// each message before raft sees it (handle.go): a leader needs the support of a majority
-// (support.go), committed entries cannot be replaced (committed.go), and no voter can use up the
-// terms (terms.go) or force elections without pause (elect.go).
+// Raft assumes that all servers are honest, but an attacker may have root access to one voter. So Node
+// checks each message before raft sees it (handle.go). A leader needs the support of a majority
+// (support.go), committed entries cannot be replaced (committed.go), and no voter can exhaust the term
+// numbers (terms.go) or force one election after another (elect.go).
 //
-// A leader whose own disk hangs must not stay, because nothing could be revoked (watchdog.go). If the
-// other voters' disks fail, it stays, because no successor could commit either.
+// A leader whose disk hangs is stopped (watchdog.go), because no access could be revoked while it
+// leads. If the other voters' disks fail instead, the leader stays, because no successor could commit
+// either.
 type Node struct {
 	cfg       Config
 	raft      *raft.Raft
@@ -80,43 +84,45 @@ type Node struct {
 	fsm       *fsm
 	history   *history
 	handing   atomic.Int32        // number of running leadership transfers
-	left      chan cluster.NodeID // nodes that closed a connection
-	lost      atomic.Value        // raft.ServerID: the leader that this node has found gone, or ""
-	elections *semaphore.Weighted // held while a message may begin a new term, see campaignAfter
-	floor     uint64              // how far the log was committed when this node started
+	left      chan cluster.NodeID // passes nodes whose connection has closed to watchLeader
+	lost      atomic.Value        // raft.ServerID of the leader if it was found to be gone, else ""
+	elections *semaphore.Weighted // held while handling a message that may start a term; see campaignAfter
+	floor     uint64              // the commit index that was known when this node started
 	began     time.Time
-	pacing    sync.Mutex // held while raft is set, or its timeouts are
+	pacing    sync.Mutex // guards setting the field raft and changing raft's timeouts
 
-	transferEnded atomic.Pointer[time.Time] // of the last transfer, until raft has accepted an entry again
+	// transferEnded is when the last leadership transfer finished. It is reset to nil once raft is seen
+	// to accept entries again; see isTransferHung.
+	transferEnded atomic.Pointer[time.Time]
 
-	kept    atomic.Uint64 // the commit index that this node has stored last
-	commits chan struct{} // more than that is committed
+	kept    atomic.Uint64 // the commit index that was last saved to disk
+	commits chan struct{} // wakes watchDisk when there is a new commit index to save
 
 	votes          *voteStore
-	followed       atomic.Pointer[Office] // the newest leader that this node has followed
-	before         Office                 // the same, before this node started
-	transferTarget atomic.Pointer[Office] // to whom this leader hands over, and the term that ends
-	asking         singleflight.Group     // questions about leaders
-	liars          *pauses                // servers that contradicted what is committed
-	claims         *pauses                // servers that ended a term
-	unsupported    *pauses                // leaders without a majority
-	absent         *pauses                // masters that do not answer
+	followed       atomic.Pointer[Office] // the most recent leader that this node has accepted
+	before         Office                 // the leader that storeLeader saved before this node restarted
+	transferTarget atomic.Pointer[Office] // target of this leader's transfer, and the term being given up
+	asking         singleflight.Group     // merges concurrent checks of whether a leader has a majority
+	liars          *pauses                // blocks servers that contradicted committed entries
+	claims         *pauses                // rate-limits servers that force a new term
+	unsupported    *pauses                // delays rechecking a leader that had no majority
+	absent         *pauses                // delays querying a master that was unreachable or could not write
 
-	refused    atomic.Pointer[refusal] // the last one, or nil
-	led        timestamp               // this node led, or heard from its leader
-	campaigned timestamp               // it stored a term or a vote for its own election
-	probes     atomic.Int32            // writes of the commit index that have not ended
+	refused    atomic.Pointer[refusal] // the last vote request that this node refused, or nil
+	led        timestamp               // when this node last led or received a message from its leader
+	campaigned timestamp               // when this node last stored a term or vote for its own election
+	probes     atomic.Int32            // number of storeCommitIndex writes in progress
 
 	proposing *semaphore.Weighted // limits concurrent proposals, see Propose
-	closing   atomic.Bool         // no more proposals are accepted
+	closing   atomic.Bool         // set by Close, so that new proposals are refused
 	watchdog  sync.WaitGroup
 	stop      context.CancelFunc
 }
 
-// New starts raft on the given stores. If the disk is full, it waits for room.
+// New starts raft on the stores in cfg. If the disk is full, New blocks until there is free space.
 func New(cfg Config) (*Node, error) { return Open(context.Background(), cfg) }
 
-// Open does the same, and waits for room only until ctx ends.
+// Open is like New, but stops waiting for free disk space when ctx is done.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Timing == (Timing{}) {
 		cfg.Timing = DefaultTiming
@@ -153,7 +159,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 
 	n.history = newHistory(logs, cfg.Snapshots)
-	if done, err := cfg.Stable.GetUint64(keyCommitted); err == nil { // the error is "not found"
+	// An error is taken to mean that no commit index has been stored yet.
+	if done, err := cfg.Stable.GetUint64(keyCommitted); err == nil {
 		n.floor = min(done, n.history.start.Index)
 	}
 	n.floor = n.history.findIndexOfMap(cfg.Held, n.floor)
@@ -176,11 +183,12 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// startRaft starts raft. If ctx ends first, raft continues without having stored its term, so it
-// must not send any message.
+// startRaft calls raft.NewRaft, which blocks until it has written the current term to disk. If ctx is
+// done first, that write is abandoned and startRaft returns an error. It then also closes the
+// transport, because raft must not send messages without having stored its term.
 func (n *Node) startRaft(ctx context.Context, logs raft.LogStore) (*raft.Raft, error) {
 	started := context.AfterFunc(ctx, func() {
-		_ = n.transport.Close() // only cancels
+		_ = n.transport.Close() // cannot fail; it only cancels a context
 		n.stop()
 	})
 	r, err := raft.NewRaft(raftConfig(n.cfg), n.fsm, logs, n.votes, n.cfg.Snapshots, n.transport)
@@ -193,15 +201,18 @@ func (n *Node) startRaft(ctx context.Context, logs raft.LogStore) (*raft.Raft, e
 func raftConfig(cfg Config) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = cfg.ID
+
 	c.HeartbeatTimeout = cfg.Timing.Heartbeat
 	c.ElectionTimeout = cfg.Timing.Election
 	c.LeaderLeaseTimeout = cfg.Timing.LeaderLease
 	c.CommitTimeout = cfg.Timing.Commit
+
 	c.MaxAppendEntries = 16
 	c.TrailingLogs = 256
 	c.SnapshotThreshold = 512
 	c.SnapshotInterval = 2 * time.Minute
-	c.ShutdownOnRemove = false // the candidate map decides who takes part
+
+	c.ShutdownOnRemove = false // the candidate map, not raft, decides whether this node runs raft
 	c.NoLegacyTelemetry = true
 	c.Logger = cfg.Logger
 	return c
@@ -210,27 +221,33 @@ func raftConfig(cfg Config) *raft.Config {
 // Close stops raft. The log stays on disk.
 func (n *Node) Close() error {
 	n.stop()
-	_ = n.transport.Close() // only cancels
+	_ = n.transport.Close() // cannot fail; it only cancels a context
+
 	end := time.Now().Add(settleLimit)
 	n.drainProposals(end)
 	n.awaitApplied(end)
+
 	err := n.awaitFuture(context.Background(), n.raft.Shutdown())
 	n.watchdog.Wait()
+
 	ctx, cancel := context.WithTimeout(context.Background(), settleLimit)
 	defer cancel()
 	if n.findCommitIndex() != n.floor {
-		_ = n.storeCommitIndex(ctx) // without it, the next run knows less of what is committed
+		// This is best effort. If it fails, the next run starts with a lower known commit index.
+		_ = n.storeCommitIndex(ctx)
 	}
 	return err
 }
 
-// How long Close waits for entries that are being committed or applied.
+// settleLimit is how long Close waits for entries that are being committed or applied. settlePause is
+// the polling interval of that wait.
 const (
 	settleLimit = 200 * time.Millisecond
 	settlePause = time.Millisecond
 )
 
-// drainProposals refuses new proposals, and waits for the results of the running ones.
+// drainProposals makes Propose refuse new proposals, and waits for the running ones to finish, at most
+// until the deadline end.
 func (n *Node) drainProposals(end time.Time) {
 	n.closing.Store(true)
 	ctx, cancel := context.WithDeadline(context.Background(), end)
@@ -240,10 +257,12 @@ func (n *Node) drainProposals(end time.Time) {
 	}
 }
 
-// awaitApplied waits until all committed entries are applied. Otherwise raft would never answer
-// callers that wait for these entries when it shuts down. It does not wait for commits on
-// a follower, which learns of none after its transport has closed; the wait would only
-// delay the destruction of its keys.
+// awaitApplied waits until all committed entries are applied, at most until the deadline end. If raft
+// shut down earlier, it would never answer the callers that wait for these entries.
+//
+// On a leader, awaitApplied also waits for pending entries to be committed. A follower cannot learn of
+// commits once its transport is closed, so waiting for them would only delay the destruction of its
+// keys.
 func (n *Node) awaitApplied(end time.Time) {
 	// why-sleep: raft has no event for an applied entry.
 	for ; time.Now().Before(end); time.Sleep(settlePause) {
@@ -255,7 +274,7 @@ func (n *Node) awaitApplied(end time.Time) {
 	}
 }
 
-// ID returns the name of this server.
+// ID returns this node's raft server ID.
 func (n *Node) ID() raft.ServerID { return n.cfg.ID }
 
 // State returns the state after the last entry that this node has applied.
@@ -279,18 +298,19 @@ func (n *Node) Leader() raft.ServerID {
 	return id
 }
 
-// Leadership delivers true when this node becomes leader and false when it
-// stops; only the newest value is kept.
+// Leadership returns a channel that receives true when this node becomes leader, and false when it
+// loses the leadership. Only the most recent value is buffered.
 func (n *Node) Leadership() <-chan bool { return n.raft.LeaderCh() }
 
-// Propose commits a command that is derived from the newest state, and returns when this
-// node has applied it. Only the leader can do that.
+// Propose builds a command from kind, body and the current state, commits it to the log, and returns
+// once this node has applied it. It works only on the leader.
 //
-// A command that may change the map must be the only one in progress, because the map is
-// derived from the state after all earlier commands. Commands about jobs do not change
-// the map, and do not depend on each other, so many of them may be in progress. Every
-// replica decides in the same way whether a command is valid when it applies the command.
-// The check in Propose only keeps useless commands out of the log.
+// A command that may change the map runs exclusively, because its map is derived from the state after
+// all earlier commands. Commands about jobs neither change the map nor depend on each other, so many of
+// them may be in progress at once.
+//
+// Every replica validates a command, in the same way, when it applies the command. Propose validates it
+// beforehand only to keep invalid commands out of the log.
 func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, error) {
 	share := int64(outstanding)
 	if state.AboutJobs(kind) {
@@ -321,8 +341,8 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 	return result, nil
 }
 
-// encodeCommand returns a command as an entry of the log. It fails if the newest state refuses the
-// command, and while this node closes.
+// encodeCommand builds a command and encodes it as the data of a log entry. It returns an error if the
+// command is invalid in the current state, or if this node is shutting down.
 func (n *Node) encodeCommand(kind string, body any, meta state.Meta) ([]byte, error) {
 	if n.closing.Load() {
 		return nil, addErrorCode("commit "+kind, raft.ErrRaftShutdown)
@@ -344,11 +364,12 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return addErrorCode("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.findEnqueueLimit())))
 }
 
-// Kick adds an empty entry to the log, with which the followers learn of the newest commit.
-// It does not wait.
+// Kick appends an empty entry to the log, so that raft sends the followers the current commit index
+// along with it. Kick does not wait for the entry to be committed.
 func (n *Node) Kick() { n.raft.Barrier(n.findEnqueueLimit()) }
 
-// VerifyLeader asks a majority whether this node still leads.
+// VerifyLeader returns an error unless a majority of the voters confirms that this node is still the
+// leader.
 func (n *Node) VerifyLeader(ctx context.Context) error {
 	return addErrorCode("verify leadership", n.awaitFuture(ctx, n.raft.VerifyLeader()))
 }

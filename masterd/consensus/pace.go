@@ -7,20 +7,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A slow disk must make a slow cluster, not one without a master. So each time limit that includes writes
-// grows by the time that they take on this node, which stands for the other voters, too. The time after
-// which a silent leader counts as gone includes no write, and does not grow.
+// This file adapts raft's timeouts to the speed of the disk. Slow disks may slow the cluster down, but
+// must not leave it without a master. So each timeout that covers disk writes is extended by the time
+// that these writes take on this node, which serves as an estimate for the other voters, too. The
+// timeout for detecting an unresponsive leader covers no write, and is not extended.
 
-// The numbers of writes, one after the other, that the limits allow for.
+// The numbers of sequential disk writes for which the timeouts of a message and of an election leave
+// time.
 const (
-	writesPerMessage  = 4 // the entries, and what the follower writes beside them
-	writesPerElection = 8 // term, term of the vote and vote, on the candidate and then on the voter
+	writesPerMessage = 4 // covers the log entries and the follower's other writes
+
+	// An election writes the current term, the term of the vote and the vote itself, first on the
+	// candidate and then on the voter.
+	writesPerElection = 8
 )
 
-// maxElectionGrowth keeps two elections within a minute.
+// maxElectionGrowth is the most that a slow disk can add to the election timeout. It is chosen so that
+// two elections still fit into a minute.
 const maxElectionGrowth = 12 * time.Second
 
-// readActivity returns zero for a store in memory.
+// readActivity returns the timing of the stable store's recent disk writes. It returns the zero value
+// for an in-memory store.
 func (n *Node) readActivity() diskActivity {
 	if s, ok := n.cfg.Stable.(*Store); ok {
 		return s.health.readActivity()
@@ -28,10 +35,12 @@ func (n *Node) readActivity() diskActivity {
 	return diskActivity{}
 }
 
-// allowForWrites returns the time that the writes of one message take.
+// allowForWrites returns the extra time to allow for the disk writes that one raft message causes. The
+// estimate is based on this node's last write.
 func (n *Node) allowForWrites() time.Duration { return writesPerMessage * n.readActivity().write }
 
-// Timing returns raft's time limits. Election and Commit are longer while this node's disk is slow.
+// Timing returns raft's current timeouts. Election and Commit are longer than configured while this
+// node's disk is slow.
 func (n *Node) Timing() Timing {
 	t := n.cfg.Timing
 	t.Election += min(writesPerElection*n.readActivity().write, maxElectionGrowth)
@@ -39,16 +48,18 @@ func (n *Node) Timing() Timing {
 	return t
 }
 
-// findEnqueueLimit returns how long a caller waits until raft's main loop, which also writes, takes a request.
+// findEnqueueLimit returns the timeout for handing a request to raft's main loop. It includes time for
+// disk writes, because the loop may be busy writing.
 func (n *Node) findEnqueueLimit() time.Duration { return n.cfg.Timing.Hung + n.allowForWrites() }
 
-// calmness is the factor by which a leader sends fewer heartbeats than raft does by
-// default, which is ten in the time that a follower waits. Followers also hear from the
-// leader when it replicates, which happens several times in that time.
+// calmness is the factor by which a leader reduces its heartbeat rate from raft's default of ten
+// heartbeats per heartbeat timeout. Fewer are enough, because followers also receive several
+// replication messages in that time.
 const calmness = 2
 
-// adjustTimeouts gives raft the present Timing, and makes it send fewer heartbeats while this node leads.
-// It may be called while raft starts.
+// adjustTimeouts reconfigures raft with the timeouts that Timing currently returns. While this node
+// leads, it also lowers the heartbeat rate. It is safe to call while raft is still starting, and then
+// does nothing.
 func (n *Node) adjustTimeouts() {
 	n.pacing.Lock()
 	defer n.pacing.Unlock()
@@ -61,7 +72,8 @@ func (n *Node) adjustTimeouts() {
 		times = calmness
 	}
 
-	// Raft applies the timeout to the next election. If elections fail, a voter's disk may be slower than this one.
+	// If elections are failing, another voter's disk may be slower than this node's, so lengthen the
+	// election timeout. Raft applies the new value to the next election.
 	hasCampaigned := n.Campaigns() && n.campaigned.measureAge() < n.measureSilence()
 	if hasCampaigned || n.measureLeaderless() > leaderWait*n.cfg.Timing.Election {
 		t.Election = max(t.Election, (1+voteWait)*n.cfg.Timing.Election)
@@ -78,7 +90,9 @@ func (n *Node) adjustTimeouts() {
 	}
 }
 
-// noteVoteWrite is called when raft has stored a term, which it also does while it starts.
+// noteVoteWrite is called each time raft has stored a term, including during raft's startup, when
+// n.raft is still nil. It records the time if this node is running for election, and adapts the
+// timeouts to the duration of the write.
 func (n *Node) noteVoteWrite() {
 	n.pacing.Lock()
 	if n.raft != nil && n.Campaigns() {
@@ -89,8 +103,9 @@ func (n *Node) noteVoteWrite() {
 	n.adjustTimeouts()
 }
 
-// restoreTimeouts ends a leader's longer timeouts as soon as it steps down, because they would delay the
-// next election. It runs until ctx ends, and never waits for the disk.
+// restoreTimeouts resets raft's timeouts as soon as this node stops leading. A leader uses longer
+// timeouts in order to send fewer heartbeats, and these would delay the next election. restoreTimeouts
+// runs until ctx is done, and never waits for the disk.
 func (n *Node) restoreTimeouts(ctx context.Context) {
 	roles := make(chan raft.Observation, 1)
 	n.raft.RegisterObserver(raft.NewObserver(roles, false, isRoleChange))
@@ -106,12 +121,13 @@ func (n *Node) restoreTimeouts(ctx context.Context) {
 	}
 }
 
-// measureDisk writes once, unless a recent write has shown how fast the disk is. An idle follower
-// writes nothing, and would begin an election with outdated limits.
+// measureDisk times one write in the background and adjusts raft's timeouts to it, unless there has
+// been a recent write. An idle follower writes nothing, so it would otherwise start an election with
+// timeouts based on an outdated disk speed.
 func (n *Node) measureDisk(ctx context.Context) {
 	if a := n.readActivity(); !a.isWriting && a.silence > n.cfg.Timing.Hung {
 		n.watchdog.Go(func() {
-			_ = n.storeCommitIndex(ctx) // only its duration matters
+			_ = n.storeCommitIndex(ctx) // ignore the error; the write only measures the disk's speed
 			n.adjustTimeouts()
 		})
 	}

@@ -9,10 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pauses limits what single servers may do to the others. Each pause of a server is twice
-// as long as its last one.
+// pauses tracks an exponential back-off for each raft server, to limit how often one server can disrupt
+// the others. Each back-off period, called a pause, is twice as long as the server's previous one, up
+// to a maximum.
 type pauses struct {
-	first, most time.Duration // the shortest and the longest pause
+	first, most time.Duration // durations of the first and of the longest back-off period
 
 	mu   sync.Mutex
 	last map[raft.ServerID]pause
@@ -23,7 +24,8 @@ type pause struct {
 	took time.Duration
 }
 
-// isRunning reports whether the pause has neither ended nor lasted for limit.
+// isRunning reports whether the pause is still in effect at the time now, if its duration is capped at
+// limit.
 func (p pause) isRunning(now time.Time, limit time.Duration) bool {
 	return now.Before(p.end.Add(min(0, limit-p.took)))
 }
@@ -32,25 +34,27 @@ func newPauses(first, most time.Duration) *pauses {
 	return &pauses{first: first, most: most, last: map[raft.ServerID]pause{}}
 }
 
-// isPaused reports whether a pause of the server has not ended yet.
+// isPaused reports whether server id is in a back-off period at the time now.
 func (p *pauses) isPaused(id raft.ServerID, now time.Time) bool {
 	return p.isPausedWithin(id, now, p.most)
 }
 
-// isPausedWithin is like isPaused, but ignores a pause that has lasted for limit.
+// isPausedWithin is like isPaused, but caps the duration of the back-off period at limit.
 func (p *pauses) isPausedWithin(id raft.ServerID, now time.Time, limit time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.last[id].isRunning(now, limit)
 }
 
-// beginPause starts a pause, unless one is running, and reports whether it did. A server that
-// had none for the longest pause starts again with the shortest.
+// beginPause starts the next back-off period for server id and returns true, or returns false if a
+// period is still running. If the previous period ended more than p.most ago, the back-off restarts at
+// p.first.
 func (p *pauses) beginPause(id raft.ServerID, now time.Time) bool {
 	return p.beginPauseAfter(id, now, p.most)
 }
 
-// beginPauseAfter is like beginPause, but replaces a pause that has lasted for limit with the next longer one.
+// beginPauseAfter is like beginPause, but treats a back-off period that has already lasted for limit as
+// over, and replaces it with the next longer one.
 func (p *pauses) beginPauseAfter(id raft.ServerID, now time.Time, limit time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,19 +70,21 @@ func (p *pauses) beginPauseAfter(id raft.ServerID, now time.Time, limit time.Dur
 	return true
 }
 
-// resetPause ends the pause of a server, and the next one is the shortest again.
+// resetPause clears the back-off of server id. Any running period ends, and the next one has the
+// shortest duration again.
 func (p *pauses) resetPause(id raft.ServerID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.last, id)
 }
 
-// timestamp is when something happened last. It may be used concurrently.
+// timestamp records when an event last happened. It is safe for concurrent use.
 type timestamp struct{ at atomic.Pointer[time.Time] }
 
 func (t *timestamp) setNow() { t.at.Store(new(time.Now())) }
 
-// measureAge returns the longest possible duration if it has never happened.
+// measureAge returns the time since the last call of setNow, or the maximum duration if setNow was
+// never called.
 func (t *timestamp) measureAge() time.Duration {
 	if at := t.at.Load(); at != nil {
 		return time.Since(*at)

@@ -13,16 +13,16 @@ import (
 	"rolekey/seal"
 )
 
-// Position tells how far this node's raft state reaches. If other nodes have seen a later
-// position of this node, its disk was restored from an old copy.
+// Position describes how far the raft state on this node's disk has advanced. If other nodes have seen
+// this node at a later position, its disk was restored from an old copy.
 type Position struct {
 	Term                        uint64 // the newest term this node took part in
-	FirstIndex, LastIndex       uint64 // of the log; 0 if it is empty
-	LastTerm                    uint64 // of the newest log entry
-	SnapshotIndex, SnapshotTerm uint64 // of the newest snapshot; 0 without one
+	FirstIndex, LastIndex       uint64 // index range of the log; both 0 if the log is empty
+	LastTerm                    uint64 // term of the newest log entry
+	SnapshotIndex, SnapshotTerm uint64 // position of the newest snapshot; both 0 if there is none
 
-	// Changed is the time of the last change after the snapshot that somebody asked for, or zero. Only
-	// Replay sets it.
+	// Changed is the time of the last requested change in the log after the snapshot, ignoring the
+	// cluster's routine commands. It is zero if there is no such change. Only Replay sets it.
 	Changed time.Time
 }
 
@@ -47,6 +47,7 @@ func readPosition(store *Store, snapshots *Snapshots) (p Position, err error) {
 	if p.Term, err = store.probeStable(); err != nil {
 		return p, err
 	}
+
 	metas, err := snapshots.List()
 	if err != nil {
 		return p, err
@@ -57,6 +58,7 @@ func readPosition(store *Store, snapshots *Snapshots) (p Position, err error) {
 			return p, err
 		}
 	}
+
 	return p, store.probeLog(&p)
 }
 
@@ -71,14 +73,15 @@ func (s *Store) probeStable() (term uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	if term, err = s.GetUint64([]byte("CurrentTerm")); errors.Is(err, errNotFound) {
 		return 0, nil
 	}
 	return term, err
 }
 
-// probeLog decrypts the newest entry and every entry after the snapshot. None of them may
-// be missing.
+// probeLog checks that the newest log entry and all entries after the snapshot exist and can be
+// decrypted. It fills in the fields of p that describe the log.
 func (s *Store) probeLog(p *Position) (err error) {
 	if p.FirstIndex, err = s.FirstIndex(); err != nil {
 		return err
@@ -86,6 +89,7 @@ func (s *Store) probeLog(p *Position) (err error) {
 	if p.LastIndex, err = s.LastIndex(); err != nil || p.LastIndex == 0 {
 		return err
 	}
+
 	var l raft.Log
 	for i := min(p.SnapshotIndex+1, p.LastIndex); i <= p.LastIndex; i++ {
 		if err := s.GetLog(i, &l); errors.Is(err, raft.ErrLogNotFound) {
@@ -98,7 +102,7 @@ func (s *Store) probeLog(p *Position) (err error) {
 	return nil
 }
 
-// verifySnapshot reads a whole snapshot, which verifies all of it.
+// verifySnapshot checks the integrity of a snapshot by decrypting all of it.
 func (s *Snapshots) verifySnapshot(id string) error {
 	_, r, err := s.Open(id)
 	if err != nil {
@@ -108,8 +112,8 @@ func (s *Snapshots) verifySnapshot(id string) error {
 	return errors.Join(err, r.Close())
 }
 
-// Audit decrypts every record and every snapshot, and counts them by the key that sealed
-// them. An old key that is not in the result is no longer needed.
+// Audit decrypts every record and every snapshot, and returns how many of them each data key has
+// encrypted. An old key that is missing from the result is not needed any more.
 //
 // Deprecated: Rolekey does not use it.
 func Audit(store *Store, snapshots *Snapshots) (map[seal.KeyID]int, error) {
@@ -133,6 +137,7 @@ func (s *Store) countKeyUses(counts map[seal.KeyID]int) error {
 		if err != nil {
 			return err
 		}
+
 		return tx.Bucket(bucketLog).ForEach(func(key, record []byte) error {
 			index, err := parseIndex(key)
 			if err == nil {
@@ -148,6 +153,7 @@ func (s *Snapshots) countKeyUses(counts map[seal.KeyID]int) error {
 	if err != nil {
 		return err
 	}
+
 	for _, n := range names {
 		if err := s.verifySnapshot(n.formatID()); err != nil {
 			return err
@@ -175,8 +181,8 @@ func (s *Snapshots) readHead(id string) (head []byte, err error) {
 	return head[:n], err
 }
 
-// countKeyUse adds one for the key that sealed a record. err is the error from decrypting the
-// record, which count returns.
+// countKeyUse increments the count of the data key that encrypted the record sealed. err is the
+// caller's error from reading the record; if it is not nil, countKeyUse just returns it.
 func countKeyUse(counts map[seal.KeyID]int, sealed []byte, err error) error {
 	if err != nil {
 		return err

@@ -8,22 +8,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// noteAnswer records the time of a server's last answer.
+// noteAnswer records that server id has just answered this leader.
 func (t *Transport) noteAnswer(id raft.ServerID) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
 	t.answered[id] = time.Now()
 }
 
-// measureQuorumAge returns how long ago a majority of the voters answered this leader. The leader
-// loses its leadership when this reaches Timing.LeaderLease.
+// measureQuorumAge returns the time since this leader last had responses from a majority of the voters,
+// or 0 if this node does not lead. The leader steps down when this time reaches Timing.LeaderLease.
 func (n *Node) measureQuorumAge() time.Duration {
 	servers, err := n.Servers()
 	if err != nil || !n.Leads() {
 		return 0
 	}
+
 	n.transport.matchMu.Lock()
 	defer n.transport.matchMu.Unlock()
+
 	var ages []time.Duration
 	for _, s := range servers {
 		switch {
@@ -34,6 +36,7 @@ func (n *Node) measureQuorumAge() time.Duration {
 			ages = append(ages, time.Since(n.transport.answered[s.ID]))
 		}
 	}
+
 	if len(ages) == 0 {
 		return 0
 	}
@@ -41,16 +44,16 @@ func (n *Node) measureQuorumAge() time.Duration {
 	return ages[len(ages)/2]
 }
 
-// Pause and time limit of Calm.
+// The polling interval and the maximum waiting time of Calm.
 const (
 	calmPause = 20 * time.Millisecond
 	calmLimit = 10 * time.Second
 )
 
-// Calm waits while the voters answer late, which happens when the machines are busy. Call
-// it before each piece of work that keeps nodes busy, so that the master does not lose
-// its leadership because of its own work. It gives up after calmLimit, because then the delay
-// has another cause.
+// Calm blocks while the voters are slow to answer this leader, which happens when their machines are
+// busy. Call it before each piece of work that puts load on the nodes, so that the master's own work
+// does not cost it the leadership. Calm gives up after calmLimit, assuming that such a long delay has
+// another cause.
 func (n *Node) Calm(ctx context.Context) {
 	for end := time.Now().Add(calmLimit); n.measureQuorumAge() > n.cfg.Timing.LeaderLease/3 && time.Now().Before(end); {
 		select {

@@ -8,7 +8,7 @@ import (
 	"rolekey/masterd/internal/votes"
 )
 
-// refusal is a vote request that this node did not pass to raft.
+// refusal records a vote request that this node refused without passing it to raft.
 type refusal struct {
 	from raft.ServerID
 	why  votes.Refusal
@@ -19,8 +19,9 @@ func (n *Node) noteRefusal(from raft.ServerID, why votes.Refusal) {
 	n.refused.Store(&refusal{from, why, time.Now()})
 }
 
-// VoteRefusal returns why this voter has recently refused a vote. It returns "" if it has had a leader or
-// voted since then, or knows that the cause has ended.
+// VoteRefusal returns the reason why this node recently refused a vote request. It returns "" if there
+// was no recent refusal, if the node has had a leader or has voted since then, or if the reason has
+// ceased to apply.
 func (n *Node) VoteRefusal() votes.Refusal {
 	r := n.refused.Load()
 	longestElection := 2 * (n.cfg.Timing.Election + maxElectionGrowth)

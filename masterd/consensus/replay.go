@@ -10,9 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Replay returns the state after the snapshot and the whole log on disk, and how far they
-// reach. It also applies entries that may never have been committed, because that is
-// unknown when the majority is lost. Raft must not be running.
+// Replay rebuilds the state from the newest snapshot and all later log entries on disk, and returns it
+// with the position of that data. It also applies entries that may never have been committed, since
+// this cannot be determined once the majority of the voters is lost. Raft must not be running.
 func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 	p, err := Probe(store, snaps)
 	if err != nil {
@@ -38,7 +38,7 @@ func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 		}
 
 		var result state.Result
-		s, result = s.Apply(c, l.Index, l.Term) // a command that was refused then is refused again
+		s, result = s.Apply(c, l.Index, l.Term) // a command that was originally rejected is rejected again
 		if result.Err == nil && !isRoutine(c) {
 			p.Changed = c.Time
 		}
@@ -47,8 +47,9 @@ func Replay(store *Store, snaps *Snapshots) (*state.State, Position, error) {
 	return s, p, nil
 }
 
-// isRoutine reports whether a cluster stores such a command even if nobody changes anything. A reverted
-// disk collects these commands, too, so their times would make it look recent.
+// isRoutine reports whether c is a command that a cluster commits even when no user changes anything.
+// Replay ignores the times of such commands: a disk that was reverted to an old copy accumulates them,
+// too, so they would make its state look recent.
 func isRoutine(c state.Command) bool {
 	switch c.Kind {
 	case state.KindJobSubmit, state.KindJobUpdate, state.KindJobArchive, state.KindNodeCerts, state.KindHostKeysClaim,
@@ -63,11 +64,13 @@ func (s *Snapshots) newestState() (_ *state.State, err error) {
 	if err != nil || len(metas) == 0 {
 		return state.New(), err
 	}
+
 	_, r, err := s.Open(metas[0].ID)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
+
 	b, err := io.ReadAll(io.LimitReader(r, maxSnapshot+1))
 	if err != nil {
 		return nil, err

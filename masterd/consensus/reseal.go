@@ -15,15 +15,18 @@ import (
 	"rolekey/seal"
 )
 
-// resealBytes limits what one transaction seals again, because raft's writes wait for it.
+// resealBytes limits how many bytes one transaction re-encrypts, because raft's writes are blocked
+// during the transaction.
 const resealBytes = 256 << 10
 
 var errKeyChanged = errors.New("the data key has changed in the meantime")
 
-// Reseal seals all of raft's data with the active key of the keyring. Raft may be running.
-// After an error or a crash, some data is under the old keys, and Reseal can be called
-// again. The old keys must stay in the keyring until it has returned nil. Until they are
-// dropped, the keyring must not get another active key.
+// Reseal re-encrypts all of raft's data with the keyring's active key. Raft may be running meanwhile.
+// After an error or a crash, some data is still encrypted with the old keys, and Reseal can be called
+// again.
+//
+// The old keys must stay in the keyring until Reseal has returned nil, and the active key must not
+// change until the old keys have been dropped.
 func Reseal(ctx context.Context, store *Store, snapshots *Snapshots) error {
 	key := snapshots.activeKey()
 	err := snapshots.resealNewest(key)
@@ -35,6 +38,7 @@ func Reseal(ctx context.Context, store *Store, snapshots *Snapshots) error {
 	if err == nil {
 		err = store.wipeFreePages(ctx)
 	}
+
 	if err == nil && snapshots.activeKey() != key {
 		err = errKeyChanged
 	}
@@ -44,12 +48,14 @@ func Reseal(ctx context.Context, store *Store, snapshots *Snapshots) error {
 	return nil
 }
 
-// resealBucket seals the records of one bucket, in several transactions.
+// resealBucket re-encrypts the records in the named bucket that are not yet encrypted with key. It
+// splits the work into several transactions.
 func (s *Store) resealBucket(ctx context.Context, name []byte, key seal.KeyID) error {
 	for from := []byte{}; from != nil; {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+
 		err := s.runUpdate(func(tx *bolt.Tx) error {
 			old, next, err := listStaleRecords(tx.Bucket(name), from, key)
 			if err != nil {
@@ -65,8 +71,9 @@ func (s *Store) resealBucket(ctx context.Context, name []byte, key seal.KeyID) e
 	return nil
 }
 
-// listStaleRecords returns the keys of records that are sealed with another data key, up to
-// resealBytes. next is where to continue, or nil at the end.
+// listStaleRecords returns the database keys of the records in b that are not encrypted with the active
+// data key. It starts at the key from, and stops once these records add up to resealBytes. next is the
+// key at which to continue, or nil at the end of the bucket.
 func listStaleRecords(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]byte, next []byte, err error) {
 	size := 0
 	c := b.Cursor()
@@ -74,6 +81,7 @@ func listStaleRecords(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]b
 		if size >= resealBytes {
 			return old, bytes.Clone(key), nil
 		}
+
 		id, err := seal.KeyOf(record)
 		if err != nil {
 			return nil, nil, newDamageError(err, "record %x", key)
@@ -86,7 +94,8 @@ func listStaleRecords(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]b
 	return old, nil, nil
 }
 
-// resealRecords seals records with the active key.
+// resealRecords re-encrypts the records stored under keys with the active data key. name is the name of
+// the bucket b.
 func (s *Store) resealRecords(b *bolt.Bucket, name []byte, keys [][]byte) error {
 	for _, key := range keys {
 		purpose, index, err := findSealContext(name, key)
@@ -97,6 +106,7 @@ func (s *Store) resealRecords(b *bolt.Bucket, name []byte, keys [][]byte) error 
 		if err != nil {
 			return newDamageError(err, "%s %d", purpose, index)
 		}
+
 		if err := b.Put(key, s.sealer.Seal(purpose, index, plaintext)); err != nil {
 			return err
 		}
@@ -104,7 +114,8 @@ func (s *Store) resealRecords(b *bolt.Bucket, name []byte, keys [][]byte) error 
 	return nil
 }
 
-// findSealContext returns the purpose and the index of a record in raft.db.
+// findSealContext returns the purpose and index that must be passed to the Sealer to encrypt or decrypt
+// the record with the given bucket and key.
 func findSealContext(bucket, key []byte) (purpose string, index uint64, err error) {
 	if bytes.Equal(bucket, bucketStable) {
 		return purposeStable + string(key), 0, nil
@@ -115,9 +126,10 @@ func findSealContext(bucket, key []byte) (purpose string, index uint64, err erro
 
 func (s *Snapshots) activeKey() seal.KeyID { return s.keyring.Keys()[0].ID }
 
-// resealNewest copies the newest snapshot if it is sealed with another key, and removes all older
-// ones that are. It copies because raft refuses to take a snapshot after some changes of
-// its configuration.
+// resealNewest ensures that the snapshots on disk are encrypted with key. If the newest snapshot uses
+// another key, it is replaced with a re-encrypted copy. Older snapshots that use another key are
+// removed. The snapshot is copied because raft refuses to take a new one after some configuration
+// changes.
 func (s *Snapshots) resealNewest(key seal.KeyID) error {
 	s.mu.Lock()
 	names, err := s.listNames()
@@ -139,7 +151,7 @@ func (s *Snapshots) resealNewest(key seal.KeyID) error {
 			return err
 		}
 
-		// Nothing needs an older snapshot, so it goes even if it is damaged.
+		// A newer snapshot or a copy exists, so remove this one, even if it is damaged.
 		if err := atomicfile.Remove(s.buildPath(n.formatID())); err != nil {
 			return err
 		}
@@ -147,19 +159,21 @@ func (s *Snapshots) resealNewest(key seal.KeyID) error {
 	return nil
 }
 
-// isRemoved reports whether a snapshot that was listed is gone, because raft has taken newer ones.
+// isRemoved reports whether snapshot n has been removed since it was listed, which happens when raft
+// takes newer snapshots.
 func (s *Snapshots) isRemoved(n snapshotName) bool {
 	names, err := s.listNames()
 	return err == nil && len(names) > 0 && !slices.Contains(names, n)
 }
 
-// isSealedWith reports whether a snapshot and its metadata are sealed with the key.
+// isSealedWith reports whether both the content and the metadata of snapshot id are encrypted with key.
 func (s *Snapshots) isSealedWith(id string, key seal.KeyID) (bool, error) {
 	f, err := os.Open(s.buildPath(id))
 	if err != nil {
 		return false, err
 	}
 	defer f.Close()
+
 	meta, _, err := readFrame(f)
 	if err != nil {
 		return false, newDamageError(err, "snapshot %s", id)
@@ -168,6 +182,7 @@ func (s *Snapshots) isSealedWith(id string, key seal.KeyID) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	for _, part := range [][]byte{content, meta} {
 		if id, err := seal.KeyOf(part); err != nil || id != key {
 			return false, err
@@ -176,13 +191,15 @@ func (s *Snapshots) isSealedWith(id string, key seal.KeyID) (bool, error) {
 	return true, nil
 }
 
-// copySnapshot writes the same snapshot once more, with the active key. The copy is the newer one.
+// copySnapshot writes a copy of snapshot id that is encrypted with the active key. The copy sorts as
+// newer than the original.
 func (s *Snapshots) copySnapshot(id string) (err error) {
 	meta, content, err := s.Open(id)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, content.Close()) }()
+
 	sink, err := s.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
 	if err != nil {
 		return err

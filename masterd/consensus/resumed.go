@@ -10,9 +10,9 @@ import (
 // Mark is a position in the log.
 type Mark struct{ Index, Term uint64 }
 
-// history tells how much of the log the state machine has applied. When raft starts, it
-// restores only the snapshot. It applies the entries after it when a leader confirms that
-// they are committed.
+// history reads the stored log and snapshots to determine how much of the log the state machine has
+// applied. This matters after a restart: raft first restores only the snapshot, and applies the later
+// entries once a leader confirms that they are committed.
 type history struct {
 	logs      raft.LogStore
 	snapshots raft.SnapshotStore
@@ -45,8 +45,8 @@ func (h *history) findTerm(index uint64) uint64 {
 	return l.Term
 }
 
-// Resumed reports whether State contains everything that it contained before the last
-// restart.
+// Resumed reports whether this node has caught up after its last restart, so that State contains
+// everything that it contained before.
 func (n *Node) Resumed() bool {
 	h := n.history
 	if !h.resumed.Load() && n.Passed(h.start) {
@@ -58,21 +58,23 @@ func (n *Node) Resumed() bool {
 // End returns the position of the newest entry in the log, which may never be committed.
 func (n *Node) End() Mark { return n.history.findEnd() }
 
-// Passed reports whether State contains all committed entries up to a position. An
-// applied entry of a later term proves that entries missing before it were never
-// committed.
+// Passed reports whether State includes all committed entries up to position m. This is also true if
+// m.Index has not been reached but an entry of a later term has been applied, which proves that the
+// remaining entries up to m were never committed.
 func (n *Node) Passed(m Mark) bool {
 	at := n.raft.AppliedIndex()
 	return (at >= m.Index || n.history.findTerm(at) > m.Term) && n.hasApplied(at)
 }
 
-// hasApplied reports whether the state machine has applied all commands up to an entry. Raft
-// counts an entry as applied as soon as it is in the queue.
+// hasApplied reports whether the state machine has really applied all commands up to the index at.
+// Raft's AppliedIndex does not show this, because it already includes entries that are only queued for
+// the state machine.
 func (n *Node) hasApplied(at uint64) bool {
 	from := n.fsm.applied.Load()
 	if metas, err := n.history.snapshots.List(); err == nil && len(metas) > 0 && metas[0].Index <= at {
 		from = max(from, metas[0].Index)
 	}
+
 	for i := at; i > from; i-- {
 		var l raft.Log
 		if n.history.logs.GetLog(i, &l) != nil {

@@ -24,8 +24,8 @@ func (n *Node) Votes(id raft.ServerID) bool {
 	return err == nil && slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == id && s.Suffrage == raft.Voter })
 }
 
-// CaughtUp reports whether a server has confirmed nearly all of the log to this leader.
-// Its vote then delays no commit.
+// CaughtUp reports whether server id has confirmed to this leader that it has stored all but the last
+// few log entries. Such a server can be made a voter without delaying commits.
 func (n *Node) CaughtUp(id raft.ServerID) bool {
 	const nearly = 4
 	index, ok := n.transport.findMatchIndex(id, n.Term())
@@ -38,12 +38,13 @@ func (n *Node) AddNonvoter(ctx context.Context, id raft.ServerID) error {
 	return addErrorCode("add raft non-voter", n.awaitFuture(ctx, n.raft.AddNonvoter(id, raft.ServerAddress(id), 0, n.findEnqueueLimit())))
 }
 
-// AddVoter gives a server a vote at once. The server must have caught up.
+// AddVoter makes server id a voter immediately. The server must already have caught up with the log;
+// see CaughtUp.
 func (n *Node) AddVoter(ctx context.Context, id raft.ServerID) error {
 	return addErrorCode("add raft voter", n.awaitFuture(ctx, n.raft.AddVoter(id, raft.ServerAddress(id), 0, n.findEnqueueLimit())))
 }
 
-// DemoteVoter removes the vote of a server.
+// DemoteVoter turns server id into a non-voter.
 func (n *Node) DemoteVoter(ctx context.Context, id raft.ServerID) error {
 	return addErrorCode("demote raft voter", n.awaitFuture(ctx, n.raft.DemoteVoter(id, 0, n.findEnqueueLimit())))
 }

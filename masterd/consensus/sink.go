@@ -12,7 +12,7 @@ import (
 	"rolekey/seal"
 )
 
-// sink writes one snapshot under a temporary name.
+// sink implements raft.SnapshotSink. It writes one snapshot to a temporary file, which Close renames.
 type sink struct {
 	store  *Snapshots
 	meta   raft.SnapshotMeta
@@ -30,6 +30,7 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64,
 	if version != raft.SnapshotVersionMax {
 		return nil, fmt.Errorf("create snapshot: version %d is not supported", version)
 	}
+
 	id := snapshotName{term, index, s.nextMillis()}.formatID()
 	k := &sink{store: s, temp: atomicfile.TempName(s.buildPath(id)), meta: raft.SnapshotMeta{
 		Version:            version,
@@ -39,14 +40,16 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64,
 		Configuration:      configuration.Clone(),
 		ConfigurationIndex: configurationIndex,
 	}, key: s.activeKey()}
+
 	if err := k.beginFile(); err != nil {
 		return nil, fmt.Errorf("create snapshot %s: %w", id, err)
 	}
 	return k, nil
 }
 
-// nextMillis returns the current time, or a later one. Of two snapshots at one index the
-// later one must come first in the order, even if the clock was set back.
+// nextMillis returns the timestamp for the name of a new snapshot, in Unix milliseconds. The result is
+// strictly increasing, even if the clock is set back, because the timestamp decides which of two
+// snapshots at the same index is newer.
 func (s *Snapshots) nextMillis() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,17 +80,19 @@ func (k *sink) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Close implements raft.SnapshotSink. When it returns, the snapshot is on disk under its
-// final name. After an error nothing is left of it, unless only the last sync of the
-// folder or the removal of older snapshots failed.
+// Close implements raft.SnapshotSink. On success, the snapshot is on disk under its final name. On an
+// error the snapshot is discarded, unless what failed was only the final sync of the directory or the
+// removal of older snapshots.
 func (k *sink) Close() error {
 	if k.done {
 		return nil
 	}
+
 	if err := k.publishFile(); err != nil {
 		return fmt.Errorf("write snapshot %s: %w", k.meta.ID, errors.Join(err, k.Cancel()))
 	}
 	k.done = true
+
 	if err := atomicfile.SyncDir(k.store.dir); err != nil {
 		return fmt.Errorf("write snapshot %s: %w", k.meta.ID, err)
 	}
@@ -97,11 +102,13 @@ func (k *sink) Close() error {
 	return nil
 }
 
-// publishFile completes the file and renames it.
+// publishFile appends the encrypted metadata to the snapshot file, syncs the file, and renames it to
+// its final name.
 func (k *sink) publishFile() error {
 	if err := k.stream.Close(); err != nil {
 		return err
 	}
+
 	record := k.store.keyring.Seal(purposeMeta+k.meta.ID, k.meta.Index, encodeMeta(&k.meta))
 	if len(record) > maxMeta || len(k.meta.Configuration.Servers) > maxServers {
 		return fmt.Errorf("metadata: %w", seal.ErrTooLarge)
@@ -109,15 +116,16 @@ func (k *sink) publishFile() error {
 	if _, err := k.file.Write(binary.BigEndian.AppendUint32(record, uint32(len(record)))); err != nil {
 		return err
 	}
+
 	if err := errors.Join(k.file.Sync(), k.file.Close()); err != nil {
 		return err
 	}
 	return k.renameFile()
 }
 
-// renameFile gives the snapshot its name, unless the data key has changed while it was written.
-// Reseal takes the same lock. So it sees the snapshot, or the snapshot fails here, and raft
-// takes another one.
+// renameFile renames the snapshot file to its final name. It fails if the active data key has changed
+// while the snapshot was being written, and raft then takes another snapshot. Reseal lists the
+// snapshots under the same lock, so it cannot miss one that is encrypted with an old key.
 func (k *sink) renameFile() error {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()

@@ -22,9 +22,9 @@ import (
 
 // SnapshotsConfig configures Snapshots.
 type SnapshotsConfig struct {
-	Dir     string           // the folder snapshots/; created if missing
+	Dir     string           // the snapshot directory; created if missing
 	Keyring *seal.Keyring    // encrypts the snapshots
-	Now     func() time.Time // for their names; default time.Now
+	Now     func() time.Time // clock for the timestamps in file names; defaults to time.Now
 }
 
 const (
@@ -33,27 +33,28 @@ const (
 	purposeSnapshot = "raft-snapshot/"
 	purposeMeta     = "raft-snapshot-meta/"
 
-	// retained is the number of snapshots to keep. A leader may still be sending the older
-	// one.
+	// retained is the number of snapshots to keep. The previous snapshot is kept because a leader may
+	// still be sending it to a follower.
 	retained = 2
 
 	// maxMeta limits the size of a snapshot's metadata record.
 	maxMeta = 1 << 20
 )
 
-// Snapshots is raft's SnapshotStore. It has one sealed file for each snapshot.
+// Snapshots implements raft.SnapshotStore. It stores each snapshot in one encrypted file.
 type Snapshots struct {
 	dir     string
 	keyring *seal.Keyring
 	now     func() time.Time
 
-	mu   sync.Mutex // also held while a snapshot gets its name
-	last int64      // milliseconds in the newest name, so that names never repeat
+	mu   sync.Mutex // guards last; also held while a finished snapshot is renamed
+	last int64      // highest timestamp used in a file name, so that names never repeat
 }
 
 var _ raft.SnapshotStore = (*Snapshots)(nil)
 
-// OpenSnapshots opens the folder and removes temporary files of a crash.
+// OpenSnapshots opens the snapshot store in cfg.Dir, and removes any temporary files that a crash has
+// left behind.
 func OpenSnapshots(cfg SnapshotsConfig) (*Snapshots, error) {
 	if cfg.Keyring == nil || cfg.Dir == "" {
 		return nil, errors.New("open snapshots: directory and keyring must be set")
@@ -77,9 +78,11 @@ func (s *Snapshots) prepareFolder() error {
 	case !errors.Is(err, fs.ErrExist):
 		return err
 	}
+
 	if err := atomicfile.RemoveTemp(s.dir); err != nil {
 		return err
 	}
+
 	names, err := s.listNames()
 	for _, n := range names {
 		s.last = max(s.last, n.millis)
@@ -87,8 +90,8 @@ func (s *Snapshots) prepareFolder() error {
 	return err
 }
 
-// snapshotName holds the values in the name of a snapshot file. The names determine the
-// order, and the seal proves that they are right.
+// snapshotName holds the parts of a snapshot's file name, by which snapshots are sorted. The name is
+// authenticated along with the content, so a renamed file cannot be decrypted.
 type snapshotName struct {
 	term, index uint64
 	millis      int64
@@ -108,13 +111,14 @@ func compareNewestFirst(a, b snapshotName) int {
 
 func (s *Snapshots) buildPath(id string) string { return filepath.Join(s.dir, id+snapshotSuffix) }
 
-// listNames returns the existing snapshots, the newest first. It ignores other files in the
-// folder.
+// listNames returns the names of the existing snapshots, newest first. It ignores other files in the
+// directory.
 func (s *Snapshots) listNames() ([]snapshotName, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return nil, err
 	}
+
 	var names []snapshotName
 	for _, e := range entries {
 		id, ok := strings.CutSuffix(e.Name(), snapshotSuffix)
@@ -122,6 +126,7 @@ func (s *Snapshots) listNames() ([]snapshotName, error) {
 			names = append(names, n)
 		}
 	}
+
 	slices.SortFunc(names, compareNewestFirst)
 	return names, nil
 }
@@ -134,11 +139,12 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
+
 	var metas []*raft.SnapshotMeta
 	for _, n := range names[:min(len(names), retained)] {
 		meta, r, err := s.Open(n.formatID())
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed just now, because there is a newer one
+			continue // a newer snapshot has replaced this one since it was listed
 		}
 		if err != nil {
 			return nil, err
@@ -158,10 +164,12 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if !ok {
 		return nil, nil, fmt.Errorf("open snapshot %q: not an ID of this store", id)
 	}
+
 	f, err := os.Open(s.buildPath(id))
 	if err != nil {
 		return nil, nil, fmt.Errorf("open snapshot: %w", err)
 	}
+
 	meta, r, err := s.readSnapshot(f, name)
 	if err != nil {
 		return nil, nil, errors.Join(newDamageError(err, "snapshot %s", id), f.Close())
@@ -175,6 +183,7 @@ func (s *Snapshots) readSnapshot(f *os.File, name snapshotName) (*raft.SnapshotM
 	if err != nil {
 		return nil, nil, err
 	}
+
 	plaintext, err := s.keyring.Open(purposeMeta+name.formatID(), name.index, record)
 	if err != nil {
 		return nil, nil, err
@@ -183,12 +192,14 @@ func (s *Snapshots) readSnapshot(f *os.File, name snapshotName) (*raft.SnapshotM
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if meta.Index != name.index || meta.Term != name.term {
 		return nil, nil, errMalformed
 	}
 	if want := seal.StreamSize(meta.Size); streamSize != want {
 		return nil, nil, fmt.Errorf("%d bytes of content, want %d: %w", streamSize, want, seal.ErrTampered)
 	}
+
 	section := io.NewSectionReader(f, int64(len(snapshotMagic)), streamSize)
 	r, err := s.keyring.NewStreamReader(section, purposeSnapshot+name.formatID(), name.index)
 	return meta, r, err
@@ -237,7 +248,8 @@ type openSnapshot struct {
 	id string
 }
 
-// Read implements io.Reader; its errors name the snapshot.
+// Read implements io.Reader. It wraps errors other than io.EOF in a *DamageError that identifies the
+// snapshot.
 func (o *openSnapshot) Read(p []byte) (int, error) {
 	n, err := o.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -255,7 +267,8 @@ func (s *Snapshots) removeOld() error {
 	}
 	var errs []error
 	for _, n := range names[min(len(names), retained):] {
-		// Raft and Reseal write snapshots independently, so the other may have removed it.
+		// Ignore a file that is already gone. Raft and Reseal write snapshots independently, so both
+		// may be removing old ones at the same time.
 		if err := os.Remove(s.buildPath(n.formatID())); !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}

@@ -8,13 +8,15 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// errNotFound must have this text, because raft compares it.
+// errNotFound is returned for a key that is not in the stable store. Its text must not change, because
+// raft recognizes the error by its text.
 var errNotFound = errors.New("not found")
 
 // Set implements raft.StableStore. The value is on disk when it returns.
 func (s *Store) Set(key, value []byte) error {
 	err := s.runUpdate(func(tx *bolt.Tx) error {
-		// Sealed inside the transaction; see StoreLogs.
+		// Encrypt inside the transaction, so that a concurrent Reseal cannot miss a record that uses an
+		// old key.
 		return tx.Bucket(bucketStable).Put(key, s.sealer.Seal(purposeStable+string(key), 0, value))
 	})
 	if err != nil {

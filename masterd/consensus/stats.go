@@ -8,10 +8,10 @@ import (
 
 // Stats describes the state of raft on this node.
 type Stats struct {
-	State                                      string // see States
+	State                                      string // one of the values in States
 	Term, LastIndex, CommitIndex, AppliedIndex uint64
-	Voters                                     int  // in the newest known configuration
-	Leader                                     bool // this node knows the leader
+	Voters                                     int  // number of voters in the newest known configuration
+	Leader                                     bool // whether this node knows of a current leader
 }
 
 // States lists the possible values of Stats.State.
@@ -27,7 +27,8 @@ func (n *Node) Stats() Stats {
 		AppliedIndex: n.raft.AppliedIndex(),
 		Leader:       n.Leader() != "",
 	}
-	servers, _ := n.Servers() // a read from memory, which does not fail
+
+	servers, _ := n.Servers() // cannot fail, since it only reads from memory
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
 			s.Voters++

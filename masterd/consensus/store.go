@@ -28,7 +28,7 @@ type Sealer interface {
 
 // StoreConfig configures a Store.
 type StoreConfig struct {
-	Path   string // of raft.db; its folder must exist
+	Path   string // path of raft.db; its directory must exist
 	Sealer Sealer
 
 	// LockTimeout is how long to wait for another process to close the file;
@@ -40,7 +40,8 @@ type StoreConfig struct {
 	Fault *func() error
 }
 
-// Names in raft.db. The format is the only value that is not sealed.
+// The buckets of raft.db, and the key and value of its format version. The format version is the only
+// value that is stored unencrypted.
 var (
 	bucketMeta   = []byte("meta")
 	bucketLog    = []byte("log")
@@ -53,11 +54,13 @@ const (
 	purposeLog    = "raft-log"
 	purposeStable = "raft-stable/"
 
-	// mapSize is the address space that is reserved at the start. As long as the file fits
-	// into it, no write must map the file again and wait for readers. It uses no memory.
+	// mapSize is the initial size of bbolt's memory mapping. As long as the file fits into it, no write
+	// has to remap the file, which would mean waiting for readers. The mapping reserves address space
+	// but uses no memory.
 	mapSize = 64 << 20
 
-	// fill makes bbolt fill its pages, because the keys of the log only grow.
+	// fill is bbolt's FillPercent for the log bucket. Pages can be packed almost full, because the
+	// log's keys are inserted in increasing order.
 	fill = 0.95
 )
 
@@ -110,11 +113,13 @@ func openOrMake(cfg StoreConfig) (*bolt.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	// After a crash between link and removal, the temporary name is another name of this
-	// file.
+
+	// Remove the temporary name. It remains as a second hard link to this file if the process crashed
+	// right after creating the database.
 	if err := atomicfile.Remove(atomicfile.TempName(cfg.Path)); err != nil {
 		return nil, err
 	}
+
 	db, err := openDB(cfg.Path, cfg.LockTimeout)
 	if err != nil {
 		return nil, err
@@ -125,15 +130,15 @@ func openOrMake(cfg StoreConfig) (*bolt.DB, error) {
 	return db, nil
 }
 
-// makeDB creates the file under a temporary name and links it to its final name when it
-// is complete on disk. If bbolt's own creation is interrupted, it leaves a file that
-// cannot be opened. A link never replaces a file, so if two processes create one, the
-// second fails.
+// makeDB creates the database under a temporary name, and hard-links it to cfg.Path once it is complete
+// on disk. If bbolt created the file in place, an interruption would leave a file that cannot be
+// opened. A link never replaces an existing file, so if two processes create the database at once, the
+// second one fails.
 func makeDB(cfg StoreConfig) (*bolt.DB, error) {
 	temp := atomicfile.TempName(cfg.Path)
 	db, err := initialiseDB(temp, cfg.LockTimeout)
 	if err != nil && !errors.Is(err, ErrInUse) {
-		// An earlier attempt left an incomplete file.
+		// Assume that an earlier attempt left an incomplete file: remove it and try again.
 		if err := atomicfile.Remove(temp); err != nil {
 			return nil, err
 		}
@@ -142,14 +147,16 @@ func makeDB(cfg StoreConfig) (*bolt.DB, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := publishStore(db, temp, cfg.Path); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
 }
 
-// initialiseDB opens a file and makes the buckets. bbolt opens a file that lacks the last of its
-// first pages, and fails only when it reads that page.
+// initialiseDB opens or creates the database at path and creates its buckets. The second step also
+// guards against a damaged file: bbolt successfully opens a file that lacks the last of its initial
+// pages, and fails only when it reads that page.
 func initialiseDB(path string, timeout time.Duration) (*bolt.DB, error) {
 	db, err := openDB(path, timeout)
 	if err != nil {
@@ -175,7 +182,9 @@ func publishStore(db *bolt.DB, temp, path string) error {
 }
 
 func openDB(path string, timeout time.Duration) (db *bolt.DB, err error) {
-	var opened *os.File // bbolt leaves it open, mapped and locked if it panics
+	// Keep track of the file in order to unlock and close it here. If bbolt panics, it leaves the file
+	// open, mapped and locked.
+	var opened *os.File
 	openFile := func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
 		opened, err = os.OpenFile(name, flag, mode)
 		return opened, err
@@ -197,7 +206,7 @@ func openDB(path string, timeout time.Duration) (db *bolt.DB, err error) {
 	}
 
 	var (
-		sys    syscall.Errno // no space, no permission: the file may be good
+		sys    syscall.Errno // a system error, such as a full disk or no permission, does not imply damage
 		damage *DamageError
 	)
 	switch {
@@ -235,14 +244,16 @@ func checkFormat(tx *bolt.Tx) error {
 	return nil
 }
 
-// containDamage turns bbolt's reactions to a damaged file into errors. bbolt panics, or reads
-// mapped pages beyond the end of the file.
+// containDamage calls f, and converts a panic or memory fault into a *DamageError. On a damaged file,
+// bbolt panics or reads mapped pages beyond the end of the file.
 func containDamage(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
-		case runtime.Error: // its text would read like a fault of the program
+		case runtime.Error:
+			// Replace the runtime's message, which would suggest a bug in the program rather than a
+			// damaged file.
 			err = newDamageError(errors.New("the file is truncated, or a page is corrupt"), "raft.db")
 		default:
 			err = newDamageError(fmt.Errorf("page: %v", p), "raft.db")
@@ -300,8 +311,8 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 		b := tx.Bucket(bucketLog)
 		b.FillPercent = fill
 		for _, l := range logs {
-			// Sealed inside the transaction, so that Reseal finds every record of an
-			// older key.
+			// Encrypt inside the transaction, so that a concurrent Reseal cannot miss a record that
+			// uses an old key.
 			record := s.sealer.Seal(purposeLog, l.Index, encodeEntry(l))
 			if err := b.Put(indexKey(l.Index), record); err != nil {
 				return err
@@ -315,8 +326,8 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. It deletes both ends, too. It visits only
-// existing entries, so a large gap costs nothing.
+// DeleteRange implements raft.LogStore. The range includes both first and last. Only existing entries
+// are visited, so a large gap in the log costs nothing.
 func (s *Store) DeleteRange(first, last uint64) error {
 	err := s.runUpdate(func(tx *bolt.Tx) error {
 		b := tx.Bucket(bucketLog)
@@ -324,6 +335,7 @@ func (s *Store) DeleteRange(first, last uint64) error {
 		if err != nil {
 			return err
 		}
+
 		for _, index := range keys {
 			if err := b.Delete(indexKey(index)); err != nil {
 				return err
@@ -337,7 +349,8 @@ func (s *Store) DeleteRange(first, last uint64) error {
 	return nil
 }
 
-// listIndexes returns the indexes first, because a deletion moves the cursor.
+// listIndexes returns the indexes of the entries in b from first to last, inclusive. DeleteRange
+// collects them before it deletes anything, because a deletion would move the cursor.
 func listIndexes(b *bolt.Bucket, first, last uint64) (indexes []uint64, err error) {
 	c := b.Cursor()
 	for key, _ := c.Seek(indexKey(first)); key != nil; key, _ = c.Next() {

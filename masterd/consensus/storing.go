@@ -11,14 +11,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrNotStored says that a voter answers, but does not store entries, so that it cannot be part of
-// a majority.
+// ErrNotStored indicates that a voter responds but does not store log entries, so that it cannot help
+// to commit them.
 var ErrNotStored = errors.New("it cannot store raft's log")
 
-// noteStored records whether a server has stored the last entries that it was sent. err is that of the call.
+// noteStored records whether server id has stored the entries of the AppendEntries request args. resp
+// and err are the result of that call.
 //
-// After a refusal, raft steps back until it sends only entries that the server has. Accepting those takes
-// no write, so the failure lasts until the server has the entries that it refused.
+// A success does not always mean that a failing server has recovered. After a rejection, raft steps
+// back until it sends only entries that the server already has, and accepting those takes no write. So
+// the server is treated as failing until it has stored the entries that it rejected.
 func (t *Transport) noteStored(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, err error) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
@@ -51,8 +53,9 @@ func (t *Transport) noteStored(id raft.ServerID, args *raft.AppendEntriesRequest
 	}
 }
 
-// HasRefusedEntry reports whether a server has answered this leader that it could not store an entry, and
-// has not stored it since. Unlike Stuck, it is never true of a server that was only unreachable.
+// HasRefusedEntry reports whether server id has replied to this leader that it could not store an
+// entry, and has not stored that entry since. Unlike Stuck, it is never true for a server that was
+// merely unreachable.
 func (n *Node) HasRefusedEntry(id raft.ServerID) bool {
 	n.transport.matchMu.Lock()
 	defer n.transport.matchMu.Unlock()
@@ -60,10 +63,12 @@ func (n *Node) HasRefusedEntry(id raft.ServerID) bool {
 	return ok && refused.Term == n.Term()
 }
 
-// repairMemory is how long after its repair a voter may still be the cause of a failure of the leader's work.
+// repairMemory is how long a voter is still considered unreliable after it has resumed storing entries.
+// During that time, its outage may still be the reason why the leader's work fails.
 const repairMemory = 20 * time.Second
 
-// countSteady returns how many of some servers that store entries have not been stuck within repairMemory.
+// countSteady returns how many of the servers in ids have not been stuck (see Node.Stuck) within the
+// last repairMemory. The caller must pass only servers that currently store entries.
 func (t *Transport) countSteady(ids []raft.ServerID) (count int) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
@@ -75,9 +80,9 @@ func (t *Transport) countSteady(ids []raft.ServerID) (count int) {
 	return count
 }
 
-// Stuck reports whether a server has stored nothing for so long that its disk counts as
-// full or broken. Heartbeats do not show this, because a server answers them without
-// using its disk.
+// Stuck reports whether server id has been failing to store log entries for longer than Timing.Hung, so
+// that its disk is presumed full or broken. Heartbeats do not reveal this, because a server answers
+// them without using its disk.
 func (n *Node) Stuck(id raft.ServerID) bool {
 	n.transport.matchMu.Lock()
 	defer n.transport.matchMu.Unlock()
@@ -85,9 +90,12 @@ func (n *Node) Stuck(id raft.ServerID) bool {
 	return failing && time.Since(since) > n.cfg.Timing.Hung
 }
 
-// Storing makes all servers store one more entry, and returns which of the named servers did so before ctx
-// ended. After storeGrace it waits only for those that are slow, not for those that have failed.
-// It returns none if this leader's term ends first, so that no caller hands over in a later term.
+// Storing tests which of the servers in ids can store log entries. It appends an empty entry, and
+// returns the set of those that stored it before ctx was done or a timeout expired. After storeGrace it
+// keeps waiting only for slow servers, not for servers whose last attempt failed.
+//
+// If this leader's term ends meanwhile, Storing returns an empty set, so that no caller transfers the
+// leadership in a later term.
 func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]bool {
 	ctx, cancel := context.WithTimeout(ctx, slack.Add(storeGrace)+n.transport.findTimeout()+n.allowForWrites())
 	defer cancel()
@@ -134,7 +142,7 @@ const (
 	termLook   = 20 * time.Millisecond // how often Storing checks that this node still leads
 )
 
-// isFailing reports whether a server has not stored the last entries that it was sent.
+// isFailing reports whether server id failed to store the entries that this leader last sent it.
 func (t *Transport) isFailing(id raft.ServerID) bool {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()

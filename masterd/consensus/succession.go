@@ -14,51 +14,60 @@ import (
 	"rolekey/internal/wake"
 )
 
-// Raft replaces a leader that has been silent for Timing.Heartbeat. This time must be
-// long, so that a busy master keeps its leadership. To replace a killed master sooner, a voter
-// checks the leader when a connection from it ends, and after a short silence. If nothing
-// listens at the leader's address, or the leader says that it no longer leads, the voters
-// elect another one at once.
+// This file implements early elections. Raft replaces a leader only after it has sent nothing for
+// Timing.Heartbeat, which must be long so that a busy master keeps its leadership. To replace a killed
+// master sooner, a voter queries the leader when a connection from it closes, and after a short time
+// without messages. If nothing listens at the leader's address, or the leader replies that it has
+// stepped down, the voters elect another leader at once.
 
-// quiet determines when a voter asks: after Timing.Heartbeat / quiet without a message.
-// An idle leader sends one at least every 2 * Timing.Commit.
+// quiet determines how soon a voter checks whether its leader is still running: after Timing.Heartbeat,
+// divided by this number, without a message from the leader. An idle leader sends a message at least
+// every 2 * Timing.Commit.
 const quiet = 2
 
-// After a connection has ended, a voter repeats its check asksOften times, with pauses of
-// askPause. A process that ends may still accept connections for a moment, and other voters
-// may be about to start an election.
+// After a connection from the leader has closed, a voter checks asksOften times, at intervals of
+// askPause, whether the leader is gone. One check is not enough: an exiting process may still accept
+// connections for a moment, and other voters may be about to start an election.
 const (
 	asksOften = 10
 	askPause  = 50 * time.Millisecond
 )
 
-// Left must be called when a connection of a node has ended. It returns at once.
+// Left must be called when a connection from node has closed. If that node is the leader, this triggers
+// a check of whether it is still running. Left does not block.
 func (n *Node) Left(node cluster.NodeID) {
 	select {
 	case n.left <- node:
-	default: // the leader is checked soon in any case
+	default:
+		// The queue is full. Dropping the event is harmless, because watchLeader checks the leader soon
+		// anyway.
 	}
 }
 
-// computeElectionDelay is how long each voter waits for the voter before it. Voters notice a missing
-// leader up to half a second apart, and if two ask for votes at the same time, neither
-// may be elected.
+// computeElectionDelay returns the interval by which the voters stagger their attempts to replace a
+// leader that is gone (see findRank). Voters notice a missing leader up to half a second apart, and if
+// two of them request votes at the same time, neither may be elected.
 func (n *Node) computeElectionDelay() time.Duration { return n.cfg.Timing.Heartbeat * 3 / 10 }
 
-// Stance is what a server says about the leadership. The voters ask each other for it
-// before an early election.
+// Stance is a server's view of who leads the cluster. Voters query each other's Stance, for example
+// before they start an election ahead of raft's timeout.
 type Stance struct {
 	Term  uint64
 	Leads bool
-	Led   bool // it leads, or follows a leader and has not found that this one is gone
-	Stuck bool // it cannot store raft's log
 
-	Follows Office // the leader that it follows, perhaps itself
-	Voted   Office // its last vote
-	Heir    Office // to whom it hands over, and the term that ends
+	// Led is true if the server leads, follows a leader that it has not found to be gone, or is just
+	// starting its own election.
+	Led bool
+
+	// Stuck is true if a disk problem keeps the server from storing raft's log.
+	Stuck bool
+
+	Follows Office // the leader that the server follows, which may be the server itself
+	Voted   Office // whom the server last voted for, and in which term
+	Heir    Office // target of the server's leadership transfer, and the term being given up
 }
 
-// Stance returns this node's stance.
+// Stance returns this node's view of who leads the cluster.
 func (n *Node) Stance() Stance {
 	s := Stance{Term: n.Term(), Leads: n.Leads(), Stuck: n.Disk() != "", Voted: *n.votes.last.Load(), Heir: *n.transferTarget.Load()}
 	lost, _ := n.lost.Load().(raft.ServerID)
@@ -76,11 +85,11 @@ func (n *Node) Stance() Stance {
 // successor's term yet. It may already have stepped down.
 func (s Stance) isHandingOver() bool { return s.Heir.Leader != "" && s.Heir.Term == s.Term }
 
-// watchLeader checks whether the leader is still there, and starts an election if it is
-// gone. It runs until ctx ends. The only voter waits for nobody.
+// watchLeader keeps checking whether the leader is still running, and starts an election if the leader
+// is gone. It runs until ctx is done. If this node is the only voter, it starts an election right away.
 func (n *Node) watchLeader(ctx context.Context) {
 	if slices.Equal(n.listVoters(), []raft.ServerID{n.cfg.ID}) {
-		_ = n.Campaign(ctx) // raft campaigns later in any case
+		_ = n.Campaign(ctx) // if this fails, raft starts an election after its own timeout
 	}
 	if n.cfg.Hooks.Ask == nil {
 		return
@@ -88,7 +97,9 @@ func (n *Node) watchLeader(ctx context.Context) {
 
 	silence := n.cfg.Timing.Heartbeat / quiet
 	var leader, replaced raft.ServerID
-	for asks := 0; ; asks = max(0, asks-1) { // repeats the check so many times, whatever happens
+	// asks is the number of rapid checks that remain after a connection from the leader has closed.
+	// They continue regardless of their results.
+	for asks := 0; ; asks = max(0, asks-1) {
 		wait := chooseWatchPause(leader == n.cfg.ID && n.Leads(), silence, n.measureSilence())
 		if asks > 0 {
 			wait = askPause
@@ -109,7 +120,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 			asks = asksOften
 		}
 
-		// There is one attempt for each leader, because each attempt uses up a term. If it
+		// Try only once to replace each leader, because each attempt uses up a term. If the attempt
 		// fails, the network is probably partitioned.
 		if leader == "" || leader == n.cfg.ID || leader == replaced {
 			continue
@@ -130,8 +141,10 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
-// chooseWatchPause returns the time until a voter checks again whether its leader has been silent
-// for limit. A node that leads has no leader yet, so none can reach the limit sooner.
+// chooseWatchPause returns how long watchLeader sleeps before it checks again whether the leader has
+// sent nothing for the duration limit. silent is the time since the leader's last message. If this node
+// leads, it sleeps for the whole limit, since no future leader can have been unresponsive for that long
+// any sooner.
 func chooseWatchPause(leads bool, limit, silent time.Duration) time.Duration {
 	if leads {
 		return wake.Align(limit)
@@ -143,8 +156,8 @@ func chooseWatchPause(leads bool, limit, silent time.Duration) time.Duration {
 // for which it voted.
 func (n *Node) measureSilence() time.Duration { return time.Since(n.raft.LastContact()) }
 
-// askStance asks a server for its stance. Like messages, it is not believed if its term is too far
-// ahead.
+// askStance queries server id for its view of who leads. It returns an error if the reply has a term
+// that is too far ahead, by the same limit as for raft messages.
 func (n *Node) askStance(ctx context.Context, id raft.ServerID) (Stance, error) {
 	s, err := n.cfg.Hooks.Ask(ctx, id)
 	if err == nil {
@@ -153,8 +166,8 @@ func (n *Node) askStance(ctx context.Context, id raft.ServerID) (Stance, error) 
 	return s, err
 }
 
-// isLeaderGone asks a leader, and reports whether nothing listens at its address or it no longer
-// leads. It also counts as gone while this node refuses its messages.
+// isLeaderGone queries leader, and reports whether nothing listens at its address or it has stepped
+// down (see hasResigned). A leader whose messages this node is blocking is also treated as gone.
 func (n *Node) isLeaderGone(ctx context.Context, leader raft.ServerID) bool {
 	if n.liars.isPaused(leader, time.Now()) {
 		return true
@@ -163,9 +176,13 @@ func (n *Node) isLeaderGone(ctx context.Context, leader raft.ServerID) bool {
 	return n.hasResigned(leader, s, err)
 }
 
-// hasResigned judges the answer of a leader that may be gone. One that is in a later term, or hands over,
-// has made way for another server, whose first message is about to arrive. If only the master may hand
-// over, and it is there, it is elected again.
+// hasResigned reports whether leader is gone and needs to be replaced, given s and err, the result of
+// querying it. That is the case if the connection was refused or the leader has stepped down, with two
+// exceptions:
+//
+//   - A leader that is in a later term, or is transferring its leadership, already has a successor,
+//     whose first message is about to arrive.
+//   - With failover-by=master, a master that still responds will be elected again.
 func (n *Node) hasResigned(leader raft.ServerID, s Stance, err error) bool {
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
@@ -175,17 +192,21 @@ func (n *Node) hasResigned(leader raft.ServerID, s Stance, err error) bool {
 	return !s.Leads && !hasSuccessor && !isElectedAgain
 }
 
-// replaceLeader asks for votes, unless another voter has done so. It reports whether this leader
-// needs no further attempt.
+// replaceLeader starts an election to replace leader, which is gone, unless another voter does so first
+// or no majority would vote. It returns true if the election has started or ctx is done, so that no
+// further attempt is needed.
 func (n *Node) replaceLeader(ctx context.Context, leader raft.ServerID) bool {
 	select {
 	case <-time.After(time.Duration(n.findRank(leader)) * n.computeElectionDelay()):
-	case node := <-n.left: // perhaps the next leader is gone, too
+	case node := <-n.left:
+		// Another connection has closed, so the next leader may be gone, too. Put the event back for
+		// watchLeader.
 		n.Left(node)
 		return false
 	case <-ctx.Done():
 		return true
 	}
+
 	term := n.Term()
 	if n.knowsSuccessor(leader, term) || !n.Votes(n.cfg.ID) || !n.canWinElection(ctx, term) {
 		return false
@@ -193,26 +214,27 @@ func (n *Node) replaceLeader(ctx context.Context, leader raft.ServerID) bool {
 	return n.campaignAfter(ctx, leader, term)
 }
 
-// knowsSuccessor reports whether this node follows another leader, or has voted for one in a term.
-// The elected server may need a moment for its first message. If none comes, raft starts the next
-// election.
+// knowsSuccessor reports whether leader seems to have been replaced already: this node follows a
+// different leader, or has voted for a new one in term. The elected server may need a moment to send
+// its first message. If that message never comes, raft starts the next election.
 func (n *Node) knowsSuccessor(leader raft.ServerID, term uint64) bool {
 	now := n.Leader()
 	if now != "" && now != leader {
 		return true
 	}
-	// Raft names the old leader in the new term if a heartbeat arrived while it stored that term.
+	// Check n.followed as well as raft's answer. Raft still reports the old leader in a new term if a
+	// heartbeat arrived while it was storing that term.
 	isStillFollowed := now == leader && *n.followed.Load() == Office{term, leader}
 	return n.hasVoted(term) && !isStillFollowed
 }
 
-// hasVoted reports whether this node gave its vote in a term.
+// hasVoted reports whether this node cast its last vote in the given term.
 func (n *Node) hasVoted(term uint64) bool { return n.votes.last.Load().Term == term }
 
-// canWinElection reports whether a majority of the voters answers, has no leader either, and knows
-// of no election after term. Without a majority, the election would fail, and the next one
-// would wait for Timing.Election. Raft itself does not protect a leader that is in office
-// from an early election.
+// canWinElection polls the voters, and reports whether a majority of them has no leader and has seen no
+// term later than term. Without such a majority, an election would fail and delay the next one by
+// Timing.Election. The poll also protects a working leader, which raft itself would let the election
+// depose.
 func (n *Node) canWinElection(ctx context.Context, term uint64) bool {
 	voters := n.listVoters()
 	agree := 0
@@ -233,13 +255,17 @@ func (n *Node) canWinElection(ctx context.Context, term uint64) bool {
 	return false
 }
 
-// allElections is more than the number of messages that are handled at the same time.
+// allElections is the capacity of the semaphore Node.elections; acquiring all of it gives exclusive
+// access. It exceeds the number of messages that can be handled at once, each of which acquires at most
+// 1.
 const allElections = 1 << 30
 
-// campaignAfter starts an election in the term after the given one, and reports whether it
-// has started. It does nothing if this node has learnt of a later term or of the leader's successor:
-// the election would then depose a leader that was elected meanwhile. Raft stores a new term before
-// the vote, so both are certain only while no message about an election is being handled.
+// campaignAfter starts an election for term+1 to replace leader, and reports whether it did. It does
+// nothing if this node has learnt of a later term or of a successor, because the election would then
+// depose the newly elected leader.
+//
+// Raft stores a new term and the vote in separate steps, so these checks are reliable only while no
+// election message is being handled. Holding all of n.elections ensures that.
 func (n *Node) campaignAfter(ctx context.Context, leader raft.ServerID, term uint64) bool {
 	if !n.elections.TryAcquire(allElections) {
 		return false // a message about another election is being handled
@@ -254,7 +280,8 @@ func (n *Node) campaignAfter(ctx context.Context, leader raft.ServerID, term uin
 	return n.Campaign(ctx) == nil
 }
 
-// findRank returns how many voters come before this one when a leader is gone.
+// findRank returns this node's position, starting at 0, in the order in which the voters try to replace
+// leader. The order is by server ID.
 func (n *Node) findRank(leader raft.ServerID) int {
 	line := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return id == leader })
 	slices.Sort(line)

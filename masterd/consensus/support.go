@@ -14,16 +14,16 @@ import (
 	"rolekey/internal/task"
 )
 
-// Raft believes every server that claims to lead. So before the first message of a leader in
-// a term reaches raft, this node wants a majority of the voters that supports this leader: the
-// leader itself, this node if it voted for it, and other voters that say that they voted for
-// it or follow it. Usually the first two are a majority, or one question to each voter is
-// enough. Later messages cost nothing.
+// This file verifies that a leader was really elected, since raft believes every server that claims to
+// lead. Before a leader's first message in a term reaches raft, a majority of the voters must support
+// that leader. Its supporters are the leader itself, this node if it voted for the leader, and the
+// other voters that report having voted for it or following it. Usually the first two already form a
+// majority, or one query to each voter is enough. Later messages in the term need no queries.
 //
-// Signed votes would not do: a term can last longer than the keys that signed its votes.
+// Signed votes cannot replace the queries, because a term can outlast the keys that signed its votes.
 
-// hasMajority reports whether a majority of one of the groups of voters is among the
-// supporters.
+// hasMajority reports whether the supporters, given as the set by, form a majority in at least one of
+// the groups of voters.
 func hasMajority(groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	return slices.ContainsFunc(groups, func(voters []raft.ServerID) bool {
 		yes := 0
@@ -36,9 +36,9 @@ func hasMajority(groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	})
 }
 
-// listVoterGroups returns the voters by raft's newest configuration, and by the map. The voters
-// of a node that was away may all have been replaced. Then it gets to know the new ones by the
-// map, which the old ones have signed.
+// listVoterGroups returns up to two lists of voters: those in raft's newest configuration, and those in
+// the signed map. The second list is needed because all voters may have been replaced while this node
+// was down. The node then learns the new voters from the map, which the old voters have signed.
 func (n *Node) listVoterGroups() (groups [][]raft.ServerID) {
 	if voters := n.listVoters(); len(voters) > 0 {
 		groups = append(groups, voters)
@@ -49,16 +49,21 @@ func (n *Node) listVoterGroups() (groups [][]raft.ServerID) {
 	return groups
 }
 
-// checkLeaderSupport refuses a message of a leader that no majority supports.
+// checkLeaderSupport returns an error if a message from o.Leader in o.Term must be refused because no
+// majority of the voters supports that leader. It records a newly accepted leader in n.followed.
 func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
 	if o.Term < n.Term() || *n.followed.Load() == o {
-		return nil // raft answers to an old term with its own
+		return nil
+		// Either the leader has already been accepted, or its term is outdated and raft will reply
+		// with the current one.
 	}
+
 	if n.readRules().Majority && (o.Term != n.Term() || n.Leader() != o.Leader) && o != n.before {
 		if err := n.checkMajority(ctx, o); err != nil {
 			return err
 		}
 	}
+
 	n.followed.Store(&o)
 	if *n.votes.last.Load() != o && o != n.before {
 		n.storeLeader(o)
@@ -77,11 +82,13 @@ func (n *Node) checkMajority(ctx context.Context, o Office) error {
 	return nil
 }
 
-// keyFollowed is the key of the newest leader that this node followed without having voted for it.
+// keyFollowed is the stable store's key for the most recent leader that this node followed without
+// having voted for it.
 const keyFollowed = "Followed"
 
-// storeLeader stores which leader this node follows. After a restart, the voters that could confirm
-// that leader may be down. This node would then refuse it, and it would lose its majority.
+// storeLeader saves the leader that this node follows to disk, so that the node accepts it again after
+// a restart. The voters that could confirm the leader may be down by then. Without the record, this
+// node would refuse the leader, which would lose its majority.
 func (n *Node) storeLeader(o Office) {
 	text, err := json.Marshal(o)
 	if err == nil {
@@ -92,7 +99,8 @@ func (n *Node) storeLeader(o Office) {
 	}
 }
 
-// loadLeader returns whom this node followed before it started. Without it, this node asks others.
+// loadLeader returns the leader that storeLeader saved before the last restart. It returns the zero
+// value if none can be read; the node must then confirm its leader with the other voters.
 func loadLeader(s raft.StableStore) (o Office) {
 	if text, err := s.Get([]byte(keyFollowed)); err == nil {
 		_ = json.Unmarshal(text, &o)
@@ -100,12 +108,14 @@ func loadLeader(s raft.StableStore) (o Office) {
 	return o
 }
 
-// askSupport asks the other voters whether they support a leader. All messages of this leader
-// wait for the same answers.
+// askSupport queries the other voters, and reports whether a majority supports the leader o. by is the
+// set of supporters that are already known. Concurrent calls for the same leader and term share one
+// round of queries.
 func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	if n.cfg.Hooks.Ask == nil || n.unsupported.isPaused(o.Leader, time.Now()) {
 		return false
 	}
+
 	answer := n.asking.DoChan(fmt.Sprint(o), func() (any, error) {
 		ctx, cancel := context.WithTimeout(n.transport.ctx, messageTimeout)
 		defer cancel()
@@ -116,6 +126,7 @@ func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerI
 		}
 		return found, nil
 	})
+
 	select {
 	case a := <-answer:
 		return a.Val == true
@@ -124,7 +135,9 @@ func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerI
 	}
 }
 
-// findSupport asks the other voters at once, and returns true as soon as there is a majority.
+// findSupport queries the other voters in parallel, except those listed in without, and adds the
+// supporters of the leader o to the set by. It returns true as soon as they form a majority in one of
+// the groups.
 func (n *Node) findSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool, without ...raft.ServerID) bool {
 	others := map[raft.ServerID]bool{}
 	for _, id := range slices.Concat(groups...) {
@@ -133,6 +146,7 @@ func (n *Node) findSupport(ctx context.Context, o Office, groups [][]raft.Server
 	for _, id := range append(without, o.Leader, n.cfg.ID) {
 		delete(others, id)
 	}
+
 	for r := range task.Stream(ctx, slices.Collect(maps.Keys(others)), n.askStance) {
 		if s := r.Value; r.Err == nil && s.Term == o.Term && (s.Voted == o || s.Follows == o) {
 			by[r.Item] = true

@@ -8,14 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// MaxTermJump limits how far the term of another server may be ahead of this node's term.
-// Every election uses one term. A server that claims the last possible term would make
-// all further elections impossible.
+// MaxTermJump limits how far the term of another server may be ahead of this node's term. Every
+// election needs a new term, so without the limit a server could prevent all further elections by
+// claiming the highest possible term.
 const MaxTermJump = 1 << 20
 
-// AfterTerm returns the first term of a recovered cluster. It is the one after the last
-// term. If more than half of all terms are used up, it is 1: a recovery begins a new
-// epoch, in which older terms have no meaning.
+// AfterTerm returns the first raft term of a recovered cluster whose previous term was last. That is
+// normally last+1, but 1 if half of all possible terms are used up. Restarting at 1 is safe because a
+// recovery begins a new epoch, in which older terms have no meaning.
 func AfterTerm(last uint64) uint64 {
 	if last >= math.MaxUint64/2 {
 		return 1
@@ -23,22 +23,23 @@ func AfterTerm(last uint64) uint64 {
 	return last + 1
 }
 
-// termLimit limits the terms that this node accepts from others.
+// termLimit enforces MaxTermJump, the limit on how far ahead another server's raft term may be.
 type termLimit struct {
 	refused func(from raft.ServerID, term uint64) // called for each refused term; may be nil
 
 	mu    sync.Mutex
-	known uint64 // the highest confirmed term
+	known uint64 // the highest term passed to confirmTerm
 }
 
-// confirmTerm confirms a term, so that terms near it are accepted.
+// confirmTerm records term as legitimate, so that terms up to MaxTermJump above it are accepted.
 func (l *termLimit) confirmTerm(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.known = max(l.known, term)
 }
 
-// findHighestTerm returns the highest term that a node in term own accepts.
+// findHighestTerm returns the highest term that this node accepts from other servers. own is this
+// node's current term.
 func (l *termLimit) findHighestTerm(own uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,7 +50,8 @@ func (l *termLimit) findHighestTerm(own uint64) uint64 {
 	return base + MaxTermJump
 }
 
-// checkTerm refuses a term that is too far ahead.
+// checkTerm returns an error if term, which the server from has claimed, is too far ahead of own, this
+// node's current term.
 func (l *termLimit) checkTerm(from raft.ServerID, own, term uint64) error {
 	if term <= l.findHighestTerm(own) {
 		return nil
@@ -60,10 +62,12 @@ func (l *termLimit) checkTerm(from raft.ServerID, own, term uint64) error {
 	return fmt.Errorf("%s claims term %d, this is %d: no election can have led there", from, term, own)
 }
 
-// VouchTerm makes this node accept terms near the one that a majority of the voters has
-// confirmed. Zero means that no majority can be asked, and raises the limit by one
-// MaxTermJump. So a voter that was away for very long is accepted after some such steps,
-// while a false claim still needs thousands of years to reach the last term.
+// VouchTerm makes this node accept terms up to MaxTermJump above term, which a majority of the voters
+// must have confirmed.
+//
+// Pass 0 if no majority can be queried; this raises the limit by one MaxTermJump. After a few such
+// calls, even a voter that was disconnected for a very long time is accepted, while a lying server
+// would still need thousands of years to reach the highest possible term.
 func (n *Node) VouchTerm(term uint64) {
 	if term == 0 {
 		term = n.transport.terms.findHighestTerm(n.Term())
@@ -71,7 +75,8 @@ func (n *Node) VouchTerm(term uint64) {
 	n.transport.terms.confirmTerm(term)
 }
 
-// termOf returns the term of a message that can raise raft's own term, or 0.
+// termOf returns the term of m if m is a kind of message that can raise this node's term, and 0
+// otherwise.
 func termOf(m *Message) uint64 {
 	switch c := m.cmd.(type) {
 	case *raft.AppendEntriesRequest:
@@ -86,8 +91,9 @@ func termOf(m *Message) uint64 {
 	return 0
 }
 
-// checkLogTerms refuses entries with a later term than their message. With such an entry
-// at its end, a log would win against every honest log for ever.
+// checkLogTerms returns an error if any of logs, the terms of log entries in a message, is later than
+// term, the term of the message itself. A log that ended with such an entry would forever look more up
+// to date than every honest log in elections.
 func checkLogTerms(term uint64, logs ...uint64) error {
 	for _, t := range logs {
 		if t > term {

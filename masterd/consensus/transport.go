@@ -16,12 +16,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Limits and times of the transport.
+// Timeouts and size limits of the transport.
 const (
-	messageTimeout  = 2 * time.Second                            // of one message, besides the time for its writes
-	voteTimeout     = messageTimeout + writesPerMessage*maxWrite // the voter's disk may be slower than this one
+	// messageTimeout is the timeout for one message, excluding the time for disk writes.
+	messageTimeout = 2 * time.Second
+
+	// voteTimeout is the timeout for a vote request. It allows for the slowest supported writes,
+	// because the voter's disk may be slower than this node's.
+	voteTimeout     = messageTimeout + writesPerMessage*maxWrite
 	snapshotTimeout = 60 * time.Second
-	maxSnapshot     = state.MaxSnapshot // bytes of a snapshot, which travels in one message
+	maxSnapshot     = state.MaxSnapshot // maximum size in bytes; a snapshot is sent in one message
 )
 
 // errClosed is the error of every call after the transport was closed.
@@ -33,38 +37,48 @@ type Sender interface {
 	Send(ctx context.Context, to raft.ServerID, message string, body []byte) ([]byte, error)
 }
 
-// Hooks connect raft with the candidate map. They must not block. Each may be nil.
+// Hooks are the callbacks that connect raft with the candidate map and the rest of masterd. They must
+// not block. Each may be nil.
 type Hooks struct {
-	// MayDepose reports whether the leader steps down when this server answers with a
-	// higher term. Raft alone would accept that from every server to which it sends the
-	// log.
+	// MayDepose reports whether the given server may make the leader step down by responding with a
+	// higher term. Raft alone would allow that to every server to which it replicates the log.
 	MayDepose func(raft.ServerID) bool
-	// Confirmed is called when a server has stored the log up to an entry and knows the
-	// term.
+
+	// Confirmed is called when a message shows that server id has stored the log up to index and has
+	// seen term.
 	Confirmed func(id raft.ServerID, term, index uint64)
+
 	// TermRefused is called when a server claims a term that is too far ahead.
 	TermRefused func(id raft.ServerID, term uint64)
-	// Contradicted is called when a server is refused for a while, because it would change
-	// what is committed.
+
+	// Contradicted is called when this node starts to block server id for a while, because the server
+	// has tried to change committed entries.
 	Contradicted func(id raft.ServerID, why error)
+
 	// Map returns version and hash of the newest map that the voters have signed.
 	Map func() (cluster.Version, cluster.Digest)
-	// Rules returns which servers this node follows and elects. If it is nil, only raft's own rules
-	// apply.
+
+	// Rules returns the additional restrictions on which servers this node follows and votes for. If
+	// Rules is nil, only raft's own rules apply.
 	Rules func() Rules
-	// Voters and Master are those of the map.
+
+	// Voters and Master return the voters and the master that the signed map lists.
 	Voters func() []raft.ServerID
 	Master func() raft.ServerID
-	// Ask asks another server for its stance. The error is ECONNREFUSED if nothing listens
-	// at its address. If Ask is nil, there are no early elections.
+
+	// Ask queries another server for its view of who leads. The error is ECONNREFUSED if nothing
+	// listens at the server's address. If Ask is nil, a dead leader is replaced only after raft's own
+	// timeout.
 	Ask func(context.Context, raft.ServerID) (Stance, error)
-	// Late returns why servers have not stored the log. It may ask them.
+
+	// Late returns an explanation, for an error message, of why the given servers have not stored the
+	// newest log entries. It may query these servers.
 	Late func([]raft.ServerID) string
 }
 
-// Transport is a raft.Transport over the RPC gate. It does not pipeline messages, so the
-// gate checks each one, and refuses the next message of a revoked peer. All methods may
-// be called concurrently.
+// Transport implements raft.Transport on top of Rolekey's RPC layer. It does not pipeline messages, so
+// the RPC gate authorizes each message separately, and refuses the very next one from a revoked peer.
+// All methods may be called concurrently.
 type Transport struct {
 	local  raft.ServerID
 	sender Sender
@@ -72,12 +86,13 @@ type Transport struct {
 	terms  termLimit
 	inbox  chan raft.RPC
 
-	// These are set before raft starts, too. checkHigherTerm decides whether raft may see a higher term
-	// in an answer, and handing is told when this leader hands over. They may be nil.
+	// The following callbacks are set before raft starts, and may be nil. checkHigherTerm decides
+	// whether raft may see a response with a higher term. handing is called when this leader tells
+	// another server to take over.
 	checkHigherTerm func(id raft.ServerID, own, said uint64) error
 	handing         func(to raft.ServerID)
-	allowance       func() time.Duration   // see Node.allowForWrites
-	keepsTerm       func(term uint64) bool // see Node.keepsTerm
+	allowance       func() time.Duration   // extra timeout for disk writes; see Node.allowForWrites
+	keepsTerm       func(term uint64) bool // whether a heartbeat may take the fast path; see Node.keepsTerm
 
 	heartbeatMu sync.RWMutex
 	heartbeat   func(raft.RPC)
@@ -85,19 +100,19 @@ type Transport struct {
 	matchMu  sync.Mutex
 	match    map[raft.ServerID]confirmation
 	news     chan struct{}               // closed and replaced when match changes
-	failing  map[raft.ServerID]time.Time // since when a server has stored nothing
-	unstored map[raft.ServerID]Mark      // the earliest end of a message that a server could not write
-	repaired map[raft.ServerID]time.Time // when a server last ceased to be stuck
-	answered map[raft.ServerID]time.Time // when a server answered last
-	refusing map[raft.ServerID]bool      // see Node.RefusesLog
+	failing  map[raft.ServerID]time.Time // when each server began failing to store entries
+	unstored map[raft.ServerID]Mark      // last entry of the earliest-ending request that each server failed to write
+	repaired map[raft.ServerID]time.Time // when each server last resumed storing entries after being stuck
+	answered map[raft.ServerID]time.Time // when each server last responded
+	refusing map[raft.ServerID]bool      // servers that reject this leader's log; see Node.RefusesLog
 
-	ctx   context.Context // ends when the transport closes
+	ctx   context.Context // cancelled when the transport is closed
 	close context.CancelFunc
 }
 
-// confirmation is the newest entry that a peer claims to hold, and in which term it said so.
-// life changes when the peer starts again with an empty log. Answers to requests from an
-// earlier life do not count.
+// confirmation holds the index of the newest entry that a peer claims to have stored, and the term in
+// which it made that claim. life is a generation counter that increases when the peer starts again with
+// an empty log. Responses to requests from an earlier generation are ignored.
 type confirmation struct{ life, term, index uint64 }
 
 var (
@@ -125,8 +140,8 @@ func NewTransport(local raft.ServerID, sender Sender) *Transport {
 	}
 }
 
-// Close ends all running calls and refuses new ones. It does not use the disk, so it also
-// stops a leader whose disk hangs.
+// Close cancels all running calls and refuses new ones. It does not use the disk, so it can also cut
+// off a leader whose disk hangs.
 func (t *Transport) Close() error {
 	t.close()
 	return nil
@@ -135,8 +150,8 @@ func (t *Transport) Close() error {
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.inbox }
 
-// LocalAddr implements raft.Transport. The address is the server's id; the map contains
-// the network address.
+// LocalAddr implements raft.Transport. The server's ID serves as its raft address; the real network
+// address is in the candidate map.
 func (t *Transport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.local) }
 
 // EncodePeer implements raft.Transport.
@@ -170,7 +185,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 		err = t.checkTerm(id, args.Term, resp.Term)
 	}
 	if err == nil && isHeartbeat(args) && !resp.Success && t.hooks.Rules != nil && t.hooks.Rules().Majority {
-		err = fmt.Errorf("%s refuses a heartbeat", id) // raft would take any reason for another leader
+		// Report the rejection as an error. Raft would take any rejected heartbeat as a sign that there
+		// is another leader.
+		err = fmt.Errorf("%s refuses a heartbeat", id)
 	}
 
 	if err == nil {
@@ -181,7 +198,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 		return err
 	}
 
-	if cluster.CodeOf(err) != cluster.CodeEvicted { // this error says nothing about its disk
+	// Do not record CodeEvicted as a failure to store entries, because it reveals nothing about the
+	// peer's disk.
+	if cluster.CodeOf(err) != cluster.CodeEvicted {
 		t.noteStored(id, args, resp, err)
 	}
 	if err == nil && resp.Success {
@@ -190,13 +209,14 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	return err
 }
 
-// checkTerm returns an error for an answer that would depose this leader, unless the
-// server may do that and the term is plausible. Otherwise one hostile server that only
-// receives the log could keep the cluster without a master.
+// checkTerm checks the term of a response from server id: own is the term of the request, and said is
+// the term of the response. A higher term would depose this leader, so it is an error unless the server
+// is allowed to do that and the term is plausible. Otherwise a single hostile non-voter could keep the
+// cluster without a master.
 //
-// An honest server without a vote learns new terms from elected leaders, and the voters
-// know these terms, too. It can be ahead only if it lost its vote during an election that
-// failed; then it follows after the next one.
+// This rarely affects an honest non-voter, which learns new terms from elected leaders, so that the
+// voters have seen these terms, too. It can be ahead only if it lost its vote during a failed election,
+// and then it follows again after the next election.
 func (t *Transport) checkTerm(id raft.ServerID, own, said uint64) error {
 	if err := t.terms.checkTerm(id, own, said); err != nil {
 		return err
@@ -207,7 +227,8 @@ func (t *Transport) checkTerm(id raft.ServerID, own, said uint64) error {
 	return t.checkAnswerTerm(id, own, said)
 }
 
-// checkAnswerTerm asks checkHigherTerm about the term of an answer.
+// checkAnswerTerm calls t.checkHigherTerm, if it is set, with the term of a request (own) and the term
+// of the response (said).
 func (t *Transport) checkAnswerTerm(id raft.ServerID, own, said uint64) error {
 	if t.checkHigherTerm == nil {
 		return nil
@@ -215,7 +236,8 @@ func (t *Transport) checkAnswerTerm(id raft.ServerID, own, said uint64) error {
 	return t.checkHigherTerm(id, own, said)
 }
 
-// checkVote checks the term of an answer to a vote request. Raft sends these only to voters.
+// checkVote is like checkTerm, for the response to a vote request. It does not consult Hooks.MayDepose,
+// because raft sends vote requests only to voters.
 func (t *Transport) checkVote(id raft.ServerID, own, said uint64) error {
 	if err := t.terms.checkTerm(id, own, said); err != nil {
 		return err
@@ -243,15 +265,16 @@ func (t *Transport) noteConfirmation(id raft.ServerID, c confirmation) {
 	}
 }
 
-// findMatchIndex returns the newest entry that a peer has confirmed to this node in the given
-// term. Confirmations from earlier terms do not count, because the peer may have lost
-// these entries.
+// findMatchIndex returns the index of the newest entry that peer id has confirmed to this node. ok is
+// false unless the peer did so in the given term, because it may have lost entries that it confirmed in
+// an earlier term.
 func (t *Transport) findMatchIndex(id raft.ServerID, term uint64) (index uint64, ok bool) {
 	c := t.confirmedBy(id)
 	return c.index, c.term == term
 }
 
-// dropConfirmations drops the confirmations of a peer that starts again with an empty log.
+// dropConfirmations discards the recorded replication progress and failures of peer id, which is
+// starting again with an empty log.
 func (t *Transport) dropConfirmations(id raft.ServerID) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
@@ -297,13 +320,14 @@ func (t *Transport) InstallSnapshot(
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
+
 	if err := t.callPeer(id, MessageInstallSnapshot, snapshotTimeout, wire{Message: args, Snapshot: b}, resp); err != nil {
 		return err
 	}
 	return t.checkTerm(id, args.Term, resp.Term)
 }
 
-// findTimeout returns the time limit of a message for which the peer may wait for its disk.
+// findTimeout returns the timeout for a message that may require the peer to write to its disk.
 func (t *Transport) findTimeout() time.Duration {
 	if t.allowance == nil {
 		return messageTimeout
@@ -321,14 +345,17 @@ func (t *Transport) callPeerUntil(ctx context.Context, to raft.ServerID, message
 	if t.ctx.Err() != nil {
 		return errClosed
 	}
+
 	body, err := json.Marshal(w)
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", message, err)
 	}
+
 	answer, err := t.sender.Send(ctx, to, message, body)
 	if err != nil {
 		return fmt.Errorf("send %s to %s: %w", message, to, err)
 	}
+
 	if err := json.Unmarshal(answer, resp); err != nil {
 		return fmt.Errorf("decode answer to %s from %s: %w", message, to, err)
 	}
@@ -342,9 +369,11 @@ func (t *Transport) Handle(ctx context.Context, m *Message) ([]byte, error) {
 	if m.snapshot != nil {
 		rpc.Reader = bytes.NewReader(m.snapshot)
 	}
+
 	if err := t.deliverRPC(ctx, rpc); err != nil {
 		return nil, err
 	}
+
 	select {
 	case r := <-answer:
 		if r.Error != nil {
@@ -364,6 +393,7 @@ func (t *Transport) deliverRPC(ctx context.Context, rpc raft.RPC) error {
 	if t.ctx.Err() != nil {
 		return errClosed
 	}
+
 	if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && isHeartbeat(a) && (t.keepsTerm == nil || t.keepsTerm(a.Term)) {
 		t.heartbeatMu.RLock()
 		fast := t.heartbeat
@@ -373,6 +403,7 @@ func (t *Transport) deliverRPC(ctx context.Context, rpc raft.RPC) error {
 			return nil
 		}
 	}
+
 	select {
 	case t.inbox <- rpc:
 		return nil

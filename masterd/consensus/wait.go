@@ -11,15 +11,15 @@ import (
 	"rolekey/cluster"
 )
 
-// patience limits every wait for raft, as a multiple of Timing.Hung. Raft itself would
-// wait for ever if the voters answer but do not store the log.
+// patience is the timeout for every wait for raft, as a multiple of findEnqueueLimit (Timing.Hung on a
+// healthy disk). Raft itself would wait forever if the voters respond but do not store the log.
 const patience = 3
 
-// awaitFuture waits for a raft future until ctx ends or the time limit is reached. The entry may
-// still be committed later.
+// awaitFuture waits for the raft future f and returns its error. It gives up when ctx is done or after
+// a timeout, in which case the operation may still be committed later.
 func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // ends when raft answers, at the latest at shutdown
+	go func() { done <- f.Error() }() // exits when raft resolves f, at the latest at shutdown
 	limit := time.NewTimer(patience * n.findEnqueueLimit())
 	defer limit.Stop()
 	select {
@@ -32,7 +32,8 @@ func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// acquireSlot waits for permission to propose, with the same time limit.
+// acquireSlot acquires share units of the semaphore that limits concurrent proposals. It has the same
+// timeout as awaitFuture.
 func (n *Node) acquireSlot(ctx context.Context, share int64) error {
 	limited, cancel := context.WithTimeout(ctx, patience*n.findEnqueueLimit())
 	defer cancel()
@@ -43,7 +44,8 @@ func (n *Node) acquireSlot(ctx context.Context, share int64) error {
 	return err
 }
 
-// newLaggingError returns an error that names the voters which have not stored the log.
+// newLaggingError returns the error for a wait for raft that has timed out. Its message lists the
+// voters that have not stored the newest log entry.
 func (n *Node) newLaggingError() error {
 	why := "the reason is unknown"
 	if say := n.transport.hooks.Late; say != nil {

@@ -11,11 +11,13 @@ import (
 	"rolekey/internal/wake"
 )
 
-// watchDisk stops a leader whose disk hangs. Raft's heartbeats do not use the disk, so
-// without this check such a leader would lead for ever. The store has a single
-// writer, so a hanging write to the log blocks this one, too. Unlike a no-op entry of raft
-// it leaves nothing in the log. This goroutine does not use the disk itself. A follower
-// writes only if more is committed, and sleeps until then.
+// watchDisk periodically saves the commit index, and stops this node if it leads and that write hangs.
+// Raft's heartbeats do not use the disk, so a leader with a hung disk would otherwise lead forever.
+//
+// The store has a single writer, so a hanging write to the log also blocks the write of the commit
+// index. Unlike a no-op entry, this test leaves nothing in the log. The write runs in another
+// goroutine, so it cannot hang watchDisk itself. A follower writes only when the commit index has
+// advanced, and sleeps until then.
 func (n *Node) watchDisk(ctx context.Context) {
 	roles := make(chan raft.Observation, 1)
 	n.raft.RegisterObserver(raft.NewObserver(roles, false, isRoleChange))
@@ -30,14 +32,14 @@ func (n *Node) watchDisk(ctx context.Context) {
 		case <-tick.C:
 		}
 
-		leads := n.Leads() // a later change is in roles
+		leads := n.Leads() // a role change after this line is signalled on the channel roles
 		if leads {
 			n.led.setNow()
 		}
 		n.adjustTimeouts()
 
 		if err := n.checkLeader(ctx); err != nil && n.Leads() {
-			_ = n.transport.Close() // only cancels
+			_ = n.transport.Close() // cannot fail; it only cancels a context
 			n.cfg.Fatal(err)
 			return
 		}
@@ -53,7 +55,8 @@ func (n *Node) watchDisk(ctx context.Context) {
 	}
 }
 
-// checkLeader returns an error if this node leads, and only a restart can end that or make it work.
+// checkLeader returns an error if this node leads and its disk or a leadership transfer hangs. Only a
+// restart can make such a leader step down or work again.
 func (n *Node) checkLeader(ctx context.Context) error {
 	switch {
 	case !n.Leads():
@@ -65,7 +68,9 @@ func (n *Node) checkLeader(ctx context.Context) error {
 	return nil
 }
 
-// isDiskHung stores the commit index. If that is stored already, it leaves a slow disk to other writes.
+// isDiskHung writes the commit index to disk and reports whether the write hangs. To leave a slow disk
+// free for other writes, it skips the test if the index is already saved and the disk was active a
+// moment ago.
 func (n *Node) isDiskHung(ctx context.Context) bool {
 	done := n.findCommitIndex()
 	if a := n.readActivity(); done == n.kept.Load() && a.silence < 2*a.write {
@@ -78,21 +83,25 @@ func (n *Node) isDiskHung(ctx context.Context) bool {
 	return errors.Is(err, errHangs) // raft notices other errors by itself
 }
 
-// isTransferHung reports whether raft still refuses entries long after a transfer has ended. It then does
-// so for ever, also in later terms (hashicorp/raft#696).
+// isTransferHung reports whether raft still rejects new entries with ErrLeadershipTransferInProgress
+// long after a leadership transfer has finished. Raft never recovers from that state, not even in later
+// terms (hashicorp/raft#696).
 func (n *Node) isTransferHung(ctx context.Context) bool {
 	ended := n.transferEnded.Load()
 	if ended == nil || time.Since(*ended) < 2*n.transport.findTimeout() || n.handing.Load() > 0 {
 		return false
 	}
+
 	round := n.cfg.Timing.Hung / 4
 	ctx, cancel := context.WithTimeout(ctx, round)
 	defer cancel()
+
 	last := n.LastIndex()
 	err := n.awaitFuture(ctx, n.raft.Barrier(round))
 	if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return n.handing.Load() == 0 && n.transferEnded.Load() == ended
 	}
+
 	if n.LastIndex() > last && n.Leads() {
 		n.transferEnded.CompareAndSwap(ended, nil)
 	}
@@ -104,17 +113,18 @@ func isRoleChange(o *raft.Observation) bool {
 	return is
 }
 
-// hasUnkeptCommits reports whether more is committed than this node has stored.
+// hasUnkeptCommits reports whether the commit index has changed since it was last saved to disk.
 func (n *Node) hasUnkeptCommits() bool { return n.findCommitIndex() != n.kept.Load() }
 
-// noteCommits wakes the watchdog if a message has committed more entries.
+// noteCommits wakes watchDisk if there is a new commit index to save. It is called after raft has
+// handled a message.
 func (n *Node) noteCommits() {
 	if n.hasUnkeptCommits() {
 		wake.Poke(n.commits)
 	}
 }
 
-// awaitDiskWork waits until more is committed, or this node may have become leader.
+// awaitDiskWork blocks until the commit index advances, this node's raft role changes, or ctx is done.
 func (n *Node) awaitDiskWork(ctx context.Context, roles <-chan raft.Observation) {
 	select {
 	case <-roles:

@@ -6,21 +6,24 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// bucketWipe exists only while free pages are overwritten.
+// bucketWipe is the temporary bucket that wipeFreePages fills with zeros in order to overwrite the
+// database's free pages.
 var bucketWipe = []byte("wipe")
 
-// wipePages is the number of pages that one transaction overwrites, because raft's writes
-// wait for it.
+// wipePages is the maximum number of pages that one transaction overwrites. It is small because raft's
+// writes are blocked during the transaction.
 const wipePages = 64
 
-// wipeFreePages overwrites the free pages of the file, which still hold old records. bbolt uses
-// free pages first, so it fills them with zeros, and then frees them again.
+// wipeFreePages overwrites the free pages of the database file, which still contain old records. bbolt
+// reuses free pages before it grows the file, so wipeFreePages stores enough zeros in a temporary
+// bucket to occupy them, and then deletes that bucket.
 func (s *Store) wipeFreePages(ctx context.Context) error {
 	free := 0
 	for done := 0; done == 0 || done < free; done += wipePages {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+
 		err := s.runUpdate(func(tx *bolt.Tx) error {
 			if done == 0 {
 				var err error
@@ -34,10 +37,11 @@ func (s *Store) wipeFreePages(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return s.runUpdate(func(tx *bolt.Tx) error { return tx.DeleteBucket(bucketWipe) })
 }
 
-// countFreePages counts the free pages. Only a write transaction may do that.
+// countFreePages returns the number of free pages in the database. tx must be a write transaction.
 func countFreePages(tx *bolt.Tx) (n int, err error) {
 	for id := 0; ; id++ {
 		page, err := tx.Page(id)
@@ -50,14 +54,16 @@ func countFreePages(tx *bolt.Tx) (n int, err error) {
 	}
 }
 
-// fillPages adds so many zeros that they need n pages. Four values fit into a page; bbolt
-// would put two larger ones into two adjacent pages, and leave single ones free.
+// fillPages stores enough zeros in bucketWipe to occupy n pages. from is the number of pages that
+// earlier calls have filled. The values are sized so that four fit into a page. bbolt would put two
+// larger values into two adjacent pages, and so leave isolated free pages untouched.
 func fillPages(tx *bolt.Tx, from, n int) error {
 	const perPage = 4
 	b, err := tx.CreateBucketIfNotExists(bucketWipe)
 	if err != nil {
 		return err
 	}
+
 	b.FillPercent = 1
 	zeros := make([]byte, tx.DB().Info().PageSize/perPage-64)
 	for i := from * perPage; i < (from+n)*perPage; i++ {

@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 )
 
-// Names of the messages, the last element of the RPC path.
+// Names of the raft messages. The name is the last element of a message's RPC path.
 const (
 	MessageAppendEntries   = "append-entries"
 	MessageRequestVote     = "request-vote"
@@ -20,22 +20,22 @@ const (
 	MessageTimeoutNow      = "timeout-now"
 )
 
-// wire is the body of a message. Proof is reserved for signed votes that a leader will
-// have to present; this format does not use it.
+// wire is the JSON body of a raft message. Proof is unused; it is reserved for signed votes with which
+// a leader could prove its election.
 type wire struct {
 	Message  any             `json:"message"`
 	Snapshot []byte          `json:"snapshot,omitempty"`
 	Proof    json.RawMessage `json:"proof,omitempty"`
 }
 
-// maxMessage limits a message without a snapshot. It has room for the largest number of
-// entries that raft sends at once, each of the largest size, in base64.
+// maxMessage is the size limit, in bytes, of a message without a snapshot. It leaves room for raft's
+// largest batch of maximum-size entries, encoded in base64.
 const maxMessage = 32 << 20
 
-// MaxBody returns the largest size of an encoded message.
+// MaxBody returns the size limit, in bytes, for the encoded body of the named raft message.
 func MaxBody(name string) int64 {
 	if name == MessageInstallSnapshot {
-		return 2 * maxSnapshot // in base64
+		return 2 * maxSnapshot // leaves room for the overhead of base64
 	}
 	return maxMessage
 }
@@ -48,8 +48,8 @@ type Message struct {
 	snapshot []byte
 }
 
-// Decode decodes a message from the server named from. It refuses a header that names
-// another server, because raft trusts headers.
+// Decode decodes the body of the named raft message. from is the authenticated sender. Decode returns
+// an error if the message's header claims a different sender, because raft trusts that header.
 func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
 	cmd, snapshot, err := decodeMessage(name, body)
 	if err != nil {
@@ -67,8 +67,8 @@ func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
 	return &Message{from, name, cmd, snapshot}, nil
 }
 
-// Position returns how far the sender's log reaches; ok is false if the message does not
-// contain that. Only entries on the sender's disk count.
+// Position returns a term and a log index that, according to m, the sender has reached. The index
+// covers only entries on the sender's disk. ok is false if the message does not reveal a position.
 func (m *Message) Position() (term, index uint64, ok bool) {
 	switch c := m.cmd.(type) {
 	case *raft.RequestVoteRequest:
@@ -110,7 +110,8 @@ func decodeMessage(message string, body []byte) (cmd raft.WithRPCHeader, snapsho
 }
 
 func checkWire(message string, cmd raft.WithRPCHeader, w wire) error {
-	if w.Message != any(cmd) { // JSON null replaces the pointer
+	if w.Message != any(cmd) {
+		// If the message is JSON null, Unmarshal has replaced cmd in w.Message with nil.
 		return errors.New("no message")
 	}
 	if (message == MessageInstallSnapshot) != (w.Snapshot != nil) {
@@ -136,8 +137,8 @@ func checkWire(message string, cmd raft.WithRPCHeader, w wire) error {
 	return nil
 }
 
-// checkEntries checks that entries follow each other without a gap, and that their terms do
-// not decrease. Raft stores them as they are.
+// checkEntries checks that the entries in m are well-formed, have consecutive indexes, and have terms
+// that do not decrease. Raft would store them without checking.
 func checkEntries(m *raft.AppendEntriesRequest) error {
 	index, term := m.PrevLogEntry, m.PrevLogTerm
 	for i, e := range m.Entries {
@@ -167,8 +168,8 @@ func checkEntry(e *raft.Log) error {
 	}
 }
 
-// checkConfiguration decodes a configuration as raft will do. Raft's decoder panics
-// instead of returning an error.
+// checkConfiguration returns an error if raft cannot decode the configuration b. It recovers from the
+// panic with which raft's decoder reports invalid input.
 func checkConfiguration(b []byte) (err error) {
 	defer func() {
 		if recover() != nil {
