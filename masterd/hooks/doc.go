@@ -1,10 +1,10 @@
-// Package hooks has the administrator's scripts run on the nodes before and
-// after operations, as docs/scripting.rst tells.
+// Package hooks makes the nodes run the administrator's hook scripts before an operation (the pre
+// phase) and after it (the post phase). See docs/scripting.rst.
 //
-// Guarantees: nodes are asked in parallel and within Limit; a node that is
-// offline or that lately did not answer is not waited for, and no node that
-// does not answer vetoes. What nodes say of their scripts is bounded and holds
-// no control characters, whatever they send.
+// The nodes are called in parallel, and a phase takes at most [Limit]. Offline nodes are skipped, and
+// so are recently unresponsive nodes that fail a quick check. A node that does not respond cannot veto
+// an operation. Whatever a node reports about its scripts is limited in size and cleared of control
+// characters.
 //
 // All functions may be used concurrently.
 package hooks

@@ -19,43 +19,45 @@ import (
 	"rolekey/rpc"
 )
 
-// Limit bounds a phase on all nodes: what scripts may take, and the way there
-// and back.
+// Limit is the timeout for running the pre or post hooks of an operation on all nodes. It consists of
+// the time that the scripts may take and a margin for the network round trip.
 const Limit = rpc.HookPhaseLimit + 2*time.Second
 
-// A node that runs scripts is asked now and then whether it is still there: a
-// machine that has just died must not cost the whole time of the phase.
+// While a node runs scripts, it is pinged at intervals of pulsePause, with the timeout pulseLimit. This
+// keeps a machine that has just died from delaying the operation until the whole phase times out.
 const (
 	pulsePause = 500 * time.Millisecond
 	pulseLimit = 4 * time.Second
-	// awayLimit is for a node that did not answer lately, to say that it is back.
+
+	// awayLimit is the timeout of the ping that checks whether a recently unresponsive node is back.
 	awayLimit = 300 * time.Millisecond
 )
 
-// Op is an operation for which there are hooks.
+// Op describes a cluster operation for which hook scripts are run.
 type Op struct {
-	Hook  string            // such as rpc.HookNodeModify
-	Code  string            // the opcode
-	Vars  map[string]string // the operation's own variables, without GANETI_
-	Nodes []cluster.NodeID  // where its scripts run
+	Hook  string            // name of the hook, such as rpc.HookNodeModify
+	Code  string            // the opcode, passed to scripts as GANETI_OP_CODE
+	Vars  map[string]string // the operation's environment variables, without the prefix GANETI_
+	Nodes []cluster.NodeID  // the nodes on which the scripts run
 }
 
-// Call is one phase of an operation.
+// Call is a request to run the hook scripts for one phase, pre or post, of an operation.
 type Call struct {
 	Op
 	Phase string
-	After map[string]string // for the post phase: what holds now
+	After map[string]string // post phase: variables with the resulting state, passed as GANETI_POST_*
 	Idle  *Idle             // shared by the two phases of one operation; may be nil
 }
 
-// Idle knows the nodes that said that they have nothing to run in the post phase. So an
-// operation without hooks costs one question at most.
+// Idle is the set of nodes that have reported that they have no scripts for an operation's post phase.
+// Run skips them in that phase, so an operation without hook scripts costs at most one request per
+// node.
 type Idle struct {
 	mu    sync.Mutex
 	nodes map[cluster.NodeID]bool
 }
 
-// Add notes that a node has nothing to run.
+// Add records that node id has no scripts for the post phase. It does nothing if i is nil.
 func (i *Idle) Add(id cluster.NodeID) {
 	if i == nil {
 		return
@@ -68,7 +70,7 @@ func (i *Idle) Add(id cluster.NodeID) {
 	i.nodes[id] = true
 }
 
-// Has reports whether a node has nothing to run.
+// Has reports whether node id is known to have no scripts for the post phase.
 func (i *Idle) Has(id cluster.NodeID) bool {
 	if i == nil {
 		return false
@@ -78,28 +80,31 @@ func (i *Idle) Has(id cluster.NodeID) bool {
 	return i.nodes[id]
 }
 
-// Result is what became of one script on a node, or why the node was not asked.
+// Result is the outcome of one hook script on one node, or the reason why the node could not be made to
+// run its scripts.
 type Result struct {
 	Node cluster.Name
 	rpc.HookResult
-	Unasked string // instead of a result
+	Unasked string // why the request to the node failed or was not sent; if set, HookResult is empty
 }
 
-// Report is what became of a phase, by node and script.
+// Report holds the results of one hook phase, ordered by node and script.
 type Report []Result
 
-// Asker has one node run scripts.
+// Asker is the client through which Run makes a single node run its hook scripts.
 type Asker interface {
 	Hooks(ctx context.Context, node cluster.NodeID, r rpc.HooksRequest) (rpc.HooksReply, error)
-	// Pulse returns why a node does not answer at all, or nil.
+	// Pulse pings node, and returns an error if the node does not respond at all.
 	Pulse(ctx context.Context, node cluster.NodeID) error
 }
 
-// Run has the nodes run the scripts of a call. Away, which may be nil, tells
-// which nodes did not answer lately: little time is lost with them.
+// Run runs the hook scripts for c on the online nodes in c.Nodes, in parallel, and returns the results.
+// away, which may be nil, reports whether a node has recently been unresponsive. Such a node is skipped
+// unless it answers a quick ping.
 func Run(ctx context.Context, ask Asker, s *state.State, c Call, away func(cluster.NodeID) bool) Report {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
+
 	req := request(s, c).Shared()
 	parts := make([]Report, len(c.Nodes))
 	task.ForEach(c.Nodes, task.Unlimited, func(i int, id cluster.NodeID) {
@@ -121,7 +126,7 @@ func back(ctx context.Context, ask Asker, node cluster.NodeID) bool {
 	return ask.Pulse(ctx, node) == nil
 }
 
-// request adds the variables that all hooks have.
+// request builds the RPC request for c, adding the environment variables that are common to all hooks.
 func request(s *state.State, c Call) rpc.HooksRequest {
 	r := rpc.HooksRequest{Hook: c.Hook, Phase: c.Phase, Vars: maps.Clone(c.Vars)}
 	if r.Vars == nil {
@@ -137,7 +142,8 @@ func request(s *state.State, c Call) rpc.HooksRequest {
 	return r
 }
 
-// watched makes the call of one node, and gives it up when the node is dead.
+// watched sends req to node, and pings the node while it waits for the reply. It cancels the request as
+// soon as a ping fails.
 func watched(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksRequest) (reply rpc.HooksReply, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch task.Fanout
@@ -174,12 +180,14 @@ func one(ctx context.Context, ask Asker, n *state.Node, req rpc.HooksRequest, id
 	if err == nil && reply.NoPost {
 		idle.Add(n.UUID)
 	}
+
 	switch {
 	case cluster.CodeOf(err) == cluster.CodeNotFound:
-		return nil // a node of an older build has no hooks
+		return nil // the node runs an older build that does not support hooks
 	case err != nil:
 		return Report{{Node: n.Name, Unasked: plain(err.Error(), maxReason)}}
 	}
+
 	var out Report
 	for _, r := range reply.Results[:min(len(reply.Results), maxScripts)] {
 		out = append(out, Result{Node: n.Name, HookResult: rpc.HookResult{
@@ -192,14 +200,16 @@ func one(ctx context.Context, ask Asker, n *state.Node, req rpc.HooksRequest, id
 	return out
 }
 
-// Bounds on what is believed of a node's answer.
+// Limits on a node's untrusted reply: the number of script results, and the length of each reason and
+// output.
 const (
 	maxScripts = 80
 	maxReason  = 300
 	maxOutput  = 2500
 )
 
-// plain bounds a text, and removes what could play tricks on a terminal.
+// plain replaces unprintable characters, which could manipulate a terminal, with '?', and truncates
+// text to limit.
 func plain(text string, limit int) string {
 	text = strings.Map(func(r rune) rune {
 		if r != '\n' && r != '\t' && !unicode.IsPrint(r) {
@@ -210,12 +220,14 @@ func plain(text string, limit int) string {
 	return safetext.CutText(text, limit, " …")
 }
 
-// failed reports whether a script ran, or was to run, and did not succeed.
+// failed reports whether the script failed. It is false if the node was unreachable or refused to run
+// the script.
 func (r Result) failed() bool {
 	return r.Unasked == "" && r.Status != rpc.HookSucceeded && r.Status != rpc.HookRefused
 }
 
-// said is the output of a failed script, with the reason where there is none.
+// said returns the text to show for a failed script: the reason for the failure, followed by the
+// script's output. If there is output, a reason that is just the exit code is omitted.
 func (r Result) said() string {
 	switch {
 	case r.Output == "":
@@ -226,17 +238,18 @@ func (r Result) said() string {
 	return r.Reason + ": " + r.Output
 }
 
-// Abort is the error of an operation that scripts vetoed.
+// Abort is the error for an operation that was vetoed by failing hook scripts in the pre phase.
 type Abort struct{ Failed Report }
 
-// Bounds of the text of a veto: a job's error holds 4 KiB.
+// Limits that keep an Abort within the 4 KiB of a job's error: the length of the whole message, the
+// length of one script's output, and the number of scripts in Args.
 const (
 	maxVeto      = 3500
 	maxVetoShare = 600
 	maxVetoes    = 32
 )
 
-// Error implements error, in Ganeti's form.
+// Error lists the failed scripts and their output, in the format that Ganeti uses.
 func (a *Abort) Error() string {
 	text := "hooks execution failed:"
 	for _, r := range a.Failed {
@@ -245,7 +258,8 @@ func (a *Abort) Error() string {
 	return safetext.CutText(text, maxVeto, " …")
 }
 
-// Args are the error's arguments in Ganeti's opresult.
+// Args returns the error's arguments for a job's Ganeti-compatible opresult field: one list of (node,
+// script, output) triples.
 func (a *Abort) Args() []any {
 	list := [][3]string{}
 	for _, r := range a.Failed[:min(len(a.Failed), maxVetoes)] {
@@ -268,8 +282,8 @@ func (r Report) Veto() error {
 	return &a
 }
 
-// Warnings tells what did not go well: failed scripts, refused ones, and nodes
-// that were not asked.
+// Warnings returns a message for each script that failed or that its node refused to run, and for each
+// node on which the hooks could not be run.
 func (r Report) Warnings() []string {
 	var out []string
 	for _, one := range r {
@@ -280,7 +294,7 @@ func (r Report) Warnings() []string {
 	return out
 }
 
-// Warning tells of one result what did not go well, or "".
+// Warning returns a message that describes what went wrong in r, or "" if the script succeeded.
 func (r Result) Warning() string {
 	switch {
 	case r.Unasked != "":

@@ -12,7 +12,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Flag is a flag as Ganeti's scripts know it: what was asked for, or None.
+// Flag formats an optional boolean as Ganeti's hook scripts expect it: "True", "False", or "None" if b
+// is nil.
 func Flag(b *bool) string {
 	switch {
 	case b == nil:
@@ -23,7 +24,7 @@ func Flag(b *bool) string {
 	return "False"
 }
 
-// All are the nodes of the cluster, in their order, but for those left out.
+// All returns the IDs of the cluster's nodes in the order of SortedNodes, except the IDs listed in but.
 func All(s *state.State, but ...cluster.NodeID) []cluster.NodeID {
 	var out []cluster.NodeID
 	for _, n := range s.SortedNodes() {
@@ -34,7 +35,7 @@ func All(s *state.State, but ...cluster.NodeID) []cluster.NodeID {
 	return out
 }
 
-// NodeNow are the variables of a node as it is.
+// NodeNow returns the hook variables that describe the current name, flags and addresses of node n.
 func NodeNow(n *state.Node) map[string]string {
 	f := n.Flags
 	vars := map[string]string{
@@ -45,8 +46,8 @@ func NodeNow(n *state.Node) map[string]string {
 	return vars
 }
 
-// Place are the variables of a node's primary and secondary address, which may
-// be one, or not known; prefix is what their names begin with.
+// Place returns the hook variables prefix+"PIP" and prefix+"SIP", which hold a node's primary and
+// secondary IP address. They are equal if the node has one address, and empty if no address is known.
 func Place(prefix string, addresses []netip.Addr) map[string]string {
 	vars := map[string]string{prefix + "PIP": "", prefix + "SIP": ""}
 	if len(addresses) > 0 {
@@ -55,7 +56,7 @@ func Place(prefix string, addresses []netip.Addr) map[string]string {
 	return vars
 }
 
-// Verify is the operation of gnt-cluster verify.
+// Verify returns the Op that runs the hooks of "gnt-cluster verify" on all nodes.
 func Verify(s *state.State) Op {
 	vars := map[string]string{"OP_TARGET": string(s.Cluster.Name)}
 	if s.FeatureLevel >= state.LevelHookTags {
@@ -64,14 +65,15 @@ func Verify(s *state.State) Op {
 	return Op{Hook: rpc.HookClusterVerify, Code: opcode.ClusterVerify, Vars: vars, Nodes: All(s)}
 }
 
-// Bounds of what scripts are told of tags, in bytes. Linux starts no program
-// with a variable of 128 KiB.
+// Size limits, in bytes, of the tags that are passed to hook scripts. Linux refuses to start a program
+// with an environment variable of 128 KiB or more.
 const (
-	maxTags    = 64 << 10  // of one object
-	maxAllTags = 256 << 10 // of all together
+	maxTags    = 64 << 10  // limit for the tags of the cluster or of one node
+	maxAllTags = 256 << 10 // limit for all tags together
 )
 
-// addTags adds the tags of the cluster and of each node.
+// addTags adds variables with the tags of the cluster and of each node to vars. It drops the tags that
+// exceed the size limits.
 func addTags(s *state.State, vars map[string]string) {
 	room := maxAllTags
 	add := func(name string, tags []string) {
@@ -80,16 +82,19 @@ func addTags(s *state.State, vars map[string]string) {
 			size += len(tags[fit]) + 1
 			fit++
 		}
+
 		room -= size
 		vars[name] = strings.Join(tags[:fit], " ")
 	}
+
 	add(rpc.HookClusterTags, s.Cluster.Tags)
 	for _, n := range s.SortedNodes() {
 		add(rpc.HookNodeTags+string(n.Name), n.Tags)
 	}
 }
 
-// Failover is the change of master, seen by the one that has taken office.
+// Failover returns the Op that runs the master-failover hooks on the new master. old is the name of the
+// previous master, and may be empty.
 func Failover(s *state.State, old cluster.Name) Op {
 	vars := map[string]string{"OP_TARGET": string(s.Cluster.Name)}
 	if old != "" {
@@ -98,13 +103,14 @@ func Failover(s *state.State, old cluster.Name) Op {
 	return Op{Hook: rpc.HookMasterFailover, Code: "OP_CLUSTER_MASTER_FAILOVER", Vars: vars, Nodes: []cluster.NodeID{s.Master}}
 }
 
-// OnMaster is an operation on the whole cluster whose scripts run on the master
-// only, such as cluster-modify.
+// OnMaster returns the Op for a cluster-wide operation whose hook scripts run only on the master, such
+// as cluster-modify.
 func OnMaster(s *state.State, hook string) Op {
 	return Op{Hook: hook, Vars: map[string]string{"OP_TARGET": string(s.Cluster.Name)}, Nodes: []cluster.NodeID{s.Master}}
 }
 
-// NodeAdd is the admission of a node. Where it is may not be known yet.
+// NodeAdd returns the Op for the hooks of adding a node. addresses is empty if the node's addresses are
+// not known yet.
 func NodeAdd(name cluster.Name, addresses []netip.Addr, f cluster.Flags) Op {
 	op := Op{Hook: rpc.HookNodeAdd, Code: opcode.NodeAdd, Vars: map[string]string{
 		"OP_TARGET": string(name), "NODE_NAME": string(name),
