@@ -13,45 +13,55 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Lister gives jobs and verify the list of remaining access. The master implements it. A list that
-// it returns is never nil.
+// Lister provides the list of remaining access (revoked credentials that may still work) to jobs and to
+// "gnt-cluster verify". The master implements it. The returned lists are never nil.
 type Lister interface {
-	// RefreshRemaining asks the nodes first. It does not wait long for silent ones.
+	// RefreshRemaining requests new reports from the nodes, and then returns the list. It does not wait
+	// long for unresponsive nodes.
 	RefreshRemaining(ctx context.Context) remaining.List
-	// Remaining uses the reports that the master has, and does no I/O.
+
+	// Remaining computes the list from the reports that the master already has. It does no I/O.
 	Remaining() remaining.List
-	// PreviewRemaining asks the nodes, and returns the list as it would be after a change that
-	// all nodes that answer have enforced.
+
+	// PreviewRemaining queries the nodes, and predicts the list after a change to the state next. It
+	// assumes that all responsive nodes will enforce the change.
 	PreviewRemaining(ctx context.Context, next *state.State) remaining.List
-	// DescribeSearch is [DescribeSearch] for the reports that the master has.
+
+	// DescribeSearch calls the function [DescribeSearch] with the reports that the master already has.
 	DescribeSearch(people []string) finding.List
 }
 
-// Input is all that the list depends on. State and Revocations are replicated, but a new master
-// must collect Nodes again, and below remaining.LevelMachines also RootKeys.
-// A node that these lack has told the master nothing.
+// Input holds everything from which the list of remaining access is computed. State and Revocations are
+// replicated. Nodes is not, so a new master must collect it again; below feature level
+// remaining.LevelMachines, the same goes for RootKeys. A node that is missing from these maps has not
+// reported to the master.
 type Input struct {
 	State       *state.State
 	Revocations state.Revocations // must be State.ListRevocations(), which the caller may cache
 
 	Nodes      map[cluster.NodeID]Node
-	RootKeys   map[cluster.NodeID]RootKeys // also of removed nodes
+	RootKeys   map[cluster.NodeID]RootKeys // the root account's own SSH keys on current and removed nodes
 	Unrecorded Unrecorded
-	Rotations  []grants.Rotation // of the roots of the services' certificate authorities
-	// RootKeyProblems says why the last reply of a machine lacked one of its keys, in its own words.
+	Rotations  []grants.Rotation // key rotations of the service CAs
+
+	// RootKeyProblems holds each machine's own explanation of why its last reply omitted one of the
+	// root account's SSH keys.
 	RootKeyProblems map[cluster.NodeID]string
-	// DemotionHints has the hints with which jobs would refuse those of ListUncopiedDemotions.
+
+	// DemotionHints holds, for nodes in ListUncopiedDemotions, the hint of the error with which a job
+	// would refuse to demote the node.
 	DemotionHints map[cluster.NodeID]string
 
-	Now    time.Time      // by the master's clock
-	Clocks clocks.Margins // how the nodes' clocks may differ from it
+	Now    time.Time      // the current time on the master's clock
+	Clocks clocks.Margins // how far the nodes' clocks may differ from the master's
 }
 
-// ListRemaining returns every revoked credential that may still work, except the entries that
-// root has dismissed. The result is never nil.
+// ListRemaining returns every revoked credential that may still work, except the entries that the
+// administrator has dismissed. The result is never nil.
 func ListRemaining(in Input) remaining.List {
 	a := newAssessment(in)
 	out := entries{}
+
 	for _, n := range in.State.Nodes {
 		a.examineNode(n).addEntries(out)
 	}
@@ -61,19 +71,22 @@ func ListRemaining(in Input) remaining.List {
 		a.addRemovedMachine(out, &in.Revocations.Machines[i])
 	}
 	a.addCopies(out)
+
 	a.addServiceCertificates(out)
 	a.addPersonCertificates(out)
 	a.visitStaleServices(out.add)
 	a.addKnownRoots(out)
 	a.addKnownSecrets(out)
 	a.addKnownSharedKeys(out)
+
 	a.addForgotten(out)
 	a.addReturned(out)
 	a.addIgnoredDemotions(out)
 	return out.list(a.dismissed)
 }
 
-// addForgotten says that the list may be incomplete because the record has reached a limit.
+// addForgotten adds an entry which warns that the list may be incomplete, if the state has dropped old
+// revocation records to stay within its size limit.
 func (a *assessment) addForgotten(out entries) {
 	if n := a.Revocations.Forgotten; n > 0 {
 		out.add(exposure{

@@ -10,39 +10,43 @@ import (
 	"rolekey/masterd/state"
 )
 
-// assessment is an Input with indexes, so that the work for a node that has completed all
-// revocations does not grow with their number. It serves one call, and is not safe for concurrent
-// use. The indexes point to the same records, so records are compared by pointer.
+// assessment is an Input with indexes over its revocation records. Thanks to the indexes, the cost of
+// examining a node that has completed all revocations does not grow with their number. All indexes
+// point to the same records, so records can be compared by pointer.
+//
+// An assessment is built for one computation, and is not safe for concurrent use.
 type assessment struct {
 	Input
 
-	// keys has the records of the keys and certificates that are revoked at present. byFingerprint
-	// indexes those that no node may accept, and partial those that only some nodes have lost.
-	// byFingerprint also has the records of addUnrecordedKeys, which are not in keys.
+	// keys holds the records of the currently revoked keys and certificates. byFingerprint indexes the
+	// records that apply to all nodes, and partial those that apply only to some nodes. byFingerprint
+	// also contains the records that addUnrecordedKeys creates, which are not in keys.
 	keys          []*state.RevokedKey
 	byFingerprint map[string]*state.RevokedKey
 	partial       map[string][]*state.RevokedKey
 
-	places       state.NodePlaces // each node's index in the node sets of scoped records
-	narrowedKeys []*narrowedKey   // the keys that are still valid, but for fewer logins
+	places       state.NodePlaces // each node's index in the node sets of revocations limited to some nodes
+	narrowedKeys []*narrowedKey   // keys that are still valid, but with stricter limits than before
 
-	// versions and ends are the points at which something was revoked or narrowed: the maps,
-	// sorted, and the --until dates that have passed. A clearance advances only to such a point.
+	// versions holds the sorted versions of the maps that revoked or restricted a key, and ends holds
+	// the --until dates that have passed. A node's clearance, the record of the revocations that it has
+	// completed, is rounded down to these values.
 	versions []cluster.Version
 	ends     []time.Time
 
-	stored           map[cluster.NodeID]state.Clearance // from the state
-	defaultClearance state.Clearance                    // of the nodes that are not in stored
-	dismissed        map[string]bool                    // IDs of entries and of causes
+	stored           map[cluster.NodeID]state.Clearance // the revocations that each node has completed, as saved in the state
+	defaultClearance state.Clearance                    // applies to nodes that are missing from stored
+	dismissed        map[string]bool                    // IDs of the dismissed entries and causes
 
 	// Caches, which are filled on demand.
-	uncovered     map[position][]*state.RevokedKey // see listUncovered
-	successors    map[cluster.NodeID]*state.Node   // see findSuccessor
-	rootKeySearch *rootKeySearch                   // see getRootKeySearch
-	fullKeySearch *rootKeySearch                   // see getFullKeySearch
+	uncovered     map[position][]*state.RevokedKey // cache of listUncovered
+	successors    map[cluster.NodeID]*state.Node   // cache of findSuccessor
+	rootKeySearch *rootKeySearch                   // cache of getRootKeySearch
+	fullKeySearch *rootKeySearch                   // cache of getFullKeySearch
 }
 
-// position is a Clearance without its exceptions.
+// position holds the Version and Time of a state.Clearance, without its Except list, for use as a map
+// key.
 type position struct {
 	version cluster.Version
 	time    time.Time
@@ -95,8 +99,9 @@ func (a *assessment) addKey(k *state.RevokedKey) {
 	}
 }
 
-// findKeyOn returns the record by which a node must refuse a key, or nil. A removed key must not
-// work on any node, so its record also applies to nodes that never had it.
+// findKeyOn returns the revocation record that requires node to refuse the key with this fingerprint,
+// or nil if there is none. A key that was removed altogether must not work anywhere, so its record also
+// applies to nodes that never authorized it.
 func (a *assessment) findKeyOn(node cluster.NodeID, fingerprint string) *state.RevokedKey {
 	if k := a.findPartialOn(node, fingerprint); k != nil {
 		return k
@@ -104,7 +109,8 @@ func (a *assessment) findKeyOn(node cluster.NodeID, fingerprint string) *state.R
 	return a.byFingerprint[fingerprint]
 }
 
-// findPartialOn returns the record by which a node has lost a key that others kept, or nil.
+// findPartialOn returns the record that revoked the key with this fingerprint on node while other nodes
+// kept the key. It returns nil if there is no such record.
 func (a *assessment) findPartialOn(node cluster.NodeID, fingerprint string) *state.RevokedKey {
 	for _, k := range a.partial[fingerprint] {
 		if a.hadKey(node, k) {
@@ -114,12 +120,14 @@ func (a *assessment) findPartialOn(node cluster.NodeID, fingerprint string) *sta
 	return nil
 }
 
-// hadKey reports whether a map gave a node the key that a record takes away.
+// hadKey reports whether the revoked key k was authorized on node. This is always true unless the
+// record is limited to some nodes.
 func (a *assessment) hadKey(node cluster.NodeID, k *state.RevokedKey) bool {
 	return !k.Scoped || k.Has(a.places.Find(node))
 }
 
-// selectKeysOf returns the records of the keys that a node had. It may return the list itself.
+// selectKeysOf returns those of the revoked keys that were authorized on node. The result may be the
+// slice keys itself, rather than a copy.
 func (a *assessment) selectKeysOf(node cluster.NodeID, keys []*state.RevokedKey) []*state.RevokedKey {
 	if len(a.places) == 0 {
 		return keys
@@ -128,8 +136,9 @@ func (a *assessment) selectKeysOf(node cluster.NodeID, keys []*state.RevokedKey)
 	return slices.DeleteFunc(slices.Clone(keys), func(k *state.RevokedKey) bool { return !k.Has(place) })
 }
 
-// listUncovered returns the revoked keys that a node had, or was found to accept, and that its
-// clearance does not cover.
+// listUncovered returns the revocations that node has yet to complete, given c, its record of completed
+// revocations. It considers the keys that were authorized on the node or that the node was found to
+// accept.
 func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*state.RevokedKey {
 	at := position{c.Version, c.Time}
 	whole := state.Clearance{Version: c.Version, Time: c.Time} // c without its exceptions
@@ -138,6 +147,7 @@ func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*st
 		keys = slices.Clip(slices.DeleteFunc(slices.Clone(a.keys), whole.Covers))
 		a.uncovered[at] = keys
 	}
+
 	keys = a.selectKeysOf(node, keys)
 	for _, fingerprint := range c.Except {
 		k := a.findKeyOn(node, fingerprint)
@@ -153,21 +163,25 @@ func isPersonalSSHKey(k *state.RevokedKey) bool {
 	return k.Holder.Kind == remaining.Person && k.Credential == remaining.SSHKey
 }
 
-// findLaterTime returns the master's time, or that of most nodes if they are ahead. It decides
-// whether a person's --until has passed, so that a slow clock on the master hides no revocation.
+// findLaterTime returns the current time on the master's clock, or on the clocks of most nodes if these
+// are ahead. It is used to decide whether a person's --until has passed, so that a slow clock on the
+// master cannot hide a revocation.
 func (in Input) findLaterTime() time.Time { return in.Now.Add(in.Clocks.Lead) }
 
-// hasPassed reports whether a date that no single node enforces is over. Zero means never.
+// hasPassed reports whether the expiry time end has passed, for an expiry that is not tied to one
+// node's clock. A zero time never passes.
 func (a *assessment) hasPassed(end time.Time) bool {
 	return clocks.Margin{Lag: a.Clocks.Common.Lag}.HasPassed(end, a.Now)
 }
 
-// hasPassedOn reports whether an expiry is over on a node. Zero means never.
+// hasPassedOn reports whether expiry has passed on node, allowing for the skew of that node's clock. A
+// zero time never passes.
 func (a *assessment) hasPassedOn(node cluster.NodeID, expiry time.Time) bool {
 	return a.Clocks.FindMargin(node).HasPassed(expiry, a.Now)
 }
 
-// isRemoved reports whether the holder is a person who has no access at all.
+// isRemoved reports whether h is a person who has been removed entirely, as opposed to having lost only
+// some access.
 func (a *assessment) isRemoved(h remaining.Holder) bool {
 	return h.Kind == remaining.Person && a.State.Admin(h.Name) == nil && a.State.RAPI.AdminNamed(h.Name) == nil
 }

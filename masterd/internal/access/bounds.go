@@ -10,7 +10,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of what the master keeps of a report.
+// Maximum lengths of the lists that the master keeps from a node's access report.
 const (
 	maxConnections = 2000
 	maxLeftovers   = 500
@@ -19,8 +19,9 @@ const (
 	maxProblems    = 8
 )
 
-// limitReport bounds the lists of a report, because the node may be hostile. A list of lines, files,
-// connections or sessions that is cut adds a problem, so that the report counts as incomplete.
+// limitReport truncates the lists in a node's access report, because the node may be hostile. If it
+// truncates the key lines, shared files, connections or sessions, it adds a problem to the report,
+// which marks the report as incomplete.
 func limitReport(r rpc.AccessReport) rpc.AccessReport {
 	keys, logins := &r.RootKeys, &r.Logins
 	keys.Problems = cutList(keys.Problems, maxProblems, nil)
@@ -54,7 +55,8 @@ func limitReport(r rpc.AccessReport) rpc.AccessReport {
 	return r
 }
 
-// cutList copies the beginning of a list, and adds a problem if there is more. problems may be nil.
+// cutList returns a copy of the first limit elements of list. If that drops elements and problems is
+// not nil, it appends a message to *problems.
 func cutList[T any](list []T, limit int, problems *[]string) []T {
 	needsProblem := len(list) > limit && problems != nil
 	if needsProblem {
@@ -64,12 +66,12 @@ func cutList[T any](list []T, limit int, problems *[]string) []T {
 	return slices.Clone(list[:min(len(list), limit)])
 }
 
-// Limits of what the master keeps of a node's search.
+// Limits on what the master keeps from the results of a node's search for revoked keys.
 const (
 	maxOffers  = 200
 	maxNotes   = 8
 	maxChecks  = 32
-	maxSubject = 80 // bytes
+	maxSubject = 80 // maximum length of a check's subject, such as an account name, in bytes
 )
 
 func limitSearch(s *rpc.KeySearch) *rpc.KeySearch {
@@ -84,7 +86,7 @@ func limitSearch(s *rpc.KeySearch) *rpc.KeySearch {
 	return &c
 }
 
-// exceedsLimits reports whether limitSearch drops results.
+// exceedsLimits reports whether s has more results than limitSearch keeps.
 func exceedsLimits(s *rpc.KeySearch) bool {
 	if s == nil {
 		return false

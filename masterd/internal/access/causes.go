@@ -8,31 +8,36 @@ import (
 	"rolekey/rpc"
 )
 
-// An entry's ID changes with each revocation, so its dismissal does not cover the next one. A cause is
-// something that root judges once: a session, a source of keys, a removed machine, or a key in an
-// account. It has an ID of its own, which the state stores among the dismissed ones.
+// The ID of a remaining-access entry changes with each revocation, so dismissing an entry does not hide
+// the entry of the next revocation. Some things need the administrator's judgement only once, though: a
+// session, a source of keys, a removed machine, or a key in an account. These are called causes. Each
+// cause has an ID of its own, which can be dismissed and stored in the state like the ID of an entry.
 
-// causeKind begins the ID of a cause.
+// causeKind is the prefix of the ID by which the administrator can dismiss a cause of remaining access,
+// such as a session.
 type causeKind string
 
 const (
 	causeSession causeKind = "session"
 	causeSource  causeKind = "source"
-	causeAccount causeKind = "account" // with one revoked key
+	causeAccount causeKind = "account" // one revoked key in one account
 )
 
-// makeCauseID returns the ID of a cause. As with computeID, the hashed text is a stored format.
+// makeCauseID hashes parts into the ID by which a cause of remaining access can be dismissed. The
+// hashed text must never change, because the state stores dismissed IDs.
 func makeCauseID(kind causeKind, parts ...string) string {
 	return string(kind) + "-" + remaining.ShortenToID(strings.Join(parts, "\x00"))
 }
 
-// identifySources returns the same ID for all nodes with the same settings. Release 0.3.0 sends no digest.
+// identifySources returns the ID for dismissing the additional sources of keys that a node's sshd uses,
+// such as an AuthorizedKeysCommand. Nodes with the same sshd settings get the same ID. Release 0.3.0
+// does not send r.SourcesDigest.
 func identifySources(r *rpc.RootKeysReply) string {
 	return makeCauseID(causeSource, append([]string{r.SourcesDigest.String()}, r.Sources...)...)
 }
 
-// identifySession returns the ID of a session as a cause. It includes the boot, because the numbers
-// of sessions and processes repeat after a reboot. The node must have a report.
+// identifySession returns the ID for dismissing the named session on this node. It includes the boot
+// ID, because session IDs and PIDs repeat after a reboot. m.heard.Report must not be nil.
 func (m *member) identifySession(name string) string {
 	return makeCauseID(causeSession, m.node.UUID.String(), m.heard.Report.Logins.Boot, name)
 }

@@ -7,7 +7,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addPersonCertificates lists the revoked certificates of people that have not expired.
+// addPersonCertificates adds entries to out for people's certificates that are revoked but have not
+// expired yet.
 func (a *assessment) addPersonCertificates(out entries) {
 	for _, c := range a.State.ListPersonCertificates() {
 		isRevokedAndUnexpired := !c.Revoked.IsZero() && !a.hasPassed(c.Until)
@@ -48,16 +49,19 @@ func (a *assessment) describePersonCertificate(c *state.PersonCertificate) expos
 	return f
 }
 
-// addServiceCertificates lists the revoked certificates of services that have not expired.
+// addServiceCertificates adds entries to out for service certificates that are revoked but have not
+// expired yet.
 func (a *assessment) addServiceCertificates(out entries) {
 	for _, g := range a.Revocations.Grants {
 		if a.hasPassed(g.Expires) {
 			continue
 		}
+
 		what := "revoked certificates"
 		if len(g.Grants) > 0 {
 			what = "the revoked certificates of grant " + safetext.JoinItems(g.Grants, maxNames, ", ")
 		}
+
 		out.add(exposure{
 			entryKey:   entryKey{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate},
 			severity:   remaining.Listed,

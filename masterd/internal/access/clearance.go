@@ -13,8 +13,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// PlanConfirmation returns the command that stores what the nodes have confirmed; ok is false if
-// the state has that already.
+// PlanConfirmation returns the command that saves the results of the nodes' replies, such as completed
+// revocations, in the replicated state. ok is false if the state is already up to date.
 func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 	a := newAssessment(in)
 	clearances := map[cluster.NodeID]state.Clearance{}
@@ -46,19 +46,22 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 	return c, len(c.Secrets)+len(c.Sightings)+len(c.RootKeys)+len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
-// groupClearances groups the members by their clearance, and reports whether any differs from the
-// stored one. The largest group is the default, and names no nodes.
+// groupClearances groups the nodes that have completed the same revocations (have equal clearances in
+// all). The largest group comes first and has a nil Nodes list, which makes it the default. changed is
+// true if any node's clearance differs from the one in the state.
 func (a *assessment) groupClearances(all map[cluster.NodeID]state.Clearance) (list []state.ClearedNodes, changed bool) {
 	groups := map[string]*state.ClearedNodes{}
 	for _, id := range slices.SortedFunc(maps.Keys(a.State.Nodes), state.CompareID) {
 		c := all[id]
 		changed = changed || !reflect.DeepEqual(c, a.findStoredClearance(id))
+
 		key := fmt.Sprint(c)
 		if groups[key] == nil {
 			groups[key] = &state.ClearedNodes{Clearance: c}
 		}
 		groups[key].Nodes = append(groups[key].Nodes, id)
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(groups)) {
 		list = append(list, *groups[key])
 	}
@@ -74,9 +77,12 @@ func (a *assessment) findStoredClearance(id cluster.NodeID) state.Clearance {
 	return a.defaultClearance
 }
 
-// computeClearance returns what the node has completed, earlier or by its report. A clearance outlasts
-// the master, so it advances only if the node has saved its map. Keys that still have an exposure
-// become exceptions; with too many of them, the node has completed nothing.
+// computeClearance returns the node's new clearance: the revocations that it has completed, according
+// to the state or its latest replies. A clearance survives a change of master, so it advances only if
+// the node has saved its map to disk.
+//
+// Keys that may still work on the node go into the Except list. If there are more than
+// state.MaxExceptions of them, the result is the zero Clearance, which covers nothing.
 func (m *member) computeClearance() state.Clearance {
 	c := state.Clearance{Version: m.cleared.Version, Time: m.cleared.Time}
 	if m.heard.Ack.Durable {
@@ -86,10 +92,13 @@ func (m *member) computeClearance() state.Clearance {
 		}
 		reached = m.roundDownClearance(reached)
 		c.Version = slices.MaxFunc([]cluster.Version{c.Version, reached.Version}, cluster.Version.Compare)
-		if m.Clocks.Common.Doubt == "" { // a wrong date would cover ends that are yet to come
+		if m.Clocks.Common.Doubt == "" {
+			// Advance the time only if the clocks can be trusted. A wrong date could mark future
+			// --until expiries as completed.
 			c.Time = slices.MaxFunc([]time.Time{c.Time, reached.Time}, time.Time.Compare)
 		}
 	}
+
 	c.Except = m.listOpenKeys(c)
 	if len(c.Except) > state.MaxExceptions {
 		return state.Clearance{}
@@ -97,15 +106,16 @@ func (m *member) computeClearance() state.Clearance {
 	return c
 }
 
-// isAckSufficient reports whether the node's acknowledgement completes its revocations without a
-// report. It does unless an SSH key is revoked or has a narrower --from.
+// isAckSufficient reports whether the node's acknowledgement of the map is enough to complete its
+// pending revocations, without an access report. A report is needed if an SSH key was revoked or got a
+// narrower --from.
 func (m *member) isAckSufficient() bool {
 	isSSHKey := func(k *state.RevokedKey) bool { return k.Credential == remaining.SSHKey }
 	return m.heard.Enforces && len(m.narrowed) == 0 && !slices.ContainsFunc(m.pending, isSSHKey)
 }
 
-// listOpenKeys returns the sorted fingerprints of the keys that c would cover although they have
-// an exposure.
+// listOpenKeys returns the sorted fingerprints of the revoked keys that may still work on the node,
+// although c would mark their revocation as completed.
 func (m *member) listOpenKeys(c state.Clearance) (open []string) {
 	for _, f := range m.exposures {
 		if c.Covers(f.record) {
@@ -116,8 +126,9 @@ func (m *member) listOpenKeys(c state.Clearance) (open []string) {
 	return slices.Compact(open)
 }
 
-// roundDownClearance lowers a clearance to the newest revocation that it covers. So nodes that have
-// completed the same revocations have equal clearances, and a map that revokes nothing changes none.
+// roundDownClearance lowers c.Version and c.Time to those of the newest revocations that c covers. As a
+// result, nodes that have completed the same revocations get equal values, and a map that revokes
+// nothing does not change these values.
 func (a *assessment) roundDownClearance(c state.Clearance) (out state.Clearance) {
 	for _, end := range a.ends {
 		isLatestCovered := !end.After(c.Time) && end.After(out.Time)
@@ -125,6 +136,7 @@ func (a *assessment) roundDownClearance(c state.Clearance) (out state.Clearance)
 			out.Time = end
 		}
 	}
+
 	i, found := slices.BinarySearchFunc(a.versions, c.Version, cluster.Version.Compare)
 	if found {
 		out.Version = c.Version

@@ -11,7 +11,7 @@ import (
 	"rolekey/rpc"
 )
 
-// checkConnections lists the connections that have, or may have, a revoked key.
+// checkConnections records the node's open SSH connections that use, or may use, a revoked key.
 func (m *member) checkConnections() {
 	r := m.heard.Report
 	m.doubts = map[*state.RevokedKey]int{}
@@ -47,8 +47,9 @@ func (m *member) checkConnections() {
 	}
 }
 
-// addEarlierConnection lists a connection that the node reported before the revocation of its key, which
-// the node has not enforced. The expiry of the key does not end that connection.
+// addEarlierConnection records that connection c may still be open: the node reported it before its key
+// k was revoked, and has not enforced the revocation. The record has no expiry, because an open
+// connection outlives the expiry of its key.
 func (m *member) addEarlierConnection(k *state.RevokedKey, c rpc.SSHConnection) {
 	if k.Node == m.node.UUID || m.outlivesRenewal(k, c) {
 		return
@@ -62,19 +63,22 @@ func (m *member) addEarlierConnection(k *state.RevokedKey, c rpc.SSHConnection) 
 	m.add(f)
 }
 
-// listPossibleKeys returns the revoked keys among those that a connection may have.
+// listPossibleKeys returns the keys in c.Possible, the keys that connection c may have used, whose
+// revocation or narrower --from the node has yet to complete.
 func (m *member) listPossibleKeys(c rpc.SSHConnection) []*state.RevokedKey {
 	return slices.DeleteFunc(slices.Concat(m.pending, m.listExcludedKeys(c)), func(k *state.RevokedKey) bool {
 		return !slices.Contains(c.Possible, k.Fingerprint)
 	})
 }
 
-// maxDoubts limits the doubtful connections that are counted for one key on one node. Each
-// connection concerns all keys, so a long report would otherwise keep the master busy.
+// maxDoubts limits how many unidentified connections and sessions are attributed to one revoked key on
+// one node. Each of them may have used any key, so without the limit a long report would keep the
+// master busy.
 const maxDoubts = 50
 
-// addDoubtfulConnection lists a connection for each person whose key sshd accepted when it began. Nodes'
-// keys are left out: they work only from the node's addresses, by which noded ends connections.
+// addDoubtfulConnection records connection c, whose key is unknown, as possible access for each
+// person's key in keys that sshd may still have accepted when c began. Keys of nodes are skipped: they
+// work only from their node's addresses, and noded closes such connections by address.
 func (m *member) addDoubtfulConnection(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
 	refused := m.heard.Report.refused[connection{c.PID, c.From}]
 	for _, k := range m.selectDoubtfulKeys(keys, m.identifyConnection(c), refused) {
@@ -82,8 +86,10 @@ func (m *member) addDoubtfulConnection(keys []*state.RevokedKey, c rpc.SSHConnec
 	}
 }
 
-// selectDoubtfulKeys returns the keys of people that may have opened a connection or session, and counts
-// them in m.doubts. refused covers the keys that sshd already refused when it began.
+// selectDoubtfulKeys returns those of keys that belong to people and may have opened an unidentified
+// connection or session, and counts them in m.doubts. refused covers the keys that sshd was already
+// refusing when that login began. cause is the login's ID; the result is empty if it has been
+// dismissed.
 func (m *member) selectDoubtfulKeys(keys []*state.RevokedKey, cause string, refused state.Clearance) []*state.RevokedKey {
 	var list []*state.RevokedKey
 	for _, k := range keys {
@@ -98,16 +104,19 @@ func (m *member) selectDoubtfulKeys(keys []*state.RevokedKey, cause string, refu
 	return list
 }
 
-// addConnection lists a connection, unless k is nil, the report is older than the revocation, or a
-// renewal has left the connection open on purpose.
+// addConnection records connection c as remaining access of the revoked key k. It does nothing if k is
+// nil, if the node's report predates the revocation, or if a key renewal deliberately left the
+// connection open.
 func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason remaining.Reason, text string) {
 	needsEntry := k != nil && m.isJudgedByReport(k) && !m.outlivesRenewal(k, c)
 	if !needsEntry {
 		return
 	}
+
 	f := describeKey(k, reason, remaining.Connection)
 	f.detail = fmt.Sprintf("the connection from %s since %s %s",
 		quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), text)
+
 	f.remedies = m.adviseInquiry()
 	switch {
 	case reason == remaining.Unidentified:
@@ -117,35 +126,43 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 	case !k.Renewed:
 		f.remedies = []finding.Remedy{m.adviseKill(c)}
 	}
+
 	m.add(f)
 }
 
-// addUnreportedConnections lists the people whose connections a node of an earlier release does
-// not report. problem says why its sshd reports no keys. If it is empty, the node has ended all
-// connections but idle shared ones, and the entry waits for its upgrade without making verify fail.
+// addUnreportedConnections handles a node whose release is too old to report connections. It records
+// that each person with a pending revocation may still be connected.
+//
+// problem explains why the node's sshd does not report the keys of connections. If problem is empty,
+// the node has closed all affected connections except idle shared ones. The entry then gets the
+// severity Waiting, so that it stays until the node is upgraded but does not make verify fail.
 func (m *member) addUnreportedConnections(problem string) {
 	for _, k := range slices.Concat(m.pending, m.listNarrowedKeys()) {
 		mayHaveConnections := isPersonalSSHKey(k) && m.reported.Covers(k)
 		if !mayHaveConnections {
 			continue
 		}
+
 		f := describeKey(k, remaining.Unidentified, remaining.Connection)
 		f.detail = "the node's release can miss an idle shared connection, and does not list connections"
 		f.remedies = []finding.Remedy{
 			m.adviseUpgrade(),
 			finding.RunInCluster("gnt-cluster remaining").WithCondition("then"),
 		}
+
 		if problem == "" {
 			f.severity = remaining.Waiting
 		} else {
 			f.detail = "sshd does not report the keys of connections, and the node's release does not list them: " +
 				quote(problem)
 		}
+
 		m.add(f)
 	}
 }
 
-// isUnidentified reports whether sshd says nothing about a connection.
+// isUnidentified reports whether nothing is known about how connection c authenticated: no key, no
+// method and no possible keys.
 func isUnidentified(c rpc.SSHConnection) bool {
 	return c.Key == "" && c.Method == "" && len(c.Possible) == 0
 }

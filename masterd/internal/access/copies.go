@@ -9,10 +9,12 @@ import (
 	"rolekey/rpc"
 )
 
-// ageError is more than an acknowledgement may take to arrive.
+// ageError is the tolerance for comparing times that are derived from the ages in acknowledgements. It
+// exceeds the time that an acknowledgement may take to reach the master.
 const ageError = 5 * time.Second
 
-// addCopies lists the nodes of which a second noded has called a candidate.
+// addCopies adds an entry to out for each node that has been cloned. A clone is detected when a second
+// noded process with the node's identity calls a master candidate.
 func (a *assessment) addCopies(out entries) {
 	for _, candidate := range a.State.Candidates() {
 		witness := a.Nodes[candidate.UUID]
@@ -45,13 +47,15 @@ func (a *assessment) addCopies(out entries) {
 	}
 }
 
-// dateInstance converts an age in the node's acknowledgement to a time on the master's clock.
+// dateInstance converts i.AgeMS, which is relative to the node's last acknowledgement, to a time on the
+// master's clock.
 func (n Node) dateInstance(i rpc.Instance) time.Time {
 	return n.Heard.Add(-time.Duration(i.AgeMS) * time.Millisecond)
 }
 
-// isCopiedBy reports whether the noded at the node's address is another one, and has run both before
-// and after a call. So a restart is no copy.
+// isCopiedBy reports whether caller, a noded process that used n's identity at the time at, is a clone
+// of n. That is the case if a different process was running at n's address both before and after that
+// time, which rules out a mere restart.
 func (n Node) isCopiedBy(caller rpc.Instance, at time.Time) bool {
 	own := n.Ack.Instance
 	isAnother := !own.ID.IsZero() && own.ID != caller.ID

@@ -6,7 +6,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addDisks lists the removed recipient keys that still open a disk.
+// addDisks adds entries to out for removed recipient keys that may still decrypt the disk of a current
+// or former master candidate.
 func (a *assessment) addDisks(out entries) {
 	for _, d := range a.Revocations.Disks {
 		for _, k := range a.Revocations.Recipients {
@@ -17,12 +18,13 @@ func (a *assessment) addDisks(out entries) {
 	}
 }
 
-// isOpenedBy reports whether a disk may still be locked to a removed recipient key.
+// isOpenedBy reports whether the removed recipient key k may still decrypt the disk d.
 func (a *assessment) isOpenedBy(d state.Disk, k state.RevokedRecipient) bool {
 	return max(d.Generation, a.Nodes[d.Node].Generation) < k.Generation && !a.isErased(d)
 }
 
-// isErased reports whether a former candidate has told this master that it holds no keys.
+// isErased reports whether d belongs to a former candidate that has confirmed to this master that it
+// has destroyed its keys.
 func (a *assessment) isErased(d state.Disk) bool {
 	return !d.Left.IsZero() && !d.Left.Newer(a.Nodes[d.Node].Erased)
 }
@@ -36,11 +38,13 @@ func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposu
 		credential: remaining.RecipientKey,
 		revocation: revocation{version: k.Version, number: int64(k.Generation)},
 	}
+
 	if n != nil {
 		f.name = n.Name
 	} else {
 		f.cause = remaining.IdentifyMachine(d.Node)
 	}
+
 	f.detail, f.remedies = a.explainDisk(d, n)
 	return f
 }
@@ -48,6 +52,7 @@ func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposu
 func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, remedies []finding.Remedy) {
 	const former = "the machine was a master candidate, and has not confirmed that it destroyed its keys, " +
 		"so its disk may open with the key"
+
 	switch {
 	case n == nil:
 		return former, a.adviseLeave(d.Node, d.Name)

@@ -14,19 +14,21 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Limits of an entry.
+// Limits on the text of a remaining-access entry.
 const (
-	maxQuoted  = 300 // bytes of a text from a node
-	maxDetails = 3   // places that one entry names
+	maxQuoted  = 300 // maximum length, in bytes, of text quoted from a node
+	maxDetails = 3   // maximum number of details, such as key file lines, shown in one entry
 	maxNames   = 10
 )
 
-// entries collects exposures by their entry.
+// entries collects exposures (ways in which a revoked credential may still work), grouped by the list
+// entry into which they will be merged.
 type entries map[entryKey][]exposure
 
 func (e entries) add(f exposure) { e[f.entryKey] = append(e[f.entryKey], f) }
 
-// list returns the entries, sorted, without what root has dismissed.
+// list merges each group in e into one entry, and returns the entries in sorted order. It omits the
+// dismissible entries and the causes whose IDs are in dismissed.
 func (e entries) list(dismissed map[string]bool) remaining.List {
 	list := make(remaining.List, 0, len(e))
 	for _, exposures := range e {
@@ -34,18 +36,21 @@ func (e entries) list(dismissed map[string]bool) remaining.List {
 		if len(exposures) == 0 {
 			continue
 		}
+
 		entry := mergeExposures(exposures)
 		isDismissed := entry.Severity.IsDismissible() && dismissed[entry.ID]
 		if !isDismissed {
 			list = append(list, entry)
 		}
 	}
+
 	slices.SortFunc(list, compareEntries)
 	return list
 }
 
-// mergeExposures makes one entry of the exposures with the same entryKey. If some are about keys
-// that still work, only those give it its text, end and remedies.
+// mergeExposures combines exposures that share an entryKey into one entry of the remaining-access list.
+// If some of their keys have expired and others still work, the entry takes its text, expiry and
+// remedies only from the working keys.
 func mergeExposures(all []exposure) remaining.Entry {
 	lead := slices.DeleteFunc(slices.Clone(all), func(f exposure) bool { return f.credential != f.class })
 	if len(lead) == 0 {
@@ -100,8 +105,9 @@ func mergeExposures(all []exposure) remaining.Entry {
 	return e
 }
 
-// selectIDsToDismiss returns the IDs for an entry's dismissal. If the entry has no room for all its
-// sessions, these are the IDs of the sessions that it shows.
+// selectIDsToDismiss returns the IDs to put into the dismiss command that entry e suggests. Normally
+// that is just e.ID. If e has more sessions than its text can show, the result has the IDs of the shown
+// sessions instead.
 func selectIDsToDismiss(e remaining.Entry, all []exposure, details []string) (ids []string) {
 	omitsSessions := len(details) > maxDetails && e.Credential == remaining.Process
 	if !omitsSessions {
@@ -115,8 +121,9 @@ func selectIDsToDismiss(e remaining.Entry, all []exposure, details []string) (id
 	return ids
 }
 
-// mergeRemedies returns the remedies of the first exposures that differ in them, and completes the
-// dismissal with the IDs. A step that several have in common comes once, after the others.
+// mergeRemedies combines the remedies of up to maxDetails exposures, skipping exposures that add no new
+// remedy. A step that several of them share appears only once, at its last position. ids is inserted
+// into the dismiss commands that have no ID yet.
 func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 	isNew := func(r finding.Remedy) bool { return !slices.Contains(merged, r) }
 	for i, taken := 0, 0; i < len(all) && taken < maxDetails; i++ {
@@ -126,6 +133,7 @@ func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 			taken++
 		}
 	}
+
 	for i, r := range merged {
 		if r == adviseDismissal(r.Condition) {
 			merged[i].Command = remaining.FormatDismissal(ids...)
@@ -134,8 +142,8 @@ func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 	return merged
 }
 
-// computeID returns the ID of an entry. The state stores dismissed IDs, so the hashed text is a
-// stored format: a change would bring dismissed entries back.
+// computeID returns the ID of the entry that is merged from the given exposures. The hashed text must
+// never change: the state stores the IDs of dismissed entries, so these entries would reappear.
 func computeID(all []exposure) string {
 	c := all[0].entryKey
 	r := all[0].revocation
@@ -144,9 +152,12 @@ func computeID(all []exposure) string {
 			r = f.revocation
 		}
 	}
+
 	text := fmt.Sprintf("%s %s %s %s %s %s %d%s",
 		c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number, c.qualifier)
-	if c.class == remaining.Process { // a dismissal must not hide another session
+	if c.class == remaining.Process {
+		// Include the sessions' IDs, so that dismissing this entry does not hide a session that appears
+		// later.
 		for _, f := range all {
 			text += f.cause
 		}
@@ -154,7 +165,7 @@ func computeID(all []exposure) string {
 	return remaining.ShortenToID(text)
 }
 
-// findEnd returns when the last of the exposures ends; nil if one does not.
+// findEnd returns the latest expiry time (until) in all, or nil if any element has none.
 func findEnd(all []exposure) *time.Time {
 	if slices.ContainsFunc(all, func(f exposure) bool { return f.until.IsZero() }) {
 		return nil
@@ -162,7 +173,8 @@ func findEnd(all []exposure) *time.Time {
 	return new(slices.MaxFunc(all, func(a, b exposure) int { return a.until.Compare(b.until) }).until.UTC())
 }
 
-// quote bounds a text from a node.
+// quote prepares untrusted text from a node for display. It joins the lines and truncates the result to
+// maxQuoted bytes.
 func quote(text string) string {
 	return safetext.Shorten(strings.ReplaceAll(text, "\n", "; "), maxQuoted)
 }

@@ -10,30 +10,31 @@ import (
 	"rolekey/masterd/state"
 )
 
-// exposure is one way in which one revoked credential may still work. The checks produce
-// exposures, and mergeExposures makes one entry of those with the same entryKey.
+// exposure is one way in which one revoked credential may still work. The checks in this package
+// produce exposures, and mergeExposures combines those with the same entryKey into one entry of the
+// remaining-access list.
 type exposure struct {
 	entryKey
-	name     cluster.Name // of entryKey.node
+	name     cluster.Name // name of the node entryKey.node
 	severity remaining.Severity
-	account  string // unless it is root
+	account  string // the affected Unix account; empty for root
 
-	hasNodeSeverity bool // severity follows from whether the node is offline
-	isUnanswered    bool // it comes from a sighting, not from the last report
+	hasNodeSeverity bool // severity is the default, which depends on whether the node is offline
+	isUnanswered    bool // the access was seen earlier and has not been checked again
 
-	// credential is what may work at present. It equals class, except that it is Connection for a
-	// key that has expired on the node.
+	// credential is the kind of access that may currently work. It equals class, except that it is
+	// Connection for a key that has expired on the node, since only that key's open connections remain.
 	credential remaining.Credential
-	keys       []string          // fingerprints, if it is about SSH keys
-	record     *state.RevokedKey // nil if it is about no single record; never nil in member.exposures
+	keys       []string          // fingerprints of the SSH keys concerned, if any
+	record     *state.RevokedKey // the revoked key, or nil if there is no single one; never nil in member.exposures
 	revocation revocation
-	cause      string // see makeCauseID; empty if it has no cause that root can dismiss
+	cause      string // ID for dismissing the underlying cause (see makeCauseID), or empty
 
-	expiry time.Time // by the node's clock
-	until  time.Time // when it ends by itself; zero if it does not, or if doubt is set
-	doubt  string    // why no end can be promised although there is an expiry
+	expiry time.Time // when the credential expires, by the node's clock
+	until  time.Time // expiry to show to users; zero if there is none, or if doubt is set
+	doubt  string    // why the expiry cannot be relied on; empty if it can
 
-	// These become the fields of the same names in remaining.Entry.
+	// The following fields are merged into the fields of the same names in remaining.Entry.
 	detail   string
 	brief    *string
 	remedies []finding.Remedy
@@ -41,19 +42,25 @@ type exposure struct {
 	people   []string
 }
 
-// entryKey is what the exposures of one entry have in common. All fields go into the entry's ID.
+// entryKey identifies an entry of the remaining-access list; exposures with equal keys are merged. All
+// its fields are hashed into the entry's ID.
 type entryKey struct {
 	holder remaining.Holder
-	node   cluster.NodeID // zero if the entry is about no single node
+	node   cluster.NodeID // where the credential may work; zero if not on one particular node
 	reason remaining.Reason
-	// class keeps certificates, keys and connections apart. It does not change when a key
-	// expires and only its connections remain.
+
+	// class is the kind of credential, so that certificates, keys and connections get separate entries.
+	// Unlike exposure.credential, it does not change when a key expires and only its connections
+	// remain.
 	class remaining.Credential
-	// qualifier separates entries that agree in all else: by account, or by a machine's key.
+
+	// qualifier distinguishes entries whose other fields are equal. It contains an account name, the
+	// fingerprint of a machine's own SSH key, or both.
 	qualifier string
 }
 
-// setEnd gives the exposure the end that can be promised for an expiry on a node.
+// setEnd sets the expiry of f. expiry is a time on a node's clock, and m is that clock's margin of
+// error, from which the time shown to users is derived. setEnd does nothing if expiry is zero.
 func (f *exposure) setEnd(expiry time.Time, m clocks.Margin) {
 	if !expiry.IsZero() {
 		f.expiry = expiry
@@ -62,16 +69,17 @@ func (f *exposure) setEnd(expiry time.Time, m clocks.Margin) {
 	}
 }
 
-// revocation identifies the event behind an exposure. It goes into the entry's ID, so that a
-// dismissal does not hide the entry of a later revocation.
+// revocation identifies the event that revoked a credential. It is hashed into the ID of the
+// credential's entry, so that dismissing the entry does not hide the entry for a later revocation.
 type revocation struct {
 	version cluster.Version
-	number  int64 // tells apart those of the same version
-	routine bool  // a renewal
+	number  int64 // distinguishes revocations with the same map version
+	routine bool  // true if the key was replaced by a renewal
 }
 
-// replaces reports whether r decides the ID instead of o. That is the newest revocation, but the
-// oldest renewal, so that renewals bring no dismissed entry back.
+// replaces reports whether r takes precedence over o as the revocation that determines an entry's ID.
+// The newest real revocation wins. If there are only key renewals, the oldest wins, so that further
+// renewals do not make a dismissed entry reappear.
 func (r revocation) replaces(o revocation) bool {
 	switch {
 	case r.routine != o.routine:
@@ -85,7 +93,8 @@ func (r revocation) replaces(o revocation) bool {
 	return r.version.Newer(o.version)
 }
 
-// describeKey returns an exposure about a revoked key. The caller adds node, severity and texts.
+// describeKey returns an exposure which states that the revoked key k may still work for the given
+// reason. The caller must fill in the node, the severity and the texts.
 func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) exposure {
 	f := exposure{
 		entryKey:   entryKey{holder: k.Holder, reason: reason, class: credential},
@@ -99,7 +108,8 @@ func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remain
 	return f
 }
 
-// chooseSeverity returns the default severity of an entry on a node. n is nil for a removed machine.
+// chooseSeverity returns the default severity of remaining access on node n. n is nil for a machine
+// that was removed from the cluster.
 func chooseSeverity(n *state.Node) remaining.Severity {
 	switch {
 	case n == nil:

@@ -10,19 +10,20 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The record of revocations does not show all SSH keys of a former candidate. A shared key is not
-// revoked until it is replaced, and then under another holder. Under ssh_reach=none a key opens
-// nothing, so its loss is not recorded. The last map that listed the candidate has these keys.
+// The revocation records do not contain all SSH keys of a former master candidate. A key that the
+// candidates share is not revoked until it is replaced, and is then recorded under a different holder.
+// With ssh_reach=none, a candidate's key gives access to no node, so its revocation is not recorded at
+// all. This file finds these keys in the last map that listed the candidate.
 
-// formerCandidate has the credentials that a node had when it last was a candidate.
+// formerCandidate holds the credentials that a node had when it was last a master candidate.
 type formerCandidate struct {
-	certificate *state.RevokedKey // its Version is that of the map that took the role
-	keys        []string          // the fingerprints of its SSH keys
-	isKnown     bool              // the chain still has the map with these keys
+	certificate *state.RevokedKey // the revoked certificate; its Version is the map that demoted the node
+	keys        []string          // fingerprints of the node's SSH keys
+	isKnown     bool              // whether keys is known, because the state still has the map that lists them
 }
 
-// listLostCertificates returns a record of the last loss of each node that was a candidate, the
-// latest first.
+// listLostCertificates returns, for each node that has lost the candidate role, the record of the
+// certificate that was revoked when it last did so. The newest record comes first.
 func (in Input) listLostCertificates() (list []*state.RevokedKey) {
 	seen := map[cluster.NodeID]bool{}
 	for i := range slices.Backward(in.Revocations.Keys) {
@@ -36,7 +37,8 @@ func (in Input) listLostCertificates() (list []*state.RevokedKey) {
 	return list
 }
 
-// describeFormerCandidate reads the map that precedes the one which took a certificate away.
+// describeFormerCandidate looks up the SSH keys of the node that held the revoked certificate, in the
+// last map before the revocation. If that map is not available, isKnown is false in the result.
 func (in Input) describeFormerCandidate(certificate *state.RevokedKey) formerCandidate {
 	f := formerCandidate{certificate: certificate}
 	chain := in.State.Chain
@@ -81,8 +83,9 @@ func (in Input) listCandidateKeys() (list []string) {
 	return list
 }
 
-// addUnrecordedKeys makes the list find the keys that candidates have lost under ssh_reach=none. No
-// node had them in Rolekey's lines, so none has to confirm their revocation.
+// addUnrecordedKeys adds records to a.byFingerprint for SSH keys that former candidates had under
+// ssh_reach=none, so that the checks recognize these keys. The state has no records of them. They are
+// not added to a.keys: Rolekey authorized them on no node, so no node has to confirm their revocation.
 func (a *assessment) addUnrecordedKeys() {
 	lost := a.listLostCertificates()
 	if len(lost) == 0 {
@@ -115,17 +118,20 @@ func (a *assessment) addUnrecordedKeys() {
 	}
 }
 
-// findKnownSharedKeys returns the keys of the present candidates that a former one knows. Without the
-// map that says so, it knows all of them unless a key has been replaced since.
+// findKnownSharedKeys returns the fingerprints of the current candidates' shared SSH keys that the
+// former candidate f also had. If f's keys are unknown, f is assumed to have all of them, unless a
+// candidate key has been replaced since f lost its role.
 func (a *assessment) findKnownSharedKeys(f formerCandidate) []string {
 	isSharedKeyInUse := len(a.State.Shared) > 0 && a.State.HeadMap().SSHReach != cluster.ReachNone
 	if !isSharedKeyInUse {
 		return nil
 	}
+
 	listed := slices.Compact(slices.Sorted(slices.Values(a.listCandidateKeys())))
 	if f.isKnown {
 		return slices.DeleteFunc(listed, func(key string) bool { return !slices.Contains(f.keys, key) })
 	}
+
 	isReplacement := func(k *state.RevokedKey) bool {
 		isCandidateKey := k.Credential == remaining.SSHKey && k.Holder.Kind != remaining.Person
 		return isCandidateKey && !f.certificate.Version.Newer(k.Version)
@@ -136,7 +142,8 @@ func (a *assessment) findKnownSharedKeys(f formerCandidate) []string {
 	return listed
 }
 
-// addKnownSharedKeys lists the former candidates that know the shared key of the present ones.
+// addKnownSharedKeys adds an entry to out for each former candidate that knows the SSH key which the
+// current candidates share.
 func (a *assessment) addKnownSharedKeys(out entries) {
 	if len(a.State.Shared) == 0 {
 		return
@@ -145,7 +152,9 @@ func (a *assessment) addKnownSharedKeys(out entries) {
 	for _, certificate := range a.listLostCertificates() {
 		keys := a.findKnownSharedKeys(a.describeFormerCandidate(certificate))
 		if len(keys) == 0 {
-			return // the nodes that lost the role earlier know none either
+			return
+			// The remaining nodes lost their role even earlier, so they do not know a current key
+			// either.
 		}
 
 		n := a.State.Node(certificate.Node)

@@ -9,8 +9,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addIgnoredDemotions lists the candidates that Ganeti has demoted. The master cannot read an older
-// configuration, so for that it relies on the stored report.
+// addIgnoredDemotions adds entries to out for nodes that Ganeti has demoted but that are still master
+// candidates in Rolekey. If Ganeti's configuration is older than one that Rolekey has seen, the master
+// cannot read the roles in it, and relies on the findings in the stored Ganeti report.
 func (in Input) addIgnoredDemotions(out entries) {
 	if in.State.Ganeti == nil {
 		return
@@ -48,7 +49,8 @@ func (in Input) addIgnoredDemotions(out entries) {
 	}
 }
 
-// ListUncopiedDemotions returns the candidates that Ganeti's stored roles have demoted or removed.
+// ListUncopiedDemotions returns the nodes that are master candidates in Rolekey although, according to
+// their Ganeti role in s, Ganeti has demoted or removed them.
 func ListUncopiedDemotions(s *state.State) (list []*state.Node) {
 	for _, n := range s.Nodes {
 		if n.Flags.MasterCandidate && n.Ganeti.Role != "" && n.Ganeti.Role != cluster.GanetiCandidate {

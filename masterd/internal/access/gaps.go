@@ -12,8 +12,9 @@ import (
 	"rolekey/rpc"
 )
 
-// gap is a check that gave no answer. Its value is the text that follows "not checked". A gap is
-// no entry and changes no exit status, but a summary that has one never says a bare "none".
+// gap identifies a kind of check for remaining access that produced no result. Its value is the text
+// that is shown after "not checked". A gap does not create a list entry or change an exit status, but
+// it keeps the summary from reporting an unqualified "none".
 type gap string
 
 const (
@@ -37,7 +38,8 @@ const (
 	gapRootKeys     gap = "root's own SSH keys on that machine"
 )
 
-// gapOrder is the order of the gaps in the output. It must have all gaps: listFindings omits any other.
+// gapOrder is the order in which gaps appear in the output. It must contain every gap constant, because
+// listFindings omits those that are missing here.
 var gapOrder = []gap{
 	gapNoSetup, gapRecovery, gapCopy, gapRemoved, gapNoReport, gapOlderNode, gapOtherSource,
 	gapDirectory, gapHome, gapConnection, gapSSHD, gapNotSearched, gapProcesses, gapOtherCheck,
@@ -52,16 +54,16 @@ var gapOfCheck = map[unchecked.Kind]gap{
 	unchecked.Processes:  gapProcesses,
 }
 
-// gapPlace is one place at which a check gave no answer.
+// gapPlace describes one place that could not be checked for remaining access.
 type gapPlace struct {
 	node    cluster.Name
-	subject string             // the directory service, account or listener; it may be empty
-	reason  string             // why there is no answer, with the file or setting; mostly the node's own words
-	lasting unchecked.Property // empty unless a lasting property of the site is the only reason
+	subject string             // the unchecked directory service, account or sshd listener; may be empty
+	reason  string             // why the check failed, with the file or setting; usually text from the node
+	lasting unchecked.Property // set if the only reason is a permanent part of the site's setup, such as LDAP
 }
 
-// gaps has the places of each gap that applies. A gap that is about no particular node is present with a
-// nil value.
+// gaps maps each kind of check that produced no result to the places where that happened. A gap that
+// concerns no particular node is present with a nil value.
 type gaps map[gap][]gapPlace
 
 func (all gaps) notePlace(g gap, place gapPlace) { all[g] = append(all[g], place) }
@@ -72,7 +74,7 @@ func (all gaps) noteNode(m *member, g gap, applies bool) {
 	}
 }
 
-// noteCheck notes a check to which a node got no answer.
+// noteCheck records that node m could not complete the check c.
 func (all gaps) noteCheck(m *member, c unchecked.Check) {
 	place := gapPlace{node: m.node.Name, subject: c.Subject, reason: c.Reason}
 	if c.IsLasting() {
@@ -81,7 +83,7 @@ func (all gaps) noteCheck(m *member, c unchecked.Check) {
 	all.notePlace(cmp.Or(gapOfCheck[c.Kind], gapOtherCheck), place)
 }
 
-// noteReport notes a report that is missing or incomplete.
+// noteReport records node m as not checked if its access report r is nil or incomplete.
 func (all gaps) noteReport(m *member, r *Report) {
 	place := gapPlace{node: m.node.Name}
 	switch {
@@ -97,8 +99,8 @@ func (all gaps) noteReport(m *member, r *Report) {
 	all.notePlace(gapNoReport, place)
 }
 
-// noteSearch notes the checks for revoked keys to which a report has no answer. isUnasked says that it
-// lacks sshd's answer about one of the keys.
+// noteSearch records which parts of the search for revoked keys produced no result in node m's report
+// r. isUnasked is true if r does not show whether sshd accepts one of the relevant keys.
 func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 	search := cmp.Or(r.Search, &rpc.KeySearch{})
 	all.noteNode(m, gapOlderNode, !search.NodeKeys)
@@ -118,8 +120,9 @@ func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 	}
 }
 
-// noteAccountSearch notes the checks for a machine's own keys to which a report has no answer. These keys
-// are not offered to sshd, and count only in accounts that can become root.
+// noteAccountSearch records which parts of the search for other machines' own SSH keys produced no
+// result in node m's report r. It ignores checks that are irrelevant to these keys, which are not
+// tested against sshd, and matter only in accounts that can become root.
 func (all gaps) noteAccountSearch(m *member, r *Report) {
 	all.noteNode(m, gapOlderNode, r.Search == nil || !r.Search.NodeKeys)
 	all.noteNode(m, gapNotSearched, r.isSearchCut)
@@ -131,7 +134,8 @@ func (all gaps) noteAccountSearch(m *member, r *Report) {
 	}
 }
 
-// areLasting reports whether lasting properties of the site explain all gaps.
+// areLasting reports whether every failed check in all is due to a permanent part of the site's setup,
+// such as LDAP accounts, so that repeating it would not help.
 func (all gaps) areLasting() bool {
 	for _, places := range all {
 		if len(places) == 0 || slices.ContainsFunc(places, func(p gapPlace) bool { return p.lasting == "" }) {
@@ -141,7 +145,8 @@ func (all gaps) areLasting() bool {
 	return true
 }
 
-// noteEntries notes the entries that put every removal in doubt.
+// noteEntries records a gap for each entry in list that makes every revocation uncertain: a cloned
+// machine, or a restore or recovery that may have undone revocations.
 func (all gaps) noteEntries(list remaining.List) {
 	for _, e := range list {
 		isAboutRecovery := e.Holder == remaining.Restore || e.Holder == remaining.Recovery
@@ -154,21 +159,23 @@ func (all gaps) noteEntries(list remaining.List) {
 	}
 }
 
-// lacksAnswer reports whether sshd has neither accepted nor refused the offer of a key that matters.
+// lacksAnswer reports whether r contains a test of a key that sshd neither accepted nor refused. It
+// considers only the keys for which matters returns true.
 func (r *Report) lacksAnswer(matters func(fingerprint string) bool) bool {
 	isUnanswered := func(o rpc.KeyOffer) bool { return !o.Refused && o.AcceptedBy == "" && matters(o.Key) }
 	return r.Search != nil && slices.ContainsFunc(r.Search.Offers, isUnanswered)
 }
 
-// omitsOffer reports whether the node has offered keys to sshd, but not this one.
+// omitsOffer reports whether the node tested some revoked keys against its sshd, but not the key k.
 func (r *Report) omitsOffer(k *state.RevokedKey) bool {
 	hasOffers := r.Search != nil && len(r.Search.Offers) > 0
 	_, isOffered := r.findOffer(k.Fingerprint)
 	return hasOffers && !isOffered
 }
 
-// findGaps returns the checks for these revoked keys that gave no answer. Nodes offer only the latest
-// keys to sshd, so an offer that was left out counts only with needsOffers.
+// findGaps returns the checks for the given revoked keys that produced no result, on all nodes and
+// removed machines. Nodes normally test only the most recently revoked keys against sshd, so a key that
+// was left out of that test is a gap only if needsOffers is true.
 func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 	all := gaps{}
 	for _, n := range a.State.SortedNodes() {
@@ -195,29 +202,34 @@ func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 	return all
 }
 
-// mustRefuse reports whether a record takes an SSH key from the node. Whoever has a node's own key is
-// root there anyway.
+// mustRefuse reports whether k is a revoked SSH key that this node must refuse. The node's own key is
+// exempt, because whoever has that key is root on the node anyway.
 func (m *member) mustRefuse(k *state.RevokedKey) bool {
 	isForeignSSHKey := k.Credential == remaining.SSHKey && k.Node != m.node.UUID
 	return isForeignSSHKey && (m.hadKey(m.node.UUID, k) || m.byFingerprint[k.Fingerprint] == k)
 }
 
-// noteGaps notes the checks that did not run on another node.
+// noteGaps records in p.unchecked the checks that produced no result on m, one of the nodes that must
+// refuse the demoted or removed node.
 func (p *prover) noteGaps(m *member) {
 	note := func(g gap, applies bool) { p.unchecked.noteNode(m, g, applies) }
 	if !p.State.Params.SSHSetup {
 		return
 	}
+
 	r := p.findReport(m)
 	p.unchecked.noteReport(m, r)
 	if r == nil {
 		return
 	}
+
 	note(gapOtherSource, r.RootKeys.OtherKeys)
 	if len(p.RootKeys[p.Loss.Node].Files) > 0 {
 		p.unchecked.noteAccountSearch(m, r)
 	}
-	if !p.wasCandidate() { // the other checks are about the keys of a candidate
+
+	if !p.wasCandidate() {
+		// The remaining checks concern a candidate's SSH keys, which the node did not have.
 		return
 	}
 	p.unchecked.noteSearch(m, r, r.lacksAnswer(p.hasKey))
@@ -228,8 +240,9 @@ func (p *prover) noteGaps(m *member) {
 	}))
 }
 
-// mayBeOwnLeftover reports whether a session had a shared key that the node may have had, too. The list
-// leaves out its processes, because they may be any candidate's.
+// mayBeOwnLeftover reports whether the leftover session l was opened with a shared SSH key that the
+// node in p.Loss may have had. The list of remaining access omits the processes of such a session,
+// because any candidate may have started them.
 func (p *prover) mayBeOwnLeftover(l rpc.Leftover) bool {
 	k := p.byFingerprint[l.Key]
 	if k == nil {
@@ -238,7 +251,8 @@ func (p *prover) mayBeOwnLeftover(l rpc.Leftover) bool {
 	return p.hadSharing && k.Renewed && p.mayBeShared(k)
 }
 
-// noteOwnGaps notes what the master does not know about the node itself.
+// noteOwnGaps records in p.unchecked what the master does not know about the demoted or removed node
+// itself, such as which SSH keys it has.
 func (p *prover) noteOwnGaps() {
 	if !p.State.Params.SSHSetup {
 		p.unchecked[gapNoSetup] = nil
@@ -253,7 +267,9 @@ func (p *prover) noteOwnGaps() {
 	}
 	if !p.knowsRootKeys(p.Loss.Node) {
 		p.unchecked[gapRootKeys] = nil
-		if problem := p.RootKeyProblems[p.Loss.Node]; problem != "" { // the job prints only the summary
+		if problem := p.RootKeyProblems[p.Loss.Node]; problem != "" {
+			// Pass the problem as the subject, not as the reason, because the job prints only the
+			// summary, which omits reasons.
 			p.unchecked.notePlace(gapRootKeys, gapPlace{node: p.Loss.Name, subject: quote(problem)})
 		}
 	}

@@ -10,7 +10,8 @@ import (
 	"rolekey/internal/unchecked"
 )
 
-// adviceForGap says what root can do on a node to close a gap that no lasting property explains.
+// adviceForGap holds, for each kind of failed check, what the administrator can do on the node to make
+// the check work. For failures that are due to the site's permanent setup, see adviceForProperty.
 var adviceForGap = map[gap]string{
 	gapNoReport:    "if this lasts, make sure that the machine and noded run, and correct what noded check reports",
 	gapOlderNode:   "upgrade rolekey",
@@ -23,14 +24,16 @@ var adviceForGap = map[gap]string{
 		"otherwise start or upgrade noded",
 }
 
-// adviceForProperty has the advice for the lasting properties that a site can change.
+// adviceForProperty holds the advice for checks that fail because of the site's permanent setup, in the
+// cases where that setup can be changed.
 var adviceForProperty = map[unchecked.Property]string{
 	unchecked.RefusesProbe: "add root@127.254.0.0/16 and root@::1 to AllowUsers in sshd_config, " +
 		"or these addresses to the Match block that admits root, and reload sshd",
 	unchecked.CertAuthority: "revoke certificates at that authority, or delete the line if nobody needs it",
 }
 
-// listFindings returns one finding for each gap, from which the summary is made.
+// listFindings returns one "not checked" finding for each kind of check in all. The summary line is
+// built from these findings.
 func (all gaps) listFindings() (list finding.List) {
 	for _, g := range gapOrder {
 		if places, ok := all[g]; ok {
@@ -40,8 +43,9 @@ func (all gaps) listFindings() (list finding.List) {
 	return list
 }
 
-// orderPlaces returns each place once, although the searches for several kinds of keys may have noted it.
-// The lasting ones come last, because a display shows only the first places.
+// orderPlaces removes duplicates from places and sorts the rest for display. Duplicates arise because
+// the searches for different kinds of keys can record the same place. Places that are unchecked for a
+// permanent reason come last, because the output shows only the first few.
 func orderPlaces(places []gapPlace) (ordered []gapPlace) {
 	seen := map[gapPlace]bool{}
 	for _, p := range places {
@@ -54,7 +58,8 @@ func orderPlaces(places []gapPlace) (ordered []gapPlace) {
 	return ordered
 }
 
-// describePlaces returns a finding with one subject for each place. The names of accounts count as those of people.
+// describePlaces returns the "not checked" finding for g, with one subject for each place. Account
+// names are treated as names of people, and so are listed in the finding's People field.
 func (g gap) describePlaces(places []gapPlace) finding.Finding {
 	f := remaining.DescribeUnchecked(string(g), nil)
 	for _, p := range places {
@@ -67,7 +72,8 @@ func (g gap) describePlaces(places []gapPlace) finding.Finding {
 	return f
 }
 
-// listExplanations returns one finding for each gap, with its reasons and remedies.
+// listExplanations returns one finding for each kind of check in all, which explains why the check
+// produced no result and how to fix that.
 func (all gaps) listExplanations() (list finding.List) {
 	for _, g := range gapOrder {
 		if places, ok := all[g]; ok {
@@ -102,14 +108,16 @@ func (g gap) formatReason(p gapPlace) string {
 	return p.subject + ": " + p.reason
 }
 
-// listRemedies returns the remedies for one place. They quote nothing that a node has said, so every
-// reader may see them.
+// listRemedies returns advice on how to make the failed check g work at place p. The advice contains no
+// text from a node, so it may be shown to any user.
 func (g gap) listRemedies(p gapPlace) []finding.Remedy {
 	advice := adviceForGap[g]
 	switch {
 	case p.lasting != "":
 		advice = adviceForProperty[p.lasting]
-	case g == gapDirectory && p.subject != "": // an older release does not mark it as lasting
+	case g == gapDirectory && p.subject != "":
+		// The node uses a directory service, but runs an older release that does not mark this as a
+		// permanent condition.
 		advice = "upgrade rolekey"
 	case g == gapDirectory:
 		advice = "make /etc/nsswitch.conf readable"

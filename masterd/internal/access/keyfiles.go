@@ -14,7 +14,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// checkUnmanagedLines lists the revoked keys in lines that Rolekey did not write.
+// checkUnmanagedLines records the revoked keys that the node has in authorized_keys lines which Rolekey
+// did not write.
 func (m *member) checkUnmanagedLines() {
 	emergency := m.findRevokedEmergencyKeys()
 	for _, line := range m.heard.listUnmanagedLines() {
@@ -51,8 +52,9 @@ func (m *member) checkUnmanagedLines() {
 	}
 }
 
-// findRevokedEmergencyKeys returns, by holder, a revoked key that a line calls an emergency key.
-// --unmanaged-too disables all keys of a holder, so the advice for each of them must name it.
+// findRevokedEmergencyKeys returns, for each holder that has one, the fingerprint of a revoked key
+// whose authorized_keys comment marks it as an emergency key. The option --unmanaged-too disables all
+// keys of a holder, so the advice for any of that holder's keys must warn about the emergency key.
 func (m *member) findRevokedEmergencyKeys() map[remaining.Holder]string {
 	found := map[remaining.Holder]string{}
 	for _, line := range m.heard.listUnmanagedLines() {
@@ -66,17 +68,18 @@ func (m *member) findRevokedEmergencyKeys() map[remaining.Holder]string {
 	return found
 }
 
-// isLineInForce reports whether a line of a key file does more than refuse, and has not expired.
+// isLineInForce reports whether an authorized_keys line on node gives access: it has not expired, and
+// its options do not merely refuse the login.
 func (a *assessment) isLineInForce(node cluster.NodeID, line rpc.RootKey) bool {
 	return !line.Refuses && !a.hasPassedOn(node, line.Expires)
 }
 
-// checkManagedLines lists revoked keys that are back in Rolekey's lines of a file that the node
-// cannot correct.
+// checkManagedLines records revoked keys that have reappeared in the authorized_keys lines that Rolekey
+// manages, on a node that is unable to correct the file.
 func (m *member) checkManagedLines() {
 	for _, key := range m.heard.Report.Written {
 		k := m.findSSHKey(sshkeys.Fingerprint(key))
-		isOffMap := k != nil && k.Ends.IsZero() // the map still lists a key that has an end
+		isOffMap := k != nil && k.Ends.IsZero() // a key that expires by --until is still in the map, so its line is expected
 		mayWork := isOffMap && !m.hasPassedOn(m.node.UUID, k.Expires)
 		isBack := mayWork && m.isJudgedByReport(k) && !m.heard.Enforces
 		if isBack {
@@ -85,7 +88,8 @@ func (m *member) checkManagedLines() {
 	}
 }
 
-// checkSharedFiles lists the keys that another node may write back into a key file.
+// checkSharedFiles records the revoked keys that another node may write back into an authorized_keys
+// file that it shares with this node.
 func (m *member) checkSharedFiles() {
 	for _, file := range m.heard.Report.RootKeys.Shared {
 		for _, k := range m.keys {
@@ -95,6 +99,7 @@ func (m *member) checkSharedFiles() {
 			if !mayReturn {
 				continue
 			}
+
 			f := describeKey(k, remaining.SharedFile, remaining.SSHKey)
 			other := cmp.Or(string(m.State.NameOf(file.Nodes[i])), "a machine outside the cluster")
 			f.detail = fmt.Sprintf("%s also writes %s, and has not confirmed the revocation", other, quote(file.File))
@@ -109,7 +114,8 @@ func (m *member) checkSharedFiles() {
 	}
 }
 
-// mayWriteKey reports whether a node that shares a key file may write a revoked key into it.
+// mayWriteKey reports whether node id, which shares an authorized_keys file with another node, may
+// write the revoked key k into that file.
 func (a *assessment) mayWriteKey(id cluster.NodeID, k *state.RevokedKey) bool {
 	n := a.State.Node(id)
 	own := a.findKeyOn(id, k.Fingerprint)

@@ -8,19 +8,22 @@ import (
 	"rolekey/rpc"
 )
 
-// The master learns of root's hand-written lines from access reports, but also from the requests of
-// verify, "admin add" and "admin found", and from acknowledgements. Each of these can put a line on
-// the list. Only a report takes it off, because only a report shows the connections that it has opened.
+// The master learns about hand-written lines in root's authorized_keys from access reports, but also
+// from its queries for verify, "admin add" and "admin found", and from map acknowledgements. Any of
+// these sources can put a line on the list of remaining access. Only an access report can take it off
+// again, because only a report also shows the connections that were opened through the line.
 
-// LimitKeyFiles bounds a node's list of root's key files, for [Node.KeyFiles].
+// LimitKeyFiles applies the size limits of an access report to a node's reply about root's
+// authorized_keys files, so that it can be kept in [Node.KeyFiles]. It drops the fields Private and
+// Shared.
 func LimitKeyFiles(reply rpc.RootKeysReply) *rpc.RootKeysReply {
 	reply.Private = nil
 	reply.Shared = nil
 	return new(limitReport(rpc.AccessReport{RootKeys: reply}).RootKeys)
 }
 
-// listKeyFiles returns what the node has said about root's key files: first in its last report, and then
-// in a later answer. The second item omits the lines that the first one has.
+// listKeyFiles returns up to two descriptions of root's authorized_keys files on the node: the one in
+// n.Report, and the more recent n.KeyFiles. Lines that are in the first are omitted from the second.
 func (n Node) listKeyFiles() (list []*rpc.RootKeysReply) {
 	var reported []rpc.RootKey
 	if n.Report != nil {
@@ -41,7 +44,8 @@ func (n Node) listKeyFiles() (list []*rpc.RootKeysReply) {
 	return append(list, &later)
 }
 
-// listUnmanagedLines returns the lines of listKeyFiles.
+// listUnmanagedLines returns the node's known authorized_keys lines that Rolekey did not write, from
+// both n.Report and n.KeyFiles.
 func (n Node) listUnmanagedLines() (lines []rpc.RootKey) {
 	for _, files := range n.listKeyFiles() {
 		lines = append(lines, files.Keys...)
@@ -49,7 +53,9 @@ func (n Node) listUnmanagedLines() (lines []rpc.RootKey) {
 	return lines
 }
 
-// findSourceID returns the cause for the other sources of keys in listKeyFiles, or "" if there are none.
+// findSourceID returns the ID for dismissing the additional sources of keys that the node's sshd uses,
+// such as an AuthorizedKeysCommand. It returns "" if neither n.Report nor n.KeyFiles shows such a
+// source.
 func (n Node) findSourceID() string {
 	switch {
 	case n.Report != nil && n.Report.RootKeys.OtherKeys:
@@ -60,8 +66,9 @@ func (n Node) findSourceID() string {
 	return ""
 }
 
-// checkAcknowledgedLines lists the revoked keys that a silent node had in hand-written lines without
-// restrictions. A node names these keys in each acknowledgement, because they may be emergency keys.
+// checkAcknowledgedLines records the revoked keys that an unresponsive node had in unrestricted,
+// hand-written authorized_keys lines. It takes them from the node's last map acknowledgement, which
+// lists such keys because they may be emergency keys.
 func (m *member) checkAcknowledgedLines() {
 	keys := m.heard.Ack.Readiness.EmergencyKeys
 	if keys == nil || m.heard.Answers {

@@ -14,17 +14,19 @@ import (
 	"rolekey/rpc"
 )
 
-// checkLeftovers lists the processes that the sessions of revoked keys have left running.
+// checkLeftovers records the processes that are still running on the node from SSH sessions that were
+// opened with revoked keys.
 func (m *member) checkLeftovers() {
 	routine := sync.OnceValue(m.indexRoutineKeys)
-	listed := map[remaining.Holder]bool{} // the holders that have an exposure already
+	listed := map[remaining.Holder]bool{} // holders for whom an undismissed session has already been recorded
 	for _, l := range m.heard.Report.Logins.Leftovers {
 		k := m.findSSHKey(l.Key)
 		if k == nil {
 			continue
 		}
 
-		// Any candidate may have used a shared key, and a routine renewal takes no access away.
+		// Skip sessions that may belong to a current candidate: any candidate may have used a shared
+		// key, and a routine key renewal revokes nobody's access.
 		mayBelongToCandidate := k.Renewed && (m.mayBeShared(k) || routine()[k])
 		if mayBelongToCandidate || m.isOfCandidate(k) {
 			continue
@@ -40,13 +42,15 @@ func (m *member) checkLeftovers() {
 			adviseDismissal("or if they may stay"),
 		}
 
-		// While the holder has other access, the session is a separate cause. So a dismissal at that
-		// time does not hide the session after the holder's removal.
+		// While the key's holder still has other access, give the session a different ID. Dismissing it
+		// at that time then does not hide the session once the holder is removed entirely.
 		needsOwnCause := !m.dismissed[cause] && m.hasAccess(k)
 		if needsOwnCause {
 			cause = m.identifySession(l.Session + " " + l.Key + " with access")
 			remedies = []finding.Remedy{stop.WithCondition("or to end them")}
-			if !listed[k.Holder] { // only once, because mergeRemedies would move a repeated remedy back
+			if !listed[k.Holder] {
+				// Suggest the dismissal only for the holder's first session. If it were repeated,
+				// mergeRemedies would move it behind other remedies.
 				remedies = slices.Insert(remedies, 0, adviseDismissal("if the processes may stay"))
 			}
 		}
@@ -56,8 +60,9 @@ func (m *member) checkLeftovers() {
 	}
 }
 
-// checkUnknownSessions lists the processes of a session without a known key, for each person whose
-// key sshd may have accepted when it began.
+// checkUnknownSessions records processes that are left from SSH sessions whose key is unknown. It
+// attributes each session to every person whose revoked key sshd may still have accepted when the
+// session began.
 func (m *member) checkUnknownSessions() {
 	for _, l := range m.heard.Report.Logins.Unknown {
 		cause := m.identifySession(l.Session)
@@ -69,7 +74,9 @@ func (m *member) checkUnknownSessions() {
 	}
 }
 
-// addLeftover lists the processes of a session. Only root can judge whether they may stay.
+// addLeftover records the processes left from session l as remaining access of the key k. It uses the
+// dismissible severity Waiting, because only the administrator can judge whether the processes may keep
+// running.
 func (m *member) addLeftover(
 	k *state.RevokedKey, l rpc.Leftover, reason remaining.Reason, cause string, remedies ...finding.Remedy,
 ) {
@@ -78,9 +85,11 @@ func (m *member) addLeftover(
 	if reason == remaining.Unidentified {
 		session += ", whose key is not known,"
 	}
+
 	f.severity = remaining.Waiting
 	f.cause = cause
 	f.remedies = remedies
+
 	f.detail = fmt.Sprintf("session %s has left processes running: %s", session, describeProcesses(l.Processes))
 	if l.MayHavePanes() {
 		f.detail += "; panes of its tmux may be a colleague's"
@@ -89,11 +98,13 @@ func (m *member) addLeftover(
 	if isKnownOnlyByEnvironment {
 		f.detail += "; only their environment names the session, so Rolekey does not end them"
 	}
+
 	m.add(f)
 }
 
-// isOfCandidate reports whether the installation that had a revoked key is a candidate at present, and
-// so could start the same processes again. A record without an incarnation counts as one of the first.
+// isOfCandidate reports whether the node that held the revoked key k is currently a master candidate,
+// and has not been added again since (it has the same incarnation). Such a node could start the same
+// processes again anyway. A record without an incarnation is treated as incarnation 1.
 func (a *assessment) isOfCandidate(k *state.RevokedKey) bool {
 	n := a.State.Node(k.Node)
 	return n != nil && n.Flags.MasterCandidate && n.Incarnation == max(k.Incarnation, 1)

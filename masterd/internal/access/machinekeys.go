@@ -16,7 +16,8 @@ import (
 	"rolekey/rpc"
 )
 
-// IndexRootKeys returns the sorted names of the present and removed nodes that have each key, by fingerprint.
+// IndexRootKeys maps the fingerprint of each key in in.RootKeys to the sorted names of the current and
+// removed nodes whose root account has that key.
 func (in Input) IndexRootKeys() map[string][]cluster.Name {
 	holders := map[string][]cluster.Name{}
 	for id, keys := range in.RootKeys {
@@ -28,10 +29,12 @@ func (in Input) IndexRootKeys() map[string][]cluster.Name {
 			}
 			name = t.Name
 		}
+
 		for fingerprint := range keys.Files {
 			holders[fingerprint] = append(holders[fingerprint], name)
 		}
 	}
+
 	for fingerprint, names := range holders {
 		slices.Sort(names)
 		holders[fingerprint] = slices.Compact(names)
@@ -39,24 +42,28 @@ func (in Input) IndexRootKeys() map[string][]cluster.Name {
 	return holders
 }
 
-// lostKey is a default key of root on a machine that has lost its role, or may lose it later.
+// lostKey is one of the root account's own SSH keys, such as /root/.ssh/id_ed25519, on a machine that
+// has lost its role in the cluster or may lose it later.
 type lostKey struct {
 	fingerprint, file string
 	machine           cluster.NodeID
-	name              cluster.Name // of the machine
-	member            *state.Node  // the machine as a node; nil if it is outside the cluster
+	name              cluster.Name // name of the machine
+	member            *state.Node  // the machine's node; nil if it is not in the cluster
 	revocation        revocation
 }
 
-// indexLostKeys returns the keys of former candidates, and of drained, offline and removed nodes, by fingerprint.
+// indexLostKeys returns the root account's own SSH keys on former candidates and on drained, offline
+// and removed nodes, indexed by fingerprint.
 func (in Input) indexLostKeys() map[string][]lostKey {
 	return in.indexMachineKeys(func(k lostKey) bool { return k.hasLostRole() && !k.isOnCandidate() })
 }
 
-// indexMachineKeys returns the keys for which isWanted is true, by fingerprint.
+// indexMachineKeys returns the keys in in.RootKeys for which isWanted returns true, indexed by
+// fingerprint.
 func (in Input) indexMachineKeys(isWanted func(lostKey) bool) map[string][]lostKey {
 	demoted := map[cluster.NodeID]cluster.Version{}
-	for i := range in.Revocations.Keys { // the newest come last
+	// The records are ordered oldest first, so each node ends up with its latest version.
+	for i := range in.Revocations.Keys {
 		k := &in.Revocations.Keys[i]
 		isNodeCertificate := k.Holder.Kind == remaining.Node && k.Credential == remaining.Certificate
 		if isNodeCertificate {
@@ -89,8 +96,8 @@ func (in Input) indexMachineKeys(isWanted func(lostKey) bool) map[string][]lostK
 	return index
 }
 
-// belongsTo reports whether the key is that of the node's own machine. The name does not say that,
-// because a replaced machine has the name of its successor.
+// belongsTo reports whether k is a key of node n's own machine. It compares UUIDs rather than names,
+// because a replaced machine has the same name as its replacement.
 func (k lostKey) belongsTo(n *state.Node) bool {
 	return k.machine == n.UUID || (k.member != nil && k.member.UUID == n.UUID)
 }
@@ -105,8 +112,8 @@ func (k lostKey) isOnCandidate() bool { return k.member != nil && k.member.Flags
 
 func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offline }
 
-// checkRootKeys lists the lines and connections by which other machines can become root on the node
-// with the keys of a search.
+// checkRootKeys records the authorized_keys lines and connections through which other machines can
+// become root on this node with their own SSH keys. s specifies which machines' keys to look for.
 func (m *member) checkRootKeys(s *rootKeySearch) {
 	if len(s.lost) == 0 {
 		return
@@ -121,7 +128,8 @@ func (m *member) checkRootKeys(s *rootKeySearch) {
 	}
 }
 
-// getRootKeySearch returns the search for the keys of the machines that have lost their role.
+// getRootKeySearch returns the search for root's own SSH keys of the machines that were demoted,
+// drained, set offline or removed. It builds the search on first use.
 func (a *assessment) getRootKeySearch() *rootKeySearch {
 	if a.rootKeySearch == nil {
 		a.rootKeySearch = a.newRootKeySearch(a.indexLostKeys())
@@ -129,7 +137,7 @@ func (a *assessment) getRootKeySearch() *rootKeySearch {
 	return a.rootKeySearch
 }
 
-// getFullKeySearch returns the search for the keys of all machines, whatever their role.
+// getFullKeySearch is like getRootKeySearch, but covers the keys of all machines, whatever their role.
 func (a *assessment) getFullKeySearch() *rootKeySearch {
 	if a.fullKeySearch == nil {
 		a.fullKeySearch = a.newRootKeySearch(a.indexMachineKeys(func(k lostKey) bool { return k.name != "" }))
@@ -137,8 +145,8 @@ func (a *assessment) getFullKeySearch() *rootKeySearch {
 	return a.fullKeySearch
 }
 
-// newRootKeySearch returns a search for these keys. It leaves out those that the cluster has revoked,
-// because they have entries of their own.
+// newRootKeySearch returns a search for the given keys, which are indexed by fingerprint. It deletes
+// from that map the keys that the cluster has revoked, because other checks already report them.
 func (a *assessment) newRootKeySearch(keys map[string][]lostKey) *rootKeySearch {
 	s := &rootKeySearch{assessment: a, lost: keys, owners: map[netip.Addr]*state.Node{}}
 	maps.DeleteFunc(s.lost, func(fingerprint string, _ []lostKey) bool { return a.byFingerprint[fingerprint] != nil })
@@ -155,12 +163,13 @@ func (a *assessment) newRootKeySearch(keys map[string][]lostKey) *rootKeySearch 
 	return s
 }
 
-// rootKeySearch looks for the lost keys in the nodes' reports.
+// rootKeySearch searches the nodes' reports for access that other machines have through their root
+// account's own SSH keys.
 type rootKeySearch struct {
 	*assessment
-	lost    map[string][]lostKey       // by fingerprint
-	holders map[string][]cluster.Name  // all machines that have a key, by fingerprint
-	owners  map[netip.Addr]*state.Node // the member that has an address
+	lost    map[string][]lostKey       // the keys to search for, by fingerprint
+	holders map[string][]cluster.Name  // for each fingerprint, all machines that have that key
+	owners  map[netip.Addr]*state.Node // the node to which each address belongs
 }
 
 func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
@@ -170,6 +179,7 @@ func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
 		if !admitsRoot {
 			continue
 		}
+
 		for _, k := range s.lost[line.Key.Fingerprint()] {
 			admitsOtherMachine := !k.belongsTo(n) && s.mayComeFrom(k, line.From)
 			if admitsOtherMachine {
@@ -179,14 +189,16 @@ func (s rootKeySearch) addLines(m *member, r *rpc.RootKeysReply) {
 	}
 }
 
-// mayComeFrom reports whether a machine may pass a line's from=. A machine can have addresses that
-// the cluster does not know, so only those of other nodes are certainly not its own.
+// mayComeFrom reports whether the machine with key k may connect from an address in from, the from=
+// option of an authorized_keys line. A machine can have addresses that the cluster has not recorded, so
+// only the addresses of other nodes are ruled out.
 func (s rootKeySearch) mayComeFrom(k lostKey, from []netip.Addr) bool {
 	mayBeOwn := func(address netip.Addr) bool { return s.findOtherOwner(k, address) == nil }
 	return len(from) == 0 || slices.ContainsFunc(from, mayBeOwn)
 }
 
-// findOtherOwner returns the node that has an address, unless that is the machine with the key.
+// findOtherOwner returns the node to which address belongs. It returns nil if the address belongs to no
+// node, or to the machine with key k.
 func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node {
 	address = address.Unmap().WithZone("")
 	isOwn := k.member != nil && slices.Contains(k.member.Addresses, address)
@@ -204,6 +216,7 @@ func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) 
 	if line.ForcesCommand() {
 		f.detail += ", for a forced command"
 	}
+
 	deletion := adviseOnNode(n.Name, "delete the line with the key "+k.fingerprint)
 	if plainPath().MatchString(line.File) {
 		deletion.Advice += " from " + quote(line.File)
@@ -216,7 +229,8 @@ func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) 
 	return f
 }
 
-// describeOtherHolders returns the end of a detail that names the other machines with the same key, or "".
+// describeOtherHolders returns a suffix for an entry's text that lists the other machines which also
+// have key k, or "" if there are none.
 func (s rootKeySearch) describeOtherHolders(k lostKey) string {
 	isSameMachine := func(name cluster.Name) bool { return name == k.name }
 	others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), isSameMachine)
@@ -226,8 +240,9 @@ func (s rootKeySearch) describeOtherHolders(k lostKey) string {
 	return "; the same key is on " + safetext.JoinItems(others, maxNames, ", ")
 }
 
-// addAccounts lists the lines and connections of a node's other accounts that have the key of another
-// machine. It leaves out the accounts that cannot become root, such as one that receives backups.
+// addAccounts records the key file lines and connections through which another machine's key gives
+// access to a non-root account on node m. It skips accounts that cannot become root, such as an account
+// that receives backups.
 func (s rootKeySearch) addAccounts(m *member, found []rpc.AccountKey) {
 	for _, a := range found {
 		for _, k := range s.lost[a.Key] {
@@ -248,8 +263,8 @@ func (s rootKeySearch) addAccounts(m *member, found []rpc.AccountKey) {
 	}
 }
 
-// addConnections lists a node's connections that have the lost key of another machine. It leaves out
-// those that come from a node which has the same key.
+// addConnections records the connections to node m that were opened with another machine's key in
+// s.lost. It skips a connection that comes from a different node which has the same key.
 func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection) {
 	n := m.node
 	for _, c := range connections {
@@ -257,11 +272,13 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 			if k.belongsTo(n) {
 				continue
 			}
+
 			other := s.findOtherOwner(k, c.From.Addr())
 			isFromOtherHolder := other != nil && s.RootKeys[other.UUID].hasKey(c.Key)
 			if isFromOtherHolder {
 				continue
 			}
+
 			f := k.placeOn(n, remaining.Connection, "")
 			f.detail = fmt.Sprintf("the connection from %s since %s has the key %s, which %s had in %s",
 				quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), k.fingerprint, k.name, k.file)
@@ -274,8 +291,9 @@ func (s rootKeySearch) addConnections(m *member, connections []rpc.SSHConnection
 	}
 }
 
-// placeOn returns an exposure in an account of a node; "" is root's account. Each key and account has
-// its own entry, so that a dismissal hides no other one.
+// placeOn returns an exposure which states that key k gives access to account on node n. An empty
+// account means root. Each pair of key and account gets a separate list entry, so that dismissing one
+// does not hide another.
 func (k lostKey) placeOn(n *state.Node, credential remaining.Credential, account string) exposure {
 	qualifier := " " + k.fingerprint
 	if account != "" {

@@ -10,38 +10,41 @@ import (
 	"rolekey/masterd/state"
 )
 
-// member is the assessment of one node of the cluster. describeMember sets the fields up to
-// reported, and examineNode sets the others.
+// member holds the results of examining one node of the cluster for remaining access. describeMember
+// sets the fields up to and including reported, and examineNode sets the others.
 type member struct {
 	*assessment
 	node  *state.Node
 	heard Node
 
-	// cleared covers the revocations that the node has completed, according to the state. reported
-	// covers those that it enforced when it made its last report: only for these does it mean
-	// anything that the report lacks a key. Neither is newer than the map in heard.Ack, if there is one.
+	// cleared covers the revocations that the state records as completed on the node. reported covers
+	// the revocations that the node was enforcing when it made its last report; a key's absence from
+	// that report is evidence only for these. Neither is newer than the map that the node last
+	// acknowledged, if there is one.
 	cleared  state.Clearance
 	reported state.Clearance
 
-	pending  []*state.RevokedKey // the node's revocations that cleared does not cover
-	narrowed []*narrowedKey      // likewise, its keys with a narrower --from
+	pending  []*state.RevokedKey // revocations that the node has not completed, according to cleared
+	narrowed []*narrowedKey      // keys with a narrower --from that the node has not completed
 
-	// exposures keep their keys out of the node's next clearance, and make the master ask again.
-	// listed do neither: they are about unprivileged accounts, routinely renewed keys and machine keys.
+	// exposures and listed hold the ways in which revoked keys may still work on the node. An element
+	// of exposures keeps its key's revocation from being recorded as completed, and makes the master
+	// query the node again. An element of listed has neither effect; it concerns an unprivileged
+	// account, a routinely renewed key, or another machine's own SSH key.
 	exposures []exposure
 	listed    []exposure
 
-	doubts map[*state.RevokedKey]int // unidentified connections and sessions, up to maxDoubts
+	doubts map[*state.RevokedKey]int // number of unidentified logins attributed to each key, up to maxDoubts
 
-	sighted    []remaining.Sighting // in the last report
-	unanswered []remaining.Sighting // in earlier ones, and not checked since
+	sighted    []remaining.Sighting // access that the last report shows
+	unanswered []remaining.Sighting // access that earlier reports showed and that was not checked again
 
-	assumedRevoked []string // fingerprints of keys that count although they are valid; see examineMachine
+	assumedRevoked []string // fingerprints of keys to treat as revoked even if valid; see examineMachine
 }
 
-// examineNode finds the ways in which revoked keys may still work on a node. The order of the checks
-// matters: checkNarrowedKeys sets narrowed, checkConnections creates doubts, and checkOffers leaves out
-// what an earlier check has explained.
+// examineNode finds the ways in which revoked keys may still work on node n. The order of the checks
+// matters: checkNarrowedKeys sets m.narrowed and checkConnections creates m.doubts for later checks,
+// and checkOffers skips the keys that an earlier check has already found.
 func (a *assessment) examineNode(n *state.Node) *member {
 	m := a.describeMember(n)
 	m.pending = a.listUncovered(n.UUID, m.cleared)
@@ -75,18 +78,23 @@ func (a *assessment) examineNode(n *state.Node) *member {
 	return m
 }
 
-// describeMember determines which revocations a node is known to have enforced. A node that
-// has gone back to an older map has not enforced the later ones, whatever it said before.
+// describeMember determines which revocations node n is known to have enforced. If the node has gone
+// back to an older map, the revocations after that map are treated as not enforced, even if the node
+// had confirmed them.
 func (a *assessment) describeMember(n *state.Node) *member {
 	m := &member{assessment: a, node: n, heard: a.Nodes[n.UUID], cleared: a.findStoredClearance(n.UUID)}
+
 	r := m.heard.Report
 	hasValidReport := r != nil && m.isAckValid()
 	if hasValidReport {
 		m.reported = state.Clearance{Version: r.enforced, Time: r.Time.Add(a.Clocks.Lead)}
-		if r.Time.After(a.Now.Add(clocks.MaxAllowance)) { // the master's clock has been set back since
+		if r.Time.After(a.Now.Add(clocks.MaxAllowance)) {
+			// The report is dated in the future, so the master's clock has been set back since. Do not
+			// trust the report's time.
 			m.reported.Time = time.Time{}
 		}
 	}
+
 	if held := m.heard.Ack.Version; !held.IsZero() {
 		m.cleared.Version = chooseOlder(m.cleared.Version, held)
 		m.reported.Version = chooseOlder(m.reported.Version, held)
@@ -94,31 +102,36 @@ func (a *assessment) describeMember(n *state.Node) *member {
 	return m
 }
 
-// isAckValid reports whether the last acknowledgement still holds. A node that could not save
-// its map and is silent may have restarted with an older one.
+// isAckValid reports whether the node's last map acknowledgement can still be trusted. It cannot if the
+// node failed to save the map and has stopped responding, because the node may have restarted with an
+// older map.
 func (m *member) isAckValid() bool { return m.heard.Ack.Durable || m.heard.Answers }
 
-// hasEnforced reports whether the node is known to follow the map that revokes a key.
+// hasEnforced reports whether the node is known to enforce the map that revokes k.
 func (m *member) hasEnforced(k *state.RevokedKey) bool {
 	holdsMap := m.isAckValid() && !k.Version.Newer(m.heard.Ack.Version)
-	// The map alone revokes a certificate. An SSH key must also have left the key files.
+	// For a certificate, it is enough that the node has the map. An SSH key must also have been removed
+	// from the node's key files.
 	acknowledged := holdsMap && (m.heard.Enforces || k.Credential == remaining.Certificate)
 	return acknowledged || !k.Version.Newer(m.cleared.Version) || !k.Version.Newer(m.reported.Version)
 }
 
-// isJudgedByReport reports whether the node's report decides about a key. Otherwise the report may be
-// older than the revocation, and checkUnreported or checkNarrowedKeys has judged the key.
+// isJudgedByReport reports whether the node's last access report is valid evidence about the revoked
+// key k. If not, the report may predate the revocation, and checkUnreported or checkNarrowedKeys
+// handles the key instead.
 func (m *member) isJudgedByReport(k *state.RevokedKey) bool {
 	return m.cleared.Covers(k) || m.reported.Covers(k) || m.hasNothingToConfirm(k)
 }
 
-// hasNothingToConfirm reports whether no map gave the node a key, and its clearance has no exception for it.
+// hasNothingToConfirm reports whether the node need not confirm the revocation of k, because no map
+// authorized the key there and m.cleared.Except does not list it as still working.
 func (m *member) hasNothingToConfirm(k *state.RevokedKey) bool {
 	return !m.hadKey(m.node.UUID, k) && !slices.Contains(m.cleared.Except, k.Fingerprint)
 }
 
-// add records an exposure on the node. It leaves out one whose cause is dismissed, so that the node
-// can complete the revocation.
+// add records f as remaining access that keeps a revocation from being completed on the node. It fills
+// in the node and the default severity. If the administrator has dismissed f's cause, add drops f, so
+// that the revocation can complete.
 func (m *member) add(f exposure) {
 	if m.dismissed[f.cause] {
 		return
@@ -136,7 +149,8 @@ func (m *member) addEntries(out entries) {
 	}
 }
 
-// findSSHKey returns the record of an SSH key that the node must refuse, or nil.
+// findSSHKey returns the revocation record of the SSH key with this fingerprint if the node must refuse
+// that key, and nil otherwise.
 func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
 	k := m.findKeyOn(m.node.UUID, fingerprint)
 	isSSHKey := k != nil && k.Credential == remaining.SSHKey
@@ -149,7 +163,8 @@ func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
 	return nil
 }
 
-// addListed records an exposure that does not keep the node from completing the revocation.
+// addListed records f with the lowest severity, Listed. Unlike with add, f does not keep the revocation
+// from being completed on the node.
 func (m *member) addListed(f exposure) {
 	f.node = m.node.UUID
 	f.name = m.node.Name

@@ -10,30 +10,35 @@ import (
 	"rolekey/rpc"
 )
 
-// narrowedKey is a key that is still valid, but that earlier maps accepted from more addresses, with
-// laxer options or for longer. It counts as revoked for the logins that it has lost.
+// narrowedKey is a person's SSH key that is still valid but has been restricted: earlier maps accepted
+// it from more addresses, with laxer options, or for longer. The key is treated as revoked for the
+// logins that the restriction excludes.
 type narrowedKey struct {
-	key            *state.RevokedKey // the change as a revocation, so that a clearance can cover it
+	key            *state.RevokedKey // the restriction as a revocation record, for use with Clearance.Covers
 	record         *state.NarrowedPerson
-	from           []netip.Prefix // the present --from; empty means anywhere
-	losesAddresses bool           // --from is narrower; other limits end no connection when they are set
+	from           []netip.Prefix // the current --from; empty means anywhere
+	losesAddresses bool           // whether --from was narrowed, the only restriction that closes connections when set
 }
 
-// addNarrowedKeys adds each key to which the record of a narrowed person applies.
+// addNarrowedKeys fills a.narrowedKeys with the current SSH keys that have been restricted, according
+// to the records in a.Revocations.Narrowed.
 func (a *assessment) addNarrowedKeys() {
 	if len(a.Revocations.Narrowed) == 0 {
 		return
 	}
+
 	records := map[string]*state.NarrowedPerson{}
 	for i, p := range a.Revocations.Narrowed {
 		records[p.Name] = &a.Revocations.Narrowed[i]
 		a.versions = append(a.versions, p.Version)
 	}
+
 	for _, p := range a.State.HeadMap().ListAllPeople() {
 		record := records[p.Name]
 		if record == nil {
 			continue
 		}
+
 		for _, k := range p.SSH {
 			key := record.DescribeAsKey()
 			key.Fingerprint = k.Fingerprint()
@@ -44,7 +49,8 @@ func (a *assessment) addNarrowedKeys() {
 	}
 }
 
-// excludes reports whether the key may have logged in from an address, and must not any more.
+// excludes reports whether the key's earlier --from allowed logins from the given address and its
+// current --from does not.
 func (l *narrowedKey) excludes(from netip.Addr) bool {
 	from = from.Unmap().WithZone("")
 	allows := func(places []netip.Prefix) bool {
@@ -53,23 +59,27 @@ func (l *narrowedKey) excludes(from netip.Addr) bool {
 	return allows(l.record.Was) && !allows(l.from)
 }
 
-// checkNarrowedKeys lists the keys that the node may accept without a limit that a map has added. It
-// notes the limits for which the node's connections matter.
+// checkNarrowedKeys records the restricted keys that the node may still accept without their new
+// restriction. It also collects in m.narrowed the keys with a narrower --from, for which the node's
+// connections must be checked.
 func (m *member) checkNarrowedKeys() {
 	for _, l := range m.narrowedKeys {
 		isPending := !m.cleared.Covers(l.key) && m.hadKey(m.node.UUID, l.key)
 		if !isPending {
 			continue
 		}
+
 		if l.losesAddresses {
 			m.narrowed = append(m.narrowed, l)
 		}
+
 		if !m.hasEnforced(l.key) {
 			m.addUnconfirmed(l.key)
 			f := &m.exposures[len(m.exposures)-1]
 			f.detail = l.describeExcess() + "; " + f.detail
 			continue
 		}
+
 		lacksReport := l.losesAddresses && !m.reported.Covers(l.key)
 		if lacksReport {
 			m.addUnknown(l.key, "the node enforces the narrower --from, but has not reported its connections: "+
@@ -78,7 +88,8 @@ func (m *member) checkNarrowedKeys() {
 	}
 }
 
-// listNarrowedKeys returns the keys with a narrower --from that the node has not completed.
+// listNarrowedKeys returns the keys whose --from was narrowed, if the node is not yet recorded as
+// having completed that change.
 func (m *member) listNarrowedKeys() (keys []*state.RevokedKey) {
 	for _, l := range m.narrowed {
 		keys = append(keys, l.key)
@@ -86,7 +97,8 @@ func (m *member) listNarrowedKeys() (keys []*state.RevokedKey) {
 	return keys
 }
 
-// listExcludedKeys returns the narrowed keys that have lost the address of a connection.
+// listExcludedKeys returns the keys in m.narrowed whose earlier --from allowed the source address of
+// connection c, and whose current --from does not.
 func (m *member) listExcludedKeys(c rpc.SSHConnection) (keys []*state.RevokedKey) {
 	for _, l := range m.narrowed {
 		if l.excludes(c.From.Addr()) {
@@ -96,7 +108,8 @@ func (m *member) listExcludedKeys(c rpc.SSHConnection) (keys []*state.RevokedKey
 	return keys
 }
 
-// describeExcess says which logins a node may still allow.
+// describeExcess returns a phrase that describes the logins which a node may still allow if it has not
+// applied the key's restriction.
 func (l *narrowedKey) describeExcess() string {
 	var logins []string
 	if len(l.record.Options) > 0 {

@@ -8,9 +8,9 @@ import (
 	"rolekey/rpc"
 )
 
-// AssumeEnforced returns the Input as it would be if all nodes that follow the present map
-// enforced that of another state, locked their disks anew, and ended the connections that they
-// can identify.
+// AssumeEnforced predicts the Input after a change to the state next. It assumes that each responsive
+// node that enforces the current map will also enforce next's map, lock its disk with the new keys, and
+// close the affected connections that it can identify.
 func (in Input) AssumeEnforced(next *state.State) Input {
 	out := Input{
 		State:       next,

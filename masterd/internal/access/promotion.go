@@ -8,17 +8,17 @@ import (
 	"rolekey/masterd/state"
 )
 
-// ScopeChecker tells a job whether scoped people may still be root on a node that is to be promoted.
-// The master implements it.
+// ScopeChecker lets a job check, before it promotes a node, whether administrators who are limited to
+// some nodes (a scope) may still have root access to that node. The master implements it.
 type ScopeChecker interface {
-	// RefreshScopedAccess asks a node that has left a scope for its report, and returns
-	// ListScopedAccess. The error says why there is no new report, without which an empty list proves
-	// nothing. For other nodes it returns nothing.
+	// RefreshScopedAccess requests a new access report from n, and returns the result of
+	// ListScopedAccess. An error means that no new report arrived, in which case an empty list proves
+	// nothing. If n has never left a scope (see HasLeftScope), it returns no entries and no error.
 	RefreshScopedAccess(ctx context.Context, n *state.Node) (remaining.List, error)
 }
 
-// HasLeftScope reports whether a scope has ever taken a key from a node, or limited one to it that
-// is revoked now.
+// HasLeftScope reports whether an administrator who is limited to some nodes (a scope) has lost access
+// to node n, either because n dropped out of the scope or because the administrator's key was revoked.
 func HasLeftScope(s *state.State, n *state.Node) bool {
 	for _, hadNode := range indexScopedHolders(&s.Revocations, n) {
 		if hadNode {
@@ -28,14 +28,16 @@ func HasLeftScope(s *state.State, n *state.Node) bool {
 	return false
 }
 
-// ListScopedAccess returns the entries by which a scoped person may be root on a node. As a master
-// candidate, the node would make that person root on all others.
+// ListScopedAccess returns the remaining access through which an administrator who is limited to some
+// nodes (a scope) may still be root on node n. Promoting n to master candidate would make that person
+// root on all nodes.
 func ListScopedAccess(in Input, n *state.Node) remaining.List {
 	holders := indexScopedHolders(&in.Revocations, n)
 	report := in.Nodes[n.UUID].Report
 	return slices.DeleteFunc(ListRemaining(in), func(e remaining.Entry) bool {
 		hadNode, isScoped := holders[e.Holder]
-		if e.Reason == remaining.OtherSource { // it is about several nodes
+		if e.Reason == remaining.OtherSource {
+			// Such an entry covers several nodes, so use n's own report to see whether it applies.
 			appliesToNode := hadNode && report != nil && report.RootKeys.OtherKeys
 			return !appliesToNode
 		}
@@ -49,8 +51,9 @@ func isUnprivilegedAccount(e remaining.Entry) bool {
 	return e.Reason == remaining.OtherAccount && e.Severity == remaining.Listed
 }
 
-// indexScopedHolders returns the people who have lost a key by a scope or while they had one, and
-// whether the node had that key. Like state.Node.WasScoped, it counts a removed machine of the same name.
+// indexScopedHolders returns a map with an element for each person whose key was revoked by a change of
+// scope, or while the person had a scope. The value is true if such a key was authorized on node n.
+// Like state.Node.WasScoped, it treats a removed machine with the same name as n.
 func indexScopedHolders(r *state.Revocations, n *state.Node) map[remaining.Holder]bool {
 	places := []int{slices.Index(r.Nodes, n.UUID)}
 	for _, m := range r.Machines {
@@ -58,6 +61,7 @@ func indexScopedHolders(r *state.Revocations, n *state.Node) map[remaining.Holde
 			places = append(places, slices.Index(r.Nodes, m.Node))
 		}
 	}
+
 	holders := map[remaining.Holder]bool{}
 	for _, list := range [][]state.RevokedKey{r.Partial, r.Keys} {
 		for i := range list {

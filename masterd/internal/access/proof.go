@@ -15,34 +15,41 @@ import (
 
 // Prover lets a job check that a node or a person has lost access. The master implements it.
 type Prover interface {
-	// SurveyPeople is [Lister.RefreshRemaining] with new answers of sshd about the revoked keys of these people.
+	// SurveyPeople is like [Lister.RefreshRemaining], but also makes the nodes test the revoked keys of
+	// the given people against sshd again.
 	SurveyPeople(ctx context.Context, people []string) remaining.List
-	// SurveyNodes asks all other nodes for new reports. It does not wait for one that is known to be silent.
+
+	// SurveyNodes requests new access reports from all nodes that are not in except. It does not wait
+	// for nodes that are known to be unresponsive.
 	SurveyNodes(ctx context.Context, except []cluster.NodeID)
-	// ProveLoss is [ProveLoss] for the reports that the master has.
+
+	// ProveLoss calls the function [ProveLoss] with the reports that the master already has.
 	ProveLoss(Loss) Proof
 }
 
-// Loss names a present or removed node that was demoted, drained, set offline or removed.
+// Loss identifies a node that has lost its role by being demoted, drained, set offline or removed.
 type Loss struct {
 	Node     cluster.NodeID
 	Name     cluster.Name
-	Surveyed time.Time // earlier reports are no evidence
+	Surveyed time.Time // reports requested before this time are not accepted as evidence
 }
 
-// Proof is what the other nodes' reports say about the access of the node of a [Loss]. It has no
-// entries: the caller selects them from the list with [Proof.IsHeld] and [Proof.OpensRoot].
+// Proof summarizes what the other nodes' reports show about the remaining access of a node that has
+// lost its role. It does not contain that node's entries; the caller selects them from the list of
+// remaining access with [Proof.IsHeld] and [Proof.OpensRoot].
 type Proof struct {
-	// Findings are the receipt, the checks that did not run, and the summary. All are notices.
+	// Findings holds informational findings: the receipt (how many nodes refuse the node's
+	// credentials), the checks that did not run, and the summary.
 	Findings finding.List
 
 	name       cluster.Name
 	keys       []string // the fingerprints of the node's last SSH keys
-	hadSharing bool     // it may have had the shared key
+	hadSharing bool     // whether the node may have had the candidates' shared SSH key
 }
 
-// IsHeld reports whether an entry says that a credential of the node may work somewhere else. A
-// missing report says no such thing.
+// IsHeld reports whether entry e states that a credential of the demoted or removed node may still work
+// somewhere other than on that node. It is false for an entry with the reason Unknown, which only
+// indicates a missing or incomplete report.
 func (p Proof) IsHeld(e remaining.Entry) bool {
 	isIrrelevant := e.Node == p.name || e.Reason == remaining.Unknown
 	if isIrrelevant {
@@ -52,21 +59,23 @@ func (p Proof) IsHeld(e remaining.Entry) bool {
 	return isOwn || p.isAboutSharedKey(e) || p.isAboutLastKey(e)
 }
 
-// isAboutSharedKey reports whether an entry is about a shared key, and the node may have had one.
+// isAboutSharedKey reports whether entry e concerns an SSH key shared by the candidates, and the node
+// may have had such a key.
 func (p Proof) isAboutSharedKey(e remaining.Entry) bool {
 	return e.Holder == remaining.SharedSSHKey && p.hadSharing
 }
 
-// isAboutLastKey reports whether an entry has one of the node's last keys, under any holder. That
-// another former candidate knows the same shared key is no access of this node.
+// isAboutLastKey reports whether entry e contains one of the SSH keys that the node last had as a
+// candidate, whoever the entry's holder is. It ignores KnownSharedKey entries: if another former
+// candidate knows the same shared key, that is not this node's access.
 func (p Proof) isAboutLastKey(e remaining.Entry) bool {
 	return e.Reason != remaining.KnownSharedKey && slices.ContainsFunc(e.Keys, p.hasKey)
 }
 
 func (p Proof) hasKey(key string) bool { return slices.Contains(p.keys, key) }
 
-// OpensRoot reports whether an entry says that a revoked SSH key of the node is known to open root's
-// account on a node that is online.
+// OpensRoot reports whether entry e shows that a revoked SSH key of the demoted or removed node is
+// known to give root access to an online node.
 func (p Proof) OpensRoot(e remaining.Entry) bool {
 	isSeen := e.Reason == remaining.UnmanagedLine ||
 		e.Reason == remaining.SSHDAccepts ||
@@ -75,29 +84,31 @@ func (p Proof) OpensRoot(e remaining.Entry) bool {
 	return isOpenSSHKey && p.IsHeld(e)
 }
 
-// prover builds the Proof of one Loss.
+// prover holds the working state of one call of ProveLoss.
 type prover struct {
 	*assessment
 	Loss
 	Proof
 	former    formerCandidate     // zero if the node never was a candidate
-	revoked   []*state.RevokedKey // the records of Proof.keys; a key that is still in use has none
+	revoked   []*state.RevokedKey // revocation records for Proof.keys; a key that is still in use has none
 	unchecked gaps
 
-	// The numbers for the receipt.
-	others            int // all other nodes
-	refuseCertificate int // those of them that refuse the certificate
-	refuseKey         int // those of the latter that also refuse the SSH keys
-	acceptKey         int // those of the latter that are known to accept one; the others were not checked
-	ended             int // the sessions that they have ended
+	// The following counters are shown by formatReceipt.
+	others            int // number of nodes other than the one that lost its role
+	refuseCertificate int // nodes that refuse the revoked certificate
+	refuseKey         int // nodes that refuse both the certificate and the SSH keys
+	acceptKey         int // nodes that refuse the certificate but accept an SSH key; excludes unchecked nodes
+	ended             int // SSH sessions that the nodes have terminated
 }
 
-// wasCandidate reports whether there is a record that the node has lost a candidate's certificate.
+// wasCandidate reports whether the node used to be a master candidate, judging by whether the state
+// records a revoked candidate certificate for it.
 func (p *prover) wasCandidate() bool { return p.former.certificate != nil }
 
-// ProveLoss judges a node's loss of its role. The summary is a bare "none" only if the list has no
-// entry of the node, the node knows no key that is in use, and every check ran on every other node.
-// There is neither receipt nor summary for a node that is a candidate.
+// ProveLoss determines what access remains to a node that has lost its role. The summary is an
+// unqualified "none" only if the list of remaining access has no entry for the node, the node knows no
+// key that is still in use, and every check ran on every other node. If the node is currently a
+// candidate, the result has no findings.
 func ProveLoss(in Input, loss Loss) Proof {
 	p := &prover{assessment: newAssessment(in), Loss: loss, Proof: Proof{name: loss.Name}, unchecked: gaps{}}
 	p.findCredentials()
@@ -136,15 +147,18 @@ func ProveLoss(in Input, loss Loss) Proof {
 	return p.Proof
 }
 
-// findCredentials finds what the node had when it last was a candidate.
+// findCredentials looks up the certificate and SSH keys that the node had when it was last a candidate,
+// and stores them in p.
 func (p *prover) findCredentials() {
 	lost := p.listLostCertificates()
 	i := slices.IndexFunc(lost, func(k *state.RevokedKey) bool { return k.Node == p.Loss.Node })
 	if i < 0 {
 		return
 	}
+
 	p.former = p.describeFormerCandidate(lost[i])
 	p.Proof.keys = slices.Clone(p.former.keys)
+
 	hasOwnKey := false
 	for _, k := range p.assessment.keys {
 		isLostWithRole := k.Node == p.Loss.Node && k.Credential == remaining.SSHKey && k.Version == lost[i].Version
@@ -154,6 +168,7 @@ func (p *prover) findCredentials() {
 		}
 	}
 	p.hadSharing = !hasOwnKey
+
 	for _, key := range p.Proof.keys {
 		if k := p.byFingerprint[key]; k != nil {
 			p.revoked = append(p.revoked, k)
@@ -161,7 +176,9 @@ func (p *prover) findCredentials() {
 	}
 }
 
-// findReport returns a member's report if it is not older than the survey and the revocation, or nil.
+// findReport returns node m's access report if it is recent enough to serve as evidence, and nil
+// otherwise. The report must not predate p.Surveyed, nor m's enforcement of the revocations in
+// p.revoked.
 func (p *prover) findReport(m *member) *Report {
 	r := m.heard.Report
 	isUnreported := func(k *state.RevokedKey) bool { return k.Version.Newer(m.reported.Version) }
@@ -172,8 +189,9 @@ func (p *prover) findReport(m *member) *Report {
 	return r
 }
 
-// listKnownSecrets names the keys and secrets in use that the node got as a candidate. A dismissal does not
-// make it forget them.
+// listKnownSecrets returns descriptions of the keys and secrets that the node received as a candidate
+// and that are still in use. It ignores dismissals, because dismissing an entry does not change what
+// the node knows.
 func (p *prover) listKnownSecrets() (known []string) {
 	lost := p.former.certificate
 	if lost == nil {
@@ -211,8 +229,9 @@ func (p *prover) listKnownSecrets() (known []string) {
 	return known
 }
 
-// knowsRoot reports whether the node is, or may be, a cause of an authority's rotation. The state
-// does not name removed nodes as causes.
+// knowsRoot reports whether the node may know the key of the named service CA, that is, whether its
+// loss of role may be a reason for the CA's key rotation. It returns true for a removed node, because
+// the state does not list removed nodes among these reasons.
 func (p *prover) knowsRoot(authority string) bool {
 	authorities := p.State.Grants.Authorities
 	i := slices.IndexFunc(authorities, func(a state.GrantAuthority) bool { return a.Name == authority })

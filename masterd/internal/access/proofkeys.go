@@ -8,11 +8,12 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// keysOfConnection is how many keys noded offers on one connection to sshd.
+// keysOfConnection is the number of revoked keys that noded tests in a single connection to its sshd.
 const keysOfConnection = 5
 
-// ListKeysOfPeople returns the fingerprints of the SSH keys that a summary about these people speaks
-// for: those of their last revocations, and then the earlier ones.
+// ListKeysOfPeople returns the fingerprints of the revoked SSH keys of the given people, which a
+// summary of their remaining access must cover. The keys from each person's latest revocation come
+// first.
 func ListKeysOfPeople(in Input, people []string) (keys []string) {
 	a := newAssessment(in)
 	for _, k := range slices.Backward(slices.Concat(a.keys, a.selectLatestKeys(people))) {
@@ -23,8 +24,10 @@ func ListKeysOfPeople(in Input, people []string) (keys []string) {
 	return keys
 }
 
-// ListKeysOfNodes returns the fingerprints of the last SSH keys of nodes that have lost their role. Their
-// renewed keys are exposed by that loss, too, and the latest of them fill the first connection.
+// ListKeysOfNodes returns the fingerprints of the SSH keys that the given nodes had when they lost the
+// candidate role. These nodes may also still know older keys that renewals have replaced. The most
+// recent of those are appended until the result has keysOfConnection keys, as many as one connection to
+// sshd can test.
 func ListKeysOfNodes(in Input, nodes []cluster.NodeID) (keys []string) {
 	a := newAssessment(in)
 	for _, id := range nodes {

@@ -9,21 +9,26 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Questions are what the master must ask a node before it can close the node's entries.
+// Questions specifies what the master must request from a node before the node's entries can be taken
+// off the list of remaining access.
 type Questions struct {
-	Report   bool              // its access report
-	Search   accessquery.Query // what that report must not take from a cache
-	Lock     bool              // the generation of its lock
-	Keys     bool              // whether it still has keys of a candidate
-	Services bool              // which revocation lists and secrets its services have loaded
-	// Fresh says that the node has not been asked about the newest revocation.
+	Report   bool              // request a new access report
+	Search   accessquery.Query // the results that the node must not take from its cache for that report
+	Lock     bool              // request the generation of the lock on the node's disk
+	Keys     bool              // ask whether the node still has its candidate keys
+	Services bool              // ask which revocation lists and secrets its services have loaded
+
+	// Fresh is true if the master has no report from the node that covers the newest revocation.
 	Fresh bool
-	// IsRetry says that the report is wanted only because a check gave no answer.
+
+	// IsRetry is true if a report is needed only because the last request, or a check in the last
+	// report, failed.
 	IsRetry bool
 }
 
-// HasRevokedSSHKeys reports whether any SSH key is revoked or narrowed. A node that has
-// lost its certificate has lost an SSH key, too, even if the state has no record of that.
+// HasRevokedSSHKeys reports whether any SSH key is revoked or has been restricted. If the cluster
+// manages SSH, a node's revoked certificate implies a revoked SSH key, even if the state has no record
+// of that key.
 func (in Input) HasRevokedSSHKeys() bool {
 	isRevoked := func(k state.RevokedKey) bool {
 		impliesSSHKey := k.Credential == remaining.SSHKey || in.State.Params.SSHSetup
@@ -33,10 +38,12 @@ func (in Input) HasRevokedSSHKeys() bool {
 	return hasPartialLosses || slices.ContainsFunc(in.Revocations.Keys, isRevoked)
 }
 
-// NeedsReports reports whether the list depends on the nodes' reports.
+// NeedsReports reports whether the nodes' access reports are needed to compute the list of remaining
+// access.
 func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.indexLostKeys()) > 0 }
 
-// ListQuestions returns the questions for the nodes that have something left to confirm.
+// ListQuestions returns what the master must request from each node. It omits nodes that have nothing
+// left to confirm.
 func ListQuestions(in Input) map[cluster.NodeID]Questions {
 	a := newAssessment(in)
 	out := map[cluster.NodeID]Questions{}
@@ -67,8 +74,9 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 	return out
 }
 
-// planReport says whether the master needs a new report from the node, and why. newest covers all
-// revocations. An offline node is not asked again for what it has left unanswered.
+// planReport determines whether the master needs a new access report from the node, and why. newest
+// must cover all revocations so far. For a node that is set offline, failed or missing checks alone do
+// not cause another request.
 func (m *member) planReport(newest state.Clearance) (q Questions) {
 	r := m.heard.Report
 	q.Fresh = r == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
@@ -78,16 +86,20 @@ func (m *member) planReport(newest state.Clearance) (q Questions) {
 	q.IsRetry = !q.Fresh && !hasEntry && mayRetry && (m.heard.MissedReport || r.IsIncomplete())
 	q.Report = q.Fresh || hasEntry || q.IsRetry
 
-	// The node does not know which machines have lost their role, so it would answer from its cache.
+	// After a missed report, make the node search for other machines' keys again. It does not know
+	// which machines have lost their role, so it would otherwise answer from its cache.
 	q.Search.Again = m.heard.MissedReport && len(m.getRootKeySearch().lost) > 0
 
-	// A node that has restarted offers only the latest keys by itself.
+	// Explicitly request a new test of the keys that sshd accepted earlier. After a restart, a node
+	// tests only the most recently revoked keys on its own.
 	for _, s := range m.unanswered {
 		if s.Reason == remaining.SSHDAccepts {
 			q.Search.Keys = append(q.Search.Keys, s.Key)
 		}
 	}
-	// It may also have a refusal from an earlier revocation of the same key.
+
+	// Also request a new test of newly revoked keys. The node may have cached sshd's refusal from an
+	// earlier revocation of the same key.
 	for _, k := range slices.Backward(m.pending) {
 		if k.Credential == remaining.SSHKey && !m.reported.Covers(k) && len(q.Search.Keys) < accessquery.MaxKeys {
 			q.Search.Keys = append(q.Search.Keys, k.Fingerprint)

@@ -10,17 +10,17 @@ import (
 	"rolekey/rpc"
 )
 
-// receipt counts what the nodes have done about the revoked keys of people. A node counts as
-// refusing or accepting only if it counts as removed, and never as both.
+// receipt tallies how far the nodes have enforced the revocation of people's SSH keys, for the
+// command's output. The nodes in refusing and accepting are disjoint subsets of those in removed.
 type receipt struct {
-	nodes     int // that had one of the keys
+	nodes     int // nodes on which at least one of the keys was authorized
 	removed   int // nodes that enforce the revocation
 	refusing  int // nodes whose sshd has refused all the keys
-	accepting int // nodes whose sshd has accepted one
-	ended     int // sessions
+	accepting int // nodes whose sshd has accepted at least one of the keys
+	ended     int // SSH sessions that the nodes have terminated
 }
 
-// maxEnded limits the ended sessions that one node can claim for one key.
+// maxEnded caps the number of terminated sessions that one node can report for one key.
 const maxEnded = 10000
 
 func (r *receipt) countNode(m *member, keys []*state.RevokedKey) {
@@ -68,14 +68,18 @@ func (r receipt) String() string {
 			parts = append(parts, fmt.Sprintf("%s on %d", text, count))
 		}
 	}
+
 	addPart(r.refusing, "sshd refuses it")
 	addPart(r.accepting, "sshd accepts it")
 	addPart(r.removed-r.refusing-r.accepting, "sshd not asked")
 	return strings.Join(parts, ", ") + formatEnded(r.ended)
 }
 
-// countNode adds a node to the receipt. Nodes' lines have from=, so sshd refuses every probe. That a
-// node refuses a key therefore rests on the files that sshd reads, and on an answer that is no acceptance.
+// countNode adds node m to the counts of nodes that refuse or accept the revoked credentials.
+//
+// A candidate's key is authorized with from=, so sshd refuses noded's local test even while the key is
+// authorized. A node is therefore counted as refusing the key only if its key files lack the key, and
+// sshd has answered the test without accepting it.
 func (p *prover) countNode(m *member) {
 	p.others++
 	refusesCertificate := p.wasCandidate() && m.hasEnforced(p.former.certificate)
@@ -111,9 +115,12 @@ func (p *prover) countNode(m *member) {
 // formatReceipt returns a text such as "3 of 3 nodes refuse its certificate and SSH key".
 func (p *prover) formatReceipt() string {
 	text := fmt.Sprintf("%d of %d nodes refuse its certificate", p.refuseCertificate, p.others)
+
 	hasLostAllKeys := len(p.revoked) > 0 && len(p.revoked) >= len(p.Proof.keys)
 	switch unchecked := p.refuseCertificate - p.refuseKey - p.acceptKey; {
-	case !hasLostAllKeys || p.refuseCertificate == 0: // it had no key, one is still in use, or no node has answered
+	case !hasLostAllKeys || p.refuseCertificate == 0:
+		// Do not mention the SSH key: the node had none, one of its keys is still in use, or no node
+		// has confirmed the revocation.
 	case p.refuseKey == p.refuseCertificate:
 		text += " and SSH key"
 	case unchecked == 0:
@@ -126,7 +133,7 @@ func (p *prover) formatReceipt() string {
 	return text + formatEnded(p.ended)
 }
 
-// formatEnded returns the last part of a receipt.
+// formatEnded returns a suffix such as ", 2 sessions ended", or "" if sessions is 0.
 func formatEnded(sessions int) string {
 	switch sessions {
 	case 0:

@@ -10,8 +10,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// returnedCredentials has the kinds of returned access that are credentials. The others are
-// settings and unproven claims.
+// returnedCredentials maps each kind of revoked access that a cluster recovery can bring back to its
+// kind of credential. The kinds that are missing here are settings and unproven claims, not
+// credentials.
 var returnedCredentials = map[state.ReturnedKind]remaining.Credential{
 	state.ReturnedSSHKey:      remaining.SSHKey,
 	state.ReturnedFrom:        remaining.SSHKey,
@@ -30,21 +31,23 @@ var returnedCredentials = map[state.ReturnedKind]remaining.Credential{
 	state.ReturnedGrants:      remaining.Grant,
 }
 
-// Unrecorded is what the master knows about a recovery below feature level 7, of which the state
-// has no record.
+// Unrecorded holds what the master has learnt about a cluster recovery that the state does not record,
+// because it took place below feature level 7.
 type Unrecorded struct {
 	Maps    []OverruledMap
-	Unheard []string // the sorted names of nodes that may hold others
+	Unheard []string // sorted names of unreached nodes, which may hold maps that are not in Maps
 }
 
-// OverruledMap is a verified map that the recovery did not know.
+// OverruledMap is a verified map that a cluster recovery replaced without having seen it. The recovery
+// may have undone this map's revocations.
 type OverruledMap struct {
 	*state.Overruled
-	Disputed bool // root has not run noded trust on a node that held it
+	Disputed bool // true until the administrator runs "noded trust" on the nodes that held the map
 }
 
-// findReturned returns what the maps had revoked. Root cannot confirm anything without a record,
-// so what is not about people and users counts only while the map is disputed.
+// findReturned returns the access that the maps in u.Maps had revoked and that the recovery brought
+// back. Without a record in the state, the administrator has no way to confirm such access as intended.
+// So access other than that of people and API users is returned only while its map is Disputed.
 func (u Unrecorded) findReturned(s *state.State) (found []state.Returned) {
 	for _, m := range u.Maps {
 		isAccepted := func(r state.Returned) bool { return !r.Kind.IsPersonal() && !m.Disputed }
@@ -53,8 +56,9 @@ func (u Unrecorded) findReturned(s *state.State) (found []state.Returned) {
 	return found
 }
 
-// addReturned lists the credentials that a recovery gave back, and that are in force. They work in
-// the whole cluster, so the entries name no node.
+// addReturned adds entries to out for revoked credentials that a cluster recovery has brought back and
+// that currently work. They work in the whole cluster, so these entries have no node. It also adds the
+// other entries that result from a recovery or restore.
 func (a *assessment) addReturned(out entries) {
 	for _, r := range slices.Concat(a.State.ListReturned(), a.Unrecorded.findReturned(a.State)) {
 		credential, isCredential := returnedCredentials[r.Kind]
@@ -63,6 +67,7 @@ func (a *assessment) addReturned(out entries) {
 			out.add(a.describeReturned(&r, credential))
 		}
 	}
+
 	a.addUnheard(out)
 	a.addUnconfirmedRestore(out)
 	for _, n := range a.State.Nodes {
@@ -72,7 +77,8 @@ func (a *assessment) addReturned(out entries) {
 	}
 }
 
-// describeKeptFiles returns the exposure about a node that keeps the files of grants that it lost.
+// describeKeptFiles returns the exposure for node n, which since a recovery has kept the files of
+// grants that were revoked from it.
 func (a *assessment) describeKeptFiles(n *state.Node) exposure {
 	return exposure{
 		entryKey: entryKey{
@@ -104,20 +110,22 @@ func (a *assessment) describeReturned(r *state.Returned, credential remaining.Cr
 		detail:     a.State.DescribeReturned(r),
 		remedies:   AdviseOnReturned(a.State, r),
 	}
+
 	if r.Kind == state.ReturnedSSHKey {
 		f.keys = []string{r.Value}
 	}
 	return f
 }
 
-// AdviseOnReturned says how to revoke again what a recovery gave back, and how to keep it.
+// AdviseOnReturned returns two alternative remedies for access r, which a cluster recovery has brought
+// back: how to revoke it again, and how to keep it.
 func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
 	revoke, confirm := s.AdviseOnReturned(r)
 	toRevoke, toKeep := finding.RunInCluster(revoke), finding.RunInCluster(confirm)
 	switch r.Kind {
 	case state.ReturnedGrants, state.ReturnedPersonGrant, state.ReturnedScope,
 		state.ReturnedOptions, state.ReturnedClaim:
-		toRevoke = finding.GiveAdvice(revoke) // no single command revokes these
+		toRevoke = finding.GiveAdvice(revoke) // no single command revokes these kinds of access
 	}
 	if !s.HasRecoveryRecord() {
 		toKeep = finding.GiveAdvice(confirm)
@@ -125,8 +133,8 @@ func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
 	return []finding.Remedy{toRevoke.WithCondition("to revoke it"), toKeep.WithCondition("to keep it")}
 }
 
-// addUnheard says that the list may be incomplete, because nodes may know of revocations that the
-// last recovery undid.
+// addUnheard adds an entry which warns that the list may be incomplete, if some nodes have not
+// responded since the last recovery. They may have maps with revocations that the recovery undid.
 func (a *assessment) addUnheard(out entries) {
 	if unheard := append(a.State.ListUnheard(), a.Unrecorded.Unheard...); len(unheard) > 0 {
 		out.add(exposure{
@@ -144,8 +152,9 @@ func (a *assessment) addUnheard(out entries) {
 	}
 }
 
-// addUnconfirmedRestore asks for a review after a restore whose map no node confirmed. Only root can
-// close the entry: the nodes that knew of later removals may be missing from the restored state.
+// addUnconfirmedRestore adds an entry that asks for a review, if the cluster was restored from a backup
+// and no node confirmed the restored map. Only the administrator can close the entry, because the nodes
+// that saw later revocations may be missing from the restored state.
 func (a *assessment) addUnconfirmedRestore(out entries) {
 	r := a.State.Recovered
 	isUnconfirmed := r != nil && r.Unconfirmed.Epoch != 0

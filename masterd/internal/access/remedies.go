@@ -18,21 +18,24 @@ import (
 	"rolekey/rpc"
 )
 
-// Jobs store remedies, so root may paste one long after the report. By then a PID, the ID of a
-// session or the number of a line may be a colleague's. So a command checks its target, or does not
-// depend on such a number.
+// This file builds remedies: the commands and advice that are suggested for closing remaining access.
+// Jobs store them, so the administrator may paste a command long after the node's report. By then a
+// PID, session ID or line number may belong to somebody else. So each command either verifies its
+// target first, or does not depend on such a number.
 
-// A name, path or session ID from a node goes into a remedy only if it matches its pattern.
+// A user name, path or session ID that a node has reported is put into a suggested command or advice
+// only if it matches the corresponding pattern below.
 var (
 	userName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9._@-]{0,63}$`) })
 	plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+@-]+$`) })
-	sessionID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9]{1,32}$`) }) // of logind
+	sessionID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9]{1,32}$`) }) // a logind session ID
 )
 
-// maxPIDs limits the processes that one command names.
+// maxPIDs is the maximum number of PIDs in one suggested command.
 const maxPIDs = 64
 
-// adviseDismissal returns a remedy to which mergeRemedies adds the entry's ID.
+// adviseDismissal returns a remedy that suggests dismissing the entry under the given condition. The
+// command does not have the entry's ID yet; mergeRemedies inserts it.
 func adviseDismissal(condition string) finding.Remedy {
 	return finding.RunInCluster(remaining.FormatDismissal()).WithCondition(condition)
 }
@@ -41,7 +44,7 @@ func adviseOnNode(name cluster.Name, advice string) finding.Remedy {
 	return finding.Remedy{Where: finding.Node, Node: string(name), Advice: advice}
 }
 
-// adviseOnLoss returns the remedy for a member whose machine will not answer again.
+// adviseOnLoss returns the remedy to suggest in case the machine of node n is permanently gone.
 func (a *assessment) adviseOnLoss(n *state.Node) finding.Remedy {
 	if n.Flags.Offline {
 		return adviseDismissal("if the machine is off for good")
@@ -49,12 +52,14 @@ func (a *assessment) adviseOnLoss(n *state.Node) finding.Remedy {
 	return health.AdviseIfGone(n, a.Nodes[a.State.Master].Ack.TooFewAnswers)
 }
 
-// adviseContact returns the remedies for a node that does not answer. They need no running noded.
+// adviseContact returns the remedies for an unresponsive node. They work even if noded is not running
+// there.
 func (m *member) adviseContact() []finding.Remedy {
 	return m.heard.Silence.ListAllRemedies(m.State, m.node, m.adviseOnLoss(m.node))
 }
 
-// adviseCheck returns the remedies for a fault of the machine, after which a command must run.
+// adviseCheck returns two remedies: run "noded check" on the node to find the fault, and run command
+// once the fault is fixed.
 func (m *member) adviseCheck(command string) []finding.Remedy {
 	return []finding.Remedy{
 		finding.RunOnNode(m.node.Name, "noded check").WithCondition("to find the cause"),
@@ -64,7 +69,7 @@ func (m *member) adviseCheck(command string) []finding.Remedy {
 
 func (m *member) adviseUpgrade() finding.Remedy { return adviseOnNode(m.node.Name, "upgrade rolekey") }
 
-// adviseDeletion says how to delete a line that has a revoked key.
+// adviseDeletion returns the advice to delete the authorized_keys line that contains the revoked key k.
 func (m *member) adviseDeletion(k *state.RevokedKey, line rpc.RootKey) finding.Remedy {
 	advice := "delete the line with the key " + k.Fingerprint
 	if plainPath().MatchString(line.File) {
@@ -73,12 +78,14 @@ func (m *member) adviseDeletion(k *state.RevokedKey, line rpc.RootKey) finding.R
 	return adviseOnNode(m.node.Name, advice)
 }
 
-// adviseOption returns the command that applies an option to the revoked keys of a person, and
-// takes nothing else away. It is empty if the node or the key is not one that the option works for.
+// adviseOption returns a "gnt-cluster admin" command that applies option, such as --kill-processes, to
+// the revoked keys of k's holder without revoking anything else. It returns the zero Remedy if the
+// option does not work for this node or key.
 func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy {
 	formatCommand := func(command string) string {
 		return command + " " + safetext.QuoteWord(k.Holder.Name) + " " + option
 	}
+
 	hasFullReport := m.heard.Report != nil && !m.heard.Report.Partial
 	isSupported := k.Holder.Kind == remaining.Person && hasFullReport && !m.node.Flags.Offline
 	switch {
@@ -86,13 +93,16 @@ func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy
 		return finding.Remedy{}
 	case m.isRemoved(k.Holder):
 		return finding.RunInCluster(formatCommand("gnt-cluster admin remove"))
-	case !k.Ends.IsZero(): // the map still lists an expired key, so the option would need a removal
+	case !k.Ends.IsZero():
+		// The key has expired but is still in the map, so the option would work only together with a
+		// removal.
 		return finding.Remedy{}
 	}
 	return finding.RunInCluster(formatCommand("gnt-cluster admin modify"))
 }
 
-// adviseInquiry returns the remedies for connections that may be legitimate. No command ends one.
+// adviseInquiry returns the remedies for connections that may be legitimate. They advise finding the
+// owners first, and contain no command that closes a connection.
 func (m *member) adviseInquiry() []finding.Remedy {
 	return []finding.Remedy{
 		finding.RunInCluster("gnt-cluster sessions").
@@ -102,20 +112,23 @@ func (m *member) adviseInquiry() []finding.Remedy {
 	}
 }
 
-// adviseKill says how to end a connection, if its process still serves it.
+// adviseKill returns a remedy that closes connection c. The suggested command kills nothing unless
+// process c.PID still holds that connection.
 func (m *member) adviseKill(c rpc.SSHConnection) finding.Remedy {
 	canCheckTarget := c.PID > 1 && c.From.IsValid()
 	if !canCheckTarget {
 		return adviseOnNode(m.node.Name, "end the sshd process that gnt-cluster sessions shows for the connection")
 	}
 	from := netip.AddrPortFrom(c.From.Addr().Unmap().WithZone(""), c.From.Port())
-	// All processes that hold the connection may be stopped, if noded has crashed while ending it.
+	// Send SIGKILL to every process that holds the socket. They may all be in the stopped state if
+	// noded crashed while it was closing the connection.
 	command := fmt.Sprintf("for p in $(ss -Htnp dst '%s' | grep pid=%d, | grep -o 'pid=[0-9]*' | cut -d= -f2 | sort -u); do kill -KILL $p; done", from, c.PID)
 	return finding.RunOnNode(m.node.Name, command).WithCondition("to end the connection")
 }
 
-// adviseStop says how to end what a session has left running, and nothing of Ganeti's. The command
-// acts only on reported processes that are still in the session.
+// adviseStop returns a remedy that terminates the processes left from session l, sparing Ganeti's
+// processes. Before it acts on a reported PID, the suggested command checks that the process is still
+// in the session.
 func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 	if l.Unscoped {
 		return adviseStopUnscoped(node, l)
@@ -123,7 +136,7 @@ func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 
 	var pids []string
 	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
-		if p.PID > 1 { // other numbers mean init, or groups of processes
+		if p.PID > 1 { // kill(1) takes smaller numbers as init or as process groups
 			pids = append(pids, strconv.Itoa(p.PID))
 		}
 	}
@@ -151,8 +164,9 @@ func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 	return finding.RunOnNode(node, command).WithCondition("to end the processes")
 }
 
-// adviseLogout says how to end the sessions of another account, with what sudo has started in them.
-// For a second name of root, loginctl would end the sessions of all colleagues.
+// adviseLogout returns a remedy that terminates the sessions of a non-root account, including what they
+// started with sudo. The suggested command does nothing if the account has UID 0, because loginctl
+// would then terminate the sessions of all administrators.
 func adviseLogout(node cluster.Name, account string) finding.Remedy {
 	const condition = "then, if only that person uses the account"
 	if !userName().MatchString(account) {
@@ -163,8 +177,9 @@ func adviseLogout(node cluster.Name, account string) finding.Remedy {
 	return finding.RunOnNode(node, command).WithCondition(condition)
 }
 
-// adviseLeave returns the remedy for a removed machine. If its name or address leads to a member,
-// the command would take that member out of the cluster.
+// adviseLeave returns the remedies for a removed machine: run "noded leave" on it, and then dismiss it.
+// If a current node has the machine's name or address, "noded leave" is not suggested, because it could
+// take that node out of the cluster.
 func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding.Remedy {
 	if n := a.findSuccessor(id, name); n != nil {
 		return []finding.Remedy{
@@ -174,6 +189,7 @@ func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding
 				"if it is the same machine, or the former one has left the cluster or is erased"),
 		}
 	}
+
 	return []finding.Remedy{
 		finding.RunOnNode(name, "noded leave --yes --delete-admin-keys").
 			WithCondition("if that is not done yet, and root has another way to log in there"),
@@ -182,7 +198,8 @@ func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding
 	}
 }
 
-// findSuccessor returns a member that has the name or an address of a removed machine, or nil.
+// findSuccessor returns a current node that has the name or an address of the removed machine id, or
+// nil if there is none.
 func (a *assessment) findSuccessor(id cluster.NodeID, name cluster.Name) *state.Node {
 	if a.successors == nil {
 		a.indexSuccessors()
@@ -193,7 +210,8 @@ func (a *assessment) findSuccessor(id cluster.NodeID, name cluster.Name) *state.
 	return a.successors[id]
 }
 
-// indexSuccessors notes for each removed machine a member that has one of its addresses.
+// indexSuccessors fills a.successors, which maps a removed machine to a current node that has one of
+// its addresses.
 func (a *assessment) indexSuccessors() {
 	members := map[netip.Addr]*state.Node{}
 	for _, n := range a.State.SortedNodes() {
@@ -201,6 +219,7 @@ func (a *assessment) indexSuccessors() {
 			members[address] = n
 		}
 	}
+
 	a.successors = map[cluster.NodeID]*state.Node{}
 	isOfMember := func(address netip.Addr) bool { return members[address] != nil }
 	for _, m := range a.Revocations.Machines {
@@ -210,11 +229,13 @@ func (a *assessment) indexSuccessors() {
 	}
 }
 
-// adviseStopUnscoped says how to end processes one by one. Their start times protect later ones with the same PIDs.
+// adviseStopUnscoped returns a remedy that kills the processes in l one by one, for processes outside a
+// session's systemd scope. The suggested command checks each start time, so that it does not kill a
+// later process that reuses the PID.
 func adviseStopUnscoped(node cluster.Name, l rpc.Leftover) finding.Remedy {
 	var list []string
 	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
-		canCheckTarget := p.PID > 1 && p.Start > 0 // other PIDs mean init, or groups of processes
+		canCheckTarget := p.PID > 1 && p.Start > 0 // kill(1) takes PIDs below 2 as init or as process groups
 		if canCheckTarget {
 			list = append(list, fmt.Sprintf("%d:%d", p.PID, p.Start))
 		}

@@ -9,7 +9,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addRemovedMachine lists the keys that a removed machine still accepts.
+// addRemovedMachine adds entries to out for the keys that m, a machine that was removed from the
+// cluster, may still accept.
 func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 	if a.dismissed[remaining.IdentifyMachine(m.Node)] {
 		return
@@ -28,7 +29,8 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 			a.addKeyOnMachine(out, m, k)
 		}
 		if k := a.findPartialOn(m.Node, fingerprint); k != nil {
-			// The state may merge partial records. With the machine's version, the entry keeps its ID.
+			// Use the version of the machine's removal instead of k.Version, so that the entry's ID
+			// stays the same if the state merges k with other partial revocations.
 			a.addKeyOnMachine(out, m, &state.RevokedKey{
 				Holder:      k.Holder,
 				Credential:  k.Credential,
@@ -40,12 +42,13 @@ func (a *assessment) addRemovedMachine(out entries, m *state.RemovedMachine) {
 	}
 }
 
-// wasHeldBy reports whether a key is one that a removed or replaced machine had as a candidate.
+// wasHeldBy reports whether the removed or replaced machine m held the key k as a master candidate.
 func wasHeldBy(k *state.RevokedKey, m *state.RemovedMachine) bool {
 	return k.Node == m.Node || (k.Incarnation > 0 && remaining.DeriveMachineID(k.Node, k.Incarnation) == m.Node)
 }
 
-// describeMachine returns the exposure about the machine as a whole.
+// describeMachine returns the exposure which states that the removed machine m still accepts the SSH
+// keys in its last map.
 func describeMachine(m *state.RemovedMachine) exposure {
 	return exposure{
 		entryKey: entryKey{
@@ -63,32 +66,38 @@ func describeMachine(m *state.RemovedMachine) exposure {
 	}
 }
 
-// addKeyOnMachine lists a key that was revoked before it expired on a removed machine. The
-// connections of a person remain after that.
+// addKeyOnMachine adds an entry to out for the revoked key k, which the removed machine m accepts until
+// the key expires there. If a person's key was revoked before that expiry, the entry remains
+// afterwards, because the person's connections may still be open.
 func (a *assessment) addKeyOnMachine(out entries, m *state.RemovedMachine, k *state.RevokedKey) {
 	f := describeKey(k, remaining.RemovedMachine, remaining.SSHKey)
 	f.until = m.FindExpiry(k)
 	f.detail = "the machine was removed from the cluster, so it hears of no revocation"
+
 	if a.hasPassedOn(m.Node, f.until) {
 		mayHaveConnections := k.Holder.Kind == remaining.Person && !findRevocationTime(k).After(m.Expiry.People)
 		if !mayHaveConnections {
 			return
 		}
+
 		f.credential = remaining.Connection
 		f.until = time.Time{}
 		f.detail += ". The key has expired there, but its connections may be open"
 	} else {
 		f.detail += "; " + onlyOwnLinesExpire
 	}
+
 	out.add(a.placeOnMachine(m, f))
 }
 
-// findRevocationTime returns when a key was revoked: by its map, or later by its --until.
+// findRevocationTime returns when the revocation of k took effect: the time of the map that recorded
+// it, or the key's --until if that is later.
 func findRevocationTime(k *state.RevokedKey) time.Time {
 	return slices.MaxFunc([]time.Time{k.Time, k.Ends}, time.Time.Compare)
 }
 
-// placeOnMachine completes an exposure with the removed machine, its remedies and its clock's margin.
+// placeOnMachine returns f with the fields filled in that depend on the removed machine m: the node,
+// severity, remedies and cause, and the expiry adjusted for m's clock.
 func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposure {
 	f.node = m.Node
 	f.name = m.Name
@@ -96,7 +105,7 @@ func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposur
 	f.remedies = a.adviseLeave(m.Node, m.Name)
 	f.cause = remaining.IdentifyMachine(m.Node)
 
-	// If a member has the same name, only the address says which machine is meant.
+	// If a current node has the same name, add the address to show which machine is meant.
 	if a.State.NodeByName(m.Name) != nil && len(m.Addresses) > 0 {
 		f.detail = "former machine at " + m.Addresses[0].String() + ": " + f.detail
 	}

@@ -11,8 +11,9 @@ import (
 	"rolekey/rpc"
 )
 
-// examineMachine finds the sightings of a removed machine: in its last report if this master has it,
-// and otherwise in the state. Its exposures are of no use, because their remedies are for a member.
+// examineMachine finds the access that was last seen on a removed machine. It uses the machine's last
+// report if this master has it, and otherwise the sightings saved in the state. Use only listSightings
+// of the result, not its exposures, whose remedies assume a node that is still in the cluster.
 func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 	r := a.Nodes[machine.Node].Report
 	m := &member{
@@ -31,7 +32,8 @@ func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 		}
 	}
 
-	// The machine reports nothing more, so the keys that may lose their access later count, too.
+	// The machine will never report again, so also record the access of keys that are still valid, in
+	// case they are revoked later.
 	m.assumedRevoked = machine.Keys
 	m.checkUnmanagedLines()
 	m.checkRootKeys(a.getFullKeySearch())
@@ -53,8 +55,9 @@ func (a *assessment) examineMachine(machine *state.RemovedMachine) *member {
 	return m
 }
 
-// addSightingsOnMachine lists the access on a removed machine that does not expire with Rolekey's lines.
-// It joins the holder's entry for that machine, which thereby loses its date.
+// addSightingsOnMachine adds to out the access last seen on a removed machine that does not expire with
+// the keys that Rolekey wrote, such as hand-written authorized_keys lines. This access is merged into
+// the holder's entry for that machine, so access without an expiry removes the entry's expiry date.
 func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMachine) {
 	m := a.examineMachine(machine)
 	routine := sync.OnceValue(a.indexRoutineKeys)
@@ -87,14 +90,15 @@ func (a *assessment) addSightingsOnMachine(out entries, machine *state.RemovedMa
 		f = a.placeOnMachine(machine, f)
 		if a.findSuccessor(machine.Node, machine.Name) == nil {
 			advice := adviseOnNode(machine.Name, "close this access by hand, because noded leave keeps it")
-			f.remedies = slices.Insert(f.remedies, len(f.remedies)-1, advice) // before the dismissal
+			f.remedies = slices.Insert(f.remedies, len(f.remedies)-1, advice) // keep the dismissal as the last step
 		}
 		out.add(f)
 	}
 }
 
-// describeSourceOnMachine returns an exposure for each revoked key of a person that a removed machine's
-// other source of keys may have.
+// describeSourceOnMachine handles a removed machine whose sshd had an additional source of keys, such
+// as an AuthorizedKeysCommand. It returns an exposure for each revoked personal SSH key that this
+// source may contain.
 func (a *assessment) describeSourceOnMachine(machine *state.RemovedMachine, cause string) (list []exposure) {
 	for _, k := range a.selectKeysOf(machine.Node, a.keys) {
 		wasGiven := !k.Version.Newer(machine.Version) || slices.Contains(machine.Keys, k.Fingerprint)
@@ -109,8 +113,9 @@ func (a *assessment) describeSourceOnMachine(machine *state.RemovedMachine, caus
 	return list
 }
 
-// noteMachineGaps notes the removed machines that nobody has checked for one of these keys of people.
-// A machine without an entry is left out, because root has dismissed it or its keys have expired.
+// noteMachineGaps records in all the removed machines that could not be checked for the personal SSH
+// keys among keys. It skips a machine that has no entry in the list of remaining access, because that
+// machine has been dismissed or its keys have expired.
 func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 	isOfPerson := map[string]bool{}
 	for _, k := range keys {
@@ -133,9 +138,10 @@ func (a *assessment) noteMachineGaps(all gaps, keys []*state.RevokedKey) {
 	}
 }
 
-// noteUnsearchedMachines notes the removed machines on which nobody can look for the keys that other
-// machines have lost. If holder is not empty, only the keys of the machine with that name count. As in
-// noteMachineGaps, a removed machine without an entry is left out.
+// noteUnsearchedMachines records in all that removed machines cannot be searched for the SSH keys of
+// other machines that have lost their role. If holder is not empty, only the keys of the machine with
+// that name are considered. Like noteMachineGaps, it skips a removed machine that has no entry in the
+// list of remaining access.
 func (a *assessment) noteUnsearchedMachines(all gaps, holder cluster.Name) {
 	keys := slices.Concat(slices.Collect(maps.Values(a.getRootKeySearch().lost))...)
 	for i := range a.Revocations.Machines {
@@ -147,7 +153,8 @@ func (a *assessment) noteUnsearchedMachines(all gaps, holder cluster.Name) {
 	}
 }
 
-// listEntriesOn returns the entries of a removed machine that root has not dismissed.
+// listEntriesOn returns the remaining access on a removed machine, except what the administrator has
+// dismissed.
 func (a *assessment) listEntriesOn(machine *state.RemovedMachine) remaining.List {
 	own := entries{}
 	a.addRemovedMachine(own, machine)

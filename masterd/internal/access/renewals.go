@@ -10,19 +10,20 @@ import (
 	"rolekey/rpc"
 )
 
-// indexRoutineKeys returns the renewed keys that no former candidate has had. Renewed alone does not
-// say that: a shared key is also renewed at a demotion, and a node may be demoted after a renewal.
+// indexRoutineKeys returns a map that is true for the keys which were replaced by a routine renewal,
+// meaning that no former candidate has had them. RevokedKey.Renewed alone does not imply that: a shared
+// key is also renewed at a demotion, and a node may be demoted after its key was renewed.
 func (a *assessment) indexRoutineKeys() map[*state.RevokedKey]bool {
-	var lastLoss cluster.Version // of any node's role
+	var lastLoss cluster.Version // the latest map in which any node lost the candidate role
 	lossOf := map[cluster.NodeID]cluster.Version{}
-	for _, k := range a.keys { // the oldest first
+	for _, k := range a.keys { // the records are ordered oldest first
 		isLossOfRole := k.Holder.Kind != remaining.Person && !k.Renewed
 		if isLossOfRole {
 			lastLoss, lossOf[k.Node] = k.Version, k.Version
 		}
 	}
 
-	var previous, current cluster.Version // of the renewal before k's, and of k's
+	var previous, current cluster.Version // map versions of the renewal before k's, and of k's own renewal
 	routine := map[*state.RevokedKey]bool{}
 	for _, k := range a.keys {
 		if !k.Renewed {
@@ -41,15 +42,17 @@ func (a *assessment) indexRoutineKeys() map[*state.RevokedKey]bool {
 	return routine
 }
 
-// mayBeShared reports whether a renewed key may be one that several candidates had. The record of a
-// shared key names a node if that was the only candidate left.
+// mayBeShared reports whether the renewed key k may have been shared by several candidates. k.Holder
+// alone does not show that, because a shared key is recorded under a node's name if that node was the
+// only candidate left.
 func (a *assessment) mayBeShared(k *state.RevokedKey) bool {
 	return k.Holder == remaining.SharedSSHKey || a.State.Params.SSHKeyMode == cluster.KeyShared
 }
 
-// outlivesRenewal reports whether a connection is one that a renewal leaves open on purpose: it comes
-// from a candidate that had the old key and has the new one. A shared key is also renewed at a
-// demotion, and the connections of the demoted node must end.
+// outlivesRenewal reports whether the renewal of key k deliberately leaves connection c open, because c
+// comes from a current candidate that had the old key and has the new one. The source address matters
+// because a shared key is also renewed at a demotion, and the demoted node's connections must be
+// closed.
 func (a *assessment) outlivesRenewal(k *state.RevokedKey, c rpc.SSHConnection) bool {
 	return k.Renewed && slices.ContainsFunc(a.State.HeadMap().Candidates, func(candidate candmap.Candidate) bool {
 		n := a.State.Node(candidate.UUID)

@@ -15,36 +15,37 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Node is what the master has heard from a node in its term. The zero value means that it has heard
-// nothing. The fields come from separate calls, so Ack and Report may be about different maps, and
-// both remain when the node stops answering.
+// Node holds the replies that the master has received from one node during its current term. The zero
+// value means that there were none. The fields come from separate calls, so Ack and Report may refer to
+// different maps. Both are kept when the node stops responding.
 type Node struct {
-	// From the deliveries of maps.
-	Ack      rpc.MapAck     // the last acknowledgement
-	Heard    time.Time      // when Ack came
-	Enforces bool           // the node enforces the SSH keys of the map in Ack
-	Answers  bool           // the last delivery got an answer, even a refusal
-	Problem  string         // why the node does not follow the newest map, in its own words
+	// The following fields hold the results of sending maps to the node.
+	Ack      rpc.MapAck     // the node's last acknowledgement of a map
+	Heard    time.Time      // when Ack arrived
+	Enforces bool           // whether the node enforces the SSH keys of the map in Ack
+	Answers  bool           // whether the node replied to the last delivery, even with a refusal
+	Problem  string         // the node's explanation of why it does not enforce the newest map
 	Silence  health.Silence // how the last delivery failed
-	FreshAt  time.Time      // the node's own clock at its last answer with a fresh map
+	FreshAt  time.Time      // time on the node's clock when it last replied with an unexpired map
 
-	// From the requests for a report.
-	Report       *Report // the last one, or nil
+	// The following fields hold the results of requesting access reports.
+	Report       *Report // the last report received, or nil
 	ReportError  string  // why the last request failed
-	MissedReport bool    // Report is older than a request that failed, or did not reach the node
+	MissedReport bool    // true if a request after Report failed or did not reach the node
 
-	// KeyFiles is the node's last list of root's hand-written lines, if the master has asked for it after
-	// it asked for Report. Otherwise it is nil.
+	// KeyFiles is the node's latest list of hand-written lines in root's authorized_keys. It is nil
+	// unless the master requested that list after it requested Report.
 	KeyFiles *rpc.RootKeysReply
 
-	// From other calls.
+	// The following fields hold the results of other calls to the node.
 	Services   Services
-	Features   int             // the newest feature level that its noded knew when last asked; 0 if not known
-	Generation uint64          // of the lock that it has confirmed
-	Erased     cluster.Version // of a map under which it had no keys of a candidate
+	Features   int             // highest feature level that noded supported when last queried; 0 if unknown
+	Generation uint64          // generation of the disk lock that the node has confirmed
+	Erased     cluster.Version // a map version at which the node confirmed having no candidate keys
 }
 
-// reportsProblem reports whether the node answers, and says why it does not follow the newest map.
+// reportsProblem reports whether the node responds, and has given a reason why it does not enforce the
+// newest map.
 func (n Node) reportsProblem() bool { return n.Answers && n.Problem != "" }
 
 // lacksScopes reports whether the node is known to run a release that cannot read a map with scopes.
@@ -55,30 +56,41 @@ func (n Node) lacksScopes() bool {
 	return n.Features > 0 && n.Features < state.LevelScopes
 }
 
-// Report is a node's answer about its key files, connections and processes, with what the master knew
-// when it asked. Make one with [NewReport], and do not change it once it is in a [Node].
+// Report is a node's access report, which lists its SSH key files, connections and processes, together
+// with what the master knew when it requested the report. Create one with [NewReport], and do not
+// modify it once it is stored in a [Node].
 //
-// Each report is compared with the previous one. A connection that the previous report lacks began
-// after it, and so cannot have used a key that sshd refused by then. That does not rely on the start
-// time that the node states.
+// Each report is compared with the previous one. A connection that is missing from the previous report
+// began later, so it cannot have used a key that sshd was already refusing then. This reasoning does
+// not rely on the start time that the node reports.
 type Report struct {
 	rpc.AccessReport
-	Time time.Time // when the master asked for it
-	// Partial is set for a node of an earlier release, which reports no connections.
+	Time time.Time // when the master requested the report
+
+	// Partial is true if the node runs an older release, which does not report connections.
 	Partial bool
-	// Written are the keys in Rolekey's own lines. They are known only of a node that cannot
-	// enforce its map.
+
+	// Written holds the keys in the authorized_keys lines that Rolekey manages. It is set only for a
+	// node that cannot enforce its map.
 	Written []cluster.SSHKey
-	// Earlier are the sightings that the master had when the report arrived; see [SightingsFunc].
+
+	// Earlier holds the access that had been seen on the node before this report arrived; see
+	// [SightingsFunc].
 	Earlier []remaining.Sighting
-	// Named are the keys that the master has asked the node to offer to sshd.
+
+	// Named holds the fingerprints of the keys that the master explicitly asked the node to test
+	// against sshd.
 	Named []string
 
-	isSearchCut bool            // the master has not kept all of Search
-	enforced    cluster.Version // sshd had the keys of this map, or of a later one
-	// refused says for each connection which keys sshd is known to have refused when it began.
+	isSearchCut bool            // true if Search was truncated to the master's limits
+	enforced    cluster.Version // sshd was using the keys of this map or of a later one
+
+	// refused records, for each connection, which revoked keys sshd is known to have been refusing when
+	// the connection began.
 	refused map[connection]state.Clearance
-	// refusedSessions says the same for each unknown session, by its ID.
+
+	// refusedSessions is like refused, for leftover sessions whose key is unknown. It is indexed by
+	// session ID.
 	refusedSessions map[string]state.Clearance
 }
 
@@ -88,8 +100,9 @@ type connection struct {
 	from netip.AddrPort
 }
 
-// NewReport returns the report that follows a node's last one. The Node must be from before the
-// request, because only then its acknowledgement applies to the report.
+// NewReport builds a Report from a node's reply to the request that was sent at the time asked. before
+// must be the Node as it was before that request, because only a map acknowledged by then is known to
+// apply to the reply.
 func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 	r := &Report{
 		AccessReport: limitReport(reply),
@@ -122,8 +135,10 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 	return r
 }
 
-// followUnknownSessions returns refusedSessions for the next report. A new session began after this
-// report, unless it is that of a connection whose key was not known.
+// followUnknownSessions computes refusedSessions for the report after r. next lists that report's
+// sessions with an unknown key, and since covers the keys that sshd refused at the time of r. A session
+// that is new in next is taken to have begun after r, unless it may stem from a connection in r whose
+// key was unknown.
 func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearance) map[string]state.Clearance {
 	isInexact := func(c rpc.SSHConnection) bool { return c.Key == "" && c.Method == "" }
 	mayMissKeys := r.Search == nil ||
@@ -134,7 +149,9 @@ func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearanc
 	}
 
 	since.Except = slices.Clone(since.Except)
-	for _, c := range r.Logins.Connections { // noded may have lost its record
+	// Do not rule out the keys that were in use in r. A session may appear as unknown only because
+	// noded has lost its record of the session's key.
+	for _, c := range r.Logins.Connections {
 		since.Except = append(since.Except, c.Key)
 	}
 	for _, l := range r.Logins.Leftovers {
@@ -162,7 +179,7 @@ func (r *Report) hasConnection(id connection) bool {
 // hasProblems reports whether the lists of key files or of logins may be incomplete.
 func (r *Report) hasProblems() bool { return len(r.RootKeys.Problems)+len(r.Logins.Problems) > 0 }
 
-// listChecks returns the checks to which the node has reported that it got no answer.
+// listChecks returns the checks that, according to r, the node could not complete.
 func (r *Report) listChecks() []unchecked.Check {
 	return slices.Concat(cmp.Or(r.Search, &rpc.KeySearch{}).Unchecked, r.Logins.Unchecked)
 }
@@ -170,19 +187,21 @@ func (r *Report) listChecks() []unchecked.Check {
 // IsIncomplete reports whether a check has failed that may succeed later.
 func (r *Report) IsIncomplete() bool {
 	maySucceed := func(c unchecked.Check) bool {
-		namesDirectory := c.Kind == unchecked.Directory && c.Subject != "" // older releases do not mark it
+		namesDirectory := c.Kind == unchecked.Directory && c.Subject != "" // a directory service is permanent, but older releases do not say so
 		return !c.IsLasting() && !namesDirectory
 	}
 	return r.hasProblems() || r.awaitsAnswer() || slices.ContainsFunc(r.listChecks(), maySucceed)
 }
 
-// awaitsAnswer reports whether sshd has yet to answer the offer of some key.
+// awaitsAnswer reports whether the node's test of some revoked key has not yet received an answer from
+// sshd.
 func (r *Report) awaitsAnswer() bool {
 	isAwaited := func(o rpc.KeyOffer) bool { return !o.Refused && o.AcceptedBy == "" && !o.Inconclusive }
 	return r.Search != nil && slices.ContainsFunc(r.Search.Offers, isAwaited)
 }
 
-// DropRefusals makes sshd's refusals of these keys count as no answer.
+// DropRefusals discards sshd's refusals of the keys with the given fingerprints, so that the tests of
+// these keys are treated as unanswered.
 func (r *Report) DropRefusals(keys []string) {
 	for i, o := range cmp.Or(r.Search, &rpc.KeySearch{}).Offers {
 		if slices.Contains(keys, o.Key) {
@@ -192,12 +211,15 @@ func (r *Report) DropRefusals(keys []string) {
 	}
 }
 
-// listRefused returns the keys with which no connection can have begun after the report.
+// listRefused returns a Clearance that covers the revoked keys which sshd was refusing at the time of
+// r, and which therefore cannot have opened a later connection. The result covers nothing if r is
+// inconclusive.
 func (r *Report) listRefused() state.Clearance {
 	isInconclusive := r.Partial || r.hasProblems() || len(r.RootKeys.Shared) > 0
 	if isInconclusive {
 		return state.Clearance{}
 	}
+
 	c := state.Clearance{Version: r.enforced, Time: r.Time}
 	for _, line := range r.RootKeys.Keys {
 		if !line.Refuses {

@@ -12,25 +12,33 @@ import (
 )
 
 const (
-	maxClaims = 8   // keys in one reply
-	maxStored = 256 // machines and keys in one command, so that it stays well below state.MaxCommand
+	// maxClaims is the maximum number of keys that are accepted from one reply of a node.
+	maxClaims = 8
+
+	// maxStored limits the number of machines plus keys in one raft command, so that the command stays
+	// well below state.MaxCommand.
+	maxStored = 256
 )
 
-// RootKeys are the default SSH keys of root that a machine has proved to have.
+// RootKeys holds the root account's default SSH keys, such as /root/.ssh/id_ed25519, that a machine has
+// proved to possess.
 type RootKeys remaining.RootKeys
 
-// SelectUnstored returns some of the machines whose keys the state does not have yet, or nil.
+// SelectUnstored returns the elements of all that are not yet saved in the state s, but only as many as
+// fit into one raft command. It returns nil if there is nothing to save.
 func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[cluster.NodeID]remaining.RootKeys) {
 	room := maxStored
 	for id, keys := range all {
 		stored := s.Revocations.RootKeys[id]
-		isStored := len(stored.Files) >= len(keys.Files) && stored.Complete == keys.Complete // keys are only added
+		// Comparing the counts is enough, because keys are only ever added.
+		isStored := len(stored.Files) >= len(keys.Files) && stored.Complete == keys.Complete
 		if isStored || room <= 0 || s.FeatureLevel < remaining.LevelMachines {
 			continue
 		}
 		if _, isRemoved := s.WasRemoved(id); !isRemoved && s.Node(id) == nil {
 			continue
 		}
+
 		if some == nil {
 			some = map[cluster.NodeID]remaining.RootKeys{}
 		}
@@ -40,12 +48,14 @@ func SelectUnstored(s *state.State, all map[cluster.NodeID]RootKeys) (some map[c
 	return some
 }
 
-// AddReply returns the keys together with those that a node proves in a reply. A claim without a valid
-// signature adds no key, and makes the result incomplete. The signature of a known key is not verified.
+// AddReply returns a copy of r with the keys added that node has proved to possess, by signatures in
+// reply. id is the cluster's UUID. A key without a valid signature is not added, and makes Complete
+// false in the result. Signatures are not verified for keys that are already in r.
 func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.MachineKeysReply) RootKeys {
 	isComplete := reply.Problem == "" && len(reply.Keys) <= maxClaims
 	out := RootKeys{Files: map[string]string{}, Complete: isComplete}
 	maps.Copy(out.Files, r.Files)
+
 	for _, k := range reply.Keys[:min(len(reply.Keys), maxClaims)] {
 		switch fingerprint := k.Key.Fingerprint(); {
 		case out.hasKey(fingerprint):
@@ -65,11 +75,13 @@ func (r RootKeys) hasKey(fingerprint string) bool {
 	return ok
 }
 
-// knowsRootKeys reports whether the master has a report of the default keys of a present or removed node.
+// knowsRootKeys reports whether the master has the complete list of the root account's default SSH keys
+// on a current or removed node.
 func (in Input) knowsRootKeys(node cluster.NodeID) bool { return in.RootKeys[node].Complete }
 
-// noteRootKeyGaps notes the members that have lost their role and whose default keys are not known, and
-// the nodes that have not reported whether they accept such keys.
+// noteRootKeyGaps records in all what could not be checked about the root accounts' own SSH keys: the
+// nodes that have lost their role and whose keys are unknown, and the nodes that have not reported
+// whether they accept the keys of such machines.
 func (a *assessment) noteRootKeyGaps(all gaps) {
 	if !a.State.Params.SSHSetup {
 		return
@@ -100,7 +112,7 @@ func (a *assessment) noteRootKeyGaps(all gaps) {
 	}
 }
 
-// noteRootKeySearch notes what a node has left out of the search for the keys of other machines.
+// noteRootKeySearch records what node m has not checked in the search for other machines' own SSH keys.
 func (all gaps) noteRootKeySearch(m *member) {
 	r := m.heard.Report
 	if r == nil || !m.heard.Answers || m.heard.MissedReport {

@@ -9,7 +9,8 @@ import (
 	"rolekey/rpc"
 )
 
-// checkOffers lists the revoked keys that sshd says it accepts, unless another exposure says why.
+// checkOffers records the revoked keys that the node's sshd accepted when noded tested them. It skips a
+// key if an earlier check has already found why the key works.
 func (m *member) checkOffers() {
 	routine := sync.OnceValue(m.indexRoutineKeys)
 	for _, o := range m.heard.Report.ListUnexplainedOffers() {
@@ -19,6 +20,7 @@ func (m *member) checkOffers() {
 		if !needsEntry {
 			continue
 		}
+
 		f := describeKey(k, remaining.SSHDAccepts, remaining.SSHKey)
 		f.detail = "sshd at " + quote(o.AcceptedBy) + " accepts the key " + k.Fingerprint + ", which no known file has"
 		f.remedies = []finding.Remedy{
@@ -26,6 +28,7 @@ func (m *member) checkOffers() {
 				"reload that sshd if its configuration has changed, or take the key out of its AuthorizedKeysCommand"),
 			finding.RunInCluster("gnt-cluster remaining").WithCondition("then"),
 		}
+
 		isRoutine := k.Renewed && routine()[k]
 		if isRoutine {
 			m.addListed(f)
@@ -35,8 +38,8 @@ func (m *member) checkOffers() {
 	}
 }
 
-// checkAccounts lists the other accounts that have a revoked key. A line counts with from=, too,
-// because a demoted node keeps its address.
+// checkAccounts records the revoked keys that give access to accounts other than root on the node. It
+// includes key lines that are restricted with from=, because a demoted node keeps its address.
 func (m *member) checkAccounts() {
 	if m.heard.Report.Search == nil {
 		return
@@ -49,7 +52,7 @@ func (m *member) checkAccounts() {
 		}
 		isRoutine := k.Renewed && routine()[k]
 		credential, advice := classifyAccountKey(a)
-		mayStayOpen := isRoutine && credential == remaining.Connection // a renewal ends no connections
+		mayStayOpen := isRoutine && credential == remaining.Connection // a key renewal does not close connections
 		if mayStayOpen {
 			continue
 		}
@@ -76,8 +79,8 @@ func (m *member) checkAccounts() {
 	}
 }
 
-// classifyAccountKey says whether a key is in an account's file or has opened a connection to the account,
-// and how to close that access.
+// classifyAccountKey returns SSHKey if the key was found in an account's key file, or Connection if it
+// was found in an open connection to the account. It also returns advice on how to close that access.
 func classifyAccountKey(a rpc.AccountKey) (credential remaining.Credential, advice string) {
 	if a.File == "" {
 		return remaining.Connection, "end that account's connection"
@@ -85,8 +88,9 @@ func classifyAccountKey(a rpc.AccountKey) (credential remaining.Credential, advi
 	return remaining.SSHKey, "take the key out of that account's file"
 }
 
-// placeInAccount gives an exposure an entry for its account. If the severity says that the account can
-// become root, the key in it is a cause.
+// placeInAccount assigns f to the given Unix account, so that each account gets a separate list entry.
+// If f's severity is Waiting, which means that the account can become root, it also sets f.cause, so
+// that this key in this account can be dismissed.
 func (m *member) placeInAccount(f *exposure, account string) {
 	f.account = account
 	f.qualifier = " " + account

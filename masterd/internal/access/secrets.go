@@ -8,21 +8,23 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// ListKnownRoots returns the part of the list that is about the roots of authorities. It needs no
-// reports of nodes.
+// ListKnownRoots returns only those entries of the remaining-access list that concern exposed private
+// keys of service CAs. It needs no reports from the nodes.
 func ListKnownRoots(in Input) remaining.List {
 	out := entries{}
 	in.addKnownRoots(out)
 	return out.list(in.indexDismissed())
 }
 
-// addKnownRoots lists the authorities whose services may accept a root that an outsider can sign
-// with. The entries are Listed, because a rotation changes no exit code of a demotion.
+// addKnownRoots adds an entry to out for each service CA whose key may be known to somebody who is not
+// a candidate, while services may still trust that key. The severity is only Listed, because an
+// unfinished key rotation must not change the exit status of a demotion.
 func (in Input) addKnownRoots(out entries) {
 	for _, r := range in.Rotations {
 		if !r.Exposed {
 			continue
 		}
+
 		out.add(exposure{
 			entryKey: entryKey{
 				holder: remaining.Holder{Kind: remaining.Authority, Name: r.Authority},
@@ -38,8 +40,9 @@ func (in Input) addKnownRoots(out entries) {
 	}
 }
 
-// findLastLoss returns the newest map that took a node's certificate away. So a further demotion
-// brings a dismissed entry back.
+// findLastLoss returns the version of the newest map that revoked a node's candidate credentials.
+// addKnownRoots includes it in the IDs of its entries, so that a dismissed entry reappears after
+// another demotion.
 func (in Input) findLastLoss() (last cluster.Version) {
 	for _, k := range in.Revocations.Keys {
 		isLaterLoss := k.Holder.Kind == remaining.Node && !k.Renewed && k.Version.Newer(last)
@@ -50,7 +53,7 @@ func (in Input) findLastLoss() (last cluster.Version) {
 	return last
 }
 
-// addKnownSecrets lists the secrets that a former candidate knows.
+// addKnownSecrets adds entries to out for the service secrets that a former master candidate knows.
 func (in Input) addKnownSecrets(out entries) {
 	if in.State.Grants == nil {
 		return
@@ -70,8 +73,9 @@ func (in Input) addKnownSecrets(out entries) {
 	in.addSecretsInUse(out)
 }
 
-// describeKnownSecret returns an exposure without a text. The entry's ID depends only on the name and
-// the time of the exposure, so it stays the same when the secret gets a new value, and a dismissal holds.
+// describeKnownSecret returns the exposure for a secret that a former candidate knows; the caller must
+// set its detail text. The entry's ID depends only on name and exposed, so a dismissal remains valid
+// when the secret gets a new value.
 func describeKnownSecret(name string, exposed time.Time, remedy finding.Remedy) exposure {
 	return exposure{
 		entryKey: entryKey{

@@ -12,9 +12,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A new value does not end the entry of a secret that a former candidate knows. The state records the
-// units that had the known value, and the master removes each node from that record when the node has
-// reported that its unit has nothing left to load.
+// When a former candidate knows a secret, setting a new value does not immediately take the secret off
+// the list of remaining access. The state records which systemd units, on which nodes, had the old
+// value. The master removes a node from that record once the node reports that its unit has no new
+// files left to load.
 
 func (in Input) listReplacedSecrets() []state.ReplacedSecret {
 	if in.State.Grants == nil {
@@ -29,7 +30,8 @@ func (in Input) isOnline(id cluster.NodeID) bool {
 	return n != nil && !n.Flags.Offline
 }
 
-// judgeSecretUse says whether a unit on a node still runs with a replaced secret.
+// judgeSecretUse returns how far the systemd unit on node id has got in loading the new value of a
+// replaced secret.
 func (in Input) judgeSecretUse(id cluster.NodeID, unit string) restarts.Loading {
 	if in.State.Node(id) == nil {
 		return restarts.LoadingDone
@@ -50,7 +52,8 @@ func (in Input) judgeSecretUse(id cluster.NodeID, unit string) restarts.Loading 
 	return restarts.LoadingUndecided
 }
 
-// groupSecretUsers returns the names of the nodes whose unit runs with a replaced secret, by the cause.
+// groupSecretUsers returns the names of the nodes on which r.Unit may still run with the old value of
+// the secret, grouped by the reason why it has not loaded the new value.
 func (in Input) groupSecretUsers(r state.ReplacedSecret) map[restarts.Loading][]string {
 	users := map[restarts.Loading][]string{}
 	for _, id := range r.Nodes {
@@ -61,7 +64,8 @@ func (in Input) groupSecretUsers(r state.ReplacedSecret) map[restarts.Loading][]
 	return users
 }
 
-// secretUseCauses has the text for each cause, the most urgent first.
+// secretUseCauses holds the message for each reason why a unit may still run with a secret's old value,
+// with the most urgent reason first.
 var secretUseCauses = []struct {
 	loading restarts.Loading
 	text    string
@@ -72,7 +76,8 @@ var secretUseCauses = []struct {
 	{restarts.LoadingUndelivered, "may run with the earlier value, because the node has not confirmed the new one"},
 }
 
-// addSecretsInUse lists the replaced secrets with which units still run.
+// addSecretsInUse adds entries to out for replaced secrets whose old value a running unit may still
+// use.
 func (in Input) addSecretsInUse(out entries) {
 	for _, r := range in.listReplacedSecrets() {
 		users := in.groupSecretUsers(r)
@@ -95,7 +100,8 @@ func (in Input) addSecretsInUse(out entries) {
 	}
 }
 
-// listEndedSecretUses returns the nodes that the records of replaced secrets need not name any longer.
+// listEndedSecretUses returns, for each replaced secret, the nodes that have stopped using the old
+// value or have left the cluster, and so can be removed from the state's record.
 func (in Input) listEndedSecretUses() (ended []remaining.SecretUse) {
 	for _, r := range in.listReplacedSecrets() {
 		use := r.SecretUse

@@ -14,18 +14,20 @@ import (
 	"rolekey/rpc"
 )
 
-// Services is what a node has said about the revocation lists and secrets that its services have loaded.
-// The zero value means that it has said nothing. It confirms something only while the digests match the state.
+// Services holds what a node has reported about the certificate revocation lists and secrets that its
+// services have loaded. The zero value means that the node has not reported. The information serves as
+// confirmation only while the digests Trust and List match the current state.
 type Services struct {
-	Trust     cluster.Digest              // that its files follow
-	List      cluster.Digest              // of the grants about which the master asked
-	Follows   bool                        // the node has applied that list
-	Stale     []string                    // grants whose unit may run with an earlier revocation list
-	Reloading bool                        // the outcome of a reload is not known yet
-	Secrets   map[string]restarts.Loading // by unit; see restarts.JudgeSecrets
+	Trust     cluster.Digest              // digest of the CA certificates and revocation lists that the node has applied
+	List      cluster.Digest              // digest of the list of grants that the master asked about
+	Follows   bool                        // whether the node has applied that list of grants
+	Stale     []string                    // grants whose unit may run with an outdated revocation list
+	Reloading bool                        // true while the outcome of a unit's reload is unknown
+	Secrets   map[string]restarts.Loading // whether each unit has loaded its secrets; see restarts.JudgeSecrets
 }
 
-// NewServices returns what the master keeps of a node's report about its grants.
+// NewServices summarizes r, a node's report about its grants. list holds the grants that the node is
+// supposed to have.
 func NewServices(list *grants.List, r *rpc.GrantsReport) Services {
 	s := Services{Trust: r.Trust, List: list.Digest(), Follows: r.List == list.Digest(), Secrets: map[string]restarts.Loading{}}
 	for _, unit := range restarts.ListUnits(list, r) {
@@ -52,14 +54,15 @@ func NewServices(list *grants.List, r *rpc.GrantsReport) Services {
 	return s
 }
 
-// areServicesKnown reports whether a node has answered for its present grants and revocation lists.
+// areServicesKnown reports whether the last report about the services on node id refers to the current
+// grants and revocation lists.
 func (a *assessment) areServicesKnown(id cluster.NodeID) bool {
 	heard := a.Nodes[id].Services
 	return heard.Trust == a.State.Roster().Settings().Grants && heard.List == a.State.GrantsOf(id).Digest()
 }
 
-// visitRevokingGrants visits each node's grants that have a unit, and an authority with revoked
-// certificates. end is when the last of those expires.
+// visitRevokingGrants calls visit for each grant, on each node, that has a systemd unit and whose CA
+// has revoked certificates that have not expired. end is when the last of these certificates expires.
 func (a *assessment) visitRevokingGrants(visit func(n *state.Node, i *grants.Item, end time.Time)) {
 	ends := a.findRevokedEnds()
 	if len(ends) == 0 {
@@ -75,8 +78,9 @@ func (a *assessment) visitRevokingGrants(visit func(n *state.Node, i *grants.Ite
 	}
 }
 
-// visitStaleServices finds the services that may accept revoked certificates, because a revocation
-// restarts nothing or because their reload has failed.
+// visitStaleServices calls visit for each service that may still accept revoked certificates because it
+// has not loaded the newest revocation list. Either the service needs a restart, which a revocation
+// does not trigger, or its reload has failed.
 func (a *assessment) visitStaleServices(visit func(exposure)) {
 	a.visitRevokingGrants(func(n *state.Node, i *grants.Item, end time.Time) {
 		known := a.areServicesKnown(n.UUID)
@@ -87,7 +91,8 @@ func (a *assessment) visitStaleServices(visit func(exposure)) {
 	})
 }
 
-// listUnsettledServices returns the nodes to ask about their services. It may repeat a node.
+// listUnsettledServices returns the nodes that the master must query because their services are not yet
+// known to have loaded the current revocation lists or secrets. The result may contain duplicates.
 func (a *assessment) listUnsettledServices() (ids []cluster.NodeID) {
 	a.visitRevokingGrants(func(n *state.Node, i *grants.Item, _ time.Time) {
 		heard := a.Nodes[n.UUID].Services
@@ -106,13 +111,14 @@ func (a *assessment) listUnsettledServices() (ids []cluster.NodeID) {
 	return ids
 }
 
-// findRevokedEnds returns when the last revoked certificate ends, for each authority that has one
-// that has not expired.
+// findRevokedEnds maps the name of each service CA to the time at which its last revoked certificate
+// expires. It omits CAs that have no revoked, unexpired certificate.
 func (a *assessment) findRevokedEnds() map[string]time.Time {
 	ends := map[string]time.Time{}
 	if a.State.Grants == nil {
 		return ends
 	}
+
 	for _, authority := range a.State.Grants.Authorities {
 		if len(authority.Revoked) == 0 {
 			continue

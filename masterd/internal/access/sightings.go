@@ -13,18 +13,21 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A report is replaced by the next one, and lost with its master. This file extracts what must
-// outlast it, and unanswered.go lists that while no later report answers for it.
+// A node's access report is replaced by the next one, and is lost when the master changes. This file
+// extracts the sightings from a report: records of access that was found and must not be forgotten.
+// unanswered.go keeps them on the list of remaining access until a later report has repeated the check.
 
-// Limits of the stored sightings. A key whose sighting has no room counts as unknown or not checked.
+// Limits on the sightings (records of access found on a node) that the state stores. If a key's
+// sighting does not fit, a later master reports the key as unknown or not checked.
 const (
 	maxAllSightings     = 8192
-	maxCommandSightings = 256 // so that a command stays well below state.MaxCommand
-	maxSightingDetail   = 240 // bytes
+	maxCommandSightings = 256 // limit per raft command, to stay well below state.MaxCommand
+	maxSightingDetail   = 240 // maximum length of Sighting.Detail in bytes
 )
 
-// SightingsFunc returns the sightings of a node. The master calls it before it replaces the node's
-// report, and keeps the result in [Report.Earlier]. It is not safe for concurrent use.
+// SightingsFunc returns the access that has been seen on a node so far. The master calls it before it
+// replaces the node's report, and keeps the result in [Report.Earlier]. It is not safe for concurrent
+// use.
 type SightingsFunc func(*state.Node, Node) []remaining.Sighting
 
 // MakeSightingsFunc returns a SightingsFunc that indexes the input once for all nodes.
@@ -40,8 +43,10 @@ func MakeSightingsFunc(in Input) SightingsFunc {
 	}
 }
 
-// listSightings returns what the node's report shows, and what it leaves unanswered. If there is not
-// room for all, new logins to root's account go first, and the keys of machines that have their role last.
+// listSightings returns the access that the node's last report shows, plus earlier sightings that have
+// not been checked again, up to remaining.MaxSightings. Keys that allow new logins as root take
+// priority over other keys' access. The SSH keys of machines that still have their role are dropped
+// first.
 func (m *member) listSightings() (list []remaining.Sighting) {
 	rank := func(s remaining.Sighting) int {
 		switch {
@@ -68,7 +73,8 @@ func (m *member) listSightings() (list []remaining.Sighting) {
 	return list
 }
 
-// noteSightings notes what the checks have found in the node's report.
+// noteSightings fills m.sighted with the access that the checks have found in the node's report and
+// that must be kept after this report is replaced.
 func (m *member) noteSightings() {
 	for _, f := range slices.Concat(m.exposures, m.listed) {
 		if f.isSighted() {
@@ -89,14 +95,16 @@ func (m *member) noteSightings() {
 	}
 }
 
-// noteSource notes that the node's sshd has another source of keys, if the node has said so.
+// noteSource adds a record to m.sighted if the node has reported that its sshd has an additional source
+// of keys, such as an AuthorizedKeysCommand.
 func (m *member) noteSource() {
 	if cause := m.heard.findSourceID(); cause != "" {
 		m.sighted = append(m.sighted, remaining.Sighting{Reason: remaining.OtherSource, Credential: remaining.SSHKey, Cause: cause})
 	}
 }
 
-// isSighted reports whether a node has seen the access, and neither a map nor a lease ends it.
+// isSighted reports whether f must be stored as a sighting: a node has observed the access, and neither
+// a new map nor the expiry of a lease will close it.
 func (f exposure) isSighted() bool {
 	switch f.reason {
 	case remaining.UnmanagedLine, remaining.SSHDAccepts, remaining.OtherAccount, remaining.MachineKey:
@@ -113,10 +121,13 @@ func (m *member) describeSighting(f exposure) remaining.Sighting {
 		Account:    safetext.Shorten(safetext.Line(f.account), maxSubject),
 		Detail:     f.detail,
 	}
+
 	if !f.hasNodeSeverity {
 		s.Severity = f.severity
 	}
-	if f.reason != remaining.OtherAccount { // the cause of an account depends on the revocation
+	if f.reason != remaining.OtherAccount {
+		// An account's cause ID is not stored. It depends on the revocation, so restoreExposures
+		// computes it again.
 		s.Cause = f.cause
 	}
 	if !f.expiry.IsZero() {
@@ -125,8 +136,9 @@ func (m *member) describeSighting(f exposure) remaining.Sighting {
 	return s
 }
 
-// selectUnstoredSightings returns some of the machines whose sightings differ from those in the state.
-// members has those of the nodes, and is modified.
+// selectUnstoredSightings returns the current sightings of the nodes and removed machines for which the
+// state is out of date, as many as fit into one raft command. members holds the sightings of the
+// current nodes; the function modifies this map.
 func (a *assessment) selectUnstoredSightings(
 	members map[cluster.NodeID][]remaining.Sighting,
 ) map[cluster.NodeID][]remaining.Sighting {

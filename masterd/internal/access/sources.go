@@ -13,9 +13,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// addOtherSources lists the revoked keys of people if an sshd accepts keys that no file lists.
-// No report can close such an entry, so it is no exposure of a member. Root dismisses it for one
-// person, or its sources for all.
+// addOtherSources adds entries to out for people's revoked keys if some node's sshd has a source of
+// keys that Rolekey cannot inspect, such as an AuthorizedKeysCommand. No report can show that such a
+// source lacks a key, so these entries are not in member.exposures, where they would keep the
+// revocation from completing. The administrator dismisses either one person's entry, or the source for
+// all people.
 func (a *assessment) addOtherSources(out entries) {
 	bySources := map[string][]*state.Node{}
 	for _, n := range a.State.Nodes {
@@ -25,7 +27,7 @@ func (a *assessment) addOtherSources(out entries) {
 	}
 
 	for _, cause := range slices.Sorted(maps.Keys(bySources)) {
-		names := map[string][]cluster.Name{} // caches selectNodesOfKey for records with the same nodes
+		names := map[string][]cluster.Name{} // results of selectNodesOfKey, cached by the set of nodes that had the key
 		for _, k := range a.keys {
 			reach := fmt.Sprint(k.Scoped, string(k.Bits))
 			if _, ok := names[reach]; !ok {
@@ -39,7 +41,7 @@ func (a *assessment) addOtherSources(out entries) {
 	}
 }
 
-// selectNodesOfKey returns the names of those of the nodes that had a key.
+// selectNodesOfKey returns the sorted names of those nodes on which the revoked key k was authorized.
 func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) (names []cluster.Name) {
 	for _, n := range nodes {
 		if a.hadKey(n.UUID, k) {
@@ -55,9 +57,11 @@ func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string
 	f.severity = remaining.Waiting
 	f.nodes = nodes
 	f.cause = cause
+
 	f.brief = new("sshd has an AuthorizedKeysCommand, TrustedUserCAKeys, a cert-authority line " +
 		"or an unknown configuration, whose keys Rolekey cannot see")
 	f.detail = "on " + safetext.JoinItems(nodes, maxNames, ", ") + ", " + *f.brief
+
 	f.remedies = []finding.Remedy{
 		finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the sources"),
 		adviseDismissal("when none of them has a revoked key"),
@@ -66,7 +70,8 @@ func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string
 	return f
 }
 
-// findSourceID returns the cause for the other sources of keys that a node has reported last, or "".
+// findSourceID returns the ID for dismissing the additional sources of keys that node n last reported
+// for its sshd, or "" if there are none.
 func (a *assessment) findSourceID(n *state.Node) string {
 	m := a.describeMember(n)
 	cause := m.heard.findSourceID()
@@ -78,8 +83,8 @@ func (a *assessment) findSourceID(n *state.Node) string {
 	return cause
 }
 
-// ListKeySources returns the nodes whose sshd may accept keys that no file lists, unless root has
-// dismissed their sources.
+// ListKeySources returns the nodes whose sshd has a source of keys that Rolekey cannot inspect, such as
+// an AuthorizedKeysCommand. It omits nodes whose sources the administrator has dismissed.
 func ListKeySources(in Input) (nodes []cluster.Name) {
 	dismissed := in.indexDismissed()
 	for id, n := range in.State.Nodes {

@@ -14,9 +14,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// DescribeSearch says what the list of remaining access rests on: what the nodes have done about the
-// SSH keys that these people have lost last, what they have not checked, and the summary. Without people
-// it returns the findings of [DescribeGaps].
+// DescribeSearch returns findings that describe the evidence behind the list of remaining access for
+// the given people: how many nodes refuse their most recently revoked SSH keys, what was not checked,
+// and a summary. If people is empty, it returns the findings of [DescribeGaps].
 func DescribeSearch(in Input, people []string) (list finding.List) {
 	if len(people) == 0 {
 		list, _ = DescribeGaps(in)
@@ -41,9 +41,10 @@ func DescribeSearch(in Input, people []string) (list finding.List) {
 	return append(list, a.summarizePeople(people, a.findGaps(keys, true))...)
 }
 
-// DescribeGaps returns what was not checked, for all revoked keys. Each gap has a finding with
-// remaining.CodeNotChecked for the summary, and one with remaining.CodeNotSearched that has its reasons and
-// remedies. areLasting reports whether lasting properties of the site explain all gaps.
+// DescribeGaps returns findings about what could not be checked, for all revoked keys. Each kind of
+// failed check has two findings: one with remaining.CodeNotChecked for the summary, and one with
+// remaining.CodeNotSearched that gives reasons and remedies. areLasting is true if all failures are due
+// to the site's permanent setup, such as LDAP accounts.
 func DescribeGaps(in Input) (list finding.List, areLasting bool) {
 	a := newAssessment(in)
 	all := gaps{}
@@ -56,7 +57,8 @@ func DescribeGaps(in Input) (list finding.List, areLasting bool) {
 	return append(all.listExplanations(), all.listFindings()...), all.areLasting()
 }
 
-// describeNotes returns the nodes' reasons for what they have not checked.
+// describeNotes returns one finding with the nodes' explanations of what their search for revoked keys
+// has left out, or nil if there are no such explanations.
 func (a *assessment) describeNotes() finding.List {
 	var notes []finding.Subject
 	for _, n := range a.State.SortedNodes() {
@@ -65,6 +67,7 @@ func (a *assessment) describeNotes() finding.List {
 		if !hasSearched {
 			continue
 		}
+
 		for _, note := range r.Search.Notes {
 			notes = append(notes, finding.AboutNode(n.Name, quote(note))...)
 		}
@@ -72,6 +75,7 @@ func (a *assessment) describeNotes() finding.List {
 			notes = append(notes, finding.AboutNode(n.Name, c.Reason)...)
 		}
 	}
+
 	if len(notes) == 0 {
 		return nil
 	}
@@ -80,8 +84,8 @@ func (a *assessment) describeNotes() finding.List {
 	}
 }
 
-// summarizePeople returns what was not checked, a summary for the people who are removed, and one for
-// those who keep some access.
+// summarizePeople returns the findings that sum up the remaining access of people: what was not
+// checked, one summary for those who were removed entirely, and one for those who keep some access.
 func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.List {
 	var removed, kept []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(people))) {
@@ -115,8 +119,9 @@ func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.Li
 	)
 }
 
-// describeComments names the lines of root whose comment is NAME or NAME@HOST for one of these people,
-// and whose key the cluster does not know. A comment proves nothing, so they are no entries.
+// describeComments returns a warning about the lines in root's authorized_keys whose key is unknown to
+// the cluster, but whose comment is NAME or NAME@HOST for one of the given people. A comment does not
+// prove who owns a key, so these lines are not listed as remaining access.
 func (a *assessment) describeComments(people []string) finding.List {
 	f := finding.Finding{
 		Code:     remaining.CodeKeyComment,
@@ -160,7 +165,8 @@ func (a *assessment) describeComments(people []string) finding.List {
 	return finding.List{f}
 }
 
-// selectLatestKeys returns the SSH keys of each person's last revocation. An empty list means all people.
+// selectLatestKeys returns, for each of the given people, the SSH keys from that person's most recent
+// revocation. If people is empty, it does so for all people.
 func (a *assessment) selectLatestKeys(people []string) []*state.RevokedKey {
 	var keys []*state.RevokedKey
 	latest := map[remaining.Holder]cluster.Version{}
@@ -174,10 +180,12 @@ func (a *assessment) selectLatestKeys(people []string) []*state.RevokedKey {
 			}
 		}
 	}
+
 	return slices.DeleteFunc(keys, func(k *state.RevokedKey) bool { return k.Version != latest[k.Holder] })
 }
 
-// describeSummary returns the line that says what was found of somebody's access, and what was not checked.
+// describeSummary returns the finding with the summary line "Remaining access of ...", which states
+// what access was found and what was not checked.
 func describeSummary(whose string, about []finding.Subject, found []string, notChecked finding.List) finding.Finding {
 	text := "Remaining access of " + whose + ": " + remaining.FormatSummary(found, notChecked)
 	f := makeNotice(remaining.CodeSummary, about, text)
@@ -187,12 +195,13 @@ func describeSummary(whose string, about []finding.Subject, found []string, notC
 	return f
 }
 
-// makeNotice returns a finding that informs, and changes no exit status.
+// makeNotice returns a purely informational finding, which does not affect the exit status.
 func makeNotice(code finding.Code, about []finding.Subject, text string) finding.Finding {
 	return finding.Finding{Code: code, Severity: finding.OK, Advisory: true, Subjects: about, Text: text}
 }
 
-// describePlaces returns the part of a summary that says where a holder has entries, if there are any.
+// describePlaces returns a single phrase for the summary line, such as "possible on node1, node2", that
+// states where the entries selected by isHeld apply. It returns nil if no entry is selected.
 func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []string {
 	var nodes []cluster.Name
 	var places []string

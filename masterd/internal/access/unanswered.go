@@ -10,7 +10,8 @@ import (
 	"rolekey/rpc"
 )
 
-// listUnanswered returns the earlier sightings whose check has not run since.
+// listUnanswered returns the access that was seen on the node earlier and has not been checked again
+// since.
 func (m *member) listUnanswered() []remaining.Sighting {
 	r := m.heard.Report
 	earlier := m.Revocations.Sightings[m.node.UUID]
@@ -23,7 +24,8 @@ func (m *member) listUnanswered() []remaining.Sighting {
 	})
 }
 
-// isAnswered reports whether the node's report would show the access of a sighting if it still existed.
+// isAnswered reports whether the node's last report has repeated the check that found s, so that the
+// report would show this access if it still existed.
 func (m *member) isAnswered(s remaining.Sighting) bool {
 	r := m.heard.Report
 	k := m.findSSHKey(s.Key)
@@ -36,7 +38,8 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 	case s.Reason == remaining.SSHDAccepts:
 		offer, isOffered := r.findOffer(s.Key)
 		if !isOffered && slices.Contains(r.Named, s.Key) {
-			// The node has forgotten the key, as after a new join. Without another source, its files decide.
+			// The node was asked to test the key but does not have it any more, for example because it
+			// has joined again. Rely on its key files instead, unless sshd has another source of keys.
 			return hasKeyFiles && !r.RootKeys.OtherKeys && r.Search != nil && !r.hasGap(unchecked.SSHD, "")
 		}
 		isJudged := k != nil && m.reported.Covers(k)
@@ -49,14 +52,16 @@ func (m *member) isAnswered(s remaining.Sighting) bool {
 		return hasKeyFiles
 	case s.Credential == remaining.Process:
 		return hasLogins && !r.hasGap(unchecked.Processes, "")
-	case s.Reason == remaining.MachineKey: // no other entry says that an unidentified connection may have the key
+	case s.Reason == remaining.MachineKey:
+		// Any unidentified connection may use the machine's key, and no other entry would report that.
+		// So require that all connections are identified.
 		return hasLogins && !slices.ContainsFunc(r.Logins.Connections, isUnidentified)
 	}
 	return hasLogins
 }
 
-// hasGap reports whether a kind of check gave no answer for an account; "" means for any. A check that
-// names no single account concerns all.
+// hasGap reports whether a check of the given kind produced no result for account, or for any account
+// if account is "". A failed check that does not specify a single account applies to all accounts.
 func (r *Report) hasGap(kind unchecked.Kind, account string) bool {
 	return slices.ContainsFunc(r.listChecks(), func(c unchecked.Check) bool {
 		wasRead := c.Lasting == unchecked.CertAuthority
@@ -64,7 +69,8 @@ func (r *Report) hasGap(kind unchecked.Kind, account string) bool {
 	})
 }
 
-// findOffer returns sshd's answer about a key; ok is false if the node does not offer that key.
+// findOffer returns the result of testing the key with this fingerprint against the node's sshd. ok is
+// false if the report has no test of that key.
 func (r *Report) findOffer(fingerprint string) (_ rpc.KeyOffer, ok bool) {
 	for _, o := range cmp.Or(r.Search, &rpc.KeySearch{}).Offers {
 		if o.Key == fingerprint {
@@ -74,7 +80,8 @@ func (r *Report) findOffer(fingerprint string) (_ rpc.KeyOffer, ok bool) {
 	return rpc.KeyOffer{}, false
 }
 
-// checkUnanswered keeps the entries of the sightings whose check has not run since.
+// checkUnanswered keeps access on the list that was seen on the node earlier and has not been checked
+// again since.
 func (m *member) checkUnanswered() {
 	m.unanswered = m.listUnanswered()
 	for _, s := range m.unanswered {
@@ -98,8 +105,9 @@ func (m *member) checkUnanswered() {
 	}
 }
 
-// mayNeverAnswer reports whether the check of a sighting has failed, rather than not run yet. Root must
-// then be able to dismiss the entry: a reinstalled node, for example, has no revoked key to offer.
+// mayNeverAnswer reports whether the node has failed to repeat the check that found s, as opposed to
+// not having run it yet. The administrator must then be able to dismiss the entry, because the check
+// may never succeed. A reinstalled node, for example, does not have the revoked key to test.
 func (m *member) mayNeverAnswer(s remaining.Sighting) bool {
 	r := m.heard.Report
 	if r == nil {
@@ -109,8 +117,9 @@ func (m *member) mayNeverAnswer(s remaining.Sighting) bool {
 	return s.Reason != remaining.SSHDAccepts || !isOffered || r.hasGap(unchecked.SSHD, "")
 }
 
-// restoreExposures returns the exposures of a sighting, without remedies. They belong to the same
-// entries as when they were reported. There are none if the access has expired or is granted again.
+// restoreExposures converts s, a stored record of access seen on the node, back into exposures, without
+// remedies. They belong to the same list entries as when the access was reported. The result is empty
+// if the access has expired or has been granted again.
 func (m *member) restoreExposures(s remaining.Sighting) (list []exposure) {
 	var expiry time.Time
 	if s.Expires != 0 {

@@ -14,13 +14,16 @@ import (
 	"rolekey/rpc"
 )
 
-// onlyOwnLinesExpire qualifies the date for a machine that has not reported on a revocation.
+// onlyOwnLinesExpire is the caveat that accompanies an expiry date when the machine has sent no report
+// since the revocation.
 const onlyOwnLinesExpire = "only Rolekey's own lines expire there, and the rest is not checked"
 
-// checkUnreported judges a revocation about which the node has sent no report.
+// checkUnreported records how the revoked key k may still work on the node, given that no report from
+// the node covers its revocation.
 func (m *member) checkUnreported(k *state.RevokedKey) {
 	switch {
-	case k.Node == m.node.UUID: // whoever has a node's key is root there
+	case k.Node == m.node.UUID:
+		// Ignore the node's own key: whoever has it is root on this node anyway.
 	case !m.hasEnforced(k):
 		m.addUnconfirmed(k)
 	case m.mayNotHaveReachedEnd(k):
@@ -31,7 +34,8 @@ func (m *member) checkUnreported(k *state.RevokedKey) {
 	}
 }
 
-// mayNotHaveReachedEnd reports whether the node is silent, and its clock may be before a key's --until.
+// mayNotHaveReachedEnd reports whether the node is unresponsive and its clock may not yet have reached
+// the --until date of key k.
 func (m *member) mayNotHaveReachedEnd(k *state.RevokedKey) bool {
 	return !k.Ends.IsZero() && !m.heard.Answers && !m.hasPassedOn(m.node.UUID, k.Ends)
 }
@@ -40,8 +44,9 @@ func (m *member) explainMissingReport() string {
 	return cmp.Or(quote(m.heard.ReportError), "it has not answered yet")
 }
 
-// addUnconfirmed lists a key that the node may accept by an older map. When the key has expired
-// there, the connections that it opened remain.
+// addUnconfirmed records that the node may still accept the revoked key k because it may be enforcing
+// an older map. If k is an SSH key that has expired on the node, it records instead that the key's
+// connections may still be open.
 func (m *member) addUnconfirmed(k *state.RevokedKey) {
 	reason, detail, remedies := m.explainUnconfirmed()
 	f := describeKey(k, reason, k.Credential)
@@ -80,19 +85,22 @@ func (m *member) addUnconfirmed(k *state.RevokedKey) {
 	m.add(f)
 }
 
-// hasDenied reports whether the node refused a key by "noded deny" at its last report.
+// hasDenied reports whether, according to the node's last report, key k was blocked locally with "noded
+// deny".
 func (m *member) hasDenied(k *state.RevokedKey) bool {
 	return m.heard.Report != nil && rpc.IsDenied(m.heard.Report.Denied, k.Fingerprint)
 }
 
-// isDenialUseful reports whether to advise "noded deny". The command names a person, so it fits only
-// one who has no access left on the node.
+// isDenialUseful reports whether to suggest "noded deny" for the revoked key k. That command blocks a
+// person rather than one key, so it is suitable only if the person is to have no access to the node at
+// all.
 func (m *member) isDenialUseful(k *state.RevokedKey, reason remaining.Reason, leftScope bool) bool {
 	isDeniable := k.Holder.Kind == remaining.Person && reason != remaining.NotEnforced
 	return isDeniable && (leftScope || m.isRemoved(k.Holder))
 }
 
-// explainUnconfirmed says why the node has not confirmed a revocation, and what root can do.
+// explainUnconfirmed returns why the node has not confirmed a revocation, and what the administrator
+// can do about it.
 func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, remedies []finding.Remedy) {
 	needsUpgrade := m.node.Flags.Offline && m.heard.lacksScopes() && m.State.HeadMap().NeedsFormat4()
 	switch {
@@ -101,7 +109,8 @@ func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, r
 			append([]finding.Remedy{m.adviseUpgrade()}, m.adviseContact()...)
 	case m.heard.reportsProblem():
 		detail = "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem)
-		if m.heard.Silence == health.OtherMachine { // no delivery can reach it
+		if m.heard.Silence == health.OtherMachine {
+			// A different machine answers at the node's address, so sending the map again cannot help.
 			return remaining.NotEnforced, detail, m.adviseContact()
 		}
 		return remaining.NotEnforced, detail, m.adviseCheck("gnt-cluster redist-conf")
@@ -113,9 +122,11 @@ func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, r
 	return remaining.Unreachable, "the node has not confirmed the revocation", m.adviseContact()
 }
 
-// findMargin returns the node's margin for the expiry of a key. The record counts the lease from the
-// date of the revocation, but the node from when it last had a fresh map, by its own clock. If that
-// is much later, one of the clocks was wrong, and the recorded expiry is too early.
+// findMargin returns the clock margin to apply to the expiry of the revoked key k on the node.
+//
+// The recorded expiry assumes that the node's lease runs from the time of the revocation. The node,
+// however, measures it from when it last had a fresh map, by its own clock. If that time is much later,
+// one of the clocks was wrong and the recorded expiry is too early, so findMargin widens the margin.
 func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
 	margin := m.Clocks.FindMargin(m.node.UUID)
 	early := m.heard.FreshAt.Sub(k.Time)
@@ -128,7 +139,8 @@ func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
 	return margin
 }
 
-// findExpiry returns when the node stops accepting a key whose revocation it lacks; zero: never.
+// findExpiry returns when the node will stop accepting key k even if it never receives the revocation.
+// The zero time means never.
 func (m *member) findExpiry(k *state.RevokedKey) time.Time {
 	ack := m.heard.Ack
 	held := m.cleared.Version
@@ -143,7 +155,8 @@ func (m *member) findExpiry(k *state.RevokedKey) time.Time {
 	return m.Revocations.FindExpiry(k, ack.Version)
 }
 
-// addUnknown lists a key because evidence about it is missing.
+// addUnknown records that the revoked key k may still work on the node, because the evidence to rule
+// that out is missing. detail explains what is missing.
 func (m *member) addUnknown(k *state.RevokedKey, detail string) {
 	f := describeKey(k, remaining.Unknown, remaining.SSHKey)
 	f.detail = detail
@@ -154,8 +167,10 @@ func (m *member) addUnknown(k *state.RevokedKey, detail string) {
 	m.add(f)
 }
 
-// checkCompleteness lists the keys that an incomplete report may have left out. A line can be
-// added at any time, so that concerns all people. Connections concern recent revocations only.
+// checkCompleteness records, with the reason Unknown, the revoked keys that an incomplete report may
+// have left out. Incomplete key files affect the revoked keys of all people, because a line can be
+// added at any time. An incomplete list of connections affects only the revocations that the node has
+// not completed yet.
 func (m *member) checkCompleteness() {
 	r := m.heard.Report
 	problems := slices.Concat(r.RootKeys.Problems, r.Logins.Problems)
@@ -163,12 +178,14 @@ func (m *member) checkCompleteness() {
 	if len(problems) == 0 {
 		return
 	}
+
 	if len(r.RootKeys.Problems) > 0 {
 		keys = m.selectKeysOf(m.node.UUID, m.keys)
 	}
 	if len(r.Logins.Problems) > 0 {
 		keys = slices.Concat(keys, m.listNarrowedKeys())
 	}
+
 	for _, k := range keys {
 		if m.mayBeOmitted(k) {
 			m.addUnknown(k, "the node's report is incomplete: "+quote(problems[0]))
@@ -176,8 +193,9 @@ func (m *member) checkCompleteness() {
 	}
 }
 
-// mayBeOmitted reports whether an incomplete report leaves a key in doubt. A node's key is in doubt
-// only if key files are affected, and only until its revocation is complete on this node.
+// mayBeOmitted reports whether the node's incomplete report leaves it uncertain whether the revoked key
+// k still works. For a key that belonged to a node, this is the case only if the report's key files are
+// incomplete, and only until this node has completed the revocation.
 func (m *member) mayBeOmitted(k *state.RevokedKey) bool {
 	if k.Credential != remaining.SSHKey {
 		return false
