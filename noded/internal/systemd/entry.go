@@ -11,16 +11,19 @@ import (
 	"time"
 )
 
-// Login is sshd's record that it has authenticated a client.
+// Login is a journal entry in which sshd logged that it has authenticated a client.
 type Login struct {
-	PID       int           // of the sshd process that logged it
-	Monotonic time.Duration // when journald received it, by CLOCK_MONOTONIC
-	Time      time.Time     // the same, by the wall clock
+	PID       int           // PID of the sshd process that logged the entry
+	Monotonic time.Duration // when journald received the entry, on CLOCK_MONOTONIC
+	Time      time.Time     // when journald received the entry, as wall clock time
 	Account   string
-	From      netip.AddrPort // zero: the connection did not come by TCP
-	Method    string         // the last one, if sshd requires several
-	Key       string         // SHA256 fingerprint; empty for other methods, and with "FingerprintHash md5"
-	Certified bool           // the client has shown Key in a certificate
+	From      netip.AddrPort // client's address; zero if the connection is not TCP
+	Method    string         // authentication method; the last one if sshd requires several
+
+	// Key is the SHA256 fingerprint of the client's key. It is empty if Method is not "publickey", or
+	// if sshd is configured with "FingerprintHash md5".
+	Key       string
+	Certified bool // true if the client presented Key in an SSH certificate
 }
 
 // entry is a line of "journalctl --output=json". journald sets the fields that start with an
@@ -31,32 +34,39 @@ type entry struct {
 	PID       int    `json:"_PID,string"`
 	Exe       string `json:"_EXE"`
 	Transport string `json:"_TRANSPORT"`
-	Monotonic int64  `json:"__MONOTONIC_TIMESTAMP,string"` // microseconds
+	Monotonic int64  `json:"__MONOTONIC_TIMESTAMP,string"` // in microseconds
 	Realtime  int64  `json:"__REALTIME_TIMESTAMP,string"`
 	Message   string `json:"MESSAGE"`
 	Session   string `json:"SESSION_ID"`
 	Leader    int    `json:"LEADER,string"`
 }
 
-// entryFields are those of entry that journalctl prints only on request.
+// entryFields is the value for journalctl's --output-fields option. It lists the fields of the entry
+// struct that journalctl prints only on request.
 const entryFields = "_UID,_PID,_EXE,_TRANSPORT,MESSAGE,SESSION_ID,LEADER"
 
-// sshdPrograms are the programs that log an authentication. The second exists since OpenSSH 9.8.
+// sshdPrograms are the names of the programs that log a successful SSH authentication. sshd-session
+// exists since OpenSSH 9.8.
 var sshdPrograms = []string{"sshd", "sshd-session"}
 
-// parseEntry returns an entry if root ran one of the programs to write it, during this boot.
+// parseEntry decodes one line of journalctl's JSON output. ok is true if the entry belongs to the given
+// boot ID and was written by one of programs, running as root.
 func parseEntry(line []byte, boot string, programs []string) (e entry, ok bool) {
-	if json.Unmarshal(line, &e) != nil { // also for a field that is binary, or has several values
+	if json.Unmarshal(line, &e) != nil {
+		// Decoding also fails if a journal field is binary or has several values.
 		return entry{}, false
 	}
-	program := path.Base(strings.TrimSuffix(e.Exe, " (deleted)")) // an upgrade replaces the file
+	// The path ends in " (deleted)" if an upgrade has replaced the executable of a running process.
+	program := path.Base(strings.TrimSuffix(e.Exe, " (deleted)"))
 	return e, e.Boot == boot && e.UID == "0" && e.PID > 0 && slices.Contains(programs, program)
 }
 
 func (e entry) monotonic() time.Duration { return time.Duration(e.Monotonic) * time.Microsecond }
 
-// Both patterns are anchored. A client chooses user names and the IDs of certificates, but its
-// text never starts a message, and the ID follows the fingerprint.
+// acceptedMessage matches the message that sshd logs for a successful login, and acceptedKey matches
+// the key description at its end. Both are anchored so that a client cannot fake a match: it chooses
+// user names and certificate IDs, but its text never starts a message, and the ID comes after the
+// fingerprint.
 var (
 	acceptedMessage = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^Accepted ([a-z/-]{1,40}) for (\S+) from (\S+) port (\d+) ssh2(?:: (.*))?$`)
@@ -66,7 +76,8 @@ var (
 	})
 )
 
-// parseLogin returns the login that a line of journalctl records.
+// parseLogin decodes one line of journalctl's JSON output as a Login. It returns false unless the line
+// is sshd's message about a successful login during the given boot.
 func parseLogin(line []byte, boot string) (Login, bool) {
 	e, ok := parseEntry(line, boot, sshdPrograms)
 	m := acceptedMessage().FindStringSubmatch(e.Message)
@@ -82,12 +93,15 @@ func parseLogin(line []byte, boot string) (Login, bool) {
 	return l, ok
 }
 
-// isRelayed reports whether sshd's monitor logged a message for its unprivileged child.
+// isRelayed reports whether sshd's privileged monitor process logged message on behalf of its
+// unprivileged child.
 func isRelayed(message string) bool {
 	return strings.HasSuffix(message, " [preauth]") || strings.HasSuffix(message, " [postauth]")
 }
 
-// parseEndpoint returns an address as the kernel lists connections: without zone or mapping.
+// parseEndpoint parses a client's host and port as sshd prints them. It removes any IPv6 zone and IPv4
+// mapping, so that the result can be compared with the kernel's list of connections. The host "UNKNOWN"
+// (no TCP) yields the zero address and true.
 func parseEndpoint(host, port string) (netip.AddrPort, bool) {
 	if host == "UNKNOWN" {
 		return netip.AddrPort{}, true

@@ -15,26 +15,28 @@ import (
 )
 
 const (
-	maxEntry   = 1 << 20          // bytes; journalctl omits fields of more than 4 KiB
-	maxMatches = 256              // PIDs on one command line
-	queryLimit = 5 * time.Second  // for a query that does not follow the journal
-	syncLimit  = 30 * time.Second // journald waits for the disk
+	maxEntry   = 1 << 20          // maximum bytes per entry; journalctl omits fields over 4 KiB
+	maxMatches = 256              // maximum number of PIDs on one journalctl command line
+	queryLimit = 5 * time.Second  // timeout for systemctl and for one-off journal queries
+	syncLimit  = 30 * time.Second // timeout for journalctl --sync, which waits for the disk
 )
 
-// ReadMonotonic returns the time by CLOCK_MONOTONIC, which stands still during a suspend.
+// ReadMonotonic returns the current value of CLOCK_MONOTONIC, which does not advance while the machine
+// is suspended.
 func ReadMonotonic() time.Duration {
 	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // it cannot fail for this clock
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // the call cannot fail for this clock
 	return time.Duration(now.Nano())
 }
 
-// MeasureSuspension returns for how long the machine has been suspended since its start.
+// MeasureSuspension returns the total time for which the machine has been suspended since boot.
 func MeasureSuspension() time.Duration {
 	return max(processes.SinceBoot()-ReadMonotonic(), 0).Round(10 * time.Millisecond)
 }
 
-// FollowLogins calls found for each login since a time, and for each later one, until ctx ends or
-// journalctl fails. It always returns an error. journalctl sleeps while nothing is logged.
+// FollowLogins follows the journal and calls found for each SSH login logged at or after since,
+// including future ones. It blocks until ctx is done or journalctl exits, and always returns an error.
+// journalctl sleeps while nothing is logged.
 func (h *Host) FollowLogins(ctx context.Context, since time.Time, found func(Login)) error {
 	err := h.readLogins(ctx, found, "--follow", "--lines=all", fmt.Sprintf("--since=@%d", max(since.Unix(), 1)))
 	if err == nil {
@@ -43,8 +45,9 @@ func (h *Host) FollowLogins(ctx context.Context, since time.Time, found func(Log
 	return err
 }
 
-// FindLogins returns the logins that processes with these PIDs logged during this boot. Those of
-// one PID are sorted by time, and may be of different processes.
+// FindLogins searches the journal for the SSH logins that processes with the given PIDs logged during
+// this boot. Logins with the same PID are sorted by time, and may come from different processes, since
+// PIDs are reused.
 func (h *Host) FindLogins(ctx context.Context, pids []int) (list []Login, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryLimit)
 	defer cancel()
@@ -60,7 +63,8 @@ func (h *Host) FindLogins(ctx context.Context, pids []int) (list []Login, err er
 	return list, nil
 }
 
-// SyncJournal returns when journald has stored or dropped all that was logged before the call.
+// SyncJournal blocks until journald has stored or dropped every message that was logged before the
+// call.
 func (h *Host) SyncJournal(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, syncLimit)
 	defer cancel()
@@ -70,7 +74,7 @@ func (h *Host) SyncJournal(ctx context.Context) error {
 	return nil
 }
 
-// HasJournal reports whether the journal can be read, and keeps entries.
+// HasJournal reports whether the journal is readable and actually stores entries.
 func (h *Host) HasJournal(ctx context.Context) (found bool) {
 	ctx, cancel := context.WithTimeout(ctx, queryLimit)
 	defer cancel()
@@ -90,10 +94,12 @@ func (h *Host) readLogins(ctx context.Context, found func(Login), args ...string
 	})
 }
 
-// readJournal calls read for each entry that root wrote during this boot and that args select.
+// readJournal runs journalctl and calls read with the JSON line of each entry that matches args. Only
+// entries that root's processes wrote during this boot are included.
 func (h *Host) readJournal(ctx context.Context, args []string, read func(line []byte)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	options := []string{"--system", "--boot=" + h.boot, "--quiet", "--no-pager", "--output=json", "--output-fields=" + entryFields}
 	cmd := h.newCommand(ctx, "journalctl", slices.Concat(options, args, []string{"_UID=0"})...)
 	out, err := cmd.StdoutPipe()
@@ -103,13 +109,15 @@ func (h *Host) readJournal(ctx context.Context, args []string, read func(line []
 	if err != nil {
 		return fmt.Errorf("start journalctl: %w", err)
 	}
+
 	lines := bufio.NewScanner(out)
 	for lines.Buffer(nil, maxEntry); lines.Scan(); {
 		read(lines.Bytes())
 	}
 	if lines.Err() != nil {
-		cancel() // nobody reads its output any more
+		cancel() // kill journalctl, since its output will not be read
 	}
+
 	if err := errors.Join(lines.Err(), cmd.Wait()); err != nil {
 		return fmt.Errorf("journalctl: %w", err)
 	}

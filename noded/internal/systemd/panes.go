@@ -11,30 +11,34 @@ import (
 	"rolekey/noded/processes"
 )
 
-// From release 3.4 on, tmux moves each pane out of the session, into a scope of the user's systemd.
-// Such a scope belongs to the session in which the parent of one of its processes runs.
+// Since version 3.4, tmux moves each pane out of the login session's systemd scope, into a separate
+// scope under the user's systemd instance. This file attributes such a pane to a login session: the one
+// that contains the parent of one of the pane's processes.
 
-// pane identifies the scope of a pane.
+// pane identifies the systemd scope of a tmux pane by the user ID and the UUID in the scope's name.
 type pane struct{ uid, id string }
 
-// paneScope matches a control group.
+// paneScope matches the cgroup path of a tmux pane, and captures the user ID and the pane's UUID.
 var paneScope = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^/user\.slice/user-(\d+)\.slice/(?:.*/)?tmux-spawn-([0-9a-f-]{36})\.scope(?:/.*)?$`)
 })
 
-// paneOwner is the session that a pane belongs to.
+// paneOwner identifies the logind session to which a tmux pane belongs, by its ID and start time.
 type paneOwner struct {
 	session string
 	began   time.Duration
 }
 
-// paneOwners remembers the sessions of panes, because a pane's processes can outlive tmux.
+// paneOwners caches which logind session each tmux pane belongs to. A pane's processes can outlive the
+// tmux server, which is their link to the session.
 type paneOwners struct {
 	mu sync.Mutex
 	of map[pane]paneOwner
 }
 
-// assignPanes finds the sessions of a user's panes, and adds those whose scope has ended to began.
+// assignPanes determines which SSH session owns each tmux pane of the user uid, and stores the result
+// in h.panes. began maps the IDs of SSH sessions to their start times. assignPanes adds to it the
+// sessions whose own scope is gone but that still own a pane.
 func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int) {
 	h.panes.mu.Lock()
 	defer h.panes.mu.Unlock()
@@ -52,7 +56,8 @@ func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int
 		}
 	}
 
-	// logind may have given the ID to another session.
+	// Drop owners whose start time differs from that of the running session with the same ID: logind
+	// may have reused the ID for another session.
 	maps.DeleteFunc(owners, func(_ pane, o paneOwner) bool {
 		since, ok := began[o.session]
 		return ok && (since-o.began).Abs() > ScopeDelay
@@ -64,17 +69,20 @@ func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int
 	h.panes.of = owners
 }
 
-// findParentSession returns the session of a pane's tmux, or "". That tmux may run in another pane.
+// findParentSession returns the ID of the logind session that contains the tmux server of the pane at,
+// or "" if there is none. If that server itself runs in another pane, the search continues from there.
 func (s scopes) findParentSession(at pane, visited map[pane]bool) string {
 	visited[at] = true
 	isParent := func(parent processes.Process) bool {
 		return slices.ContainsFunc(s.panes[at], func(p processes.Process) bool { return p.Parent == parent.PID })
 	}
+
 	for id, members := range s.sessions {
 		if slices.ContainsFunc(members, isParent) {
 			return id
 		}
 	}
+
 	for outer, members := range s.panes {
 		if !visited[outer] && slices.ContainsFunc(members, isParent) {
 			return s.findParentSession(outer, visited)
@@ -83,7 +91,8 @@ func (s scopes) findParentSession(at pane, visited map[pane]bool) string {
 	return ""
 }
 
-// listPaneProcesses returns the processes in the panes that assignPanes has given to a session.
+// listPaneProcesses returns the processes in the tmux panes that assignPanes has attributed to session,
+// sorted by PID.
 func (h *Host) listPaneProcesses(found scopes, session string) (list []processes.Process) {
 	h.panes.mu.Lock()
 	defer h.panes.mu.Unlock()

@@ -9,27 +9,31 @@ import (
 	"rolekey/noded/processes"
 )
 
-// scopes are the running processes, and those in the scopes of sessions and of tmux.
+// scopes is a snapshot of all processes, with indexes of those that run in the systemd scope of a
+// logind session or of a tmux pane.
 type scopes struct {
 	*proctable.List
-	facts    map[int]*processFacts          // by PID
-	sessions map[string][]processes.Process // by ID
+	facts    map[int]*processFacts          // keyed by PID
+	sessions map[string][]processes.Process // running processes, keyed by logind session ID
 	panes    map[pane][]processes.Process
 }
 
-// processFacts is what is known of a process beside its entry. That of an old process serves later lists, too.
+// processFacts holds what has been read from the cgroup and the environment of a process. The facts of
+// a long-running process (see proctable.Entry.IsOld) can be reused in later snapshots.
 type processFacts struct {
 	id    processes.ID
 	image uint64
 
-	// Root can move a process to another control group at any time, so each full look reads the group.
+	// read is when the cgroup was read, as time since boot. Root can move a process to another cgroup
+	// at any time, so each full scan of the processes reads the cgroup again.
 	read    time.Duration
 	group   string
-	session string // in whose scope it runs
+	session string // ID of the logind session whose scope contains the process, or ""
 	pane    pane
-	inUnit  bool // of sshd
+	inUnit  bool // true if the process runs in sshd's service unit
 
-	// lacksConnection says that it has no SSH_CONNECTION. That stays so until it executes a program.
+	// lacksConnection is true if the process is known to have no SSH_CONNECTION in its environment.
+	// That cannot change until the process executes another program.
 	lacksConnection atomic.Bool
 }
 
@@ -67,7 +71,8 @@ func (h *Host) groupByScope(look proctable.Look) (scopes, error) {
 	return found, err
 }
 
-// describeEntry reads a bystander in full.
+// describeEntry returns the full description of the process e. For a bystander (an old process
+// unrelated to sshd) the table has only some fields, so it is read from /proc.
 func (h *Host) describeEntry(e *proctable.Entry) processes.Process {
 	if e.IsBystander {
 		return h.proc.Describe(e.ID)
@@ -75,17 +80,21 @@ func (h *Host) describeEntry(e *proctable.Entry) processes.Process {
 	return e.Process
 }
 
-// updateFacts returns the facts of a process. last may be nil, or of an earlier process with its PID.
+// updateFacts returns the facts about the process e. It reuses the cached facts in last if they are
+// recent enough for look, and otherwise reads the cgroup again. last may be nil, or may describe an
+// earlier process with the same PID.
 func (h *Host) updateFacts(e *proctable.Entry, last *processFacts, look proctable.Look, now time.Duration) *processFacts {
 	isSame := last != nil && last.id == e.ID && last.image == e.Image
 	if isSame && look.IsCurrent(last.read, e.IsBystander && last.session == "") {
 		return last
 	}
+
 	f := &processFacts{image: e.Image, read: now, group: readGroup(h.proc, e.PID)}
 	if e.IsOld {
 		f.id = e.ID
 	}
 	f.lacksConnection.Store(isSame && last.lacksConnection.Load())
+
 	if !strings.HasPrefix(f.group, "/user.slice/") {
 		f.inUnit = strings.Contains(f.group, "ssh") && sshdUnit().MatchString(f.group)
 	} else if m := sessionScope().FindStringSubmatch(f.group); m != nil {
@@ -96,9 +105,10 @@ func (h *Host) updateFacts(e *proctable.Entry, last *processFacts, look proctabl
 	return f
 }
 
-// readGroup returns the control group of a process in systemd's hierarchy of either version, or "".
+// readGroup returns the path of a process's cgroup in systemd's hierarchy (cgroup v1 or v2), or "" if
+// there is none.
 func readGroup(proc processes.Dir, pid int) string {
-	text, _ := proctable.ReadFile(proc, pid, "cgroup") // the process may have ended
+	text, _ := proctable.ReadFile(proc, pid, "cgroup") // ignore errors: the process may have exited
 	for line := range strings.SplitSeq(string(text), "\n") {
 		_, line, _ = strings.Cut(line, ":")
 		if hierarchy, group, _ := strings.Cut(line, ":"); (hierarchy == "" || hierarchy == "name=systemd") && len(group) > 1 {

@@ -16,36 +16,42 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Session has the processes that one SSH login has started.
+// Session is the group of processes that one SSH login has started.
 type Session struct {
-	ID        string              // logind's, unless the session is Unscoped
-	Began     time.Duration       // by CLOCK_MONOTONIC; an ID may be used again
-	Processes []processes.Process // without Ganeti's
-	HasGaneti bool                // its scope also has processes of Ganeti, and must not be stopped
-	HasPanes  bool                // some processes are in the scopes of tmux
+	ID        string              // logind's session ID, or a synthetic ID if Unscoped
+	Began     time.Duration       // start time on CLOCK_MONOTONIC; distinguishes reused IDs
+	Processes []processes.Process // excludes Ganeti's daemons and instances
+	HasGaneti bool                // true if Ganeti runs in the scope, which then must not be stopped
+	HasPanes  bool                // true if some processes run in the scopes of tmux panes
 
-	// Unscoped says that the processes are in no scope of an SSH session. Began is the start of the oldest.
+	// Unscoped is true if the processes run outside the systemd scope of any SSH session. Began is then
+	// the start time of the oldest process.
 	Unscoped     bool
-	From         netip.AddrPort // what their SSH_CONNECTION says; zero: nothing
-	OfOtherUsers bool           // none of them is root's or the account's
+	From         netip.AddrPort // client address in the processes' SSH_CONNECTION; zero if unknown
+	OfOtherUsers bool           // true if no process belongs to root or to the requested user
 }
 
 const (
-	sessionsDir  = "/run/systemd/sessions/"  // logind has a file for each session; sd-login(3) reads them, too
-	transientDir = "/run/systemd/transient/" // systemd writes a file when it makes a scope
+	// sessionsDir is where logind keeps a state file for each session. sd-login(3) reads the same
+	// files.
+	sessionsDir = "/run/systemd/sessions/"
+
+	// transientDir is where systemd writes a unit file when it creates a scope.
+	transientDir = "/run/systemd/transient/"
 )
 
 var sessionScope = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^/user\.slice/user-\d+\.slice/session-([a-z0-9]+)\.scope(?:/|$)`)
 })
 
-// ListSessions returns the SSH sessions of a user. It leaves out those that have only Ganeti's
-// processes. With [ErrHidden] it returns a list, too.
+// ListSessions returns the SSH sessions of the user uid, except those that contain only Ganeti's
+// processes. If the error is [ErrHidden], the list is still usable, but may be incomplete.
 func (h *Host) ListSessions(uid int) ([]Session, error) {
 	return h.ListSessionsWith(proctable.BeginFull(), uid)
 }
 
-// ListSessionsWith is ListSessions for a caller that shares its look at the processes.
+// ListSessionsWith is like ListSessions, but look specifies how recent cached process data must be.
+// This lets a caller share one scan of /proc among several checks.
 func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, err error) {
 	found, err := h.groupByScope(look)
 	if err != nil {
@@ -82,7 +88,8 @@ func (h *Host) ListSessionsWith(look proctable.Look, uid int) (list []Session, e
 	return append(list, unscoped...), err
 }
 
-// FindSessionID returns the session in whose scope a process runs, or "".
+// FindSessionID returns the ID of the logind session whose scope contains the process pid, or "" if
+// there is none.
 func FindSessionID(proc processes.Dir, pid int) string {
 	if m := sessionScope().FindStringSubmatch(readGroup(proc, pid)); m != nil {
 		return m[1]
@@ -90,17 +97,22 @@ func FindSessionID(proc processes.Dir, pid int) string {
 	return ""
 }
 
-// omitGaneti returns the processes that are not Ganeti's, and whether there were any that are.
+// omitGaneti returns members without Ganeti's processes, and reports whether it removed any.
 func (h *Host) omitGaneti(members []processes.Process) (others []processes.Process, hasGaneti bool) {
 	others = h.proc.OmitGaneti(h.at.In("/"), members)
 	return others, len(others) < len(members)
 }
 
-// ScopeDelay is how much later than a session its scope may have been made.
+// ScopeDelay is the longest expected delay between the start of a logind session and the creation of
+// its systemd scope.
 const ScopeDelay = 2 * time.Second
 
-// findStart returns when a session began, or 0. A session counts as sshd's unless logind names another
-// service. A restart of logind loses the sessions whose connection has ended; then the scope has the time.
+// findStart returns the start time of a logind session on CLOCK_MONOTONIC (0 if unknown), and whether
+// it may be an SSH session. That is assumed unless logind records another service for it, or the
+// machine is shared and nothing is known about the session.
+//
+// When logind restarts, it forgets sessions whose connection has closed. Their start time is taken from
+// the scope's unit file instead.
 func (h *Host) findStart(id string) (began time.Duration, mayBeSSH bool) {
 	text, _ := os.ReadFile(h.at.In(sessionsDir + id))
 	values := parseValues(string(text))
@@ -111,7 +123,7 @@ func (h *Host) findStart(id string) (began time.Duration, mayBeSSH bool) {
 	if err != nil {
 		return 0, !h.shared
 	}
-	const tick = 20 * time.Millisecond // the times of files lag behind the clock
+	const tick = 20 * time.Millisecond // allowance for file timestamps, which lag behind the clock
 	age := time.Since(info.ModTime())
 	return (ReadMonotonic() - age + tick).Round(tick), true
 }
@@ -128,11 +140,13 @@ func parseValues(text string) map[string]string {
 // sessionStarted is the MESSAGE_ID with which logind logs a new session.
 const sessionStarted = "8d45620c1a4348dbb17410da57c60c66"
 
-// maxSetup is the longest time between sshd's record of a login and the start of its session.
+// maxSetup is the longest expected time between sshd's journal entry for a login and the start of the
+// login's session.
 const maxSetup = 2 * time.Minute
 
-// FindSessionLogin returns the login that opened a session; ok is false if the journal lacks it.
-// logind forgets the leader of a session that has ended, but its entry in the journal names it.
+// FindSessionLogin searches the journal for the SSH login that opened the session s. ok is false if it
+// finds none. The PID of the session's leader is also taken from the journal, because logind forgets
+// the leader once a session has ended.
 func (h *Host) FindSessionLogin(ctx context.Context, s Session) (l Login, ok bool, err error) {
 	if s.Unscoped {
 		return h.findLoginFrom(ctx, s.From, s.Began)
@@ -146,7 +160,8 @@ func (h *Host) FindSessionLogin(ctx context.Context, s Session) (l Login, ok boo
 	return l, ok, err
 }
 
-// findLeader returns the PID of the process that opened a session, or 0.
+// findLeader returns the PID of the process that opened the session s, according to logind's journal
+// entries, or 0 if there is no such entry.
 func (h *Host) findLeader(ctx context.Context, s Session) (pid int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryLimit)
 	defer cancel()
@@ -159,8 +174,9 @@ func (h *Host) findLeader(ctx context.Context, s Session) (pid int, err error) {
 	return selectLeader(entries, s), err
 }
 
-// selectLeader returns the leader in the entry that is closest to the start of a session, or 0.
-// journald dates an entry by when it woke up, which may be before the entry was sent.
+// selectLeader returns the session leader's PID from the entry whose time is closest to the start of s,
+// or 0 if no entry is within lateEntry of it. Earlier entries are considered too, because journald
+// stamps an entry with the time at which it woke up, which may precede the sending.
 func selectLeader(entries []entry, s Session) (pid int) {
 	closest := lateEntry
 	for _, e := range entries {
@@ -171,8 +187,9 @@ func selectLeader(entries []entry, s Session) (pid int) {
 	return pid
 }
 
-// selectOpener returns the leader's login if only one is close to the start of the session.
-// journald may receive it after the session has begun.
+// selectOpener picks the login that opened the session s from list, the logins logged under the session
+// leader's PID. It returns false unless exactly one is close to the start of s. A slightly later login
+// qualifies too, because journald may receive it after the session has begun.
 func selectOpener(list []Login, s Session) (Login, bool) {
 	list = slices.DeleteFunc(list, func(l Login) bool { return l.Monotonic < s.Began-maxSetup || l.Monotonic > s.Began+lateEntry })
 	if len(list) != 1 {
@@ -181,5 +198,6 @@ func selectOpener(list []Login, s Session) (Login, bool) {
 	return list[0], true
 }
 
-// lateEntry is how far journald's time of an entry may be from the time at which it was sent.
+// lateEntry is the largest expected difference between a journal entry's timestamp and the time at
+// which the entry was sent.
 const lateEntry = 10 * time.Second

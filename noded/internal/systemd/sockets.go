@@ -14,25 +14,27 @@ import (
 // SSHSocket is a socket unit for which systemd starts sshd.
 type SSHSocket struct {
 	Unit       string
-	Addresses  []string // as in ListenStream: a path, vsock:CID:PORT, or HOST:PORT
-	Command    string   // sshd's command line, without quotes and variables
-	LacksValue bool     // a variable gives the value of an option
-	Accepts    bool     // each connection gets an sshd of its own
+	Addresses  []string // listen addresses as in ListenStream: a path, vsock:CID:PORT, or HOST:PORT
+	Command    string   // sshd's command line, without quoting and without words that contain variables
+	LacksValue bool     // true if Command lacks an option's value because it comes from a variable
+	Accepts    bool     // true if systemd starts a separate sshd for each connection (Accept=yes)
 
 	service string
 }
 
-// IsStandard reports whether it is the socket of the distribution's own sshd.
+// IsStandard reports whether s is the socket unit that the Linux distribution ships for its sshd.
 func (s SSHSocket) IsStandard() bool { return s.Unit == "ssh.socket" || s.Unit == "sshd.socket" }
 
-// socketCache keeps systemd's answer while its sockets and units stay the same.
+// socketCache caches the result of ListSSHSockets for as long as systemd's sockets and units do not
+// change.
 type socketCache struct {
 	mu    sync.Mutex
 	stamp string
 	list  []SSHSocket
 }
 
-// ListSSHSockets returns the active ones. Only root can add a unit to the system's systemd.
+// ListSSHSockets returns the active socket units that start sshd. It queries the system instance of
+// systemd, to which only root can add units.
 func (h *Host) ListSSHSockets(ctx context.Context) ([]SSHSocket, error) {
 	h.sockets.mu.Lock()
 	defer h.sockets.mu.Unlock()
@@ -46,18 +48,21 @@ func (h *Host) ListSSHSockets(ctx context.Context) ([]SSHSocket, error) {
 	return h.sockets.list, nil
 }
 
-// stampSockets returns a text that changes when systemd opens or closes a socket other than the
-// connections to its unix sockets, and when it reloads its units.
+// stampSockets returns the key that validates the cached list of socket units. The key changes when
+// systemd reloads its units, and when it opens or closes a socket. Client connections to systemd's unix
+// sockets do not affect it.
 func (h *Host) stampSockets() string {
 	const listening = "00010000"
 	held := h.proc.Sockets(1)
 	connections := map[string]bool{}
-	table, _ := os.ReadFile(h.proc.File(1, "net/unix")) // then the text changes more often
+	// An error is harmless: connections are then not filtered out, and the key changes more often.
+	table, _ := os.ReadFile(h.proc.File(1, "net/unix"))
 	for line := range strings.Lines(string(table)) {
 		if f := strings.Fields(line); len(f) > 6 && f[3] != listening {
 			connections["socket:["+f[6]+"]"] = true
 		}
 	}
+
 	stamp := fmt.Sprint(slices.DeleteFunc(held, func(link string) bool { return connections[link] }))
 	if info, err := os.Stat(h.at.In("/run/systemd/generator")); err == nil {
 		stamp += info.ModTime().String()
@@ -68,24 +73,28 @@ func (h *Host) stampSockets() string {
 func (h *Host) querySSHSockets(ctx context.Context) ([]SSHSocket, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryLimit)
 	defer cancel()
+
 	text, err := h.newCommand(ctx, "systemctl", "show", "--property=Id,ActiveState,Listen,Accept,Triggers", "*.socket").Output()
 	list := parseSockets(string(text))
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
+
 	args := []string{"show", "--property=Names,ExecStart", "--"}
 	for _, s := range list {
 		args = append(args, s.service)
 	}
 	text, err = h.newCommand(ctx, "systemctl", args...).Output()
 	commands := parseSSHCommands(string(text))
+
 	for i, s := range list {
 		list[i].Command, list[i].LacksValue = omitVariables(commands[s.service])
 	}
 	return slices.DeleteFunc(list, func(s SSHSocket) bool { return s.Command == "" }), err
 }
 
-// parseSockets returns the active units with streams in the output of systemctl show.
+// parseSockets parses the output of "systemctl show" and returns the socket units that are active and
+// listen on a stream socket, sorted by name.
 func parseSockets(text string) (list []SSHSocket) {
 	for unit := range strings.SplitSeq(text, "\n\n") {
 		values := parseValues(unit)
@@ -95,22 +104,28 @@ func parseSockets(text string) (list []SSHSocket) {
 				s.Addresses = append(s.Addresses, strings.TrimPrefix(address, "Listen="))
 			}
 		}
+
 		name := strings.TrimSuffix(s.Unit, ".socket")
 		triggered, _, _ := strings.Cut(values["Triggers"], " ")
 		s.service = cmp.Or(triggered, name+".service")
-		if s.Accepts { // systemctl shows a template only as an instance
+		if s.Accepts {
+			// With Accept=yes the service is a template. systemctl can show a template only as an
+			// instance, so make up an instance name.
 			name, _, _ = strings.Cut(name, "@")
 			s.service = name + "@rolekey.service"
 		}
+
 		if values["ActiveState"] == "active" && len(s.Addresses) > 0 {
 			list = append(list, s)
 		}
 	}
+
 	slices.SortFunc(list, func(a, b SSHSocket) int { return strings.Compare(a.Unit, b.Unit) })
 	return list
 }
 
-// parseSSHCommands returns the command lines of the services that run sshd, by each of their names.
+// parseSSHCommands parses the output of "systemctl show" and returns the command lines of the services
+// that run sshd, keyed by each name and alias of the service.
 func parseSSHCommands(text string) map[string]string {
 	commands := map[string]string{}
 	for unit := range strings.SplitSeq(text, "\n\n") {
@@ -125,8 +140,8 @@ func parseSSHCommands(text string) map[string]string {
 	return commands
 }
 
-// omitVariables deletes the words with variables from a command line, because systemctl does not
-// expand them. lacksValue says that one of them belongs to an option.
+// omitVariables removes the words that contain variables from command, because systemctl does not
+// expand them. lacksValue is true if a removed word was part of an option or its value.
 func omitVariables(command string) (rest string, lacksValue bool) {
 	var words []string
 	previous := ""

@@ -12,17 +12,19 @@ import (
 	"rolekey/noded/processes"
 )
 
-// killRounds is how often the scopes are searched for processes that forked meanwhile.
+// killRounds is the maximum number of passes that KillSessions makes, to catch processes that were
+// forked while it was sending signals.
 const killRounds = 8
 
-// StopSessions sends SIGTERM to the processes of the sessions except Ganeti's, and does not wait.
-// "loginctl terminate-session" does nothing to a session whose leader has ended.
+// StopSessions sends SIGTERM to the processes of the given logind sessions, except Ganeti's, and does
+// not wait for them to exit. It does not use "loginctl terminate-session", which has no effect on a
+// session whose leader has exited.
 func (h *Host) StopSessions(ctx context.Context, ids []string) error {
 	whole, _, err := h.signalOneByOne(ctx, ids, syscall.SIGTERM)
 	return errors.Join(err, h.controlScopes(ctx, whole, "stop", "--no-block"))
 }
 
-// KillSessions sends SIGKILL to the processes of the sessions except Ganeti's.
+// KillSessions sends SIGKILL to the processes of the given logind sessions, except Ganeti's.
 func (h *Host) KillSessions(ctx context.Context, ids []string) error {
 	whole, signaled, err := h.signalOneByOne(ctx, ids, syscall.SIGKILL)
 	for round := 1; round < killRounds && signaled > 0 && err == nil; round++ {
@@ -31,16 +33,20 @@ func (h *Host) KillSessions(ctx context.Context, ids []string) error {
 	return errors.Join(err, h.controlScopes(ctx, whole, "kill", "--signal=SIGKILL"))
 }
 
-// signalOneByOne signals the processes in panes, and those in the scopes that also have some of
-// Ganeti's, and counts them. It returns the sessions whose scopes systemd may end as a whole.
+// signalOneByOne sends sig to the processes of the sessions ids that cannot be stopped through the
+// session's systemd scope: those in tmux panes, and those that share the scope with Ganeti's processes,
+// which get no signal. It returns the IDs of the sessions whose scope can safely be stopped as a whole,
+// and the number of processes signaled.
 func (h *Host) signalOneByOne(ctx context.Context, ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
 	found, err := h.groupByScope(proctable.FindLook(ctx))
 	if err != nil {
 		return nil, 0, err
 	}
+
 	for _, id := range ids {
 		inPanes, _ := h.omitGaneti(h.listPaneProcesses(found, id))
 		signaled += h.signalProcesses(inPanes, sig)
+
 		if others, hasGaneti := h.omitGaneti(found.sessions[id]); hasGaneti {
 			signaled += h.signalProcesses(others, sig)
 		} else if len(others) > 0 {

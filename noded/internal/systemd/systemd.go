@@ -1,6 +1,9 @@
-// Package systemd reads sshd's logins from the journal, lists and stops the processes of
-// SSH sessions, and lists the sockets for which systemd starts sshd.
-// It runs journalctl and systemctl, because the program is built without cgo.
+// Package systemd reads sshd's logins from the journal, lists and stops the processes of SSH sessions,
+// and lists the sockets for which systemd starts sshd. It runs journalctl and systemctl instead of
+// linking libsystemd, because Rolekey is built without cgo.
+//
+// In this package, a scope is a systemd scope unit: the cgroup that holds the processes of a logind
+// session or of a tmux pane.
 package systemd
 
 import (
@@ -17,22 +20,24 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Host is a machine that systemd has booted.
+// Host gives access to the journal, sessions and units of a machine that runs systemd.
 type Host struct {
 	at   paths.Layout
 	proc processes.Dir
 	boot string
-	// shared says that the node has only a folder of this machine, so that other processes are not its own.
+	// shared is true if the node is confined to a directory of this machine (Layout.Root is set), so
+	// that the machine's processes cannot be assumed to belong to the node.
 	shared bool
 
-	table   *proctable.Table                      // nil: that of proc
-	facts   atomic.Pointer[map[int]*processFacts] // of the last list
+	table   *proctable.Table                      // process table to use; nil means the default table for proc
+	facts   atomic.Pointer[map[int]*processFacts] // cached facts from the latest process scan, keyed by PID
 	panes   paneOwners
 	sockets socketCache
 }
 
-// Open returns the machine whose files are below a root, or nil if systemd does not run there;
-// see sd_booted(3). The Host runs only programs that are below that root.
+// Open returns the Host for the file system tree described by at. It returns nil if systemd does not
+// run there (see sd_booted(3)), or if journalctl or the boot ID is unavailable. The Host runs only
+// programs from that tree.
 func Open(at paths.Layout) *Host {
 	h := &Host{at: at, proc: processes.System, boot: ReadBootID(), shared: at.Root != ""}
 	if h.boot == "" || FindProgram(h.at, "journalctl") == "" {
@@ -41,8 +46,9 @@ func Open(at paths.Layout) *Host {
 	return h
 }
 
-// ReadBootID returns the ID of this boot as the journal writes it, or "" if it cannot be read.
-// A container has its own ID, which older releases of systemd hide from a unit with ProtectProc.
+// ReadBootID returns the current boot ID in the journal's format, or "" if it cannot be read. It first
+// tries the file as PID 1 sees it, because a container has its own boot ID, which older versions of
+// systemd hide from a unit with ProtectProc.
 func ReadBootID() string {
 	const file = "/proc/sys/kernel/random/boot_id"
 	text, err := os.ReadFile("/proc/1/root" + file)
@@ -52,7 +58,8 @@ func ReadBootID() string {
 	return strings.ReplaceAll(strings.TrimSpace(string(text)), "-", "")
 }
 
-// FindProgram returns the path of one of systemd's programs, or "" if systemd does not run; see sd_booted(3).
+// FindProgram returns the path of the systemd tool with the given name. It returns "" if the tool is
+// missing or systemd does not run (see sd_booted(3)).
 func FindProgram(at paths.Layout, name string) string {
 	if _, err := os.Lstat(at.In("/run/systemd/system")); err != nil {
 		return ""

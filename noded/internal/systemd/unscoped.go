@@ -20,11 +20,12 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Without pam_systemd the processes of a login stay in sshd's unit, and any process can leave its scope.
-// Then only SSH_CONNECTION tells where it comes from. A process can have any value there, so such
-// processes are listed, and never signaled.
+// This file finds "unscoped" processes, which an SSH login started but which are not in the systemd
+// scope of its session. Without pam_systemd they stay in sshd's unit, and any process can leave its
+// scope. Then only the environment variable SSH_CONNECTION links a process to a login. The variable can
+// be forged, so such processes are listed but never signaled.
 
-// These match a control group.
+// sshdUnit matches the cgroup path of an sshd service, and ownUnit that of Rolekey's daemons.
 var (
 	sshdUnit = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^/system\.slice/(?:[^/]+\.slice/)*(?:sshd?|ssh(?:d(?:-unix-local|-vsock|-extra)?)?@[^/]*)\.service(?:/|$)`)
@@ -34,10 +35,13 @@ var (
 	})
 )
 
-// ErrHidden says that some processes could not be examined. The list that comes with it has all others.
+// ErrHidden indicates that some processes could not be examined for lack of permission. The list that
+// is returned with this error covers all other processes.
 var ErrHidden = errors.New("cannot examine all processes")
 
-// listUnscoped groups the processes that SSH logins have left outside the listed sessions by their connection.
+// listUnscoped finds the processes that SSH logins have left running outside their session's scope, and
+// returns one Session for each SSH connection. It skips the PIDs in listed. hidden wraps [ErrHidden] if
+// a process could not be examined.
 func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []Session, hidden error) {
 	for _, p := range h.listSuspects(found, listed, uid) {
 		user, exists := h.proc.User(p.PID)
@@ -46,6 +50,7 @@ func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []
 		if !exists || (!inUnit && (!isOurs || h.isInContainer(p))) {
 			continue
 		}
+
 		lineage := found.listLineage(p)
 		connection, err := h.findConnection(found, lineage)
 		hidden = cmp.Or(hidden, err)
@@ -56,9 +61,11 @@ func (h *Host) listUnscoped(found scopes, listed map[int]bool, uid int) (list []
 	return list, hidden
 }
 
-// listSuspects returns the running processes that are in sshd's unit, or may have an SSH_CONNECTION, except Ganeti's.
+// listSuspects returns the running processes that an SSH login may have left behind: those that are in
+// sshd's unit, or may have SSH_CONNECTION in their own or an ancestor's environment. Among others, it
+// skips the PIDs in listed and Ganeti's processes.
 func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspects []processes.Process) {
-	var relatives []processes.Process // the suspects and their ancestors
+	var relatives []processes.Process // the suspect processes and their ancestors
 	isRelative, isSuspect := map[int]bool{}, map[int]bool{}
 	for _, e := range found.Entries {
 		f := found.facts[e.PID]
@@ -88,7 +95,8 @@ func (h *Host) listSuspects(found scopes, listed map[int]bool, uid int) (suspect
 	return slices.DeleteFunc(suspects, func(p processes.Process) bool { return !isSuspect[p.PID] || !p.IsRunning() })
 }
 
-// isCleared reports whether a process and its ancestors are known to have no SSH_CONNECTION.
+// isCleared reports whether e and its ancestors are already known to have no SSH_CONNECTION in their
+// environment.
 func (s scopes) isCleared(e *proctable.Entry) bool {
 	for depth := 0; e != nil && e.PID > 1 && depth < len(s.Entries); e, depth = s.ByPID[e.Parent], depth+1 {
 		if !s.facts[e.PID].lacksConnection.Load() {
@@ -98,19 +106,21 @@ func (s scopes) isCleared(e *proctable.Entry) bool {
 	return true
 }
 
-// isInOtherSlice reports whether a control group is that of another user's login.
+// isInOtherSlice reports whether the cgroup path group is in the slice of a user other than uid.
 func isInOtherSlice(group string, uid int) bool {
 	return strings.HasPrefix(group, "/user.slice/user-") && !strings.HasPrefix(group, fmt.Sprintf("/user.slice/user-%d.slice/", uid))
 }
 
-// isInContainer reports whether a process has another PID namespace, and other files.
+// isInContainer reports whether p has both a different PID namespace and a different root directory
+// than this process.
 func (h *Host) isInContainer(p processes.Process) bool {
 	own, _ := os.Readlink(h.proc.File(os.Getpid(), "ns/pid"))
 	theirs, err := os.Readlink(h.proc.File(p.PID, "ns/pid"))
 	return err == nil && theirs != own && h.proc.HasOtherRoot(p.PID)
 }
 
-// isServer reports whether a process is noded or one of sshd's. What still descends from them is not left behind.
+// isServer reports whether p is noded itself or an sshd process. A process that still has such an
+// ancestor is not a leftover of a closed login.
 func isServer(p processes.Process) bool { return p.BelongsToSSHD() || p.PID == os.Getpid() }
 
 // listLineage returns a process and its ancestors, except init.
@@ -122,17 +132,23 @@ func (s scopes) listLineage(p processes.Process) (lineage []processes.Process) {
 	return lineage
 }
 
-// findConnection returns the first SSH_CONNECTION that the processes have, or "". su and sudo clear it for their children.
+// findConnection returns the first value of SSH_CONNECTION in the environments of lineage (a process
+// followed by its ancestors), or "" if there is none. Ancestors are searched because su and sudo clear
+// the variable for their children.
 func (h *Host) findConnection(found scopes, lineage []processes.Process) (string, error) {
 	for _, p := range lineage {
 		facts := found.facts[p.PID]
 		if facts.lacksConnection.Load() {
 			continue
 		}
+
 		text, err := proctable.ReadFile(h.proc, p.PID, "environ")
-		if errors.Is(err, fs.ErrPermission) && h.proc.Title(p.PID) != "" { // otherwise it has ended, or is the kernel's
+		// A process without a title has exited or is a kernel thread, so its permission error is
+		// ignored.
+		if errors.Is(err, fs.ErrPermission) && h.proc.Title(p.PID) != "" {
 			return "", fmt.Errorf("%w: %w", ErrHidden, err)
 		}
+
 		for variable := range bytes.SplitSeq(text, []byte{0}) {
 			if value, ok := bytes.CutPrefix(variable, []byte("SSH_CONNECTION=")); ok && len(value) > 0 {
 				return string(value), nil
@@ -143,12 +159,13 @@ func (h *Host) findConnection(found scopes, lineage []processes.Process) (string
 	return "", nil
 }
 
-// describeUnscoped returns a session with the first process of a lineage. If the connection has no
-// address, the oldest ancestor tells sessions apart.
+// describeUnscoped returns an unscoped Session that contains only the process lineage[0]. The session's
+// ID is derived from connection, the value of SSH_CONNECTION. If that has no client address, the ID is
+// derived from the process's oldest ancestor instead.
 func describeUnscoped(connection string, lineage []processes.Process) Session {
 	s := Session{Unscoped: true, Began: lineage[0].Began - MeasureSuspension(), Processes: []processes.Process{lineage[0]}}
 	if f := strings.Fields(connection); len(f) == 4 {
-		s.From, _ = parseEndpoint(f[0], f[1]) // otherwise the session is not identified
+		s.From, _ = parseEndpoint(f[0], f[1]) // on failure, the session stays unidentified
 	}
 	if !s.From.IsValid() {
 		connection = lineage[len(lineage)-1].Name()
@@ -157,7 +174,8 @@ func describeUnscoped(connection string, lineage []processes.Process) Session {
 	return s
 }
 
-// addUnscoped merges a session into the list.
+// addUnscoped appends s to list, or merges it into the session with the same ID. isOurs is true if the
+// process in s belongs to root or to the requested user.
 func addUnscoped(list []Session, s Session, isOurs bool) []Session {
 	i := slices.IndexFunc(list, func(o Session) bool { return o.ID == s.ID })
 	s.OfOtherUsers = !isOurs
@@ -171,17 +189,21 @@ func addUnscoped(list []Session, s Session, isOurs bool) []Session {
 	return list
 }
 
-// maxLookBack limits the search for the login of a process. The journal has no index of addresses.
+// maxLookBack limits how far before the start of a process the journal is searched for its login. The
+// search is a scan, because the journal has no index of client addresses.
 const maxLookBack = 24 * time.Hour
 
-// findLoginFrom returns the login from an address that preceded a process. Clients use their ports again, so
-// it looks at the last minutes first, and returns none if the logins differ.
+// findLoginFrom searches the journal for the login from the client address from that preceded began,
+// the start time of a process. Clients reuse their ports, so it first searches only the last minutes
+// before began, and ok is false if the matching logins differ in key or account.
 func (h *Host) findLoginFrom(ctx context.Context, from netip.AddrPort, began time.Duration) (l Login, ok bool, err error) {
 	if !from.IsValid() {
 		return Login{}, false, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, queryLimit)
 	defer cancel()
+
 	start := time.Now().Add(began - ReadMonotonic())
 	for _, before := range []time.Duration{maxSetup, maxLookBack} {
 		var list []Login
@@ -193,6 +215,7 @@ func (h *Host) findLoginFrom(ctx context.Context, from netip.AddrPort, began tim
 		if err != nil {
 			break
 		}
+
 		if len(list) > 0 {
 			return list[0], !slices.ContainsFunc(list, func(o Login) bool { return o.Key != list[0].Key || o.Account != list[0].Account }), nil
 		}
