@@ -13,14 +13,15 @@ import (
 	"rolekey/rpc"
 )
 
-// DestroyKeys has masterd destroy its keys. It must not depend on masterd that a
-// lost role loses them: noded removes the files itself if masterd does not run,
-// and otherwise what it left, by inability or by ill will. Under one that hangs
-// or fails it removes the keys alone, since the rest may be in use, and tells
-// that this was not all.
+// DestroyKeys asks masterd to destroy this node's candidate keys. A demoted node must lose them even if
+// masterd is broken or compromised, so noded also deletes files itself:
+//   - If masterd is not running or reports success, noded deletes all remaining candidate files.
+//   - If masterd hangs or fails, noded deletes only the keys, since the other files may be in
+//     use, and reports the incomplete cleanup in the reply's Problems.
 func (l *Masterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply, error) {
 	ctx, cancel := context.WithTimeout(caller, workTime)
 	defer cancel()
+
 	var reply rpc.KeyDestroyReply
 	err := l.client.Do(ctx, http.MethodPost, rpc.LocalKeysDestroy, struct{}{}, &reply)
 	switch {
@@ -31,8 +32,9 @@ func (l *Masterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply, erro
 		rest.Removed = append(reply.Removed, rest.Removed...)
 		return rest, nil
 	case caller.Err() != nil:
-		return reply, err // nobody waits any more
+		return reply, err // the caller has canceled or timed out
 	}
+
 	reply = l.remove(l.at.SigningKey(), l.at.NextSigningKey(), l.at.CandidateKey(), l.at.NextCandidateKey())
 	reply.Problems = append(reply.Problems,
 		fmt.Sprintf("masterd does not confirm: it may hold keys in memory until it is restarted, "+
@@ -40,8 +42,9 @@ func (l *Masterd) DestroyKeys(caller context.Context) (rpc.KeyDestroyReply, erro
 	return reply, nil
 }
 
-// remove removes files of masterd's folder, which belongs to masterd: nothing in
-// it is followed. It also removes the open key of a locked keyring.
+// remove erases files from masterd's directory. It follows no symbolic links there, because masterd
+// controls the directory. It also removes the file that holds the unlocked key of a keyring protected
+// by autolock.
 func (l *Masterd) remove(files ...string) rpc.KeyDestroyReply {
 	var names []string
 	for _, p := range files {
@@ -54,7 +57,8 @@ func (l *Masterd) remove(files ...string) rpc.KeyDestroyReply {
 	return rpc.Destroyed(removed, remains)
 }
 
-// Present lists what lies in masterd's folder of a candidate's role.
+// Present returns the paths of the candidate files that exist in masterd's directory, including
+// leftover temporary files.
 func (l *Masterd) Present() ([]string, error) {
 	found, err := atomicfile.Leftovers(l.at.MasterdDir())
 	for _, p := range l.at.CandidateFiles() {
@@ -65,8 +69,8 @@ func (l *Masterd) Present() ([]string, error) {
 	return found, err
 }
 
-// Certificate returns the digest of the candidate certificate that lies in masterd's
-// folder, whoever put it there.
+// Certificate returns the digest of the candidate certificate in masterd's directory, without checking
+// who put it there. It returns false if the file cannot be read or parsed.
 func (l *Masterd) Certificate() (cluster.Digest, bool) {
 	text, err := atomicfile.ReadPlain(l.at.CandidateCert(), maxCertificate)
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// told is what masterd was told last, and which run of it.
+// told identifies the view (the verified map) that masterd confirmed last, and the masterd process that
+// confirmed it, by that process's socket file.
 type told struct {
 	socket fileID
 	view   *candmap.View
@@ -24,10 +25,12 @@ type fileID struct {
 	sec, ns  int64
 }
 
-// Tell gives masterd the view, and returns when masterd enforces it. A masterd that
-// does not run enforces nothing, and is told when it starts. acts says whether the
-// view names this node a candidate, and current whether it is still in force. reply
-// describes this node for a masterd that confirmed the view since last, or none.
+// Tell sends the view v (the verified map) to masterd, and waits until masterd enforces it. It returns
+// nil if masterd is not running: masterd then enforces nothing, and gets the view when it starts.
+//
+// acts is true if v lists this node as a candidate. current reports whether v is still in force. reply
+// builds the message to send; its argument is the last view that this masterd process has confirmed, or
+// nil.
 func (l *Masterd) Tell(ctx context.Context, v *candmap.View, acts bool, current func() bool, reply func(since *candmap.View) rpc.LocalViewReply) error {
 	if acts {
 		l.MayAct()
@@ -39,8 +42,9 @@ func (l *Masterd) Tell(ctx context.Context, v *candmap.View, acts bool, current 
 	return err
 }
 
-// LimitWait shortens the time for Tell while masterd is silent. Otherwise the node's acknowledgements
-// would come so late that the master takes noded for dead, too.
+// LimitWait returns a context for Tell, which has a short timeout if the last attempt to send masterd a
+// view timed out. Otherwise a hanging masterd would delay this node's acknowledgements of maps so much
+// that the master would consider noded dead, too.
 func (l *Masterd) LimitWait(ctx context.Context) (context.Context, context.CancelFunc) {
 	if l.silent.Load() {
 		return context.WithTimeout(ctx, slack.Add(tellTime)/8)
@@ -109,18 +113,18 @@ func (l *Masterd) lastConfirmedView(socket fileID) *candmap.View {
 	return l.told.view
 }
 
-// Locked reports whether masterd waits for somebody to unlock the keys of this candidate, as
-// far as it has said.
+// Locked reports whether masterd, according to its latest answer, is waiting for somebody to unlock
+// this candidate's keys.
 func (l *Masterd) Locked() bool { return l.locked.Load() }
 
-// hear notes what masterd says of its keys.
+// hear records from masterd's answer whether its keys are locked and whether it is still starting.
 func (l *Masterd) hear(locked, starting bool) {
 	l.locked.Store(locked)
 	l.unsure.Store(locked || starting)
 }
 
-// LookLocked asks a masterd that was locked whether it still is, and one that was starting
-// whether it is locked.
+// LookLocked refreshes the result of Locked by querying masterd. It does nothing unless masterd was
+// locked or still starting at its last answer.
 func (l *Masterd) LookLocked(ctx context.Context) {
 	if !l.unsure.Load() {
 		return
@@ -132,23 +136,25 @@ func (l *Masterd) LookLocked(ctx context.Context) {
 	}
 }
 
-// MayAct notes that masterd is given a view that names this node a candidate.
+// MayAct records that masterd is being given a map that lists this node as a candidate, so that Idle
+// returns false.
 func (l *Masterd) MayAct() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acts = true
 }
 
-// rests notes that masterd has confirmed a view by which it has nothing to do,
-// if that is the newest: of a newer one it may have been noted that it acts.
+// rests records that masterd has confirmed a view in which this node is not a candidate. It has no
+// effect unless newest reports that this view is still the latest, because MayAct may already have been
+// called for a newer one.
 func (l *Masterd) rests(newest func() bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acts = l.acts && !newest()
 }
 
-// Idle reports whether masterd has confirmed that this node is no candidate, and
-// was given no other view since. It enforces nothing then.
+// Idle reports whether masterd has confirmed a map in which this node is not a candidate, and has not
+// since been given one in which it is. An idle masterd has nothing to enforce.
 func (l *Masterd) Idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,23 +167,26 @@ func (l *Masterd) knows(t told) bool {
 	return l.told == t
 }
 
-// Untold reports whether masterd has not confirmed this view, or was started
-// anew since.
+// Untold reports whether v still has to be sent to masterd, because masterd has not confirmed it or has
+// restarted since. It returns false if masterd's socket does not exist.
 func (l *Masterd) Untold(v *candmap.View) bool {
 	socket, ok := l.socket()
 	return ok && !l.knows(told{socket, v})
 }
 
-// Forget makes masterd forget the cluster.
+// Forget sends masterd an empty view, which makes it forget the cluster. It returns nil if masterd is
+// not running.
 func (l *Masterd) Forget(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, workTime)
 	defer cancel()
+
 	select {
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+
 	l.remember(told{})
 	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView, rpc.LocalViewReply{}, nil)
 	if absent(err) {
@@ -186,7 +195,8 @@ func (l *Masterd) Forget(ctx context.Context) error {
 	return err
 }
 
-// socket identifies one run of masterd: each makes its socket anew.
+// socket returns the identity of masterd's socket file, or false if there is none. masterd recreates
+// the socket at each start, so the result identifies one masterd process.
 func (l *Masterd) socket() (fileID, bool) {
 	var st syscall.Stat_t
 	if err := syscall.Lstat(l.at.MasterdSock(), &st); err != nil {

@@ -1,5 +1,6 @@
-// Package localmasterd is noded's side of the connection with masterd on this machine,
-// which may not be running: then noded destroys the files of masterd's keys itself.
+// Package localmasterd is noded's client for the masterd on the same machine. It sends masterd each
+// view (the map that noded has verified), and requests such as creating or destroying candidate keys.
+// If masterd is not running, the package deletes masterd's key files itself.
 package localmasterd
 
 import (
@@ -20,45 +21,55 @@ import (
 )
 
 const (
-	tellTime    = time.Second      // a map's acknowledgement waits no longer
-	workTime    = 30 * time.Second // founding a cluster, making keys
-	revivalTime = 5 * time.Minute  // it reads and writes all of the state
+	// tellTime is the timeout for sending a map to masterd. It bounds how long masterd can delay this
+	// node's acknowledgement of the map.
+	tellTime = time.Second
+
+	// workTime is the timeout for requests such as bootstrapping a cluster or creating keys.
+	workTime = 30 * time.Second
+
+	// revivalTime is the timeout for a recovery, in which masterd reads and writes the whole cluster
+	// state.
+	revivalTime = 5 * time.Minute
 
 	maxCertificate = 64 << 10
 )
 
-// Masterd is masterd on this machine, which may not be running.
+// Masterd is a client for the masterd on this machine, which may not be running.
 type Masterd struct {
 	at     paths.Layout
 	client *rpc.LocalClient
 
-	// masterd's answer to a view may carry maps for noded. They wait here for TakeRecovery and TakeNews.
-	offered atomic.Pointer[rpc.MapDelivery] // the map of a recovery that noded does not hold yet
+	// When noded sends masterd a view, the answer may contain maps for noded. These fields hold them
+	// until TakeRecovery and TakeNews collect them.
+	offered atomic.Pointer[rpc.MapDelivery] // map from a cluster recovery that noded does not have yet
 	news    atomic.Pointer[rpc.MapPull]     // the newest maps and beacon, which a restarted noded may lack
 
-	locked atomic.Bool // masterd waits for somebody to unlock its keys
-	unsure atomic.Bool // masterd is locked or starting, so LookLocked must ask it again
+	locked atomic.Bool // true if masterd is waiting for somebody to unlock its keys
+	unsure atomic.Bool // true if masterd was locked or starting, so LookLocked must query it again
 
 	turn chan struct{} // a lock, held while a view is sent to masterd
 	mu   sync.Mutex    // guards told and acts
 	told told
-	acts bool // masterd may hold a view in which this node is a candidate
+	acts bool // true if masterd may hold a map that lists this node as a candidate
 
-	silent atomic.Bool // the last attempt to send a view timed out
+	silent atomic.Bool // true if the last attempt to send a view to masterd timed out
 }
 
-// New returns masterd, whose sockets dial connects to.
+// New returns a client for the masterd in the directory layout at. dial connects to the unix socket at
+// the given path.
 func New(at paths.Layout, dial func(ctx context.Context, path string) (net.Conn, error)) *Masterd {
 	there := func(ctx context.Context) (net.Conn, error) { return dial(ctx, at.MasterdSock()) }
 	return &Masterd{at: at, client: rpc.NewLocalClient(there), turn: make(chan struct{}, 1)}
 }
 
-// absent reports whether an error of a call means that masterd does not run.
+// absent reports whether err, the error of a request to masterd, means that masterd is not running.
 func absent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// Running fails, with a hint, if masterd does not answer.
+// Running returns nil if masterd answers a request. If masterd is not running, the error includes a
+// hint on how to start it.
 func (l *Masterd) Running(ctx context.Context) error {
 	ctx, cancel := slack.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -74,40 +85,45 @@ func (l *Masterd) explain(err error) error {
 		WithHint("start it, with systemctl start rolekey-masterd, and run the command again")
 }
 
-// Keys returns which of a candidate's keys masterd holds.
+// Keys asks masterd which of the candidate keys it holds.
 func (l *Masterd) Keys(ctx context.Context) (rpc.LocalKeysReply, error) {
 	var reply rpc.LocalKeysReply
 	err := l.client.Do(ctx, http.MethodGet, rpc.LocalKeysState, nil, &reply)
 	return reply, err
 }
 
-// Bootstrap has masterd make the state of a new cluster.
+// Bootstrap asks masterd to create the initial state of a new cluster.
 func (l *Masterd) Bootstrap(ctx context.Context, r rpc.BootstrapRequest) (rpc.BootstrapReply, error) {
 	return postRequest[rpc.BootstrapReply](ctx, l, workTime, rpc.LocalBootstrap, r)
 }
 
-// CreateKeys has masterd make the keys of a candidate, or install its certificate.
+// CreateKeys asks masterd to generate this node's candidate keys, or to install its candidate
+// certificate.
 func (l *Masterd) CreateKeys(ctx context.Context, r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
 	return postRequest[rpc.CandidateKeys](ctx, l, workTime, rpc.LocalKeysCreate, r)
 }
 
-// Revive has masterd make the state that goes on with this node alone.
+// Revive asks masterd to recover the cluster from this node's copy of the state, so that it can
+// continue without the other candidates.
 func (l *Masterd) Revive(ctx context.Context, r rpc.ReviveRequest) (rpc.ReviveReply, error) {
 	return postRequest[rpc.ReviveReply](ctx, l, revivalTime, rpc.LocalRevive, r)
 }
 
-// Refound has masterd make the state of a backup go on with this node.
+// Refound asks masterd to restore the cluster state from a backup, so that the cluster continues on
+// this node.
 func (l *Masterd) Refound(ctx context.Context, r rpc.RefoundRequest) (rpc.RefoundReply, error) {
 	return postRequest[rpc.RefoundReply](ctx, l, revivalTime, rpc.LocalRefound, r)
 }
 
-// TakeNews returns, once, news that this node lost when it was restarted, or nil.
+// TakeNews returns the maps and beacon that masterd has offered because noded may have lost them in a
+// restart, and clears them. It returns nil if there are none.
 func (l *Masterd) TakeNews() *rpc.MapPull { return l.news.Swap(nil) }
 
-// TakeRecovery returns, once, the map of a recovery that this node may not know, or nil.
+// TakeRecovery returns the map from a cluster recovery that masterd has offered because noded may not
+// have it, and clears it. It returns nil if there is none.
 func (l *Masterd) TakeRecovery() *rpc.MapDelivery { return l.offered.Swap(nil) }
 
-// Close ends the connections.
+// Close closes the connections to masterd.
 func (l *Masterd) Close() { l.client.Close() }
 
 // postRequest sends a request to masterd, and returns its answer.

@@ -11,11 +11,12 @@ import (
 	"rolekey/rpc"
 )
 
-// askTime bounds how long noded status waits for a masterd that hangs.
+// askTime bounds how long the command "noded status" waits for a masterd that hangs.
 const askTime = 500 * time.Millisecond
 
-// ListPending returns the pending work of masterd, which begins with learning of the view. acts
-// says whether the view names this node a candidate; otherwise masterd need not run.
+// ListPending returns the work that masterd has not finished yet. That includes confirming v, the map
+// in force. acts is true if v lists this node as a candidate; if it is false, a masterd that is not
+// running has no pending work.
 func (l *Masterd) ListPending(ctx context.Context, v *candmap.View, acts bool) []pending.Work {
 	ctx, cancel := slack.WithTimeout(ctx, askTime)
 	defer cancel()
