@@ -8,11 +8,11 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Access says who may log in.
+// Access lists the SSH keys that may log in to the managed account.
 type Access struct {
-	Ours    []sshkeys.Authorized // nodes, by the map
-	People  []sshkeys.Person     // by the map
-	Foreign []cluster.SSHKey     // by lines in authorized_keys that the cluster did not write
+	Ours    []sshkeys.Authorized // nodes that the map authorizes
+	People  []sshkeys.Person     // people whom the map authorizes
+	Foreign []cluster.SSHKey     // keys on lines of authorized_keys that Rolekey did not write
 }
 
 // Lets reports whether sshd accepts the key from that address.
@@ -20,7 +20,8 @@ func (a Access) Lets(k cluster.SSHKey, from netip.Addr) bool {
 	return slices.ContainsFunc(a.Foreign, k.Equal) || a.admitsKey(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
 }
 
-// admitsKey reports whether the map lets a key in from all these addresses; none: from anywhere.
+// admitsKey reports whether the map allows k to log in from every address in from. An empty from asks
+// whether k may log in from anywhere.
 func (a Access) admitsKey(k cluster.SSHKey, from []netip.Prefix) bool {
 	return slices.ContainsFunc(a.Ours, func(o sshkeys.Authorized) bool {
 		return slices.ContainsFunc(o.Keys, k.Equal) && len(o.From)*len(from) > 0 && !isNarrower(o.From, from)
@@ -29,7 +30,8 @@ func (a Access) admitsKey(k cluster.SSHKey, from []netip.Prefix) bool {
 	})
 }
 
-// Includes reports whether the map of a lets in all whom that of b lets in.
+// Includes reports whether a allows every login of a node or person that b allows. Foreign keys are
+// ignored.
 func (a Access) Includes(b Access) bool {
 	all := func(keys []cluster.SSHKey, from []netip.Prefix) bool {
 		return !slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return !a.admitsKey(k, from) })
@@ -38,7 +40,7 @@ func (a Access) Includes(b Access) bool {
 		!slices.ContainsFunc(b.People, func(p sshkeys.Person) bool { return !all(p.Keys, p.From) })
 }
 
-// findKey returns the key with a fingerprint, if anybody may log in with it.
+// findKey returns the authorized key that has the given fingerprint, or false if there is none.
 func (a Access) findKey(fingerprint string) (cluster.SSHKey, bool) {
 	keys := slices.Clone(a.Foreign)
 	for _, o := range a.Ours {
@@ -47,6 +49,7 @@ func (a Access) findKey(fingerprint string) (cluster.SSHKey, bool) {
 	for _, p := range a.People {
 		keys = append(keys, p.Keys...)
 	}
+
 	for _, k := range keys {
 		if sshkeys.Fingerprint(k) == fingerprint {
 			return k, true

@@ -13,30 +13,38 @@ import (
 	"rolekey/noded/internal/systemd"
 )
 
-// Owner is the person or the node to whom the map gives a key. At most one field is set.
+// Owner is the person or node that an SSH key belongs to, according to the map. At most one field is
+// set.
 type Owner struct {
 	Person string
 	Node   cluster.Name
 }
 
-// Limits of the lines about logins. Each key has its own, so that no flood hides another
-// person. Nodes log in for every verify.
+// Rate limits for audit log lines about logins. Each key is limited separately, so that a flood of
+// logins cannot hide those of another person. The limit for nodes is low, because they log in during
+// every cluster verification.
 const (
 	personBurst, personInterval = 60, 10 * time.Second
 	nodeBurst, nodeInterval     = 1, time.Hour
-	maxForeignKeys              = 64 // keys that no map lists; further ones share a limit
+
+	// Once maxForeignKeys keys have their own rate limit, further keys without a known owner share a
+	// single one.
+	maxForeignKeys = 64
 )
 
-// loginQuota limits the lines of one key, and counts those that were left out.
+// loginQuota rate-limits the audit log lines for the logins of one key, and counts the lines that were
+// suppressed.
 type loginQuota struct {
 	limiter *rate.Limiter
 	omitted int64
 }
 
-// loginQuotas has the quotas by fingerprint, or by method for logins without a key.
+// loginQuotas holds the audit rate limits, keyed by authentication method and key fingerprint. The
+// fingerprint is empty for logins without a key.
 type loginQuotas map[string]*loginQuota
 
-// admitLine reports whether a login gets a line, and how many before it did not.
+// admitLine reports whether the rate limit allows an audit log line for the login e. If so, omitted is
+// the number of lines that this limit has suppressed since it last allowed one.
 func (q loginQuotas) admitLine(e systemd.Login, owner Owner, now time.Time) (omitted int64, ok bool) {
 	quota := q.findQuota(e.Method+" "+e.Key, owner, now)
 	if !quota.limiter.AllowN(now, 1) {
@@ -54,6 +62,7 @@ func (q loginQuotas) findQuota(name string, owner Owner, now time.Time) *loginQu
 			name = ""
 		}
 	}
+
 	if q[name] == nil {
 		q[name] = &loginQuota{limiter: rate.NewLimiter(rate.Every(personInterval), personBurst)}
 		if owner.Node != "" {
@@ -63,7 +72,8 @@ func (q loginQuotas) findQuota(name string, owner Owner, now time.Time) *loginQu
 	return q[name]
 }
 
-// dropIdle drops the quotas that do not differ from a new one.
+// dropIdle deletes the quotas that are equivalent to a new one: their limiter is full, and they have no
+// suppressed lines to report.
 func (q loginQuotas) dropIdle(now time.Time) {
 	for name, quota := range q {
 		if quota.omitted == 0 && quota.limiter.TokensAt(now) >= float64(quota.limiter.Burst()) {
@@ -72,13 +82,15 @@ func (q loginQuotas) dropIdle(now time.Time) {
 	}
 }
 
-// auditLogin writes a line for a login to the account. Only followJournal calls it.
+// auditLogin writes the login e to the audit log, subject to the rate limit. It is called only from
+// followJournal's goroutine.
 func (s *Sessions) auditLogin(e systemd.Login) {
 	owner := s.findOwner(e.Key)
 	omitted, ok := s.quotas.admitLine(e, owner, time.Now())
 	if !ok {
 		return
 	}
+
 	event := audit.Event{
 		Act:    audit.SSHLogin,
 		Caller: audit.Caller{Person: owner.Person, Remote: formatRemote(e.From)},
@@ -93,11 +105,13 @@ func (s *Sessions) auditLogin(e systemd.Login) {
 	if owner.Node != "" {
 		event.Actor = "node " + string(owner.Node)
 	}
+
 	s.cfg.Audit.Write(event)
 	s.record.markAudited(e.Monotonic)
 }
 
-// findOwner returns whose key it is, or was until a revocation during this run.
+// findOwner returns the owner of the key with the given fingerprint. For a key that was revoked since
+// noded started, it returns the person who had it. It returns the zero Owner if the owner is unknown.
 func (s *Sessions) findOwner(key string) (owner Owner) {
 	if s.cfg.FindOwner != nil {
 		owner = s.cfg.FindOwner(key)
@@ -110,8 +124,9 @@ func (s *Sessions) findOwner(key string) (owner Owner) {
 	return owner
 }
 
-// auditEnd writes a line for each process of a login that is ended. A connection that only may
-// have a revoked key is not attributed to the key's owner.
+// auditEnd writes an audit log line for each sshd process of a login that is being ended. If the login
+// is merely suspected of using a revoked key, the line lists the key and its owner as "possible", and
+// is not attributed to that person.
 func (s *Sessions) auditEnd(l *login, v verdict) {
 	for _, p := range l.serves {
 		e := audit.Event{
@@ -121,6 +136,7 @@ func (s *Sessions) auditEnd(l *login, v verdict) {
 			Target: fmt.Sprintf("pid %d", p.PID),
 			Before: audit.Values{"process": p.Title},
 		}
+
 		switch keys := l.listCertainKeys(); {
 		case v.cause == byDoubt:
 			e.Before["possible_key"] = v.key
@@ -133,11 +149,12 @@ func (s *Sessions) auditEnd(l *login, v verdict) {
 			e.Person = s.findOwner(keys[0]).Person
 			e.Before["key"] = strings.Join(keys, ",")
 		}
+
 		s.cfg.Audit.Write(e)
 	}
 }
 
-// formatRemote returns "" for a login without an address.
+// formatRemote formats a client's address. It returns "" for a login that has none.
 func formatRemote(from netip.AddrPort) string {
 	if !from.IsValid() {
 		return ""

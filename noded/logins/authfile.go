@@ -21,38 +21,43 @@ import (
 
 const maxAuthFile = 64 << 10
 
-// authFileName matches the paths that sshd gives to the file of a login.
+// authFileName matches the path of the file that sshd creates for each login if ExposeAuthInfo is set.
 var authFileName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^/tmp/sshauth\.[0-9A-Za-z]{6,32}$`) })
 
-// fileID identifies a file in all mount namespaces.
+// fileID identifies a file independently of its path, which may differ between mount namespaces.
 type fileID struct{ device, inode uint64 }
 
-// authFile is a file in which sshd has recorded how a client authenticated.
+// authFile is a file in which sshd has recorded how a client authenticated (see ExposeAuthInfo in
+// sshd_config(5)).
 type authFile struct {
 	id      fileID
-	path    string // at which this program finds it
+	path    string // path under which noded can open the file
 	owner   int
-	created time.Time // the same as changed, if the file system does not tell
+	created time.Time // birth time; equals changed if the file system does not record it
 	changed time.Time
-	intact  bool // it looks as sshd leaves it
+	intact  bool // true if neither content nor metadata shows signs of tampering
 
 	keys      []cluster.SSHKey
-	method    string   // the last one
-	plain     bool     // all methods are known
-	certified []string // the fingerprints of the keys that came in certificates
+	method    string   // last authentication method in the file
+	plain     bool     // true if the file lists no host-based, GSSAPI or "none" authentication
+	certified []string // fingerprints of the keys that were presented in certificates
 }
 
-// readAuthFile reads the file at a path. It fails only if there is no regular file.
+// readAuthFile reads and parses the ExposeAuthInfo file at path, which should belong to uid. It returns
+// an error only if path cannot be opened as a regular file. Other problems leave the result's intact
+// field false.
 func readAuthFile(path string, uid int) (*authFile, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
+
 	var st unix.Stat_t
 	if err := unix.Fstat(int(f.Fd()), &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return nil, errors.Join(err, errors.New("not a regular file"))
 	}
+
 	a := &authFile{id: fileID{st.Dev, st.Ino}, path: path, owner: int(st.Uid), changed: time.Unix(st.Ctim.Unix())}
 	a.created = readBirthTime(f, a.changed)
 	text, err := io.ReadAll(io.LimitReader(f, maxAuthFile))
@@ -69,11 +74,12 @@ func readBirthTime(f *os.File, otherwise time.Time) time.Time {
 	return time.Unix(st.Btime.Sec, int64(st.Btime.Nsec))
 }
 
-// parseText reads lines like "publickey ssh-ed25519 AAAA..." and "password". It reports whether
-// there are lines and sshd could have written all of them.
+// parseText fills in a from the file's lines, such as "publickey ssh-ed25519 AAAA..." or "password". It
+// reports whether text is non-empty and sshd could have written every line.
 func (a *authFile) parseText(text string) (valid bool) {
 	valid = text != ""
 	a.plain = true
+
 	for line := range strings.Lines(text) {
 		method, about, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		a.method = method
@@ -108,17 +114,19 @@ func (s *Sessions) translatePath(pid int, name string) string {
 	return filepath.Join(string(s.proc), strconv.Itoa(pid), "root", name)
 }
 
-// authFolders reads the /tmp of sshd's processes, each folder once.
+// authFolders caches the ExposeAuthInfo files in the /tmp directories of sshd's processes, so that each
+// directory is read once.
 type authFolders struct {
 	uid   int
-	files map[fileID][]*authFile // by folder
+	files map[fileID][]*authFile // keyed by directory
 }
 
-// listFiles returns the account's files in a folder. Other users can write there, too.
+// listFiles returns the ExposeAuthInfo files in dir that d.uid owns. The owner is checked because other
+// users can write to /tmp, too.
 func (d *authFolders) listFiles(dir string) []*authFile {
 	var st unix.Stat_t
 	if unix.Stat(dir, &st) != nil {
-		return nil // the process has ended
+		return nil // the process whose /tmp this is has exited
 	}
 	id := fileID{st.Dev, st.Ino}
 	if _, ok := d.files[id]; !ok {
@@ -128,7 +136,7 @@ func (d *authFolders) listFiles(dir string) []*authFile {
 }
 
 func (d *authFolders) readFolder(dir string) (list []*authFile) {
-	paths, _ := filepath.Glob(filepath.Join(dir, "sshauth.*")) // the pattern is valid
+	paths, _ := filepath.Glob(filepath.Join(dir, "sshauth.*")) // Glob fails only for a malformed pattern
 	for _, path := range paths {
 		var st unix.Stat_t
 		if !authFileName().MatchString("/tmp/"+filepath.Base(path)) || unix.Lstat(path, &st) != nil || int(st.Uid) != d.uid {

@@ -12,62 +12,64 @@ import (
 	"rolekey/noded/processes"
 )
 
-// How a login was authenticated
+// Identifying a login by its auth file
 //
-// With "ExposeAuthInfo yes" sshd writes the methods and keys of a login to a file
-// that belongs to the account. What it starts in the session finds the path in
-// SSH_USER_AUTH. Root in the session can change both, so it depends on the purpose
-// whether the file counts:
+// With "ExposeAuthInfo yes", sshd writes the methods and keys of each login to a file that the account
+// owns. The programs that sshd starts in the session get its path in SSH_USER_AUTH. A root user in the
+// session can change both the file and the variable, so how far the file is believed depends on the
+// decision:
 //
-//   - To end a session, one file that names a revoked key is enough. A forged file
-//     harms only the session that it is in.
-//   - To spare a session from a revoked address, the file must be trusted: all
-//     processes of the session name the same file, no other session names it, and it
-//     is as sshd made it at that login, untouched since the processes started. If they name
-//     no file, all that are possible must say the same; see idle.go.
+//   - To end a session, one file that contains a revoked key is enough. A forged file harms only
+//     the session that refers to it.
+//   - To keep a session that comes from a revoked address, the file must be trusted: all programs
+//     of the session refer to the same file, no other session refers to it, and sshd created it
+//     at that login and it has not changed since the programs started. If they refer to no file,
+//     all files that may belong to the login must have the same content; see idle.go.
 //
-// If anything differs or cannot be read, the address decides.
+// If anything is inconsistent or unreadable, the login is judged by its client address.
 
 const (
 	authVariable = "SSH_USER_AUTH="
 	maxEnviron   = 4 << 20
-	maxAuthFiles = 16 // of one session
+	maxAuthFiles = 16 // maximum number of auth files read for one session
 
 	loginWindow = 2 * time.Minute // sshd's default LoginGraceTime
 	clockSlack  = 50 * time.Millisecond
 
-	maxClockPause = time.Millisecond // between reading two clocks
+	maxClockPause = time.Millisecond // longest tolerated delay between reading the wall and boot clocks
 	maxClockReads = 10
 )
 
-// authInfo is what sshd's files tell about a login.
+// authInfo is what sshd's ExposeAuthInfo files reveal about how a login authenticated.
 type authInfo struct {
-	files   []string         // that its programs name
-	keys    []cluster.SSHKey // from all of these
-	own     *authFile        // the only one of them, if sshd wrote it for this login
-	trusted bool             // all programs name own, and its content is plain
+	files   []string         // paths in SSH_USER_AUTH of the login's programs
+	keys    []cluster.SSHKey // keys found in any of those files
+	own     *authFile        // the file, if there is just one and sshd wrote it for this login
+	trusted bool             // true if all the login's programs refer to own, and own.plain is set
 
-	// If the session names no file of its own, the files are matched to logins by their times; see
-	// idle.go.
-	possible []*authFile // the oldest first
-	assigned *authFile   // one of them, which no other login has been assigned
-	complete bool        // its file is among them
+	// The following fields are used if own is nil. Auth files are then matched to logins by their
+	// creation times; see idle.go.
+	possible []*authFile // files that may belong to this login, oldest first
+	assigned *authFile   // a file in possible that is assigned to no other login, or nil
+	complete bool        // true if the login's real file is known to be in possible
 }
 
 func keyText(k cluster.SSHKey) string { return base64.StdEncoding.EncodeToString(k.Blob) }
 
-// readAuthInfo reads the files that the programs of the logins name. A file that two
-// logins name belongs to neither.
+// readAuthInfo sets the auth field of each login from the files that its programs refer to in
+// SSH_USER_AUTH. If two logins refer to the same file, it is trusted for neither.
 func (s *Sessions) readAuthInfo(logins []*login, list []processes.Process, uid int) {
 	named := map[string]int{}
 	for _, l := range logins {
-		if l.auth.own == nil { // otherwise it is recalled
+		// If own is already set, recallLogins has copied the auth info from the previous snapshot.
+		if l.auth.own == nil {
 			l.auth = s.authInfoOf(l, list, uid)
 		}
 		for _, f := range l.auth.files {
 			named[f]++
 		}
 	}
+
 	for _, l := range logins {
 		if slices.ContainsFunc(l.auth.files, func(f string) bool { return named[f] > 1 }) {
 			l.auth.own, l.auth.trusted = nil, false
@@ -75,7 +77,8 @@ func (s *Sessions) readAuthInfo(logins []*login, list []processes.Process, uid i
 	}
 }
 
-// authInfoOf reads the files that the processes of a session name.
+// authInfoOf reads the auth files that the programs of the login l refer to in SSH_USER_AUTH. list is
+// the process list in which those programs are found.
 func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out authInfo) {
 	oldest := time.Duration(0)
 	unanimous := true
@@ -111,21 +114,24 @@ func (s *Sessions) authInfoOf(l *login, list []processes.Process, uid int) (out 
 	return out
 }
 
-// wasMadeAtLogin reports whether a file was last changed during the login, and before
-// the oldest process of the session started.
+// wasMadeAtLogin reports whether a file's change time, changed, lies within loginWindow after the start
+// of a login (began), and before the start of the session's oldest program (oldest). began and oldest
+// are times since boot.
 func wasMadeAtLogin(changed time.Time, began, oldest time.Duration) bool {
 	login, session := convertToWallTime(began), convertToWallTime(oldest)
 	return changed.After(login.Add(-clockSlack)) && changed.Before(login.Add(loginWindow)) && changed.Before(session.Add(clockSlack))
 }
 
-// convertToWallTime converts a time since boot into wall clock time. After the clock was set, the times of
-// older files do not match their logins, so those files are not trusted.
+// convertToWallTime converts a time since boot into wall clock time, using the clock's current setting.
+// After the clock has been stepped, the timestamps of older auth files therefore do not match their
+// logins, and those files are not trusted.
 func convertToWallTime(sinceBoot time.Duration) time.Time {
 	return findBootTime(time.Now, processes.SinceBoot).Add(sinceBoot)
 }
 
-// findBootTime returns when the machine started, by the clock as it is set. A pause of this thread
-// between reading the two clocks would shift the result, so it reads them again after one.
+// findBootTime returns the wall clock time at which the machine booted, computed as now minus
+// sinceBoot. If the thread is delayed between reading the two clocks, the result would be off, so it
+// reads them again.
 func findBootTime(now func() time.Time, sinceBoot func() time.Duration) (boot time.Time) {
 	for range maxClockReads {
 		before := sinceBoot()
@@ -137,18 +143,20 @@ func findBootTime(now func() time.Time, sinceBoot func() time.Duration) (boot ti
 	return boot
 }
 
-// authVariable returns the path that a process got in SSH_USER_AUTH. It returns "" if
-// there is none, or more than one, or one that sshd would not give.
+// authVariable returns the path in SSH_USER_AUTH in the environment of a process. It returns "" if the
+// variable is missing, occurs more than once, or has a path that sshd would not use.
 func (s *Sessions) authVariable(pid int) string {
 	f, err := os.Open(s.proc.File(pid, "environ"))
 	if err != nil {
 		return ""
 	}
 	defer func() { _ = f.Close() }()
+
 	text, err := io.ReadAll(io.LimitReader(f, maxEnviron))
 	if err != nil || len(text) == maxEnviron {
 		return ""
 	}
+
 	name := ""
 	for v := range bytes.SplitSeq(text, []byte{0}) {
 		if value, ok := bytes.CutPrefix(v, []byte(authVariable)); ok {

@@ -7,16 +7,16 @@ import (
 	"rolekey/internal/wake"
 )
 
-// lookPause is the time between two looks at logins under way.
+// lookPause is the polling interval while waiting for logins that are in progress.
 const lookPause = 20 * time.Millisecond
 
-// Look returns an identifier for each login in progress. It stays the same until that login is
-// decided.
+// Look is a function that lists the SSH logins in progress, as a set of identifiers. A login keeps its
+// identifier until sshd has accepted or rejected it.
 type Look func() (map[string]bool, error)
 
-// Await waits for the logins that are in progress when it starts, and reports whether all were
-// decided in time. It serves one caller at a time. When a caller's turn comes, begin is called to
-// supply the function that lists the logins.
+// Await waits up to wait for the SSH logins that are currently in progress, and reports whether all of
+// them were accepted or rejected in time. Calls are serialized. Once a call holds the lock, it calls
+// begin to get the function that lists the logins.
 func (s *Sessions) Await(ctx context.Context, wait time.Duration, begin func() (Look, error)) (bool, error) {
 	select {
 	case s.turn <- struct{}{}:
@@ -34,11 +34,13 @@ func (s *Sessions) Await(ctx context.Context, wait time.Duration, begin func() (
 func await(ctx context.Context, wait time.Duration, look Look) (bool, error) {
 	limit, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+
 	waiting, err := look()
 	for err == nil && len(waiting) > 0 {
 		if wake.Pause(limit, lookPause, nil) != nil {
 			return false, context.Cause(ctx)
 		}
+
 		var now map[string]bool
 		now, err = look()
 		for id := range waiting {

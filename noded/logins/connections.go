@@ -15,22 +15,22 @@ import (
 	"rolekey/noded/processes"
 )
 
-// login is a connection to the account.
+// login is an SSH connection to the managed account, authenticated or not.
 type login struct {
-	conn   processes.Connection // zero: it did not come by TCP
-	serves []processes.Process  // the processes of sshd that serve it
+	conn   processes.Connection // the client's connection; zero if it is not TCP
+	serves []processes.Process  // the sshd processes that serve the connection
 	auth   authInfo
-	logged *systemd.Login // sshd's entry in the journal; nil: none
+	logged *systemd.Login // sshd's journal entry for this login, or nil
 	id     identity
-	known  knownLogin // zero unless it is identified
+	known  knownLogin // what is recorded about the login; zero unless it is identified
 
-	several   bool // sshd may have demanded several methods
-	journaled bool // sshd logs to a journal, so a doubt ends nothing
-	guessed   bool // only the times of files give id, and the journal's entry is still to come
+	several   bool // true if sshd may have required several authentication methods
+	journaled bool // true if sshd logs to a journal; a merely suspected key then does not end the login
+	guessed   bool // true if id is based only on file timestamps, and a journal entry is still expected
 }
 
-// findStartTime returns when the first process that serves a login started, counted from
-// the start of the machine. sshd checks the key later.
+// findStartTime returns the start time of the login's oldest sshd process, as time since boot. sshd
+// checks the client's key after that time.
 func (l *login) findStartTime() time.Duration { return l.findOldestProcess().Began }
 
 // findOldestProcess returns the oldest process that serves a login. It lasts as long as the connection.
@@ -38,7 +38,7 @@ func (l *login) findOldestProcess() processes.Process {
 	return slices.MinFunc(l.serves, func(a, b processes.Process) int { return cmp.Or(cmp.Compare(a.Began, b.Began), a.PID-b.PID) })
 }
 
-// name returns a text that no other connection has during this boot.
+// name returns an identifier of the connection that is unique during this boot.
 func (l *login) name() string {
 	return l.findOldestProcess().Name() + " from " + l.conn.Remote.String()
 }
@@ -47,8 +47,8 @@ func (l *login) isServedBy(pid int) bool {
 	return slices.ContainsFunc(l.serves, func(p processes.Process) bool { return p.PID == pid })
 }
 
-// findLogins finds the connections to the account that any sshd of this machine serves,
-// whatever port it listens on or used to.
+// findLogins groups the sshd processes in serve into logins, one for each client connection. It covers
+// every sshd on this machine, whichever port it listens on or has listened on.
 func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err error) {
 	if len(serve) == 0 {
 		return nil, nil
@@ -69,7 +69,8 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 		served := selectIncoming(links[p.PID], open)
 		ours := selectConnections(served, s.isForThisNode)
 		if (len(served) > 0 && len(ours) == 0) || !s.proc.SharesRoot(p) {
-			s.others[p.ID] = true // it belongs to another node or a container until it ends
+			// The process serves another node or a container, so skip it for the rest of its life.
+			s.others[p.ID] = true
 			continue
 		}
 
@@ -87,8 +88,9 @@ func (s *Sessions) findLogins(serve []processes.Process) (found []*login, err er
 	return found, nil
 }
 
-// findLoginsWithoutTCP returns those logins, and the processes that serve others. Where nodes share a
-// machine, only an address tells whose a login is.
+// findLoginsWithoutTCP returns the logins that did not come over TCP, and the remaining processes of
+// serve. It finds none if several nodes share the machine, because only the local IP address shows
+// which node a login belongs to.
 func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process, hasTCP func(processes.Process) bool) (found []*login, rest []processes.Process) {
 	rest = slices.Clone(serve)
 	for _, p := range serve {
@@ -101,17 +103,18 @@ func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process, hasTCP func(p
 	return found, rest
 }
 
-// isForThisNode reports whether a connection came to this node.
+// isForThisNode reports whether c is addressed to this node rather than to another node on the same
+// machine.
 func (s *Sessions) isForThisNode(c processes.Connection) bool {
 	return len(s.cfg.Local) == 0 || slices.Contains(s.cfg.Local, c.Local.Addr())
 }
 
-// selectIncoming returns the connection by which the login came to a process of sshd. The
-// process may hold further connections, which it forwards.
+// selectIncoming picks the client's connection from links, the sockets of one sshd process, which may
+// also hold forwarded connections. open describes the TCP sockets by their names in /proc.
 //
-// The login came to a port where another process listens. If there is no such port,
-// as after a change of sshd's port, incoming returns all connections except those to
-// ports where the process itself listens.
+// The client's connection is recognized by a local port on which another process listens. If there is
+// no such port, as after a change of sshd's port, selectIncoming returns all connections except those
+// to ports on which the process itself listens.
 func selectIncoming(links []string, open map[string]processes.Connection) []processes.Connection {
 	var all []processes.Connection
 	for _, link := range links {
@@ -122,12 +125,16 @@ func selectIncoming(links []string, open map[string]processes.Connection) []proc
 	if len(all) < 2 {
 		return all
 	}
-	ports := map[bool]map[uint16]bool{true: {}, false: {}} // by whether this process listens there
+
+	// ports[true] is the set of ports on which this process listens, and ports[false] the set on which
+	// other processes listen.
+	ports := map[bool]map[uint16]bool{true: {}, false: {}}
 	for link, l := range open {
 		if l.Listens {
 			ports[slices.Contains(links, link)][l.Local.Port()] = true
 		}
 	}
+
 	if others := selectConnections(all, func(c processes.Connection) bool { return ports[false][c.Local.Port()] }); len(others) > 0 {
 		return others
 	}
@@ -143,15 +150,17 @@ func selectConnections(list []processes.Connection, wanted func(processes.Connec
 	return chosen
 }
 
-// listSockets returns the TCP sockets of these processes, and the listeners in their network namespaces,
-// by their names in /proc. links has the names of the sockets of each process.
+// listSockets returns the TCP sockets of the processes in serve, and the listeners in their network
+// namespaces, keyed by their link names in /proc ("socket:[inode]"). links holds those names for each
+// PID. If lookUpLogged succeeds, only the clients' connections are returned.
 func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string) (map[string]processes.Connection, error) {
 	if found := s.lookUpLogged(serve, links); found != nil {
 		return found, nil
 	}
 
 	list, err := s.proc.Connections(processes.Filter{All: true})
-	if err == nil && len(s.cfg.Local) == 0 { // no other node shares this machine
+	// Include other network namespaces only if no other node shares this machine.
+	if err == nil && len(s.cfg.Local) == 0 {
 		var more []processes.Connection
 		more, err = s.listSocketsOfOtherNamespaces(serve)
 		list = append(list, more...)
@@ -173,34 +182,41 @@ func (s *Sessions) listSockets(serve []processes.Process, links map[int][]string
 	return found, nil
 }
 
-// lookUpLogged asks the kernel only for the connections that the journal names for a few processes. It
-// returns nil unless each process holds one of them.
+// lookUpLogged is a fast path for listSockets. Instead of listing all sockets, it asks the kernel only
+// for the client connections that the journal has logged for the processes in serve. It returns nil if
+// there are more than a few processes, or if any of them does not hold exactly one of those
+// connections.
 func (s *Sessions) lookUpLogged(serve []processes.Process, links map[int][]string) map[string]processes.Connection {
 	const few = 8
 	if len(serve) > few {
 		return nil
 	}
+
 	found := map[string]processes.Connection{}
 	for _, p := range serve {
 		e := s.logged.findEntry(&login{serves: []processes.Process{p}})
 		if e == nil || !e.From.IsValid() || slices.ContainsFunc(serve, func(parent processes.Process) bool { return parent.PID == p.Parent }) {
 			continue
 		}
-		list, _ := s.proc.Connections(processes.Filter{Remote: e.From.Port()}) // the caller then lists all
+
+		// An error can be ignored: the caller then falls back to listing all sockets.
+		list, _ := s.proc.Connections(processes.Filter{Remote: e.From.Port()})
 		for _, c := range list {
 			if c.Remote == e.From {
 				found[c.Link()] = c
 			}
 		}
 	}
+
 	if slices.ContainsFunc(serve, func(p processes.Process) bool { return len(selectIncoming(links[p.PID], found)) != 1 }) {
 		return nil
 	}
 	return found
 }
 
-// listSocketsOfOtherNamespaces lists the TCP sockets in the other network namespaces of these processes.
-// An sshd for a management network may have one.
+// listSocketsOfOtherNamespaces lists the TCP sockets in the network namespaces of the processes in
+// serve, except noded's own namespace. For example, an sshd for a management network may run in a
+// separate namespace.
 func (s *Sessions) listSocketsOfOtherNamespaces(serve []processes.Process) (list []processes.Connection, err error) {
 	here, err := os.Readlink(filepath.Join(string(s.proc), "thread-self", "ns", "net"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -209,11 +225,12 @@ func (s *Sessions) listSocketsOfOtherNamespaces(serve []processes.Process) (list
 	if err != nil {
 		return nil, fmt.Errorf("read the network namespace: %w", err)
 	}
+
 	seen := map[string]bool{here: true}
 	for _, p := range serve {
 		space, err := os.Readlink(s.proc.File(p.PID, "ns/net"))
 		if err != nil || seen[space] {
-			continue // the process has ended, or its namespace is known
+			continue // the process has exited, or its namespace is already covered
 		}
 		if there, err := s.proc.ConnectionsOf(p.PID, processes.Filter{All: true}); err == nil {
 			seen[space] = true

@@ -1,35 +1,37 @@
-// Package logins knows who is logged in to this machine over SSH, and ends the
-// sessions of keys that lost their right.
+// Package logins tracks who is logged in to this machine over SSH, and ends the sessions of revoked
+// keys.
 //
-// sshd reads authorized_keys only at the login, so a session outlives the key that
-// opened it. A login is a connection to the account that any sshd of this machine
-// serves, with or without a channel on it, and also before sshd has decided
-// whether to let it in. A revocation ends
+// sshd reads authorized_keys only during authentication, so a session outlives the key that opened it.
+// In this package, a login is a connection to the managed account (normally root) that any sshd on this
+// machine serves, whether or not it has an open channel, and even before sshd has authenticated it. A
+// login is identified once its keys or its authentication method are known. They come from the journal,
+// or from the auth file that sshd writes for each login if ExposeAuthInfo is set. A revocation ends
 //
-//   - logins by a revoked key, if sshd tells by which key they were: in the journal
-//     (journal.go), or by a file (authinfo.go);
-//   - logins that began while sshd accepted a revoked key, and one of whose possible files
-//     names it (idle.go), but only if sshd does not log to a journal;
-//   - logins from the addresses of the key's node, unless sshd tells that they were
-//     made with something that it still accepts.
+//   - logins made with a revoked key, if the journal (journal.go) or an auth file (authinfo.go)
+//     reveals the key;
+//   - logins that began while sshd accepted a revoked key, if an auth file that may be theirs
+//     contains that key (idle.go), but only if sshd does not log to a journal;
+//   - logins from the addresses of the key's node, unless they are known to have used a
+//     credential that sshd still accepts.
 //
-// Other logins stay. Report lists them, and says which are unidentified. For those, record.go
-// keeps the keys that were revoked meanwhile, so that they end if their key is found later.
+// Other logins stay open. Report lists them, and shows which are unidentified. For each of those,
+// record.go stores the keys that were revoked while it was open (its "doubts"), so that it can be ended
+// if it later turns out to have used one.
 //
 // # Sweeps
 //
-// A sweep looks for such logins and ends them. A login may pass sshd's key check
-// just before authorized_keys is replaced, and become a session after a sweep. So
-// the sweeps go on until authorized_keys refuses the revoked keys and two sweeps in
-// a row, some time apart, find nothing. Logins that begin after authorized_keys
-// refuses the keys were made with something else, and stay.
+// A sweep takes a snapshot of the logins (a survey) and ends the revoked ones. A login may pass sshd's
+// key check just before authorized_keys is replaced, and become a session only after a sweep. So sweeps
+// repeat until sshd refuses the revoked keys and two consecutive sweeps, some time apart, find nothing.
+// Logins that begin after sshd refuses the keys must have used another credential, and stay open.
 //
-// Sweeps wait for no write. If authorized_keys cannot be replaced at once, they begin before it is, and
-// end each new login of a revoked key. Only those that begin after the replacement count as clean.
+// Sweeps do not wait for authorized_keys to be written. If the file cannot be replaced at once, they
+// start anyway, and end each new login with a revoked key. Only sweeps that begin after the replacement
+// count toward the two that must find nothing.
 //
 // # Crashes
 //
-// If the sweeps fail that a new map waits for, a file records what is left to end.
-// It is written before the map is: after a crash the node starts with the new map,
-// from which it cannot tell that somebody lost a right.
+// A node sweeps before it acknowledges a new map. If those sweeps fail, it saves the pending revocation
+// to a file. It does so before it stores the map, because after a crash it starts with the new map,
+// which does not show who has lost access.
 package logins

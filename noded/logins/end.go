@@ -17,24 +17,27 @@ import (
 	"rolekey/noded/processes"
 )
 
-// cause is what a login is ended for.
+// cause is the reason for ending a login.
 type cause string
 
 const (
-	byKey     cause = "key"      // it has a revoked key
-	byDoubt   cause = "doubtful" // one of its possible files names a revoked key, and no journal can tell
-	byAddress cause = "address"  // it comes from a node that lost its authorization
+	byKey     cause = "key"      // the login used a revoked key
+	byDoubt   cause = "doubtful" // an auth file that may be the login's has a revoked key, and there is no journal
+	byAddress cause = "address"  // the login comes from the address of a node that lost its authorization
 )
 
-// verdict says why a login ends. The zero verdict lets it stay.
+// verdict is the decision to end a login, with the reason. The zero verdict leaves the login open.
 type verdict struct {
 	cause       cause
-	key, person string // the revoked key, and whose it was
+	key, person string // fingerprint of the revoked key, and the name of its owner
 }
 
-// endRevoked ends the revoked logins of a survey. It returns how many logins need another sweep: those
-// that it has ended, those that are still exiting, and those whose key sshd may be about to report. For a
-// login that stays although its key is uncertain, it records the revoked keys, in case it has one of them.
+// endRevoked ends the logins in the snapshot v that revoked applies to. If a login stays open although
+// its key is uncertain, the revoked keys are recorded for it, in case it later turns out to have used
+// one.
+//
+// It returns the number of logins that need to be checked again: those that it has ended, those that
+// are still exiting, and those whose key sshd may be about to reveal.
 func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
 	defer s.record.save()
 	defer s.watchUnfinished(v)
@@ -68,44 +71,48 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 	return found + v.dying
 }
 
-// isKeyUncertain reports whether the key of a login is not known exactly, or the journal may yet name another.
+// isKeyUncertain reports whether the key of l is not known exactly, or could still be contradicted by a
+// journal entry that has not arrived.
 func (s *Sessions) isKeyUncertain(l *login) bool {
 	return l.id.certainty != exact || (s.cfg.Journal != nil && l.logged == nil)
 }
 
-// suspendLogins stops the processes of the logins that are about to be ended, and then lists the
-// processes again. One that sshd has started since the survey would otherwise keep the connection, and no entry
-// of the journal names it.
+// suspendLogins sends SIGSTOP to the sshd processes of the logins in ending, and returns a fresh
+// process list. Without this, a process that sshd has forked since the snapshot v would survive and
+// keep the connection open, and no journal entry would identify it.
 func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []processes.Process {
 	if len(ending) == 0 {
 		return v.list
 	}
+
 	for l := range ending {
 		for _, p := range l.serves {
 			s.proc.SendSignal(p, syscall.SIGSTOP)
 		}
 	}
+
 	list, err := s.listProcesses(proctable.ForSweep)
 	if err != nil {
-		return v.list // the next sweep reports it
+		return v.list // use the old list; the next sweep reports the error
 	}
 	return list
 }
 
-// revokedKeys are the keys that a login must not have.
+// revokedKeys are the revoked keys against which one login is checked.
 type revokedKeys struct {
 	all      owners
-	accepted owners // those that sshd still accepted when the login began
+	accepted owners // the subset of all that sshd still accepted when the login began
 }
 
-// listRevokedKeys combines a revocation with the earlier ones that the login has outlived, except
-// for keys that the map has given back.
+// listRevokedKeys returns the keys that l must not have used: those revoked by r, and those recorded
+// for l by earlier revocations. A recorded key is left out if now, the current access, allows it again.
 func (s *Sessions) listRevokedKeys(r revocation, l *login, now Access) revokedKeys {
 	from := l.conn.Remote.Addr()
 	out := revokedKeys{all: s.nameKeys(r.listKeys(from)), accepted: owners{}}
 	if r.mayHaveAdmitted(l) {
 		maps.Copy(out.accepted, out.all)
 	}
+
 	for key, person := range s.record.findDoubts(l.name()) {
 		k, ok := now.findKey(key)
 		isAllowedAgain := ok && now.admitsKey(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())})
@@ -124,27 +131,30 @@ func (s *Sessions) nameKeys(keys []string) owners {
 	return names
 }
 
-// mayHaveAdmitted reports whether a login began while sshd accepted something that is revoked.
+// mayHaveAdmitted reports whether l began while sshd may still have accepted the credentials that r
+// revokes.
 func (r revocation) mayHaveAdmitted(l *login) bool {
 	return r.refused == 0 || l.findStartTime() <= r.refused
 }
 
-// grace says how long to wait for sshd to tell how a login was made.
+// grace limits how long a revocation waits for sshd to reveal how a login authenticated.
 type grace struct {
-	age   time.Duration // at most this long after the login began
-	after time.Duration // at most this long after sshd began to refuse the key
+	age   time.Duration // maximum wait, measured from the start of the login
+	after time.Duration // maximum wait, measured from when sshd began to refuse the revoked key
 }
 
-// The wait for a node's login is short, because its address can decide instead. A person may come from any
-// address, and is recognized only by the key.
+// Grace periods for learning a login's key after a node or a person was revoked. The wait is short for
+// nodes, because their logins can also be recognized by address. A person may connect from any address,
+// and is recognized only by the key.
 var (
 	withNodes  = grace{time.Second, 100 * time.Millisecond}
 	withPeople = grace{5 * time.Second, 500 * time.Millisecond}
 )
 
-// shouldAwaitKey reports whether sshd may soon tell how a login was made: in the journal, or with the first
-// program that it starts. why is what the login would be ended for as it is. Logins that
-// began after the refusal do not matter.
+// shouldAwaitKey reports whether to postpone the decision about l, because sshd may soon reveal its key
+// in the journal or through the first program that it starts. why is the current reason to end l ("" if
+// none), and now is the time since boot. It returns false for a login that began after sshd started to
+// refuse the revoked keys.
 func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool {
 	p := withNodes
 	isUnaffected := why == "" && (!r.people || l.isIdentified())
@@ -154,6 +164,7 @@ func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool 
 	case why != byAddress && r.people:
 		p = withPeople
 	}
+
 	hasSSHDTold := len(l.auth.files) > 0 || (l.logged != nil && l.logged.Key != "")
 	if hasSSHDTold || now-l.findStartTime() > p.age {
 		return false
@@ -161,23 +172,25 @@ func (r revocation) shouldAwaitKey(l *login, why cause, now time.Duration) bool 
 	return r.refused == 0 || (l.findStartTime() <= r.refused && now-r.refused < p.after)
 }
 
-// judgeLogin returns what a login is ended for.
+// judgeLogin decides whether l must be ended, and why.
 //
-// A login that has a revoked key ends, wherever it comes from. Without a journal, so does one that may
-// have it, if it began while sshd accepted the key. A login from a revoked address stays in two cases: it
-// began after sshd refused all that is revoked, or trusted information says that sshd still
-// accepts what it was made with.
+// A login that used a revoked key is ended, wherever it comes from. Without a journal, so is a login
+// that may have used the key, if it began while sshd accepted that key. A login from a revoked address
+// is ended, too, with two exceptions: it began after sshd started to refuse everything that r revokes,
+// or trusted information shows that sshd still accepts its credentials.
 func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdict {
 	for _, key := range l.listCertainKeys() {
 		if person, ok := revoked.all[key]; ok {
 			return verdict{byKey, key, person}
 		}
 	}
+
 	for _, key := range l.id.keys {
 		if person, ok := revoked.accepted[key]; ok && !l.journaled {
 			return verdict{byDoubt, key, person}
 		}
 	}
+
 	if r.mayHaveAdmitted(l) && r.hasAddress(l.conn.Remote.Addr()) && !l.isStillAccepted(now) {
 		return verdict{cause: byAddress}
 	}
@@ -188,8 +201,10 @@ func (r revocation) hasAddress(a netip.Addr) bool {
 	return slices.ContainsFunc(r.From, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// isStillAccepted reports whether trusted information says that sshd would accept the login again.
-// A certificate is accepted because of its authority, which no map revokes, unless it has a node's key.
+// isStillAccepted reports whether trusted information shows that sshd would accept the login's
+// credentials again under now, the current access. A certificate is treated as accepted, because sshd
+// trusts its CA and no map revokes that. The exception is a certificate for a node's key, which is
+// checked like a plain key.
 func (l *login) isStillAccepted(now Access) bool {
 	trusted := l.known.Logged
 	keys := l.known.Keys
@@ -200,7 +215,8 @@ func (l *login) isStillAccepted(now Access) bool {
 		certified = l.auth.own.certified
 	}
 
-	// No program names the file of an idle connection. Its identity may be from the record, and the file gone.
+	// An idle connection runs no program that refers to an auth file, so use the identity in l.id. That
+	// identity may come from the stored record, in which case the file may be gone.
 	if !trusted && l.isIdentified() && len(l.auth.files) == 0 {
 		file := cmp.Or(l.auth.assigned, &authFile{})
 		trusted = len(l.id.keys) > 0 || file.plain
@@ -219,8 +235,9 @@ func (l *login) isStillAccepted(now Access) bool {
 	})
 }
 
-// removeFiles removes the files of logins that are about to be ended: sshd does that itself,
-// unless it is killed. A file that is left behind would make other connections doubtful.
+// removeFiles deletes the ExposeAuthInfo files of the logins in ending. sshd normally deletes them, but
+// cannot when it is killed. A stale file could be attributed to other connections, and make their keys
+// uncertain.
 func removeFiles(v survey, ending map[*login]verdict) {
 	needed := map[*authFile]bool{}
 	for _, l := range slices.Concat(v.logins, v.others) {
@@ -230,10 +247,12 @@ func removeFiles(v survey, ending map[*login]verdict) {
 			}
 		}
 	}
+
 	for l := range ending {
 		if l.auth.own != nil {
 			_ = os.Remove(l.auth.own.path)
 		}
+
 		interchangeable := l.auth.deriveIdentity().certainty == exact
 		for _, f := range l.auth.possible {
 			if !needed[f] || (interchangeable && f == l.auth.assigned) {
@@ -243,8 +262,8 @@ func removeFiles(v survey, ending map[*login]verdict) {
 	}
 }
 
-// endLogin kills the processes of sshd that serve a login, and hangs up on what they
-// started, as if a terminal was closed. Ganeti's daemons and instances get no signal.
+// endLogin kills the sshd processes that serve l, and sends SIGHUP to the programs that they started,
+// as if a terminal had been closed. Ganeti's daemons and instances get no signal.
 func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
 	s.cfg.Log.Warn("ending an SSH session that lost its authorization",
 		zap.Int("pid", l.findOldestProcess().PID), zap.String("title", l.findOldestProcess().Title),
@@ -273,8 +292,9 @@ func (s *Sessions) endLogin(l *login, list []processes.Process, why verdict) {
 	}
 }
 
-// isDying reports whether all processes of a login were killed. They exit in any order, and the login's
-// name changes with the first.
+// isDying reports whether all sshd processes of l have already been sent SIGKILL. This is tracked for
+// each process and not by l.name(), because they exit in any order, and the name changes when the
+// oldest exits.
 func (s *Sessions) isDying(l *login) bool {
 	return !slices.ContainsFunc(l.serves, func(p processes.Process) bool { return !s.ended[p.Name()] })
 }

@@ -12,9 +12,9 @@ import (
 type certainty int
 
 const (
-	unidentified certainty = iota // it may have any key
-	narrowed                      // it has no key that is not listed
-	exact                         // it has all listed keys, and no other
+	unidentified certainty = iota // the login may have used any key
+	narrowed                      // the login used no key outside identity.keys
+	exact                         // the login used exactly the keys in identity.keys
 )
 
 // identity says with which keys or method a login authenticated, and how certain that is.
@@ -25,12 +25,12 @@ const (
 // revoked one open.
 type identity struct {
 	certainty certainty
-	keys      []string // SHA256 fingerprints of the keys that it has or may have
-	method    string   // the last one; set only if the identity is exact
+	keys      []string // SHA256 fingerprints of the keys that the login used or may have used
+	method    string   // last authentication method; set only if certainty is exact
 }
 
-// deriveIdentity combines the journal and the files. The journal decides, but it has only the last
-// method if sshd requires several.
+// deriveIdentity determines how l authenticated, from its journal entry and the ExposeAuthInfo files.
+// The journal takes precedence, but it records only the last method if sshd requires several.
 func (l *login) deriveIdentity() identity {
 	byFiles := l.auth.deriveIdentity()
 	switch {
@@ -38,14 +38,19 @@ func (l *login) deriveIdentity() identity {
 		return byFiles
 	case l.auth.own != nil && l.agreesWithJournal(l.auth.own), l.auth.own == nil && byFiles.certainty == exact:
 		return byFiles
-	case l.logged.Key == "": // a key may have come before the password
+	case l.logged.Key == "":
+		// The entry shows no key, but the client may have used one before the logged method, such as a
+		// password.
 		return identity{keys: byFiles.keys}
 	}
+
 	keys := []string{l.logged.Key}
 	if l.auth.own == nil {
 		keys = union(keys, byFiles.keys)
 	}
-	if l.several && byFiles.certainty == unidentified { // another key may have come before this one
+
+	if l.several && byFiles.certainty == unidentified {
+		// The client may have used another key before the one that was logged.
 		return identity{keys: keys}
 	}
 	if len(keys) > 1 {
@@ -59,9 +64,11 @@ func (a *authInfo) deriveIdentity() (id identity) {
 	if a.own != nil {
 		return identity{exact, listFingerprints(a.own.keys), a.own.method}
 	}
+
 	for _, f := range a.possible {
 		id.keys = union(id.keys, listFingerprints(f.keys))
 	}
+
 	switch {
 	case !a.complete || slices.ContainsFunc(a.possible, func(f *authFile) bool { return !f.intact }):
 	case slices.ContainsFunc(a.possible, func(f *authFile) bool { return !f.saysSame(a.possible[0]) }):
@@ -77,13 +84,14 @@ func (a *authFile) saysSame(b *authFile) bool {
 	return a.method == b.method && slices.EqualFunc(a.keys, b.keys, cluster.SSHKey.Equal)
 }
 
-// agreesWithJournal reports whether the content of a file is consistent with the login's entry in
-// the journal. Without an entry, every file is.
+// agreesWithJournal reports whether the auth file f is consistent with the login's journal entry. It
+// returns true if the login has no entry.
 func (l *login) agreesWithJournal(f *authFile) bool {
 	if l.logged == nil {
 		return true
 	}
-	method, _, _ := strings.Cut(l.logged.Method, "/") // only the journal names the submethod
+	// Strip the submethod, as in "keyboard-interactive/pam", which only the journal records.
+	method, _, _ := strings.Cut(l.logged.Method, "/")
 	if !f.intact || !strings.HasPrefix(f.method, method) {
 		return false
 	}
@@ -100,7 +108,8 @@ func listFingerprints(keys []cluster.SSHKey) (list []string) {
 // isIdentified reports whether it is known how the login was authenticated.
 func (l *login) isIdentified() bool { return l.id.certainty == exact && !l.guessed }
 
-// listCertainKeys returns the keys that the login has, or that its own session claims.
+// listCertainKeys returns the fingerprints of the keys that l is known to have used, plus those in the
+// auth files that its own programs refer to.
 func (l *login) listCertainKeys() []string {
 	keys := listFingerprints(l.auth.keys)
 	if l.logged != nil && l.logged.Key != "" {

@@ -8,24 +8,28 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Connections without a session
+// Identifying connections without a session
 //
-// sshd writes the file of a login also if it starts no program that could name the file. The
-// client can start a session later, on the same connection. So the time has to tell which files
-// are possible: a file is written during its login, and no two logins have the same one. Several
-// remain if logins overlap, or if an sshd process was killed and left its file behind.
+// sshd writes an ExposeAuthInfo file even for a login that runs no program, but then no SSH_USER_AUTH
+// points to the file. Such a login must still be identified, since the client can start a session on it
+// later. So files are matched to logins by time: a file is written during its login, and no two logins
+// share a file. Several files remain possible if logins overlap, or if a killed sshd process left its
+// file behind.
 
 const (
-	// startSlack is how much later than its file a login may seem to begin: the kernel counts
-	// both in ticks.
+	// startSlack is the tolerance for comparing a login's start time with the creation time of its auth
+	// file. The kernel measures both in ticks, so the login may appear to be the later one.
 	startSlack = 20 * time.Millisecond
-	// usualLogin is the time within which a login normally has its file. If all possible files
-	// are later, they may be left from other logins, and its own may have been deleted.
+
+	// usualLogin is the time within which sshd normally writes a login's auth file. If all possible
+	// files were created later, they may be left over from other logins, and the real one may have been
+	// deleted.
 	usualLogin = 10 * time.Second
 )
 
-// findPossibleFiles fills in the possible files of the logins whose programs name none of their
-// own. It ignores files that are newer than the list of logins.
+// findPossibleFiles sets auth.possible, the auth files that may belong to a login, for each
+// authenticated login whose own file is unknown. It ignores files created after listed, the time at
+// which the logins were listed.
 func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time) {
 	taken := map[fileID]bool{}
 	var idle []*login
@@ -36,16 +40,19 @@ func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time)
 			idle = append(idle, l)
 		}
 	}
+
 	slices.SortFunc(idle, func(a, b *login) int { return cmp.Compare(b.findEarliestFileTime(), a.findEarliestFileTime()) })
 	folders := authFolders{uid, map[fileID][]*authFile{}}
 	candidates := make([][]*authFile, len(idle))
 	for i, l := range idle {
 		candidates[i] = l.selectCandidates(folders.listFiles(s.translatePath(l.serves[0].PID, "/tmp")), taken, listed)
 	}
+
 	assignFiles(idle, candidates)
 }
 
-// selectCandidates returns the files that sshd may have written at this login, the oldest first.
+// selectCandidates returns those of files that sshd may have written for l, oldest first. It skips the
+// files in taken, which belong to other logins, and those created after listed.
 func (l *login) selectCandidates(files []*authFile, taken map[fileID]bool, listed time.Time) []*authFile {
 	began := convertToWallTime(l.findEarliestFileTime())
 	files = slices.DeleteFunc(slices.Clone(files), func(f *authFile) bool {
@@ -56,7 +63,9 @@ func (l *login) selectCandidates(files []*authFile, taken map[fileID]bool, liste
 	return files
 }
 
-// assignFiles excludes the candidates of each login that other logins need.
+// assignFiles matches auth files to logins, and stores the result in each login's auth field.
+// candidates[i] lists the files that may belong to idle[i]. Files that must belong to other logins are
+// ruled out.
 func assignFiles(idle []*login, candidates [][]*authFile) {
 	files, numbered := numberFiles(candidates)
 	m := matchFiles(numbered)
@@ -87,8 +96,9 @@ func numberFiles(candidates [][]*authFile) (files []*authFile, numbered [][]int)
 	return files, numbered
 }
 
-// findEarliestFileTime returns the earliest time since boot at which sshd can have written the file of an
-// authenticated login. The process that serves the login's channels writes it.
+// findEarliestFileTime returns the earliest time, since boot, at which sshd can have written the
+// login's auth file. This is the start of the process that serves the login's channels, which writes
+// the file. It returns 0 if the login is not authenticated.
 func (l *login) findEarliestFileTime() time.Duration {
 	first := time.Duration(0)
 	for _, p := range l.serves {
@@ -99,7 +109,8 @@ func (l *login) findEarliestFileTime() time.Duration {
 	return first
 }
 
-// isAuthenticated reports whether the login has certainly passed sshd's checks.
+// isAuthenticated reports whether sshd has certainly authenticated the login, which is shown by a
+// process that serves SSH channels.
 func (l *login) isAuthenticated() bool {
 	return slices.ContainsFunc(l.serves, processes.Process.ServesChannels)
 }

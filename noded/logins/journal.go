@@ -16,61 +16,83 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Journal has sshd's records of logins. *systemd.Host implements it.
+// Journal provides the entries that sshd writes to the systemd journal for successful logins.
+// *systemd.Host implements it.
 type Journal interface {
 	FollowLogins(ctx context.Context, since time.Time, found func(systemd.Login)) error
 	FindLogins(ctx context.Context, pids []int) ([]systemd.Login, error)
 }
 
 const (
-	backlogWait  = 500 * time.Millisecond // how long sweeps wait for the journal, after the start and for a lookup
-	entrySlack   = time.Second            // journald dates an entry by when it woke up, which may be before it was sent
-	maxReplay    = 24 * time.Hour         // older logins are not audited after a downtime
-	minRetry     = time.Second            // until journalctl is started again
-	maxRetry     = 10 * time.Minute
-	entriesOfPID = 8   // more than one are forged
-	pruneFrom    = 256 // PIDs in the table
+	// backlogWait is how long a search for revoked logins waits for a journal query: the initial one at
+	// startup, or the lookup of an overdue entry.
+	backlogWait = 500 * time.Millisecond
+
+	// entrySlack is how much older than its sender a journal entry may appear. journald stamps an entry
+	// with the time at which it woke up, which may be before the entry was sent.
+	entrySlack = time.Second
+
+	// maxReplay limits how far back the journal is read after a downtime of noded. Older logins are not
+	// written to the audit log.
+	maxReplay = 24 * time.Hour
+
+	// minRetry and maxRetry bound the backoff before a failed journalctl is started again.
+	minRetry = time.Second
+	maxRetry = 10 * time.Minute
+
+	// entriesOfPID is the maximum number of journal entries kept for one process. sshd logs only one,
+	// so any further entries are forged.
+	entriesOfPID = 8
+
+	// pruneFrom is the lowest threshold, in PIDs, above which loginTable is pruned of exited processes
+	// again.
+	pruneFrom = 256
 )
 
-// loginTable holds the journal's entries of the sshd processes that still run.
+// loginTable caches the journal's login entries for the sshd processes that are still running.
 type loginTable struct {
 	proc processes.Dir
 
 	mu        sync.Mutex
-	entries   map[int][]systemd.Login // by PID
+	entries   map[int][]systemd.Login // keyed by the PID that logged them
 	pruneAt   int
-	readUntil time.Duration   // by CLOCK_MONOTONIC
-	lookedUp  map[string]bool // the logins of the last lookup, by name
+	readUntil time.Duration   // how far the journal has been read, on CLOCK_MONOTONIC
+	lookedUp  map[string]bool // names of the logins that the latest journal lookup covered
 }
 
-// noteProgress notes that the entries up to a time have been added.
+// noteProgress records that the journal's entries up to the time until have been added to the table.
 func (t *loginTable) noteProgress(until time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.readUntil = max(t.readUntil, until)
 }
 
-// hasPassed reports whether the journal has been read beyond the time of a login. If the login has no
-// entry then, it gets none: the entry was dropped or vacuumed, or its sshd logs elsewhere.
+// hasPassed reports whether the journal has been read past the point where the entry for l would be. If
+// l has no entry by then, it will not get one: the entry was dropped or vacuumed, or its sshd logs
+// elsewhere.
 func (t *loginTable) hasPassed(l *login) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lookedUp[l.name()] || l.findEarliestFileTime()+usualLogin <= t.readUntil+systemd.MeasureSuspension()
 }
 
-// addEntry keeps an entry if the process that has its PID can have written it.
+// addEntry stores the journal entry e, unless the process that wrote it has exited, that is, e.PID does
+// not exist or belongs to a process that started after e.
 func (t *loginTable) addEntry(e systemd.Login) {
 	_, began := t.proc.Stat(e.PID)
 	if began == 0 || isBefore(e, began) {
 		return
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	list := slices.DeleteFunc(t.entries[e.PID], func(o systemd.Login) bool { return isBefore(o, began) })
 	if len(list) < entriesOfPID && !slices.Contains(list, e) {
 		list = append(list, e)
 	}
 	t.entries[e.PID] = list
+
 	if len(t.entries) > t.pruneAt {
 		t.pruneEnded()
 	}
@@ -81,8 +103,9 @@ func (t *loginTable) pruneEnded() {
 	t.pruneAt = max(pruneFrom, 2*len(t.entries))
 }
 
-// findEntry returns the first entry that a process of the login wrote about its connection, or
-// nil. Root can send later ones in the name of that process, but only after it was let in.
+// findEntry returns the earliest journal entry that a process of l wrote about its connection, or nil.
+// The earliest is used because a client who is root can forge entries in the name of that process, but
+// only after logging in.
 func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -97,15 +120,17 @@ func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
 	return first
 }
 
-// isBefore reports whether an entry is older than a process. The start of a process is counted
-// with the time in which the machine was suspended, and the entry's time without.
+// isBefore reports whether the journal entry e predates a process that started at began. It adds the
+// time spent in suspend, which process start times include and journal timestamps do not.
 func isBefore(e systemd.Login, began time.Duration) bool {
 	return e.Monotonic+systemd.MeasureSuspension()+entrySlack < began
 }
 
-// followJournal reads sshd's records of logins until ctx ends.
+// followJournal processes sshd's login entries from the journal until ctx is done. It restarts
+// journalctl with a backoff if that fails.
 func (s *Sessions) followJournal(ctx context.Context) error {
 	s.record.beginAudit(systemd.ReadMonotonic())
+
 	backoff := task.Backoff{First: minRetry, Max: maxRetry}
 	for pause := minRetry; ; pause = backoff.Next(pause) {
 		began := time.Now()
@@ -114,6 +139,7 @@ func (s *Sessions) followJournal(ctx context.Context) error {
 		if time.Since(began) > maxRetry {
 			pause = minRetry
 		}
+
 		if ctx.Err() == nil {
 			s.cfg.Log.Warn("cannot follow the journal; SSH logins are not audited meanwhile", zap.Error(err))
 		}
@@ -123,16 +149,19 @@ func (s *Sessions) followJournal(ctx context.Context) error {
 	}
 }
 
-// findReplayStart returns a time shortly before the last login that was audited.
+// findReplayStart returns the time from which to read the journal: shortly before the last login that
+// was audited, but no further back than about maxReplay.
 func (s *Sessions) findReplayStart() time.Time {
 	return time.Now().Add(-min(systemd.ReadMonotonic()-s.record.lastAudited(), maxReplay) - time.Second)
 }
 
-// loadBacklog looks up the connections that are open already. They may be months old.
+// loadBacklog loads the journal entries of the SSH connections that are already open. It looks them up
+// by PID, since they may be months old.
 func (s *Sessions) loadBacklog(ctx context.Context) {
 	defer wake.Poke(s.loggedIn)
 	defer s.Wake()
 	defer s.backlogRead()
+
 	asked := systemd.ReadMonotonic()
 	list, err := s.listProcesses(proctable.ForSweep)
 	var pids []int
@@ -144,11 +173,13 @@ func (s *Sessions) loadBacklog(ctx context.Context) {
 	if err == nil {
 		err = s.loadEntries(ctx, pids)
 	}
+
 	if err != nil && ctx.Err() == nil {
 		s.cfg.Log.Warn("cannot look up open SSH connections in the journal", zap.Error(err))
 	}
 	if err == nil {
-		s.logged.noteProgress(asked - loginWindow) // journald itself may be late
+		// Leave a margin, because journald may not have stored the most recent entries yet.
+		s.logged.noteProgress(asked - loginWindow)
 	}
 }
 
@@ -160,11 +191,12 @@ func (s *Sessions) loadEntries(ctx context.Context, pids []int) error {
 	return err
 }
 
-// awaitBacklog gives loadBacklog a moment, so that a removal that this node has missed does not
-// end connections that the journal can identify.
+// awaitBacklog waits up to backlogWait for the first loadBacklog to finish. Otherwise a revocation that
+// is applied right after startup could end unrelated connections that the journal would have
+// identified.
 func (s *Sessions) awaitBacklog(ctx context.Context) {
 	if s.cfg.Journal != nil {
-		_ = wake.Pause(ctx, backlogWait, s.backlog) // the sweep goes on in any case
+		_ = wake.Pause(ctx, backlogWait, s.backlog) // continue even if the wait was interrupted
 		s.backlogRead()
 	}
 }

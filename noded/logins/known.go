@@ -13,25 +13,34 @@ import (
 	"rolekey/noded/processes"
 )
 
-// The journal is vacuumed and /tmp is cleaned, while a session may last for months. So noded records
-// how a login was authenticated, and in which session it runs, as soon as it knows.
+// A session may last for months, longer than its journal entry and its auth file in /tmp are kept. So
+// noded records how a login authenticated, and in which logind session it runs, as soon as it finds
+// out.
 
-// knownLogin is a login in the record. It stays while its connection or its session exists.
+// knownLogin is the stored information on how one login authenticated. It is kept as long as the
+// login's connection or its logind session exists.
 type knownLogin struct {
-	Keys   []string `json:"keys,omitempty"` // SHA256 fingerprints
-	Method string   `json:"method"`         // the last one
-	// Partial says that it may have had other keys, too.
+	Keys   []string `json:"keys,omitempty"` // SHA256 fingerprints of the keys used
+	Method string   `json:"method"`         // last authentication method
+
+	// Partial is true if the login may have used other keys besides Keys.
 	Partial bool `json:"partial,omitempty"`
-	// Logged says that the journal has confirmed the last key. Certified is that key, if it came in a certificate.
+
+	// Logged is true if the journal has confirmed the last key that the login used. Certified is the
+	// fingerprint of that key if it was presented in a certificate.
 	Logged    bool   `json:"logged,omitempty"`
 	Certified string `json:"certified,omitempty"`
 
-	// Session is the login's own only if it began between these times, by CLOCK_MONOTONIC. IDs are used
-	// again, and the logins of an sshd that somebody has started by hand stay in that person's session.
+	// Session is the ID of the logind session that the login runs in. The login is considered to have
+	// opened it only if the session began between Earliest and Latest (on CLOCK_MONOTONIC). The ID
+	// alone is not enough: IDs are reused, and the logins of a manually started sshd stay in the
+	// session of the person who started it.
 	Session  string        `json:"session,omitempty"`
 	Earliest time.Duration `json:"earliest_ns,omitempty"`
 	Latest   time.Duration `json:"latest_ns,omitempty"`
-	// From is what the login's processes have in SSH_CONNECTION. None of them began before Earliest.
+
+	// From is the client address, which the login's processes have in SSH_CONNECTION. A process that
+	// began before Earliest does not belong to this login, even if the address matches.
 	From netip.AddrPort `json:"from,omitzero"`
 }
 
@@ -45,11 +54,12 @@ func (k knownLogin) hasOpened(one systemd.Session) bool {
 // mayHaveProcesses reports whether processes can be traced to the login after its connection has ended.
 func (k knownLogin) mayHaveProcesses() bool { return k.Session != "" || k.From.IsValid() }
 
-// recordPauses are the times before the surveys that follow a login. PAM opens the session and sshd
-// writes its file a moment after the journal has the login. They also limit the rate of surveys.
+// recordPauses are the delays before successive attempts to record a new login. They are needed because
+// PAM opens the session, and sshd writes the auth file, shortly after the journal entry appears. They
+// also limit how often processes are scanned.
 var recordPauses = []time.Duration{200 * time.Millisecond, time.Second, 5 * time.Second}
 
-// recordLogins records the logins that the journal announces, until ctx ends.
+// recordLogins records the open logins whenever the journal reports a new one, until ctx is done.
 func (s *Sessions) recordLogins(ctx context.Context) error {
 	for {
 		select {
@@ -57,33 +67,41 @@ func (s *Sessions) recordLogins(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+
 		for _, pause := range recordPauses {
 			if wake.Pause(ctx, pause, nil) != nil || s.recordOpenLogins(ctx) {
 				break
 			}
 		}
-		_ = wake.Pause(ctx, time.Second, nil) // the loop ends with ctx
+
+		_ = wake.Pause(ctx, time.Second, nil) // the select above handles cancellation
 	}
 }
 
-// recordOpenLogins reports whether there is nothing to wait for. Reports name its errors.
+// recordOpenLogins identifies and records the open logins. It returns false if a recent login is not
+// fully identified yet, so that the caller should try again. On an error it returns true, and leaves
+// the reporting to Report.
 func (s *Sessions) recordOpenLogins(ctx context.Context) bool {
 	ctx = proctable.WithLook(ctx, proctable.ForLogin)
-	// The journal has only the last method. A record that takes it for the only one would hide a key.
+	// Reread sshd's configuration first, to learn whether it requires several methods. The journal
+	// shows only the last method, and recording that as the only one could hide a key.
 	if s.cfg.RefreshSSHD != nil {
 		s.cfg.RefreshSSHD(ctx)
 	}
+
 	v, err := s.endAndSurvey(ctx)
 	if err != nil {
 		return true
 	}
+
 	s.listLeftovers(ctx, v, false)
 	return !slices.ContainsFunc(v.logins, func(l *login) bool {
 		return l.logged != nil && (!l.isAuthenticated() || l.id.certainty != exact) && systemd.ReadMonotonic()-l.logged.Monotonic < usualLogin
 	})
 }
 
-// recordLogin records a login whose identity is exact.
+// recordLogin stores the keys, method and logind session of l in s.record. The identity of l must be
+// known exactly.
 func (s *Sessions) recordLogin(l *login) {
 	k, _ := s.record.findLogin(l.name())
 	k.Keys, k.Method = l.id.keys, l.id.method
@@ -93,12 +111,14 @@ func (s *Sessions) recordLogin(l *login) {
 			k.Certified = l.logged.Key
 		}
 	}
+
 	if k.Session == "" && s.cfg.Logind != nil && l.isAuthenticated() {
 		k.Session = systemd.FindSessionID(s.proc, l.findOldestProcess().PID)
 		k.Latest = systemd.ReadMonotonic()
 		k.Earliest = k.Latest - (processes.SinceBoot() - l.findStartTime()) - startSlack
 		k.From = l.conn.Remote
 	}
+
 	l.known = k
 	s.record.setLogin(l.name(), k)
 }
@@ -121,11 +141,13 @@ func (r *record) setLogin(name string, k knownLogin) {
 	}
 }
 
-// findOpener returns the login that has opened a session. One that is known exactly goes first. Logins from
-// the same address and port share an unscoped session, which gets the keys of all.
+// findOpener returns the recorded login that opened the given session, preferring a login whose keys
+// are all known. An unscoped session is matched by client address and port, so several logins can match
+// it; the result then has the keys of all of them.
 func (r *record) findOpener(one systemd.Session) (opener knownLogin, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, k := range r.data.Logins {
 		switch {
 		case !k.hasOpened(one):
@@ -139,7 +161,8 @@ func (r *record) findOpener(one systemd.Session) (opener knownLogin, ok bool) {
 	return opener, ok
 }
 
-// dropLogins forgets logins. The file keeps them until it is written for another reason.
+// dropLogins deletes the recorded logins for which isOver returns true. It does not trigger a save, so
+// they stay in the file until it is written for another reason.
 func (r *record) dropLogins(isOver func(name string, k knownLogin) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -19,7 +19,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Logind has the sessions in which SSH logins run. *systemd.Host implements it.
+// Logind lists and stops the systemd-logind sessions in which SSH logins run. *systemd.Host implements
+// it.
 type Logind interface {
 	ListSessions(uid int) ([]systemd.Session, error)
 	FindSessionLogin(ctx context.Context, s systemd.Session) (l systemd.Login, ok bool, err error)
@@ -29,13 +30,13 @@ type Logind interface {
 
 const (
 	maxLeftovers = 256
-	maxProcesses = 64 // that are listed for one session
+	maxProcesses = 64 // maximum number of processes listed for one session
 
-	clockTick = 10 * time.Millisecond // of proc(5)
+	clockTick = 10 * time.Millisecond // unit of the process start times in proc(5)
 
-	listPause  = 50 * time.Millisecond // between two lists of all processes
-	hangupWait = 2 * time.Second       // for the programs of a connection that was just ended
-	stopWait   = 2 * time.Second       // between SIGTERM and SIGKILL
+	listPause  = 50 * time.Millisecond // polling interval while waiting for sessions to exit
+	hangupWait = 2 * time.Second       // time for a killed connection's programs to exit after SIGHUP
+	stopWait   = 2 * time.Second       // delay between SIGTERM and SIGKILL
 	killWait   = 5 * time.Second
 )
 
@@ -45,7 +46,8 @@ type sessionID struct {
 	began time.Duration
 }
 
-// hangups are the logins that were ended last. Their programs get some time to exit.
+// hangups identifies the logins that noded has just ended. Their programs get some time to exit before
+// they are reported as left running.
 type hangups struct {
 	until    time.Time
 	sessions []string
@@ -65,15 +67,17 @@ func (h *hangups) includes(one systemd.Session) bool {
 	return slices.Contains(h.sessions, one.ID) || (one.Unscoped && slices.Contains(h.from, one.From))
 }
 
-// leftovers are what sessions have left running, and why the list may be incomplete.
+// leftovers lists the processes that SSH sessions have left running, with the reasons why the list may
+// be incomplete.
 type leftovers struct {
 	list      []rpc.Leftover
 	problems  []string
 	unchecked []unchecked.Check
 }
 
-// listLeftovers returns the sessions that have processes but no connection: once for each of their keys,
-// and with an empty key if they may have an unknown one. With open it also returns the others.
+// listLeftovers returns the SSH sessions that still have processes although their connection has
+// closed. A session is listed once for each of its keys, and once with an empty key if it may have used
+// an unknown one. If open is true, sessions that are still connected are included.
 func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out leftovers) {
 	if s.cfg.NoSystemd {
 		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: "systemd does not run", Lasting: unchecked.NoSystemd}}
@@ -109,13 +113,15 @@ func (v survey) isOpen(one systemd.Session) bool {
 	}))
 }
 
-// mayServeOpenLogin reports whether a process serves one of the survey's logins, or a later one.
-// sshd's processes outlive their connection for a moment.
+// mayServeOpenLogin reports whether p is an sshd process that serves one of v.logins, or a connection
+// newer than the snapshot v. Being an sshd process is not enough, because those briefly outlive their
+// connection.
 func (v survey) mayServeOpenLogin(p processes.Process) bool {
 	return p.ServesConnection() && (p.Began >= v.taken || slices.ContainsFunc(v.logins, func(l *login) bool { return l.isServedBy(p.PID) }))
 }
 
-// awaitNoSessions waits until no session is selected, or the time is over. It returns all sessions.
+// awaitNoSessions polls the sessions of uid until none matches selected, or until wait has elapsed. It
+// returns the last list, including the sessions that do not match.
 func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Duration, selected func(systemd.Session) bool) ([]systemd.Session, error) {
 	limit, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -145,7 +151,9 @@ func (s *Sessions) forgetEndedSessions(v survey, sessions []systemd.Session) {
 	})
 }
 
-// identifySessions describes sessions by the record, or else by the journal.
+// identifySessions converts sessions into report items, each with a key that opened the session, or
+// with no key if that is unknown. It takes the keys from the stored record of logins, or else from the
+// journal.
 func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []systemd.Session) (list []rpc.Leftover, err error) {
 	s.identifying.Lock()
 	defer s.identifying.Unlock()
@@ -160,15 +168,22 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 		}
 
 		opener, known := s.record.findOpener(one)
-		if !known && !s.unlogged[id] && err == nil { // each answer costs two runs of journalctl
+		// Do not repeat a lookup that found nothing, because each one runs journalctl twice.
+		if !known && !s.unlogged[id] && err == nil {
 			opener, known, err = s.lookUpOpener(ctx, v.sshd, one)
 		}
-		unlogged[id] = !known && (err == nil || s.unlogged[id]) && systemd.ReadMonotonic()-one.Began > loginWindow // until then the entry may come
-		if !known && one.OfOtherUsers && one.From.IsValid() {                                                      // nothing points to a login of the account
+
+		// Cache a miss only for a session older than loginWindow. Until then its journal entry may
+		// still arrive.
+		unlogged[id] = !known && (err == nil || s.unlogged[id]) && systemd.ReadMonotonic()-one.Began > loginWindow
+		if !known && one.OfOtherUsers && one.From.IsValid() {
+			// The processes belong to other users, and nothing links them to a login to the managed
+			// account.
 			continue
 		}
 
-		// A later session is that of a login which the survey has not seen, and which may be open.
+		// Report an unknown key only for a session that began before the snapshot v. A later session
+		// belongs to a login that v does not contain, and that may still be connected.
 		if (!known || opener.Partial) && one.Began <= v.started {
 			list = append(list, left)
 		}
@@ -181,12 +196,14 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 	return list, err
 }
 
-// lookUpOpener asks the journal for the login of a session, and records it.
+// lookUpOpener searches the journal for the login that opened the given session, and adds it to
+// s.record. ok is false if none is found.
 func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session) (k knownLogin, ok bool, err error) {
 	e, ok, err := s.cfg.Logind.FindSessionLogin(ctx, one)
 	if !ok || err != nil {
 		return k, false, err
 	}
+
 	k = knownLogin{Method: e.Method, Session: one.ID, From: e.From, Earliest: one.Began - startSlack, Latest: one.Began + systemd.ScopeDelay}
 	k.Partial = d.SeveralMethods || (e.Method == "publickey" && e.Key == "")
 	if e.Key != "" {
@@ -195,6 +212,7 @@ func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session
 	if one.OfOtherUsers && !d.isNamed(e.Account) {
 		k.Keys, k.Partial = nil, false
 	}
+
 	s.record.setLogin(fmt.Sprintf("session %s of %d", one.ID, one.Began.Milliseconds()), k)
 	return k, true, nil
 }
@@ -213,41 +231,49 @@ func describeLeftover(one systemd.Session) rpc.Leftover {
 	return left
 }
 
-// KillLeftovers ends all processes that the sessions of these keys left running, except
-// Ganeti's and unscoped ones. The caller checks that the keys are revoked. A dry run also lists the
-// processes of open connections, since it may come before the revocation that ends them.
+// KillLeftovers terminates the processes that sessions opened with req.Keys have left running. It skips
+// Ganeti's processes and those outside a session's systemd scope. The caller must check that the keys
+// are revoked. A dry run also lists the processes of open connections, since it may precede the
+// revocation that closes them.
 func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversRequest) rpc.KillLeftoversReply {
 	ctx = proctable.WithLook(ctx, proctable.BeginFull())
 	out := rpc.KillLeftoversReply{Ended: []rpc.Leftover{}}
+
 	v, err := s.surveyOpen(ctx)
 	if err != nil {
 		out.Problems = []string{"cannot list SSH connections: " + safetext.Line(err.Error())}
 		return out
 	}
+
 	left := s.listLeftovers(ctx, v, req.DryRun)
 	list, problems := left.list, left.problems
 	list = slices.DeleteFunc(list, func(l rpc.Leftover) bool { return l.Unscoped || l.Key == "" || !slices.Contains(req.Keys, l.Key) })
 	list = slices.CompactFunc(list, func(a, b rpc.Leftover) bool { return a.Session == b.Session })
+
 	if !req.DryRun && len(list) > 0 {
 		if list, err = s.stopLeftovers(ctx, v.sshd.UID, list); err != nil {
 			problems = append(problems, safetext.Line(err.Error()))
 		}
 	}
+
 	out.Ended = append(out.Ended, list...)
 	out.Problems = problems
 	return out
 }
 
-// stopLeftovers ends the processes of sessions, and returns those that have none left.
+// stopLeftovers terminates the processes of the sessions in list, first with SIGTERM and then with
+// SIGKILL. It returns the sessions that have no processes left.
 func (s *Sessions) stopLeftovers(ctx context.Context, uid int, list []rpc.Leftover) (ended []rpc.Leftover, err error) {
 	var ids []string
 	for _, l := range list {
 		ids = append(ids, l.Session)
 	}
+
 	ids, stopErr := s.signalSessions(ctx, uid, ids, s.cfg.Logind.StopSessions, stopWait)
 	if len(ids) > 0 {
 		ids, err = s.signalSessions(ctx, uid, ids, s.cfg.Logind.KillSessions, killWait)
 	}
+
 	for _, l := range list {
 		gone := !slices.Contains(ids, l.Session)
 		s.auditKill(ctx, l, gone)
@@ -255,21 +281,25 @@ func (s *Sessions) stopLeftovers(ctx context.Context, uid int, list []rpc.Leftov
 			ended = append(ended, l)
 		}
 	}
+
 	if len(ids) == 0 {
 		return ended, nil
 	}
 	return ended, errors.Join(fmt.Errorf("processes still run in the sessions %s", strings.Join(ids, ", ")), stopErr, err)
 }
 
-// signalSessions sends a signal, and returns the sessions that still have processes after the wait.
+// signalSessions calls send to signal the sessions ids, and waits up to wait for them to exit. It
+// returns the IDs of those that still have processes.
 func (s *Sessions) signalSessions(
 	ctx context.Context, uid int, ids []string, send func(context.Context, []string) error, wait time.Duration,
 ) (left []string, err error) {
-	sendErr := send(ctx, ids) // it also fails if one of the sessions has ended by itself
+	// Continue after an error, because send also fails if one of the sessions has already exited.
+	sendErr := send(ctx, ids)
 	sessions, err := s.awaitNoSessions(ctx, uid, wait, func(one systemd.Session) bool { return slices.Contains(ids, one.ID) })
 	if err != nil && !errors.Is(err, systemd.ErrHidden) {
 		return ids, err
 	}
+
 	for _, one := range sessions {
 		if slices.Contains(ids, one.ID) {
 			left = append(left, one.ID)
@@ -283,6 +313,7 @@ func (s *Sessions) auditKill(ctx context.Context, l rpc.Leftover, gone bool) {
 	for _, p := range l.Processes {
 		names = append(names, fmt.Sprintf("%s[%d]", p.Name, p.PID))
 	}
+
 	e := audit.Event{
 		Act:    audit.ProcessesEnded,
 		Caller: audit.CallerOf(ctx),

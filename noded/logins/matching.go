@@ -2,21 +2,22 @@ package logins
 
 import "slices"
 
-// matching assigns ExposeAuthInfo files to logins that have no process which names their file.
-// Logins and files are numbered.
+// matching assigns ExposeAuthInfo files to logins that have no process which refers to their file.
+// Logins and files are represented by indexes.
 //
-// Their times give each login a set of possible files, and no two logins share a file. For example,
-// if login A can only have file 1, and login B file 1 or 2, then B has file 2. In general this is a
-// maximum matching in a bipartite graph. There may be several, and nothing shows which is the true
-// one. So a file is ruled out for a login only if no maximum matching pairs them.
+// Timestamps give each login a set of possible files, and no two logins share a file. For example, if
+// login A can only have file 1, and login B file 1 or 2, then B has file 2. In general this is a
+// maximum matching in a bipartite graph. There may be several, and nothing shows which is the true one.
+// So a file is ruled out for a login only if no maximum matching pairs them.
 type matching struct {
-	candidates [][]int       // by login: the files that sshd may have written for it
-	wanted     map[int][]int // by file: the logins whose candidate it is
-	file       map[int]int   // by login
-	login      map[int]int   // by file
+	candidates [][]int       // for each login, the files that sshd may have written for it
+	wanted     map[int][]int // for each file, the logins that it may belong to
+	file       map[int]int   // the file assigned to each login
+	login      map[int]int   // the login assigned to each file
 }
 
-// matchFiles returns a maximum matching.
+// matchFiles computes a maximum bipartite matching between logins and files. candidates[l] lists the
+// files that may belong to login l.
 func matchFiles(candidates [][]int) *matching {
 	m := &matching{candidates: candidates, wanted: map[int][]int{}, file: map[int]int{}, login: map[int]int{}}
 	for l, files := range candidates {
@@ -39,6 +40,7 @@ func (m *matching) assignFile(l int, tried map[int]bool) bool {
 			return !seen && m.assignFile(m.login[f], tried)
 		})
 	}
+
 	if at >= 0 {
 		f := m.candidates[l][at]
 		m.file[l], m.login[f] = f, l
@@ -51,8 +53,9 @@ func (m *matching) isFree(f int) bool {
 	return !taken
 }
 
-// findPossible returns the files that a login has in some maximum matching. certain is false if it
-// has none in one of them: its file may be gone.
+// findPossible returns the files that are paired with login l in at least one maximum matching. If some
+// maximum matching leaves l without a file, its real file may have been deleted; findPossible then
+// returns all candidates of l, and certain is false.
 func (m *matching) findPossible(l int) (files []int, certain bool) {
 	available, certain := m.findAvailable(l)
 	if !certain {
@@ -61,8 +64,9 @@ func (m *matching) findPossible(l int) (files []int, certain bool) {
 	return slices.DeleteFunc(slices.Clone(m.candidates[l]), func(f int) bool { return !available[f] }), true
 }
 
-// findAvailable returns the files that the other logins can do without if l gives up its own. It
-// returns false if l has none, or if a login without a file could then get one.
+// findAvailable returns the files that can be made free by releasing the file of login l and moving
+// other logins to other files. It returns false if l has no file, or if releasing it would let an
+// unmatched login get one.
 func (m *matching) findAvailable(l int) (map[int]bool, bool) {
 	own, ok := m.file[l]
 	if !ok {

@@ -14,18 +14,19 @@ import (
 	"rolekey/rpc"
 )
 
-// ListOtherAccounts returns the keys of the authenticated connections to other accounts. An item
-// without a key stands for a connection that may have any key. If it has no account either, there
-// may be such connections to every account.
+// ListOtherAccounts returns the keys used by authenticated SSH connections to accounts other than the
+// managed one. An item with an empty Key represents a connection whose key is unknown. If Account is
+// empty too, the check failed, and any account may have such connections.
 func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey) {
 	d, errSSHD := s.cfg.SSHD(ctx)
 	listed := time.Now()
 	all, errList := s.listProcesses(proctable.ForLogin)
 	if errSSHD != nil || errList != nil {
-		return []rpc.AccountKey{{}} // Report names the error
+		return []rpc.AccountKey{{}} // the error itself is reported by Report
 	}
 
-	// A second factor that the site adds later says nothing about the connections that are open already.
+	// Record that sshd has required only one method up to this time. If a second factor is configured
+	// later, it does not apply to the connections that are already open.
 	if !d.SeveralMethods {
 		s.oneMethodUntil.Store(int64(processes.SinceBoot()))
 	}
@@ -40,8 +41,9 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 			s.awaitEntry(limit, l)
 		}
 
-		// These files exist only if the site has set ExposeAuthInfo for the account. They are read even if
-		// the journal has the login, because the account may need a second factor that root does not.
+		// Auth files exist only if the administrator has set ExposeAuthInfo for this account. Read them
+		// even if the journal has the login: unlike root, the account may need a second factor, and the
+		// journal shows only the last method.
 		s.readAuthInfo(logins, all, uid)
 		s.findPossibleFiles(logins, uid, listed)
 
@@ -55,8 +57,8 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 	return list
 }
 
-// findLoginsOfOthers returns the authenticated logins to other accounts, by user ID. It lists no
-// sockets, which is expensive on a busy machine.
+// findLoginsOfOthers returns the authenticated logins to accounts other than the managed one, keyed by
+// user ID. It avoids listing sockets, because that is expensive on a busy machine.
 func (s *Sessions) findLoginsOfOthers(d SSHD, all []processes.Process) map[int][]*login {
 	found := map[int][]*login{}
 	for _, p := range all {
@@ -69,7 +71,8 @@ func (s *Sessions) findLoginsOfOthers(d SSHD, all []processes.Process) map[int][
 			l.serves = []processes.Process{monitor, p}
 		}
 
-		// Any user can imitate sshd's title, so without root's process it counts only for the user's own account.
+		// Any user can imitate sshd's process title. So unless the process is root's, accept it only if
+		// its title shows the account of the user who runs it.
 		first := l.serves[0]
 		uid, runs := s.proc.User(p.PID)
 		if runs && s.proc.SharesRoot(first) && (s.proc.IsTrusted(first.PID) || hasUserID(first.TitledAccount(), uid)) {
@@ -84,7 +87,8 @@ func hasUserID(account string, uid int) bool {
 	return err == nil && u.Uid == strconv.Itoa(uid)
 }
 
-// awaitEntry finds the login's entry in the journal. If the login is new, it waits until ctx ends.
+// awaitEntry sets l.logged to the login's journal entry, or to nil. While the login is so new that its
+// entry may still arrive, awaitEntry polls for it, at most until ctx is done.
 func (s *Sessions) awaitEntry(ctx context.Context, l *login) {
 	s.awaitBacklog(ctx)
 	for {
@@ -97,14 +101,15 @@ func (s *Sessions) awaitEntry(ctx context.Context, l *login) {
 	}
 }
 
-// mayHaveUnloggedKey reports whether a file that may be the login's has a key that its entry in the
-// journal lacks.
+// mayHaveUnloggedKey reports whether l has a journal entry, and an auth file that may belong to l
+// contains a key that the entry does not show.
 func (l *login) mayHaveUnloggedKey() bool {
 	isUnlogged := func(key string) bool { return key != l.logged.Key }
 	return l.logged != nil && slices.ContainsFunc(l.auth.deriveIdentity().keys, isUnlogged)
 }
 
-// isFullyLogged reports whether the journal names the only key of a login, or shows that it has none.
+// isFullyLogged reports whether the journal entry alone identifies l: the login needed only one method,
+// and the entry shows either the key or a method without a key.
 func (l *login) isFullyLogged() bool {
 	return l.logged != nil && !l.several && (l.logged.Key != "" || l.logged.Method != "publickey")
 }
@@ -131,7 +136,8 @@ func (s *Sessions) listAccountKeys(l *login) (list []rpc.AccountKey) {
 	return list
 }
 
-// isOpenHere reports whether a login to another account still lasts, and may have come to this node.
+// isOpenHere reports whether l, a login to another account, is still connected. If several nodes share
+// the machine, it returns false for a connection that is known to go to another node.
 func (s *Sessions) isOpenHere(l *login) bool {
 	server := l.serves[len(l.serves)-1]
 	if len(s.cfg.Local) == 0 {

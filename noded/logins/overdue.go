@@ -13,22 +13,25 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Overdue entries
+// Overdue journal entries
 //
-// A login's entry may be late, or may never come: sshd logs to a file, a Match block or its unit lowers
-// the level, or journald has dropped the entry. No setting tells all of that. So noded has journald
-// store what it has received, and then looks the login up. If there is no entry, the files decide.
+// A login's journal entry may be late, or may never arrive: sshd may log to a file, a Match block or
+// sshd's unit may lower the log level, or journald may drop the entry. The configuration does not
+// reveal all of these cases. So noded asks journald to store what it has received, and then looks the
+// login up. If there is still no entry, the login is identified by the ExposeAuthInfo files.
 
-// entryDelay is the age of a login from which its entry is overdue. journald wakes its readers only
-// every 250 ms.
+// entryDelay is how long after a login its journal entry is considered overdue. It allows for journald
+// notifying its readers only every 250 ms.
 const entryDelay = 500 * time.Millisecond
 
-// journalSyncer is a Journal that can wait until it has all that was logged before the call.
+// journalSyncer is implemented by a Journal that can wait until everything logged before the call has
+// been processed.
 type journalSyncer interface {
 	SyncJournal(ctx context.Context) error
 }
 
-// lookup asks for the entries of authenticated logins.
+// lookup is a request to serveLookups to search the journal for the entries of some authenticated
+// logins.
 type lookup struct {
 	names map[string]bool
 	pids  []int
@@ -39,8 +42,9 @@ func (l *login) isOverdue() bool {
 	return l.guessed && l.isAuthenticated() && processes.SinceBoot()-l.findEarliestFileTime() > entryDelay
 }
 
-// requestLookup has the logins without an entry looked up if one is overdue, and reports whether it has
-// waited for that. It does not wait for an earlier lookup, so a journal that hangs delays only one survey.
+// requestLookup starts a journal lookup for the logins that lack an entry, if the entry of at least one
+// is overdue, and waits briefly for the result. It reports whether it started a lookup. While an
+// earlier lookup is running, it returns false at once, so a hanging journal delays only one call.
 func (s *Sessions) requestLookup(ctx context.Context, logins []*login) bool {
 	if !slices.ContainsFunc(logins, (*login).isOverdue) {
 		return false
@@ -56,14 +60,15 @@ func (s *Sessions) requestLookup(ctx context.Context, logins []*login) bool {
 
 	select {
 	case s.lookups <- q:
-		_ = wake.Pause(ctx, slack.Add(backlogWait), q.done) // the survey goes on in any case
+		_ = wake.Pause(ctx, slack.Add(backlogWait), q.done) // continue even if the lookup has not finished
 		return true
 	default:
 		return false
 	}
 }
 
-// serveLookups repeats each lookup until it succeeds, and returns when ctx ends.
+// serveLookups handles the journal lookups sent on s.lookups, and retries each until it succeeds. It
+// returns when ctx is done.
 func (s *Sessions) serveLookups(ctx context.Context, journal journalSyncer) error {
 	for {
 		select {
@@ -80,7 +85,8 @@ func (s *Sessions) serveLookups(ctx context.Context, journal journalSyncer) erro
 	}
 }
 
-// lookUpEntries reports whether the journal has answered.
+// lookUpEntries syncs the journal, and loads the entries of the logins in q into s.logged. It reports
+// whether the query succeeded, even if it found nothing.
 func (s *Sessions) lookUpEntries(ctx context.Context, journal journalSyncer, q lookup) bool {
 	err := journal.SyncJournal(ctx)
 	if err == nil {

@@ -12,14 +12,16 @@ import (
 	"rolekey/noded/processes"
 )
 
-// add makes the next sweeps end these logins, too. It reports whether any of them
-// is new.
+// add merges r into the pending revocation, so that the next sweeps also end the logins that r revokes.
+// It reports whether r added a key or address that was not pending yet.
 func (s *Sessions) add(r revocation) bool {
 	if r.isEmpty() {
 		return false
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	before := s.pending.size()
 	s.pending.From = union(s.pending.From, r.From)
 	s.pending.Keys = union(s.pending.Keys, r.Keys)
@@ -27,12 +29,14 @@ func (s *Sessions) add(r revocation) bool {
 		s.pending.limit(key, from)
 	}
 	s.pending.people = s.pending.people || r.people
+
 	s.clean = 0
 	s.pending.refused = 0
 	return s.pending.size() > before
 }
 
-// RefusedFor notes for how long sshd has refused all that is revoked.
+// RefusedFor records that sshd has been refusing all revoked keys for the duration d. Only the first
+// call after a revocation has an effect.
 func (s *Sessions) RefusedFor(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,27 +54,30 @@ func union[T comparable](have, more []T) []T {
 	return have
 }
 
-// copyPending returns a copy of what the sweeps look for.
+// copyPending returns a copy of the pending revocation: the keys and addresses whose logins must be
+// ended.
 func (s *Sessions) copyPending() revocation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.pending.clone()
 }
 
-// isDone reports whether nothing is left to look for.
+// isDone reports whether no revocation is pending, so that there are no revoked logins to search for.
 func (s *Sessions) isDone() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.pending.isEmpty()
 }
 
-// ListPending reports the search for revoked logins until it has ended.
+// ListPending returns an item of pending work while the search for revoked logins is still running, and
+// nothing otherwise.
 func (s *Sessions) ListPending() []pending.Work {
 	return pending.ReportIf(!s.isDone(), pending.Sessions)
 }
 
-// computeNextPause returns how long to wait for the next sweep. After one that found
-// nothing, a sweep proves something only if some time has passed.
+// computeNextPause returns how long to wait before the next sweep for revoked logins. A delay is needed
+// only after a sweep that found nothing, because a second such sweep is meaningful only if some time
+// has passed.
 func (s *Sessions) computeNextPause() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,8 +87,9 @@ func (s *Sessions) computeNextPause() time.Duration {
 	return s.choosePause() - time.Since(s.last)
 }
 
-// choosePause returns the time between sweeps that find nothing. It is short while sshd may have a
-// connection that passed with a person's key, and that may become a session. The caller holds mu.
+// choosePause returns the interval between sweeps that find no revoked login. The interval is shorter
+// while sshd may have a connection that authenticated with a person's revoked key and may yet become a
+// session. The caller must hold s.mu.
 func (s *Sessions) choosePause() time.Duration {
 	if r := s.pending; r.people && (r.refused == 0 || s.oldest <= r.refused) {
 		return personPause
@@ -89,18 +97,21 @@ func (s *Sessions) choosePause() time.Duration {
 	return sweepPause
 }
 
-// noteOldest notes that sshd has no connection that began before a time, and may have a revoked key.
+// noteOldest records that no SSH connection that may have used a revoked key started before began, a
+// time since boot.
 func (s *Sessions) noteOldest(began time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.oldest = began
 }
 
-// recordSweep notes how many logins a sweep found. The search ends after two sweeps in a
-// row, some time apart, that found none, once sshd refuses what is revoked.
+// recordSweep records that a sweep has found the given number of revoked logins. It clears the pending
+// revocation once sshd refuses the revoked keys and two consecutive sweeps, at least sweepPause apart,
+// have found none.
 func (s *Sessions) recordSweep(found int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch {
 	case found > 0:
 		s.clean = 0
@@ -108,6 +119,7 @@ func (s *Sessions) recordSweep(found int) {
 	case s.clean > 0 && time.Since(s.last) < sweepPause:
 		return
 	}
+
 	s.clean++
 	s.last = time.Now()
 	if s.clean >= 2 && s.pending.refused != 0 {
@@ -115,11 +127,12 @@ func (s *Sessions) recordSweep(found int) {
 	}
 }
 
-// load reads what an earlier run left to end.
+// load restores the pending revocation that an earlier run of noded saved in cfg.File.
 func (s *Sessions) load() {
 	var left revocation
 	_, err := atomicfile.ReadJSON(s.cfg.File, &left)
-	if err != nil { // older releases wrote a list of addresses
+	if err != nil {
+		// Try the format of older releases, which is a plain list of addresses.
 		left = revocation{}
 		_, old := atomicfile.ReadJSON(s.cfg.File, &left.From)
 		if old == nil {
@@ -128,22 +141,24 @@ func (s *Sessions) load() {
 	}
 	if err != nil {
 		s.cfg.Log.Error("revoked SSH sessions may still run: the file that lists them cannot be read", zap.Error(err))
-		s.unread = true // the next save replaces it
+		s.unread = true // make the next save replace the file
 		return
 	}
+
 	s.filed = left.clone()
 	s.add(left)
 }
 
-// save writes what is left to end to the file, or removes the file if that is
-// nothing.
+// save writes the pending revocation to cfg.File, or removes the file if nothing is pending.
 func (s *Sessions) save() error {
 	s.filing.Lock()
 	defer s.filing.Unlock()
+
 	left := s.copyPending()
 	if left.equal(s.filed) && !s.unread {
 		return nil
 	}
+
 	var err error
 	if left.isEmpty() {
 		err = atomicfile.Remove(s.cfg.File)
@@ -153,6 +168,7 @@ func (s *Sessions) save() error {
 	if err != nil {
 		return fmt.Errorf("record which SSH sessions are to be ended: %w", err)
 	}
+
 	s.filed = left
 	s.unread = false
 	return nil

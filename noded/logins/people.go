@@ -13,9 +13,9 @@ import (
 // by the key alone. If sshd does not reveal the key of a session, the session stays open and is
 // reported.
 
-// RevokePeople makes the next sweeps end the sessions that were made with keys of old that
-// next does not have, or from where next does not let them in. It reports whether any of
-// that is new.
+// RevokePeople schedules the termination of people's sessions that old allowed and next does not: those
+// whose key is missing from next, and those from an address that next does not allow for the key. It
+// reports whether this added anything to the pending revocation.
 func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 	for _, p := range next {
 		s.reinstateKeys(p.Keys)
@@ -26,7 +26,7 @@ func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 	return s.add(lost)
 }
 
-// maxFormer limits the revoked keys whose owners are remembered.
+// maxFormer limits the number of revoked keys whose owners are cached. Above it, the cache is cleared.
 const maxFormer = 4096
 
 // rememberOwners records the owners of revoked keys, because the new map does not list them.
@@ -45,10 +45,12 @@ func (s *Sessions) rememberOwners(people []sshkeys.Person, revoked []string) {
 	}
 }
 
-// reinstateAddresses spares the sessions from addresses where a person's keys are good again.
+// reinstateAddresses relaxes the pending address restrictions for the keys of p, so that sessions from
+// addresses that p may use again are not ended.
 func (s *Sessions) reinstateAddresses(p sshkeys.Person) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, k := range p.Keys {
 		text := keyText(k)
 		limit, ok := s.pending.Limits[text]
@@ -62,8 +64,8 @@ func (s *Sessions) reinstateAddresses(p sshkeys.Person) {
 	}
 }
 
-// listLossesOfPeople lists the keys of old that next does not have, and those that may come from
-// fewer addresses.
+// listLossesOfPeople returns the revocation for a change of the authorized people from old to next. It
+// contains the keys that were removed, and the keys that lost some of their allowed source addresses.
 func listLossesOfPeople(old, next []sshkeys.Person) (r revocation) {
 	good := map[string][]netip.Prefix{}
 	for _, p := range next {
@@ -71,6 +73,7 @@ func listLossesOfPeople(old, next []sshkeys.Person) (r revocation) {
 			good[keyText(k)] = p.From
 		}
 	}
+
 	for _, p := range old {
 		for _, k := range p.Keys {
 			text := keyText(k)
@@ -82,6 +85,7 @@ func listLossesOfPeople(old, next []sshkeys.Person) (r revocation) {
 			}
 		}
 	}
+
 	r.people = !r.isEmpty()
 	return r
 }
@@ -93,8 +97,8 @@ func (r *revocation) limit(key string, from []netip.Prefix) {
 	r.Limits[key] = from
 }
 
-// isNarrower reports whether some address is in the list old and not in next. An empty list
-// has all addresses.
+// isNarrower reports whether old allows an address that next does not. An empty list allows all
+// addresses.
 func isNarrower(next, old []netip.Prefix) bool {
 	if len(next) == 0 || len(old) == 0 {
 		return len(next) > 0
@@ -102,7 +106,7 @@ func isNarrower(next, old []netip.Prefix) bool {
 	return slices.ContainsFunc(old, func(p netip.Prefix) bool { return !isWithin(p, next) })
 }
 
-// isWithin reports whether one prefix of a list holds all of p.
+// isWithin reports whether p is entirely contained in one of the prefixes in list.
 func isWithin(p netip.Prefix, list []netip.Prefix) bool {
 	return slices.ContainsFunc(list, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) })
 }

@@ -8,27 +8,28 @@ import (
 	"go.uber.org/zap"
 )
 
-// owners are the names of the people who had keys, by fingerprint. A node's key has no name.
+// owners maps key fingerprints to the names of the people who own or owned the keys. The name is empty
+// for a node's key.
 type owners map[string]string
 
-// record is what noded remembers about logins across its restarts. A reboot ends all
-// connections, so its files are not synced.
+// record is the information about SSH logins that noded keeps across its own restarts. Its files are
+// written without fsync, because a reboot closes all connections anyway.
 type record struct {
-	path string // empty: nothing is stored
+	path string // path of the main file; if empty, nothing is written to disk
 	log  *zap.Logger
 
 	mu      sync.Mutex
 	data    recordFile
-	details []byte // what was last written to the second file
-	found   bool   // an earlier run has left a file, perhaps before a reboot
+	details []byte // content last written to the details file (see locateDetails)
+	found   bool   // true if load found a file from an earlier run, even from before a reboot
 	unsaved bool
 	failing bool
 
-	written    chan struct{} // is closed when writeChanges ends; nil: it does not run
+	written    chan struct{} // closed when writeChanges returns; nil while it is not running
 	writeBegan time.Time
 }
 
-// addDoubts notes that a connection may have these revoked keys.
+// addDoubts records that the named connection may have used one of the given revoked keys.
 func (r *record) addDoubts(connection string, keys owners) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -41,14 +42,14 @@ func (r *record) addDoubts(connection string, keys owners) {
 	}
 }
 
-// findDoubts returns a copy of the revoked keys that a connection may have.
+// findDoubts returns a copy of the revoked keys that the named connection may have used.
 func (r *record) findDoubts(connection string) owners {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.data.Doubts[connection])
 }
 
-// keepDoubts forgets all connections but these.
+// keepDoubts discards the suspected keys (see addDoubts) of every connection whose name is not in open.
 func (r *record) keepDoubts(open map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +67,8 @@ func (r *record) hasDoubts() bool {
 	return len(r.data.Doubts) > 0
 }
 
-// beginAudit leaves out the logins before now if this node has never read the journal.
+// beginAudit makes the auditing of logins start at the time now if this node has never read the
+// journal, so that older logins are not copied to the audit log.
 func (r *record) beginAudit(now time.Duration) {
 	if !r.found {
 		r.markAudited(now)

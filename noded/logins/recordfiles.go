@@ -20,22 +20,27 @@ import (
 	"rolekey/noded/internal/systemd"
 )
 
-// The record is stored in two files, so that a rollback loses nothing. Older releases read the first
-// one, and 0.4.0 refuses it if a login has details: the members Logged, Certified and From. The second
-// file has a complete copy of each login with details. Older releases do not touch it.
+// The record of logins is stored in two files, so that a rollback to an older release loses nothing.
+// Older releases read the main file, and 0.4.0 rejects it if a login has any of the "details" fields
+// Logged, Certified and From. So the main file omits them. The details file, which older releases do
+// not touch, has a complete copy of each login that has details.
 
 const recordFormat = 1
 
-// recordFile is the content of either file.
+// recordFile is the JSON format of both files that store the record of logins: the main file and the
+// details file.
 type recordFile struct {
 	Format int    `json:"format"`
-	Boot   string `json:"boot"` // the rest is valid only during this boot
-	// Audited is the time of the last login in the audit log, by CLOCK_MONOTONIC.
+	Boot   string `json:"boot"` // boot ID; the fields below are valid only during that boot
+
+	// Audited is the time of the last login that was written to the audit log, on CLOCK_MONOTONIC.
 	Audited time.Duration `json:"audited_ns,omitempty"`
-	// Doubts has the keys that were revoked while an unidentified connection was open, by the
-	// name of the connection. It ends if it turns out to have one of them.
+
+	// Doubts maps the name of each unidentified connection to the keys that were revoked while it was
+	// open. The connection is ended if it turns out to have used one of them.
 	Doubts map[string]owners `json:"doubts,omitempty"`
-	// Logins says how logins were authenticated, by the name of the connection or of the session.
+
+	// Logins records how each login authenticated, keyed by the name of its connection or session.
 	Logins map[string]knownLogin `json:"logins,omitempty"`
 }
 
@@ -48,6 +53,7 @@ func (r *record) load() {
 	if r.path == "" {
 		return
 	}
+
 	stored, found := r.readFile(r.path)
 	r.found = found
 	if stored.Boot == r.data.Boot {
@@ -55,18 +61,20 @@ func (r *record) load() {
 		maps.Copy(r.data.Doubts, stored.Doubts)
 		maps.Copy(r.data.Logins, stored.Logins)
 	}
+
 	if details, _ := r.readFile(r.locateDetails()); details.Boot == r.data.Boot {
 		r.mergeDetails(details.Logins)
 	}
-	// Release 0.5.0 writes the details into the first file. They move at once, because a rollback
-	// may come before the next login.
+
+	// Release 0.5.0 writes the details fields into the main file, which 0.4.0 rejects. Move them to the
+	// details file at once, because a rollback may happen before the next login causes a save.
 	r.unsaved = slices.ContainsFunc(slices.Collect(maps.Values(stored.Logins)), knownLogin.hasDetails)
 	r.save()
 }
 
 func (r *record) readFile(path string) (stored recordFile, found bool) {
-	// A power failure can leave the file empty. It then counts as the record of an earlier boot, so
-	// that the logins since this boot are audited.
+	// A power failure can leave the file empty. Treat it as the record of an earlier boot rather than
+	// as missing, so that the logins since this boot are audited.
 	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
 		return recordFile{}, true
 	}
@@ -79,14 +87,17 @@ func (r *record) readFile(path string) (stored recordFile, found bool) {
 	return stored, found
 }
 
-// mergeDetails adds what the first file lacks. Where the files differ, the first one counts, because
-// an older release may have changed it since.
+// mergeDetails completes the logins from the main file with copies, the logins from the details file.
+// Where they conflict, the main file wins, because an older release may have updated it since.
 func (r *record) mergeDetails(copies map[string]knownLogin) {
 	for name, complete := range copies {
 		k, ok := r.data.Logins[name]
-		if !ok { // an older release drops a login whose processes it cannot trace
+		if !ok {
+			// Restore the whole login. An older release drops a login from the main file if it cannot
+			// trace the login's processes.
 			k = complete
 		}
+
 		if !k.Logged && slices.Equal(k.Keys, complete.Keys) {
 			k.Logged, k.Certified = complete.Logged, complete.Certified
 		}
@@ -97,10 +108,12 @@ func (r *record) mergeDetails(copies map[string]knownLogin) {
 	}
 }
 
-// saveWait is how long a write may hold up its callers. Sweeps must go on while the disk stalls.
+// saveWait is how long one write of the record may block the callers of save. Revoked logins must be
+// ended even while the disk stalls.
 const saveWait = time.Second
 
-// save writes the files if something has changed. After a failure the next call tries again.
+// save starts writing the record to disk if it has changed, and waits up to saveWait for the write.
+// After a failure, the next call tries again.
 func (r *record) save() {
 	r.mu.Lock()
 	if r.unsaved && r.path != "" && r.written == nil {
@@ -120,21 +133,26 @@ func (r *record) save() {
 func (r *record) writeChanges() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for err := error(nil); r.unsaved && err == nil; {
 		data := r.data
 		data.Doubts = maps.Clone(data.Doubts)
 		data.Logins = maps.Clone(data.Logins)
 		r.unsaved = false
+
 		r.mu.Unlock()
-		// In this order, a crash in between does not lose the details that 0.5.0 wrote.
+		// Write the details file first. Release 0.5.0 keeps the details in the main file, so in the
+		// other order a crash between the writes would lose them.
 		err = errors.Join(r.writeDetails(data), r.writeWithoutDetails(data))
 		r.mu.Lock()
+
 		if err != nil && !r.failing {
 			r.log.Warn("cannot write the record of SSH connections", zap.Error(err))
 		}
 		r.unsaved = r.unsaved || err != nil
 		r.failing = err != nil
 	}
+
 	close(r.written)
 	r.written = nil
 }
@@ -161,6 +179,7 @@ func (r *record) writeWithoutDetails(data recordFile) error {
 		k.From = netip.AddrPort{}
 		file.Logins[name] = k
 	}
+
 	text, err := json.Marshal(file)
 	if err != nil {
 		return err

@@ -16,22 +16,25 @@ import (
 	"rolekey/rpc"
 )
 
-// Bounds of a report.
+// Limits on the size of the result of Report.
 const (
 	maxConnections = 2048
 	maxCountedKeys = 256
-	maxPossible    = 32 // keys of one connection; with more it counts as unidentified
+	maxPossible    = 32 // a connection with more possible keys is reported as unidentified
 )
 
 // logoutWait is the time that sshd gets to close a connection.
 const logoutWait = 500 * time.Millisecond
 
-// Report lists the account's authenticated connections, and what ended ones left running. Before
-// that it ends those that turn out to have a revoked key.
+// Report lists the authenticated SSH connections to the managed account, and the processes that closed
+// connections have left running. It first ends any connection that turns out to have used a revoked
+// key.
 func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 	deadline := time.Now().Add(slack.Add(decisionWait))
 	out := s.makeReport(ctx, deadline)
-	if s.noteUnknown(out) && wake.Pause(ctx, logoutWait, nil) == nil { // a colleague may be logging in or out
+	if s.noteUnknown(out) && wake.Pause(ctx, logoutWait, nil) == nil {
+		// A new unidentified item may just be somebody who is logging in or out, so check again after
+		// the delay.
 		out = s.makeReport(ctx, deadline)
 	}
 	s.mu.Lock()
@@ -40,10 +43,12 @@ func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 	return out
 }
 
-// noteUnknown reports whether a session or a connection is not identified that the last report did not have.
+// noteUnknown stores which sessions and connections in r are unidentified, and reports whether any of
+// them is new since the previous call.
 func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	earlier := s.unknown
 	s.unknown = nil
 	for _, l := range r.Unknown {
@@ -54,11 +59,13 @@ func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 			s.unknown = append(s.unknown, fmt.Sprint("process ", c.PID))
 		}
 	}
+
 	return slices.ContainsFunc(s.unknown, func(name string) bool { return !slices.Contains(earlier, name) })
 }
 
-// countEnded counts a connection that is ended because of a key or a node. It may be ended twice: a process
-// that sshd has started since the survey can start another one.
+// countEnded increments the number of connections that were ended because of key, which is a key
+// fingerprint or a node's UUID. It counts conn only once, although a connection may have to be ended
+// twice: a process that sshd forked after the processes were listed can fork another one.
 func (s *Sessions) countEnded(key string, conn processes.Connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,8 +121,8 @@ func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.Login
 	return out
 }
 
-// surveyOpen ends the logins that are revoked, waits until their processes are gone, and returns
-// the others.
+// surveyOpen ends the revoked logins, waits up to logoutWait for their processes to exit, and returns a
+// snapshot of the remaining logins.
 func (s *Sessions) surveyOpen(ctx context.Context) (survey, error) {
 	limit, cancel := slack.WithTimeout(ctx, logoutWait)
 	defer cancel()

@@ -10,18 +10,20 @@ import (
 	"rolekey/sshkeys"
 )
 
-// revocation says which logins are to be ended: those from these addresses, and
-// those by these keys.
+// revocation specifies which logins must be ended: those that come from an address in From, and those
+// that used one of Keys.
 type revocation struct {
 	From []netip.Prefix `json:"from"`
 	Keys []string       `json:"keys,omitempty"` // blobs of public keys, in base64
-	// Limits are keys that are still good, but only from these addresses.
+
+	// Limits maps keys that remain authorized, but from fewer addresses, to the addresses that are
+	// still allowed.
 	Limits map[string][]netip.Prefix `json:"limits,omitempty"`
 
-	people bool // some of the keys are people's, who may come from anywhere
+	people bool // true if some of the keys belong to people, who may connect from any address
 
-	// refused is since when sshd refuses all of these keys, counted from the start of
-	// the machine; 0: it may still accept one.
+	// refused is the time, since boot, from which sshd has refused all of the revoked keys. It is 0
+	// while sshd may still accept one.
 	refused time.Duration
 }
 
@@ -41,9 +43,9 @@ func (r revocation) clone() revocation {
 	return r
 }
 
-// Revoke makes the next sweeps end the sessions of all who are authorized in old and
-// not in next. It reports whether any of that is new. The sessions of a key that is
-// authorized again stay.
+// Revoke schedules the termination of the sessions of nodes that are authorized in old but not in next.
+// It also cancels the pending revocation of keys that next authorizes again. It reports whether it
+// added anything to the pending revocation.
 func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 	for _, a := range next {
 		s.reinstateKeys(a.Keys)
@@ -52,8 +54,8 @@ func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 	return s.add(findLostAccess(old, next))
 }
 
-// noteFormerNodes notes the addresses of the nodes that lose their authorization, and forgets the nodes
-// that have one.
+// noteFormerNodes records in s.formerNodes the addresses of the nodes that are authorized in old but
+// not in next. It deletes the entries of the nodes that next authorizes.
 func (s *Sessions) noteFormerNodes(old, next []sshkeys.Authorized) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,7 +76,8 @@ func (s *Sessions) noteFormerNodes(old, next []sshkeys.Authorized) {
 	}
 }
 
-// findFormerNode returns the UUID of the node because of which an address is being revoked, or "".
+// findFormerNode returns the UUID of the node whose loss of authorization put addr into the pending
+// revocation, or "" if there is none.
 func (s *Sessions) findFormerNode(addr netip.Addr) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +89,8 @@ func (s *Sessions) findFormerNode(addr netip.Addr) string {
 	return ""
 }
 
-// reinstateKeys spares the sessions of keys that are good again.
+// reinstateKeys removes keys that are authorized again from the pending revocation, so that their
+// sessions stay open. It also resets their counts of ended connections.
 func (s *Sessions) reinstateKeys(keys []cluster.SSHKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,8 +104,8 @@ func (s *Sessions) reinstateKeys(keys []cluster.SSHKey) {
 	})
 }
 
-// Expire makes the next sweeps end all sessions of the listed nodes. ago is the time since their keys
-// expired.
+// Expire schedules the termination of all sessions of the nodes in list, whose keys have expired. ago
+// is the time since the expiry.
 func (s *Sessions) Expire(list []sshkeys.Authorized, ago time.Duration) {
 	var expired revocation
 	for _, a := range list {
@@ -115,14 +119,14 @@ func (s *Sessions) Expire(list []sshkeys.Authorized, ago time.Duration) {
 	s.Wake()
 }
 
-// findLostAccess lists what old authorizes and next does not. It compares keys, not roles: a
-// node that lost its role and got it back has a new key, so the sessions by its old
-// key end. While a node renews its key, both keys are authorized, and the sessions
-// by the old one stay.
+// findLostAccess returns the node keys and addresses that old authorizes and next does not. It compares
+// keys, not roles: a node that was demoted and promoted again has a new key, so the sessions of its old
+// key are ended. During a key renewal both keys are authorized for a while, so the sessions of the old
+// key stay open.
 //
-// Nodes may share a key. A key that another node keeps, or kept, is not listed: it
-// does not tell whose session it is. The node that lost it is known by its addresses
-// alone.
+// Nodes may share a key. A key is not revoked if a node that remains authorized has it in old or next,
+// because the key does not show whose session it is. The sessions of the node that lost it are
+// recognized by address alone.
 func findLostAccess(old, next []sshkeys.Authorized) (r revocation) {
 	after := map[cluster.NodeID]sshkeys.Authorized{}
 	kept := map[string]bool{}

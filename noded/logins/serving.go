@@ -9,9 +9,10 @@ import (
 	"rolekey/noded/processes"
 )
 
-// servesAccount reports whether a process of sshd serves the account, also before it is let in.
-// The account may have several names. If the title names none, the user of the process decides.
-// The processes of other users do not count, whatever their titles claim.
+// servesAccount reports whether p is an sshd process that serves a login to d.Account, authenticated or
+// not. It uses the account name in the process title, which may be an alias. If the title has no name,
+// it uses the owner of the process. Processes of other unprivileged users never match, whatever their
+// titles claim.
 func (d SSHD) servesAccount(p processes.Process, proc processes.Dir) bool {
 	if name := p.TitledAccount(); name != "" {
 		return d.isNamed(name) && (proc.IsTrusted(p.PID) || d.owns(p, proc))
@@ -26,7 +27,7 @@ func (d SSHD) owns(p processes.Process, proc processes.Dir) bool {
 	return ok && uid == d.UID
 }
 
-// sameAccount reports whether two names have the same user ID and home.
+// sameAccount reports whether the account names a and b have the same user ID and home directory.
 func sameAccount(a, b string) bool {
 	one, err := user.Lookup(a)
 	if err != nil {
@@ -41,25 +42,33 @@ func (s *Sessions) listProcesses(look proctable.Look) ([]processes.Process, erro
 	return proctable.FindTable(s.proc).ListInvolved(look)
 }
 
-// selectServing returns the processes of sshd that serve the account, except those that are known to
-// belong to another node, or to one of the survey's logins.
+// selectServing returns the sshd processes in v.list that serve the managed account and still need to
+// be examined. It skips those that are known to belong to another node or to one of v.logins. It also
+// updates s.others and s.oldest.
 func (s *Sessions) selectServing(v survey) (list []processes.Process) {
 	oldest := v.taken
 	others := map[processes.ID]bool{}
 	known := indexByPID(v.logins)
+
 	for _, p := range v.list {
 		if s.others[p.ID] {
 			others[p.ID] = true
 			continue
 		}
-		hasKnownKey := known[p.PID] != nil && !v.sshd.SeveralMethods // the journal names only the last method
-		if p.ServesConnection() && !hasKnownKey {                    // whichever account its title names
+
+		// If sshd requires several methods, even a known login may have used another key, because the
+		// journal shows only the last method.
+		hasKnownKey := known[p.PID] != nil && !v.sshd.SeveralMethods
+		if p.ServesConnection() && !hasKnownKey {
+			// Include the connection regardless of the account in its process title.
 			oldest = min(oldest, p.Began)
 		}
+
 		if known[p.PID] == nil && v.sshd.servesAccount(p, s.proc) {
 			list = append(list, p)
 		}
 	}
+
 	s.others = others
 	s.noteOldest(oldest)
 	return list
@@ -75,8 +84,9 @@ func indexByPID(logins []*login) map[int]*login {
 	return index
 }
 
-// recallLogins returns the logins of the last survey that need no second look: the journal has named their
-// key, nothing that is revoked concerns them, and sshd serves them with the same processes.
+// recallLogins returns copies of the logins from the previous snapshot that need not be examined again.
+// That is the case if the journal has confirmed a login's key, no revocation affects it, and the same
+// sshd processes still serve it.
 func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
 	revoked := s.copyPending()
 	known := indexByPID(s.surveyed)
@@ -86,6 +96,7 @@ func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
 			serving[l] = append(serving[l], p)
 		}
 	}
+
 	for _, l := range s.surveyed {
 		from := l.conn.Remote.Addr()
 		isSettled := l.known.Logged && l.isAuthenticated() && len(s.record.findDoubts(l.name())) == 0
@@ -101,6 +112,6 @@ func (s *Sessions) recallLogins(list []processes.Process) (recalled []*login) {
 	return recalled
 }
 
-// UseProcesses has the sessions look for processes in another folder than that of this machine, as a
-// simulated node must. It must be the first call.
+// UseProcesses makes s read processes from dir instead of /proc, as a simulated node requires. It must
+// be called before any other method.
 func (s *Sessions) UseProcesses(dir processes.Dir) { s.proc, s.logged.proc = dir, dir }

@@ -23,107 +23,118 @@ import (
 )
 
 const (
-	sweepPause  = time.Second            // between sweeps that find nothing
-	personPause = 100 * time.Millisecond // the same, while a login of a removed person may be under way
-	sweepRetry  = 10 * time.Millisecond  // after a sweep that found logins
-	settleLimit = 2 * time.Second        // the longest time that a new map waits for Settle
-	fileRetry   = 25 * time.Second       // until the file is written again
+	sweepPause  = time.Second            // interval between sweeps that find no revoked login
+	personPause = 100 * time.Millisecond // replaces sweepPause while a revoked person may be logging in
+	sweepRetry  = 10 * time.Millisecond  // delay after a sweep that found revoked logins
+	settleLimit = 2 * time.Second        // timeout for Settle, which delays a new map's acknowledgement
+	fileRetry   = 25 * time.Second       // delay before retrying a failed update of Config.File
 )
 
-// SSHD says whose logins matter.
+// SSHD describes the managed account, whose logins are tracked, and the relevant settings of sshd.
 type SSHD struct {
 	Account string
 	UID     int
-	Port    uint16 // where other nodes reach sshd; it may be a gateway's port
-	Tells   bool   // sshd tells by which keys sessions were made
-	// SeveralMethods says that a login may need more than one method. The journal has only the last.
+	Port    uint16 // port at which other nodes reach sshd; it may be a gateway's port
+	Tells   bool   // true if sshd reveals which key each session used
+
+	// SeveralMethods is true if sshd may require more than one authentication method for a login. The
+	// journal records only the last one.
 	SeveralMethods bool
-	Quiet          bool // sshd logs no logins
+	Quiet          bool // true if sshd does not log successful logins
 }
 
-// Config is what Sessions needs.
+// Config holds the settings and dependencies of Sessions.
 type Config struct {
 	SSHD   func(ctx context.Context) (SSHD, error)
 	Admits func(ctx context.Context) Access
 	Local  []netip.Addr            // this node's addresses if other nodes share the machine, else empty
-	File   string                  // records the logins that are left to end
-	Step   func(name string) error // an error stops the work there; tests simulate crashes with it
+	File   string                  // path of the file that stores an unfinished revocation
+	Step   func(name string) error // called before each sweep; tests return an error to simulate a crash
 	Log    *zap.Logger
 	Audit  *audit.Log
 
-	// These are optional.
-	FindOwner func(fingerprint string) Owner // by the map in force
-	Record    string                         // the file for what is remembered about open connections
+	// The following fields are optional.
+	FindOwner func(fingerprint string) Owner // looks up a key's owner in the map in force
+	Record    string                         // path of the file that stores what is known about open logins
 	Journal   Journal
 	Logind    Logind
-	NoSystemd bool // the node has a machine of its own, on which nothing lists what sessions leave running
 
-	settleLimit time.Duration // replaces the constant, for tests on busy machines
+	// NoSystemd is true if the node has a machine to itself that does not run systemd, so that the
+	// processes left running by sessions cannot be listed.
+	NoSystemd bool
 
-	// RefreshSSHD makes SSHD know the present configuration of every sshd; may be nil.
+	settleLimit time.Duration // if nonzero, overrides the constant settleLimit, for tests on busy machines
+
+	// RefreshSSHD rereads the configuration of every sshd, so that the SSHD function returns current
+	// values. It may be nil.
 	RefreshSSHD func(context.Context)
 }
 
-// Sessions are the logins of one account. All methods may be called concurrently.
+// Sessions tracks the SSH logins to one account, and ends the revoked ones in repeated passes, called
+// sweeps. All methods may be called concurrently.
 //
 // A revocation passes through three stages:
 //
-//  1. Revoke, RevokePeople or Expire adds keys and addresses to pending. That resets clean and
-//     pending.refused, because earlier sweeps prove nothing about the additions.
-//  2. RefusedFor sets pending.refused, once sshd accepts none of the revoked keys.
-//  3. pending is emptied when refused is set and clean has reached two.
+//  1. Revoke, RevokePeople or Expire adds keys and addresses to s.pending. That resets s.clean and
+//     s.pending.refused, because earlier sweeps prove nothing about the additions.
+//  2. RefusedFor sets s.pending.refused, once sshd accepts none of the revoked keys.
+//  3. s.pending is cleared once refused is set and two consecutive sweeps have found nothing.
 //
-// Sweeps run from the first stage on, one at a time under the lock sweeping. They work on a copy of
-// pending, so a new revocation does not wait for a sweep. mu may be taken while sweeping or filing is
-// held, but not the other way round.
+// Sweeps run from the first stage on, serialized by s.sweeping. They work on a copy of s.pending, so a
+// new revocation does not wait for a sweep. s.mu may be locked while s.sweeping or s.filing is held,
+// but not the other way round.
 type Sessions struct {
 	cfg  Config
 	proc processes.Dir
-	root string        // below which Ganeti may be installed
-	turn chan struct{} // held by the caller of Await whose turn it is
+	root string        // root directory under which to look for a Ganeti installation
+	turn chan struct{} // a lock that serializes calls of Await
 	wake chan struct{} // wakes Run
 
 	loggedIn   chan struct{} // wakes recordLogins
-	watchUntil atomic.Int64  // see watchUnfinished; a time since the start of the machine
+	watchUntil atomic.Int64  // time since boot until which sweeps keep polling; see watchUnfinished
 
-	oneMethodUntil atomic.Int64 // earlier logins needed only one method; a time since the start of the machine
+	// oneMethodUntil is the latest time, since boot, at which sshd was seen to require only one
+	// authentication method. Logins that began earlier are assumed to have used only one.
+	oneMethodUntil atomic.Int64
 
 	sweeping sync.Mutex
-	others   map[processes.ID]bool // those of sshd that serve another node or a container; under sweeping
-	surveyed []*login              // by the last survey; under sweeping
-	ended    map[string]bool       // the names of the processes of sshd that were killed; under sweeping
-	hangups  hangups               // under sweeping
+	others   map[processes.ID]bool // sshd processes of other nodes or containers; guarded by sweeping
+	surveyed []*login              // logins found by the latest takeSurvey; guarded by sweeping
+	ended    map[string]bool       // names of the sshd processes that were killed; guarded by sweeping
+	hangups  hangups               // recently ended logins; guarded by sweeping
 
 	record      record
 	logged      loginTable
-	lookups     chan lookup // to serveLookups, while it is idle
+	lookups     chan lookup // requests for serveLookups; a send succeeds only while it is idle
 	quotas      loginQuotas
 	backlog     chan struct{} // closed by backlogRead
-	backlogRead func()        // sweeps need not wait for the journal any more
+	backlogRead func()        // ends the wait for the initial journal query; see awaitBacklog
 
 	identifying sync.Mutex
-	unlogged    map[sessionID]bool // the journal does not have their logins; under identifying
+	unlogged    map[sessionID]bool // sessions whose login is not in the journal; guarded by identifying
 
 	filing sync.Mutex
-	filed  revocation // what the file holds; under filing
-	unread bool       // the file holds something else, which could not be read; under filing
+	filed  revocation // current content of cfg.File; guarded by filing
+	unread bool       // true if cfg.File was unreadable and must be replaced; guarded by filing
 
 	mu      sync.Mutex
-	pending revocation    // what the sweeps look for
-	clean   int           // how many sweeps in a row found nothing
-	last    time.Time     // when the last of them was
-	oldest  time.Duration // see noteOldest; counted from the start of the machine
-	former  owners        // of the keys that were revoked during this run
+	pending revocation    // keys and addresses whose logins must be ended
+	clean   int           // number of consecutive sweeps that found no revoked login
+	last    time.Time     // time of the latest sweep counted in clean
+	oldest  time.Duration // earliest start (since boot) of a connection that may use a revoked key
+	former  owners        // owners of the keys that were revoked since noded started
 
-	formerNodes map[netip.Prefix]cluster.NodeID // that lost their authorization during this run, by address; under mu
+	// formerNodes holds the nodes that have lost their SSH authorization since noded started, keyed by
+	// address. It is guarded by mu.
+	formerNodes map[netip.Prefix]cluster.NodeID
 
-	endedByKey map[string]int // see rpc.LoginsReport.Ended; under mu
-	counted    []string       // the sockets of the latest of them; under mu
-	unknown    []string       // the sessions and connections without a known key in the last report; under mu
+	endedByKey map[string]int // counts of ended connections, for rpc.LoginsReport.Ended; guarded by mu
+	counted    []string       // sockets of recently ended connections, to count each once; guarded by mu
+	unknown    []string       // unidentified sessions and connections in the last report; guarded by mu
 }
 
-// New returns the sessions of this machine. It loads what an earlier run left to
-// end. The caller must start Run.
+// New returns a Sessions for this machine. It loads any revocation that an earlier run of noded left
+// unfinished. The caller must start Run.
 func New(cfg Config) *Sessions {
 	s := newSessions(cfg)
 	s.load()
@@ -148,17 +159,18 @@ func newSessions(cfg Config) *Sessions {
 		lookups:     make(chan lookup),
 		formerNodes: map[netip.Prefix]cluster.NodeID{},
 	}
+
 	s.backlogRead = sync.OnceFunc(func() { close(s.backlog) })
 	s.record.load()
 	return s
 }
 
-// Wake makes Run sweep at once if something is revoked.
+// Wake prompts Run to search for revoked logins at once if a revocation is pending.
 func (s *Sessions) Wake() { wake.Poke(s.wake) }
 
-// Settle sweeps until a sweep finds nothing. A new map is acknowledged after that.
-// Settle writes to the disk only if it fails. Run makes the further sweeps, in this
-// run of the program or in the next.
+// Settle repeatedly searches for revoked logins and ends them, until a pass finds none. The node calls
+// it before acknowledging a new map. Only if Settle fails does it save the pending revocation to disk.
+// Run makes the remaining passes, in this process or after a restart.
 func (s *Sessions) Settle(ctx context.Context) error {
 	if s.isDone() {
 		return nil
@@ -185,7 +197,8 @@ func (s *Sessions) sweepUntilClean(ctx context.Context) error {
 	}
 }
 
-// Run sweeps as long as something is revoked and not known to be gone, and follows the journal.
+// Run does the background work until ctx is done. It keeps searching for revoked logins while a
+// revocation is pending, and reads new logins from the journal if there is one.
 func (s *Sessions) Run(ctx context.Context) error {
 	if s.cfg.Journal == nil {
 		return s.repeatSweeps(ctx)
@@ -201,7 +214,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 }
 
 func (s *Sessions) repeatSweeps(ctx context.Context) error {
-	_, _ = s.listProcesses(proctable.ForSweep) // only so that the first sweep is fast
+	_, _ = s.listProcesses(proctable.ForSweep) // warm the process cache, so that the first sweep is fast
 	for {
 		if err := wake.Pause(ctx, s.sweepIfDue(ctx), s.wake); err != nil {
 			return err
@@ -209,7 +222,8 @@ func (s *Sessions) repeatSweeps(ctx context.Context) error {
 	}
 }
 
-// sweepIfDue sweeps if it is time to, and returns how long to wait for the next round.
+// sweepIfDue searches for revoked logins and ends them if the next pass is due. It returns how long to
+// wait before calling it again.
 func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
 	if wait := s.computeNextPause(); wait > 0 {
 		return wait
@@ -247,10 +261,12 @@ func (s *Sessions) sweepIfDue(ctx context.Context) time.Duration {
 func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
+
 	revoked := s.copyPending()
 	if revoked.isEmpty() && !s.record.hasDoubts() {
 		return 0, nil
 	}
+
 	if err := s.cfg.Step("sweep"); err != nil {
 		return 0, err
 	}
@@ -258,8 +274,10 @@ func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	found = s.endRevoked(ctx, revoked, v)
-	// A sweep that began while sshd accepted a key proves nothing: a login may have followed it.
+	// Count this sweep toward completing the revocation only if sshd already refused all revoked keys
+	// when it began. Otherwise a new login with such a key may have come after it.
 	if revoked.refused != 0 && revoked.refused == s.copyPending().refused {
 		s.recordSweep(found)
 	}

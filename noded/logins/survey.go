@@ -11,20 +11,21 @@ import (
 	"rolekey/noded/processes"
 )
 
-// survey is the state of the account's connections at one moment.
+// survey is a snapshot of the SSH connections to the managed account.
 type survey struct {
 	sshd    SSHD
-	logins  []*login            // this node's, identified as far as possible
-	dying   int                 // how many more were ended before, and still have processes
-	others  []*login            // of nodes that share this machine, and perhaps its /tmp
-	list    []processes.Process // see listProcesses
-	taken   time.Duration       // shortly before the logins were listed, counted from the start of the machine
-	started time.Duration       // the same moment, by CLOCK_MONOTONIC
+	logins  []*login            // logins to this node, identified as far as possible
+	dying   int                 // number of logins that were killed but still have processes
+	others  []*login            // logins to other nodes that share this machine, and perhaps its /tmp
+	list    []processes.Process // the processes returned by listProcesses
+	taken   time.Duration       // time since boot, from shortly before the logins were listed
+	started time.Duration       // start of the snapshot, on CLOCK_MONOTONIC
 	hangups hangups
 }
 
-// takeSurvey finds and identifies the logins. Only a full look examines the known ones again. The
-// caller holds sweeping.
+// takeSurvey lists the current logins and determines how each authenticated. Unless look requests a
+// full scan, it reuses the previous results for logins that are already identified and unchanged. The
+// caller must hold s.sweeping.
 func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v survey, err error) {
 	if v.sshd, err = s.cfg.SSHD(ctx); err != nil {
 		return v, err
@@ -57,13 +58,15 @@ func (s *Sessions) takeSurvey(ctx context.Context, look proctable.Look) (v surve
 	v.others = s.findOtherLogins(v, all)
 	s.identifyLogins(ctx, v, listed)
 	for _, l := range v.logins {
-		s.surveyed = append(s.surveyed, new(*l)) // a report changes its logins without the lock
+		// Store a copy, because makeReport modifies v.logins without holding the lock.
+		s.surveyed = append(s.surveyed, new(*l))
 	}
 
 	return v, nil
 }
 
-// forgetClosed drops what is remembered about connections that do not exist any more.
+// forgetClosed discards the stored state of connections that have closed. logins lists those that still
+// exist.
 func (s *Sessions) forgetClosed(logins []*login) {
 	open, running := map[string]bool{}, map[string]bool{}
 	for _, l := range logins {
@@ -77,8 +80,8 @@ func (s *Sessions) forgetClosed(logins []*login) {
 	s.record.keepDoubts(open)
 }
 
-// findOtherLogins returns the account's logins at the other nodes of this machine. Their files
-// would otherwise seem to be left behind.
+// findOtherLogins returns the logins to the managed account on other nodes that share this machine.
+// Without them, their auth files in /tmp would appear to be stale files that belong to no login.
 func (s *Sessions) findOtherLogins(v survey, ours []*login) (others []*login) {
 	if len(s.cfg.Local) == 0 {
 		return nil
@@ -120,12 +123,15 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 	}
 }
 
-// findEntries gives each login its entry of the journal, and marks those that must wait for one.
+// findEntries attaches its journal entry to each login in v. It sets guessed on the logins whose entry
+// is still expected, and that neither the record nor an auth file of their own identifies.
 func (s *Sessions) findEntries(v survey) {
 	for _, l := range v.logins {
 		l.several = v.sshd.SeveralMethods
 		l.journaled = s.cfg.Journal != nil && !v.sshd.Quiet
-		hasPassed := s.logged.hasPassed(l) // first, because the entry may come in between
+		// Call hasPassed before findEntry. In the other order, an entry that arrives between the two
+		// calls would be taken as permanently missing.
+		hasPassed := s.logged.hasPassed(l)
 		l.logged = s.logged.findEntry(l)
 
 		_, recorded := s.record.findLogin(l.name())
@@ -134,8 +140,9 @@ func (s *Sessions) findEntries(v survey) {
 	}
 }
 
-// recallIdentity returns the identity of a login. The first exact one stays, whatever happens to
-// the files later, unless the journal or the session contradicts it.
+// recallIdentity returns how l authenticated, preferring the recorded identity to a newly derived one.
+// So the first exact identity survives later changes to the auth files, unless the journal or the
+// session's own file contradicts it.
 func (s *Sessions) recallIdentity(l *login) identity {
 	id := l.deriveIdentity()
 	k, ok := s.record.findLogin(l.name())

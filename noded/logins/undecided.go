@@ -11,14 +11,15 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Logins under way
+// Logins in progress
 //
-// On the server, a connection is a login under way until sshd has let somebody in. On
-// the client, a process of ssh has read its configuration when it is visible, and is under
-// way until it has connected; then the server sees it. In doubt a login is under way.
+// On the server, a login is in progress ("undecided") until sshd has authenticated the client. On the
+// client, an ssh process is assumed to have read its configuration as soon as it is visible, and is in
+// progress until it has connected; from then on the server sees it. If the state is unclear, a login is
+// treated as in progress.
 
-// Undecided returns the logins from these addresses that sshd has not decided. Their
-// names stay the same as long as they last.
+// Undecided returns identifiers for the logins from the given addresses that sshd has neither accepted
+// nor rejected yet. A login's identifier does not change between calls.
 func (s *Sessions) Undecided(ctx context.Context, from []netip.Prefix) (map[string]bool, error) {
 	d, err := s.cfg.SSHD(ctx)
 	if err != nil {
@@ -27,19 +28,20 @@ func (s *Sessions) Undecided(ctx context.Context, from []netip.Prefix) (map[stri
 	return s.proc.UndecidedLogins(processes.LoginFilter{From: from, Local: s.cfg.Local, Port: d.Port})
 }
 
-// Connecting returns the account's processes of ssh that have no connection to any of
-// the ports. It leaves out those that are older than a login can be: they wait for
-// another process of ssh, or for a host that does not answer. It also leaves out those
-// of containers, which do not read this machine's files.
+// Connecting returns identifiers for the ssh client processes of uid that are not yet connected to any
+// of ports. It omits processes older than loginWindow, which are waiting for another ssh process or for
+// an unresponsive host. It also omits processes in containers, which do not read this machine's files.
 func (s *Sessions) Connecting(uid int, ports []uint16) (map[string]bool, error) {
 	list, err := s.proc.List("ssh")
 	if err != nil {
 		return nil, err
 	}
+
 	list = slices.DeleteFunc(list, func(p processes.Process) bool { return !s.isRecentProcess(p, uid) || s.proc.HasOtherRoot(p.PID) })
 	if list, err = s.proc.ListUnconnected(list, ports); err != nil {
 		return nil, err
 	}
+
 	found := map[string]bool{}
 	for _, p := range list {
 		found[p.Name()] = true
@@ -47,8 +49,8 @@ func (s *Sessions) Connecting(uid int, ports []uint16) (map[string]bool, error) 
 	return found, nil
 }
 
-// isRecentProcess reports whether the account started a process within the last minutes,
-// and the process still runs.
+// isRecentProcess reports whether p belongs to uid, started within the last loginWindow, and is still
+// running.
 func (s *Sessions) isRecentProcess(p processes.Process, uid int) bool {
 	if p.Title == "" || time.Since(convertToWallTime(p.Began)) > loginWindow {
 		return false

@@ -12,21 +12,29 @@ import (
 	"rolekey/rpc"
 )
 
-// A login may have passed with a key before its revocation, and still wait for a second factor. sshd
-// tells the key only when it lets the client in, so sweeps go on until the login is decided.
+// A login may have passed the key check before the key was revoked, and still be waiting for a second
+// factor. sshd reveals the key only when authentication is complete, so noded keeps checking such an
+// unfinished login until sshd has accepted or rejected it.
 
 const (
-	watchPause = 250 * time.Millisecond // between these sweeps
-	watchAfter = 2 * time.Second        // for sshd's file, which follows the decision
+	// watchPause is the polling interval while an unfinished login may have used a revoked key.
+	watchPause = 250 * time.Millisecond
 
-	decisionWait = time.Second // the longest time that a report waits for sshd to decide new logins
+	// watchAfter is how long polling continues after an unfinished login was last seen, because sshd
+	// writes the auth file only after it has accepted the login.
+	watchAfter = 2 * time.Second
+
+	// decisionWait is the longest time that a report waits for sshd to accept or reject new logins.
+	decisionWait = time.Second
 )
 
-// isUnfinished reports whether sshd has not decided the login.
+// isUnfinished reports whether the login is still authenticating: neither its processes nor the journal
+// show that sshd has accepted it.
 func (l *login) isUnfinished() bool { return !l.isAuthenticated() && l.logged == nil }
 
-// watchUnfinished makes the sweeps go on if an unfinished login may have a revoked key, or one
-// whose entry is not overdue yet.
+// watchUnfinished keeps the search for revoked logins running for another watchAfter if a login in v
+// may have used a revoked key, and either is still authenticating or lacks a journal entry that is not
+// overdue yet.
 func (s *Sessions) watchUnfinished(v survey) {
 	awaitsLookup := func(l *login) bool { return s.awaitsEntry(l) && v.taken-l.findEarliestFileTime() <= entryDelay }
 	if len(s.listUnfinished(v)) > 0 || slices.ContainsFunc(v.logins, awaitsLookup) {
@@ -38,7 +46,8 @@ func (s *Sessions) isWatching() bool {
 	return processes.SinceBoot() < time.Duration(s.watchUntil.Load())
 }
 
-// listUnfinished returns the unfinished logins that began while sshd accepted keys that are revoked.
+// listUnfinished returns the logins that are still authenticating and that began while sshd accepted
+// keys that have since been revoked. Each item lists those keys in Possible.
 func (s *Sessions) listUnfinished(v survey) (list []rpc.SSHConnection) {
 	for _, l := range v.logins {
 		if doubts := s.record.findDoubts(l.name()); l.isUnfinished() && len(doubts) > 0 {
@@ -50,10 +59,10 @@ func (s *Sessions) listUnfinished(v survey) (list []rpc.SSHConnection) {
 	return list
 }
 
-// surveyDecided is surveyOpen, but gives sshd until the deadline to decide the new logins that a report
-// would list as unfinished. Probes, noded's own among them, and the logins of programs look like a login
-// that waits for a second factor, but they end or are identified without anybody's input. The journal
-// gets the same time.
+// surveyDecided is like surveyOpen, but waits until deadline for new logins to finish authenticating,
+// and for expected journal entries. Probes (including noded's own) and automated logins briefly look
+// like a login that waits for a second factor. They close or become identified on their own, so waiting
+// keeps them from being reported as unfinished.
 func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (survey, error) {
 	limit, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -65,14 +74,16 @@ func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (surve
 	}
 }
 
-// mayBeDecidedSoon reports whether a login may have a revoked key, and sshd or the journal may be about to tell.
+// mayBeDecidedSoon reports whether l may have used a revoked key, and sshd or the journal may be about
+// to reveal which key it used.
 func (s *Sessions) mayBeDecidedSoon(l *login) bool {
 	isNew := processes.SinceBoot()-l.findStartTime() < slack.Add(withPeople.age)
 	awaitsMethod := l.several && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
 	return (isNew && awaitsMethod) || s.awaitsEntry(l)
 }
 
-// awaitsEntry reports whether a login has outlived a revocation, and only the journal can clear it.
+// awaitsEntry reports whether l was open during a revocation, and its journal entry, which would show
+// whether it used a revoked key, is still expected.
 func (s *Sessions) awaitsEntry(l *login) bool {
 	return l.guessed && l.isAuthenticated() && len(s.record.findDoubts(l.name())) > 0
 }
