@@ -7,28 +7,29 @@ import (
 	"rolekey/cluster"
 )
 
-// Want describes what the map and the roster require of this node at one moment.
+// Want holds the facts from the current map and roster that determine whether this node should hold the
+// cluster address.
 type Want struct {
-	Address *cluster.MasterAddress // nil: the cluster has none
-	Master  bool                   // the map names this node as master
-	Left    time.Duration          // the rest of the lease; 0: the map is stale
-	Heard   bool                   // the map has been fresh since this process started
+	Address *cluster.MasterAddress // the cluster address, or nil if none is configured
+	Master  bool                   // true if the map lists this node as master
+	Left    time.Duration          // time until the map's lease expires; 0 if it has expired
+	Heard   bool                   // true if the map was fresh at some time since noded started
 }
 
-// Act is an action for the cluster address.
+// Act is what this node should do with the cluster address.
 type Act int
 
-// The actions. Keep is for a process that has just started and does not know yet whether
-// this node is master. It leaves the address of the previous process in place, which the
-// kernel removes when its lease ends.
+// Drop removes the cluster address, and Hold sets or renews it. Keep is for a noded that has just
+// started and cannot tell yet whether this node is still master. It leaves in place the address that
+// the previous process set, which the kernel removes when its lifetime expires.
 const (
 	Drop Act = iota
 	Keep
 	Hold
 )
 
-// Decide returns the action. For Hold it also returns the lifetime of the address, after
-// which the kernel removes it unless this node renews it.
+// Decide returns what this node should do with the cluster address. For Hold it also returns the
+// lifetime of the address, after which the kernel removes it unless this node renews it.
 func Decide(w Want) (Act, time.Duration) {
 	switch {
 	case w.Address == nil || !w.Master:
@@ -41,11 +42,15 @@ func Decide(w Want) (Act, time.Duration) {
 	return Drop, 0
 }
 
-// The kernel counts whole seconds and may be late by a bit more than one.
+// The kernel counts address lifetimes in whole seconds, and may remove an address a little over a
+// second late. So the lifetime is shorter than the lease by slack.
 const (
-	second    = time.Second
-	slack     = 2 * second
-	slackFrom = 10 * second // shorter leases, which only tests use, have no slack
+	second = time.Second
+	slack  = 2 * second
+
+	// slackFrom is the shortest remaining lease from which slack is subtracted. Only tests configure
+	// shorter leases.
+	slackFrom = 10 * second
 )
 
 func lifetime(left time.Duration) time.Duration {
@@ -58,12 +63,13 @@ func lifetime(left time.Duration) time.Duration {
 // Place is an address on a network device of this machine.
 type Place struct {
 	Netdev  string
-	Prefix  netip.Prefix // not masked
-	Forever bool         // it has no lifetime, so noded did not set it
+	Prefix  netip.Prefix // address and prefix length, with the host bits intact
+	Forever bool         // true if the address is permanent, and so was not set by noded
 }
 
-// find looks for the cluster address. here is the address with a lifetime on the
-// configured device, elsewhere is any other occurrence.
+// find searches places for the cluster address m. here is its occurrence on the configured device with
+// a limited lifetime, as noded would set it. elsewhere is any other occurrence. Each is nil if there is
+// none.
 func find(places []Place, m cluster.MasterAddress) (here *Place, elsewhere *Place) {
 	for i := range places {
 		p := &places[i]
@@ -78,10 +84,9 @@ func find(places []Place, m cluster.MasterAddress) (here *Place, elsewhere *Plac
 	return here, elsewhere
 }
 
-// prefixFor returns the prefix length for the address. If the device has another address
-// in the same network, the cluster address gets the length of a single host. With the
-// length of the network, the kernel could treat one address as secondary to the other,
-// and remove both.
+// prefixFor returns the cluster address m with the prefix length to configure. That is the length in m,
+// unless the device has another address in the same network; then it is /32 or /128. With the network's
+// length, the kernel could treat one address as secondary to the other, and remove both together.
 func prefixFor(places []Place, m cluster.MasterAddress) netip.Prefix {
 	network := m.Address.Masked()
 	for _, p := range places {

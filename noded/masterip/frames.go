@@ -19,8 +19,8 @@ const (
 	ndTargetLinkAddr               = 2
 )
 
-// announcement returns the Ethernet frame that tells all neighbours the new MAC address
-// of an IP address, and the frame's protocol.
+// announcement returns an Ethernet frame that tells all neighbours that the IP address a is at the MAC
+// address from. It also returns the frame's EtherType.
 func announcement(from mac, a netip.Addr) ([]byte, uint16) {
 	if a.Is4() {
 		return arpAnnouncement(from, a), etherARP

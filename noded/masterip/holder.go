@@ -15,10 +15,10 @@ import (
 
 // Config configures a Holder.
 type Config struct {
-	Kernel Kernel      // nil: System
-	File   string      // records which address noded set; required
-	Look   func() Want // returns the current requirements; required
-	Log    *zap.Logger // nil: none
+	Kernel Kernel      // nil means System
+	File   string      // path of the file that records which address noded set; required
+	Look   func() Want // returns the current input for Decide; required
+	Log    *zap.Logger // nil disables logging
 
 	// Tell is called after noded set or removed the address, but not when the kernel
 	// removed it at the end of its lifetime. It may be nil and must not block.
@@ -27,29 +27,30 @@ type Config struct {
 
 // Status describes the cluster address on this node.
 type Status struct {
-	Address *cluster.MasterAddress // nil: the cluster has none, and this node holds none
+	Address *cluster.MasterAddress // nil if no cluster address is configured and this node holds none
 	Held    bool
-	Problem string // "" if there is none
+	Problem string // error text of the last check, or "" if it succeeded
 }
 
-// round is the time between two checks, so a change by others stays unnoticed for at most
-// this long.
+// round is the interval between checks of the cluster address. It bounds how long a change by another
+// program goes unnoticed.
 const round = 5 * time.Second
 
-// announceAt lists when the neighbours are told of a new address, counted from the moment
-// it was set. The announcement is repeated because packets may be lost.
+// announceAt lists the delays, from the moment the address was set, at which it is announced to the
+// local network. The announcement is repeated because packets may be lost.
 var announceAt = []time.Duration{0, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second}
 
-// Holder sets the cluster address on its device, and removes it.
+// Holder adds the cluster address to its network device while this node is master, and removes it
+// otherwise.
 type Holder struct {
 	cfg  Config
 	wake chan struct{}
 
-	// Only Run uses these.
-	mine  *cluster.MasterAddress // the address in the record file
+	// The following fields are used only by Run's goroutine.
+	mine  *cluster.MasterAddress // address that noded has set, as recorded in cfg.File, or nil
 	taken time.Time              // when this process set the address
-	told  int                    // the number of announcements since then
-	next  time.Time              // the time of the next announcement; zero: none is due
+	told  int                    // number of announcements sent since the address was set
+	next  time.Time              // when the next announcement is due; zero if none is left
 
 	mu     sync.Mutex
 	status Status
@@ -60,6 +61,7 @@ func New(cfg Config) (*Holder, error) {
 	if cfg.File == "" || cfg.Look == nil {
 		return nil, errors.New("make holder of the cluster address: a file and a view are required")
 	}
+
 	if cfg.Kernel == nil {
 		cfg.Kernel = System
 	}
@@ -69,10 +71,11 @@ func New(cfg Config) (*Holder, error) {
 	if cfg.Tell == nil {
 		cfg.Tell = func(cluster.MasterAddress, bool) {}
 	}
+
 	return &Holder{cfg: cfg, wake: make(chan struct{}, 1)}, nil
 }
 
-// Poke starts a check at once. It never blocks.
+// Poke makes Run check the cluster address at once. It never blocks.
 func (h *Holder) Poke() {
 	select {
 	case h.wake <- struct{}{}:
@@ -80,21 +83,22 @@ func (h *Holder) Poke() {
 	}
 }
 
-// Status returns the result of the last check.
+// Status returns the state of the cluster address as of the last check.
 func (h *Holder) Status() Status {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.status
 }
 
-// Run keeps the address as required until ctx ends. It then leaves the address in place:
-// the next noded process takes it over, or the kernel removes it at the end of its
-// lifetime.
+// Run sets, renews or removes the cluster address as the map requires, until ctx is done. It then
+// leaves the address in place: the next noded process takes it over, or the kernel removes it when its
+// lifetime expires.
 func (h *Holder) Run(ctx context.Context) error {
 	var err error
 	if h.mine, err = readRecord(h.cfg.File); err != nil {
 		h.cfg.Log.Warn("cannot read which address this node holds", zap.Error(err))
 	}
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -104,17 +108,19 @@ func (h *Holder) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+
 		want := h.cfg.Look()
 		h.follow(want)
 		timer.Reset(h.pause(want))
 	}
 }
 
-// pause returns the time until the next check, unless something changes before.
+// pause returns how long Run waits for its next check, unless Poke wakes it earlier.
 func (h *Holder) pause(w Want) time.Duration {
 	wait := wake.Align(round)
 	if w.Left > 0 {
-		wait = min(wait, w.Left) // nothing signals the end of the lease
+		// Wake up when the lease expires, because there is no notification of that.
+		wait = min(wait, w.Left)
 	}
 	if !h.next.IsZero() {
 		wait = min(wait, max(0, time.Until(h.next)))
@@ -122,12 +128,13 @@ func (h *Holder) pause(w Want) time.Duration {
 	return wait
 }
 
-// follow does what is required, and records the result.
+// follow sets, renews or removes the cluster address as w requires, and stores the result for Status.
 func (h *Holder) follow(w Want) {
 	act, life := Decide(w)
 	h.next = time.Time{}
 	s := Status{Address: w.Address}
 	var err error
+
 	if h.mine != nil && (act == Drop || *h.mine != *w.Address) {
 		if s.Held, err = h.drop(); err != nil && s.Address == nil {
 			s.Address = h.mine
@@ -139,6 +146,7 @@ func (h *Holder) follow(w Want) {
 	if act == Keep {
 		s.Held, err = h.stands(*w.Address)
 	}
+
 	if err != nil {
 		s.Problem = err.Error()
 	}
@@ -168,7 +176,8 @@ func (h *Holder) drop() (held bool, err error) {
 	h.mine = nil
 	h.taken = time.Time{}
 	if err := removeRecord(h.cfg.File); err != nil {
-		h.cfg.Log.Warn("cannot remove the record of an address that was removed", zap.Error(err)) // the address itself is gone
+		// Only warn, since the address itself has been removed.
+		h.cfg.Log.Warn("cannot remove the record of an address that was removed", zap.Error(err))
 	}
 	return false, nil
 }
@@ -204,8 +213,8 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 
 	if h.mine == nil {
 		if err := writeRecord(h.cfg.File, m); err != nil {
-			// After a restart, noded will treat the address as somebody else's until its
-			// lifetime ends.
+			// Set the address anyway. Without the record, a restarted noded will treat it as somebody
+			// else's until its lifetime expires.
 			h.cfg.Log.Warn("cannot record that this node holds the cluster address", zap.Error(err))
 		}
 		h.mine = &m
@@ -230,7 +239,8 @@ func (h *Holder) hold(m cluster.MasterAddress, life time.Duration) (held bool, e
 	return true, h.announce(m)
 }
 
-// announce sends the announcements that are due.
+// announce sends the ARP or neighbour announcements for m that are due according to announceAt, and
+// schedules the next one.
 func (h *Holder) announce(m cluster.MasterAddress) error {
 	for h.told < len(announceAt) && time.Since(h.taken) >= announceAt[h.told] {
 		h.told++
@@ -244,7 +254,7 @@ func (h *Holder) announce(m cluster.MasterAddress) error {
 	return nil
 }
 
-// stands reports whether the address that an earlier process set is still there.
+// stands reports whether an earlier noded process set the address m, and it is still on its device.
 func (h *Holder) stands(m cluster.MasterAddress) (bool, error) {
 	if h.mine == nil || *h.mine != m {
 		return false, nil
@@ -254,11 +264,14 @@ func (h *Holder) stands(m cluster.MasterAddress) (bool, error) {
 	return here != nil, err
 }
 
-// Release removes the address that a stopped holder left.
+// Release removes the address that a stopped Holder has left in place, and deletes file, the record of
+// that address. A nil k means System.
 func Release(k Kernel, file string) error {
 	m, err := readRecord(file)
 	if err != nil || m == nil {
-		return removeRecord(file) // the kernel removes the address at the end of its lifetime
+		// Without a readable record, leave any address for the kernel to remove when its lifetime
+		// expires.
+		return removeRecord(file)
 	}
 	if k == nil {
 		k = System

@@ -11,15 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kernel changes the addresses of this machine.
+// Kernel lists and changes the IP addresses of this machine.
 type Kernel interface {
-	// Places lists all addresses.
+	// Places lists the IP addresses of all network devices.
 	Places() ([]Place, error)
 	// Set adds an address to a device, or renews its lifetime.
 	Set(netdev string, p netip.Prefix, life time.Duration) error
-	// Delete removes an address. It is no error if the address does not exist.
+	// Delete removes an address from a device. It succeeds if the address does not exist.
 	Delete(netdev string, p netip.Prefix) error
-	// Announce tells the neighbours once that this machine has the address.
+	// Announce sends one announcement to the local network that this machine has the address.
 	Announce(netdev string, a netip.Addr) error
 }
 
@@ -29,7 +29,8 @@ var System Kernel = system{}
 
 type system struct{}
 
-// listTries is the number of attempts to read a list that changes during the read.
+// listTries is the maximum number of attempts at a netlink dump, which fails if the list changes while
+// it is read.
 const listTries = 5
 
 // Places implements Kernel.
@@ -42,10 +43,12 @@ func (system) Places() ([]Place, error) {
 	for _, l := range links {
 		names[l.Attrs().Index] = l.Attrs().Name
 	}
+
 	list, err := again(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, fmt.Errorf("list addresses: %w", err)
 	}
+
 	var places []Place
 	for _, a := range list {
 		addr, ok := netip.AddrFromSlice(a.IP)
@@ -67,15 +70,16 @@ func again[T any](list func() ([]T, error)) (out []T, err error) {
 	return out, err
 }
 
-// Set implements Kernel. For IPv6 it skips duplicate address detection, which takes
-// seconds; during a failover, the old master may still answer although it is cut off. The
-// IPv6 address is marked as deprecated, so that outgoing calls use this node's own
-// address, which keys and firewalls expect.
+// Set implements Kernel. For IPv6 it skips duplicate address detection, which takes seconds, and which
+// could fail during a failover because the old master may still answer for the address. It also marks
+// an IPv6 address as deprecated, so that outgoing connections use this node's own address, which
+// authorized_keys and firewalls expect.
 func (system) Set(netdev string, p netip.Prefix, life time.Duration) error {
 	link, err := netlink.LinkByName(netdev)
 	if err != nil {
 		return linkError(netdev, err)
 	}
+
 	a := addr(p)
 	a.ValidLft = int(life / time.Second)
 	if p.Addr().Is4() {
@@ -86,6 +90,7 @@ func (system) Set(netdev string, p netip.Prefix, life time.Duration) error {
 			a.Flags |= unix.IFA_F_NOPREFIXROUTE
 		}
 	}
+
 	if err := netlink.AddrReplace(link, a); err != nil {
 		return explain(fmt.Errorf("put %s on %s: %w", p, netdev, err))
 	}
@@ -104,6 +109,7 @@ func (system) Delete(netdev string, p netip.Prefix) error {
 	if err != nil {
 		return linkError(netdev, err)
 	}
+
 	err = netlink.AddrDel(link, addr(p))
 	if errors.Is(err, unix.EADDRNOTAVAIL) {
 		return nil
@@ -133,7 +139,8 @@ func explain(err error) error {
 	return err
 }
 
-// Announce implements Kernel. It does nothing on devices without neighbours.
+// Announce implements Kernel. It does nothing on loopback devices and on devices without an Ethernet
+// address.
 func (system) Announce(netdev string, a netip.Addr) error {
 	dev, err := net.InterfaceByName(netdev)
 	if err != nil {
@@ -150,7 +157,7 @@ func (system) Announce(netdev string, a netip.Addr) error {
 }
 
 func send(index int, proto uint16, frame []byte) (err error) {
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0) // 0: it receives nothing
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0) // with protocol 0, the socket receives nothing
 	if err != nil {
 		return err
 	}

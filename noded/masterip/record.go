@@ -13,11 +13,12 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// maxRecord limits the size of the file in bytes.
+// maxRecord is the maximum size, in bytes, of the file that records which address noded has set.
 const maxRecord = 4 << 10
 
-// readRecord returns the address that noded has set, or nil. If the file is damaged,
-// noded treats every address as somebody else's, and its own ends with its lifetime.
+// readRecord returns the address that noded has set according to the file at path, or nil if there is
+// no file. If the file is damaged, noded treats every address as somebody else's, and the one that it
+// did set disappears when its lifetime expires.
 func readRecord(path string) (*cluster.MasterAddress, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -26,10 +27,12 @@ func readRecord(path string) (*cluster.MasterAddress, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read address held: %w", err)
 	}
+
 	text, err := io.ReadAll(io.LimitReader(f, maxRecord))
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("read address held: %w", err)
 	}
+
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	var m cluster.MasterAddress
@@ -39,9 +42,9 @@ func readRecord(path string) (*cluster.MasterAddress, error) {
 	return &m, m.Check()
 }
 
-// writeRecord must be called before the address is set, so that every address of noded
-// has a record. It does not sync the file, because the address does not survive a power
-// failure either.
+// writeRecord stores in the file at path that noded is setting the address m. It must be called before
+// the address is set, so that every address of noded has a record. It does not sync the file, because
+// the address does not survive a power failure either.
 func writeRecord(path string, m cluster.MasterAddress) error {
 	text, err := json.Marshal(m)
 	if err != nil {
