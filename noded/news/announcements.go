@@ -16,28 +16,29 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of the rounds in which a node asks for announced maps. For each node of a large
-// cluster the pauses are longer by pullShare. So all nodes together begin at most 250
-// rounds a second, whoever sends announcements.
+// Limits for the rounds in which a node requests a map that gossip has announced. In a large cluster,
+// the delay between rounds is at least pullShare times the number of nodes. So all nodes together start
+// at most 250 rounds a second, even under a flood of announcements.
 const (
-	fetchPauseFirst = 500 * time.Millisecond // the shortest pause
-	fetchPauseMax   = 15 * time.Second       // the longest pause, unless the cluster is large
-	fetchRound      = 4 * time.Second        // for all answers
-	fetchSources    = 4                      // candidates to ask, and as many other nodes
+	fetchPauseFirst = 500 * time.Millisecond // initial delay between rounds
+	fetchPauseMax   = 15 * time.Second       // maximum delay between rounds, unless the cluster is large
+	fetchRound      = 4 * time.Second        // timeout for a whole round
+	fetchSources    = 4                      // a round asks up to this many candidates, and as many other nodes
 )
 
-// announcements name newer maps that this node cannot verify. If it missed that
-// the voters changed, it still trusts a former voter, and needs the maps in between. But
-// whoever has the gossip key can invent an announcement.
+// announcements collects gossip about newer maps, which this node may be unable to verify. That happens
+// if it missed a change of the voters; it then still trusts a former voter, and must fetch the maps in
+// between. But anybody with the gossip key can also forge such an announcement.
 type announcements struct {
-	news   chan struct{} // there is an announcement
-	warned bool          // warnOfUnverified has logged; only fetchAnnouncedMaps uses it
+	news   chan struct{} // signals that an announcement has arrived
+	warned bool          // true if warnOfUnverified has logged; used only by fetchAnnouncedMaps
 
 	mu  sync.Mutex
-	top cluster.Version // the newest version since the last call of take
+	top cluster.Version // newest map version announced since the last popNewest
 }
 
-// noteVersion notes an announcement. It does not block.
+// noteVersion records that the map version at was announced, and wakes fetchAnnouncedMaps. It does not
+// block.
 func (r *announcements) noteVersion(at cluster.Version) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -47,7 +48,7 @@ func (r *announcements) noteVersion(at cluster.Version) {
 	wake.Poke(r.news)
 }
 
-// popNewest returns the newest version that was announced, and forgets it.
+// popNewest returns and clears the newest announced map version.
 func (r *announcements) popNewest() cluster.Version {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -56,9 +57,9 @@ func (r *announcements) popNewest() cluster.Version {
 	return top
 }
 
-// fetchAnnouncedMaps asks other nodes for the maps that were announced, in one round at a
-// time. While rounds bring nothing, each pause is twice as long as the one before. A newer
-// map ends the pause.
+// fetchAnnouncedMaps requests the maps that gossip announces from other nodes, one round at a time,
+// until ctx is done. The delay between rounds doubles while they yield nothing. The arrival of a newer
+// map ends the delay and resets it.
 func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 	var pause time.Duration
 	for {
@@ -68,7 +69,8 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 
-		// Others heard it, too, and the master may be delivering the map.
+		// Wait for a random time first: other nodes have received the same announcement, and the master
+		// may be about to deliver the map anyway.
 		if err := wake.Pause(ctx, rand.N(f.computeFetchPause(0)), nil); err != nil {
 			return err
 		}
@@ -91,12 +93,15 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 
 		f.warnOfUnverified(pause, wanted)
 		if at, behind := f.cfg.Keeper.Behind(); behind {
-			f.announcements.noteVersion(at) // voters proved it, so it needs no further announcement
+			// A verified beacon proves that this version exists, so retry without waiting for another
+			// announcement.
+			f.announcements.noteVersion(at)
 		}
 	}
 }
 
-// warnOfUnverified logs once that no node could send what gossip tells of.
+// warnOfUnverified logs a warning that no node has sent the announced map version wanted. It logs once,
+// when pause, the delay between attempts, has reached its maximum.
 func (f *Feed) warnOfUnverified(pause time.Duration, wanted cluster.Version) {
 	all := f.computeFetchPause(pause) == pause
 	if all && !f.announcements.warned {
@@ -107,7 +112,8 @@ func (f *Feed) warnOfUnverified(pause time.Duration, wanted cluster.Version) {
 	f.announcements.warned = all
 }
 
-// computeFetchPause returns the pause that follows the given one.
+// computeFetchPause returns the next backoff delay between attempts to fetch a map. last is the
+// previous delay, or 0 for the first one.
 func (f *Feed) computeFetchPause(last time.Duration) time.Duration {
 	first := fetchPauseFirst
 	if r := f.cfg.Keeper.View().Roster; r != nil {
@@ -116,7 +122,7 @@ func (f *Feed) computeFetchPause(last time.Duration) time.Duration {
 	return task.Backoff{First: first, Max: max(first, fetchPauseMax)}.Next(last)
 }
 
-// awaitOtherMap waits for d, or until another map than held is in force, and reports whether one is.
+// awaitOtherMap waits up to d for the map in force to differ from held, and reports whether it does.
 func (f *Feed) awaitOtherMap(ctx context.Context, d time.Duration, held *candmap.Verified) (changed bool, err error) {
 	end := time.Now().Add(d)
 	for {
@@ -132,8 +138,8 @@ func (f *Feed) awaitOtherMap(ctx context.Context, d time.Duration, held *candmap
 	}
 }
 
-// askPeers asks one node after another, until this node holds the wanted map or a
-// newer one. Nodes that lie or are silent do not keep the others from being asked.
+// askPeers requests maps from one node after another, until this node has the version wanted or a newer
+// one. A node that lies or does not answer cannot keep the others from being asked.
 func (f *Feed) askPeers(ctx context.Context, wanted cluster.Version) {
 	ctx, cancel := context.WithTimeout(ctx, fetchRound)
 	defer cancel()
@@ -145,8 +151,9 @@ func (f *Feed) askPeers(ctx context.Context, wanted cluster.Version) {
 	}
 }
 
-// askPeer fetches the maps after the one in force. What the node says about this one's
-// membership does not count, because it may be no candidate.
+// askPeer fetches from node the maps that are newer than the one in force, and applies them. Unlike
+// Ask, it does not take a refusal as a sign that this node was removed, because node may not be a
+// candidate.
 func (f *Feed) askPeer(ctx context.Context, node cluster.NodeID) error {
 	var got rpc.MapPull
 	if err := f.callNoded(ctx, node, rpc.MethodMapGet, f.cfg.Keeper.View().At().String(), &got); err != nil {
@@ -156,16 +163,17 @@ func (f *Feed) askPeer(ctx context.Context, node cluster.NodeID) error {
 	return nil
 }
 
-// chooseSources returns random candidates that this node knows, and then random other nodes.
-// Candidates have all earlier maps. The others help if no known candidate has the newest
-// one, or none answers.
+// chooseSources returns the nodes to ask for an announced map: a few random candidates, followed by a
+// few random regular nodes. Candidates come first because they have all earlier maps. The others help
+// if no known candidate answers or has the newest map.
 func (f *Feed) chooseSources() []cluster.NodeID {
 	candidates := f.Sources()
 	rand.Shuffle(len(candidates), func(a, b int) { candidates[a], candidates[b] = candidates[b], candidates[a] })
 	return append(candidates[:min(len(candidates), fetchSources)], f.chooseNormalNodes()...)
 }
 
-// chooseNormalNodes returns a few random online nodes that are no candidates.
+// chooseNormalNodes returns up to fetchSources random other nodes that are neither candidates nor
+// offline.
 func (f *Feed) chooseNormalNodes() []cluster.NodeID {
 	v := f.cfg.Keeper.View()
 	var others []cluster.NodeID

@@ -12,27 +12,31 @@ import (
 	"rolekey/rpc"
 )
 
-// awaitedLimit is how long noded trust waits for a delivery. The master tries every few
-// seconds.
+// awaitedLimit is how long the command "noded trust" waits for the master to deliver the confirmed map.
+// The master retries its deliveries every few seconds.
 const awaitedLimit = 15 * time.Second
 
-// awaited is a map that local root has confirmed by its hash, but that no node could
-// provide. This happens when all certificates were renewed while this node was offline,
-// because it then cannot authenticate other nodes. The master still knows this node's
-// certificate and delivers the map. The hash proves the map, so any sender will do.
+// awaited is a map that the local administrator has confirmed by its hash, and that Trust is waiting
+// for the master to deliver.
+//
+// Trust cannot fetch the map itself if all certificates were renewed while this node was offline,
+// because it then cannot authenticate other nodes. The master still knows this node's certificate, and
+// delivers the map. The hash authenticates the map, so any sender is acceptable.
 type awaited struct {
 	hash cluster.Digest
-	took chan candmap.Ack // buffered, for one acknowledgement
+	took chan candmap.Ack // receives the acknowledgement when the map is accepted; capacity 1
 }
 
-// expectMap accepts the map from deliveries until end is called.
+// expectMap makes Deliver accept the map with the given hash as confirmed by the administrator, until
+// end is called.
 func (f *Feed) expectMap(hash cluster.Digest) (a *awaited, end func()) {
 	a = &awaited{hash: hash, took: make(chan candmap.Ack, 1)}
 	f.awaited.Store(a)
 	return a, func() { f.awaited.CompareAndSwap(a, nil) }
 }
 
-// awaitDelivery waits for the delivery. ok is false if none arrived in time.
+// awaitDelivery waits for the expected map to be delivered, and returns its acknowledgement. It returns
+// false if awaitedLimit elapses or ctx is done first.
 func (a *awaited) awaitDelivery(ctx context.Context) (candmap.Ack, bool) {
 	limit := time.NewTimer(awaitedLimit)
 	defer limit.Stop()
@@ -45,17 +49,20 @@ func (a *awaited) awaitDelivery(ctx context.Context) (candmap.Ack, bool) {
 	return candmap.Ack{}, false
 }
 
-// takeAwaited puts the awaited map in force if a delivery contains it. The keeper alone
-// would have refused it.
+// takeAwaited reports whether the delivery d contained the map that Trust is waiting for, and that map
+// was accepted. ack and refused are the result of the normal verification of d. If that failed,
+// takeAwaited puts the map in force anyway, since the administrator has confirmed its hash.
 func (f *Feed) takeAwaited(ctx context.Context, d *rpc.MapDelivery, ack candmap.Ack, refused error) (candmap.Ack, bool) {
 	a := f.awaited.Load()
 	if a == nil {
 		return ack, false
 	}
+
 	i := slices.IndexFunc(d.Maps, func(env candmap.Envelope) bool { return env.Hash() == a.hash })
 	if i < 0 || !f.awaited.CompareAndSwap(a, nil) {
 		return ack, false
 	}
+
 	if refused != nil {
 		var err error
 		if ack, err = f.takeTrusted(ctx, a.hash, &foundMap{env: d.Maps[i], docs: d.Docs}); err != nil {
@@ -63,6 +70,7 @@ func (f *Feed) takeAwaited(ctx context.Context, d *rpc.MapDelivery, ack candmap.
 			return ack, false
 		}
 	}
+
 	a.took <- ack
 	return ack, true
 }

@@ -12,22 +12,24 @@ import (
 	"rolekey/internal/wake"
 )
 
-// pollPause is the shortest time between a poll that led to nothing and the next one.
+// pollPause is the minimum delay before other nodes are polled again after an inconclusive poll.
 const pollPause = time.Second
 
-// A node that heard nothing for longer than a lease may have missed that voters lost their
-// role. Their keys can still sign maps and beacons that this node would believe. So it
-// first asks other nodes of its roster which maps they hold; candmap.Poll decides.
+// A node that was out of contact for longer than a lease may have missed the demotion of voters. Their
+// keys can still sign maps and beacons that this node would accept. So it first polls other nodes of
+// its roster for the maps that they hold, and candmap.Poll evaluates the answers.
 
-// away asks the roster while the keeper has a doubt.
+// away holds the state of the polls with which a node confirms maps with other nodes after it has been
+// out of contact (see candmap.Doubt).
 type away struct {
-	turn    chan struct{} // one poll at a time
-	tried   time.Time     // the last poll that left a doubt; guarded by turn
+	turn    chan struct{} // a lock that serializes polls
+	tried   time.Time     // time of the last inconclusive poll; guarded by turn
 	problem atomic.Pointer[cluster.Error]
-	news    chan struct{} // gossip has brought a beacon
+	news    chan struct{} // wakes pullMissing when gossip brings a beacon that needs a poll
 }
 
-// Undecided returns why this node does not follow the others, or nil.
+// Undecided returns the reason why this node, after being out of contact, has not been able to confirm
+// the current map with other nodes. It returns nil if there is no such problem.
 func (f *Feed) Undecided() *cluster.Error {
 	if f.cfg.Keeper.Doubt() == candmap.Sure {
 		return nil
@@ -35,8 +37,9 @@ func (f *Feed) Undecided() *cluster.Error {
 	return f.away.problem.Load()
 }
 
-// settleDoubt asks other nodes if this one was away, and follows the branch that most of
-// them hold. offered are maps that somebody delivers.
+// settleDoubt polls other nodes if this node has been out of contact (see candmap.Doubt), and adopts
+// the branch of the map history that most of them hold. offered holds the maps of the delivery that
+// caused the call, if any.
 func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) {
 	before := f.cfg.Keeper.Doubt()
 	if before == candmap.Sure {
@@ -51,7 +54,7 @@ func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) {
 	defer func() { <-f.away.turn }()
 
 	if now := f.cfg.Keeper.Doubt(); now == candmap.Sure || now < before {
-		return // another call has settled it
+		return // a concurrent call has already polled with success
 	}
 	if time.Since(f.away.tried) < pollPause {
 		return
@@ -70,11 +73,12 @@ func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) {
 	f.cfg.Changed()
 }
 
-// askOthers asks other nodes once, and does what most of them say.
+// askOthers polls other nodes once for the maps that follow held, and applies the majority's result.
 func (f *Feed) askOthers(ctx context.Context, held *candmap.View, offered []candmap.Envelope) error {
 	answers := f.newPoll(held).askNodes(ctx, offered)
 	for _, maps := range answers.Answers {
-		// A recovery needs no majority, and what follows it is another question.
+		// Apply the maps of a recovery (a higher epoch) directly, since they need no majority. If that
+		// changes the map in force, this poll is obsolete and is not evaluated.
 		if lastVersion(maps).Epoch > held.Map.Epoch {
 			_, _ = f.cfg.Keeper.Deliver(ctx, maps, nil)
 		}
@@ -82,35 +86,42 @@ func (f *Feed) askOthers(ctx context.Context, held *candmap.View, offered []cand
 	if f.cfg.Keeper.View().Map != held.Map {
 		return nil
 	}
+
 	verdict := answers.Weigh(held.Map)
 	_, err := f.cfg.Keeper.Resolve(ctx, held, verdict)
+
 	say := f.log.Info
 	if verdict.Largest < verdict.Newer || verdict.Strange > 0 {
-		say = f.log.Warn // somebody may have the keys of former voters
+		// The answers disagree, which may mean that somebody is using the keys of former voters.
+		say = f.log.Warn
 	}
 	say("asked other nodes, because this one was away", zap.Int("answers", verdict.Answers), zap.Int("newer", verdict.Newer),
 		zap.Int("agree", verdict.Largest), zap.Int("strange", verdict.Strange), zap.Stringer("version", f.cfg.Keeper.View().At()), zap.Error(err))
 	return err
 }
 
-// noteError keeps the error for people.
+// noteError stores err for Undecided to report to the user. A nil err clears it.
 func (a *away) noteError(err error) {
 	if err == nil {
 		a.problem.Store(nil)
 		return
 	}
-	e, ok := err.(*cluster.Error) // others say nothing that helps
+	e, ok := err.(*cluster.Error) // other error types have no details worth keeping
 	if !ok {
 		e = cluster.Errorf(cluster.CodeOf(err), "%v", err)
 	}
 	a.problem.Store(e)
 }
 
-// deliverMaps has the keeper accept maps. If this node was away, it asks others first.
+// deliverMaps passes maps and roster documents to the keeper, which verifies and applies them. If the
+// keeper refuses because this node has been out of contact, deliverMaps polls other nodes for
+// confirmation and tries again.
 func (f *Feed) deliverMaps(ctx context.Context, maps []candmap.Envelope, docs [][]byte) (candmap.Ack, error) {
 	ack, err := f.cfg.Keeper.Deliver(ctx, maps, docs)
 	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed {
-		f.settleDoubt(ctx, maps) // another call may have settled it since the refusal
+		// Retry even if this call does not poll: a concurrent call may have got the confirmation since
+		// the refusal.
+		f.settleDoubt(ctx, maps)
 		ack, err = f.cfg.Keeper.Deliver(ctx, maps, docs)
 	}
 	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed && f.Undecided() == nil {
@@ -119,7 +130,8 @@ func (f *Feed) deliverMaps(ctx context.Context, maps []candmap.Envelope, docs []
 	return ack, err
 }
 
-// deliverBeacon has the keeper accept a beacon in the same way.
+// deliverBeacon passes a beacon to the keeper for verification, and reports whether it was new. If this
+// node has been out of contact, it then polls other nodes to confirm its map.
 func (f *Feed) deliverBeacon(ctx context.Context, env candmap.Envelope) (news bool, err error) {
 	news, err = f.cfg.Keeper.DeliverBeacon(env)
 	if err == nil && f.cfg.Keeper.Doubt() == candmap.DoubtAll {
@@ -128,8 +140,9 @@ func (f *Feed) deliverBeacon(ctx context.Context, env candmap.Envelope) (news bo
 	return news, err
 }
 
-// heardByGossip has others settle a doubt or fetch the map, because gossip must not wait
-// for answers.
+// heardByGossip handles a new beacon that arrived by gossip. If a newer map must be fetched or other
+// nodes must be polled, it wakes the goroutines that do so, because the gossip handler must not wait
+// for the network.
 func (f *Feed) heardByGossip() {
 	if at, behind := f.cfg.Keeper.Behind(); behind {
 		f.announcements.noteVersion(at)

@@ -16,32 +16,41 @@ import (
 )
 
 const (
-	// chainShare is the time for each node over which requests for the chain are spread. So the
-	// candidates get about one request in this time, however large the cluster is.
+	// chainShare, multiplied by the number of nodes, is roughly the period over which nodes spread
+	// their requests for old maps. So the candidates get about one request per chainShare, however
+	// large the cluster is.
 	chainShare = time.Second
-	// chainUnspread is the number of nodes that may ask at once.
+
+	// chainUnspread is the cluster size up to which nodes request old maps without a random delay.
 	chainUnspread = 10
-	// chainPause lets a new map reach all nodes before this one looks for gaps behind it.
+
+	// chainPause is the delay between getting a new map and fetching missed older ones. It lets the new
+	// map reach all nodes first.
 	chainPause = time.Second
-	// chainPages limits the answers that make up one candidate's chain.
+
+	// chainPages is the maximum number of requests for reading one candidate's chain of maps.
 	chainPages = 64
 )
 
-// keepChain fetches the changes of authority that this node has not seen, so that its maps follow from
-// those of any backup. It does so after it starts, and after it has skipped a map. Nothing waits for it.
+// keepChain fills the gaps in this node's chain, the stored maps that changed the signing authority
+// (the voters' keys). With a complete chain, this node's map can be verified starting from the map in
+// any backup. It fetches in the background, at startup and whenever the node has skipped a version;
+// nothing waits for it.
 func (f *Feed) keepChain(ctx context.Context) error {
-	var complete cluster.Version // the chain has no gap up to here
+	var complete cluster.Version // version up to which the chain has no gaps
 	retry := task.Backoff{First: chainPause, Max: time.Hour}
 	for pause := chainPause; ; {
 		isDue := func() bool { return f.cfg.Keeper.View().At().Newer(complete) && !f.lacksData() }
 		if err := f.awaitChange(ctx, nil, isDue); err != nil {
 			return err
 		}
+
 		if isFirst := complete == (cluster.Version{}) && pause == chainPause; !isFirst {
 			if err := f.pauseChain(ctx, pause); err != nil {
 				return err
 			}
 		}
+
 		if held := f.cfg.Keeper.View().Map; f.holdsAllSince(complete, held.Map) || f.fillChain(ctx, complete, held.At()) {
 			complete = held.At()
 			pause = chainPause
@@ -51,8 +60,8 @@ func (f *Feed) keepChain(ctx context.Context) error {
 	}
 }
 
-// pauseChain waits before the next attempt. A candidate waits at most pullMost, because others get
-// the chain from it.
+// pauseChain waits for the duration pause before the next attempt to fill the chain of maps. A
+// candidate waits at most pullMost, because other nodes get the chain from it.
 func (f *Feed) pauseChain(ctx context.Context, pause time.Duration) error {
 	if err := task.Pause(ctx, min(pause, pullMost)); err != nil {
 		return err
@@ -60,13 +69,15 @@ func (f *Feed) pauseChain(ctx context.Context, pause time.Duration) error {
 	return f.awaitChange(ctx, time.After(pause-pullMost), f.isCandidate)
 }
 
-// awaitChange waits until the view meets a condition, or until limit, which may be nil.
+// awaitChange waits until condition returns true, and checks it whenever the node's view changes. It
+// also returns nil when limit fires. A nil limit means no timeout.
 func (f *Feed) awaitChange(ctx context.Context, limit <-chan time.Time, condition func() bool) error {
 	for {
 		news := f.cfg.Changes.Wait()
 		if condition() {
 			return nil
 		}
+
 		select {
 		case <-news:
 		case <-limit:
@@ -77,7 +88,7 @@ func (f *Feed) awaitChange(ctx context.Context, limit <-chan time.Time, conditio
 	}
 }
 
-// holdsAllSince reports whether this node has every map between a version and m.
+// holdsAllSince reports whether this node has stored every map between the version since and m.
 func (f *Feed) holdsAllSince(since cluster.Version, m *candmap.Map) bool {
 	for m.Epoch == since.Epoch && m.Version > since.Version+1 {
 		env, ok := f.cfg.Keeper.FindMap(m.Previous)
@@ -92,8 +103,9 @@ func (f *Feed) holdsAllSince(since cluster.Version, m *candmap.Map) bool {
 	return m.Epoch == since.Epoch
 }
 
-// fillChain stores the changes of authority between two versions. It reports whether a candidate
-// has sent them, or there is none to ask.
+// fillChain fetches and stores the maps between the versions after and before that changed the signing
+// authority (the voters' keys). It returns true if it succeeded, or if there is no other candidate to
+// ask.
 func (f *Feed) fillChain(ctx context.Context, after, before cluster.Version) bool {
 	sources := f.Sources()
 	for _, from := range sources {
@@ -102,6 +114,7 @@ func (f *Feed) fillChain(ctx context.Context, after, before cluster.Version) boo
 			f.log.Debug("candidate did not send its chain", zap.Stringer("from", from), zap.Error(err))
 			continue
 		}
+
 		if err = f.cfg.Keeper.Fill(ctx, maps); err == nil {
 			return true
 		}
@@ -110,7 +123,8 @@ func (f *Feed) fillChain(ctx context.Context, after, before cluster.Version) boo
 	return len(sources) == 0
 }
 
-// fetchChain returns the newest candmap.MaxChain changes of authority between two versions, unverified.
+// fetchChain requests from one node the maps between the versions after and before that changed the
+// signing authority. It returns at most the newest candmap.MaxChain of them, unverified.
 func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, before cluster.Version) (maps []candmap.Envelope, _ error) {
 	for range chainPages {
 		if err := f.awaitChainTurn(ctx); err != nil {
@@ -125,7 +139,8 @@ func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, befor
 			break
 		}
 
-		if lastVersion(got.Maps).Newer(f.cfg.Keeper.View().At()) { // it may be a revocation that this node has missed
+		// Apply a newer map at once: it may contain a revocation that this node has missed.
+		if lastVersion(got.Maps).Newer(f.cfg.Keeper.View().At()) {
 			f.Take(audit.WithCaller(ctx, audit.Caller{PeerNode: from}), from, &got)
 		}
 
@@ -146,8 +161,8 @@ func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, befor
 	return nil, errors.New("its chain does not reach the map of this node")
 }
 
-// awaitChainTurn waits for a random time that grows with the cluster. A candidate does not wait,
-// because others get the chain from it.
+// awaitChainTurn delays a request for old maps by a random time that grows with the cluster size, to
+// spread the load. A candidate does not wait, because other nodes get those maps from it.
 func (f *Feed) awaitChainTurn(ctx context.Context) error {
 	r := f.cfg.Keeper.View().Roster
 	if r == nil || len(r.Nodes()) <= chainUnspread {

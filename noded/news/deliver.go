@@ -12,8 +12,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Deliver accepts maps from any sender, because their signatures prove them. Each newer
-// map comes into force, even if the call as a whole fails.
+// Deliver verifies and applies the maps in d. Any sender is acceptable, because maps are signed. Each
+// valid newer map comes into force, even if the call as a whole fails.
 func (f *Feed) Deliver(ctx context.Context, d *rpc.MapDelivery) (candmap.Ack, error) {
 	ack, err := f.deliverMaps(ctx, d.Maps, d.Docs)
 	if trusted, ok := f.takeAwaited(ctx, d, ack, err); ok {
@@ -25,10 +25,11 @@ func (f *Feed) Deliver(ctx context.Context, d *rpc.MapDelivery) (candmap.Ack, er
 	return ack, err
 }
 
-// DeliverBeacon accepts a beacon from any sender. It also acknowledges a beacon that is
-// not newer than the last one.
+// DeliverBeacon verifies and applies a beacon from any sender, and passes a new one on by gossip. It
+// also acknowledges a beacon that is not newer than the last one.
 func (f *Feed) DeliverBeacon(env candmap.Envelope) (candmap.Ack, error) {
-	ctx := context.Background() // the sender's patience ends no poll
+	// The beacon may trigger a poll of other nodes, which the sender's timeout must not cancel.
+	ctx := context.Background()
 	fresh, err := f.deliverBeacon(ctx, env)
 	if err != nil {
 		return candmap.Ack{}, err
@@ -42,8 +43,9 @@ func (f *Feed) DeliverBeacon(env candmap.Envelope) (candmap.Ack, error) {
 	return f.cfg.Keeper.Deliver(ctx, nil, nil)
 }
 
-// DeliverFirst makes a new node fresh with the map and the beacon of its installation.
-// The disk holds the map, but not when it was verified. beacon may be nil.
+// DeliverFirst starts the lease of a newly installed node, by delivering the map and the beacon from
+// its installation. The map is already on disk, but the time of its verification is not. beacon may be
+// nil.
 func (f *Feed) DeliverFirst(ctx context.Context, first candmap.Envelope, beacon *candmap.Envelope) {
 	f.cfg.Keeper.Vouch()
 	_, err := f.cfg.Keeper.Deliver(ctx, []candmap.Envelope{first}, nil)
@@ -56,8 +58,8 @@ func (f *Feed) DeliverFirst(ctx context.Context, first candmap.Envelope, beacon 
 	f.cfg.Changed()
 }
 
-// DeliverRecovered puts the map of a recovery in force, as local root requested. The
-// recovery keys signed it, so it does not matter how long this node was offline.
+// DeliverRecovered puts the map of a cluster recovery in force, at the local administrator's request.
+// The recovery keys have signed it, so it is accepted however long this node was offline.
 func (f *Feed) DeliverRecovered(ctx context.Context, d *rpc.MapDelivery) (candmap.Ack, error) {
 	ack, err := f.cfg.Keeper.Deliver(ctx, d.Maps, d.Docs)
 	if cluster.CodeOf(err) == cluster.CodeTrustExpired {
@@ -71,7 +73,8 @@ func (f *Feed) DeliverRecovered(ctx context.Context, d *rpc.MapDelivery) (candma
 	return ack, nil
 }
 
-// TakeOffered accepts the map of a recovery that was interrupted after its commit.
+// TakeOffered applies the map of a cluster recovery that masterd committed, but that was interrupted
+// before noded got the map.
 func (f *Feed) TakeOffered(ctx context.Context, d *rpc.MapDelivery) {
 	if _, err := f.cfg.Keeper.Deliver(ctx, d.Maps, d.Docs); err != nil {
 		f.logRefusal(f.cfg.Self, "recovered map", err)
@@ -81,16 +84,19 @@ func (f *Feed) TakeOffered(ctx context.Context, d *rpc.MapDelivery) {
 	f.cfg.Changed()
 }
 
-// ServeMap returns the maps after a version, and the newest beacon.
+// ServeMap handles a request for the maps after the version in the request's argument, and adds the
+// newest beacon. If the argument ends in successorMark, it returns only the directly following map.
 func (f *Feed) ServeMap(_ context.Context, q *rpc.Request) (any, error) {
 	version, onlyNext := strings.CutSuffix(q.Arg(), successorMark)
 	from, err := cluster.ParseVersion(version)
 	if err != nil {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
 	}
+
 	if onlyNext {
 		return rpc.MapPull{Maps: f.findSuccessor(from)}, nil
 	}
+
 	pull := rpc.MapPull{Maps: f.cfg.Keeper.Since(from)}
 	if b, ok := f.cfg.Keeper.Beacon(); ok {
 		pull.Beacon = &b
@@ -98,7 +104,8 @@ func (f *Feed) ServeMap(_ context.Context, q *rpc.Request) (any, error) {
 	return pull, nil
 }
 
-// ServeRoster returns one document of the roster.
+// ServeRoster handles a request for one document of the roster (the list of nodes), identified by its
+// digest.
 func (f *Feed) ServeRoster(_ context.Context, q *rpc.Request) (any, error) {
 	want, err := cluster.ParseDigest(q.Arg())
 	if err != nil {
@@ -112,7 +119,8 @@ func (f *Feed) ServeRoster(_ context.Context, q *rpc.Request) (any, error) {
 	return nil, cluster.Errorf(cluster.CodeNotFound, "this node has no roster document %s", want.Short())
 }
 
-// logRefusal logs that a document from another node was refused.
+// logRefusal logs that a document from another node was refused with err. It logs nothing if err is
+// nil, or if the document was merely old or already known.
 func (f *Feed) logRefusal(from cluster.NodeID, what string, err error) {
 	if err == nil || errors.Is(err, candmap.ErrKnown) || cluster.CodeOf(err) == cluster.CodeMapOlder {
 		return

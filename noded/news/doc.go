@@ -1,15 +1,18 @@
-// Package news fetches and receives new candidate maps for a node.
+// Package news keeps a node's candidate map up to date.
 //
-// A new map arrives in one of four ways. The master delivers maps and beacons. Nodes
-// spread beacons by gossip. A node that lacks something asks the candidates for it, and
-// other nodes, too, if gossip tells of a newer map that the candidates do not send. And
-// local root can confirm a map by its hash, which this package then finds. It does not
-// matter who sends a document, because the keeper verifies each one. A node that was away
-// also asks other nodes which maps they hold, because the keys of former voters may have
-// signed what it gets.
+// A node learns of a new map in one of four ways:
+//   - The master pushes maps and beacons (signed statements that a map is still current).
+//   - Nodes spread beacons by gossip.
+//   - A node pulls what it lacks from the candidates. It also asks other nodes if gossip announces
+//     a newer map that the candidates do not send.
+//   - The local administrator confirms a map by its hash, and this package then finds that map.
 //
-// The package also manages the gossip keys, and the addresses of other nodes that local
-// root has entered.
+// It does not matter who sends a document, because the keeper (candmap.Keeper, the store of verified
+// maps) verifies each one. A node that was out of contact for longer than a lease also polls other
+// nodes for their maps, because what it receives may have been signed with the keys of former voters.
 //
-// Call Run of a Feed once. All methods may be called concurrently.
+// The package also manages the gossip keys, and the hints: addresses of other nodes that the local
+// administrator has entered.
+//
+// Feed.Run must be called only once. All methods may be called concurrently.
 package news

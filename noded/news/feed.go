@@ -26,21 +26,22 @@ type Config struct {
 	Self    cluster.NodeID
 
 	Keeper *candmap.Keeper // verifies and holds the maps
-	Store  candmap.Store   // the same store as the keeper's
-	Client Client          // authenticates other nodes with the keeper's view
+	Store  candmap.Store   // the store that Keeper uses
+	Client Client          // authenticates other nodes against Keeper's current map and roster
 	Hints  *Hints
 
-	// Clocks are the keeper's. If it is nil, the node does not ask the voters for the time.
+	// Clocks reads the same clocks that Keeper uses. If it is nil, the node does not ask the voters for
+	// the time.
 	Clocks func() candmap.Clocks
 
-	// Connect returns a client that authenticates other nodes with the given view.
+	// Connect returns a client that authenticates other nodes against the map and roster in known.
 	Connect func(known *candmap.View) (Client, error)
 
-	KeyFile string        // stores the gossip keys
+	KeyFile string        // path of the file with the gossip keys
 	Gossip  gossip.Config // addresses, port and network; New fills in the rest
 
-	Changes *wake.Bell // rings when the view or its freshness changes
-	Changed func()     // call it after such a change; it rings Changes
+	Changes *wake.Bell // notifies waiters when the map, the roster or their freshness changes
+	Changed func()     // called by the Feed after such a change; must ring Changes
 
 	Log *zap.Logger
 }
@@ -52,22 +53,23 @@ type Feed struct {
 	gossip *gossip.Gossip
 	ring   keyring
 
-	skipped  chan *candmap.Verified // maps that this node has left for one that is not their successor
+	skipped  chan *candmap.Verified // for checkSkips: maps after which this node skipped a version
 	nodeGone chan struct{}          // signals that a removed node knows the gossip key
 	otherKey chan struct{}          // signals that a node gossips with a key that this one lacks
 
 	away          away
 	announcements announcements
 
-	refused       atomic.Bool             // candidates say that this node is not in the roster
-	removalLogged atomic.Bool             // the removal of this node has been logged
-	awaited       atomic.Pointer[awaited] // nil: no call of Trust is waiting
+	refused       atomic.Bool             // true if a candidate has answered that this node is not in the roster
+	removalLogged atomic.Bool             // true once the removal of this node has been logged
+	awaited       atomic.Pointer[awaited] // map that a call of Trust is waiting for, or nil
 
-	// untrusted is the hash of the last delivered map that was refused until local root confirms it.
+	// untrusted is the hash of the last delivered map that was refused for lack of confirmation, which
+	// the local administrator can give with "noded trust".
 	untrusted atomic.Pointer[cluster.Digest]
 }
 
-// New reads the gossip keys. Run starts everything else.
+// New returns a Feed and loads its gossip keys. The caller must start Run.
 func New(cfg Config) (*Feed, error) {
 	f := &Feed{cfg: cfg, log: cfg.Log, nodeGone: make(chan struct{}, 1), skipped: make(chan *candmap.Verified, maxSkips)}
 	f.away.turn = make(chan struct{}, 1)
@@ -91,11 +93,12 @@ func (f *Feed) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Hints returns the addresses of other nodes that local root has entered.
+// Hints returns the addresses of other nodes that the local administrator has entered.
 func (f *Feed) Hints() *Hints { return f.cfg.Hints }
 
-// Removed reports whether this node seems to be removed from the cluster. As long as its map
-// is fresh, the master still counts on it, whatever other candidates say.
+// Removed reports whether this node appears to have been removed from the cluster: its roster does not
+// list it, or a candidate has rejected it as unknown. Such a rejection is ignored while the map is
+// fresh, since the master then still treats this node as a member.
 func (f *Feed) Removed() bool {
 	v := f.cfg.Keeper.View()
 	return (v.Complete() && v.Roster.Node(f.cfg.Self) == nil) || (f.refused.Load() && !f.cfg.Keeper.Fresh())
@@ -109,7 +112,7 @@ func (f *Feed) warnRemoved() {
 	}
 }
 
-// isCandidate reports whether the map names this node as a candidate.
+// isCandidate reports whether the map in force lists this node as a master candidate.
 func (f *Feed) isCandidate() bool {
 	v := f.cfg.Keeper.View()
 	return v.Map != nil && v.Map.Candidate(f.cfg.Self) != nil

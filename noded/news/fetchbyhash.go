@@ -14,29 +14,29 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of a search.
+// Limits for searching other nodes for a map by its hash.
 const (
-	searchAtOnce = 16               // nodes that are asked at the same time
-	searchOthers = 64               // other nodes to ask, beside the candidates
-	searchRound  = 30 * time.Second // time for all candidates, and again for all others
-	searchPages  = 64               // answers to read from one node
-	searchListed = 8                // nodes to list in an error
+	searchAtOnce = 16               // maximum number of nodes queried concurrently
+	searchOthers = 64               // maximum number of nodes queried besides the candidates
+	searchRound  = 30 * time.Second // timeout for querying the candidates, and again for the others
+	searchPages  = 64               // maximum number of pages of maps read from one node
+	searchListed = 8                // maximum number of nodes listed in an error message
 )
 
-// mapSearch searches other nodes for one map, given its hash. It finds and authenticates them
-// with a view that may be old. So it also asks nodes that are not candidates in that
-// view: every node gives its maps to the other members.
+// mapSearch searches other nodes for the map with a given hash. It finds and authenticates those nodes
+// with the map and roster in known, which may be outdated. So it also asks nodes that are not
+// candidates there: every node serves its maps to the other members.
 type mapSearch struct {
 	hash   cluster.Digest
 	known  *candmap.View
 	newest cluster.Version // the newest version that this node ever held; an older map is refused
 	self   cluster.NodeID
 	client Client
-	turn   chan struct{} // one roster fetch at a time, because all nodes have the same roster
+	turn   chan struct{} // a lock that serializes roster downloads, since all nodes have the same roster
 }
 
-// foundMap is the map that was found, with its whole roster and the newest beacon of the
-// sender.
+// foundMap is the result of a mapSearch: the map, all documents of its roster, and the sender's newest
+// beacon.
 type foundMap struct {
 	env    candmap.Envelope
 	docs   [][]byte
@@ -44,11 +44,11 @@ type foundMap struct {
 	from   cluster.Name
 }
 
-// answer is the result of asking one node.
+// answer is the result of querying one node during a mapSearch.
 type answer struct {
 	from    cluster.Name
 	find    *foundMap
-	offered bool            // the node has the map
+	offered bool            // true if the node has the wanted map
 	newest  cluster.Version // the newest version that the node offers
 	err     error
 }
@@ -63,14 +63,15 @@ func (q *mapSearch) fetchByHash(ctx context.Context) (*foundMap, error) {
 		}
 		answers = append(answers, failed...)
 	}
+
 	if err := context.Cause(ctx); err != nil {
 		return nil, fmt.Errorf("ask for map: %w", err)
 	}
 	return nil, q.explainFailure(answers)
 }
 
-// listNodes returns the candidates according to the map or the roster, and a limited number
-// of other nodes.
+// listNodes returns the nodes to query: those that the known map or roster lists as candidates, and up
+// to searchOthers other nodes.
 func (q *mapSearch) listNodes() (candidates, others []candmap.RosterNode) {
 	for _, n := range q.known.Roster.Nodes() {
 		switch {
@@ -88,6 +89,7 @@ func (q *mapSearch) listNodes() (candidates, others []candmap.RosterNode) {
 func (q *mapSearch) askNodes(ctx context.Context, nodes []candmap.RosterNode) (*foundMap, []answer) {
 	ctx, cancel := context.WithTimeout(ctx, searchRound)
 	defer cancel()
+
 	answers := task.Map(nodes, searchAtOnce, func(n candmap.RosterNode) answer {
 		a := q.askOne(ctx, n)
 		if a.find != nil {
@@ -95,6 +97,7 @@ func (q *mapSearch) askNodes(ctx context.Context, nodes []candmap.RosterNode) (*
 		}
 		return a
 	})
+
 	for _, a := range answers {
 		if a.find != nil {
 			return a.find, nil
@@ -103,8 +106,8 @@ func (q *mapSearch) askNodes(ctx context.Context, nodes []candmap.RosterNode) (*
 	return nil, answers
 }
 
-// askOne first asks for maps newer than the known one, and then for all maps of the node.
-// If the hash belongs to an older map, the error can say so.
+// askOne searches the node n for the wanted map, first among the maps newer than q.known, and then
+// among all its maps. The second pass allows a precise error if the hash belongs to an older map.
 func (q *mapSearch) askOne(ctx context.Context, n candmap.RosterNode) answer {
 	a := answer{from: n.Name}
 	for _, since := range []cluster.Version{q.known.At(), {}} {
@@ -116,13 +119,15 @@ func (q *mapSearch) askOne(ctx context.Context, n candmap.RosterNode) answer {
 	return a
 }
 
-// searchNode reads the maps of a node, page by page.
+// searchNode pages through a node's maps after the version since, looking for the wanted hash, and
+// stores the outcome in a.
 func (q *mapSearch) searchNode(ctx context.Context, node cluster.NodeID, since cluster.Version, a *answer) {
 	for range searchPages {
 		var got rpc.MapPull
 		if a.err = q.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodMapGet, since.String(), nil, &got); a.err != nil {
 			return
 		}
+
 		for _, env := range got.Maps {
 			a.offered = env.Hash() == q.hash
 			if a.offered {
@@ -133,6 +138,7 @@ func (q *mapSearch) searchNode(ctx context.Context, node cluster.NodeID, since c
 				return
 			}
 		}
+
 		last := lastVersion(got.Maps)
 		if !last.Newer(since) {
 			return
@@ -141,9 +147,9 @@ func (q *mapSearch) searchNode(ctx context.Context, node cluster.NodeID, since c
 	}
 }
 
-// lastVersion returns the version of the last map, after which to continue; zero if there
-// is none. The map is not trusted, but it must be well-formed and signed by its own
-// voters.
+// lastVersion returns the version of the last of maps, for use as a paging cursor. It returns zero if
+// maps is empty, or if that map is malformed or not signed by its own voters. Passing this check does
+// not make the map trusted.
 func lastVersion(maps []candmap.Envelope) cluster.Version {
 	if len(maps) == 0 {
 		return cluster.Version{}
@@ -168,12 +174,14 @@ func (q *mapSearch) verifyMap(ctx context.Context, node cluster.NodeID, env cand
 	case q.newest.Newer(v.At()):
 		return nil, tooOld(v.At(), q.newest)
 	}
+
 	select {
 	case q.turn <- struct{}{}:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 	defer func() { <-q.turn }()
+
 	docs, err := q.fetchRoster(ctx, node, v.Roster)
 	if err != nil {
 		return nil, fmt.Errorf("fetch roster: %w", err)
@@ -181,7 +189,8 @@ func (q *mapSearch) verifyMap(ctx context.Context, node cluster.NodeID, env cand
 	return &foundMap{env: env, docs: docs}, nil
 }
 
-// fetchRoster fetches the documents of a roster, except for those that are known.
+// fetchRoster returns all documents of the roster whose index has the digest want. It fetches from node
+// only those that the known roster lacks.
 func (q *mapSearch) fetchRoster(ctx context.Context, node cluster.NodeID, want cluster.Digest) ([][]byte, error) {
 	var docs [][]byte
 	get := func(d cluster.Digest) error {
@@ -216,9 +225,9 @@ func (q *mapSearch) fetchRoster(ctx context.Context, node cluster.NodeID, want c
 	return docs, nil
 }
 
-// explainFailure returns an error that says why the map was not found. It lists the versions
-// that other nodes offer but not their hashes, so that nobody copies a hash from here
-// instead of comparing it with the master's.
+// explainFailure builds an error from answers that explains why the map was not found. It mentions the
+// newest version that other nodes offer, but not its hash, so that the user gets the hash from the
+// master instead of copying an unverified one from the message.
 func (q *mapSearch) explainFailure(answers []answer) error {
 	var told, strange, refusing, silent []string
 	var newest cluster.Version
@@ -232,7 +241,7 @@ func (q *mapSearch) explainFailure(answers []answer) error {
 			}
 			continue
 		case a.offered && code != cluster.CodeUnavailable && code != cluster.CodeNotFound:
-			return a.err // the map itself is wrong
+			return a.err // the map was found but is unacceptable
 		case code == cluster.CodeIdentityMismatch:
 			strange = append(strange, string(a.from))
 		case code == cluster.CodeNotInRoster || code == cluster.CodeNoCertificate:
@@ -285,7 +294,7 @@ func describeFailure(a answer) string {
 	return text
 }
 
-// joinTexts joins the first searchListed texts and counts the others.
+// joinTexts joins the first searchListed texts, and appends "and N more" for the rest.
 func joinTexts(texts []string) string {
 	return safetext.JoinWithCount(texts, searchListed, "; ", " and %d more")
 }

@@ -26,20 +26,23 @@ import (
 // Below feature level 3 the roster lists no keys. A node then requests a new key when
 // another node was removed, and accepts the old key for a while longer.
 
-// Pauses between the attempts to get a gossip key.
+// Timing of the attempts to fetch a gossip key from the master.
 const (
-	rekeyFirst = 100 * time.Millisecond // retries double from here
+	rekeyFirst = 100 * time.Millisecond // initial retry delay, which doubles up to rekeyMax
 	rekeyMax   = time.Minute
-	// rekeySpread, multiplied by the number of nodes, is the time over which the nodes
-	// spread their requests.
+
+	// rekeySpread, multiplied by the number of nodes, is the period over which the nodes spread their
+	// requests for a new gossip key.
 	rekeySpread = 3 * time.Millisecond
-	// These apply when the roster lists no keys.
+
+	// If the roster lists no gossip keys, a node makes up to rekeyTries attempts to fetch a new key,
+	// and then still accepts the old one for rekeyOverlap.
 	rekeyTries   = 6
 	rekeyOverlap = 30 * time.Second
 )
 
-// openGossip prepares the gossip, which reaches nodes that the master's deliveries miss.
-// A beacon of a newer map causes a pull.
+// openGossip loads the gossip keys and creates f.gossip. Gossip brings beacons to nodes that the
+// master's deliveries miss. A beacon for a newer map makes this node fetch that map.
 func (f *Feed) openGossip() error {
 	keys, err := readKeys(f.cfg.KeyFile)
 	if err != nil {
@@ -77,11 +80,11 @@ func (f *Feed) openGossip() error {
 	return nil
 }
 
-// Members returns the nodes that gossip knows.
+// Members returns the cluster's nodes as the gossip protocol sees them.
 func (f *Feed) Members() []gossip.Member { return f.gossip.Members() }
 
-// ListPending reports gossip keys that differ from the roster, and the nodes that gossip still
-// tries to join.
+// ListPending returns the unfinished gossip work: an item if this node's gossip keys differ from the
+// roster's, and one for each online node that gossip does not see as alive.
 func (f *Feed) ListPending() []pending.Work {
 	wanted := f.wantedKeys()
 	roster := f.cfg.Keeper.View().Roster
@@ -89,10 +92,12 @@ func (f *Feed) ListPending() []pending.Work {
 	if roster == nil {
 		return list
 	}
+
 	alive := map[cluster.NodeID]bool{f.cfg.Self: true}
 	for _, m := range f.Members() {
 		alive[m.Node] = alive[m.Node] || m.State == gossip.StateAlive
 	}
+
 	for _, n := range roster.Nodes() {
 		if !alive[n.UUID] && !n.Flags.Offline {
 			list = append(list, pending.Report(pending.Gossip, n.Name, "it has not answered gossip")...)
@@ -101,20 +106,19 @@ func (f *Feed) ListPending() []pending.Work {
 	return list
 }
 
-// GossipStats returns the counters of gossip.
+// GossipStats returns the counters of the gossip protocol.
 func (f *Feed) GossipStats() gossip.Stats { return f.gossip.Stats() }
 
 // GossipKeys returns the digests of the gossip keys. This node sends with the first one.
 func (f *Feed) GossipKeys() []cluster.Digest { return f.ring.listDigests() }
 
-// KeepGossipKeys takes the gossip keys that come with every certificate, if the roster
-// lists them.
+// KeepGossipKeys updates this node's gossip keys from r. The master includes them in every reply to a
+// certificate request. If the roster lists gossip keys, only those are adopted.
 func (f *Feed) KeepGossipKeys(r *rpc.CertificateReply) error {
 	return f.ring.selectKeys(r.Gossip, r.GossipKeys)
 }
 
-// wantedKeys returns the digests of the keys that the roster lists, or nil if it lists
-// none.
+// wantedKeys returns the digests of the gossip keys that the roster lists, or nil if it lists none.
 func (f *Feed) wantedKeys() []cluster.Digest {
 	v := f.cfg.Keeper.View()
 	if v.Roster == nil || v.Roster.Settings() == nil {
@@ -125,7 +129,8 @@ func (f *Feed) wantedKeys() []cluster.Digest {
 
 var rekeyBackoff = task.Backoff{First: rekeyFirst, Max: rekeyMax}
 
-// followKeys fetches and drops keys as the roster requires.
+// followKeys keeps this node's gossip keys in line with the roster, fetching and dropping keys as
+// needed, until ctx is done.
 func (f *Feed) followKeys(ctx context.Context) error {
 	wait := rekeyFirst
 	for {
@@ -159,8 +164,8 @@ func (f *Feed) followKeys(ctx context.Context) error {
 	}
 }
 
-// updateGossipKeys makes the keys match the roster as far as possible. again reports whether a key
-// is still missing.
+// updateGossipKeys makes one attempt to match this node's gossip keys to the roster, and fetches
+// missing keys from the master. again is true if a key is still missing.
 func (f *Feed) updateGossipKeys(ctx context.Context) (again bool, err error) {
 	wanted, have := f.wantedKeys(), f.ring.listDigests()
 	if wanted == nil || slices.Equal(wanted, have) {
@@ -169,6 +174,7 @@ func (f *Feed) updateGossipKeys(ctx context.Context) (again bool, err error) {
 	if !f.lacksGossipKey() {
 		return false, f.ring.selectKeys(nil, nil)
 	}
+
 	if err := wake.Pause(ctx, rand.N(f.computeRekeySpread()), nil); err != nil {
 		return false, err
 	}
@@ -183,13 +189,14 @@ func (f *Feed) lacksGossipKey() bool {
 	return slices.ContainsFunc(f.wantedKeys(), func(d cluster.Digest) bool { return !slices.Contains(have, d) })
 }
 
-// computeRekeySpread needs a roster.
+// computeRekeySpread returns the period over which nodes spread their requests for a gossip key. It
+// must not be called while this node has no roster.
 func (f *Feed) computeRekeySpread() time.Duration {
 	return rekeySpread * time.Duration(max(1, len(f.cfg.Keeper.View().Roster.Nodes())))
 }
 
-// askKeys requests the gossip keys from the master. They come with every answer to a
-// certificate request, even if it requests no certificate.
+// askKeys fetches the gossip keys from the master. It sends an empty certificate request, because every
+// reply to such a request includes the keys.
 func (f *Feed) askKeys(ctx context.Context) error {
 	v := f.cfg.Keeper.View()
 	if v.Map == nil || v.Map.Master.IsZero() {
@@ -203,8 +210,9 @@ func (f *Feed) askKeys(ctx context.Context) error {
 	return f.KeepGossipKeys(&reply)
 }
 
-// Revoked detects that a node was removed or that the cluster was recovered. In both
-// cases somebody outside of the cluster may know the gossip key.
+// Revoked is called when the view changes from old to next. If a node was removed or the cluster was
+// recovered, it notifies the loop that updates the gossip key, since an outsider may know that key. If
+// next skips a map version, it also schedules a check for a fork.
 func (f *Feed) Revoked(old, next *candmap.View) {
 	f.noteSkip(old.Map, next.Map)
 	recovered := old.Map != nil && next.Map != nil && next.Map.Epoch > old.Map.Epoch
@@ -221,15 +229,16 @@ func lostNode(old, next *candmap.Roster) bool {
 	return slices.ContainsFunc(old.Nodes(), func(n candmap.RosterNode) bool { return next.Node(n.UUID) == nil })
 }
 
-// rekeyAfterRemoval fetches the new key that the master makes after it has removed a
-// node. If that fails, the key comes with the next certificate. This is no risk, because
-// the gossip key authorizes nobody.
+// rekeyAfterRemoval fetches the new gossip key that the master generates after removing a node, and
+// drops the old key after rekeyOverlap. If all attempts fail, the key arrives with the next
+// certificate. That delay is safe, because the gossip key grants no access.
 func (f *Feed) rekeyAfterRemoval(ctx context.Context) error {
 	before := f.ring.listDigests()[0]
 	for wait, tries := rekeyFirst, 0; tries < rekeyTries; wait, tries = rekeyBackoff.Next(wait), tries+1 {
 		if err := wake.Pause(ctx, task.Jitter(wait), nil); err != nil {
 			return err
 		}
+
 		if err := f.askKeys(ctx); err != nil {
 			f.log.Debug("cannot fetch the gossip key", zap.Error(err))
 			continue
@@ -237,6 +246,7 @@ func (f *Feed) rekeyAfterRemoval(ctx context.Context) error {
 		if f.ring.listDigests()[0] == before {
 			continue
 		}
+
 		if err := wake.Pause(ctx, rekeyOverlap, nil); err != nil {
 			return err
 		}

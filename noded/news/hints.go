@@ -16,26 +16,26 @@ import (
 	"rolekey/rpc"
 )
 
-// hintsByNode has the addresses that root gave. It is the content of the file.
+// hintsByNode holds the addresses that the local administrator has entered for each node. It is also
+// the JSON format of hintsFile.
 type hintsByNode = map[cluster.NodeID][]netip.Addr
 
-// hintsFile stores the hints. It exists only while there are any.
+// hintsFile is the name of the file that stores the address hints. It is created with the first hint.
 const hintsFile = "peers.json"
 
-// Hints are addresses of other nodes that local root has entered. They are needed when
-// all machines got new addresses: the map cannot contain these yet, because a new map
-// needs voters that reach each other. A hint only tells where to connect; the node there
-// is still authenticated by map and roster. A hint is dropped when the roster contains
-// the address.
+// Hints are addresses of other nodes that the local administrator has entered. They are needed when all
+// machines have got new addresses: the map cannot contain these yet, because signing a new map requires
+// voters that reach each other. A hint only says where to connect; the node there is still
+// authenticated against the map and roster. A hint is dropped once the roster contains the address.
 type Hints struct {
 	path string
 
 	mu   sync.Mutex
-	said hintsByNode // copied on every change
+	said hintsByNode // current hints; replaced on each change, never modified in place
 }
 
-// OpenHints reads the saved hints from a file in dir. It ignores a damaged file, because
-// local root can enter the hints again.
+// OpenHints reads the saved address hints from a file in dir. It logs and ignores a damaged file,
+// because the administrator can enter the hints again.
 func OpenHints(dir string, log *zap.Logger) *Hints {
 	h := &Hints{path: filepath.Join(dir, hintsFile)}
 	if _, err := atomicfile.ReadJSON(h.path, &h.said); err != nil {
@@ -45,20 +45,21 @@ func OpenHints(dir string, log *zap.Logger) *Hints {
 	return h
 }
 
-// All returns the hints. Do not modify the result.
+// All returns the address hints for all nodes. The caller must not modify the result.
 func (h *Hints) All() hintsByNode {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.said
 }
 
-// Of returns the addresses that local root has entered for a node.
+// Of returns the addresses that the local administrator has entered for the node id.
 func (h *Hints) Of(id cluster.NodeID) []netip.Addr { return h.All()[id] }
 
 // editHints applies edit to a copy of the hints and saves it.
 func (h *Hints) editHints(edit func(hintsByNode)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	next := maps.Clone(h.said)
 	if next == nil {
 		next = hintsByNode{}
@@ -67,6 +68,7 @@ func (h *Hints) editHints(edit func(hintsByNode)) error {
 	if maps.EqualFunc(next, h.said, slices.Equal[[]netip.Addr]) {
 		return nil
 	}
+
 	if err := atomicfile.WriteJSON(h.path, next); err != nil {
 		return fmt.Errorf("save the addresses of other nodes: %w", err)
 	}
@@ -74,7 +76,8 @@ func (h *Hints) editHints(edit func(hintsByNode)) error {
 	return nil
 }
 
-// Prune drops hints that the roster contains, and hints for nodes that it does not list.
+// Prune drops the hints that are obsolete: those whose addresses are all in the roster r, and those for
+// nodes that r does not list.
 func (h *Hints) Prune(r *candmap.Roster) error {
 	if r == nil || len(h.All()) == 0 {
 		return nil
@@ -87,8 +90,8 @@ func (h *Hints) Prune(r *candmap.Roster) error {
 	})
 }
 
-// TakeHints saves the addresses that local root enters for other nodes, and returns all
-// hints.
+// TakeHints saves the addresses that the local administrator has entered for other nodes, and returns
+// all hints.
 func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 	roster := f.cfg.Keeper.View().Roster
 	if roster == nil {
@@ -102,7 +105,8 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 			return rpc.PeersReply{}, cluster.Errorf(cluster.CodeNotFound, "the roster that this node holds has no node %.64s", p.Node).
 				WithHint("name nodes as they were when this node heard of the cluster last, or by UUID")
 		}
-		if n.UUID != f.cfg.Self { // so that the same command works on all nodes
+		// Silently ignore this node's own entry, so that the same command can be run on all nodes.
+		if n.UUID != f.cfg.Self {
 			said[n.UUID] = p.Addresses
 		}
 	}
@@ -117,7 +121,7 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 		return rpc.PeersReply{}, err
 	}
 
-	f.cfg.Changed() // restarts the pulls and informs masterd
+	f.cfg.Changed() // retry fetching maps, and notify masterd of the new addresses
 	return peersReply(roster, f.cfg.Hints.All()), nil
 }
 

@@ -16,12 +16,18 @@ import (
 )
 
 const (
-	keyPatience  = 5 * time.Second // for the master to supply a gossip key
-	keylessPause = 3 * time.Second // between pulls without it, unless the cluster is large
+	// keyPatience is how long a node waits for the master to supply a missing gossip key before it
+	// starts polling for maps.
+	keyPatience = 5 * time.Second
+
+	// keylessPause is the interval at which a node polls for maps while it lacks a gossip key. A large
+	// cluster uses a longer one.
+	keylessPause = 3 * time.Second
 )
 
-// noteUnknownKey causes a pull, because this node may have missed all maps that list a new key.
-// Removed nodes, which keep the old key, cause none.
+// noteUnknownKey handles a gossip message that this node cannot decrypt. It triggers a pull of maps,
+// because this node may have missed all maps that list a new key. It ignores senders whose address is
+// not in the roster, such as removed nodes that still use the old key.
 func (f *Feed) noteUnknownKey(from netip.Addr) {
 	isSender := func(n candmap.RosterNode) bool { return slices.Contains(n.Addresses, from) }
 	if r := f.cfg.Keeper.View().Roster; r != nil && slices.ContainsFunc(r.Nodes(), isSender) {
@@ -29,7 +35,8 @@ func (f *Feed) noteUnknownKey(from netip.Addr) {
 	}
 }
 
-// pullWithoutGossip keeps a node current that hears no announcements because it lacks the gossip key.
+// pullWithoutGossip polls other nodes for new maps whenever this node lacks a gossip key, and so cannot
+// receive announcements. It runs until ctx is done.
 func (f *Feed) pullWithoutGossip(ctx context.Context) error {
 	var last cluster.NodeID
 	for f.awaitKeyFault(ctx) {
@@ -45,8 +52,8 @@ func (f *Feed) pullWithoutGossip(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// awaitKeyFault waits until the master has failed to supply a key, or a node uses an unknown one. It
-// returns false when ctx ends.
+// awaitKeyFault waits until the master has failed to supply a missing gossip key in time, or another
+// node gossips with a key that this node lacks. It returns false if ctx is done.
 func (f *Feed) awaitKeyFault(ctx context.Context) bool {
 	for {
 		news := f.cfg.Changes.Wait()
@@ -55,7 +62,9 @@ func (f *Feed) awaitKeyFault(ctx context.Context) bool {
 				return ctx.Err() == nil
 			}
 			select {
-			case <-f.otherKey: // the message was on its way while the keys changed
+			case <-f.otherKey:
+				// The missing key has arrived, so discard the signal from a message that was sent while
+				// the keys were changing.
 			default:
 			}
 		}
@@ -70,8 +79,9 @@ func (f *Feed) awaitKeyFault(ctx context.Context) bool {
 	}
 }
 
-// pullFromNext asks the candidates that follow last in the map, and then a few other nodes, until one
-// answers. It returns that node, or zero. It omits last, which may withhold maps.
+// pullFromNext pulls maps from the first node that answers, and returns that node's ID, or zero if none
+// does. It tries the candidates in map order, starting after last (the previous source), and then a few
+// other nodes. It skips last, which might be withholding maps.
 func (f *Feed) pullFromNext(ctx context.Context, last cluster.NodeID) (answered cluster.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, fetchRound)
 	defer cancel()

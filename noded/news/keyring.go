@@ -13,21 +13,21 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// maxRing limits the gossip keys that a node holds.
+// maxRing is the maximum number of gossip keys that a node holds.
 const maxRing = 3
 
 // keyring holds this node's gossip keys. The node sends with the first one and accepts
 // all.
 type keyring struct {
 	path   string
-	gossip *gossip.Gossip          // uses the keys
-	wanted func() []cluster.Digest // the keys that the roster lists; nil: it lists none
+	gossip *gossip.Gossip          // the gossip instance that uses the keys
+	wanted func() []cluster.Digest // returns the digests of the keys in the roster, or nil if it has none
 
-	turn sync.Mutex // guards changes
+	turn sync.Mutex // serializes changes of the keys
 	held atomic.Pointer[[]cluster.Secret]
 }
 
-// readKeys reads the gossip keys, of KeySize bytes each.
+// readKeys reads the gossip keys from a file, where they are concatenated, gossip.KeySize bytes each.
 func readKeys(path string) ([]cluster.Secret, error) {
 	text, err := atomicfile.ReadSmall(path)
 	if err == nil && (len(text) == 0 || len(text)%gossip.KeySize != 0 || len(text) > maxRing*gossip.KeySize) {
@@ -52,7 +52,7 @@ func digestsOf(keys []cluster.Secret) (out []cluster.Digest) {
 
 func (r *keyring) listDigests() []cluster.Digest { return digestsOf(*r.held.Load()) }
 
-// chooseKeys returns the wanted keys that are known.
+// chooseKeys returns the keys in known whose digests are in wanted, in the order of wanted.
 func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster.Secret) {
 	for _, d := range wanted {
 		i := slices.Index(digestsOf(known), d)
@@ -63,8 +63,9 @@ func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster
 	return keys
 }
 
-// selectKeys selects the keys that the roster lists, from those that the master sent and those
-// that this node has. A master below feature level 3 sends only one.
+// selectKeys switches to the gossip keys that the roster lists, and takes them from this node's current
+// keys and from the master's reply. one and all are the single key and the key list in that reply. A
+// master below feature level 3 sends only the single key, which is adopted if the roster lists none.
 func (r *keyring) selectKeys(one []byte, all [][]byte) error {
 	r.turn.Lock()
 	defer r.turn.Unlock()
@@ -85,15 +86,15 @@ func (r *keyring) selectKeys(one []byte, all [][]byte) error {
 		keys = have // without a new key, keep the old one
 	}
 
-	stored, _ := readKeys(r.path) // a lost or damaged file is written again
+	stored, _ := readKeys(r.path) // on an error, the file is rewritten below
 	if slices.Equal(digestsOf(keys), digestsOf(have)) && slices.Equal(digestsOf(keys), digestsOf(stored)) {
 		return nil
 	}
 	return r.useKeys(keys)
 }
 
-// useKeys switches to the keys and then saves them, so that even with a full disk a removed
-// key is no longer accepted.
+// useKeys activates the gossip keys and then saves them. In this order, a removed key stops being
+// accepted even if the disk is full.
 func (r *keyring) useKeys(keys []cluster.Secret) error {
 	if err := r.gossip.Rekey(keys[0], keys[1:]...); err != nil {
 		return err
@@ -109,7 +110,8 @@ func (r *keyring) useKeys(keys []cluster.Secret) error {
 	return nil
 }
 
-// dropOld drops all keys except the first, unless the roster lists keys.
+// dropOld drops all gossip keys except the first, which this node sends with. It does nothing if the
+// roster specifies the keys.
 func (r *keyring) dropOld() error {
 	r.turn.Lock()
 	defer r.turn.Unlock()

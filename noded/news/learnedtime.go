@@ -15,15 +15,16 @@ import (
 	"rolekey/rpc"
 )
 
-// timeLimit is how long a node waits for the voters' times. It allows for a new connection on a
-// slow network.
+// timeLimit is the timeout for asking the voters for their current time. It allows for a new connection
+// on a slow network.
 const timeLimit = 3 * time.Second
 
-// correctLearnedTime asks the voters for their time whenever a beacon or map seems to have arrived
-// late, until ctx ends. Either it was delayed, or this machine's boot clock has gained time. Only
-// answers to the node's own request tell which.
+// correctLearnedTime corrects the learned time, this node's estimate of the voters' clocks, until ctx
+// is done. It asks the voters for their time whenever a beacon or map seems to have arrived late.
+// Either the message was delayed, or this machine's boot clock runs fast, and only answers to the
+// node's own request can tell which.
 func (f *Feed) correctLearnedTime(ctx context.Context) error {
-	var askedFor time.Time // the newest verified time at the last request
+	var askedFor time.Time // signed time of the beacon or map that caused the last request
 	for {
 		news := f.cfg.Changes.Wait()
 		if last := f.cfg.Keeper.Lease().Last(); !last.Equal(askedFor) && f.seemsLate() {
@@ -33,6 +34,7 @@ func (f *Feed) correctLearnedTime(ctx context.Context) error {
 				return err
 			}
 		}
+
 		select {
 		case <-news:
 		case <-ctx.Done():
@@ -41,8 +43,8 @@ func (f *Feed) correctLearnedTime(ctx context.Context) error {
 	}
 }
 
-// seemsLate reports whether the newest verified time was older at its arrival, by the learned time,
-// than a difference between the voters' clocks explains.
+// seemsLate reports whether the newest beacon or map seemed older on arrival than skew between the
+// voters' clocks can explain. Its age is measured with this node's estimate of the voters' time.
 func (f *Feed) seemsLate() bool {
 	held := f.cfg.Keeper.View().Map
 	lease := f.cfg.Keeper.Lease()
@@ -55,8 +57,9 @@ func (f *Feed) seemsLate() bool {
 	return heard && arrived.Sub(lease.Last()) > min(held.Lease()/4, clocks.MaxAllowance)
 }
 
-// askVotersForTime lowers the learned time to the earliest time that a majority of the voters has
-// not passed. Each answer counts as given when the request was sent, so a delay gains nothing.
+// askVotersForTime asks the voters for their current time, and lowers this node's estimate of it to the
+// earliest time that a majority of them has not passed. Each answer is treated as if given when the
+// request was sent, so delaying an answer cannot lower the estimate further.
 func (f *Feed) askVotersForTime(ctx context.Context) {
 	ctx, cancel := slack.WithTimeout(ctx, timeLimit)
 	defer cancel()
@@ -89,8 +92,9 @@ func (f *Feed) askVotersForTime(ctx context.Context) {
 	}
 }
 
-// fetchOrigin returns the latest time at which this machine can have booted, by the clock of a
-// voter that has its pinned key and holds the same map.
+// fetchOrigin asks voter for its current time, and returns the latest time on that voter's clock at
+// which this machine can have booted. It fails unless the voter authenticates with its pinned key and
+// has the map held.
 func (f *Feed) fetchOrigin(ctx context.Context, voter cluster.NodeID, held *candmap.Verified) (time.Time, error) {
 	sent := f.cfg.Clocks().Boot
 	var h rpc.HealthReply

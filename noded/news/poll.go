@@ -16,22 +16,30 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of a poll.
+// Limits for polling other nodes about the maps that they hold.
 const (
-	pollLimit = 1500 * time.Millisecond // for all answers; the master waits for this node meanwhile
-	pollMost  = 64                      // nodes to ask if others are silent, or know as little as this one
-	pollVotes = 3                       // nodes with a newer map that suffice, once anybody has one
+	// pollLimit is the timeout for a whole poll. It is short because the master is waiting for this
+	// node meanwhile.
+	pollLimit = 1500 * time.Millisecond
+
+	// pollMost is the maximum number of nodes that one poll asks. A poll grows toward it if nodes do
+	// not answer, or if too few of them have a newer map.
+	pollMost = 64
+
+	// Once one node has reported a newer map, the poll asks further nodes until pollVotes of them have
+	// reported one.
+	pollVotes = 3
 )
 
-// poll asks random nodes of the roster which maps they hold after the one in force here.
+// poll asks random nodes of the roster for the maps that they hold beyond this node's current one.
 type poll struct {
 	feed  *Feed
 	held  *candmap.View
-	nodes []candmap.RosterNode // in the order in which they are asked
+	nodes []candmap.RosterNode // nodes to ask, in the order of asking
 
 	asked, running int
-	pinned, other  []rpc.MapPull // answers of nodes with the key in the roster, and with another one
-	newer          int           // answers that contain maps
+	pinned, other  []rpc.MapPull // answers from nodes whose TLS key matches the roster, and from the rest
+	newer          int           // number of answers that contain newer maps
 }
 
 // pollResponse is the answer of one node.
@@ -44,7 +52,7 @@ type pollResponse struct {
 func (f *Feed) newPoll(held *candmap.View) *poll {
 	p := &poll{feed: f, held: held}
 	if held.Roster == nil {
-		return p // nobody can be asked
+		return p // without a roster there are no nodes to ask
 	}
 	all := held.Roster.Nodes()
 	for _, i := range rand.Perm(len(all)) {
@@ -55,8 +63,9 @@ func (f *Feed) newPoll(held *candmap.View) *poll {
 	return p
 }
 
-// askNodes asks PollSize nodes at once, and one more for each that fails. Whoever is silent is
-// not waited for if others can be asked, or if enough have answered.
+// askNodes runs the poll and returns its answers. It queries candmap.PollSize nodes concurrently, and
+// one more for each that fails. If no answer arrives for pullPatience, it returns if it has a quorum,
+// and otherwise queries further nodes.
 func (p *poll) askNodes(ctx context.Context, offered []candmap.Envelope) *candmap.Poll {
 	var all task.Fanout
 	defer all.Wait()
@@ -100,6 +109,7 @@ func (p *poll) addResponse(a *pollResponse) {
 	if a.err != nil {
 		return
 	}
+
 	p.shareMemory(&a.got)
 	switch {
 	case a.pinned:
@@ -107,12 +117,14 @@ func (p *poll) addResponse(a *pollResponse) {
 	default:
 		p.other = append(p.other, a.got)
 	}
+
 	if len(a.got.Maps) > 0 {
 		p.newer++
 	}
 }
 
-// shareMemory has equal answers use the same memory: most nodes tell the same.
+// shareMemory replaces got.Maps with an equal slice from an earlier answer, if there is one. That saves
+// memory, since most nodes send the same maps.
 func (p *poll) shareMemory(got *rpc.MapPull) {
 	for _, o := range append(slices.Clip(p.pinned), p.other...) {
 		if slices.EqualFunc(got.Maps, o.Maps, func(a, b candmap.Envelope) bool { return bytes.Equal(a.Payload, b.Payload) }) {
@@ -122,7 +134,8 @@ func (p *poll) shareMemory(got *rpc.MapPull) {
 	}
 }
 
-// buildResult counts nodes with another key than the roster's only if too few have that one.
+// buildResult returns the collected answers as a candmap.Poll. It includes the answers of nodes whose
+// TLS key differs from the roster only if the authenticated answers fall short of a quorum.
 func (p *poll) buildResult(offered []candmap.Envelope) *candmap.Poll {
 	r := &candmap.Poll{Others: len(p.nodes), Offered: offered}
 	answers := p.pinned
@@ -136,8 +149,9 @@ func (p *poll) buildResult(offered []candmap.Envelope) *candmap.Poll {
 	return r
 }
 
-// countLost returns how many of the nodes to ask were the candidates that a recovery replaced. They may
-// be most nodes, and the maps that remove them may follow the change of authority that needs the quorum.
+// countLost returns how many of p.nodes are former candidates that a cluster recovery replaced. They
+// are left out when the quorum is computed, which could otherwise be unreachable: they may be the
+// majority, and the maps that remove them may come after the change of voters that needs the quorum.
 func (p *poll) countLost() (lost int) {
 	before := p.findMapBeforeRecovery()
 	if before == nil {
@@ -152,21 +166,26 @@ func (p *poll) countLost() (lost int) {
 	return lost
 }
 
-// findMapBeforeRecovery returns a last map of the previous epoch, or nil unless the map in force still
-// has the authority that the recovery keys appointed.
+// findMapBeforeRecovery returns the latest available map from before the last cluster recovery. It
+// returns nil if there is none, or if the signing authority (the voters' keys) has changed since that
+// recovery.
 func (p *poll) findMapBeforeRecovery() *candmap.Map {
 	keeper := p.feed.cfg.Keeper
 	first := p.held.Map.Map
 	if first.Epoch == 1 {
 		return nil
 	}
+
 	for _, env := range slices.Backward(keeper.Chain()) {
 		m, err := candmap.DecodeMap(env.Payload)
 		if err != nil || (m.Epoch == first.Epoch && !m.Authority().Equal(first.Authority())) {
 			return nil
 		}
+
 		if m.Epoch < first.Epoch {
-			if last, ok := keeper.FindMap(first.Previous); ok { // it also has later candidates without a vote
+			// Prefer the map directly before the recovery. The chain has only the maps that changed the
+			// authority, and so lacks non-voting candidates that were added later.
+			if last, ok := keeper.FindMap(first.Previous); ok {
 				m, _ = candmap.DecodeMap(last.Payload)
 			}
 			return m
@@ -176,8 +195,9 @@ func (p *poll) findMapBeforeRecovery() *candmap.Map {
 	return nil
 }
 
-// askNode asks one node. If its key was renewed while this node was away, nothing proves who
-// it is, except that it answers at the node's address.
+// askNode requests from n the maps after p.held. If the TLS key of n does not match the roster, for
+// example because it was renewed during this node's absence, askNode repeats the request without
+// authenticating n, and marks the answer as not pinned.
 func (p *poll) askNode(ctx context.Context, n *candmap.RosterNode) pollResponse {
 	a := pollResponse{pinned: true}
 	since := p.held.At().String()

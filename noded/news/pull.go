@@ -16,15 +16,15 @@ import (
 	"rolekey/rpc"
 )
 
-// Pauses between pulls while this node lacks something.
+// Delays between attempts to pull missing maps, beacons or roster documents from other nodes.
 const (
 	pullFirst = 200 * time.Millisecond
 	pullMost  = 15 * time.Second
 	pullIdle  = time.Minute
 
-	// pullAway is the longest pause while no candidate answers, so that a candidate that
-	// returns is found within a second. With more than 150 nodes the pause is longer, by
-	// pullShare for each, to spread the load.
+	// pullAway is the maximum delay between pulls while no candidate answers, so that a candidate that
+	// comes back is found within a second. With more than 150 nodes, the maximum is pullShare times the
+	// number of nodes instead, to spread the load.
 	pullAway  = 600 * time.Millisecond
 	pullShare = 4 * time.Millisecond
 
@@ -33,14 +33,15 @@ const (
 	pullPatience = 250 * time.Millisecond
 )
 
-// pullMissing fetches from the candidates what this node lacks: beacons while its map is stale,
-// maps that a beacon proves to exist, and documents of the roster. A node that starts is stale,
-// so it pulls at once.
+// pullMissing fetches from the candidates whatever this node lacks, until ctx is done: a beacon while
+// its map is stale, a map that a beacon proves to exist, and roster documents. The map is stale at
+// startup, so the first pull happens at once.
 func (f *Feed) pullMissing(ctx context.Context) error {
 	wait := pullFirst
 	for {
 		news := f.cfg.Changes.Wait()
 		f.warnRemoved()
+
 		if !f.lacksData() {
 			wait = pullFirst
 			if err := wake.Pause(ctx, f.chooseIdleTime(ctx), news); err != nil {
@@ -48,6 +49,7 @@ func (f *Feed) pullMissing(ctx context.Context) error {
 			}
 			continue
 		}
+
 		if answered := f.pullRound(ctx); f.lacksData() {
 			if err := wake.Pause(ctx, task.Jitter(wait), f.away.news); err != nil {
 				return err
@@ -57,8 +59,9 @@ func (f *Feed) pullMissing(ctx context.Context) error {
 	}
 }
 
-// chooseIdleTime returns how long a node can wait that lacks nothing. If too few others answered after
-// it was away, it asks again.
+// chooseIdleTime returns how long the pull loop may sleep when nothing is missing. If this node was out
+// of contact and too few nodes have confirmed its map since, it first polls them again, and returns a
+// shorter time if that does not help.
 func (f *Feed) chooseIdleTime(ctx context.Context) time.Duration {
 	f.settleDoubt(ctx, nil)
 	if f.cfg.Keeper.Doubt() != candmap.Sure {
@@ -67,8 +70,8 @@ func (f *Feed) chooseIdleTime(ctx context.Context) time.Duration {
 	return pullIdle
 }
 
-// pullLimit returns the longest pause. It is long if candidates answer, because they
-// announce new maps by themselves.
+// pullLimit returns the maximum backoff between pulls. answered is true if a candidate answered the
+// last pull. The backoff may then be long, because running candidates announce new maps on their own.
 func (f *Feed) pullLimit(answered bool) time.Duration {
 	if r := f.cfg.Keeper.View().Roster; !answered && r != nil {
 		return min(pullMost, max(pullAway, time.Duration(len(r.Nodes()))*pullShare))
@@ -76,19 +79,22 @@ func (f *Feed) pullLimit(answered bool) time.Duration {
 	return pullMost
 }
 
-// lacksData reports whether this node lacks something.
+// lacksData reports whether this node needs to pull: a newer map is known to exist, its map is stale,
+// or its roster is incomplete. It returns false if the node has no map at all.
 func (f *Feed) lacksData() bool {
 	_, behind := f.cfg.Keeper.Behind()
 	v := f.cfg.Keeper.View()
 	return v.Map != nil && (behind || !f.cfg.Keeper.Fresh() || !v.Complete())
 }
 
-// Sources returns the other candidates: the master first, the others in random order.
+// Sources returns the candidates to pull maps from: the master first, then the others in random order.
+// This node is left out.
 func (f *Feed) Sources() []cluster.NodeID {
 	v := f.cfg.Keeper.View()
 	if v.Map == nil {
 		return nil
 	}
+
 	var list []cluster.NodeID
 	for _, i := range rand.Perm(len(v.Map.Candidates)) {
 		switch id := v.Map.Candidates[i].UUID; id {
@@ -102,8 +108,8 @@ func (f *Feed) Sources() []cluster.NodeID {
 	return list
 }
 
-// pullRound asks one candidate after another until this node lacks nothing. It reports
-// whether a candidate answered, or whether there was none to ask.
+// pullRound pulls from one candidate after another until this node's map and roster are up to date. It
+// returns true if a candidate answered, or if there was none to ask.
 func (f *Feed) pullRound(ctx context.Context) (answered bool) {
 	sources := f.Sources()
 	askInTurn(ctx, sources, f.Ask, func(err error) bool {
@@ -116,10 +122,13 @@ func (f *Feed) pullRound(ctx context.Context) (answered bool) {
 	return answered || len(sources) == 0
 }
 
-// pullFromNormalNodes completes a candidate's roster when no other candidate answers. The master may
-// have died after delivering the roster only to normal nodes. The next election may depend on it, because a
-// voter that has missed a renewal must get the roster from a candidate. It also fetches a newer map,
-// which only normal nodes have if the only candidate was reverted to a snapshot.
+// pullFromNormalNodes lets a candidate pull from regular nodes when no other candidate answers. It
+// covers two cases:
+//   - The candidate's roster is incomplete. The master may have died after delivering it only to
+//     regular nodes. The next election may depend on the roster, because a voter that has missed
+//     a certificate renewal must get it from a candidate.
+//   - This is the only candidate. If it was reverted to a snapshot, only regular nodes have the
+//     newer map.
 func (f *Feed) pullFromNormalNodes(ctx context.Context) {
 	isOnlyCandidate := len(f.Sources()) == 0
 	isEnough := func() bool {
@@ -133,8 +142,8 @@ func (f *Feed) pullFromNormalNodes(ctx context.Context) {
 	askInTurn(ctx, f.chooseNormalNodes(), f.askPeer, func(error) bool { return isEnough() })
 }
 
-// askInTurn asks one node after another until enough returns true for an answer, or all
-// have answered. It does not wait long for one before it also asks the next.
+// askInTurn calls ask for one node after another, until enough returns true for a result or all calls
+// have returned. If no result arrives within pullPatience, it starts the next call concurrently.
 func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(context.Context, cluster.NodeID) T, enough func(T) bool) {
 	answers := make(chan T, len(nodes))
 	var all task.Fanout
@@ -163,8 +172,8 @@ func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(cont
 	}
 }
 
-// Ask pulls from one candidate. It returns an error if the candidate did not answer, and
-// ErrRemoved if the cluster no longer lists this node.
+// Ask pulls maps, the beacon and missing roster documents from one candidate. It returns an error if
+// the request fails. The error wraps ErrRemoved if this node has been removed from the cluster.
 func (f *Feed) Ask(ctx context.Context, from cluster.NodeID) error {
 	var got rpc.MapPull
 	if err := f.callNoded(ctx, from, rpc.MethodMapGet, f.pullSince().String(), &got); err != nil {
@@ -177,9 +186,9 @@ func (f *Feed) Ask(ctx context.Context, from cluster.NodeID) error {
 	return nil
 }
 
-// pullSince returns the version after which to ask for maps. A stale node also asks for
-// the map that it already holds, because that map proves a recent time. Otherwise the
-// node would stay stale until the next beacon, which comes every third of a lease.
+// pullSince returns the version after which to request maps. If this node's map is stale, it returns
+// the preceding version, so that the current map is sent again and its signed timestamp can renew the
+// lease. Otherwise the node would stay stale until the next beacon, which comes every third of a lease.
 func (f *Feed) pullSince() cluster.Version {
 	since := f.cfg.Keeper.View().At()
 	if !f.cfg.Keeper.Fresh() && since.Version > 0 {
@@ -188,7 +197,8 @@ func (f *Feed) pullSince() cluster.Version {
 	return since
 }
 
-// Take processes the answer of a candidate.
+// Take applies the maps and the beacon in got, which the node from has sent, and then fetches any
+// missing roster documents from that node.
 func (f *Feed) Take(ctx context.Context, from cluster.NodeID, got *rpc.MapPull) {
 	ack, err := f.deliverMaps(ctx, got.Maps, nil)
 	f.logRefusal(from, "map", err)
@@ -203,9 +213,9 @@ func (f *Feed) Take(ctx context.Context, from cluster.NodeID, got *rpc.MapPull) 
 	f.pullDocs(ctx, from, ack)
 }
 
-// pullDocs fetches roster documents. The index lists the others, so the set of missing
-// documents is computed again after each delivery. If it stays the same, the node has sent wrong
-// documents, and this round ends.
+// pullDocs fetches the roster documents in ack.Missing from another node. It loops, because the
+// roster's index document can reveal further missing ones. It gives up if the missing set does not
+// change, which means that the node has sent wrong documents.
 func (f *Feed) pullDocs(ctx context.Context, from cluster.NodeID, ack candmap.Ack) {
 	for missing := ack.Missing; len(missing) > 0; {
 		var docs [][]byte
@@ -217,6 +227,7 @@ func (f *Feed) pullDocs(ctx context.Context, from cluster.NodeID, ack candmap.Ac
 			}
 			docs = append(docs, doc)
 		}
+
 		left, err := f.cfg.Keeper.DeliverDocs(ctx, docs)
 		f.logRefusal(from, "roster", err)
 		if err != nil || len(docs) < len(missing) || slices.Equal(left, missing) {

@@ -9,12 +9,13 @@ import (
 	"rolekey/rpc"
 )
 
-// ErrRemoved marks a refusal by a candidate that knows more than this node does.
+// ErrRemoved indicates that a candidate with a more recent roster has rejected this node because that
+// roster does not list it.
 var ErrRemoved = errors.New("this node was removed")
 
-// noteRefusal records that candidates no longer know this node, and adds ErrRemoved to the
-// error in that case. This is the only way in which a node that was removed while it was
-// offline learns of it.
+// noteRefusal checks whether err, the error of a request to a candidate, shows that this node was
+// removed from the cluster. If so, it records that and wraps err in ErrRemoved; otherwise it returns
+// err. This is the only way in which a node that was removed while offline finds out.
 func (f *Feed) noteRefusal(ctx context.Context, from cluster.NodeID, err error) error {
 	if cluster.CodeOf(err) != cluster.CodeNotInRoster || (!f.refused.Load() && !f.confirmRemoval(ctx, from)) {
 		return err
@@ -25,9 +26,10 @@ func (f *Feed) noteRefusal(ctx context.Context, from cluster.NodeID, err error) 
 	return fmt.Errorf("%w: %w", ErrRemoved, err)
 }
 
-// confirmRemoval reports whether a candidate refuses this node although it is not behind. One
-// that is behind may not have heard of this node yet. It may also have caught up since its
-// refusal, so it is asked again after it has told its version.
+// confirmRemoval reports whether the candidate from, which has rejected this node as unknown, really
+// has a roster from which this node was removed. A candidate with an older map may simply not know this
+// node yet, so its version is checked. It may also have caught up since the rejection, so the request
+// is then repeated.
 func (f *Feed) confirmRemoval(ctx context.Context, from cluster.NodeID) bool {
 	var h rpc.HealthReply
 	if f.callNoded(ctx, from, rpc.MethodHealth, "", &h) != nil || !f.mayBeRemovedAt(h.Version) {
@@ -37,8 +39,9 @@ func (f *Feed) confirmRemoval(ctx context.Context, from cluster.NodeID) bool {
 	return cluster.CodeOf(err) == cluster.CodeNotInRoster
 }
 
-// mayBeRemovedAt reports whether the roster of a version can lack this node. That includes the
-// map in force as long as its roster is missing, because nobody gives it to a removed node.
+// mayBeRemovedAt reports whether the map with the given version could have removed this node. Any newer
+// map could. So could the map in force, if it does not list this node as a candidate and its roster is
+// still missing, because nobody sends the roster to a removed node.
 func (f *Feed) mayBeRemovedAt(version cluster.Version) bool {
 	v := f.cfg.Keeper.View()
 	return version.Newer(v.At()) || (version == v.At() && !v.Complete() && !f.isCandidate())

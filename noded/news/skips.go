@@ -11,16 +11,19 @@ import (
 	"rolekey/rpc"
 )
 
-// A map names only the one before it. So a node that skips a version cannot tell whether the voters have
-// gone back to an older state and continued from there, which undoes revocations. It finds out later, by
-// asking for the successor of the map that it held. Nothing waits for that, and no answer is no finding.
+// A map contains the hash of its direct predecessor only. So a node that skips a version cannot tell
+// whether the history has forked: the voters may have gone back to an older state and continued from
+// there, which undoes revocations. The node checks that in the background, by requesting the direct
+// successor of the map that it held. Nothing waits for the check, and a missing answer is not reported
+// as a problem.
 
 const (
-	// successorMark follows the version in a request for maps, and asks for only the next one. Releases
-	// up to 0.5.0 refuse it.
+	// successorMark is a suffix for the version in a request for maps. It asks for only the map that
+	// directly follows that version. Releases up to 0.5.0 reject it.
 	successorMark = "-next"
-	maxSkips      = 4 // that wait for their check
-	skipTries     = 4
+
+	maxSkips  = 4 // maximum number of version skips queued for checkSkips
+	skipTries = 4
 )
 
 func (f *Feed) noteSkip(old, next *candmap.Verified) {
@@ -32,7 +35,8 @@ func (f *Feed) noteSkip(old, next *candmap.Verified) {
 	}
 }
 
-// checkSkips checks each skip until ctx ends.
+// checkSkips checks for a fork in the map history each time this node has skipped a version. It runs
+// until ctx is done.
 func (f *Feed) checkSkips(ctx context.Context) error {
 	for {
 		select {
@@ -48,7 +52,8 @@ func (f *Feed) checkSkips(ctx context.Context) error {
 	}
 }
 
-// checkSuccessor reports whether asking again is useless.
+// checkSuccessor looks for the map that directly follows left, locally and then on the candidates, and
+// checks it for a fork. It returns false if no candidate answered, so that a retry is worthwhile.
 func (f *Feed) checkSuccessor(ctx context.Context, left *candmap.Verified) (isDone bool) {
 	if f.judgeSuccessor(ctx, left, f.findSuccessor(left.At())) || f.awaitChainTurn(ctx) != nil {
 		return true
@@ -64,15 +69,17 @@ func (f *Feed) checkSuccessor(ctx context.Context, left *candmap.Verified) (isDo
 	return isDone
 }
 
-// judgeSuccessor reports whether an answer has the signed map after left. If that is of another branch,
-// the keeper records the fork.
+// judgeSuccessor reports whether answer is a single, validly signed map with the version after left. If
+// that map does not descend from left, the history has forked, and the keeper records that.
 func (f *Feed) judgeSuccessor(ctx context.Context, left *candmap.Verified, answer []candmap.Envelope) bool {
 	if len(answer) != 1 {
 		return false
 	}
 	next, err := candmap.Follow(left, answer[0])
 	if errors.As(err, new(*candmap.ForkError)) {
-		_ = f.cfg.Keeper.Fill(ctx, answer) // it keeps the evidence, whether or not the chain can use the map
+		// Fill stores the evidence of the fork even if it cannot add the map to the chain, so its error
+		// is ignored.
+		_ = f.cfg.Keeper.Fill(ctx, answer)
 		return true
 	}
 	return err == nil && next.Previous == left.Hash
@@ -83,12 +90,14 @@ func (f *Feed) findSuccessor(of cluster.Version) []candmap.Envelope {
 	if held == nil || held.Epoch != of.Epoch || held.Version <= of.Version || held.Version-of.Version > candmap.MaxRecent {
 		return nil
 	}
+
 	env := held.Envelope
 	for range held.Version - of.Version - 1 {
 		m, err := candmap.DecodeMap(env.Payload)
 		if err != nil {
 			return nil
 		}
+
 		var isKept bool
 		env, isKept = f.cfg.Keeper.FindMap(m.Previous)
 		if !isKept {

@@ -12,11 +12,11 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of a survey.
+// Limits on the concurrency, the time per node and the rounds of Feed.Survey.
 const (
 	surveyAtOnce = 32
 	surveyEach   = 15 * time.Second
-	surveyRounds = 4 // a newer roster names more nodes
+	surveyRounds = 4 // a further round is needed when a newer roster adds nodes
 )
 
 // Survey asks every node of the roster for its map, and accepts each one that is newer
@@ -36,10 +36,12 @@ func (f *Feed) Survey(ctx context.Context) []rpc.RecoverNode {
 		if len(turn) == 0 {
 			break
 		}
+
 		for i, a := range f.askEach(ctx, turn) {
 			asked[turn[i].UUID] = a
 		}
 	}
+
 	return f.sortAnswers(asked)
 }
 
@@ -55,7 +57,8 @@ func (f *Feed) askEach(ctx context.Context, nodes []candmap.RosterNode) []rpc.Re
 	})
 }
 
-// askMap asks one node for its version, and fetches its map if that is newer.
+// askMap stores the map version of node in a, and fetches the node's map if it is newer than this
+// node's.
 func (f *Feed) askMap(ctx context.Context, node cluster.NodeID, a *rpc.RecoverNode) error {
 	var h rpc.HealthReply
 	if err := f.callNoded(ctx, node, rpc.MethodHealth, "", &h); err != nil {
@@ -74,7 +77,9 @@ func (f *Feed) askMap(ctx context.Context, node cluster.NodeID, a *rpc.RecoverNo
 			return err
 		}
 
-		f.cfg.Keeper.Vouch() // local root looks for the newest map, whoever has it
+		// Skip the confirmation by other nodes: the local administrator wants the newest map, whichever
+		// node has it.
+		f.cfg.Keeper.Vouch()
 		ack, err := f.cfg.Keeper.Deliver(ctx, got.Maps, nil)
 		if err != nil && cluster.CodeOf(err) != cluster.CodeMapOlder {
 			return fmt.Errorf("its map %s was refused: %w", h.Version, err)

@@ -12,10 +12,10 @@ import (
 	"rolekey/rpc"
 )
 
-// Trust finds and accepts a map whose hash local root has confirmed. A node needs this
-// when signatures cannot help: the voters changed while it was offline for longer than
-// the trust period, or the map on its disk is damaged. The hash proves the map, and the
-// map proves its roster, so any node may provide them.
+// Trust finds and accepts a map whose hash the local administrator has confirmed. A node needs this
+// when it cannot rely on signatures: the voters changed while it was offline for longer than the trust
+// period, or the map on its disk is damaged. The hash authenticates the map, and the map authenticates
+// its roster, so any node may provide them.
 func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustReply, err error) {
 	reply.Previous = f.cfg.Keeper.View().At()
 	delivery, end := f.expectMap(hash)
@@ -32,7 +32,7 @@ func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustR
 		}
 	case got == nil:
 		f.cfg.Keeper.Vouch()
-		ack, err = f.cfg.Keeper.Deliver(ctx, nil, nil) // returns the current state
+		ack, err = f.cfg.Keeper.Deliver(ctx, nil, nil) // an empty delivery just returns the current state
 	default:
 		end()
 		ack, err = f.takeTrusted(ctx, hash, got)
@@ -46,7 +46,8 @@ func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustR
 	return reply, err
 }
 
-// mayExist reports whether a node may have the map although none provided it.
+// mayExist reports whether err, the error of a search for a map, leaves open that the map exists,
+// because nodes could not be reached or authenticated.
 func mayExist(err error) bool {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeIdentityMismatch, cluster.CodeUnavailable:
@@ -55,19 +56,22 @@ func mayExist(err error) bool {
 	return false
 }
 
-// needsTrust reports whether noded trust is the remedy for the refusal of a map.
+// needsTrust reports whether a map that was refused with the given code can be accepted by running
+// "noded trust".
 func needsTrust(code cluster.Code) bool {
 	return code == cluster.CodeTrustExpired || code == cluster.CodeMapUnconfirmed
 }
 
-// wasDelivered reports whether this node has refused a delivery of the map. If all nodes have, none of
-// them offers it, but the master repeats the delivery.
+// wasDelivered reports whether hash identifies the last delivered map that this node refused for lack
+// of confirmation. Such a map is worth waiting for even if no node offers it: all nodes may have
+// refused it, and the master repeats the delivery.
 func (f *Feed) wasDelivered(hash cluster.Digest) bool {
 	last := f.untrusted.Load()
 	return last != nil && *last == hash
 }
 
-// takeTrusted puts the map in force. Waiting pulls then continue from it.
+// takeTrusted puts got, a map whose hash the administrator has confirmed, in force. It then wakes the
+// pull loops, which continue from that map.
 func (f *Feed) takeTrusted(ctx context.Context, hash cluster.Digest, got *foundMap) (candmap.Ack, error) {
 	ack, err := f.cfg.Keeper.Trust(ctx, got.env, hash, got.docs)
 	if err != nil {
@@ -83,8 +87,8 @@ func (f *Feed) takeTrusted(ctx context.Context, hash cluster.Digest, got *foundM
 	return ack, nil
 }
 
-// findMap searches for the map with this hash. It returns nil if the map is already in
-// force.
+// findMap searches other nodes for the map with the given hash. It returns nil, nil if that map is
+// already in force.
 func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*foundMap, error) {
 	held := f.cfg.Keeper.View()
 	if held.Map != nil && held.Map.Hash == hash {
@@ -162,15 +166,17 @@ func tooOld(at, newest cluster.Version) error {
 		WithHint("take the hash of the newest map: gnt-cluster map on the master shows it")
 }
 
-// freshHash is the first advice after a wait for the master, which delivers only its newest map.
+// freshHash begins the hint that users get when waiting for the master's delivery has failed. The
+// master delivers only its newest map, so the user's hash may be outdated.
 const freshHash = "the hash changes with every new map, so first repeat the command with the one that gnt-cluster map shows now; if that fails, too, "
 
-// comeBack is the advice that works in every case.
+// comeBack is the hint of last resort for error messages: remove the node and join it again.
 const comeBack = "take this node out and back in: gnt-node remove NAME on the master (not if this " +
 	"machine is a copy of a node that runs), noded leave --yes here, and noded join - with a new join token"
 
-// newMapSearch prepares a search with the given view, which is the one in force or what
-// remains of it.
+// newMapSearch prepares a search for the map with the given hash. known is used to find and
+// authenticate other nodes; it is the view in force, or what could be read from a damaged disk. A map
+// older than newest is refused.
 func (f *Feed) newMapSearch(hash cluster.Digest, known *candmap.View, newest cluster.Version) (*mapSearch, error) {
 	client, err := f.cfg.Connect(known)
 	if err != nil {
