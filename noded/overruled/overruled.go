@@ -1,6 +1,7 @@
-// Package overruled finds out whether a recovery overruled what this node held: a newer
-// map, of which the recovery did not know. It reports that until local root vouches
-// for the map in force, and keeps that map as proof for the master.
+// Package overruled detects when a cluster recovery has overruled this node's map. A map is overruled
+// if the recovery continued from an older map without knowing of it, and so may have undone its
+// revocations. The package reports that until the local administrator confirms the map in force, and
+// keeps the overruled map as proof for the master.
 package overruled
 
 import (
@@ -19,41 +20,43 @@ import (
 	"rolekey/rpc"
 )
 
-// maxUnlisted bounds what the file lists.
+// maxUnlisted is the maximum number of nodes in rpc.Overruled.Unlisted.
 const maxUnlisted = 64
 
-// Config is what a Record needs.
+// Config holds the settings and dependencies of a Record.
 type Config struct {
 	File   string
 	Keeper Keeper
-	Store  candmap.Store // the keeper's
+	Store  candmap.Store // the store that Keeper uses
 	Audit  *audit.Log
 	Log    *zap.Logger
 }
 
-// Keeper has the maps of this node: a *candmap.Keeper.
+// Keeper provides this node's verified maps. *candmap.Keeper implements it.
 type Keeper interface {
 	View() *candmap.View
 	Chain() []candmap.Envelope
 }
 
-// Record is what a recovery overruled. All methods may be called concurrently.
+// Record tracks whether a cluster recovery has overruled this node's map, that is, continued from an
+// older one. All methods may be called concurrently.
 type Record struct {
 	cfg    Config
-	before atomic.Pointer[candmap.View] // held when the epoch changed; nil: it is judged
+	before atomic.Pointer[candmap.View] // view held just before a recovery; nil once Get has evaluated it
 
 	mu      sync.Mutex     // never held while a file is written
-	read    bool           // the file was
-	told    *rpc.Overruled // nil: nothing was overruled
+	read    bool           // true once cfg.File has been read
+	told    *rpc.Overruled // summary of the map that a recovery overruled, or nil
 	unsaved bool
 
 	proof proofKeeper
 }
 
-// New returns the record of a node.
+// New returns a Record for this node. It reads cfg.File on first use.
 func New(cfg Config) *Record { return &Record{cfg: cfg} }
 
-// Follow notes what is held when a recovery's map comes into force.
+// Follow is called when the view changes from old to next. If next comes from a cluster recovery (it
+// has a higher epoch), Follow keeps old, to check later whether the recovery overruled it.
 func (l *Record) Follow(old, next *candmap.View) {
 	if old.Map != nil && next.Map != nil && next.Map.Epoch > old.Map.Epoch {
 		l.before.Store(old)
@@ -61,16 +64,19 @@ func (l *Record) Follow(old, next *candmap.View) {
 	}
 }
 
-// Get returns what this node knew and a recovery did not, or nil.
+// Get returns a summary of the map that this node held and that a cluster recovery did not know of, or
+// nil if there is none.
 func (l *Record) Get() *rpc.Overruled {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if !l.read {
 		l.read = true
 		if _, err := atomicfile.ReadJSON(l.cfg.File, &l.told); err != nil {
 			l.cfg.Log.Warn("what a recovery overruled cannot be read", zap.Error(err))
 		}
 	}
+
 	was, now := l.before.Load(), l.cfg.Keeper.View()
 	switch {
 	case was == nil:
@@ -78,14 +84,18 @@ func (l *Record) Get() *rpc.Overruled {
 		l.before.CompareAndSwap(was, nil)
 	default:
 		l.told = whatItKnew(was, now)
-		if now.Complete() { // else it is not known yet who is a member
+		// The result is final only once the new roster is complete. Until then, the members of the
+		// recovered cluster are unknown.
+		if now.Complete() {
 			l.unsaved = l.before.CompareAndSwap(was, nil)
 		}
 	}
+
 	return l.told
 }
 
-// Save writes down what was overruled since the last look.
+// Save stores the proof and the summary of a map that a recovery has overruled since the last call, and
+// reports the event in the audit log.
 func (l *Record) Save() {
 	l.SaveProof()
 	found := l.Get()
@@ -101,8 +111,9 @@ func (l *Record) Save() {
 	l.cfg.Log.Warn("a recovery did not know the newest map of this node", zap.Stringer("knew", found), zap.Error(err))
 }
 
-// knewMore reports whether a map is newer than the one that the next epoch went
-// on from. The first map of that epoch names it by its hash.
+// knewMore reports whether held is newer than the map from which a cluster recovery continued. The
+// first map of the next epoch identifies that starting point by its hash. If the starting point is
+// stored here, a mere change of master or voters is ignored.
 func (l *Record) knewMore(held *candmap.Verified, now *candmap.View) bool {
 	var first *candmap.Map
 	for _, env := range append(l.cfg.Keeper.Chain(), now.Map.Envelope) {
@@ -115,6 +126,7 @@ func (l *Record) knewMore(held *candmap.Verified, now *candmap.View) bool {
 	if first == nil || first.Previous == held.Hash {
 		return false
 	}
+
 	if saved, err := l.cfg.Store.Load(); err == nil {
 		for _, link := range saved.Links {
 			if link.Hash == first.Previous {
@@ -122,12 +134,16 @@ func (l *Record) knewMore(held *candmap.Verified, now *candmap.View) bool {
 			}
 		}
 	}
-	return held.Version >= first.Version // it went on from an older one, or from one that this node never had
+
+	// The map from which the recovery continued is not stored here, because it is too old or this node
+	// never had it. Compare version numbers instead.
+	return held.Version >= first.Version
 }
 
-// decided reports whether anything but the master and the voters has changed since a
-// map. The other candidates elect a master without an administrator, for example when
-// they are switched on again after a recovery.
+// decided reports whether held differs from the stored map since in more than the master and the
+// voters. Those two are ignored because they change without an administrator, for example when the
+// other candidates are switched on again after a recovery and elect a master. It returns true on any
+// error.
 func (l *Record) decided(since candmap.Link, held *candmap.Verified) bool {
 	env, err := l.cfg.Store.Link(since)
 	if err != nil {
@@ -142,7 +158,8 @@ func (l *Record) decided(since candmap.Link, held *candmap.Verified) bool {
 	return werr != nil || ierr != nil || !bytes.Equal(was, is)
 }
 
-// decisions encodes a map without its position in the chain, the master and the voters.
+// decisions encodes m for comparison with another map. It replaces the version, predecessor, issue
+// time, master and voter flags with fixed values.
 func decisions(m *candmap.Map) ([]byte, error) {
 	c := *m
 	c.Epoch = 1
@@ -152,7 +169,7 @@ func decisions(m *candmap.Map) ([]byte, error) {
 	c.Master = cluster.NodeID{}
 	c.Candidates = slices.Clone(m.Candidates)
 	for i := range c.Candidates {
-		c.Candidates[i].Voter = i == 0 // a map has at least one
+		c.Candidates[i].Voter = i == 0 // a valid map needs at least one voter
 	}
 	return c.Encode()
 }
@@ -162,6 +179,7 @@ func whatItKnew(old, now *candmap.View) *rpc.Overruled {
 	for _, c := range old.Map.Candidates {
 		o.Candidates = append(o.Candidates, rpc.NodeRef{UUID: c.UUID, Name: c.Name})
 	}
+
 	if old.Roster == nil || now.Roster == nil {
 		return o
 	}
@@ -173,8 +191,8 @@ func whatItKnew(old, now *candmap.View) *rpc.Overruled {
 	return o
 }
 
-// Accept forgets what was overruled if the map in force has this hash: local root
-// vouches for it.
+// Accept clears the report of an overruled map if hash, which the local administrator has confirmed, is
+// the hash of the map in force.
 func (l *Record) Accept(hash cluster.Digest) {
 	if v := l.cfg.Keeper.View(); v.Map == nil || v.Map.Hash != hash {
 		return

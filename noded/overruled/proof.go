@@ -18,32 +18,38 @@ import (
 	"rolekey/rpc"
 )
 
-// maxProof limits the size of the file with the proof.
+// maxProof is the maximum size, in bytes, of the file that stores an overruled map with its signatures
+// and roster.
 const maxProof = 64 << 20
 
-// proofKeeper holds the overruled map with its signatures and its roster. The keeper of maps
-// drops them, and the master needs them to find out what the recovery gave back.
+// proofKeeper holds the map that a recovery has overruled, with its signatures and its roster.
+// candmap.Keeper discards them, but the master needs them to find out which revoked access the recovery
+// has restored.
 type proofKeeper struct {
-	pending atomic.Pointer[candmap.View] // held when the epoch changed; nil: it is judged
+	pending atomic.Pointer[candmap.View] // view held just before a recovery; nil once SaveProof has evaluated it
 
 	mu      sync.Mutex
 	unsaved *rpc.OverruledProof
 }
 
-// proofFile is a file of its own, because earlier releases read Config.File strictly.
+// proofFile returns the path of the file that stores the overruled map. It is separate from
+// Config.File, because earlier releases reject unknown fields there.
 func (l *Record) proofFile() string { return strings.TrimSuffix(l.cfg.File, ".json") + "-proof.json" }
 
-// SaveProof writes an overruled map to disk. Call it before the keeper replaces that map there.
+// SaveProof writes the map that a recovery has overruled, if any, to disk. It must be called before the
+// keeper replaces its own copy of that map on disk.
 func (l *Record) SaveProof() {
 	p := &l.proof
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if was := p.pending.Swap(nil); was != nil && l.knewMore(was.Map, l.cfg.Keeper.View()) {
 		p.unsaved = l.collectProof(was)
 	}
 	if p.unsaved == nil {
 		return
 	}
+
 	if err := atomicfile.WriteJSON(l.proofFile(), p.unsaved); err != nil {
 		l.cfg.Log.Warn("the map that a recovery overruled is kept only in memory", zap.Error(err))
 		return
@@ -63,7 +69,8 @@ func (l *Record) collectProof(was *candmap.View) *rpc.OverruledProof {
 	return proof
 }
 
-// loadProof returns the proof, which is empty if there is none.
+// loadProof returns the overruled map with its signatures and roster, from memory or from disk. The
+// result is empty if none is stored.
 func (l *Record) loadProof() (proof rpc.OverruledProof, err error) {
 	l.SaveProof()
 	l.proof.mu.Lock()
@@ -71,6 +78,7 @@ func (l *Record) loadProof() (proof rpc.OverruledProof, err error) {
 	if l.proof.unsaved != nil {
 		return *l.proof.unsaved, nil
 	}
+
 	text, err := atomicfile.ReadPlain(l.proofFile(), maxProof)
 	if err == nil {
 		err = json.Unmarshal(text, &proof)
@@ -81,16 +89,20 @@ func (l *Record) loadProof() (proof rpc.OverruledProof, err error) {
 	return proof, nil
 }
 
-// ServeProof implements rpc.MethodOverruledProof.
+// ServeProof implements rpc.MethodOverruledProof. It returns the map that a recovery has overruled,
+// with its signatures and roster.
 func (l *Record) ServeProof(context.Context, *rpc.Request) (any, error) { return l.loadProof() }
 
-// ServeClaim implements rpc.MethodOverruled. A map that an earlier release noted has no proof.
+// ServeClaim implements rpc.MethodOverruled. It returns the version and hash of the newest map that a
+// recovery has overruled. It checks Get as well as the stored proof, because earlier releases recorded
+// such a map without a proof.
 func (l *Record) ServeClaim(context.Context, *rpc.Request) (any, error) {
 	claim := rpc.OverruledClaim{Epoch: l.cfg.Keeper.View().At().Epoch}
 	proof, err := l.loadProof()
 	if err != nil {
 		return nil, err
 	}
+
 	if len(proof.Maps) > 0 {
 		env := proof.Maps[len(proof.Maps)-1]
 		m, err := candmap.DecodeMap(env.Payload)
@@ -99,6 +111,7 @@ func (l *Record) ServeClaim(context.Context, *rpc.Request) (any, error) {
 		}
 		claim.Version, claim.Hash = m.At(), env.Hash()
 	}
+
 	if told := l.Get(); told != nil && told.Version.Newer(claim.Version) {
 		claim.Version, claim.Hash = told.Version, told.Hash
 	}
