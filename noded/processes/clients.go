@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// ListUnconnected returns those of the processes that have no connection to any of the ports.
-// It looks into the network namespace of each, because no other one lists its sockets.
+// ListUnconnected returns the processes in list that have no TCP connection to any of the given remote
+// ports. It checks the network namespace of each process, because a socket is listed only in its own
+// namespace.
 func (d Dir) ListUnconnected(list []Process, ports []uint16) (unconnected []Process, err error) {
 	networks := map[string][]Connection{}
 	for _, p := range list {
@@ -16,6 +17,7 @@ func (d Dir) ListUnconnected(list []Process, ports []uint16) (unconnected []Proc
 				return nil, err
 			}
 		}
+
 		own := d.Sockets(p.PID)
 		if !slices.ContainsFunc(networks[network], func(c Connection) bool {
 			return slices.Contains(ports, c.Remote.Port()) && slices.Contains(own, c.Link())
@@ -26,8 +28,8 @@ func (d Dir) ListUnconnected(list []Process, ports []uint16) (unconnected []Proc
 	return unconnected, nil
 }
 
-// findOtherNetwork returns the name of a process's network namespace, or "" if that is the one
-// of this program or unknown.
+// findOtherNetwork returns the name of a process's network namespace, or "" if it is the caller's own
+// namespace or cannot be read.
 func (d Dir) findOtherNetwork(pid int) string {
 	own, _ := os.Readlink(string(d) + "/thread-self/ns/net")
 	theirs, _ := os.Readlink(d.File(pid, "ns/net"))
@@ -37,16 +39,18 @@ func (d Dir) findOtherNetwork(pid int) string {
 	return theirs
 }
 
-// listConnectionsIn lists the connections of a namespace that findOtherNetwork has named.
+// listConnectionsIn lists the TCP connections in the network namespace of the process pid. network is
+// the result of findOtherNetwork for that process.
 func (d Dir) listConnectionsIn(network string, pid int) ([]Connection, error) {
 	if network == "" {
 		return d.Connections(Filter{})
 	}
-	list, _ := d.ConnectionsOf(pid, Filter{}) // none, if the process has ended
+	list, _ := d.ConnectionsOf(pid, Filter{}) // empty if the process has exited
 	return list, nil
 }
 
-// HasOtherRoot reports whether a process is known to have another root folder than this program.
+// HasOtherRoot reports whether a process has a different root directory than the caller. It returns
+// false if that cannot be determined.
 func (d Dir) HasOtherRoot(pid int) bool {
 	own, err := os.Stat("/")
 	if err != nil {

@@ -10,27 +10,27 @@ import (
 // Connection is a TCP socket.
 type Connection struct {
 	Local, Remote netip.AddrPort
-	Inode         string // "0" if no process has accepted it yet
-	Listens       bool   // the socket accepts connections and is none itself
+	Inode         string // socket inode; "0" if no process has accepted the connection yet
+	Listens       bool   // true for a listening socket
 }
 
-// Link returns the name of the socket in the links of proc(5).
+// Link returns the socket's name as it appears in the links in /proc/PID/fd.
 func (c Connection) Link() string { return "socket:[" + c.Inode + "]" }
 
 // Filter says which connections to list.
 type Filter struct {
-	Remote uint16 // the port at the other end; 0: any
-	All    bool   // also listening sockets, and connections that only the other end may consider established
+	Remote uint16 // remote port to match; 0 matches any
+	All    bool   // if true, include listening and half-open (SYN-RECEIVED) sockets
 }
 
 // States of TCP, as the kernel numbers them.
 const (
 	tcpEstablished = 1
-	tcpOpening     = 3 // SYN-RECEIVED
+	tcpOpening     = 3 // the state SYN-RECEIVED
 	tcpListen      = 10
 )
 
-// states returns a bit mask of the wanted states.
+// states returns the TCP states that w selects, as a bit mask.
 func (w Filter) states() uint32 {
 	if w.All {
 		return 1<<tcpEstablished | 1<<tcpOpening | 1<<tcpListen
@@ -51,7 +51,8 @@ func (w Filter) selectConnections(sockets []socket) (list []Connection) {
 // Connections lists the connections in the network namespace of this program.
 func (d Dir) Connections(w Filter) ([]Connection, error) {
 	list, err := diagConnections(w)
-	if err != nil { // the kernel has no sock_diag
+	if err != nil {
+		// The kernel may lack sock_diag, so fall back to the files in /proc/net.
 		if list, err = readConnections(filepath.Join(string(d), "net"), w); err != nil {
 			return nil, fmt.Errorf("list connections: %w", err)
 		}
@@ -64,8 +65,8 @@ func (d Dir) ConnectionsOf(pid int, w Filter) ([]Connection, error) {
 	return readConnections(d.File(pid, "net"), w)
 }
 
-// readConnections reads the connections from a folder net of proc(5). Every kernel
-// has it.
+// readConnections reads the TCP connections from dir, which is /proc/net or /proc/PID/net. Unlike
+// sock_diag, this works on every kernel.
 func readConnections(dir string, w Filter) (list []Connection, err error) {
 	for _, name := range []string{"tcp", "tcp6"} {
 		sockets, err := listSocketsInFile(filepath.Join(dir, name))

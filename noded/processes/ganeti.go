@@ -10,12 +10,12 @@ import (
 	"sync"
 )
 
-// Ganeti's processes
+// Recognizing Ganeti's processes
 //
-// Ganeti starts its daemons over ssh, so they and the instances that they start are in the scope
-// of an SSH session. They are services of the machine, whoever opened that session. Instances
-// detach from ganeti-noded and outlive it, so each kind is recognized by itself, and never by
-// the name of the process.
+// Ganeti starts its daemons over ssh, so they and the instances (virtual machines) that they start run
+// in the systemd scope of an SSH session. They are services of the machine, whoever opened that
+// session. Instances detach from ganeti-noded and outlive it, so ancestry is not enough: each kind of
+// process is recognized by its PID file, executable or root directory, and never by its name.
 
 const (
 	ganetiNoded   = "/usr/sbin/ganeti-noded"
@@ -23,7 +23,7 @@ const (
 	maxPIDFile    = 32
 )
 
-// ganetiPIDFiles are the patterns of the files that Ganeti's processes keep open and locked.
+// ganetiPIDFiles are glob patterns for the PID files that Ganeti's processes keep open and locked.
 var ganetiPIDFiles = []string{
 	"/run/ganeti/ganeti-*.pid",
 	"/run/ganeti/kvm-hypervisor/pid/*",
@@ -38,18 +38,19 @@ func newProgramRule(file, title string) programRule {
 	return programRule{regexp.MustCompile(`^(?:` + file + `)(?: \(deleted\))?$`), regexp.MustCompile(title)}
 }
 
-// ganetiPrograms are for processes that have no PID file, or have not written it yet.
+// ganetiPrograms are the rules for recognizing Ganeti's processes that have no PID file, or have not
+// written it yet.
 var ganetiPrograms = sync.OnceValue(func() []programRule {
 	return []programRule{
 		newProgramRule(`/usr/lib/ganeti/[^/]+/usr/sbin/ganeti-(confd|kvmd|luxid|metad|mond|wconfd)`, ``),
-		// Requests and jobs outlive a daemon that is restarted.
+		// Also match the processes for requests and jobs, which outlive a restart of their daemon.
 		newProgramRule(`/usr/bin/python3[.\d]*`, `^\S+ (/usr/sbin/ganeti-(noded|rapi)|/usr/share/ganeti/\S+/jqueue/exec\.py)( |$)`),
 		newProgramRule(`/usr/bin/(qemu-system-[^/]+|kvm)`, ` -pidfile (/var)?/run/ganeti/kvm-hypervisor/pid/`),
-		// Each domain of Xen has a monitor, and may have a device model.
+		// Each Xen domain has a monitor process (xl), and may have a device model (QEMU).
 		newProgramRule(`/usr/lib/xen[^/]*/bin/xl|/usr/sbin/xl`, ` (create|migrate-receive)( |$)`),
 		newProgramRule(`/usr/(bin/|libexec/xen-|lib/xen[^/]*/bin/)qemu-[^/]+`, ` -xen-domid \d`),
 		newProgramRule(`/usr/bin/lxc-start`, ``),
-		// The client of Gluster serves the disks of instances.
+		// The GlusterFS client serves the disks of Ganeti's instances.
 		newProgramRule(`/usr/sbin/glusterfsd?`, ` (/var)?/run/ganeti/gluster/`),
 	}
 })
@@ -61,6 +62,7 @@ func (d Dir) OmitGaneti(root string, list []Process) []Process {
 	if _, err := os.Lstat(root + ganetiNoded); err != nil || len(list) == 0 {
 		return list
 	}
+
 	recorded := d.readGanetiPIDs(root)
 	omitted := map[int]bool{}
 	for _, p := range list {
@@ -70,15 +72,16 @@ func (d Dir) OmitGaneti(root string, list []Process) []Process {
 			}
 		}
 	}
+
 	return slices.DeleteFunc(slices.Clone(list), func(p Process) bool { return omitted[p.PID] })
 }
 
-// readGanetiPIDs returns the processes that Ganeti's PID files name. A file counts only while its
-// process has it open, because the PID in a stale file may be used again.
+// readGanetiPIDs returns the set of PIDs in Ganeti's PID files. A PID is included only if its process
+// has the file open, because the PID in a stale file may have been reused.
 func (d Dir) readGanetiPIDs(root string) map[int]bool {
 	pids := map[int]bool{}
 	for _, pattern := range ganetiPIDFiles {
-		files, _ := filepath.Glob(root + pattern) // the pattern is valid
+		files, _ := filepath.Glob(root + pattern) // Glob fails only for a malformed pattern
 		for _, file := range files {
 			if pid, info := readPIDFile(file); pid > 1 && d.hasOpen(pid, info) {
 				pids[pid] = true
@@ -88,21 +91,22 @@ func (d Dir) readGanetiPIDs(root string) map[int]bool {
 	return pids
 }
 
-// readPIDFile returns the PID in a regular file, or 0.
+// readPIDFile returns the PID stored in file, and the file's metadata. The PID is 0 unless file is a
+// small regular file that contains a number.
 func readPIDFile(file string) (int, os.FileInfo) {
 	info, err := os.Lstat(file)
 	if err != nil || !info.Mode().IsRegular() || info.Size() > maxPIDFile {
 		return 0, nil
 	}
-	text, _ := os.ReadFile(file) // the process may have removed it
+	text, _ := os.ReadFile(file) // ignore errors: the process may have just removed the file
 	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	return pid, info
 }
 
-// hasOpen reports whether a process has a file open. It compares names first, because stat(2) of
-// another file, such as the disk of an instance, can block.
+// hasOpen reports whether the process pid has file open. It calls stat(2) only on descriptors with a
+// matching file name, because stat can block on other files, such as the disk of a virtual machine.
 func (d Dir) hasOpen(pid int, file os.FileInfo) bool {
-	entries, _ := os.ReadDir(d.File(pid, "fd")) // none, if the process has ended
+	entries, _ := os.ReadDir(d.File(pid, "fd")) // empty if the process has exited
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		link := d.File(pid, "fd/"+e.Name())
 		if target, _ := os.Readlink(link); filepath.Base(target) != file.Name() {
@@ -114,7 +118,7 @@ func (d Dir) hasOpen(pid int, file os.FileInfo) bool {
 }
 
 func (d Dir) runsGanetiProgram(root string, p Process) bool {
-	exe, _ := os.Readlink(d.File(p.PID, "exe")) // "" matches no rule
+	exe, _ := os.Readlink(d.File(p.PID, "exe")) // on an error exe is "", which matches no rule
 	return slices.ContainsFunc(ganetiPrograms(), func(r programRule) bool {
 		return r.file.MatchString(strings.TrimPrefix(exe, root)) && r.title.MatchString(p.Title)
 	})

@@ -9,11 +9,11 @@ import (
 // Listener is a TCP socket that listens, or a UDP socket.
 type Listener struct {
 	Connection
-	Network string // tcp or udp
-	UID     uint32 // of the process that made it
+	Network string // "tcp" or "udp"
+	UID     uint32 // user ID of the process that created the socket
 }
 
-// Listeners lists those of the network namespace of this program.
+// Listeners lists the listening TCP sockets and the UDP sockets in the caller's network namespace.
 func (d Dir) Listeners() ([]Listener, error) {
 	tcp, err := d.ListTCPListeners()
 	if err != nil {
@@ -26,15 +26,16 @@ func (d Dir) Listeners() ([]Listener, error) {
 	return append(tcp, udp...), nil
 }
 
-// ListTCPListeners is Listeners without UDP, whose tables take longer to read.
+// ListTCPListeners is like Listeners, but omits UDP sockets, which take longer to list.
 func (d Dir) ListTCPListeners() ([]Listener, error) {
 	if list, err := diagListeners(); err == nil {
 		return list, nil
 	}
-	return d.readListenerFiles("tcp", "tcp6") // the kernel has no sock_diag
+	return d.readListenerFiles("tcp", "tcp6") // fallback for a kernel without sock_diag
 }
 
-// ListeningSockets lists those of a process's sockets at which it accepts TCP connections.
+// ListeningSockets returns the names (see Connection.Link) of the TCP sockets on which a process
+// listens.
 func (d Dir) ListeningSockets(pid int) (links []string) {
 	for _, l := range d.ListListenersOf(pid) {
 		links = append(links, l.Link())
@@ -51,19 +52,21 @@ func (d Dir) ListListenersOf(pid int) []Listener {
 	return slices.DeleteFunc(d.listTCPListenersBeside(pid), func(l Listener) bool { return !slices.Contains(own, l.Link()) })
 }
 
-// listTCPListenersBeside lists those of the network namespace of a process. sock_diag is many times
-// faster than the files, but knows only the namespace of this program.
+// listTCPListenersBeside lists the listening TCP sockets in the network namespace of the process pid.
+// It prefers sock_diag, which is many times faster than the files in /proc, but covers only the
+// caller's own namespace.
 func (d Dir) listTCPListenersBeside(pid int) []Listener {
 	if d == System && d.findOtherNetwork(pid) == "" {
 		if list, err := diagListeners(); err == nil {
 			return list
 		}
 	}
-	list, _ := Dir(d.File(pid, "")).readListenerFiles("tcp", "tcp6") // none, if the process has ended
+	list, _ := Dir(d.File(pid, "")).readListenerFiles("tcp", "tcp6") // empty if the process has exited
 	return list
 }
 
-// readListenerFiles reads files in net of proc(5). Those of TCP also list every connection.
+// readListenerFiles returns the listeners in the named socket tables of /proc/net, such as "tcp" and
+// "udp6". It skips the connections that the TCP tables also contain.
 func (d Dir) readListenerFiles(names ...string) (list []Listener, err error) {
 	for _, name := range names {
 		sockets, err := listSocketsInFile(filepath.Join(string(d), "net", name))

@@ -1,5 +1,5 @@
-// Package processes lists the processes of this machine and their TCP connections, and
-// tells what those of sshd do. It reads proc(5) and asks sock_diag(7).
+// Package processes lists the processes of this machine and their TCP connections, and determines the
+// role of each sshd process. It reads proc(5) and queries sock_diag(7).
 package processes
 
 import (
@@ -21,44 +21,45 @@ import (
 // Dir is where proc(5) is mounted.
 type Dir string
 
-// System shows the processes of this machine.
+// System is the proc file system of this machine.
 const System Dir = "/proc"
 
-// File returns the path of a file about a process.
+// File returns the path of the named file in a process's directory, such as /proc/PID/stat.
 func (d Dir) File(pid int, name string) string {
 	return filepath.Join(string(d), strconv.Itoa(pid), name)
 }
 
-// ID identifies a process. A later process with the same PID has another inode.
+// ID identifies a process. The inode distinguishes it from a later process with the same PID.
 type ID struct {
 	PID   int
-	Inode uint64 // of its folder in proc(5)
+	Inode uint64 // inode of the directory /proc/PID
 }
 
 // Process is a running process.
 type Process struct {
 	ID
 	Parent int
-	Began  time.Duration // when it started, counted from the start of the machine
-	Title  string        // its command line, which sshd replaces
+	Began  time.Duration // start time, as time since boot
+	Title  string        // command line, which sshd overwrites with a status text
 
-	program string // the kernel's name for it
-	script  bool   // it has the name of one of sshd's programs, but an interpreter runs it
-	running bool   // it exists, and is no zombie
-	caught  uint64 // the signals for which it has a handler, one bit for each
+	program string // the kernel's name for the process (comm)
+	script  bool   // true if it is named like an sshd program but is really a script
+	running bool   // true if the process exists and is not a zombie
+	caught  uint64 // bit mask of the signals for which the process has a handler
 }
 
 func (p Process) catches(s syscall.Signal) bool { return p.caught&(1<<(s-1)) != 0 }
 
-// List returns the processes that run a program, or all of them if program is "".
+// List returns the processes whose name (comm) is program, or all processes if program is "".
 func (d Dir) List(program string) ([]Process, error) {
 	all, err := d.IDs()
 	if err != nil {
 		return nil, err
 	}
+
 	var list []Process
 	for _, n := range all {
-		stat := d.read(n.PID, "stat") // nothing, if it has ended
+		stat := d.read(n.PID, "stat") // empty if the process has exited
 		if len(stat) == 0 || (program != "" && programOf(stat) != program) {
 			continue
 		}
@@ -67,7 +68,7 @@ func (d Dir) List(program string) ([]Process, error) {
 	return list, nil
 }
 
-// Describe returns one process. If it has ended, only the ID is set.
+// Describe reads the details of the process n. If the process has exited, only the ID is set.
 func (d Dir) Describe(n ID) Process { return d.describe(n, d.read(n.PID, "stat")) }
 
 func (d Dir) describe(n ID, stat []byte) Process {
@@ -86,14 +87,15 @@ func (d Dir) User(pid int) (uid int, ok bool) {
 	return uid, err == nil
 }
 
-// IDs lists all processes. It reads the folder with system calls, since package os
-// does not return inodes.
+// IDs lists all processes. It reads the directory with raw system calls, since package os does not
+// return the inodes of directory entries.
 func (d Dir) IDs() (list []ID, err error) {
 	fd, err := unix.Open(string(d), unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(fd)) }()
+
 	buf := make([]byte, 8<<10)
 	for {
 		n, err := unix.ReadDirent(fd, buf)
@@ -106,36 +108,42 @@ func (d Dir) IDs() (list []ID, err error) {
 		if n <= 0 {
 			return list, nil
 		}
+
 		list = appendIDs(list, buf[:n])
 	}
 }
 
-// appendIDs reads the entries of a folder in the kernel's format linux_dirent64.
+// appendIDs parses entries, directory entries of /proc in the kernel's linux_dirent64 format, and
+// appends the IDs of the processes among them to list.
 func appendIDs(list []ID, entries []byte) []ID {
-	const head = 19 // inode, offset, length and type; then the name
+	const head = 19 // size of the fields before the name: inode, offset, length and type
 	for len(entries) > head {
 		length := min(int(binary.NativeEndian.Uint16(entries[16:])), len(entries))
 		if length <= head {
 			break
 		}
+
 		name, _, _ := bytes.Cut(entries[head:length], []byte{0})
-		if len(name) > 0 && name[0] <= '9' { // an error of Atoi costs two allocations
+		// Skip names that begin with a letter before calling Atoi, whose error costs two allocations.
+		if len(name) > 0 && name[0] <= '9' {
 			if pid, err := strconv.Atoi(string(name)); err == nil {
 				list = append(list, ID{pid, binary.NativeEndian.Uint64(entries)})
 			}
 		}
+
 		entries = entries[length:]
 	}
 	return list
 }
 
-// Title returns the command line of a process, which sshd replaces by a title.
+// Title returns the command line of a process, with spaces between the arguments. sshd overwrites its
+// command line with a status text.
 func (d Dir) Title(pid int) string {
 	return string(bytes.TrimRight(bytes.ReplaceAll(d.read(pid, "cmdline"), []byte{0}, []byte{' '}), " "))
 }
 
-// read returns the beginning of a small file about a process, or nothing if the
-// process has ended.
+// read returns the first 4 KiB of the file /proc/PID/name. The result is empty on an error, as when the
+// process has exited.
 func (d Dir) read(pid int, name string) []byte {
 	fd, err := unix.Open(d.File(pid, name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -151,15 +159,15 @@ func (d Dir) read(pid int, name string) []byte {
 	}
 }
 
-// Stat returns the parent of a process, and when the process started, counted from
-// the start of the machine. Both are 0 if the process has ended.
+// Stat returns the parent PID of a process and its start time since boot. Both are 0 if the process has
+// exited.
 func (d Dir) Stat(pid int) (parent int, began time.Duration) {
 	p := parseStat(d.read(pid, "stat"))
 	return p.Parent, p.Began
 }
 
-// parseStat reads the file stat of proc(5). It looks for the last parenthesis,
-// since the name before it may contain anything.
+// parseStat parses the content of /proc/PID/stat. It splits the fields after the last parenthesis,
+// since the program name before it may contain any character.
 func parseStat(stat []byte) (p Process) {
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if len(fields) < 32 {
@@ -174,7 +182,7 @@ func parseStat(stat []byte) (p Process) {
 	return p
 }
 
-// programOf returns the name of the program from the file stat of proc(5).
+// programOf extracts the program name from the content of /proc/PID/stat.
 func programOf(stat []byte) string {
 	from, to := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
 	if from < 0 || to < from {
@@ -183,13 +191,13 @@ func programOf(stat []byte) string {
 	return string(stat[from+1 : to])
 }
 
-// IsRunning reports whether the process had not ended when it was described.
+// IsRunning reports whether the process was alive, and not a zombie, when p was read.
 func (p Process) IsRunning() bool { return p.running }
 
-// ProgramName returns the kernel's name for the program, which has no arguments.
+// ProgramName returns the kernel's name for the process (comm), which does not include arguments.
 func (p Process) ProgramName() string { return p.program }
 
-// Name returns a text that no other process has.
+// Name returns a unique identifier of the process, made of its PID and start time.
 func (p Process) Name() string {
 	return fmt.Sprintf("process %d of %d", p.PID, p.Began.Milliseconds())
 }
@@ -206,7 +214,7 @@ func Descendants(pid int, list []Process) []Process {
 	return found
 }
 
-// userHZ is the number of clock ticks in a second in proc(5).
+// userHZ is the number of clock ticks per second in the times that proc(5) reports.
 const userHZ = 100
 
 // SinceBoot returns how long the machine has been running.

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SendSignal signals a process unless it has ended, and reports whether it did. With a pidfd
-// (Linux 5.3) the signal cannot reach a later process that has the same PID.
+// SendSignal sends sig to p unless p has exited, and reports whether the signal was sent. It uses a
+// pidfd where available (Linux 5.3), so that the signal cannot reach a later process with the same PID.
 func (d Dir) SendSignal(p Process, sig syscall.Signal) bool {
 	fd, err := unix.PidfdOpen(p.PID, 0)
 	if err == nil {

@@ -14,10 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel lists connections in two ways: sock_diag(7) answers in binary, and the
-// files in net of proc(5) are text. For both it walks through a table that is large
-// on a machine with much memory. That takes milliseconds even if the table is
-// empty, so callers first check that sshd serves somebody.
+// The kernel lists connections in two ways: in binary through sock_diag(7), and as text in /proc/net.
+// Either way it walks a table that is large on a machine with much memory. That takes milliseconds even
+// if the table is empty, so callers first check whether sshd has any clients.
 
 // Sizes of the kernel's inet_diag_req_v2, inet_diag_sockid and inet_diag_msg.
 const (
@@ -25,16 +24,17 @@ const (
 	diagRequest = 8 + diagID
 	diagMessage = 4 + diagID + 20
 
-	diagLimit = time.Second // for each answer; normally the kernel answers at once
+	diagLimit = time.Second // receive timeout for sock_diag; the kernel normally answers at once
 )
 
-// diagConnections lists connections of this machine.
+// diagConnections lists the TCP connections that match w, using sock_diag.
 func diagConnections(w Filter) ([]Connection, error) {
 	sockets, err := askDiag(w.states(), w.Remote)
 	return w.selectConnections(sockets), err
 }
 
-// diagListeners lists the TCP sockets that listen. The kernel has these in a small table of their own.
+// diagListeners lists the listening TCP sockets, using sock_diag. That is cheap, because the kernel
+// keeps them in a separate, small table.
 func diagListeners() (list []Listener, err error) {
 	sockets, err := askDiag(1<<tcpListen, 0)
 	for _, s := range sockets {
@@ -43,18 +43,20 @@ func diagListeners() (list []Listener, err error) {
 	return list, err
 }
 
-// askDiag asks for the sockets whose state is in a bit mask, and which have this remote port,
-// unless that is 0.
+// askDiag queries sock_diag for the TCP sockets whose state is in the bit mask states. If remote is not
+// 0, it asks only for those with that remote port.
 func askDiag(states uint32, remote uint16) (list []socket, err error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return nil, fmt.Errorf("open sock_diag: %w", err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(fd)) }()
+
 	limit := unix.NsecToTimeval(int64(diagLimit))
 	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit); err != nil {
 		return nil, fmt.Errorf("open sock_diag: %w", err)
 	}
+
 	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
 		part, err := listSockets(func() ([]socket, error) {
 			if err := unix.Sendto(fd, diagQuestion(family, states, remote), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
@@ -70,7 +72,8 @@ func askDiag(states uint32, remote uint16) (list []socket, err error) {
 	return list, nil
 }
 
-// diagQuestion returns the request of askDiag for one family. Ports are in network byte order.
+// diagQuestion encodes the netlink request of askDiag for one address family. The port is in network
+// byte order, and the other fields in host byte order.
 func diagQuestion(family byte, states uint32, remote uint16) []byte {
 	b := make([]byte, unix.SizeofNlMsghdr+diagRequest)
 	binary.NativeEndian.PutUint32(b, uint32(len(b)))
@@ -83,12 +86,12 @@ func diagQuestion(family byte, states uint32, remote uint16) []byte {
 	return b
 }
 
-// diagBuffer holds one part of an answer.
+// diagBuffer is the receive buffer for one datagram of a sock_diag response.
 type diagBuffer [64 << 10]byte
 
 var diagBuffers = sync.Pool{New: func() any { return new(diagBuffer) }}
 
-// readDiag reads the answer to one request to its end.
+// readDiag reads a complete sock_diag response from the netlink socket fd.
 func readDiag(fd int) (list []socket, err error) {
 	space := diagBuffers.Get().(*diagBuffer)
 	defer diagBuffers.Put(space)
@@ -112,7 +115,8 @@ func readDiag(fd int) (list []socket, err error) {
 		}
 
 		if cap(list)-len(list) < len(messages) {
-			list = slices.Grow(list, len(list)+len(messages)) // append grows a long list in small steps
+			// Double the capacity explicitly, because append grows a long slice in small steps.
+			list = slices.Grow(list, len(list)+len(messages))
 		}
 		for _, m := range messages {
 			s, done, err := parseDiag(m)
@@ -124,7 +128,8 @@ func readDiag(fd int) (list []socket, err error) {
 	}
 }
 
-// parseDiag reads one message of an answer. done is true for the last one.
+// parseDiag decodes one netlink message of a sock_diag response. done is true for the message that ends
+// the response.
 func parseDiag(m syscall.NetlinkMessage) (s socket, done bool, err error) {
 	switch {
 	case m.Header.Flags&unix.NLM_F_DUMP_INTR != 0:
@@ -145,7 +150,7 @@ func parseDiag(m syscall.NetlinkMessage) (s socket, done bool, err error) {
 		size = 16
 	}
 	end := func(port, addr int) netip.AddrPort {
-		a, _ := netip.AddrFromSlice(m.Data[addr : addr+size]) // 4 or 16 bytes: always one
+		a, _ := netip.AddrFromSlice(m.Data[addr : addr+size]) // cannot fail for 4 or 16 bytes
 		return netip.AddrPortFrom(a.Unmap(), binary.BigEndian.Uint16(m.Data[port:]))
 	}
 

@@ -19,19 +19,22 @@ type socket struct {
 	uid   uint32
 }
 
-// socketsPerPart is a number of entries that always fit into the first part of a table.
+// socketsPerPart is a number of entries that the kernel always returns in the first chunk of a socket
+// table. A table of at most this size need not be read twice.
 const socketsPerPart = 16
 
-// listSockets returns each socket of a table once.
+// listSockets reads one of the kernel's socket tables with readTable, and returns its entries without
+// duplicates.
 //
-// The kernel returns a long table in parts, and resumes at a position. If other sockets open or close
-// between two parts, it repeats or omits an entry, and reports no error. So a long table is read twice.
-// A socket is missing only if both readings omit the same one.
+// The kernel returns a long table in chunks, and resumes by position. If sockets open or close between
+// two chunks, it silently repeats or omits an entry. So a long table is read twice and the results are
+// merged. A socket is missing only if both reads omit it.
 func listSockets(readTable func() ([]socket, error)) ([]socket, error) {
 	list, err := readTable()
 	if err != nil {
 		return nil, err
 	}
+
 	if len(list) > socketsPerPart {
 		again, err := readTable()
 		if err != nil {
@@ -41,6 +44,7 @@ func listSockets(readTable func() ([]socket, error)) ([]socket, error) {
 			list = append(list, again...)
 		}
 	}
+
 	seen := make(map[Connection]bool, len(list))
 	return slices.DeleteFunc(list, func(s socket) bool {
 		repeated := seen[s.Connection]
@@ -49,7 +53,7 @@ func listSockets(readTable func() ([]socket, error)) ([]socket, error) {
 	}), nil
 }
 
-// listSocketsInFile lists a table in the directory net of proc(5).
+// listSocketsInFile returns the sockets in a table such as /proc/net/tcp.
 func listSocketsInFile(path string) ([]socket, error) {
 	return listSockets(func() ([]socket, error) { return readSocketFile(path) })
 }
@@ -57,11 +61,12 @@ func listSocketsInFile(path string) ([]socket, error) {
 func readSocketFile(path string) (list []socket, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // a machine without IPv6
+		return nil, nil // the IPv6 tables do not exist on a machine without IPv6
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	scan := bufio.NewScanner(f)
 	for scan.Scan() {
 		if s, ok := parseSocket(scan.Text()); ok {
@@ -71,7 +76,7 @@ func readSocketFile(path string) (list []socket, err error) {
 	return list, errors.Join(scan.Err(), f.Close())
 }
 
-// parseSocket reads a line of the files tcp, tcp6, udp and udp6.
+// parseSocket parses a line of /proc/net/tcp, tcp6, udp or udp6.
 func parseSocket(line string) (s socket, ok bool) {
 	f := strings.Fields(line)
 	if len(f) < 10 {
@@ -85,9 +90,9 @@ func parseSocket(line string) (s socket, ok bool) {
 	return s, ok1 && ok2 && err1 == nil && err2 == nil
 }
 
-// parseEndpoint reads an address and a port. The address consists of words of four
-// bytes in the byte order of the machine, which is little-endian on all machines
-// that this program is built for.
+// parseEndpoint parses a hexadecimal "ADDRESS:PORT" from a table in /proc/net. The address consists of
+// four-byte words in host byte order, which is little-endian on all machines that this program is built
+// for.
 func parseEndpoint(text string) (netip.AddrPort, bool) {
 	addr, port, ok := strings.Cut(text, ":")
 	b, err := hex.DecodeString(addr)

@@ -9,34 +9,35 @@ import (
 	"syscall"
 )
 
-// What a process of sshd does
+// Determining the role of an sshd process
 //
-// Titles change from release to release, so this file decides by what the kernel knows of
-// a process: its program, its sockets, its user and the signals that it catches.
+// Process titles change between OpenSSH releases, so this file relies on what the kernel knows about a
+// process: its program, its sockets, its user and the signals that it catches.
 //
-//	                          SIGHUP  SIGCHLD  SIGALRM
+//	role                      SIGHUP  SIGCHLD  SIGALRM  reason for the handlers
 //	listener                  yes     yes      no       reloads, and reaps connections
-//	before authentication     no      maybe    yes      LoginGraceTime
-//	monitor after it          yes     no       no       passes signals on to its child
+//	before authentication     no      maybe    yes      enforces LoginGraceTime
+//	monitor (authenticated)   yes     no       no       passes signals on to its child
 //	server of the channels    no      yes      no       reaps the programs of sessions
 //
-// Three kinds of title count as well, which all releases have in common: "[listener]", "[accepted]",
-// and the bare account ("root", "root@pts/0"). No other word in brackets means anything here.
+// It also uses three kinds of title that all releases have in common: "[listener]", "[accepted]", and
+// the bare account ("root", "root@pts/0"). Other words in brackets are ignored.
 
 var (
 	sshdProgram = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^sshd(-[a-z]+)?$`) })
 	bareAccount = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^\s\[\]@]+(@\S+)?$`) })
 )
 
-// IsSSHD reports whether a title is one that sshd gives to its processes. Since 9.8 sshd consists
-// of several programs. One that was started by another name shows that name.
+// IsSSHD reports whether title looks like the process title of an sshd, such as "sshd: root". Any
+// program name that contains "sshd" is accepted, because OpenSSH has several programs since 9.8, and an
+// sshd that was started under another name shows that name.
 func IsSSHD(title string) bool {
 	name, rest, _ := strings.Cut(title, ":")
 	return strings.HasPrefix(rest, " ") && strings.Contains(name, "sshd") && !strings.ContainsAny(name, "/ \t\n\f\r")
 }
 
-// ServedBy returns what a title of sshd says of the connection that the process
-// serves, such as "root [priv]"; ok is false if it serves none.
+// ServedBy returns the part of an sshd process title that describes the connection, such as "root
+// [priv]". ok is false if the title is a listener's, or not sshd's at all.
 func ServedBy(title string) (state string, ok bool) {
 	if !IsSSHD(title) {
 		return title, false
@@ -45,14 +46,15 @@ func ServedBy(title string) (state string, ok bool) {
 	return state, !strings.Contains(title, "[listener]")
 }
 
-// BelongsToSSHD reports whether the process is one of sshd's. A process that has ended has
-// no title.
+// BelongsToSSHD reports whether p is an sshd process, judging by its title or program name. It returns
+// false for a process that has exited, which has no title.
 func (p Process) BelongsToSSHD() bool {
 	return IsSSHD(p.Title) || (p.Title != "" && !p.script && sshdProgram().MatchString(p.program))
 }
 
-// isScript reports whether neither the title nor the executed file names sshd, although the kernel does.
-// The kernel names a script's process after the script, such as /etc/init.d/sshd or sshd-keygen.
+// isScript reports whether p, whose kernel name begins with "sshd", is really a script such as
+// /etc/init.d/sshd or sshd-keygen. The kernel names such a process after the script, while its first
+// argument and its executable are the interpreter's.
 func (d Dir) isScript(p Process) bool {
 	if first, _, _ := strings.Cut(p.Title, " "); strings.Contains(first, "sshd") {
 		return false
@@ -61,8 +63,8 @@ func (d Dir) isScript(p Process) bool {
 	return err == nil && !strings.Contains(filepath.Base(exe), "sshd")
 }
 
-// acceptsConnections reports whether the process is a listener of sshd, or a copy that a
-// listener has just made of itself for a connection.
+// acceptsConnections reports whether p is an sshd listener, or a child that a listener has just forked
+// for a connection and that still looks like it.
 func (p Process) acceptsConnections() bool {
 	return p.BelongsToSSHD() && ((p.catches(syscall.SIGHUP) && p.catches(syscall.SIGCHLD)) || strings.Contains(p.Title, "[listener]"))
 }
@@ -73,8 +75,9 @@ func (p Process) ServesConnection() bool { return p.BelongsToSSHD() && !p.accept
 // ServesChannels reports whether the process serves the sessions and forwardings of a
 // connection, even if there are none. It proves that sshd has authenticated the client.
 func (p Process) ServesChannels() bool {
-	// A child that the listener has just forked resets the listener's handlers one by one, that of
-	// SIGCHLD last. Meanwhile only its title tells it from a server of channels.
+	// Rule out a newly forked child of the listener by its title. It resets the inherited signal
+	// handlers one by one, SIGCHLD last, so for a moment it has the same handlers as a process that
+	// serves channels.
 	state, ok := ServedBy(p.Title)
 	if !p.ServesConnection() || state == "[accepted]" || strings.HasPrefix(p.Title, "sshd-auth: ") {
 		return false
@@ -85,8 +88,8 @@ func (p Process) ServesChannels() bool {
 	return ok && bareAccount().MatchString(state)
 }
 
-// TitledAccount returns the account that the title of a process of sshd names, or "". Before
-// authentication nothing else tells which account the client wants.
+// TitledAccount returns the account name in the title of an sshd process, or "" if there is none.
+// Before authentication, only the title shows which account the client has requested.
 func (p Process) TitledAccount() string {
 	state, ok := ServedBy(p.Title)
 	if !ok || strings.HasPrefix(state, "[") {
@@ -97,17 +100,19 @@ func (p Process) TitledAccount() string {
 	return name
 }
 
-// SSHDListeners returns those of ListOwnSSHDs that may be told to reload: they listen, run the
-// program sshd itself, and are in no container.
+// SSHDListeners returns the PIDs of the sshd processes that may be signaled to reload: those from
+// ListOwnSSHDs that have a listening socket, execute a file named sshd, and are not in a container.
 func (d Dir) SSHDListeners() (pids []int) {
 	list, err := d.ListOwnSSHDs()
 	if err != nil {
 		return nil
 	}
+
 	own, err := os.Readlink(filepath.Join(string(d), "self", "ns", "pid"))
 	if err != nil {
 		return nil
 	}
+
 	for _, p := range list {
 		theirs, err := os.Readlink(d.File(p.PID, "ns/pid"))
 		if err == nil && theirs == own && d.RunsSSHD(p.PID) && len(d.ListeningSockets(p.PID)) > 0 {
@@ -117,8 +122,8 @@ func (d Dir) SSHDListeners() (pids []int) {
 	return pids
 }
 
-// RunsSSHD looks at the file that a process executes, because a process can choose its title
-// and its name. An upgrade may have deleted the file.
+// RunsSSHD reports whether the executable of a process is named sshd, even if an upgrade has deleted
+// that file. It checks the executable because a process can choose its own title and name.
 func (d Dir) RunsSSHD(pid int) bool {
 	exe, err := os.Readlink(d.File(pid, "exe"))
 	return err == nil && strings.TrimSuffix(filepath.Base(exe), " (deleted)") == "sshd"

@@ -10,16 +10,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// IsTrusted reports whether root has started a process, or the user of this program. Any other user
-// can give a process sshd's title, or run an sshd that claims to serve root.
+// IsTrusted reports whether a process belongs to root or to the user that runs this program. The check
+// is needed because any other user can give a process sshd's title, or run an sshd that claims to serve
+// root.
 func (d Dir) IsTrusted(pid int) bool {
 	uid, ok := d.User(pid)
 	return ok && (uid == 0 || uid == os.Geteuid())
 }
 
-// IsOwnSSHD reports whether a process is a trusted one of sshd that works with this machine's files. A
-// process can choose its title, so the file that it executes must have sshd in its name, too. A trusted
-// process that hides that file counts.
+// IsOwnSSHD reports whether p is an sshd process that has a trusted owner (see IsTrusted) and uses this
+// machine's root directory. Since a process can choose its title, the name of its executable must
+// contain "sshd", too. That last check is skipped if access to the executable's path is denied.
 func (d Dir) IsOwnSSHD(p Process) bool {
 	if !p.BelongsToSSHD() || !d.IsTrusted(p.PID) || d.HasOtherRoot(p.PID) {
 		return false
@@ -35,29 +36,36 @@ func (d Dir) IsOwnSSHD(p Process) bool {
 func (d Dir) ListOwnSSHDs() ([]Process, error) {
 	all, err := d.List("")
 	all = slices.DeleteFunc(all, func(p Process) bool { return !p.acceptsConnections() || !d.IsOwnSSHD(p) })
-	return slices.DeleteFunc(slices.Clone(all), func(p Process) bool { // a copy for one connection
+	return slices.DeleteFunc(slices.Clone(all), func(p Process) bool {
+		// Drop children that a listener has just forked for a connection.
 		return slices.ContainsFunc(all, func(parent Process) bool { return parent.PID == p.Parent })
 	}), err
 }
 
-// IsInOtherNetwork reports whether a process has another network namespace than this program.
+// IsInOtherNetwork reports whether a process is in a different network namespace than the caller.
 func (d Dir) IsInOtherNetwork(pid int) bool { return d.findOtherNetwork(pid) != "" }
 
-// ServesWithoutTCP reports whether a process is the first of a connection that did not come by TCP, as
-// when systemd starts sshd for a unix socket or for vsock. sshd itself listens only for TCP.
+// ServesWithoutTCP reports whether p is the topmost sshd process of a connection that did not come over
+// TCP. That happens when systemd starts sshd for a unix socket or vsock; sshd itself listens only on
+// TCP.
 func (d Dir) ServesWithoutTCP(p Process) bool {
 	if d.Describe(ID{PID: p.Parent}).BelongsToSSHD() || strings.HasSuffix(p.Title, "@internal-sftp") {
 		return false
 	}
+
 	entries, _ := os.ReadDir(d.File(p.PID, "fd"))
-	for _, e := range entries { // the lists of connections lack one that is being closed
+	for _, e := range entries {
+		// Check the protocol of each descriptor directly, because the lists of TCP connections omit a
+		// connection that is being closed.
 		var protocol [32]byte
 		if n, err := unix.Getxattr(d.File(p.PID, "fd/"+e.Name()), "system.sockprotoname", protocol[:]); err == nil &&
-			strings.Contains(string(protocol[:n]), "TCP") { // or MPTCP, TCPv6
+			strings.Contains(string(protocol[:n]), "TCP") { // also matches MPTCP and TCPv6
 			return false
 		}
 	}
-	// Meanwhile it or its parent may have ended, or a script may have executed sshd -T.
+
+	// Read the process again. In the meantime it or its parent may have exited, or it may have been a
+	// script that has executed "sshd -T".
 	now := d.Describe(p.ID)
 	return now.ServesConnection() && now.Parent == p.Parent && (IsSSHD(now.Title) || now.ServesChannels())
 }

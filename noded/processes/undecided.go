@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-// LoginFilter says which SSH logins matter.
+// LoginFilter selects the SSH logins that UndecidedLogins considers.
 type LoginFilter struct {
 	From  []netip.Prefix
 	Local []netip.Addr // this node's addresses if other nodes share the machine, else empty
-	Port  uint16       // where other nodes reach sshd
+	Port  uint16       // port at which other nodes reach sshd
 }
 
 func (f LoginFilter) has(c Connection) bool {
@@ -19,11 +19,12 @@ func (f LoginFilter) has(c Connection) bool {
 		slices.ContainsFunc(f.From, func(p netip.Prefix) bool { return p.Contains(c.Remote.Addr()) })
 }
 
-// UndecidedLogins returns the logins that sshd has neither accepted nor refused. Their names
-// stay the same as long as they last. In doubt a login is undecided.
+// UndecidedLogins returns identifiers for the logins that sshd has neither accepted nor refused. A
+// login's identifier does not change between calls. A login whose state is unclear is included.
 //
-// A connection that no sshd serves yet counts if it came to a port where sshd listens, or
-// where other nodes reach it. Logins on other networks of this machine count from any address.
+// A connection that no sshd process serves yet is included if it came to a port on which sshd listens,
+// or to f.Port. Logins in other network namespaces of this machine are included whatever their source
+// address.
 func (d Dir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
 	open, err := d.Connections(Filter{All: true})
 	if err != nil {
@@ -56,11 +57,11 @@ func (d Dir) UndecidedLogins(f LoginFilter) (map[string]bool, error) {
 	return found, nil
 }
 
-// sshdSurvey is what the processes of sshd do.
+// sshdSurvey is a snapshot of the connections and ports that sshd's processes serve.
 type sshdSurvey struct {
-	authenticated map[string]bool // by the name of each socket that they serve
-	ports         map[uint16]bool // where they listen
-	elsewhere     []Process       // serve undecided logins on other networks
+	authenticated map[string]bool // for each socket that sshd serves, whether the client is authenticated
+	ports         map[uint16]bool // ports on which sshd listens
+	elsewhere     []Process       // processes of unauthenticated logins in other network namespaces
 }
 
 func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
@@ -75,13 +76,16 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 		own[p.PID] = d.IsOwnSSHD(p)
 	}
 	list = slices.DeleteFunc(list, func(p Process) bool {
-		isChild := p.BelongsToSSHD() && own[p.Parent] // it may have another user and root folder
+		// Also keep the children of this machine's sshd, which may have changed their user and root
+		// directory.
+		isChild := p.BelongsToSSHD() && own[p.Parent]
 		return !own[p.PID] && !isChild
 	})
 
 	for _, p := range list {
 		serves := p.ServesConnection()
-		// The sockets of a child may be hidden, so its monitor stands for it.
+		// The sockets of the child that serves the channels may be unreadable, so treat those of its
+		// parent, sshd's monitor, as authenticated too.
 		authenticated := p.ServesChannels() || slices.ContainsFunc(list, func(c Process) bool { return c.Parent == p.PID && c.ServesChannels() })
 		known := slices.ContainsFunc(list, func(m Process) bool { return m.PID == p.Parent && m.ServesConnection() })
 
@@ -103,8 +107,9 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 	return s
 }
 
-// SharesRoot reports whether a process of sshd belongs to this machine and not to a
-// container. Before the login sshd changes its root folder, but its parent does not.
+// SharesRoot reports whether an sshd process belongs to this machine rather than to a container,
+// judging by its root directory. It also checks the parent, because sshd's pre-authentication child
+// runs in a chroot and its parent does not.
 func (d Dir) SharesRoot(p Process) bool {
 	root, err := os.Stat("/")
 	if err != nil {
