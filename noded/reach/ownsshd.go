@@ -14,7 +14,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// probeOwnSSHD offers this machine's sshd a new key, and then the keys of candidates that it must refuse.
+// probeOwnSSHD checks that this machine's sshd refuses unauthorized keys. It offers a newly generated
+// key, and then those keys of the candidates in req.KeysOf that the map does not authorize.
 func (r *Reach) probeOwnSSHD(ctx context.Context, req rpc.OwnSSHDProbe) *rpc.OwnSSHDResult {
 	v := r.cfg.View()
 	if v.Map == nil || v.Roster == nil || v.Roster.Node(r.cfg.Self.Node) == nil {
@@ -30,13 +31,14 @@ func (r *Reach) probeOwnSSHD(ctx context.Context, req rpc.OwnSSHDProbe) *rpc.Own
 	return readOffers(accepted, err, owners)
 }
 
-// listForbiddenKeys returns those keys of some candidates that the map does not authorize, each with
-// its candidate. A shared key is listed once.
+// listForbiddenKeys returns the SSH keys of the given candidates that m does not authorize for logins.
+// owners[i] is the candidate that has keys[i]. A key that several candidates share is listed once.
 func listForbiddenKeys(m *candmap.Map, of []cluster.NodeID) (keys []cluster.SSHKey, owners []cluster.NodeID) {
 	var skipped []cluster.SSHKey
 	for _, a := range sshd.Authorized(m) {
 		skipped = append(skipped, a.Keys...)
 	}
+
 	for _, c := range m.Candidates {
 		for _, k := range c.SSH {
 			if slices.Contains(of, c.UUID) && !slices.ContainsFunc(skipped, k.Equal) {
@@ -49,15 +51,18 @@ func listForbiddenKeys(m *candmap.Map, of []cluster.NodeID) (keys []cluster.SSHK
 	return keys, owners
 }
 
-// readOffers interprets sshd's answers: first to the new key, then to a key of each of owners.
+// readOffers converts sshd's answers into the result of probeOwnSSHD. accepted[0] is the answer for the
+// newly generated key, and accepted[i+1] is the answer for a key of owners[i].
 func readOffers(accepted []bool, err error, owners []cluster.NodeID) *rpc.OwnSSHDResult {
 	if errors.Is(err, sshprobe.ErrNoKeyNeeded) || (len(accepted) > 0 && accepted[0]) {
 		return &rpc.OwnSSHDResult{Stranger: rpc.LoginAdmitted}
 	}
+
 	result := &rpc.OwnSSHDResult{Stranger: rpc.LoginUndecided}
 	if err != nil {
 		result.Error = sshprobe.OneLine(err)
 	}
+
 	for i, accepts := range accepted {
 		if i == 0 {
 			result.Stranger = rpc.LoginRefused

@@ -15,14 +15,15 @@ import (
 	"rolekey/rpc"
 )
 
-// probesAtOnce is how many attempts of one order run at the same time.
+// probesAtOnce is the maximum number of concurrent probes for one request from the master.
 const probesAtOnce = 8
 
-// probeTime bounds one call.
+// probeTime is the timeout for probing one node over RPC.
 const probeTime = 5 * time.Second
 
-// ServeLogins logs in to the targets' sshd with this node's own key, as root's ssh
-// would: verify wants to see that a command runs there, or that none does.
+// ServeLogins handles a request to test SSH logins from this node. It logs in to each target with this
+// node's keys, as root's ssh would. "gnt-cluster verify" uses it to check that a command can run there,
+// or that it cannot if the map forbids such logins.
 func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.SSHProbeRequest
 	if err := q.Decode(&req); err != nil {
@@ -42,7 +43,8 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	sources := sshfiles.SourcesOf(r.cfg.Addresses, r.cfg.View().Roster, r.cfg.Self.Node)
 	results := task.Map(req.Targets, probesAtOnce, func(t rpc.SSHTarget) rpc.SSHProbeResult {
 		switch forbidden := sshd.ForbidsReach(r.cfg.View()); {
-		case req.OwnKeysOnly && forbidden: // the map has changed since the master asked
+		case req.OwnKeysOnly && forbidden:
+			// The map has changed since the master sent the request.
 			return rpc.SSHProbeResult{Node: t.Node, Error: "there was no attempt, because ssh_reach is none"}
 		case req.OwnKeysOnly:
 			return r.cfg.DialSSH.TryOwnKeys(ctx, t, set.Account.Name, signers, sources.To(t.Address))
@@ -58,8 +60,9 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	return rpc.SSHProbeReply{Results: results}, nil
 }
 
-// ServeForbidden attempts what other nodes and its own sshd must refuse to this one, and tells
-// what they did. Where they are and how to know them says this node's own roster.
+// ServeForbidden handles a request to attempt RPC calls and SSH logins that other nodes, and this
+// node's own sshd, must refuse, and returns the outcomes. The addresses and keys of the targets come
+// from this node's roster, not from the request.
 func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.ProbeRequest
 	if err := q.Decode(&req); err != nil {
@@ -94,8 +97,9 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 	return reply, stranger.Close()
 }
 
-// probeMasterd returns why a masterd does not answer, or "". The client must be new, because a firewall
-// may keep established connections.
+// probeMasterd returns the reason why the masterd on node id does not answer, or "" if it does. client
+// must have no connection to it yet, because a firewall may pass established connections while it
+// blocks new ones.
 func probeMasterd(ctx context.Context, client *rpc.Client, id cluster.NodeID) string {
 	ctx, cancel := slack.WithTimeout(ctx, probeTime)
 	defer cancel()
@@ -107,23 +111,27 @@ func probeMasterd(ctx context.Context, client *rpc.Client, id cluster.NodeID) st
 	return sshprobe.OneLine(err)
 }
 
-// probeCall reads a node's state as somebody who may not. What it is told, if it
-// is told anything, is thrown away.
+// probeCall tries to read the state of node id without authorization: once with this node's identity
+// certificate, and once with stranger, a client without a certificate. It returns the result codes, and
+// discards any state that it receives.
 func (r *Reach) probeCall(ctx context.Context, stranger *rpc.Client, id cluster.NodeID) rpc.ProbedCall {
 	ctx, cancel := slack.WithTimeout(ctx, probeTime)
 	defer cancel()
+
 	p := rpc.ProbedCall{Node: id}
 	attempt := func(c *rpc.Client) cluster.Code {
 		err := c.Call(ctx, rpc.Target{Node: id, Daemon: rpc.Noded}, rpc.MethodState, "", nil, new([]byte))
 		if err == nil {
 			return rpc.ProbeServed
 		}
+
 		code := cluster.CodeOf(err)
 		if code != cluster.CodeNotInMap && code != cluster.CodeNoCertificate {
 			p.Error = sshprobe.OneLine(err)
 		}
 		return code
 	}
+
 	p.Identity = attempt(r.cfg.Client)
 	p.Nothing = attempt(stranger)
 	return p
@@ -138,10 +146,12 @@ func (r *Reach) probeLogin(ctx context.Context, id cluster.NodeID) rpc.ProbedLog
 	if entry == nil {
 		return rpc.ProbedLogin{Node: id, Outcome: rpc.LoginUndecided, Error: "this node's roster does not list it"}
 	}
+
 	set, err := r.cfg.SSHD.Settings(ctx)
 	if err != nil {
 		return rpc.ProbedLogin{Node: id, Outcome: rpc.LoginUndecided, Error: sshprobe.OneLine(err)}
 	}
+
 	return r.strangers.Attempt(id, r.cfg.Now(), func() (rpc.LoginOutcome, error) {
 		t := rpc.SSHTarget{Node: id, Name: entry.Name, Address: entry.Addresses[0], Port: entry.Ports.SSH, Keys: entry.HostKeys}
 		return r.cfg.DialSSH.TryStranger(ctx, roster.SSH().KeySpec(), t, set.Account.Name, r.cfg.From)

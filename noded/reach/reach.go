@@ -1,5 +1,5 @@
-// Package reach tells how ssh reaches other nodes from this one. For verify it also
-// tests what they grant to this node, and what they must refuse to it.
+// Package reach determines how ssh on this node connects to other nodes. For "gnt-cluster verify", it
+// also tests that they grant this node the access that it should have, and refuse the rest.
 //
 // It takes names, addresses and host keys from the roster alone.
 package reach
@@ -18,29 +18,29 @@ import (
 	"rolekey/rpc"
 )
 
-// Config is what a Reach needs.
+// Config holds the settings and dependencies of a Reach.
 type Config struct {
 	Paths     paths.Layout
 	Self      identity.Identity
-	Addresses []netip.Addr     // of noded.toml; empty: all
-	From      netip.Addr       // of strangers' logins
-	DialSSH   sshprobe.Network // nil: this machine's
+	Addresses []netip.Addr     // this node's addresses in noded.toml; empty means all
+	From      netip.Addr       // source address for test logins with an unknown key
+	DialSSH   sshprobe.Network // network for SSH probes; nil means the real network
 	View      func() *candmap.View
 	SSHD      *sshd.Server
 	Keys      *rootkey.Set
-	Listed    func() []cluster.SSHKey // the keys that the map lists for this node
+	Listed    func() []cluster.SSHKey // returns the SSH keys that the map lists for this node
 	Client    *rpc.Client
-	Stranger  func() (*rpc.Client, error) // a client without a certificate
+	Stranger  func() (*rpc.Client, error) // returns a new RPC client without a certificate
 	Now       func() time.Time
 }
 
-// Reach is how this node reaches others. All methods may be called concurrently.
+// Reach describes and tests this node's access to other nodes. All methods may be called concurrently.
 type Reach struct {
 	cfg       Config
 	strangers sshprobe.Strangers
-	forbidden sshprobe.Strangers // attempts with this node's own keys that must fail
+	forbidden sshprobe.Strangers // tracks test logins with this node's own keys, which must be refused
 	plainly   sshprobe.Client
 }
 
-// New returns the reach of a node.
+// New returns a Reach with the given configuration.
 func New(cfg Config) *Reach { return &Reach{cfg: cfg} }

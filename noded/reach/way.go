@@ -16,13 +16,13 @@ import (
 	"rolekey/sshkeys"
 )
 
-// hostsFile holds the host keys of all nodes. Only gnt-cluster ssh reads it, because others
-// may have changed root's known_hosts.
+// hostsFile is the name of a private known_hosts file with the host keys of all nodes. It exists for
+// "gnt-cluster ssh", which does not rely on root's known_hosts because others may have changed that.
 const hostsFile = "ssh_known_hosts"
 
-// Way returns how ssh reaches a node. ref is the node's name, the first label of its name, an
-// address, or its UUID. The answer comes from the map and the roster only, and from no file
-// that others can change.
+// Way returns the parameters that ssh needs to log in to a node. ref is the node's name, the first
+// label of its name, an address, or its UUID. The node's address and host keys come from the verified
+// roster, not from files that others can change.
 func (r *Reach) Way(ctx context.Context, ref string) (w rpc.SSHWay, err error) {
 	v := r.cfg.View()
 	if v.Map == nil || v.Roster == nil {
@@ -83,6 +83,7 @@ func (r *Reach) mayLogIn(v *candmap.View) error {
 	case slices.ContainsFunc(sshd.Authorized(v.Map.Map), func(a sshkeys.Authorized) bool { return a.Node == r.cfg.Self.Node }):
 		return nil
 	}
+
 	err := cluster.Errorf(cluster.CodeNotMaster, "this node's key opens no other node")
 	if c := v.Map.Candidate(v.Map.Master); c != nil {
 		err.Node = string(c.Name)
@@ -90,23 +91,29 @@ func (r *Reach) mayLogIn(v *candmap.View) error {
 	return err
 }
 
-// Problems says why root's ssh does not reach other nodes without options.
+// Problems returns the reasons why a plain ssh command, run by root without options, would fail to
+// reach other nodes. It checks the configuration for one node as a sample.
 func (r *Reach) Problems(ctx context.Context) []string {
 	v := r.cfg.View()
 	if v.Roster == nil || v.Map == nil || r.mayLogIn(v) != nil {
 		return nil
 	}
+
 	account, err := r.cfg.SSHD.Account()
-	if err != nil || account.UID != os.Geteuid() { // no setting of ssh helps a shared account, of which verify warns
+	// Skip the check if the SSH account is not the user that runs noded. No ssh setting helps with such
+	// a shared account, and "gnt-cluster verify" warns about it.
+	if err != nil || account.UID != os.Geteuid() {
 		return nil
 	}
+
 	for _, n := range v.Roster.Nodes() {
 		if n.UUID == r.cfg.Self.Node || len(n.HostKeys) == 0 {
 			continue
 		}
+
 		way, err := r.Way(ctx, n.UUID.String())
 		if err != nil {
-			return nil // verify reports this error, too
+			return nil // "gnt-cluster verify" reports this error separately
 		}
 		return r.plainly.Problems(ctx, r.cfg.Paths, account.Home, r.cfg.Now(), way)
 	}
