@@ -28,14 +28,15 @@ const (
 	maxCopies   = 64
 )
 
-// KeyCopies searches the folders where root usually keeps private keys for the private
-// halves of keys. It skips the folder except, where this node keeps its own key. cut
-// lists the folders with too many files, which it searched only in part.
+// KeyCopies searches the directories where root usually keeps private keys for copies of the private
+// keys that match the public keys in keys. It skips the directory except, where this node keeps its own
+// key. cut lists the directories that had too many files to be searched completely.
 func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out []rpc.KeyCopy, cut []string) {
 	out = []rpc.KeyCopy{}
 	if len(keys) == 0 {
 		return out, nil
 	}
+
 	seen := map[string]bool{}
 	buf := make([]byte, searchSize)
 	for _, dir := range keyPlaces(at, home) {
@@ -44,11 +45,13 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 			if seen[path] || filepath.Dir(path) == except || len(out) == maxCopies {
 				return
 			}
+
 			seen[path] = true
 			if k, ok := findKeyIn(path, buf, keys); ok {
 				out = append(out, rpc.KeyCopy{Path: path, Key: k})
 			}
 		})
+
 		if left < 0 {
 			cut = append(cut, dir)
 		}
@@ -56,7 +59,7 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 	return out, cut
 }
 
-// ListPrivateKeys returns the public halves of the private keys in the folder .ssh of an account.
+// ListPrivateKeys finds the private keys in home/.ssh, and returns their paths and public keys.
 func ListPrivateKeys(home string) (out []rpc.KeyCopy) {
 	left := searchFiles
 	buf := make([]byte, searchSize)
@@ -68,9 +71,9 @@ func ListPrivateKeys(home string) (out []rpc.KeyCopy) {
 	return out
 }
 
-// keyPlaces lists the folders to search. Each has its own limit, so that nobody can hide
-// a key in one folder by filling another, such as /tmp. /home is not searched: it may be
-// a network file system that hangs.
+// keyPlaces lists the directories to search for private keys. Each has its own limit on the number of
+// files, so that nobody can hide a key in one directory by filling another, such as /tmp. /home is not
+// searched: it may be a network file system that hangs.
 func keyPlaces(at paths.Layout, home string) []string {
 	dirs := []string{filepath.Join(home, ".ssh"), at.In("/etc/ssh"), at.StateDir(), home}
 	for _, dir := range []string{"/tmp", "/var/tmp", "/var/backups"} {
@@ -79,21 +82,25 @@ func keyPlaces(at paths.Layout, home string) []string {
 	return dirs
 }
 
-// walk calls f for each regular file. It follows no symbolic links, and stops after
-// left entries; left is negative if there were more.
+// walk calls f for each regular file in dir, down to depth levels, without following symbolic links. It
+// decrements *left for each directory entry, and stops when that budget is used up. *left is negative
+// afterwards if entries were skipped.
 func walk(dir string, depth int, left *int, f func(path string)) {
 	if depth == 0 {
 		return
 	}
+
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return
 	}
+
 	for _, e := range entries {
 		*left--
 		if *left < 0 {
 			return
 		}
+
 		path := filepath.Join(dir, e.Name())
 		switch {
 		case e.Type().IsRegular():
@@ -114,7 +121,8 @@ func privateKeyIn(path string, buf []byte) (cluster.SSHKey, bool) {
 	return parsePublicHalf(text)
 }
 
-// findKeyIn returns the one of the keys whose private half is in a file.
+// findKeyIn returns the public key from keys whose private key is in the file at path, or false if
+// there is none. buf is scratch space.
 func findKeyIn(path string, buf []byte, keys []cluster.SSHKey) (cluster.SSHKey, bool) {
 	text := readKeyFile(path, buf)
 	defer clear(text)
@@ -125,19 +133,21 @@ func findKeyIn(path string, buf []byte, keys []cluster.SSHKey) (cluster.SSHKey, 
 	return k, ok && slices.ContainsFunc(keys, k.Equal)
 }
 
-// readKeyFile reads the beginning of a file into buf. It returns nil if that has no private key.
+// readKeyFile reads the beginning of a file into buf and returns it. It returns nil if the text has no
+// PEM marker of a private key.
 func readKeyFile(path string, buf []byte) []byte {
 	text, err := atomicfile.ReadPlainInto(path, buf)
 	if err != nil || !bytes.Contains(text, []byte("PRIVATE KEY-----")) {
-		clear(text) // it may be another secret
+		clear(text) // wipe the buffer: the file may hold some other secret
 		return nil
 	}
 	return text
 }
 
-// mayHoldKey is false if a private key is certainly none of the keys. That saves parsing it, which
-// takes milliseconds for RSA, and most machines have such a host key. OpenSSH's format and PKCS #1
-// contain the public value as it is; other formats may have only the secret.
+// mayHoldKey is a quick filter that returns false if the private key in text certainly matches none of
+// keys. It avoids parsing, which takes milliseconds for RSA, and most machines have an RSA host key.
+// The filter works for OpenSSH's format and PKCS #1, which contain the public value verbatim. Other
+// formats may not contain it, so they always pass.
 func mayHoldKey(text []byte, keys []cluster.SSHKey) bool {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -150,7 +160,8 @@ func mayHoldKey(text []byte, keys []cluster.SSHKey) bool {
 	return slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return bytes.Contains(block.Bytes, cutPublicValue(k)) })
 }
 
-// cutPublicValue returns the last field of a public key, which is its point or its modulus.
+// cutPublicValue returns the last field of a public key's wire encoding: the curve point or the RSA
+// modulus.
 func cutPublicValue(k cluster.SSHKey) (value []byte) {
 	for field, rest, ok := cutString(k.Blob); ok; field, rest, ok = cutString(rest) {
 		value = field
@@ -158,8 +169,8 @@ func cutPublicValue(k cluster.SSHKey) (value []byte) {
 	return value
 }
 
-// parsePublicHalf returns the public half of a private key. It also reads it from an encrypted key
-// in OpenSSH's format.
+// parsePublicHalf returns the public key for the private key in text. For OpenSSH's format, this works
+// even if the private key is encrypted.
 func parsePublicHalf(text []byte) (cluster.SSHKey, bool) {
 	if signer, err := ssh.ParsePrivateKey(text); err == nil {
 		return cluster.SSHKey{Type: signer.PublicKey().Type(), Blob: signer.PublicKey().Marshal()}, true
@@ -171,8 +182,8 @@ func parsePublicHalf(text []byte) (cluster.SSHKey, bool) {
 	return publicInside(text)
 }
 
-// publicInside reads the public half from a file in OpenSSH's format (PROTOCOL.key),
-// where it is not encrypted. The rest of the file may be damaged.
+// publicInside extracts the public key from a private key file in OpenSSH's format (PROTOCOL.key),
+// which stores it unencrypted. The rest of the file may be damaged.
 func publicInside(text []byte) (cluster.SSHKey, bool) {
 	const magic = "openssh-key-v1\x00"
 	body := text
@@ -188,7 +199,9 @@ func publicInside(text []byte) (cluster.SSHKey, bool) {
 	}
 
 	var field []byte
-	for i := range 5 { // cipher, kdf, its options, the number of keys, the public key
+	// Read five fields: cipher name, KDF name, KDF options, number of keys (a uint32), and the public
+	// key.
+	for i := range 5 {
 		if i == 3 {
 			if len(rest) < 4 {
 				return cluster.SSHKey{}, false
@@ -206,7 +219,7 @@ func publicInside(text []byte) (cluster.SSHKey, bool) {
 	return cluster.SSHKey{Type: string(kind), Blob: bytes.Clone(field)}, ok
 }
 
-// cutString cuts a string of SSH's wire format off b.
+// cutString splits a length-prefixed string in SSH's wire format off the start of b.
 func cutString(b []byte) (field, rest []byte, ok bool) {
 	if len(b) < 4 {
 		return nil, nil, false

@@ -14,13 +14,15 @@ import (
 	"rolekey/internal/paths"
 )
 
-// guarded is a file of this node that other users must not read or write.
+// guarded describes a file or directory of this node whose mode and owner are checked, to protect it
+// from other users.
 type guarded struct {
 	path   string
-	most   fs.FileMode // the widest mode that it may have
-	owners []int       // the users who may own it; a repair gives it to the first
-	// keepOwner: a repair leaves the owner as it is. Another user owns the folder, and
-	// could have put any file there.
+	most   fs.FileMode // the most permissive mode allowed
+	owners []int       // user IDs that may own the file; a repair sets the first
+
+	// keepOwner is true if a repair must not change the file's owner, because another user owns the
+	// directory and could have put any file there.
 	keepOwner bool
 }
 
@@ -33,6 +35,7 @@ func guardedFiles(at paths.Layout) []guarded {
 	for _, name := range []string{"id", "id.next", "id.other"} {
 		list = append(list, guarded{filepath.Join(at.SSHDir(), name), 0o600, []int{own}, false})
 	}
+
 	masterd := userOf(at.MasterdDir(), own)
 	for _, path := range []string{at.CandidateKey(), at.SigningKey(), at.Keyring(), at.RaftDB()} {
 		list = append(list, guarded{path, 0o600, []int{masterd, own}, true})
@@ -40,12 +43,14 @@ func guardedFiles(at paths.Layout) []guarded {
 	return list
 }
 
-// wrong lists the faults of the file. A missing file is no fault.
+// wrong returns the file's faults: it is a symbolic link, its mode is too permissive, or it has the
+// wrong owner. A missing file has no faults.
 func (g guarded) wrong() fault.List {
 	info, err := os.Lstat(g.path)
 	if err != nil {
 		return nil
 	}
+
 	var out fault.List
 	if info.Mode()&fs.ModeSymlink != 0 {
 		out = append(out, fault.Fault{Code: fault.SymbolicLink, Text: g.path + textform.NodeSymbolicLink})
@@ -58,11 +63,11 @@ func (g guarded) wrong() fault.List {
 	return out
 }
 
-// WrongModes lists this node's files that too many users may read or write, and those
-// that have the wrong owner.
+// WrongModes returns a message for each of this node's key files and directories that has too
+// permissive a mode or the wrong owner, or is a symbolic link.
 func WrongModes(at paths.Layout) []string { return ListModeFaults(at).ListTexts() }
 
-// ListModeFaults is WrongModes with codes.
+// ListModeFaults is like WrongModes, but returns a fault code with each message.
 func ListModeFaults(at paths.Layout) fault.List {
 	var out fault.List
 	for _, g := range guardedFiles(at) {
@@ -93,6 +98,7 @@ func (g guarded) repairMode() (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -101,13 +107,15 @@ func (g guarded) repairMode() (err error) {
 	if !ok || (!info.IsDir() && (st.Nlink > 1 || !info.Mode().IsRegular())) {
 		return fmt.Errorf("%s is not a regular file with a single link", g.path)
 	}
+
 	if !g.keepOwner && !slices.Contains(g.owners, int(st.Uid)) {
 		err = f.Chown(g.owners[0], -1)
 	}
 	return errors.Join(err, f.Chmod(info.Mode().Perm()&g.most))
 }
 
-// userOf returns the owner of a folder, or otherwise if it cannot be read.
+// userOf returns the user ID of the owner of dir. If dir cannot be examined, it returns the fallback
+// value otherwise.
 func userOf(dir string, otherwise int) int {
 	if info, err := os.Lstat(dir); err == nil {
 		if st, ok := info.Sys().(*syscall.Stat_t); ok {

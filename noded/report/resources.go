@@ -13,8 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Resources returns the processors, memory and disk space of this machine. It asks only
-// the kernel and reads no disk. dir is a folder on the file system to report.
+// Resources returns the processors, memory and disk space of this machine. It only queries the kernel,
+// and reads nothing from disk. dir is a directory on the file system whose space is reported.
 func Resources(dir string) *rpc.Resources {
 	r := processors()
 	r.MemTotal, r.MemFree = memory("/proc/meminfo")
@@ -26,7 +26,7 @@ func Resources(dir string) *rpc.Resources {
 var processors = sync.OnceValue(func() rpc.Resources { return processorsOf("/sys/devices/system") })
 
 func processorsOf(system string) (r rpc.Resources) {
-	cpus, _ := filepath.Glob(filepath.Join(system, "cpu/cpu[0-9]*")) // the pattern is good
+	cpus, _ := filepath.Glob(filepath.Join(system, "cpu/cpu[0-9]*")) // Glob fails only for a malformed pattern
 	nodes, _ := filepath.Glob(filepath.Join(system, "node/node[0-9]*"))
 	sockets := map[string]bool{}
 	for _, cpu := range cpus {
@@ -37,14 +37,15 @@ func processorsOf(system string) (r rpc.Resources) {
 	return rpc.Resources{CPUs: len(cpus), Sockets: max(1, len(sockets)), NUMANodes: max(1, len(nodes))}
 }
 
-// memory returns the machine's memory and the available part of it, in MiB; 0 if the
-// kernel does not tell.
+// memory returns the total and the available memory, in MiB, from the meminfo file at path. A value
+// that cannot be read is 0.
 func memory(path string) (total, free int) {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0, 0
 	}
 	defer f.Close()
+
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), ":")
 		kib, err := strconv.Atoi(strings.TrimSuffix(strings.TrimSpace(value), " kB"))
@@ -59,8 +60,8 @@ func memory(path string) (total, free int) {
 	return total, 0
 }
 
-// disk returns the size and the free space of a folder's file system, in MiB; 0 if the
-// folder does not exist.
+// disk returns the size and the free space, in MiB, of the file system that contains dir. Both are 0 on
+// an error, as when dir does not exist.
 func disk(dir string) (total, free int) {
 	var s unix.Statfs_t
 	if unix.Statfs(dir, &s) != nil {

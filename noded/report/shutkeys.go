@@ -19,25 +19,27 @@ import (
 // keyLine is a line of authorized_keys.
 type keyLine struct {
 	key  cluster.SSHKey
-	from string    // patterns, with commas; empty: from anywhere
-	ends time.Time // zero: never
+	from string    // comma-separated patterns of the from= option; empty allows any address
+	ends time.Time // expiry time; zero if the line never expires
 }
 
-// ShutKeys finds keys that sshd refuses although they have lines in authorized_keys:
-// each line has expired or does not allow the address of the key's owner. texts are the
-// contents of all files that sshd reads. Keys without a line are left out, because
-// the node's state reports them.
+// ShutKeys finds the keys in wanted that sshd refuses although they are in authorized_keys, because
+// each of their lines has expired or does not allow the address of the key's node. texts are the
+// contents of all key files that sshd reads. Keys without any line are left out, because the node's
+// state report covers them.
 func ShutKeys(texts [][]byte, wanted []sshkeys.Authorized, now time.Time) (shut []rpc.ShutKey) {
 	var all []keyLine
 	for _, text := range texts {
 		all = append(all, parseKeyLines(text, wanted)...)
 	}
+
 	for _, a := range wanted {
 		for _, k := range a.Keys {
 			own := slices.DeleteFunc(slices.Clone(all), func(l keyLine) bool { return !bytes.Equal(l.key.Blob, k.Blob) })
 			if len(own) == 0 {
 				continue
 			}
+
 			for _, p := range a.From {
 				if why := refusedBy(own, p.Addr(), now); why != "" {
 					shut = append(shut, rpc.ShutKey{Node: a.Node, Key: k, Address: p.Addr(), Why: why})
@@ -48,8 +50,8 @@ func ShutKeys(texts [][]byte, wanted []sshkeys.Authorized, now time.Time) (shut 
 	return shut
 }
 
-// refusedBy says why sshd refuses the key of these lines when it comes from an address,
-// or returns "" if a line accepts it.
+// refusedBy returns the reason why none of lines, the authorized_keys lines of one key, allows a login
+// from the given address. It returns "" if a line allows it.
 func refusedBy(lines []keyLine, from netip.Addr, now time.Time) (why string) {
 	for _, l := range lines {
 		switch {
@@ -64,8 +66,9 @@ func refusedBy(lines []keyLine, from netip.Addr, now time.Time) (why string) {
 	return why
 }
 
-// fromMatches reports whether an address matches a from= list by the rules of sshd. The
-// list holds addresses, networks, and patterns with * and ?. An entry after ! excludes.
+// fromMatches reports whether a matches the list of a from= option, by sshd's rules. The list holds
+// addresses, networks, and patterns with * and ?. A matching entry that starts with ! rejects the
+// address.
 func fromMatches(list string, a netip.Addr) bool {
 	found := false
 	for one := range strings.SplitSeq(list, ",") {
@@ -76,6 +79,7 @@ func fromMatches(list string, a netip.Addr) bool {
 		} else if ok, err := path.Match(one, a.String()); err == nil {
 			hit = hit || ok
 		}
+
 		if hit && not {
 			return false
 		}
@@ -84,8 +88,8 @@ func fromMatches(list string, a netip.Addr) bool {
 	return found
 }
 
-// parseKeyLines returns the lines of authorized_keys that have the text of a wanted key. It does not
-// decode the others, of which there may be 100,000.
+// parseKeyLines parses the lines of an authorized_keys file that contain the base64 text of a key in
+// wanted. It skips the other lines without decoding them, since there may be 100,000.
 func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
 	var encoded [][]byte
 	for _, a := range wanted {
@@ -127,7 +131,8 @@ func parseKeyLines(text []byte, wanted []sshkeys.Authorized) (all []keyLine) {
 // when it has expired in every zone.
 const anyZone = 14 * time.Hour
 
-// expiryOf reads the value of expiry-time=. It returns zero for an unknown format.
+// expiryOf parses the value of an expiry-time= option in authorized_keys. It returns the zero time for
+// an unknown format.
 func expiryOf(value string) time.Time {
 	digits, utc := strings.CutSuffix(value, "Z")
 	for _, layout := range []string{"20060102150405", "200601021504", "20060102"} {
