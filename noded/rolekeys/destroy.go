@@ -21,27 +21,30 @@ import (
 )
 
 const (
-	// strayAge is how long keys may exist that the map does not name. A promotion
-	// takes seconds, and an interrupted one is repeated.
+	// strayAge is how long candidate keys may exist without being listed in the map before they are
+	// destroyed. That is ample, since a promotion takes seconds and an interrupted one is repeated.
 	strayAge = 10 * time.Minute
-	// sweepRound is how often Run looks for such keys, and sweepRetry how soon it
-	// first tries again after a failure.
+
+	// sweepRound is the interval at which Run checks for keys to destroy. sweepRetry is the initial
+	// retry delay after a failure.
 	sweepRound = time.Minute
 	sweepRetry = 2 * time.Second
 )
 
-// ServeDestroy destroys the keys by order of the master. It refuses as long as the map
-// names this node a candidate.
+// ServeDestroy handles the master's request to destroy this node's candidate keys. It refuses while the
+// map still lists this node as a candidate.
 func (k *Keys) ServeDestroy(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := q.Decode(new(struct{})); err != nil {
 		return nil, err
 	}
+
 	var reply rpc.KeyDestroyReply
 	err := rpc.Effect(ctx, func() (err error) {
 		if err := k.begin(ctx); err != nil {
 			return err
 		}
 		defer k.end()
+
 		if k.cfg.Identity.Candidate(k.cfg.View()) {
 			return cluster.Errorf(cluster.CodeConflict, "the map still names this node as a candidate")
 		}
@@ -51,14 +54,15 @@ func (k *Keys) ServeDestroy(ctx context.Context, q *rpc.Request) (any, error) {
 	return reply, err
 }
 
-// destroy destroys the keys. It first sends the map to masterd, which may not have
-// it yet and must stop using the keys.
+// destroy destroys this node's candidate keys and writes the result to the audit log. It first sends
+// the current map to masterd, which may not have it yet and must stop using the keys.
 func (k *Keys) destroy(ctx context.Context) (rpc.KeyDestroyReply, error) {
 	if v := k.cfg.View(); v.Map != nil {
 		if err := k.cfg.Tell(ctx, v); err != nil && ctx.Err() == nil {
 			k.cfg.Log.Warn("masterd does not follow the map", zap.Error(err))
 		}
 	}
+
 	reply, err := DestroyAll(ctx, k.cfg.SSH, k.cfg.Masterd)
 	if len(reply.Removed) > 0 || len(reply.Problems) > 0 || err != nil {
 		failed := err
@@ -67,6 +71,7 @@ func (k *Keys) destroy(ctx context.Context) (rpc.KeyDestroyReply, error) {
 		}
 		k.cfg.Audit(ctx, audit.KeysDestroyed, reply.Removed, failed)
 	}
+
 	if len(reply.Removed) > 0 {
 		k.cfg.Log.Info("keys of the candidate role are destroyed", zap.Strings("files", reply.Removed))
 	}
@@ -86,8 +91,8 @@ func DestroyAll(ctx context.Context, ssh *rootkey.Set, masterd interface {
 	return reply, err
 }
 
-// Run destroys the keys when this node loses the role, SSH keys that were
-// replaced, and keys that an interrupted promotion left. It runs until ctx ends.
+// Run destroys obsolete keys until ctx is done: all candidate keys after this node is demoted, SSH keys
+// that were replaced, and keys left over from an interrupted promotion.
 func (k *Keys) Run(ctx context.Context) error {
 	retry := sweepRetry
 	for {
@@ -101,13 +106,14 @@ func (k *Keys) Run(ctx context.Context) error {
 			pause = retry
 			retry = task.Backoff{First: sweepRetry, Max: sweepRound}.Next(retry)
 		}
+
 		if err := wake.Pause(ctx, pause, k.look); err != nil {
 			return err
 		}
 	}
 }
 
-// sweepInput is what decides which keys must not exist.
+// sweepInput is the state from which a cleanup pass decides which keys to destroy.
 type sweepInput struct {
 	view  *candmap.View
 	fresh bool
@@ -117,47 +123,56 @@ var errSweepFailed = errors.New("a file of the keys cannot be removed or written
 
 func (k *Keys) readSweepInput() sweepInput { return sweepInput{k.cfg.View(), k.cfg.Fresh()} }
 
-// ListPending reports the sweep until it has succeeded for the view in force.
+// ListPending reports the cleanup of keys as pending work until it has succeeded for the map in force.
 func (k *Keys) ListPending() []pending.Work {
 	return k.progress.Report(pending.RoleKeys, k.readSweepInput())
 }
 
-// sweep destroys the keys that must not exist, and completes the files of the others. It
-// reports whether it succeeded.
+// sweep makes one cleanup pass: it destroys the keys that this node must not have, and repairs
+// incomplete files of the remaining SSH keys. It reports whether it succeeded.
 func (k *Keys) sweep(ctx context.Context) bool {
 	if k.begin(ctx) != nil {
 		return false
 	}
 	defer k.end()
+
 	if v := k.cfg.View(); k.cfg.Identity.Candidate(v) {
 		k.lost.Store(false)
 		retired := k.retire(ctx, v)
 		return k.completeFiles() && retired
 	}
+
 	if !k.hasStrays() {
 		return true
 	}
+
 	reply, err := k.destroy(ctx)
 	if err == nil && len(reply.Problems) == 0 {
 		k.lost.Store(false)
 		return true
 	}
+
 	if ctx.Err() == nil {
 		k.cfg.Log.Warn("keys of the lost role are not destroyed yet", zap.Strings("problems", reply.Problems), zap.Error(err))
 	}
 	return false
 }
 
-// retire destroys SSH keys that the map does not list any more.
+// retire destroys this node's SSH keys that the map has stopped listing, and reports whether it
+// succeeded.
 func (k *Keys) retire(ctx context.Context, v *candmap.View) bool {
-	var before time.Time // a map that is not fresh may not list a new key yet
+	// Keys that were never listed are destroyed if they predate this cutoff. Leave it zero if the map
+	// is stale, because a newer map may list them.
+	var before time.Time
 	if k.cfg.Fresh() {
 		before = k.cfg.Now().Add(-strayAge)
 	}
+
 	removed, problems := k.cfg.SSH.Retire(k.listedIn(v), k.cfg.Identity.Node, before)
 	if len(removed)+len(problems) == 0 {
 		return true
 	}
+
 	err := errors.Join(problems...)
 	k.cfg.Audit(ctx, audit.KeysDestroyed, removed, err)
 	k.cfg.Log.Info("an SSH key that was replaced is destroyed", zap.Strings("keys", removed), zap.Error(err))
@@ -165,7 +180,8 @@ func (k *Keys) retire(ctx context.Context, v *candmap.View) bool {
 	return err == nil
 }
 
-// completeFiles finishes the files of SSH keys that a failed write left incomplete.
+// completeFiles repairs SSH key files that a failed write left incomplete, and reports whether it
+// succeeded.
 func (k *Keys) completeFiles() bool {
 	moved, err := k.cfg.SSH.CompleteFiles(k.cfg.Identity.Node)
 	if err != nil {
@@ -177,17 +193,17 @@ func (k *Keys) completeFiles() bool {
 	return err == nil
 }
 
-// hasLost reports whether there may be keys of a role that this node lost. masterd
-// installs a certificate only when the map names this node. So if there is a
-// certificate and the map does not name this node, the role was lost. Keys without
-// a certificate may belong to a promotion that is under way.
+// hasLost reports whether this node was demoted and may still have its candidate keys. A candidate
+// certificate on a node that v does not list as a candidate proves a demotion, because masterd installs
+// one only while the map lists the node. Keys without a certificate prove nothing: they may belong to a
+// promotion in progress.
 func (k *Keys) hasLost(v *candmap.View) bool {
 	return !k.cfg.Identity.Candidate(v) && (k.lost.Load() || atomicfile.Exists(k.cfg.Certificate))
 }
 
-// hasStrays reports whether there are keys that must be destroyed. A map that is
-// not fresh may be too old to show a promotion. So it counts only if it took the
-// role away since noded started.
+// hasStrays reports whether this node has candidate keys that must be destroyed because it is not a
+// candidate. A stale map may be too old to show a promotion, so with a stale map the result is true
+// only if the node was demoted since noded started.
 func (k *Keys) hasStrays() bool {
 	v := k.cfg.View()
 	switch {
@@ -203,19 +219,20 @@ func (k *Keys) hasStrays() bool {
 	}
 }
 
-// allBefore reports whether there are keys, and all of them are older than the
-// limit.
+// allBefore reports whether this node has candidate keys, and none of them was changed after limit.
 func (k *Keys) allBefore(limit time.Time) bool {
 	found := false
 	for _, h := range k.cfg.SSH.Held() {
 		if h.Path != "" {
-			continue // Files lists it, and also files that hold no usable key
+			// Key files are checked in the next loop, which also covers files without a usable key.
+			continue
 		}
 		if h.Changed.After(limit) {
 			return false
 		}
 		found = true
 	}
+
 	for _, p := range k.Files() {
 		changed, err := k.cfg.FileTime(p)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -226,5 +243,6 @@ func (k *Keys) allBefore(limit time.Time) bool {
 		}
 		found = true
 	}
+
 	return found
 }

@@ -1,8 +1,8 @@
-// Package rolekeys makes and destroys the keys that this node has because it is a
-// master candidate: root's SSH key, in package rootkey, and the keys of masterd.
+// Package rolekeys creates and destroys the keys that this node has because it is a master candidate:
+// root's SSH key (see package rootkey), and masterd's keys.
 //
-// The master orders the keys before the map names the node. When a newer map takes the
-// role away, this node destroys them itself, because nobody else can.
+// During a promotion, the master requests the keys before the map lists the node as a candidate. When a
+// newer map demotes the node, the node destroys them itself, because nobody else can.
 package rolekeys
 
 import (
@@ -25,42 +25,43 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Masterd is masterd on this machine.
+// Masterd manages the keys of the masterd on this machine.
 type Masterd interface {
 	CreateKeys(context.Context, rpc.LocalKeysRequest) (rpc.CandidateKeys, error)
-	// DestroyKeys destroys the keys also if masterd does not run.
+	// DestroyKeys destroys masterd's candidate keys, even if masterd is not running.
 	DestroyKeys(context.Context) (rpc.KeyDestroyReply, error)
-	// Present lists the files that masterd has for a candidate.
+	// Present lists the existing files that belong to masterd's role as a candidate.
 	Present() ([]string, error)
 }
 
-// Config is what Keys needs.
+// Config holds the settings and dependencies of Keys.
 type Config struct {
 	Identity    identity.Identity
 	View        func() *candmap.View
-	Fresh       func() bool // is the map fresh?
+	Fresh       func() bool // reports whether the map's lease is still valid
 	SSH         *rootkey.Set
 	Masterd     Masterd
-	Tell        func(context.Context, *candmap.View) error // tells masterd of the map
+	Tell        func(context.Context, *candmap.View) error // sends the map to masterd
 	Certificate string                                     // path of the candidate's certificate
-	Now         func() time.Time                           // and FileTime is by the same clock
+	Now         func() time.Time                           // must use the same clock as FileTime
 	FileTime    func(path string) (time.Time, error)
 	Log         *zap.Logger
 	Audit       func(ctx context.Context, act audit.Act, files []string, err error)
-	Changed     func() // called when there are other SSH keys
+	Changed     func() // called when this node's SSH keys have changed
 }
 
-// Keys are the keys of this node's role. All methods may be called concurrently.
+// Keys manages the keys that this node holds as a master candidate. All methods may be called
+// concurrently.
 type Keys struct {
 	cfg  Config
-	turn chan struct{} // held while keys are made or destroyed
+	turn chan struct{} // a lock, held while keys are created or destroyed
 	look chan struct{} // wakes Run
-	lost atomic.Bool   // a newer map took the role away since noded started
+	lost atomic.Bool   // true from a demotion (see Lose) until the keys are cleaned up
 
-	progress pending.Progress[sweepInput] // of Run
+	progress pending.Progress[sweepInput] // result of Run's latest pass, for ListPending
 }
 
-// New returns the keys of a node. The caller must start Run.
+// New returns a Keys with the given configuration. The caller must start Run.
 func New(cfg Config) *Keys {
 	return &Keys{cfg: cfg, turn: make(chan struct{}, 1), look: make(chan struct{}, 1)}
 }
@@ -76,7 +77,7 @@ func (k *Keys) begin(ctx context.Context) error {
 
 func (k *Keys) end() { <-k.turn }
 
-// Lose notes that a newer map took the role away.
+// Lose records that a new map has demoted this node, so that its candidate keys must be destroyed.
 func (k *Keys) Lose() { k.lost.Store(true) }
 
 // Look makes Run check at once whether keys must be destroyed.
@@ -92,8 +93,8 @@ func (k *Keys) listedIn(v *candmap.View) []cluster.SSHKey {
 	return v.Map.Candidate(k.cfg.Identity.Node).SSH
 }
 
-// SSHMissing reports whether the map lists SSH keys of this node, and it has none
-// of them.
+// SSHMissing reports whether the map lists SSH keys for this node, but the node holds none of the
+// private keys.
 func (k *Keys) SSHMissing() bool {
 	listed := k.Listed()
 	return len(listed) > 0 && !slices.ContainsFunc(k.cfg.SSH.Held(), func(h rootkey.Key) bool {
@@ -101,14 +102,15 @@ func (k *Keys) SSHMissing() bool {
 	})
 }
 
-// Files lists the files of the role that are on this machine.
+// Files lists the files on this machine that belong to the candidate role: the SSH key files and
+// masterd's files.
 func (k *Keys) Files() []string {
 	masterd, _ := k.cfg.Masterd.Present()
 	return append(k.cfg.SSH.Files(), masterd...)
 }
 
-// ServeCreate makes the keys that the master orders. The master repeats the order with
-// the certificate for them.
+// ServeCreate handles the master's request to create this node's candidate keys. The master later
+// repeats the request with the certificate that it has issued for them.
 func (k *Keys) ServeCreate(ctx context.Context, q *rpc.Request) (any, error) {
 	var r rpc.KeyCreateRequest
 	if err := q.Decode(&r); err != nil {
@@ -139,14 +141,17 @@ func (k *Keys) ServeCreate(ctx context.Context, q *rpc.Request) (any, error) {
 	return keys, err
 }
 
-// checkOrder refuses an order for a key that cannot exist.
+// checkOrder validates the master's request for an SSH key: its type, size and storage, and the type of
+// a shared key. A nil request is valid.
 func checkOrder(o *rpc.SSHKeyOrder) error {
 	if o == nil {
 		return nil
 	}
+
 	bad := func(format string, args ...any) error {
 		return cluster.Errorf(cluster.CodeBadFormat, "order of an SSH key: "+format, args...)
 	}
+
 	if spec, err := cluster.ParseSSHKeySpec(o.Type, o.Bits); err != nil || spec != o.SSHKeySpec {
 		return bad("no such kind of key: %.40q of %d bits", o.Type, o.Bits)
 	}
@@ -159,8 +164,8 @@ func checkOrder(o *rpc.SSHKeyOrder) error {
 	return nil
 }
 
-// create first destroys the keys of a role that was lost. If a new role used them,
-// whoever stole them would be a candidate again.
+// create creates the candidate keys that r requests. It first destroys any keys left from before a
+// demotion: if they were reused, anybody who had stolen them would have a candidate's access again.
 func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Draft) (keys rpc.CandidateKeys, err error) {
 	if err := k.begin(ctx); err != nil {
 		return keys, err
@@ -175,7 +180,7 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 	if k.hasLost(k.cfg.View()) {
 		reply, err := k.destroy(ctx)
 		if err == nil && len(reply.Problems) > 0 {
-			err = cluster.Errorf(cluster.CodeBusy, "%q", reply.Problems) // the master repeats the order
+			err = cluster.Errorf(cluster.CodeBusy, "%q", reply.Problems) // CodeBusy makes the master retry
 		}
 		if err != nil {
 			return keys, fmt.Errorf("destroy the keys of the role that was lost: %w", err)
@@ -192,7 +197,7 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 	return keys, err
 }
 
-// request fills in who this node is.
+// request returns r with this node's identity filled in.
 func (k *Keys) request(r rpc.LocalKeysRequest) rpc.LocalKeysRequest {
 	id := k.cfg.Identity
 	r.Cluster = id.Cluster
@@ -202,8 +207,9 @@ func (k *Keys) request(r rpc.LocalKeysRequest) rpc.LocalKeysRequest {
 	return r
 }
 
-// wantsSSH reports whether this node needs an SSH key. The order says so, because
-// it is about the next map. Older masters do not say; then the present map decides.
+// wantsSSH reports whether this node needs an SSH key. That depends on the next map, so the master
+// specifies it in r. Older masters do not; the answer is then whether any candidate in the current map
+// has an SSH key.
 func (k *Keys) wantsSSH(r rpc.KeyCreateRequest) bool {
 	if r.SSHSetup != nil {
 		return *r.SSHSetup
@@ -212,9 +218,9 @@ func (k *Keys) wantsSSH(r rpc.KeyCreateRequest) bool {
 	return v.Map != nil && slices.ContainsFunc(v.Map.Candidates, func(c candmap.Candidate) bool { return len(c.SSH) > 0 })
 }
 
-// createSSH adds the ordered SSH key to the answer. If the order is for the shared
-// key, and this node lacks it, createSSH adds the recipient to which the master
-// must seal it.
+// createSSH provides the SSH key that o requests, and adds its public key to the reply keys. If o
+// requests the cluster's shared key and this node lacks it, createSSH instead adds a recipient key, to
+// which the master must encrypt the shared key.
 func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey.Draft) error {
 	id := k.cfg.Identity
 	if o == nil {
@@ -224,12 +230,14 @@ func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey
 		}
 		return err
 	}
+
 	c := sshkeys.SealContext{Cluster: id.Cluster, Node: id.Node, Incarnation: id.Incarnation}
 	key, recipient, err := k.cfg.SSH.Order(*o, c, k.Listed(), d)
 	if err != nil {
-		k.Look() // a part of the files may have been written
+		k.Look() // let Run clean up any partly written files
 		return err
 	}
+
 	keys.Recipient = recipient
 	if key != nil {
 		keys.SSH = []cluster.SSHKey{*key}
@@ -238,8 +246,8 @@ func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey
 	return nil
 }
 
-// Renew makes the key for the next certificate of this candidate, or installs the
-// certificate if there is one.
+// Renew performs one step of renewing this node's candidate certificate. If certificate is nil, it
+// creates the key for the next certificate. Otherwise it installs certificate.
 func (k *Keys) Renew(ctx context.Context, certificate []byte) (rpc.CandidateKeys, error) {
 	if err := k.begin(ctx); err != nil {
 		return rpc.CandidateKeys{}, err
