@@ -18,15 +18,14 @@ import (
 	"rolekey/rpc"
 )
 
-// maxAgentConns is how many processes of ssh may be connected at a time. More are
-// refused.
+// maxAgentConns is the maximum number of concurrent connections to the SSH agent. Further ones are
+// closed at once.
 const maxAgentConns = 64
 
 var errReadOnly = errors.New("this agent has the keys of the cluster, and does not let anybody change them")
 
-// sshAgent serves the keys in memory to root of this machine, by the protocol of
-// ssh-agent(1). It lists the keys and signs with them, and refuses all other
-// requests.
+// sshAgent makes the in-memory keys available to the local root account, using the protocol of
+// ssh-agent(1). It lists the keys and signs with them, and refuses all other requests.
 type sshAgent struct{ keys *Set }
 
 // List implements agent.Agent.
@@ -43,13 +42,14 @@ func (a sshAgent) Sign(key ssh.PublicKey, data []byte) (*ssh.Signature, error) {
 	return a.SignWithFlags(key, data, 0)
 }
 
-// SignWithFlags implements agent.ExtendedAgent. RSA signs by SHA-2 only.
+// SignWithFlags implements agent.ExtendedAgent. RSA signatures always use SHA-2.
 func (a sshAgent) SignWithFlags(key ssh.PublicKey, data []byte, flags agent.SignatureFlags) (*ssh.Signature, error) {
 	blob := string(key.Marshal())
 	for _, k := range a.keys.inMemory() {
 		if string(k.Public.Blob) != blob {
 			continue
 		}
+
 		algorithm := ""
 		if k.Public.Type == ssh.KeyAlgoRSA {
 			algorithm = ssh.KeyAlgoRSASHA256
@@ -57,6 +57,7 @@ func (a sshAgent) SignWithFlags(key ssh.PublicKey, data []byte, flags agent.Sign
 				algorithm = ssh.KeyAlgoRSASHA512
 			}
 		}
+
 		signer, ok := k.signer.(ssh.AlgorithmSigner)
 		if !ok {
 			return nil, errors.New("the key does not support this signature algorithm")
@@ -87,8 +88,8 @@ func (sshAgent) Unlock([]byte) error { return errReadOnly }
 // Signers implements agent.Agent.
 func (sshAgent) Signers() ([]ssh.Signer, error) { return nil, errReadOnly }
 
-// ServeAgent makes the listener the socket of the agent, which Identities then
-// returns. The returned function serves it until ctx ends.
+// ServeAgent registers l as the socket of the SSH agent, so that Identities returns its path. The
+// returned function serves the agent on l until ctx is done.
 func (s *Set) ServeAgent(l net.Listener) func(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,21 +135,22 @@ func (a sshAgent) serveConn(ctx context.Context, c net.Conn) {
 	_ = a.serve(c) // the error only tells how the connection ended
 }
 
-// The protocol of ssh-agent(1), as far as it is served.
+// Message numbers and limits for the supported part of the ssh-agent(1) protocol.
 const (
 	agentFailure = 5
 	agentList    = 11
 	agentSign    = 13
 
-	// maxAgentFrame is OpenSSH's own limit.
+	// maxAgentFrame is the maximum size of a request, in bytes. OpenSSH's agent has the same limit.
 	maxAgentFrame = 256 << 10
-	// agentIdle is how long a connection may stay without a request. ssh sends
-	// its requests one right after the other.
+
+	// agentIdle is the idle timeout of a connection to the agent. ssh sends its requests in quick
+	// succession.
 	agentIdle = 2 * time.Minute
 )
 
-// serve answers requests until one cannot be read. Only requests to list and to
-// sign reach the parser.
+// serve answers agent requests on c until an error occurs. It passes only list and sign requests to
+// agent.ServeAgent, and rejects all others without parsing them.
 func (a sshAgent) serve(c net.Conn) error {
 	for {
 		if err := c.SetDeadline(time.Now().Add(agentIdle)); err != nil {
@@ -158,12 +160,14 @@ func (a sshAgent) serve(c net.Conn) error {
 		if err != nil {
 			return err
 		}
+
 		if kind := frame[4]; kind != agentList && kind != agentSign {
 			if _, err := c.Write([]byte{0, 0, 0, 1, agentFailure}); err != nil {
 				return err
 			}
 			continue
 		}
+
 		one := struct {
 			io.Reader
 			io.Writer
@@ -174,17 +178,21 @@ func (a sshAgent) serve(c net.Conn) error {
 	}
 }
 
-// readFrame reads one request, with its length before it.
+// readFrame reads one agent request, and returns it including its four-byte length prefix.
 func readFrame(r io.Reader) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return nil, err
 	}
+
 	n := binary.BigEndian.Uint32(head[:])
 	if n == 0 || n > maxAgentFrame {
 		return nil, fmt.Errorf("read request to the ssh agent: %d bytes", n)
 	}
-	body, err := io.ReadAll(io.LimitReader(r, int64(n))) // grows with the data, so that a large length alone takes no memory
+
+	// Let the buffer grow with the data received, so that a large length prefix alone allocates no
+	// memory.
+	body, err := io.ReadAll(io.LimitReader(r, int64(n)))
 	if err == nil && len(body) < int(n) {
 		err = io.ErrUnexpectedEOF
 	}

@@ -8,27 +8,27 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Draft is a key that was generated before the order for it is carried out.
+// Draft is an SSH key that Prepare has generated in advance, and that Order has not stored yet.
 type Draft struct {
 	text cluster.Secret
 	key  cluster.SSHKey
 }
 
-// maker generates keys in the background, one at a time. An RSA key takes seconds,
-// one of 8192 bits up to a minute. A call must not last that long, because a new
-// map is accepted only when the calls of revoked peers have ended. If a call ends
-// early, the next one finds the key.
+// maker generates keys in the background, one at a time. An RSA key takes seconds, and one of 8192 bits
+// up to a minute. An RPC handler must stay cancelable during that time, because a new map is accepted
+// only when the calls of revoked peers have returned. If a call is canceled, the next one picks up the
+// key.
 type maker struct {
 	mu      sync.Mutex
 	spec    cluster.SSHKeySpec
-	done    chan struct{} // closed once the last key is ready; nil: there was none
-	ready   *Draft        // the last key, until it is taken
+	done    chan struct{} // closed when the latest generation finishes; nil before the first
+	ready   *Draft        // the generated key, until markTaken or forget clears it
 	err     error
 	running sync.WaitGroup
 }
 
-// make returns a key of the given kind. It returns the same key again until taken
-// is called.
+// make returns a key of the kind spec, and waits for it to be generated if necessary. It returns the
+// same key again until markTaken is called.
 func (m *maker) make(ctx context.Context, spec cluster.SSHKeySpec, node cluster.NodeID) (*Draft, error) {
 	for {
 		done := m.begin(spec, node)
@@ -48,16 +48,20 @@ func (m *maker) make(ctx context.Context, spec cluster.SSHKeySpec, node cluster.
 func (m *maker) begin(spec cluster.SSHKeySpec, node cluster.NodeID) <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.done != nil && (m.busy() || (m.spec == spec && m.ready != nil)) {
 		return m.done
 	}
+
 	done := make(chan struct{})
 	m.spec = spec
 	m.done = done
 	m.ready = nil
 	m.err = nil
+
 	m.running.Go(func() {
 		text, key, err := sshkeys.Generate(spec, sshkeys.Comment(node))
+
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.err = err
@@ -78,7 +82,8 @@ func (m *maker) busy() bool {
 	}
 }
 
-// result returns the last key. ok is false if that is of another kind, or taken.
+// result returns the outcome of the latest key generation. ok is false if that is still running, was
+// for a different spec, or its key has already been taken.
 func (m *maker) result(spec cluster.SSHKeySpec) (d *Draft, ok bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -88,7 +93,7 @@ func (m *maker) result(spec cluster.SSHKeySpec) (d *Draft, ok bool, err error) {
 	return m.ready, true, m.err
 }
 
-// markTaken notes that a key is in use, so that nobody else gets it.
+// markTaken records that the key d is in use, so that it is not handed out again.
 func (m *maker) markTaken(d *Draft) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -97,7 +102,7 @@ func (m *maker) markTaken(d *Draft) {
 	}
 }
 
-// forget drops a key that is not in use.
+// forget discards the generated key that is waiting to be taken, if any.
 func (m *maker) forget() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"rolekey/sshkeys"
 )
 
-// satisfiesOrder reports whether a key satisfies an order.
+// satisfiesOrder reports whether k meets the requirements of o, the master's request for an SSH key.
 func (k Key) satisfiesOrder(o *rpc.SSHKeyOrder) bool {
 	if k.Storage() != o.Storage {
 		return false
@@ -21,8 +21,8 @@ func (k Key) satisfiesOrder(o *rpc.SSHKeyOrder) bool {
 	return sshkeys.IsOf(k.Public, o.SSHKeySpec) && !slices.ContainsFunc(o.Avoid, k.Public.Equal)
 }
 
-// Prepare generates the key that an order will need, which can take a minute. It
-// changes nothing in the set. It returns nil if the order needs no new key.
+// Prepare generates the key that Order will need for the request o, which can take a minute. It does
+// not change the set. It returns nil if o needs no newly generated key.
 func (s *Set) Prepare(ctx context.Context, o *rpc.SSHKeyOrder, node cluster.NodeID) (*Draft, error) {
 	if o == nil || o.Shared != nil || slices.ContainsFunc(s.refresh(), func(k Key) bool { return k.satisfiesOrder(o) }) {
 		return nil, nil
@@ -30,13 +30,13 @@ func (s *Set) Prepare(ctx context.Context, o *rpc.SSHKeyOrder, node cluster.Node
 	return s.made.make(ctx, o.SSHKeySpec, node)
 }
 
-// Order carries out the master's order for a key and returns the public half. d is
-// the result of Prepare, and listed are the keys of this node in the map. The same
-// order again changes nothing.
+// Order ensures that the set has a key that satisfies the master's request o, and returns its public
+// key. d is the result of Prepare, and listed holds the keys that the map lists for this node.
+// Repeating a request changes nothing.
 //
-// The order may be for a key that nodes share. If this node does not have it yet,
-// Order returns a recipient instead: the master seals the key to it and repeats the
-// order.
+// The request may be for a key that nodes share. If this node does not have it yet, Order returns a
+// recipient key instead. The master then encrypts the shared key to that recipient, and repeats the
+// request.
 func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.SSHKey, d *Draft) (key *cluster.SSHKey, recipient []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,9 @@ func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.S
 
 	err = s.store(text, o.Storage, c.Node)
 	list, lookErr := s.readKeys()
-	if lookErr != nil || holdsKey(list, *key) { // also if only a part of its files was written
+	// Never hand out the draft again if the key may have been stored, even if only some of its files
+	// were written.
+	if lookErr != nil || holdsKey(list, *key) {
 		s.made.markTaken(d)
 	}
 	return key, nil, errors.Join(err, lookErr)
@@ -77,7 +79,8 @@ func holdsKey(list []Key, public cluster.SSHKey) bool {
 	return slices.ContainsFunc(list, func(k Key) bool { return k.Public.Equal(public) })
 }
 
-// obtainOrderedKey returns the private and the public half of the key that is to be stored.
+// obtainOrderedKey returns the private and public key to store for the request o: the decrypted shared
+// key, or else the pregenerated key d.
 func (s *Set) obtainOrderedKey(o rpc.SSHKeyOrder, c sshkeys.SealContext, list []Key, d *Draft) (cluster.Secret, *cluster.SSHKey, error) {
 	if o.Shared != nil {
 		text, err := s.unseal(o, c)
@@ -109,8 +112,8 @@ func (s *Set) unseal(o rpc.SSHKeyOrder, c sshkeys.SealContext) (cluster.Secret, 
 	return s.recipient.Open(o.Sealed.Sealed, c)
 }
 
-// makeRoom makes room for one more key, since the set has at most two. It destroys
-// the key that is not listed, or else the older one.
+// makeRoom makes room for one more key, since the set holds at most two. If list is full, it destroys a
+// key that the map does not list (one that is not in listed), or else the older key.
 func (s *Set) makeRoom(list []Key, listed []cluster.SSHKey, node cluster.NodeID) error {
 	if len(list) < 2 {
 		return nil
@@ -137,8 +140,8 @@ func (s *Set) store(text cluster.Secret, to cluster.SSHKeyStorage, node cluster.
 	return err
 }
 
-// Create generates and stores a key that no master orders: the first one of a new
-// cluster.
+// Create generates and stores a key without a request from a master. It is used for the first key of a
+// new cluster.
 func (s *Set) Create(ctx context.Context, o rpc.SSHKeyOrder, node cluster.NodeID) (cluster.SSHKey, error) {
 	d, err := s.Prepare(ctx, &o, node)
 	if err != nil {
@@ -151,8 +154,9 @@ func (s *Set) Create(ctx context.Context, o rpc.SSHKeyOrder, node cluster.NodeID
 	return *key, nil
 }
 
-// Ensure returns the key in the file, and makes one of the default kind if there is
-// none. It serves the orders of masters of earlier releases.
+// Ensure returns the public key of the key on disk, and first generates one of the default type if
+// there is none. It serves requests from masters of earlier releases, which do not specify a kind of
+// key.
 func (s *Set) Ensure(node cluster.NodeID) (cluster.SSHKey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,23 +7,27 @@ import (
 	"rolekey/cluster"
 )
 
-// inMemoryName stands for a key in memory in lists of destroyed files.
+// inMemoryName is the placeholder for an in-memory key in a list of destroyed files.
 const inMemoryName = "ssh key in memory"
 
-// Retire destroys the keys that the map does not list any more. A key that the map
-// has never listed may be about to be listed. So it stays, unless a listed key has
-// replaced it or it was made before the given time.
+// Retire destroys the keys that the map once listed for this node and that are missing from listed, the
+// map's current keys. A key that the map has never listed may be about to be listed. So it is kept,
+// unless a newer listed key has replaced it or it predates the cutoff before.
 func (s *Set) Retire(listed []cluster.SSHKey, node cluster.NodeID, before time.Time) (removed []string, problems []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, l := range listed {
 		s.listed[string(l.Blob)] = true
 	}
+
 	list, err := s.readKeys()
 	if err != nil {
 		return nil, []error{err}
 	}
-	// Only keys in the same storage are known to be in the order of their age.
+
+	// The first key has been replaced if the second is listed and is newer. The list is sorted by age
+	// only among keys in the same storage (file or memory).
 	replaced := len(list) == 2 && list[0].Storage() == list[1].Storage() && slices.ContainsFunc(listed, list[1].Public.Equal)
 	gone := func(k Key) bool {
 		first := string(k.Public.Blob) == string(list[0].Public.Blob)

@@ -1,10 +1,9 @@
-// Package rootkey keeps the SSH keys with which root of this node logs in to the
-// other nodes.
+// Package rootkey manages the SSH keys with which this node's root account logs in to other nodes.
 //
-// A node has one key, or two while one replaces the other. A key is in a file, or only
-// in the memory of noded, which then serves it to ssh as an agent. The candidate map
-// lists the keys that open other nodes, and so decides which keys stay. In this package
-// a "listed" key is one that the map lists for this node.
+// A node has one key, or two while one replaces the other. A key is stored in a file, or only in the
+// memory of noded, which then acts as an SSH agent. The candidate map lists the keys that give access
+// to other nodes, and so determines which keys are kept. In this package, a "listed" key is one that
+// the map lists for this node.
 package rootkey
 
 import (
@@ -19,12 +18,17 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Config is what a Set needs.
+// Config holds the settings and dependencies of a Set.
 type Config struct {
-	Dir      string                               // folder of the key files
-	Now      func() time.Time                     // nil: the clock of the machine
-	FileTime func(path string) (time.Time, error) // when a file was changed, by the same clock; nil: ask the file system
-	Step     func(name string) error              // tests let a crash happen here; nil: none
+	Dir string           // directory of the key files
+	Now func() time.Time // nil means time.Now
+
+	// FileTime returns when a file was last changed, on the same clock as Now. If it is nil, the file
+	// system's timestamp is used.
+	FileTime func(path string) (time.Time, error)
+
+	// Step is a hook with which tests simulate a crash between file operations. It may be nil.
+	Step func(name string) error
 }
 
 // Set is the set of this node's SSH keys. It outlives the node's membership in
@@ -35,23 +39,23 @@ type Set struct {
 	made maker
 
 	mu        sync.Mutex
-	memory    []Key              // keys that no file holds, the older one first
+	memory    []Key              // keys that exist only in memory, oldest first
 	listed    map[string]bool    // blobs of all keys that the map has listed since noded started
-	known     []Key              // the keys at the last look
-	recipient *sshkeys.Recipient // opens shared keys that the master sends; nil: not needed yet
-	socket    string             // where ssh finds the agent
+	known     []Key              // result of the latest readKeys
+	recipient *sshkeys.Recipient // decrypts shared keys from the master; nil until first needed
+	socket    string             // path of the SSH agent's socket
 }
 
 // Key is a private key that this node has.
 type Key struct {
 	Public  cluster.SSHKey
-	Path    string    // of its file; "": the key is in memory
-	Changed time.Time // when it was stored
+	Path    string    // path of the key file, or "" if the key is only in memory
+	Changed time.Time // when the key was stored
 
 	signer ssh.Signer
 }
 
-// Storage tells where the private half is.
+// Storage returns where the private key is kept: in a file, or in the agent's memory.
 func (k Key) Storage() cluster.SSHKeyStorage {
 	if k.Path == "" {
 		return cluster.StorageAgent
@@ -59,7 +63,7 @@ func (k Key) Storage() cluster.SSHKeyStorage {
 	return cluster.StorageFile
 }
 
-// New returns the set of the keys in a folder. Recover prepares it for a node.
+// New returns the Set for the keys in cfg.Dir. Call Recover to prepare it for use by a node.
 func New(cfg Config) *Set {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -67,11 +71,11 @@ func New(cfg Config) *Set {
 	return &Set{cfg: cfg, dir: sshkeys.KeyDir{Path: cfg.Dir, Step: cfg.Step}, listed: map[string]bool{}}
 }
 
-// Wait waits until no key is being generated any more.
+// Wait waits for any key generation in the background to finish.
 func (s *Set) Wait() { s.made.running.Wait() }
 
-// Recover finishes what an earlier run of noded left incomplete. It also removes
-// the public halves of keys that were only in the memory of that run.
+// Recover completes the changes to key files that an earlier run of noded left unfinished. It also
+// removes the public key files of keys that existed only in the memory of that run.
 func (s *Set) Recover(node cluster.NodeID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,8 +85,8 @@ func (s *Set) Recover(node cluster.NodeID) error {
 	return errors.Join(err, publishErr, lookErr)
 }
 
-// CompleteFiles finishes the files of keys that a failed write left incomplete, for example
-// on a full disk. moved reports whether a key has another path afterwards.
+// CompleteFiles repairs key files that a failed write left incomplete, for example on a full disk.
+// moved reports whether the path of any key has changed.
 func (s *Set) CompleteFiles(node cluster.NodeID) (moved bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,9 +103,9 @@ func (s *Set) publicInMemory() (list []cluster.SSHKey) {
 	return list
 }
 
-// readKeys reads the folder and returns all keys: first those in files, then those in
-// memory, the older one first in each group. It is unknown whether a key in a file
-// is older than one in memory.
+// readKeys rereads the key directory, updates s.known, and returns all keys: first those in files, then
+// those in memory, oldest first within each group. The order says nothing about age across the two
+// groups.
 func (s *Set) readKeys() ([]Key, error) {
 	files, err := s.dir.Held()
 	var list []Key
@@ -117,7 +121,7 @@ func (s *Set) readKeys() ([]Key, error) {
 	return s.known, err
 }
 
-// refresh reads the folder again and returns the keys.
+// refresh rereads the key directory and returns all keys.
 func (s *Set) refresh() []Key {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,8 +129,7 @@ func (s *Set) refresh() []Key {
 	return slices.Clone(list)
 }
 
-// Held returns the keys that were found when the folder was last read. It reads no
-// file.
+// Held returns the keys as of the last time that the key directory was read. It does no I/O.
 func (s *Set) Held() []Key {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,9 +142,9 @@ func (s *Set) inMemory() []Key {
 	return slices.Clone(s.memory)
 }
 
-// Newest returns the public half of the newest listed key, or of any key if none is
-// listed. present is true if there is any key, or a key file without a usable key,
-// or if the folder cannot be read.
+// Newest returns the public key of the newest held key that is in listed, or of any held key if none
+// is. present is true if there is any key, if a key file exists but is unusable, or if the directory
+// cannot be read.
 func (s *Set) Newest(listed []cluster.SSHKey) (key *cluster.SSHKey, present bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,7 +159,7 @@ func (s *Set) Newest(listed []cluster.SSHKey) (key *cluster.SSHKey, present bool
 	return key, present
 }
 
-// Signers returns all keys as signers, the listed ones first.
+// Signers returns signers for all keys, with the keys in listed first.
 func (s *Set) Signers(listed []cluster.SSHKey) []ssh.Signer {
 	var first, last []ssh.Signer
 	for _, k := range s.refresh() {
@@ -169,18 +172,20 @@ func (s *Set) Signers(listed []cluster.SSHKey) []ssh.Signer {
 	return append(first, last...)
 }
 
-// Identities returns the files by which ssh chooses the listed keys, the newest
-// first. agent is the socket of the agent that has their private halves, or "" if
-// these are in the files.
+// Identities returns the identity files that ssh needs to use the keys in listed, newest first. For an
+// in-memory key, the file holds only the public key, and agent is the path of the agent's socket. agent
+// is "" if all private keys are in files.
 func (s *Set) Identities(node cluster.NodeID, listed []cluster.SSHKey) (files []string, agent string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	list, err := s.readKeys()
 	public := s.publicInMemory()
 	named, publishErr := s.dir.Publish(public, node)
 	if publishErr != nil {
 		return nil, "", errors.Join(err, publishErr)
 	}
+
 	for _, l := range slices.Backward(listed) {
 		for _, k := range list {
 			switch i := slices.IndexFunc(public, k.Public.Equal); {
@@ -204,8 +209,8 @@ func (s *Set) Files() []string {
 	return found
 }
 
-// Strays lists other private keys in the folder. noded did not make them, so only
-// root may remove them.
+// Strays lists the private keys in the key directory that noded did not create. Removing them is left
+// to the administrator.
 func (s *Set) Strays() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
