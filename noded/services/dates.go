@@ -10,7 +10,8 @@ import (
 	"rolekey/pki/services"
 )
 
-// errDates marks a certificate or list whose dates do not fit this node's clock.
+// errDates is wrapped by errors about a certificate or CRL whose validity period does not fit this
+// node's clock. In the message, its text is followed by the current time.
 var errDates = errors.New("this node's clock shows")
 
 // maxStepBack is how far the clock may be set back before the files are checked again.
@@ -22,7 +23,7 @@ func describeDates(cert *x509.Certificate, now time.Time) error {
 	return fmt.Errorf("it is valid from %s to %s, and %w %s", formatTime(cert.NotBefore), formatTime(cert.NotAfter), errDates, formatTime(now))
 }
 
-// checkDates fails unless the certificate is valid at that time.
+// checkDates returns an error if the certificate is not yet valid or has expired at the time now.
 func (p *pair) checkDates(now time.Time) error {
 	switch {
 	case now.Before(p.cert.NotBefore):
@@ -33,8 +34,9 @@ func (p *pair) checkDates(now time.Time) error {
 	return nil
 }
 
-// checkFresh refuses a new certificate that is due. Unless a service waits, it also refuses one of
-// which half is over: a node whose clock is ahead would renew and reload again and again.
+// checkFresh rejects a newly issued certificate that is already due for renewal. Unless urgent is true
+// (a service is waiting for files), it also rejects one that is past half of its lifetime. Otherwise a
+// node whose clock is ahead would renew certificates and reload services over and over.
 func (p *pair) checkFresh(now time.Time, urgent bool) error {
 	issued := p.cert.NotBefore.Add(grants.Backdate)
 	isHalfOver := now.Sub(issued) > p.cert.NotAfter.Sub(now)
@@ -44,12 +46,13 @@ func (p *pair) checkFresh(now time.Time, urgent bool) error {
 	return nil
 }
 
-// markPostdated adds errDates to the failure of a request if a certificate in use begins in the future.
-// The master replaces that as soon as the clocks agree, so the request is repeated after each beacon.
+// markPostdated wraps errDates into err, the error of a certificate request, if a grant in due has an
+// installed certificate that is not valid yet. That makes Run retry after each beacon, since the master
+// replaces such a certificate as soon as the clocks agree.
 func (f *Follower) markPostdated(err error, due []*grants.Item) error {
 	now := f.cfg.Now()
 	for _, i := range due {
-		files, _ := f.cfg.Files.Files(i.Name) // a disk that fails is reported by the turns
+		files, _ := f.cfg.Files.Files(i.Name) // disk errors are reported by updateFiles
 		if certs := parseCertificates(files[grants.CertFile]); len(certs) > 0 && now.Before(certs[0].NotBefore) {
 			return fmt.Errorf("%w; %w %s", err, errDates, formatTime(now))
 		}
@@ -57,17 +60,19 @@ func (f *Follower) markPostdated(err error, due []*grants.Item) error {
 	return err
 }
 
-// checkFileDates fails if the certificate of a grant, or one of its revocation lists, is not valid now.
+// checkFileDates returns an error if the installed certificate of the grant i is outside its validity
+// period, or if one of the grant's CRLs is not valid yet.
 func (f *Follower) checkFileDates(k *known, i *grants.Item) error {
 	now := f.cfg.Now()
 	if i.Certificate != nil {
-		files, _ := f.cfg.Files.Files(i.Name) // a disk that fails is reported by the turns
+		files, _ := f.cfg.Files.Files(i.Name) // disk errors are reported by updateFiles
 		if certs := parseCertificates(files[grants.CertFile]); len(certs) > 0 {
 			if err := (&pair{cert: certs[0]}).checkDates(now); err != nil {
 				return err
 			}
 		}
 	}
+
 	for _, name := range i.ListAuthorities() {
 		if a := k.Trust.Authority(name); a != nil && a.Revoked.Updated.Sub(now) > grants.Backdate {
 			return fmt.Errorf("the revocation list of authority %s is not yet valid: it was made at %s, and %w %s",

@@ -1,20 +1,20 @@
-// Package services gives the services of this node what the map says: certificates that
-// renew themselves, secrets and files.
+// Package services provides the services on this node with the files of their grants: automatically
+// renewed certificates, secrets and plain files.
 //
-// The roster has two hashes: one of what this node gets, and one of what all nodes know of the
-// authorities. A [Follower] fetches both from the master, checks them against the hashes, and
-// makes the files follow. First it removes what the node has lost, and replaces the lists of
-// revoked certificates. Then it adds what is new. If the roster says that the node gets nothing,
-// it removes all files without asking anybody. If the master is down, everything stays as it
-// is, and works until it expires.
+// The roster contains two hashes: one of this node's list of grants, and one of the trust data that all
+// nodes share (the service CAs' root certificates and revocations). A [Follower] fetches both from the
+// master, checks them against the hashes, and updates the files. Each update pass first removes the
+// grants that the node has lost and replaces the certificate revocation lists (CRLs). Then it adds what
+// is new. If the roster gives the node no grants, the Follower removes all files without contacting the
+// master. If the master is down, the files stay as they are, and work until they expire.
 //
-// The keys of new certificates are in memory until their certificates arrive. If a reply is
-// lost, the follower repeats the same request, and the master gives the same answer. If noded
-// ends before that, the next request has new keys. So no key lies outside of the folders of the
-// grants, at the price of one more issue after a crash.
+// The private keys for new certificates stay in memory until the certificates arrive. If a reply is
+// lost, the Follower repeats the same request, and the master gives the same answer. If noded exits
+// before that, the next request has new keys. So no key is stored outside the grants' directories, at
+// the price of issuing the certificates again after a crash.
 //
-// A report says which roots are on the disk, and which units have not loaded their files. A unit
-// that a grant restarts is not restarted for a changed list of revoked certificates alone.
+// A report lists the root certificates on disk, and the systemd units that have not loaded their files.
+// A unit that a grant restarts is not restarted if only a CRL has changed.
 //
 // All methods of a Follower may be called concurrently.
 package services

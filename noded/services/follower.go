@@ -15,7 +15,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Files keeps the files of grants. Package grantfiles does.
+// Files stores the files of each grant on disk. Package grantfiles implements it.
 type Files interface {
 	Ready(grant, group string) error
 	Put(grant, group string, files map[string][]byte) (changed bool, err error)
@@ -25,7 +25,7 @@ type Files interface {
 	Problems(grant, group string) []string
 }
 
-// Units reloads systemd units. Package units does.
+// Units reloads systemd units. Package units implements it.
 type Units interface {
 	Hold(units ...string) (release func(changed bool), err error)
 	Need(units ...string) error
@@ -34,53 +34,57 @@ type Units interface {
 	State() []rpc.UnitReport
 }
 
-// Master answers from the master's state.
+// Master is a client for fetching this node's grants and certificates from the master.
 type Master interface {
 	Grants(ctx context.Context, master cluster.NodeID, r rpc.GrantsRequest) (rpc.GrantsReply, error)
 	Certificates(ctx context.Context, master cluster.NodeID, r rpc.GrantCertsRequest) (rpc.GrantCertsReply, error)
 }
 
-// Config is what a Follower works with.
+// Config holds the settings and dependencies of a Follower.
 type Config struct {
 	Self   Self
 	Files  Files
 	Units  Units
 	Master Master
-	Note   string      // path of the file that says what the files follow
-	Want   func() Want // what the map in force says
-	News   *wake.Bell  // rings when Want may be another, but perhaps later than Look is called
+	Note   string      // path of the state file that records the installed grants
+	Want   func() Want // returns what the map in force specifies for this node's grants
+	News   *wake.Bell  // rings when the result of Want may have changed; may lag behind Look
 	Now    func() time.Time
 	Log    *zap.Logger
 	Audit  *audit.Log
 
-	Tracker Tracker // nil: units are only reloaded, and those that need a restart are reported as failed
+	// Tracker restarts systemd units. If it is nil, units are only reloaded, and those that need a
+	// restart are reported as failed.
+	Tracker Tracker
 }
 
-// Follower makes the files of this node's grants follow the map.
+// Follower keeps the files of this node's grants (certificates, secrets and plain files for its
+// services) up to date with the map.
 type Follower struct {
 	cfg  Config
-	look wake.Bell // there may be another Want
+	look wake.Bell // rung by Look when the result of cfg.Want may have changed
 
-	// Writers of single grants hold disk for reading, and make sure that the map still wants
-	// what they write. Lose holds it for writing.
+	// disk keeps the removal of all grants from racing with writes. Lose holds the write lock. Code
+	// that writes a single grant holds the read lock, and checks under it that the map still requires
+	// those files.
 	disk sync.RWMutex
 
-	mend    chan chan<- error // asks Run to put the files right
-	mending chan<- error      // waits for the end of this turn; only Run uses it
+	mend    chan chan<- error // repair requests from Mend to Run, each with a channel for the result
+	mending chan<- error      // result channel of the Mend call in progress, or nil; used only by Run
 
-	known    *known   // nil: not known; only Run uses it
-	pending  *pending // certificates that were requested; only Run uses it
-	misdated bool     // the last turn has refused the dates of a certificate; only Run uses it
+	known    *known   // verified grants from the master, or nil if unknown; used only by Run
+	pending  *pending // outstanding certificate request, or nil; used only by Run
+	misdated bool     // true if the last update failed with errDates; used only by Run
 
 	status     status
 	signatures signatures
 	failures   atomic.Uint64
 
 	noting sync.Mutex
-	noted  string // the content of Config.Note
+	noted  string // content last written to the state file cfg.Note
 }
 
-// New returns a follower that does not run yet.
+// New returns a Follower and loads its state file. The caller must start Run.
 func New(cfg Config) *Follower {
 	if cfg.Tracker == nil {
 		cfg.Tracker = &reloadsOnly{Units: cfg.Units}
@@ -92,10 +96,10 @@ func New(cfg Config) *Follower {
 	return f
 }
 
-// Look tells Run that the map may say something else.
+// Look notifies Run that the map may have changed.
 func (f *Follower) Look() { f.look.Ring() }
 
-// Mend puts files right that others have changed, and returns when that is done. Run must be
+// Mend repairs grant files that others have modified, and waits until that is done. Run must be
 // running.
 func (f *Follower) Mend(ctx context.Context) error {
 	done := make(chan error, 1)
@@ -112,7 +116,7 @@ func (f *Follower) Mend(ctx context.Context) error {
 	}
 }
 
-// mended ends the wait of Mend.
+// mended sends err as the result to the waiting call of Mend, if there is one.
 func (f *Follower) mended(err error) {
 	if f.mending != nil {
 		f.mending <- err
@@ -120,7 +124,7 @@ func (f *Follower) mended(err error) {
 	}
 }
 
-// Failures returns how many attempts to follow the map have failed.
+// Failures returns the number of failed attempts to update the grants' files.
 func (f *Follower) Failures() uint64 { return f.failures.Load() }
 
 // Certificates returns the reports of all grants that have a certificate, or should have one.
@@ -138,11 +142,10 @@ func (f *Follower) Certificates() (list []rpc.GrantReport) {
 	return list
 }
 
-// lookEvery is how often the files are compared with what they should be, though nothing
-// happened.
+// lookEvery is the interval at which the grants' files are checked even if the map has not changed.
 const lookEvery = 15 * time.Minute
 
-// Run follows the map until ctx ends.
+// Run keeps the grants' files up to date with the map and renews their certificates, until ctx is done.
 func (f *Follower) Run(ctx context.Context) error {
 	var pause retry
 	for {
@@ -176,17 +179,22 @@ func (f *Follower) Run(ctx context.Context) error {
 	}
 }
 
-// rest waits for d, or until the map says something else, or somebody calls Mend. A new master, or a
-// new certificate of this node, ends the pause only if something is missing. Otherwise all nodes
-// would ask for their renewals when the master returns.
+// rest waits between two updates of the grants' files: for the duration d, until the grants in the map
+// differ from was, or until Mend is called. changed is true if the map or a clock change calls for an
+// update with a fresh backoff.
 //
-// Each beacon is news. The pause ends then if the clock was set back since it showed latest, or if the
-// last turn has refused the dates of a certificate: the master's clock may have been set.
+// A new master, or a new certificate of this node, ends the wait only if a service lacks something.
+// Otherwise all nodes would request their renewals at once when the master returns.
+//
+// Each beacon also wakes rest. It then returns if the wall clock was set back from latest, its last
+// reading, or if the last update rejected the dates of a certificate, since the master's clock may have
+// been corrected.
 func (f *Follower) rest(ctx context.Context, was Want, latest time.Time, d time.Duration, look <-chan struct{}) (changed bool, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, errRested)
 	defer cancel()
 
-	over := f.cfg.Now().Round(0).Add(d) // the timer stands still while the machine is suspended
+	// Also keep a wall clock deadline, because the timer stops while the machine is suspended.
+	over := f.cfg.Now().Round(0).Add(d)
 	for {
 		news := f.cfg.News.Wait()
 		now := f.cfg.Want()
@@ -226,10 +234,12 @@ var (
 	errChanged = errors.New("the map says something else meanwhile")
 )
 
-// whileWanted returns a context that ends when the map says something else, or names another
-// master: a call to the one before may hang.
+// whileWanted returns a context that is canceled with errChanged when the map's grants differ from
+// want. It is also canceled when the master changes, because a call to the previous master may hang.
+// The caller must call stop.
 func (f *Follower) whileWanted(ctx context.Context, want Want) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
+
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		for {
@@ -238,6 +248,7 @@ func (f *Follower) whileWanted(ctx context.Context, want Want) (_ context.Contex
 				cancel(errChanged)
 				return
 			}
+
 			select {
 			case <-look:
 			case <-ctx.Done():
@@ -245,15 +256,18 @@ func (f *Follower) whileWanted(ctx context.Context, want Want) (_ context.Contex
 			}
 		}
 	})
+
 	return ctx, func() { cancel(nil); watch.Wait() }
 }
 
-// finish notes how a turn ended.
+// finish records the result of an update of the grants' files, and logs err unless it repeats the
+// previous error.
 func (f *Follower) finish(err error) {
 	if err != nil {
 		f.failures.Add(1)
 	}
-	isRepeated := f.misdated && errors.Is(err, errDates) // with other readings of the clocks
+	// Errors about dates include clock readings, so their texts differ even if the problem is the same.
+	isRepeated := f.misdated && errors.Is(err, errDates)
 	f.misdated = errors.Is(err, errDates)
 	if f.status.ended(err) && err != nil && !isRepeated {
 		f.cfg.Log.Warn("the services of this node do not have all that the map says; trying again", zap.Error(err), zap.String("hint", cluster.HintOf(err)))

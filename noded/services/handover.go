@@ -5,8 +5,9 @@ import (
 	"rolekey/internal/grants"
 )
 
-// FindTrust returns the roots and revocations that this node has, if they have the given digest,
-// else nil. A master that continues from an older state needs them. The caller must not modify them.
+// FindTrust returns this node's copy of the service CAs' root certificates and revocations if it has
+// the given digest, and nil otherwise. A master that continues from an older state needs this copy. The
+// caller must not modify the result.
 func (f *Follower) FindTrust(digest cluster.Digest) *grants.Trust {
 	f.status.mu.Lock()
 	defer f.status.mu.Unlock()

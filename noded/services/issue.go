@@ -18,15 +18,17 @@ import (
 	"rolekey/rpc"
 )
 
-// pending is a request for certificates, with the new keys. It is repeated as it is until the
-// certificates are there, so that a lost reply costs nothing.
+// pending is an outstanding request for certificates, with the new private keys. It is repeated
+// unchanged until the certificates arrive, so that a lost reply does not make the master issue them
+// again.
 type pending struct {
 	request rpc.GrantCertsRequest
-	keys    map[string]crypto.Signer // by grant
+	keys    map[string]crypto.Signer // new private keys, by grant name
 	made    time.Time
 }
 
-// pendingTime is how long a request is repeated if its answer is of no use.
+// pendingTime is how long the same certificate request is repeated while its replies are unusable.
+// After that, a request with new keys replaces it.
 const pendingTime = time.Hour
 
 func newPending(list cluster.Digest, due []*grants.Item, now time.Time) (*pending, error) {
@@ -40,13 +42,15 @@ func newPending(list cluster.Digest, due []*grants.Item, now time.Time) (*pendin
 		if err != nil {
 			return nil, err
 		}
+
 		p.keys[i.Name] = key
 		p.request.Requests = append(p.request.Requests, rpc.GrantCSR{Grant: i.Name, CSR: csr})
 	}
 	return p, nil
 }
 
-// covers reports whether the request is good for these grants.
+// covers reports whether the request p can be reused: it was made for the grant list with the digest
+// list, and has a key for each grant in due. p may be nil.
 func (p *pending) covers(list cluster.Digest, due []*grants.Item) bool {
 	if p == nil || p.request.List != list {
 		return false
@@ -59,8 +63,8 @@ func (p *pending) covers(list cluster.Digest, due []*grants.Item) bool {
 	return true
 }
 
-// issue gets certificates for all grants that need one, by one request. Only a pair that is
-// right replaces the present one.
+// issue requests certificates for all grants in due with one call to the master, and installs them. A
+// grant keeps its current certificate and key unless the new certificate passes validation.
 func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants.Item) (err error) {
 	if len(due) == 0 {
 		return nil
@@ -82,7 +86,8 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 
 	changes, err := f.receive(k, due, reply.Certificates)
 	isOld := err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
-	if errors.Is(err, errDates) && !reply.Time.IsZero() { // other keys would get the same dates
+	if errors.Is(err, errDates) && !reply.Time.IsZero() {
+		// Keep the request, because certificates for new keys would get the same dates.
 		isOld = false
 		err = fmt.Errorf("%w; the master's clock shows %s", err, formatTime(reply.Time))
 	}
@@ -94,7 +99,8 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 	return err
 }
 
-// receive checks the certificates, and returns the files of those that are right.
+// receive validates ders, the certificates that the master has issued for f.pending. It returns the new
+// files for each grant in due whose certificate is valid, and the errors of the others.
 func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []change, err error) {
 	p := f.pending
 	if len(ders) != len(p.request.Requests) {
@@ -126,8 +132,8 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 	return out, errors.Join(errs...)
 }
 
-// errNotIssued is for a grant that the master has left out. It tells why when the next request has
-// no other grant.
+// errNotIssued means that the master's reply has no certificate for a grant. The master gives the
+// reason once a request contains no other grant.
 var errNotIssued = errors.New("the master could not issue it")
 
 func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time, urgent bool) (map[string][]byte, error) {
@@ -138,6 +144,7 @@ func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time, ur
 	if err != nil {
 		return nil, err
 	}
+
 	next := pair{cert, p.keys[i.Name]}
 	if err := next.check(k, i, now); err != nil {
 		return nil, err
@@ -145,11 +152,13 @@ func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time, ur
 	if err := next.checkFresh(now, urgent); err != nil {
 		return nil, err
 	}
+
 	a, _ := k.issuer(i)
 	return next.files(k.addTrusted(a, i), i.Certificate.PKCS12)
 }
 
-// renewed writes down that a grant has a new certificate. The next one needs another key.
+// renewed records and logs that a grant has a new certificate. It removes the key from the pending
+// request, so that the next certificate gets a new key.
 func (f *Follower) renewed(c change) {
 	delete(f.pending.keys, c.item.Name)
 	r := readPair(c.files).report(c.item.Name)

@@ -11,19 +11,24 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// note is the content of Config.Note. With it, a noded that has just started needs no master
-// to know what its files are. It has hashes of secrets, so only root may read it.
+// note is the JSON format of the state file Config.Note. It lets a restarted noded know which grants
+// its files belong to without asking the master. The file contains hashes of secrets, so only root may
+// read it.
 type note struct {
 	Known *known          `json:"known"`
 	Made  map[string]made `json:"made"`
-	// Tracked is lost when release 0.2.0 writes the note, which tells the Tracker nothing.
+
+	// Tracked is false if the file was last written by release 0.2.0. That release changes files
+	// without informing the Tracker, so the Tracker's records are then unreliable.
 	Tracked bool `json:"tracked"`
 }
 
-// maxNote limits the size of the note. The largest answer of a master is smaller.
+// maxNote is the maximum size of the state file, in bytes. It exceeds the largest reply that a master
+// can send.
 const maxNote = 128 << 20
 
-// readNote takes up what an earlier run noted. Without a note, the master tells all of it again.
+// readNote loads the state file that an earlier run has written. If the file is missing or damaged, the
+// grants are later fetched from the master again.
 func (f *Follower) readNote() {
 	n, err := loadNote(f.cfg.Note)
 	if err != nil {
@@ -32,14 +37,17 @@ func (f *Follower) readNote() {
 	if n == nil || n.Known == nil {
 		return
 	}
+
 	if !n.Tracked {
 		f.cfg.Tracker.DistrustRecords()
 	}
+
 	k := n.Known
 	if err := k.complete(f.cfg.Self, nil); err != nil {
 		f.cfg.Log.Warn("the note about the files of services is damaged; the master will be asked", zap.Error(err))
 		return
 	}
+
 	f.known, f.status.known = k, k
 	if n.Made != nil {
 		f.status.made = n.Made
@@ -61,21 +69,24 @@ func loadNote(path string) (*note, error) {
 	return n, nil
 }
 
-// writeNote notes what the files follow. The note may be lost with the power, so it is not
-// synced.
+// writeNote saves the current grants, and the inputs of their files, to the state file if they have
+// changed. It does not sync the file, because losing it in a power failure is tolerable.
 func (f *Follower) writeNote() {
 	f.noting.Lock()
 	defer f.noting.Unlock()
+
 	f.status.mu.Lock()
 	n := note{Known: f.status.known, Made: f.status.made, Tracked: true}
 	text, err := json.Marshal(n)
 	f.status.mu.Unlock()
+
 	if n.Known == nil {
 		text = nil
 	}
 	if err == nil && string(text) == f.noted {
 		return
 	}
+
 	if err == nil && n.Known == nil {
 		err = atomicfile.Remove(f.cfg.Note)
 	} else if err == nil {
@@ -85,5 +96,6 @@ func (f *Follower) writeNote() {
 		f.cfg.Log.Warn("what the files of services follow is not noted; it matters only if noded is started while there is no master", zap.Error(err))
 		return
 	}
+
 	f.noted = string(text)
 }

@@ -2,7 +2,7 @@ package services
 
 import work "rolekey/internal/pending"
 
-// ListPending reports the files of grants until they are all that the map says.
+// ListPending reports the update of the grants' files as pending work until they fully match the map.
 func (f *Follower) ListPending() []work.Work {
 	want := f.cfg.Want()
 	follows := f.status.follows(want.List, want.Trust, true)

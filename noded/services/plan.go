@@ -17,23 +17,23 @@ import (
 	"rolekey/rpc"
 )
 
-// held is what the disk has of one grant.
+// held is the state of one grant's files on disk.
 type held struct {
 	files  map[string][]byte
 	made   made
-	faults bool  // others changed files, or their owners and modes
-	barred error // why there can be no new files: these cannot be read, or the group does not exist
+	faults bool  // true if others have changed the files, or their owners or modes
+	barred error // why the grant cannot be updated (unreadable files, missing group), or nil
 }
 
-// made says what the files of a grant were made of.
+// made records the inputs from which a grant's files were generated, to detect when they are outdated.
 type made struct {
 	Reload    string         `json:"reload,omitempty"`
-	Value     cluster.Digest `json:"value,omitzero"` // of a secret or file
-	Name      cluster.Name   `json:"name,omitempty"` // replaces the template in a file
+	Value     cluster.Digest `json:"value,omitzero"` // digest of the secret or of the file's text
+	Name      cluster.Name   `json:"name,omitempty"` // node name substituted into a templated file
 	Addresses []netip.Addr   `json:"addresses,omitempty"`
 	ShortName bool           `json:"short_name,omitempty"`
-	Sum       cluster.Digest `json:"sum,omitzero"`      // of the content that this makes
-	Renewal   uint64         `json:"renewal,omitempty"` // of the item when its certificate was issued
+	Sum       cluster.Digest `json:"sum,omitzero"`      // digest of the resulting file content
+	Renewal   uint64         `json:"renewal,omitempty"` // the grant's renewal counter when its certificate was issued
 }
 
 // change is a new set of files for a grant.
@@ -43,14 +43,16 @@ type change struct {
 	made  made
 }
 
-// cut is what the map takes away. It comes first, and needs nothing from the master.
+// cut is the revoking part of an update: grants to remove, and root certificates and CRLs to replace.
+// It is applied before any additions, and needs no further request to the master.
 type cut struct {
-	lost   []string // grants whose files go
-	revise []change // other roots and revoked certificates, beside pairs that stay
-	blind  bool     // some files cannot be read, so they may be old ones
+	lost   []string // names of the grants whose files must be removed
+	revise []change // new root certificates and CRLs for grants that stay
+	blind  bool     // true if some files are unreadable, and so may be outdated
 }
 
-// cut compares the disk with what is known.
+// cut compares the files in disk with the grants in k, and returns the removals and the updates of root
+// certificates and CRLs that are needed.
 func (k *known) cut(disk map[string]held) (c cut, err error) {
 	for _, name := range slices.Sorted(maps.Keys(disk)) {
 		i := k.List.Item(name)
@@ -73,8 +75,9 @@ func (k *known) cut(disk map[string]held) (c cut, err error) {
 	return c, err
 }
 
-// ofOtherKind reports whether the files are of a kind that the grant does not give any more: a
-// certificate, trust, or a value. Trust may stay when the grant becomes one of a certificate.
+// ofOtherKind reports whether the files on disk belong to a different kind of grant than i. The kinds
+// are certificate, trust (a CA's root certificates and CRLs only), and value (a secret or file). Trust
+// files are accepted for a certificate grant, which needs them too.
 func (h *held) ofOtherKind(i *grants.Item) bool {
 	switch {
 	case i.Certificate != nil:
@@ -85,18 +88,23 @@ func (h *held) ofOtherKind(i *grants.Item) bool {
 	return readPair(h.files) != nil || h.hasTrustOnly()
 }
 
-// revise returns the files that belong to the pair on the disk, or nil if there is none. While a
-// grant moves to another authority, the pair keeps that of the one before. If that exists no
-// longer, nobody may trust it, so the pair gets the new one even before its own replacement.
-// Files of trust are revised, too, also while the grant waits for its first certificate.
+// revise returns the files of the grant i with current root certificates and CRLs, keeping the
+// certificate and key that are on disk. It also handles a grant that has only trust files, even one
+// that is waiting for its first certificate. It returns nil if there is nothing to base the files on.
+//
+// While a grant moves to another CA, the old certificate keeps the files of its own CA. If that CA has
+// been deleted, it must not be trusted, so the new CA's files are used even before the certificate is
+// replaced.
 func (k *known) revise(i *grants.Item, have held) (*change, error) {
 	if have.hasTrustOnly() || (i.Trust != "" && len(have.files) > 0) {
 		return k.makeTrustChange(i)
 	}
+
 	pair := readPair(have.files)
 	if pair == nil {
 		return nil, nil
 	}
+
 	a := pair.signer(k)
 	if a == nil {
 		a, _ = k.issuer(i)
@@ -104,6 +112,7 @@ func (k *known) revise(i *grants.Item, have held) (*change, error) {
 	if a == nil {
 		return nil, nil
 	}
+
 	files, err := pair.files(k.addTrusted(a, i), i.Certificate.PKCS12)
 	if err != nil {
 		return nil, fmt.Errorf("grant %s: %w", i.Name, err)
@@ -111,27 +120,31 @@ func (k *known) revise(i *grants.Item, have held) (*change, error) {
 	return &change{i, files, k.describeKeptPair(i, have)}, nil
 }
 
-// plan is what the map adds.
+// plan is the additive part of an update: the secrets, files and certificates that this node's grants
+// still need.
 type plan struct {
-	values  []change                   // secrets, files, and the first files of trust
-	absent  []cluster.Digest           // of values that the master must send
-	due     []*grants.Item             // certificates to request
-	soon    []*grants.Item             // those to request if there are others to request
-	renews  time.Time                  // when the next certificate is due; zero: never
-	barred  []error                    // of grants that can have no new files
-	urgent  bool                       // a service has nothing that it can use
-	right   map[string]made            // grants whose files are right
-	reports map[string]rpc.GrantReport // how the grants are before the plan is carried out
+	values  []change                   // secrets, plain files and initial trust files to write
+	absent  []cluster.Digest           // digests of the secrets and files to fetch from the master
+	due     []*grants.Item             // grants that need a new certificate
+	soon    []*grants.Item             // grants to renew early if a request is sent anyway
+	renews  time.Time                  // time of the next certificate renewal; zero if there is none
+	barred  []error                    // errors of the grants whose files cannot be updated
+	urgent  bool                       // true if a service lacks usable files
+	right   map[string]made            // inputs of the files that can stay, by grant name
+	reports map[string]rpc.GrantReport // state of each grant before the plan is carried out
 }
 
-// plan compares the disk with what is known. values has the contents that the master sent.
+// plan compares the files in disk with the grants in k, and returns what must be written or requested.
+// values holds the secrets and file texts that the master has sent, by digest.
 func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now time.Time) *plan {
 	p := newPlan()
 	for _, i := range k.List.Items {
 		have := disk[i.Name]
 		to := p
 		if have.barred != nil {
-			to = newPlan() // of which only the report counts
+			// This grant cannot be updated. Use a throwaway plan, from which only the grant's report is
+			// kept.
+			to = newPlan()
 		}
 
 		bug := task.ContainFunc(func() {
@@ -157,7 +170,8 @@ func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now
 
 func newPlan() *plan { return &plan{right: map[string]made{}, reports: map[string]rpc.GrantReport{}} }
 
-// bar leaves out a grant that can have no new files. The master is not asked for them.
+// bar records that the grant described by r cannot be updated, for the reason why. Nothing is requested
+// from the master for that grant.
 func (p *plan) bar(r rpc.GrantReport, why error) {
 	r.Problem, r.Cause = problemOf(why)
 	p.reports[r.Name] = r
@@ -175,7 +189,8 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 		return
 	}
 
-	if err := i.CheckFit(&k.List); err != nil { // the master would refuse it
+	if err := i.CheckFit(&k.List); err != nil {
+		// Do not request a certificate that the master would refuse to issue.
 		if pair != nil {
 			r = pair.report(i.Name)
 			p.right[i.Name] = k.describeKeptPair(i, have)
@@ -247,11 +262,12 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 		p.values = append(p.values, next)
 	} else {
 		p.right[i.Name] = made
-		r.Outdated = false // at most the note was outdated, as after a power failure
+		// The file is correct. Only the state file can have been outdated, as after a power failure.
+		r.Outdated = false
 	}
 }
 
-// valueless reports whether nobody has set the secret or file yet.
+// valueless reports whether i grants a secret or file whose content has not been set yet.
 func valueless(i *grants.Item) bool { return i.LacksValue() }
 
 func noValue(i *grants.Item) string {
@@ -261,7 +277,7 @@ func noValue(i *grants.Item) string {
 	return "the file " + i.File + " has no text yet: on the master, run gnt-cluster file set " + i.File
 }
 
-// valueFile returns the name of the file with a value.
+// valueFile returns the name of the file in which the grant i stores its secret or text.
 func valueFile(i *grants.Item) string {
 	if i.Secret != "" {
 		return grants.SecretFile
@@ -279,24 +295,27 @@ func (k *known) madeOf(i *grants.Item) made {
 	return m
 }
 
-// describeKeptPair is madeOf for files that keep the certificate on the disk.
+// describeKeptPair is like madeOf, for a grant that keeps its installed certificate. It preserves the
+// renewal counter from when that certificate was issued.
 func (k *known) describeKeptPair(i *grants.Item, have held) made {
 	m := k.madeOf(i)
 	m.Renewal = have.made.Renewal
 	return m
 }
 
-// sameContent reports whether the same files come of both.
+// sameContent reports whether m and o describe the same file content.
 func (m *made) sameContent(o *made) bool {
 	return m.Value == o.Value && m.Sum == o.Sum && m.Name == o.Name && m.ShortName == o.ShortName && slices.Equal(m.Addresses, o.Addresses)
 }
 
-// differs reports whether the disk has other files.
+// differs reports whether c needs to be written, because the files on disk have different content or
+// have been modified by others.
 func (c *change) differs(have held) bool {
 	return have.faults || !maps.EqualFunc(c.files, have.files, bytes.Equal)
 }
 
-// valuesOf returns the values that the files were made of. The master need not send them again.
+// valuesOf returns the digests of the secrets and file texts that are already installed, so that the
+// master need not send them again. It leaves out the digests listed in but.
 func valuesOf(files map[string]made, but []cluster.Digest) []cluster.Digest {
 	have := []cluster.Digest{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {

@@ -14,11 +14,13 @@ import (
 	"rolekey/rpc"
 )
 
-// checkTime is how long all services together may take to present their certificates.
+// checkTime is the total timeout for the TLS handshakes that check which certificates the local
+// services present.
 const checkTime = time.Second
 
-// addPresented adds what the services with the key check send in a handshake. The report is
-// older, so a unit that it does not list has ended its reload or restart.
+// addPresented connects to each service whose grant has a "check" address, and adds to r what the
+// service presents in the TLS handshake. It skips services that r shows as still loading. Since r was
+// built before the handshakes, any other unit has finished its reload or restart by then.
 func (f *Follower) addPresented(ctx context.Context, r *rpc.GrantsReport) {
 	f.status.mu.Lock()
 	k := f.status.known
@@ -68,7 +70,8 @@ func isLoading(r *rpc.GrantsReport, i *grants.Item, part grants.Part) bool {
 		slices.ContainsFunc(r.Services, func(s rpc.ServiceReport) bool { return slices.ContainsFunc(s.Unopened, isAwaited) })
 }
 
-// locateCheck returns the server in the key check; zero if there is none.
+// locateCheck returns the TLS server specified by the "check" setting of the grant i. The result is
+// zero if the grant has no such setting or no certificate.
 func locateCheck(l *grants.List, i *grants.Item) (handshake.Target, error) {
 	if i.Check == "" || i.Certificate == nil {
 		return handshake.Target{}, nil

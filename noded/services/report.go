@@ -12,13 +12,13 @@ import (
 	"rolekey/rpc"
 )
 
-// reloadTime is how long the answer to a revocation waits for reloads. The master would ask again,
-// and each report runs systemctl.
+// reloadTime is how long Settle waits for unit reloads after a revocation. Without this wait, the
+// master would have to ask again, and each report runs systemctl.
 const reloadTime = 200 * time.Millisecond
 
-// Settle waits until the files follow what is asked for, but not after the end of ctx, and
-// reports how they are. With full, it also waits for new certificates, and until each reload
-// that is due was tried. It never waits for a restart.
+// Settle waits until the grants' files match the digests in r, or until ctx is done, and returns a
+// report on them. If r.Full is set, it also waits for new certificates, and until each due reload has
+// been attempted. It never waits for a unit's restart.
 func (f *Follower) Settle(ctx context.Context, r rpc.GrantsSettleRequest) rpc.GrantsReport {
 	if f.awaitFiles(ctx, r) {
 		f.awaitReloads(ctx, r.Full)
@@ -51,20 +51,21 @@ func (f *Follower) awaitReloads(ctx context.Context, full bool) {
 		ctx, cancel = slack.WithTimeout(ctx, reloadTime)
 		defer cancel()
 	}
-	_ = f.cfg.Units.Tried(ctx) // the report says what is due
+	_ = f.cfg.Units.Tried(ctx) // on a timeout, the report lists the unfinished reloads
 }
 
-// Await waits until the services of this node have all that the map says, or until ctx ends. It
-// returns what they lack, and why.
+// Await waits until this node's services have all the files that the map grants them, or until ctx is
+// done. It returns a message for each thing that is still missing or has failed.
 func (f *Follower) Await(ctx context.Context) (lacks []string) {
 	for {
 		look := f.look.Wait()
 		changed := f.status.changed.Wait()
 		want := f.cfg.Want()
 		if want.Known && f.status.follows(want.List, want.Trust, true) {
-			_ = f.cfg.Units.Tried(ctx) // the report says what is due
+			_ = f.cfg.Units.Tried(ctx) // on a timeout, the report lists the unfinished reloads
 			return lacking(f.Report())
 		}
+
 		select {
 		case <-look:
 		case <-changed:
@@ -83,12 +84,14 @@ func lacking(r rpc.GrantsReport) (lacks []string) {
 	if len(lacks) == 0 && r.Problem != "" {
 		lacks = append(lacks, r.Problem)
 	}
+
 	for _, u := range r.Units {
 		if u.Manual || (u.Restart && u.Pending) {
 			continue
 		}
 		lacks = append(lacks, u.Unit+" does not use its new files yet: "+u.Problem)
 	}
+
 	for _, s := range r.Services {
 		if s.Died {
 			lacks = append(lacks, s.Unit+" has ended after its reload or restart")
@@ -99,11 +102,12 @@ func lacking(r rpc.GrantsReport) (lacks []string) {
 	return lacks
 }
 
-// Report says what the services of this node have.
+// Report returns the current state of this node's grants and of the systemd units that use them.
 func (f *Follower) Report() rpc.GrantsReport { return f.buildReport(nil) }
 
-// buildReport also reports the states of further units. It looks at the units last. A change is
-// announced before it is written, so a unit that is not listed has loaded the roots in the report.
+// buildReport implements Report, and also includes the states of the systemd units in further. It
+// queries the units after reading the files. A unit is marked for reload before its files are written,
+// so a unit that is not listed as pending has loaded the root certificates in the report.
 func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 	s := &f.status
 	s.mu.Lock()
@@ -138,7 +142,8 @@ func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 	return r
 }
 
-// inspect adds what others did to the files since the last turn.
+// inspect checks whether others have modified the grants' files since the last update, and records any
+// such problem in the reports in list.
 func (f *Follower) inspect(k *known, list []rpc.GrantReport) {
 	_ = inParallel(list, func(n int, g rpc.GrantReport) error {
 		i := k.List.Item(g.Name)
@@ -152,9 +157,9 @@ func (f *Follower) inspect(k *known, list []rpc.GrantReport) {
 	})
 }
 
-// leftovers reports files that this node should not have.
+// leftovers returns a report for each grant that still has files on disk although k does not list it.
 func (f *Follower) leftovers(k *known) (out []rpc.GrantReport) {
-	names, _ := f.cfg.Files.Names() // a disk that fails is reported by the turns
+	names, _ := f.cfg.Files.Names() // disk errors are reported by updateFiles
 	for _, name := range names {
 		if k == nil || k.List.Item(name) == nil {
 			out = append(out, rpc.GrantReport{Name: name, Outdated: true, Problem: "this node does not get it, and its files are still there"})

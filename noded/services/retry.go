@@ -6,15 +6,15 @@ import (
 	"rolekey/internal/task"
 )
 
-// Pauses after a failure.
+// Backoff delays after a failed update of the grants' files.
 const (
 	retryFirst  = 50 * time.Millisecond
-	retryUrgent = 15 * time.Second // at most, while a service waits for something
-	retryLast   = 10 * time.Minute // at most
+	retryUrgent = 15 * time.Second // maximum delay while a service is waiting for files
+	retryLast   = 10 * time.Minute // maximum delay if no service is waiting
 )
 
-// retry makes growing pauses. Each is between half and one and a half of its length, so that
-// many nodes do not ask at the same moment.
+// retry computes exponential backoff delays. Each is randomized to between 0.5 and 1.5 times its
+// nominal value, so that many nodes do not call the master at the same moment.
 type retry struct{ pause time.Duration }
 
 func (r *retry) next(urgent bool) time.Duration {

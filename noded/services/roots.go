@@ -11,14 +11,16 @@ import (
 	"rolekey/rpc"
 )
 
-// readRoots reports the roots that the disk has of each grant. A grant whose files cannot be read
-// is left out, so it confirms nothing.
+// readRoots reports which root certificates each grant has on disk. A grant whose files cannot be read
+// is omitted, so the report confirms nothing about it.
 func (f *Follower) readRoots(k *known) (list []rpc.RootsReport) {
-	names, _ := f.cfg.Files.Names() // a disk that fails is reported by the turns
+	names, _ := f.cfg.Files.Names() // disk errors are reported by updateFiles
 	for _, name := range names {
 		if k != nil && k.List.Item(name) != nil && k.List.Item(name).Authority() == "" {
-			continue // a file of root's may have the name ca.pem
+			// Skip grants without a CA: the administrator may have named a plain file ca.pem.
+			continue
 		}
+
 		if files, err := f.cfg.Files.Files(name); err == nil && files[grants.RootFile] != nil {
 			roots := parseCertificates(files[grants.RootFile])
 			r := rpc.RootsReport{Grant: name, Trusted: []cluster.Digest{}, Issuer: f.signatures.findIssuer(name, files[grants.CertFile], roots)}
@@ -40,8 +42,8 @@ func parseCertificates(text []byte) (list []*x509.Certificate) {
 	return list
 }
 
-// signatures remembers the last signature of each grant that was found valid, because a report is
-// part of each revocation.
+// signatures caches, for each grant, which root certificate was last verified to have signed the
+// grant's certificate. This speeds up reports, which every revocation waits for.
 type signatures struct {
 	mu      sync.Mutex
 	byGrant map[string]signature
@@ -49,14 +51,17 @@ type signatures struct {
 
 type signature struct{ cert, root cluster.Digest }
 
-// findIssuer returns the digest of the root that has signed a certificate in PEM; zero if none has.
+// findIssuer returns the digest of the certificate in roots that signed the PEM certificate in text, or
+// zero if none did. grant is the cache key.
 func (s *signatures) findIssuer(grant string, text []byte, roots []*x509.Certificate) cluster.Digest {
 	certs := parseCertificates(text)
 	if len(certs) == 0 {
 		return cluster.Digest{}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, root := range roots {
 		this := signature{cluster.DigestOf(certs[0].Raw), cluster.DigestOf(root.Raw)}
 		if s.byGrant[grant] == this || (bytes.Equal(root.SubjectKeyId, certs[0].AuthorityKeyId) && certs[0].CheckSignatureFrom(root) == nil) {

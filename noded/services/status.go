@@ -12,26 +12,26 @@ import (
 	"rolekey/rpc"
 )
 
-// status is how far the files follow the map.
+// status records how far the grants' files are up to date with the map.
 type status struct {
 	changed wake.Bell
 
 	mu      sync.Mutex
-	known   *known                     // that the files follow, but for what is missing; nil: nothing, or not known
-	list    cluster.Digest             // of the grants that the files follow
-	trust   cluster.Digest             // of the authorities and revocations that they follow
-	sure    bool                       // list and trust are set
-	full    bool                       // nothing is missing
-	busy    bool                       // a turn is under way
-	urgent  bool                       // a service has nothing that it can use
-	renews  time.Time                  // when the next certificate is due
-	made    map[string]made            // by grant
-	reports map[string]rpc.GrantReport // by grant
-	failed  map[string]rpc.GrantReport // what the turn could not write; only problems and causes
-	trouble string                     // of the last turn
+	known   *known                     // grants being applied, perhaps incompletely; nil if none or unknown
+	list    cluster.Digest             // digest of the grant list whose removals have been applied
+	trust   cluster.Digest             // digest of the CA data whose revocations have been applied
+	sure    bool                       // true if the fields list and trust are valid
+	full    bool                       // true if the last update has also added all new files
+	busy    bool                       // true while an update of the files is running
+	urgent  bool                       // true if a service lacks usable files
+	renews  time.Time                  // when the next certificate is due for renewal
+	made    map[string]made            // inputs of the installed files, by grant name
+	reports map[string]rpc.GrantReport // current state of each grant, by name
+	failed  map[string]rpc.GrantReport // failures in the current update; only Problem and Cause are set
+	trouble string                     // error text of the last update, or ""
 }
 
-// change changes the status, and wakes those who wait for it.
+// change calls do with s.mu held, and then wakes the goroutines that wait for a status change.
 func (s *status) change(do func()) {
 	s.mu.Lock()
 	do()
@@ -39,7 +39,7 @@ func (s *status) change(do func()) {
 	s.changed.Ring()
 }
 
-// begin notes the begin of a turn.
+// begin records that an update of the grants' files has started, and clears the previous failures.
 func (s *status) begin() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,10 +47,11 @@ func (s *status) begin() {
 	s.failed = map[string]rpc.GrantReport{}
 }
 
-// end notes its end.
+// end records that the update of the grants' files has finished.
 func (s *status) end() { s.change(func() { s.busy = false }) }
 
-// follow notes what the map says, and whether all is gone that it took away.
+// follow records k as the current grants. gone is true if all removals and revocations have been
+// applied; only then are the digests in want recorded as reached.
 func (s *status) follow(k *known, want Want, gone bool) {
 	s.change(func() {
 		if want.List != s.list {
@@ -66,7 +67,8 @@ func (s *status) follow(k *known, want Want, gone bool) {
 	})
 }
 
-// outdate notes that the reports are about an earlier list, until there are others.
+// outdate marks the reports of all grants as outdated, because they describe an earlier list of grants.
+// The caller must hold s.mu.
 func (s *status) outdate() {
 	for name, r := range s.reports {
 		r.Outdated = true
@@ -74,7 +76,8 @@ func (s *status) outdate() {
 	}
 }
 
-// plan notes what is still to come.
+// plan copies the reports, the urgency and the next renewal time from p into the status. It keeps the
+// failures that the current update has already recorded.
 func (s *status) plan(p *plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +90,7 @@ func (s *status) plan(p *plan) {
 	}
 }
 
-// recordNoFiles notes that there are no files.
+// recordNoFiles resets the status after the files of all grants have been removed.
 func (s *status) recordNoFiles(want Want) {
 	s.change(func() {
 		s.known = nil
@@ -102,7 +105,7 @@ func (s *status) recordNoFiles(want Want) {
 	})
 }
 
-// put notes what the files of a grant were made of; nil: there are none.
+// put records m as the inputs of a grant's files. A nil m means that the files have been removed.
 func (s *status) put(grant string, m *made) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +116,7 @@ func (s *status) put(grant string, m *made) {
 	s.made[grant] = *m
 }
 
-// fail notes why a grant does not have what it should.
+// fail records err as the reason why a grant's files could not be updated.
 func (s *status) fail(grant string, err error) {
 	var r rpc.GrantReport
 	r.Problem, r.Cause = problemOf(err)
@@ -125,7 +128,7 @@ func (s *status) fail(grant string, err error) {
 	s.blame(grant, r)
 }
 
-// problemOf returns what a report says about an error.
+// problemOf converts err into the Problem and Cause fields of an rpc.GrantReport.
 func problemOf(err error) (problem, cause string) {
 	if cluster.CodeOf(err) == cluster.CodeNotFound {
 		cause = rpc.GrantCauseGroup
@@ -133,7 +136,8 @@ func problemOf(err error) (problem, cause string) {
 	return err.Error(), cause
 }
 
-// blame adds a problem to the report about a grant.
+// blame copies Problem and Cause from why into the grant's report, if it has one. The caller must hold
+// s.mu.
 func (s *status) blame(grant string, why rpc.GrantReport) {
 	if r, ok := s.reports[grant]; ok {
 		r.Problem, r.Cause = why.Problem, why.Cause
@@ -141,7 +145,7 @@ func (s *status) blame(grant string, why rpc.GrantReport) {
 	}
 }
 
-// report notes that a grant has what it should.
+// report stores r as the state of a grant whose files have been updated successfully.
 func (s *status) report(r rpc.GrantReport) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,15 +154,18 @@ func (s *status) report(r rpc.GrantReport) {
 	}
 }
 
-// ended notes the end of a turn, and reports whether there is something new to tell.
+// ended records err as the result of an update of the grants' files. It reports whether the error text
+// differs from that of the previous update.
 func (s *status) ended(err error) (news bool) {
 	s.change(func() {
 		was := s.trouble
 		s.trouble = ""
-		if err != nil { // two steps may say the same
+		if err != nil {
+			// Drop repeated lines, because two steps may fail with the same error.
 			s.trouble = strings.Join(slices.Compact(strings.Split(err.Error(), "\n")), "\n")
 		}
 		news = s.trouble != was
+
 		s.full = err == nil && s.sure
 		if err == nil {
 			s.urgent = false
@@ -167,21 +174,23 @@ func (s *status) ended(err error) (news bool) {
 	return news
 }
 
-// files says what the files of each grant were made of.
+// files returns a copy of the recorded inputs of each grant's files, by grant name.
 func (s *status) files() map[string]made {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.made)
 }
 
-// follows reports whether the files follow what the map says. With full, nothing is missing.
+// follows reports whether the removals and revocations for the digests list and trust have been
+// applied. If full is true, all new files must have been written, too.
 func (s *status) follows(list, trust cluster.Digest, full bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.sure && s.list == list && s.trust == trust && (s.full || !full)
 }
 
-// lacks reports whether a service of this node waits for something.
+// lacks reports whether an update is urgent: the map's grants have not been applied yet, or a service
+// has no usable files.
 func (f *Follower) lacks() bool {
 	want := f.cfg.Want()
 	if !f.status.follows(want.List, want.Trust, false) {
@@ -192,7 +201,8 @@ func (f *Follower) lacks() bool {
 	return f.status.urgent
 }
 
-// untilRenewal returns how long the files need no look.
+// untilRenewal returns the time until the next certificate renewal, but at least a second and at most
+// lookEvery.
 func (f *Follower) untilRenewal() time.Duration {
 	f.status.mu.Lock()
 	defer f.status.mu.Unlock()

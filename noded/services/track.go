@@ -10,7 +10,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Tracker knows what each unit has loaded, and restarts units. Package units does.
+// Tracker tracks which grant files each systemd unit has loaded, and restarts units. Package units
+// implements it.
 type Tracker interface {
 	TrackGrants(list ...units.Grant)
 	AnnounceChanges(changes ...units.Change) (finish func(changed ...string), err error)
@@ -19,8 +20,8 @@ type Tracker interface {
 	ReportUnits(further ...string) ([]rpc.UnitReport, []rpc.ServiceReport)
 }
 
-// reloadsOnly is the Tracker of a Follower whose units are only reloaded. It reports each unit that
-// would have to be restarted.
+// reloadsOnly is the Tracker that is used if Config.Tracker is nil. It restarts nothing, and instead
+// reports a problem for each unit that a grant would restart.
 type reloadsOnly struct {
 	Units
 	restarts atomic.Pointer[[]rpc.UnitReport]
@@ -50,25 +51,27 @@ func (r *reloadsOnly) ReportUnits(...string) ([]rpc.UnitReport, []rpc.ServiceRep
 	return r.State(), nil
 }
 
-// trackGrants tells the Tracker which grants there are once the lost files are removed.
+// trackGrants passes the grants in k to the Tracker. It reports the grants in lost as having no files,
+// since those are about to be removed.
 func (f *Follower) trackGrants(k *known, disk map[string]held, lost []string) {
 	var list []units.Grant
 	for _, i := range k.List.Items {
 		have := disk[i.Name]
 		hasFiles := (len(have.files) > 0 || have.barred != nil) && !slices.Contains(lost, i.Name)
-		port, _ := locateCheck(&k.List, i) // the report tells the error
+		port, _ := locateCheck(&k.List, i) // the error is reported by addPresented
 		list = append(list, units.Grant{Name: i.Name, Unit: i.Unit(), Restart: i.Restart != "", HasFiles: hasFiles, Check: port})
 	}
 	f.cfg.Tracker.TrackGrants(list...)
 }
 
-// announceChanges notes on disk that files are going to change. finish must be called with the
-// changes that did take place; it has their units reloaded or restarted.
+// announceChanges records on disk that the files in changes are about to be written, so that a crash
+// cannot lose the reload or restart. The caller must then call finish with the changes that took place,
+// which schedules the reload or restart of their units.
 func (f *Follower) announceChanges(changes []change) (finish func(done []change) error, err error) {
 	var effects []units.Change
-	reloads := map[string]string{} // units by grant
+	reloads := map[string]string{} // unit to reload, by grant name
 	for _, c := range changes {
-		before, _ := f.cfg.Files.Files(c.item.Name) // what cannot be read counts as changed
+		before, _ := f.cfg.Files.Files(c.item.Name) // unreadable files are treated as changed
 		effects = append(effects, c.classifyEffect(before))
 		if c.made.Reload != "" && !c.addsFormatsOnly(before) {
 			reloads[c.item.Name] = c.made.Reload
@@ -109,10 +112,12 @@ func selectUnits(byGrant map[string]string, changes []change) (names []string) {
 	return names
 }
 
-// laterFormats have what other files of the grant have, too. Release 0.2.0 does not write them.
+// laterFormats are the grant files that only repeat the content of other files in another encoding, and
+// that release 0.2.0 does not write.
 var laterFormats = []string{grants.CRLDERFile, grants.TrustP12File}
 
-// classifyEffect says what a change means to a service that has read the files before.
+// classifyEffect compares c with before, the grant's previous files, and returns which parts change for
+// the service: certificate, root certificates, CRL or value.
 func (c *change) classifyEffect(before map[string][]byte) units.Change {
 	e := units.Change{Grant: c.item.Name}
 	for name, data := range c.files {
@@ -123,17 +128,20 @@ func (c *change) classifyEffect(before map[string][]byte) units.Change {
 			noteContent(&e, name)
 		case name == grants.CRLFile:
 			e.CRL = had
-		case name != grants.P12File && !slices.Contains(laterFormats, name): // these follow from the others
+		case name != grants.P12File && !slices.Contains(laterFormats, name):
+			// The excluded files are ignored because they are derived from the other files.
 			noteContent(&e, name)
 		}
 	}
+
 	if old := readPair(before); old != nil && !bytes.Equal(before[grants.CertFile], c.files[grants.CertFile]) {
 		e.Replaced = units.Validity{NotBefore: old.cert.NotBefore, NotAfter: old.cert.NotAfter}
 	}
 	return e
 }
 
-// noteContent adds a file to a change.
+// noteContent records in e that the named file has changed, by setting the flag for the part of the
+// grant that the file belongs to.
 func noteContent(e *units.Change, file string) {
 	part := grants.FindPart(file)
 	e.Content = true
@@ -142,7 +150,8 @@ func noteContent(e *units.Change, file string) {
 	e.Value = e.Value || part == grants.PartValue
 }
 
-// addsFormatsOnly reports whether a change adds laterFormats and leaves all other files as they are.
+// addsFormatsOnly reports whether c differs from the files in before only by adding files that
+// laterFormats lists.
 func (c *change) addsFormatsOnly(before map[string][]byte) (adds bool) {
 	for name, data := range c.files {
 		switch old, had := before[name]; {

@@ -10,8 +10,9 @@ import (
 	"rolekey/rpc"
 )
 
-// encodeFiles returns the files of the authority. A file in DER holds one list, so crl.der is that
-// of the issuing root. Every root's list has all serial numbers that the authority has revoked.
+// encodeFiles returns the files with the CA's root certificates and CRLs, by file name. A DER file can
+// hold only one CRL, so crl.der has the CRL of the root that currently issues. No revocation is lost,
+// since each root's CRL has all serial numbers that the CA has revoked.
 func (a *authority) encodeFiles() (map[string][]byte, error) {
 	store, err := services.EncodeTrustStore(a.Roots)
 	if err != nil {
@@ -23,8 +24,9 @@ func (a *authority) encodeFiles() (map[string][]byte, error) {
 	}, nil
 }
 
-// addTrusted returns an authority with the further roots and lists that an item with also_trust has. While
-// the item waits for the certificate of another issuer, a is not its own authority.
+// addTrusted returns the CA a, extended with the root certificates and CRLs of the other CAs that the
+// grant i trusts. Without also_trust, it returns a unchanged. While the grant is moving to another CA,
+// a is still the issuer of the old certificate, not the grant's configured CA.
 func (k *known) addTrusted(a *authority, i *grants.Item) *authority {
 	if i.AlsoTrust == "" {
 		return a
@@ -39,14 +41,16 @@ func (k *known) addTrusted(a *authority, i *grants.Item) *authority {
 	return all
 }
 
-// hasTrustOnly reports whether these are the files of a grant of trust.
+// hasTrustOnly reports whether the files include root certificates and CRLs but no certificate or key,
+// as those of a trust grant do.
 func (h *held) hasTrustOnly() bool {
 	return h.files[grants.RootFile] != nil && h.files[grants.CRLFile] != nil && h.files[grants.CertFile] == nil && h.files[grants.KeyFile] == nil
 }
 
 var errNoAuthority = errors.New("the master did not send its authority")
 
-// makeTrustChange returns the files of the item's authority, without a pair.
+// makeTrustChange returns a change that gives the grant i only the root certificates and CRLs of its
+// CAs, without a certificate or key.
 func (k *known) makeTrustChange(i *grants.Item) (*change, error) {
 	a := k.authority(func(a *grants.Authority) bool { return a.Name == i.Authority() })
 	if a == nil {
@@ -59,8 +63,8 @@ func (k *known) makeTrustChange(i *grants.Item) (*change, error) {
 	return &change{i, files, k.madeOf(i)}, nil
 }
 
-// addTrust plans the first files of a grant of trust. Later ones can revoke, so they are part of
-// the cut.
+// addTrust plans the initial files of a trust grant, which provides only a CA's root certificates and
+// CRLs. Later updates can revoke certificates, so known.cut handles them.
 func (p *plan) addTrust(k *known, i *grants.Item, have held) {
 	r := rpc.GrantReport{Name: i.Name, Missing: len(have.files) == 0 || have.ofOtherKind(i)}
 	p.reports[i.Name] = r
@@ -68,11 +72,13 @@ func (p *plan) addTrust(k *known, i *grants.Item, have held) {
 		p.right[i.Name] = k.madeOf(i)
 		return
 	}
+
 	next, err := k.makeTrustChange(i)
 	if err != nil {
 		p.bar(r, err)
 		return
 	}
+
 	p.values = append(p.values, *next)
 	p.urgent = true
 }

@@ -17,43 +17,51 @@ import (
 	"rolekey/rpc"
 )
 
-// updateFiles makes the files follow the map once.
+// updateFiles makes one attempt to bring the grants' files in line with want. It returns errChanged if
+// the map changes in the meantime.
 func (f *Follower) updateFiles(ctx context.Context, want Want) error {
 	if !want.Known {
 		return nil
 	}
+
 	f.status.begin()
 	defer f.status.end()
 	if want.List.IsZero() {
 		return task.Contain(f.loseAll)
 	}
+
 	defer f.cfg.Tracker.PauseRestarts()()
 	ctx, stop := f.whileWanted(ctx, want)
 	defer stop()
+
 	err := task.Contain(func() error { return f.follow(ctx, want) })
 	f.writeNote()
 	f.keepReserve()
+
 	if errors.Is(context.Cause(ctx), errChanged) {
 		return errChanged
 	}
 	return err
 }
 
-// follow takes away first, and adds later. An error of one grant does not keep others from
-// following.
+// follow applies want to the grants' files: removals and revocations first, then additions. A failure
+// of one grant does not keep the others from being updated.
 func (f *Follower) follow(ctx context.Context, want Want) error {
 	k, values, err := f.learn(ctx, want)
 	if err != nil {
 		return err
 	}
+
 	disk, err := f.read(k)
 	if err != nil {
 		return err
 	}
+
 	c, err := k.cut(disk)
 	f.trackGrants(k, disk, c.lost)
 	err = errors.Join(err, f.remove(c.lost), f.writeRevocations(ctx, want, c.revise))
 	f.status.follow(k, want, err == nil && !c.blind)
+
 	err = errors.Join(err, f.add(ctx, want, k, disk, values))
 	f.cfg.Units.Only(k.units()...)
 	if err != nil {
@@ -62,7 +70,8 @@ func (f *Follower) follow(ctx context.Context, want Want) error {
 	return context.Cause(ctx)
 }
 
-// add gives the services what they lack. values has what the master sent already.
+// add writes the missing secrets and files, and obtains the certificates that are due. values holds the
+// contents that the master has already sent, by digest.
 func (f *Follower) add(ctx context.Context, want Want, k *known, disk map[string]held, values map[cluster.Digest][]byte) error {
 	f.bar(k, disk)
 	p := k.plan(disk, values, f.cfg.Now())
@@ -71,15 +80,18 @@ func (f *Follower) add(ctx context.Context, want Want, k *known, disk map[string
 	return errors.Join(append(errs, f.write(ctx, want, p.values, f.received), f.issue(ctx, want, k, p.due))...)
 }
 
-// complete asks the master for the secrets and files that a plan needs.
+// complete fetches the secrets and file texts in p.absent from the master, and updates p.values with
+// the files to write.
 func (f *Follower) complete(ctx context.Context, want Want, k *known, disk map[string]held, p *plan) error {
 	if len(p.absent) == 0 {
 		return nil
 	}
+
 	_, values, err := f.fetch(ctx, want, p.absent)
 	if err != nil {
 		return err
 	}
+
 	again := k.plan(disk, values, f.cfg.Now())
 	p.values = again.values
 	if len(again.absent) > 0 {
@@ -88,7 +100,9 @@ func (f *Follower) complete(ctx context.Context, want Want, k *known, disk map[s
 	return nil
 }
 
-// learn returns what the map stands for. It asks the master only if this node does not know.
+// learn returns the grants and CA data whose digests are in want. It uses the cached copy if that
+// matches. Otherwise it fetches them from the master, and also returns the secrets and file texts in
+// the reply.
 func (f *Follower) learn(ctx context.Context, want Want) (*known, map[cluster.Digest][]byte, error) {
 	if f.known.follows(&want) {
 		return f.known, nil, nil
@@ -96,21 +110,25 @@ func (f *Follower) learn(ctx context.Context, want Want) (*known, map[cluster.Di
 	return f.fetch(ctx, want, nil)
 }
 
-// fetch asks the master, and checks the answer. The answer has the absent values, and all that
-// this node has not.
+// fetch requests this node's grants from the master, verifies them against want, and caches them. It
+// also returns the secrets and file texts in the reply, by digest: those that are not installed yet,
+// and those listed in absent.
 func (f *Follower) fetch(ctx context.Context, want Want, absent []cluster.Digest) (*known, map[cluster.Digest][]byte, error) {
 	if want.Master.IsZero() {
 		return nil, nil, errNoMaster
 	}
+
 	reply, err := f.cfg.Master.Grants(ctx, want.Master, rpc.GrantsRequest{Have: valuesOf(f.status.files(), absent)})
 	if err != nil {
 		return nil, nil, fmt.Errorf("ask the master for the grants of this node: %w", err)
 	}
+
 	k := &known{List: reply.List, Trust: reply.Trust, CRLs: reply.CRLs}
 	if err := k.complete(f.cfg.Self, &want); err != nil {
 		return nil, nil, err
 	}
 	f.known = k
+
 	values := map[cluster.Digest][]byte{}
 	for _, v := range reply.Values {
 		values[grants.Commitment(v.Salt, v.Value)] = v.Value
@@ -120,7 +138,8 @@ func (f *Follower) fetch(ctx context.Context, want Want, absent []cluster.Digest
 
 var errNoMaster = cluster.Errorf(cluster.CodeNotMaster, "no master is known")
 
-// read returns what the disk has of each grant, and what it had at the last turn.
+// read returns the state on disk of each grant that has files, or had files at the last update, by
+// grant name.
 func (f *Follower) read(k *known) (map[string]held, error) {
 	made := f.status.files()
 	names, err := f.names(made)
@@ -149,7 +168,8 @@ func (f *Follower) read(k *known) (map[string]held, error) {
 	return disk, nil
 }
 
-// bar finds the grants whose group does not exist on this machine.
+// bar marks the grants in disk whose files cannot be written because their Unix group does not exist on
+// this machine.
 func (f *Follower) bar(k *known, disk map[string]held) {
 	for _, i := range k.List.Items {
 		if valueless(i) {
@@ -163,7 +183,8 @@ func (f *Follower) bar(k *known, disk map[string]held) {
 	}
 }
 
-// names lists the grants that have files, or had some at the last turn.
+// names returns the sorted names of the grants that have files on disk, or that had files according to
+// made.
 func (f *Follower) names(made map[string]made) ([]string, error) {
 	names, err := f.cfg.Files.Names()
 	names = slices.AppendSeq(names, maps.Keys(made))
@@ -171,7 +192,8 @@ func (f *Follower) names(made map[string]made) ([]string, error) {
 	return slices.Compact(names), err
 }
 
-// Lose removes the files of all grants at once if the map says that this node gets nothing.
+// Lose removes the files of all grants at once if the map gives this node no grants. Otherwise it does
+// nothing.
 func (f *Follower) Lose() error {
 	want := f.cfg.Want()
 	if !want.Known || !want.List.IsZero() {
@@ -189,14 +211,17 @@ func (f *Follower) Lose() error {
 func (f *Follower) loseAll() error {
 	f.disk.Lock()
 	defer f.disk.Unlock()
+
 	if want := f.cfg.Want(); !want.Known || !want.List.IsZero() {
 		return errChanged
 	}
+
 	f.cfg.Tracker.TrackGrants()
 	names, err := f.names(f.status.files())
 	if err == nil {
 		err = f.removeNow(names)
 	}
+
 	if err == nil {
 		f.status.recordNoFiles(f.cfg.Want())
 		f.cfg.Units.Only()
@@ -213,19 +238,23 @@ func (f *Follower) remove(names []string) error {
 	return f.removeNow(names)
 }
 
-// removeNow removes files first, so that a full disk keeps no key here. Until the reload of
-// their unit is noted, too, the grant counts as one that had files.
+// removeNow deletes the files of the named grants and schedules reloads of their units. It deletes
+// first, because scheduling writes to disk, and a full disk must not keep a key on this node. A grant
+// stays in the status until its reload is scheduled, so that a failure is retried. The caller must hold
+// f.disk.
 func (f *Follower) removeNow(names []string) error {
 	made := f.status.files()
 	return inParallel(names, func(_ int, name string) error {
 		if err := f.cfg.Files.Remove(name); err != nil {
 			return fmt.Errorf("remove the files of grant %s: %w", name, err)
 		}
+
 		if unit := made[name].Reload; unit != "" {
 			if err := f.cfg.Units.Need(unit); err != nil {
 				return err
 			}
 		}
+
 		f.status.put(name, nil)
 		f.cfg.Audit.Write(audit.Event{Act: audit.GrantLost, Target: name})
 		f.cfg.Log.Info("this node has lost a grant: its files are removed", zap.String("grant", name))
@@ -233,8 +262,9 @@ func (f *Follower) removeNow(names []string) error {
 	})
 }
 
-// write replaces the files of grants, and has their units reloaded or restarted, which is noted
-// before. told is called for each grant that has changed.
+// write replaces the files of the grants in changes, and schedules the reload or restart of their
+// units. It records that intent on disk before writing. It calls told for each grant whose files have
+// changed.
 func (f *Follower) write(ctx context.Context, want Want, changes []change, told func(change)) (err error) {
 	if len(changes) == 0 {
 		return nil
@@ -271,13 +301,16 @@ func (f *Follower) write(ctx context.Context, want Want, changes []change, told 
 	return err
 }
 
-// put writes the files of one grant, if the map still wants them.
+// put writes the files of one grant. It returns errChanged instead if the map's grants have changed
+// since want was read.
 func (f *Follower) put(want Want, c change) (changed bool, err error) {
 	f.disk.RLock()
 	defer f.disk.RUnlock()
+
 	if now := f.cfg.Want(); !now.same(&want) {
 		return false, errChanged
 	}
+
 	err = task.Contain(func() (err error) {
 		changed, err = f.cfg.Files.Put(c.item.Name, c.item.Group, c.files)
 		return err
@@ -288,12 +321,12 @@ func (f *Follower) put(want Want, c change) (changed bool, err error) {
 	return changed, err
 }
 
-// revised logs that the authorities, or what they revoked, are new.
+// revised logs that a grant's root certificates or CRLs have been updated.
 func (f *Follower) revised(c change) {
 	f.cfg.Log.Debug("a service has a new list of revoked certificates", zap.String("grant", c.item.Name))
 }
 
-// received writes down that this node has a new secret or file.
+// received records in the status and the audit log that a grant has a new secret or file.
 func (f *Follower) received(c change) {
 	f.status.report(rpc.GrantReport{Name: c.item.Name})
 	names := strings.Join(slices.Sorted(maps.Keys(c.files)), ",")
@@ -301,7 +334,8 @@ func (f *Follower) received(c change) {
 	f.cfg.Log.Info("files for services are new", zap.String("grant", c.item.Name))
 }
 
-// writers is how many grants are written at the same time. The disk syncs them together.
+// writers is the number of grants that are written concurrently, which lets the disk combine their
+// syncs.
 const writers = 16
 
 // inParallel calls do for every element, and returns all errors.
