@@ -15,17 +15,17 @@ const MaxFile = 128 << 10
 
 const mode = 0o444
 
-// Dir is the folder of the files.
+// Dir is the directory that contains the ssconf files.
 type Dir struct {
-	Path func(name string) string // returns the path of a file
+	Path func(name string) string // returns the path of the file for an entry of Names
 }
 
-// Write makes the files match texts, and writes only those that differ. If a text is
-// missing or too long, it removes the file, because an old value would be wrong.
+// Write makes the ssconf files match texts, which is keyed by name, and writes only those that differ.
+// If a text is missing or too long, it removes the file rather than leave an outdated value.
 func (d Dir) Write(texts map[string]string) error { return d.Change(nil, texts) }
 
-// Change is Write for files whose content is known: it assumes that they hold the texts
-// in before. With nil it checks all files.
+// Change is like Write, but assumes that the files currently hold the texts in before, and skips those
+// whose text is unchanged. If before is nil, it checks all files.
 func (d Dir) Change(before, texts map[string]string) error {
 	var errs []error
 	for _, name := range Names {
@@ -52,7 +52,7 @@ func (d Dir) writeOne(name string, texts map[string]string) error {
 	return atomicfile.Write(path, []byte(text), atomicfile.Derived(mode))
 }
 
-// says reports whether a file has the right content and mode.
+// says reports whether the file at path contains exactly text and has the expected mode.
 func says(path, text string) bool {
 	info, err := os.Lstat(path)
 	if err != nil || info.Mode() != mode || info.Size() != int64(len(text)) {

@@ -17,10 +17,11 @@ import (
 	"rolekey/noded/internal/burst"
 )
 
-// Pauses of Follow. Nobody waits for the files, and many changes may come at once.
+// Timing of Files.Follow. It delays writes to batch bursts of changes, which is acceptable because
+// nothing waits for the ssconf files.
 const (
-	rest  = 250 * time.Millisecond // after each write
-	round = time.Minute            // between looks at all files
+	rest  = 250 * time.Millisecond // base delay between a change and the next write
+	round = time.Minute            // interval between checks of all files
 )
 
 // Files keeps the ssconf files of this machine up to date. There is one for each machine,
@@ -30,25 +31,25 @@ type Files struct {
 	view func() *candmap.View
 
 	mu    sync.Mutex
-	wrote map[string]string // the texts written last; nil: unknown
-	shown *candmap.View     // the view of these texts
+	wrote map[string]string // texts last written, by file name; nil if unknown
+	shown *candmap.View     // map and roster from which the files were last rendered
 
-	progress pending.Progress[*candmap.View] // can be read while a write hangs
+	progress pending.Progress[*candmap.View] // result of the last write; readable while a write hangs
 }
 
-// NewFiles returns the files in dir, which are made from view.
+// NewFiles returns a Files that writes to dir. view must return the map and roster in force.
 func NewFiles(dir Dir, view func() *candmap.View) *Files { return &Files{dir: dir, view: view} }
 
-// Write updates the files to the view in force. With check it also repairs files that
-// others changed.
+// Write updates the ssconf files from the map and roster in force. If check is true, it also repairs
+// files that others have changed.
 func (f *Files) Write(check bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.writeView(check)
 }
 
-// CatchUp makes the write that Follow has put off, if there is one. It leaves the repair of files
-// that others changed to Follow.
+// CatchUp immediately performs the write that Follow is delaying, if there is one. It does not repair
+// files that others have changed; Follow does that.
 func (f *Files) CatchUp() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,17 +59,19 @@ func (f *Files) CatchUp() error {
 	return f.writeView(false)
 }
 
-// writeView needs the lock. It reads the view under it, so that of two concurrent calls the last
-// one writes the newest view.
+// writeView implements Write. The caller must hold f.mu. The view is read under that lock, so that the
+// later of two concurrent calls writes the newer view.
 func (f *Files) writeView(check bool) error {
 	before := f.shown
 	f.shown = f.view()
 	texts := f.renderChanges(before)
+
 	if check {
 		f.wrote = nil
 	}
 	err := f.dir.Change(f.wrote, texts)
 	f.progress.Finish(f.shown, err)
+
 	f.wrote = nil
 	if err == nil {
 		f.wrote = texts
@@ -76,7 +79,8 @@ func (f *Files) writeView(check bool) error {
 	return err
 }
 
-// renderChanges reuses the texts about the roster, which most maps leave as it is.
+// renderChanges returns the file contents for f.shown. If the roster is the same as in the view before,
+// as it is for most new maps, it renders only the files that depend on the map.
 func (f *Files) renderChanges(before *candmap.View) map[string]string {
 	if f.wrote == nil || f.shown.Map == nil || f.shown.Roster != before.Roster {
 		return Render(f.shown, buildinfo.Version())
@@ -86,8 +90,8 @@ func (f *Files) renderChanges(before *candmap.View) map[string]string {
 	return texts
 }
 
-// Follow updates the files whenever changes rings, and once a minute repairs files that
-// others changed, until ctx ends.
+// Follow updates the ssconf files after each signal on changes, until ctx is done. Once a minute it
+// also repairs files that others have changed.
 func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger) error {
 	var due time.Time // the time of the next check of all files
 	var pacer burst.Pacer
@@ -100,6 +104,7 @@ func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger)
 		if check {
 			due = time.Now().Add(round)
 		}
+
 		if err := wake.Pause(ctx, time.Until(due), news); err != nil {
 			return err
 		}
@@ -109,7 +114,8 @@ func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger)
 	}
 }
 
-// ListPending reports the files until they are written for the view in force.
+// ListPending reports the ssconf files as pending work until they have been written for the map in
+// force.
 func (f *Files) ListPending() []pending.Work { return f.progress.Report(pending.SSConf, f.view()) }
 
 // Digests returns the hash of each file that exists, so that nodes can be compared.

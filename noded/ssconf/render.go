@@ -12,7 +12,7 @@ import (
 	"rolekey/cluster"
 )
 
-// The names, without the prefix ssconf_.
+// Names of the ssconf files, without the prefix "ssconf_".
 const (
 	ClusterName           = "cluster_name"
 	MasterNode            = "master_node"
@@ -44,9 +44,9 @@ var Names = []string{
 	ReleaseVersion,
 }
 
-// Render returns the text of each file. A fact that map and roster do not contain has no
-// text. If they say that there is none, the text is empty. software is the version of
-// this program.
+// Render returns the content of each ssconf file, by name. A file is omitted if the map and roster in v
+// lack the information. It is empty if they show that the value is unset, as when there is no master.
+// software is the version of this program.
 func Render(v *candmap.View, software string) map[string]string {
 	out := map[string]string{ReleaseVersion: software + "\n"}
 	if v.Map != nil {
@@ -71,11 +71,12 @@ func renderMap(out map[string]string, m *candmap.Map) {
 			out[MasterNode] = string(c.Name) + "\n"
 		}
 		if c.UUID == m.Master || !primary.IsValid() {
-			primary = c.Addresses[0] // the first candidate's, if there is no master
+			primary = c.Addresses[0] // the master's address, or else the first candidate's
 		}
 	}
 
-	for _, c := range m.Candidates { // by UUID, as the lines begin
+	// Each line begins with the UUID, so use m.Candidates, which is sorted by UUID.
+	for _, c := range m.Candidates {
 		for _, d := range c.Client {
 			fmt.Fprintf(&certs, "%s=%s\n", c.UUID, digest(d))
 		}
@@ -97,7 +98,7 @@ func family(a netip.Addr) string {
 	return ""
 }
 
-// digest writes 32 bytes in Ganeti's form: AA:BB:…
+// digest formats d as Ganeti does, in colon-separated upper-case hex: AA:BB:…
 func digest(d cluster.Digest) string {
 	text := strings.ToUpper(hex.EncodeToString(d[:]))
 	var b strings.Builder
@@ -116,11 +117,13 @@ func renderNodes(out map[string]string, nodes []candmap.RosterNode) {
 	for _, name := range []string{NodeList, NodePrimaryIPs, NodeSecondaryIPs, OfflineNodes, OnlineNodes, NodeVMCapable, SSHPorts} {
 		files[name] = new(strings.Builder)
 	}
+
 	for _, n := range nodes {
 		standing := OnlineNodes
 		if n.Flags.Offline {
 			standing = OfflineNodes
 		}
+
 		fmt.Fprintln(files[NodeList], n.Name)
 		fmt.Fprintln(files[standing], n.Name)
 		fmt.Fprintf(files[NodePrimaryIPs], "%s %s\n", n.Name, n.Addresses[0])
@@ -128,6 +131,7 @@ func renderNodes(out map[string]string, nodes []candmap.RosterNode) {
 		fmt.Fprintf(files[NodeVMCapable], "%s=%s\n", n.Name, boolean(n.Flags.VMCapable))
 		fmt.Fprintf(files[SSHPorts], "%s=%d\n", n.Name, n.Ports.SSH)
 	}
+
 	for name, b := range files {
 		out[name] = b.String()
 	}
@@ -142,7 +146,7 @@ func boolean(b bool) string {
 
 func renderSettings(out map[string]string, s *candmap.Settings) {
 	if s == nil {
-		return // format 1 does not contain these
+		return // a roster in format 1 has no cluster settings
 	}
 	out[ClusterName] = string(s.Name) + "\n"
 	out[MasterIP] = ""
