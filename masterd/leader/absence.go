@@ -9,15 +9,17 @@ import (
 	"rolekey/masterd/state"
 )
 
-// After an outage, a node accepts no change of the voters or their signing keys until half of the online
-// nodes have answered it; see candmap.Doubt. It would refuse all later maps, too, including those that
-// set the silent nodes offline. So the master does not begin such a change by itself.
+// After an outage, a node refuses any map that changes the voters or their signing keys, until half of
+// the online nodes have answered that node; see candmap.Doubt. The node would then refuse all later
+// maps too, including the maps that set the unresponsive nodes offline. So in this situation the master
+// does not start such a change on its own initiative.
 
 var errTooFewAnswers = cluster.Errorf(cluster.CodeMapUnconfirmed,
 	"the voters and their keys stay as they are, because fewer than half of the nodes have answered since an outage").
 	WithHint("start the silent nodes, or set those without a vote offline")
 
-// checkOwnNoded returns an error if this node's noded says that it would refuse such a change.
+// checkOwnNoded returns errTooFewAnswers if the local noded reports that it would refuse a change of
+// the voters or their signing keys, because too few nodes have answered it since an outage.
 func (l *Leader) checkOwnNoded(ctx context.Context) error {
 	if c := l.Contact(l.cfg.Self); c.At.IsZero() || c.Ack.TooFewAnswers {
 		ctx, cancel := slack.WithTimeout(ctx, pushTimeout)

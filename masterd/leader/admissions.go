@@ -9,35 +9,46 @@ import (
 	"rolekey/masterd/state"
 )
 
-// admissions delivers the maps that only add a node one after another. They revoke nothing, so they can wait,
-// and of those that wait only the newest is sent. Other maps never wait.
+// admissions is the state for delivering maps whose only change is a new node. Such maps revoke
+// nothing, so they can wait and are delivered one at a time. If several are waiting, only the newest is
+// sent. Other maps never wait in this queue.
 type admissions struct {
 	waiting   atomic.Int32
-	delivered cluster.Version // under Leader.delivering
+	delivered cluster.Version // version of the last map sent; guarded by Leader.delivering
 }
 
-// maxCatchUps limits how often a delivery waits for the signatures of yet newer maps.
+// maxCatchUps limits how many times deliverAdmission postpones its delivery to collect the signatures
+// for maps that were committed in the meantime.
 const maxCatchUps = 10
 
-// addsNewNode is false for a node that is added again, which loses its former keys.
+// addsNewNode reports whether the command body adds a node for the first time. It returns false for a
+// node that is added again, since that revokes the node's previous keys.
 func addsNewNode(body any) bool {
 	a, ok := body.(state.NodeAdmit)
 	return ok && a.Incarnation == 1
 }
 
-// deliverAdmission returns when the nodes have got a version or a newer one. They hold the roster before.
+// deliverAdmission delivers map version v, which only adds a node, or a newer map to all nodes. If
+// another call has already done so, it returns the zero Outcome. before is the roster that the nodes
+// held before the change.
 func (l *Leader) deliverAdmission(ctx context.Context, v cluster.Version, before *candmap.Roster) Outcome {
 	a := &l.admissions
-	l.delivering <- struct{}{} // deliveries have a time limit
+	// This wait needs no cancellation, because the delivery that holds the lock has a timeout.
+	l.delivering <- struct{}{}
 	defer func() { <-l.delivering }()
+
 	if !v.Newer(a.delivered) {
 		return Outcome{}
 	}
-	for try := 0; try < maxCatchUps && l.hasUnpublished(); try++ { // the state has only the documents of the newest map
+
+	// Sign any newer committed maps and deliver the newest instead, because the state holds the roster
+	// documents only for the newest map.
+	for try := 0; try < maxCatchUps && l.hasUnpublished(); try++ {
 		if _, err := l.signMaps(ctx, l.cfg.Raft.State().Head().Version); err != nil {
 			break
 		}
 	}
+
 	d := l.buildDelivery(before)
 	a.delivered = d.at
 	return l.push.deliverToAll(ctx, d, nil)

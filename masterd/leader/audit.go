@@ -13,7 +13,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// committed is a command, and the states before and after it.
+// committed holds the input for an audit event: a command, its result, and the replicated state before
+// and after the command.
 type committed struct {
 	before, after *state.State
 	kind          string
@@ -21,9 +22,10 @@ type committed struct {
 	result        state.Result
 }
 
-// buildEvent describes what a command did, without who asked for it. It returns false for
-// commands that the audit log does not record. Package ops describes jobs and direct operations;
-// the other commands are those of the plans of jobs, and of the master itself.
+// buildEvent returns the audit event for the command, with the caller not yet filled in. It returns
+// false for commands that the audit log does not record. Package ops builds the events for jobs and for
+// operations that commit without a job. This method handles the other commands, which running jobs or
+// the master itself have issued.
 func (c committed) buildEvent() (audit.Event, bool) {
 	commit := ops.Commit{Before: c.before, After: c.after, Kind: c.kind, Body: c.body, Result: c.result}
 	e, recorded := commit.BuildEvent()
@@ -71,7 +73,8 @@ func (c committed) buildEvent() (audit.Event, bool) {
 	return e, true
 }
 
-// describeNodeChange adds how the node changed that a command is about.
+// describeNodeChange fills in e for a command that affects one node: it sets the node's name and the
+// fields that changed. It does nothing for other commands.
 func (c committed) describeNodeChange(e *audit.Event) {
 	id := c.result.Node
 	switch b := c.body.(type) {
@@ -100,7 +103,7 @@ func (c committed) describeNodeChange(e *audit.Event) {
 	e.Before, e.After = ops.DiffFields(describeNode(c.before, id), describeNode(c.after, id))
 }
 
-// auditedNode is what the audit log records of a node.
+// auditedNode holds the properties of a node that the audit log records.
 type auditedNode struct {
 	Role string `json:"role"`
 	cluster.Flags
@@ -110,13 +113,13 @@ type auditedNode struct {
 	Ports       cluster.Ports `json:"ports"`
 	Incarnation uint64        `json:"incarnation"`
 	Tags        []string      `json:"tags"`
-	HostKeys    string        `json:"host_keys"` // fingerprints; the port of sshd is in Ports
+	HostKeys    string        `json:"host_keys"` // fingerprints of the SSH host keys; sshd's port is in Ports
 	Pending     string        `json:"pending_host_keys,omitempty"`
 	PendingPort uint16        `json:"pending_ssh_port,omitempty"`
 
 	Isolation state.Isolation `json:"isolation,omitempty"`
 	WasScoped bool            `json:"was_scoped,omitempty"`
-	Held      bool            `json:"held,omitempty"` // sync must not promote it
+	Held      bool            `json:"held,omitempty"` // the sync with Ganeti must not promote the node
 }
 
 func describeNode(s *state.State, id cluster.NodeID) any {
@@ -124,6 +127,7 @@ func describeNode(s *state.State, id cluster.NodeID) any {
 	if n == nil {
 		return nil
 	}
+
 	out := auditedNode{
 		n.Flags.Role(s.Master == id).String(), n.Flags, n.Voter, n.Name, n.Addresses, n.Ports, n.Incarnation, n.Tags,
 		joinFingerprints(n.HostKeys), "", 0, n.Isolation, n.WasScoped, n.Ganeti.Held,
@@ -156,15 +160,15 @@ func joinVoterNames(s *state.State) string {
 	return strings.Join(names, ",")
 }
 
-// auditedAdmin is what the audit log records of a person.
+// auditedAdmin holds the properties of an administrator that the audit log records.
 type auditedAdmin struct {
-	SSH        string             `json:"ssh,omitempty"` // fingerprints
-	On         string             `json:"on,omitempty"`  // selectors; absent: all nodes
+	SSH        string             `json:"ssh,omitempty"` // fingerprints of the person's SSH keys
+	On         string             `json:"on,omitempty"`  // node selectors of the person's scope; empty means all nodes
 	From       string             `json:"from,omitempty"`
 	Until      time.Time          `json:"until,omitzero"`
-	Recipient  string             `json:"recipient,omitempty"` // fingerprint
+	Recipient  string             `json:"recipient,omitempty"` // fingerprint of the person's recipient key
 	Permission cluster.Permission `json:"permission,omitempty"`
-	Digest     cluster.Digest     `json:"digest,omitzero"` // of the certificate
+	Digest     cluster.Digest     `json:"digest,omitzero"` // digest of the person's remote API certificate
 }
 
 func describeAdmin(s *state.State, name string) auditedAdmin {
@@ -174,18 +178,20 @@ func describeAdmin(s *state.State, name string) auditedAdmin {
 		out.From = strings.Join(s.Origins(a), ",")
 		out.Until = a.Until
 		out.On = strings.Join(s.ListSelectors(a.Scope), ",")
+
 		if key, err := recipients.Parse(a.Recipient); err == nil {
 			out.Recipient = key.Fingerprint
 		}
 	}
+
 	if c := s.RAPI.AdminNamed(name); c != nil {
 		out.Permission, out.Digest = c.Permission, c.Digest
 	}
 	return out
 }
 
-// buildEvents returns the lines of a command. A change of many people has one for each, as if the
-// person had been changed alone.
+// buildEvents returns the audit events for the command. A command that changes several administrators
+// produces one event for each, as if each had been changed separately.
 func (c committed) buildEvents() (list []audit.Event) {
 	parts := []committed{c}
 	if many, ok := c.body.(state.AdminsChange); ok {
@@ -194,6 +200,7 @@ func (c committed) buildEvents() (list []audit.Event) {
 			parts = append(parts, committed{c.before, c.after, state.KindAdmin, state.AdminChange{Name: name}, c.result})
 		}
 	}
+
 	for _, part := range parts {
 		if e, ok := part.buildEvent(); ok {
 			list = append(list, e)
@@ -202,7 +209,8 @@ func (c committed) buildEvents() (list []audit.Event) {
 	return list
 }
 
-// noteAddedOrRemoved records that a change has added or removed a person altogether.
+// noteAddedOrRemoved sets after["administrator"] to "added" or "removed" if the command c created or
+// deleted the named administrator, rather than modifying an existing one.
 func noteAddedOrRemoved(after audit.Values, c committed, name string) {
 	has := func(s *state.State) bool { return s.Admin(name) != nil || s.RAPI.AdminNamed(name) != nil }
 	switch was, is := has(c.before), has(c.after); {
@@ -213,8 +221,8 @@ func noteAddedOrRemoved(after audit.Values, c committed, name string) {
 	}
 }
 
-// auditTerm writes to the audit log that this node became master. The returned function
-// writes that it ceased to be.
+// auditTerm writes to the audit log that this node became master. The returned function logs that the
+// node has stopped being master.
 func (l *Leader) auditTerm() (end func()) {
 	term := fmt.Sprintf("term %d", l.cfg.Raft.Term())
 	l.cfg.Audit.Write(audit.Event{Act: audit.MasterBegan, Op: term})

@@ -17,8 +17,9 @@ import (
 	"rolekey/rpc"
 )
 
-// sendBeacons delivers three beacons in each lease, which tell all nodes that the newest map is
-// still current, and another one when requestBeacon asks for it.
+// sendBeacons sends beacons to the online nodes until ctx is done. A beacon is a signed statement that
+// the newest map is still current. Three are sent per lease period, and an extra one after a call of
+// requestBeacon.
 func (l *Leader) sendBeacons(ctx context.Context) error {
 	for {
 		began := time.Now()
@@ -27,20 +28,22 @@ func (l *Leader) sendBeacons(ctx context.Context) error {
 			l.cfg.Log.Warn("beacon was not signed by a majority", zap.Error(err))
 			every = min(every, time.Second)
 		}
-		l.wakeReconciler() // the answers say which nodes are behind
+		l.wakeReconciler() // the replies to the beacon show which nodes have an outdated map
 		if err := wake.Pause(ctx, every-time.Since(began), l.sooner); err != nil {
 			return err
 		}
 	}
 }
 
-// requestBeacon asks for a beacon at once: the lease became shorter, or nodes missed a map.
+// requestBeacon makes sendBeacons send the next beacon immediately. It is called when the lease was
+// shortened or when nodes have missed a map.
 func (l *Leader) requestBeacon() { wake.Poke(l.sooner) }
 
 // Beacon delivers a beacon to all nodes now.
 func (l *Leader) Beacon(ctx context.Context) error { return l.sendBeacon(ctx, beaconTimeout) }
 
-// sendBeacon makes one beacon and delivers it. Each of the two takes at most limit.
+// sendBeacon collects the signatures for one beacon and delivers it. limit is the timeout for each of
+// these two steps.
 func (l *Leader) sendBeacon(ctx context.Context, limit time.Duration) error {
 	env, err := l.makeBeacon(ctx, limit)
 	if err != nil {
@@ -50,10 +53,13 @@ func (l *Leader) sendBeacon(ctx context.Context, limit time.Duration) error {
 	return nil
 }
 
-// makeBeacon has a majority sign that the newest map is current. That also confirms this
-// node's clock. With signer.ErrClockOnly the clock is confirmed, and there is no beacon: the
-// voters have evicted the master, or signed a newer map that is not published yet. If
-// the wall clock has jumped, the voters decide which time is right.
+// makeBeacon returns a beacon in which a majority of the voters attests that the published map is
+// current. Their signatures also confirm this node's clock. If the wall clock has jumped, makeBeacon
+// tries the time with and without the jump, so the voters decide which is right.
+//
+// The error signer.ErrClockOnly means that the clock was confirmed but no beacon was signed. That
+// happens if the voters have evicted the master listed in the map, or have signed a newer map that is
+// not published yet.
 func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candmap.Envelope, err error) {
 	times := l.listTimesToConfirm()
 	began := time.Now()
@@ -66,9 +72,10 @@ func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candm
 	return env, err
 }
 
-// listTimesToConfirm returns the clock's times in the order in which the voters are asked. After a
-// jump so small that a voter may sign both, the wall clock comes first. Otherwise the master would
-// never follow a small correction.
+// listTimesToConfirm returns the times to propose to the voters, in order. After a jump of the wall
+// clock there are two: normally first the time without the jump, then the wall clock's time. If the
+// jump is so small that a voter may accept both, the wall clock comes first. Otherwise the master would
+// never adopt a small correction of its clock.
 func (l *Leader) listTimesToConfirm() []time.Time {
 	times := l.clock.listTimes()
 	small := 2 * clocks.FindMaxAge(l.cfg.Raft.State().FeatureLevel, l.getPublishedMap().Lease())
@@ -115,23 +122,28 @@ func (l *Leader) deliverBeacon(ctx context.Context, env candmap.Envelope, limit 
 	l.push.deliverBeacon(ctx, nodes, env)
 }
 
-// A voter that has just received the log is asked again so often, with these pauses.
+// How many times, and at what interval, makeFirstBeacon retries while a voter has received the raft log
+// but has not applied it yet.
 const (
 	firstBeaconRetries = 8
 	firstBeaconPause   = 25 * time.Millisecond
 )
 
-// makeFirstBeacon is makeBeacon at the start of a term. A voter that was away has stored the log by
-// then, but may not have applied the newest map. Without its signature the term would end, and the
-// cluster would wait for another election.
+// makeFirstBeacon is like makeBeacon, but retries while a voter does not know the newest map. It is
+// used at the start of a term, when a voter that was unreachable has stored the raft log but may not
+// have applied it yet. Without that voter's signature the term would end, and the cluster would have to
+// wait for another election.
 func (l *Leader) makeFirstBeacon(ctx context.Context) (candmap.Envelope, error) {
 	for retries := 0; ; retries++ {
 		began := time.Now()
 		env, err := l.makeBeacon(ctx, beaconTimeout)
-		timedOut := time.Since(began) >= beaconTimeout // a silent voter is waited for only once
+
+		// Do not retry after a timeout, so that an unresponsive voter causes only one wait.
+		timedOut := time.Since(began) >= beaconTimeout
 		if retries == firstBeaconRetries || timedOut || !errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
 			return env, err
 		}
+
 		if retries == 0 {
 			l.cfg.Raft.Kick()
 		}

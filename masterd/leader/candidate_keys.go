@@ -25,19 +25,21 @@ const (
 	ensureLimit = 10 * time.Second // timeout of one call
 )
 
-// requeueBackoff delays a job that replaces keys or certificates, if the last one did not succeed.
+// requeueBackoff gives the delay before the master queues another job to replace keys or certificates,
+// if the previous job did not succeed.
 var requeueBackoff = task.Backoff{First: 5 * time.Second, Max: 5 * time.Minute}
 
-// keyConfirmation notes that a candidate confirmed its certificate, and what it reported of
-// its SSH keys.
+// keyConfirmation is the result of the master's last check of a candidate's keys: which certificate was
+// checked, when, and which SSH keys the candidate reported.
 type keyConfirmation struct {
 	cert  cluster.Digest
 	at    time.Time
-	entry []cluster.SSHKey // that the map listed then
-	ssh   []cluster.SSHKey // that it answered
+	entry []cluster.SSHKey // SSH keys that the map listed for the candidate at the time of the check
+	ssh   []cluster.SSHKey // SSH keys that the candidate reported
 }
 
-// keyConfirmations holds the last confirmation of each candidate. It is safe for concurrent use.
+// keyConfirmations holds the result of the last key check for each candidate. It is safe for concurrent
+// use.
 type keyConfirmations struct {
 	mu    sync.Mutex
 	nodes map[cluster.NodeID]keyConfirmation
@@ -58,13 +60,15 @@ func (k *keyConfirmations) set(id cluster.NodeID, c keyConfirmation) {
 	k.nodes[id] = c
 }
 
-// matchesNode reports whether the answer is about the certificate and SSH keys that the state lists.
+// matchesNode reports whether n still has the same certificate and SSH keys in the state as when this
+// confirmation was recorded.
 func (e keyConfirmation) matchesNode(n *state.Node) bool {
 	return e.cert == cluster.DigestOf(n.Certs.Candidate) && slices.EqualFunc(e.entry, n.Keys.SSH, cluster.SSHKey.Equal)
 }
 
-// isRecent reports whether the candidate was asked recently enough. missing tells that it
-// lacks an SSH key.
+// isRecent reports whether the confirmation still applies to candidate n and is recent enough to skip
+// another check. missing is true if the candidate lacks an SSH key, in which case it is checked more
+// often.
 func (e keyConfirmation) isRecent(n *state.Node, missing bool, now time.Time) bool {
 	round := ensureRound
 	if missing {
@@ -73,15 +77,19 @@ func (e keyConfirmation) isRecent(n *state.Node, missing bool, now time.Time) bo
 	return e.matchesNode(n) && now.Sub(e.at) < round
 }
 
-// hasUnlistedKeys reports whether the node has SSH keys that the map does not list.
+// hasUnlistedKeys reports whether the confirmation still applies to n, and n reported SSH keys that the
+// map does not list.
 func (e keyConfirmation) hasUnlistedKeys(n *state.Node) bool {
 	return e.matchesNode(n) && len(roles.WithoutSSHKeys(e.ssh, n.Keys.SSH)) > 0
 }
 
-// ensureKeys installs certificates on candidates that lack them, because a master died while
-// it promoted them, or their disk lost its newest writes. A candidate that has lost its keys
-// gets new ones by a job, unless the cluster locks its data; an SSH key that all candidates
-// share it gets at once. For a candidate that has everything, nothing changes.
+// ensureKeys checks that each reachable candidate has its keys, and installs its certificate if that is
+// missing. A certificate can be missing because a master died during the promotion, or because the
+// candidate's disk lost its latest writes.
+//
+// If a candidate has lost its keys, ensureKeys queues a job that gives it new ones, unless autolock is
+// on. An SSH key that all candidates share is restored immediately, without a job. Nothing changes on a
+// candidate that has everything.
 func (l *Leader) ensureKeys(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	for _, n := range st.Candidates() {
@@ -96,22 +104,28 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 
 		keys, err := l.askKeys(ctx, st, n)
 		switch {
-		case !l.mayInstallCert(n.UUID, want): // a renewal has begun meanwhile, and may have destroyed the key
+		case !l.mayInstallCert(n.UUID, want):
+			// Ignore the answer: a renewal began during the call, and may have destroyed the key.
 		case cluster.CodeOf(err) == cluster.CodeKeysLost:
 			l.queueRekey(ctx, n)
 		case err != nil:
 			l.cfg.Log.Debug("candidate keys are not confirmed", zap.String("node", string(n.Name)), zap.Error(err))
 		case keys.Installed == want && nodekeys.Proved(ctx, l.cfg.Nodes, st, n) != nil:
-			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, nil}) // its answer causes no job
+			// Autolock is on, and the node has not proved that its keys are unlocked. Discard the SSH
+			// keys that it reported, so that they cannot trigger a key replacement job.
+			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, nil})
 		case keys.Installed == want:
 			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, keys.SSH})
 		}
 	}
 }
 
-// mayInstallCert reports whether a certificate is the candidate's newest, and the nodes accept it. A
-// running renewal installs it by itself, when all nodes have the map. A node whose map does not list it
-// as a candidate would take the certificate for that of a lost role, and destroy its keys.
+// mayInstallCert reports whether ensureKeys may install cert on node. The certificate must be the
+// candidate's newest, and the published map must list it. A node whose map does not list it as a
+// candidate would assume that the certificate belongs to a revoked role, and destroy its keys.
+//
+// The result is also false while a renewal job may be running, because that job installs the
+// certificate itself once all nodes have the map.
 func (l *Leader) mayInstallCert(node cluster.NodeID, cert cluster.Digest) bool {
 	st := l.cfg.Raft.State()
 	n := st.Node(node)
@@ -127,14 +141,15 @@ func (l *Leader) askKeys(ctx context.Context, st *state.State, n *state.Node) (r
 	return nodekeys.AskKeys(ctx, l.cfg.Nodes, st, n, nodekeys.KeyRequest(st, n, n.Certs.Candidate))
 }
 
-// ensureSSHKeys queues the job that replaces SSH keys, if some do not match the parameters,
-// or a node does not hold the keys that the map lists. That happens if the node was away
-// when they were replaced, if it lost them, and after a recovery.
+// ensureSSHKeys queues the job that replaces the candidates' SSH keys, if some keys do not match the
+// cluster's SSH settings or a node does not hold the keys that the map lists. That happens if the node
+// was unreachable when the keys were replaced, if it has lost them, or after a recovery.
 func (l *Leader) ensureSSHKeys(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	if len(slices.Collect(st.ActiveJobs())) > 0 {
 		return
 	}
+
 	if !l.needsSSHRotation(st) {
 		l.rotationWait = 0
 		return
@@ -142,6 +157,7 @@ func (l *Leader) ensureSSHKeys(ctx context.Context) {
 	if l.now().Sub(l.rotationQueued) < l.rotationWait {
 		return
 	}
+
 	l.rotationQueued = l.now()
 	l.rotationWait = requeueBackoff.Next(l.rotationWait)
 	l.cfg.Log.Info("the SSH keys of some candidates are to be replaced")
@@ -150,26 +166,31 @@ func (l *Leader) ensureSSHKeys(ctx context.Context) {
 	}
 }
 
-// needsSSHRotation reports whether the job that replaces SSH keys could do something. It cannot for
-// a node that does not answer.
+// needsSSHRotation reports whether the job that replaces SSH keys has work to do. Candidates that do
+// not answer are ignored, since the job could do nothing for them.
 func (l *Leader) needsSSHRotation(st *state.State) bool {
 	behind, any := roles.SSHBehind(st)
 	if any && len(behind) == 0 {
 		return true
 	}
+
 	for _, n := range st.Candidates() {
 		c := l.push.contacts.getContact(n.UUID)
 		if c.Failures > 0 || c.At.IsZero() {
 			continue
 		}
+
 		if slices.Contains(behind, n.UUID) || (st.FeatureLevel >= state.LevelSSH && l.keyConfirmations.get(n.UUID).hasUnlistedKeys(n)) {
 			return true
 		}
 	}
+
 	return false
 }
 
-// queueRekey queues the job that gives a candidate new keys, unless one is queued.
+// queueRekey queues the job that gives new keys to candidate n, which has lost its keys, unless that
+// job is already queued. It only logs an error if autolock is on, if n is this master, or if no other
+// candidate is known to be intact.
 func (l *Leader) queueRekey(ctx context.Context, n *state.Node) {
 	name := string(n.Name)
 	askLater := func() {
@@ -177,7 +198,8 @@ func (l *Leader) queueRekey(ctx context.Context, n *state.Node) {
 	}
 
 	if l.cfg.Raft.State().Lock.On {
-		// Whoever has a stolen disk and the network could also have the keys replaced.
+		// With autolock, leave the decision to an administrator. Otherwise a thief with the candidate's
+		// disk and access to the network could obtain new keys by reporting the old ones as lost.
 		askLater()
 		l.cfg.Log.Error("a candidate says that it has lost its keys; because the cluster locks its data, "+
 			"only an administrator may give it others: see gnt-cluster verify", zap.String("node", name))
@@ -204,8 +226,8 @@ func (l *Leader) queueRekey(ctx context.Context, n *state.Node) {
 	}
 }
 
-// hasOtherIntactCandidate reports whether a candidate other than n would have the cluster's state
-// after a restart.
+// hasOtherIntactCandidate reports whether a candidate other than n has intact files on disk, so that it
+// would still have the cluster's state after a restart.
 func (l *Leader) hasOtherIntactCandidate(ctx context.Context, n *state.Node) bool {
 	return slices.ContainsFunc(l.cfg.Raft.State().Candidates(), func(other *state.Node) bool {
 		if other.UUID == n.UUID || l.Contact(other.UUID).Failures > 0 {

@@ -19,26 +19,34 @@ import (
 	"rolekey/rpc"
 )
 
-// certRound is how often the dates of all certificates are checked.
+// certRound is how often the master checks the validity periods of all certificates.
 const certRound = time.Minute
 
-// wrongDate is the difference between clocks that matters to certificates: they begin this long
-// before they are issued.
+// wrongDate is the clock difference beyond which a node may reject a new certificate. A certificate's
+// validity is backdated by this much when it is issued.
 const wrongDate = time.Hour
 
-// certWatch is what the leader remembers of its own jobs that renew certificates.
+// certWatch is the state that ensureCertificates keeps between calls to schedule certificate renewal
+// jobs.
 type certWatch struct {
-	checked time.Time     // when all dates were last checked; zero: the next round checks them
-	queued  time.Time     // when a job was last queued
-	wait    time.Duration // how long the next one waits; zero once a check of all dates finds nothing due
+	// checked is when the validity periods of all certificates were last checked. Zero forces a check
+	// in the next call.
+	checked time.Time
 
-	postdated []cluster.NodeID // had a certificate that begins in the future, at the last check
+	// queued is when a renewal job was last queued.
+	queued time.Time
+
+	// wait is the minimum delay before the next renewal job. It is reset to zero when a check of all
+	// certificates finds nothing to renew.
+	wait time.Duration
+
+	// postdated lists the nodes whose certificate was not yet valid at the last check.
+	postdated []cluster.NodeID
 }
 
-// ensureCertificates queues the job that renews certificates which are due, and those of
-// nodes that missed a renewal. After two thirds of the life of the cluster's certificate
-// authority, it queues the job that replaces the authority. No date counts while most nodes
-// contradict this master's.
+// ensureCertificates queues a renewal job if certificates are due for renewal or a node has missed a
+// renewal. After two thirds of the cluster CA's lifetime, it queues the job that replaces the CA
+// instead. Expiry dates trigger no renewal while most nodes disagree with this master's date.
 func (l *Leader) ensureCertificates(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	w := &l.certs
@@ -46,7 +54,9 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 		return
 	}
 
-	now := l.now().Round(0) // without the monotonic reading, so that a step of the clock causes a check
+	// Strip the monotonic reading, so that a jump of the wall clock triggers a check of all
+	// certificates.
+	now := l.now().Round(0)
 	deep := now.Sub(w.checked).Abs() >= certRound
 	if deep {
 		w.checked = now
@@ -68,7 +78,9 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 
 	w.queued = now
 	w.wait = requeueBackoff.Next(w.wait)
-	w.checked = time.Time{} // check all dates after the job, so that one that has succeeded delays no other
+	// Check all certificates right after the job. If the job has succeeded, that check resets w.wait,
+	// so the next job is not delayed.
+	w.checked = time.Time{}
 	if err := l.queueRenewal(ctx, replaceCA); err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("the job that renews certificates is not queued yet", zap.Error(err))
 	}
@@ -83,7 +95,9 @@ func listPostdated(st *state.State, now time.Time) (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// canRenewPostdated reports whether a job would replace a certificate that begins in the future.
+// canRenewPostdated reports whether a renewal job could replace a certificate that is not yet valid.
+// That requires that most clocks agree with the master's, and that the certificate's node is online
+// with a fresh, current map.
 func (l *Leader) canRenewPostdated(st *state.State, now time.Time) bool {
 	if len(l.certs.postdated) == 0 || !l.IsClockAgreed() {
 		return false
@@ -103,13 +117,14 @@ func (l *Leader) IsClockAgreed() bool {
 // IsClockAgreed implements engine.Master.
 func (w worker) IsClockAgreed() bool { return w.l.IsClockAgreed() }
 
-// isDateDisputed reports whether most online nodes are known to have another date than this master.
+// isDateDisputed reports whether the clocks of most online nodes are known to differ from this master's
+// by more than wrongDate.
 func (l *Leader) isDateDisputed() bool {
 	return l.holdsForMostClocks(func(r clocks.Reading) bool { return r.DiffersFrom(clocks.Reading{}, wrongDate) })
 }
 
-// holdsForMostClocks reports whether more than half of the online nodes answer, and have reported
-// a time that meets the condition.
+// holdsForMostClocks reports whether more than half of the online nodes are reachable and have a clock
+// reading that satisfies condition.
 func (l *Leader) holdsForMostClocks(condition func(clocks.Reading) bool) bool {
 	online := 0
 	met := 0
@@ -118,12 +133,14 @@ func (l *Leader) holdsForMostClocks(condition func(clocks.Reading) bool) bool {
 		if n.Flags.Offline {
 			continue
 		}
+
 		online++
 		r, _, known := l.push.contacts.clocks.findReading(n, now)
 		if known && l.push.contacts.getContact(id).Failures == 0 && condition(r) {
 			met++
 		}
 	}
+
 	return 2*met > online
 }
 
@@ -140,24 +157,25 @@ func (l *Leader) queueRenewal(ctx context.Context, replaceCA bool) error {
 	return queueJob(ctx, l, rpc.NewRequestID(), ops.ClusterRenewDue, ops.NoRequest{})
 }
 
-// Other nodes do not recognise a candidate whose certificate has expired, until the master has
-// renewed it. If this node is the only voter, there is no other master. After years without
-// power, or a recovery after that, it renews its own certificate. The only call that this
-// takes is the delivery of the map, which anybody may make.
+// Other nodes reject a candidate whose certificate has expired, until the master has renewed it. If
+// that candidate is the only voter, no other node can be master and do so. This can happen after years
+// without power, or in a recovery after such a time. The master then renews its own certificate. The
+// only RPC needed for that is the delivery of the map, which nodes accept from any caller.
 
-// OwnCert is the candidate certificate of the node that leads.
+// OwnCert gives the leader access to this node's candidate certificate, so that it can renew the
+// certificate after it has expired.
 type OwnCert interface {
 	// Used returns the certificate in use, in DER.
 	Used() []byte
-	// Next returns the request for the next certificate. It is the same until that is
-	// installed.
+	// Next returns the signing request (CSR) for the next certificate. It returns the same request
+	// until that certificate is installed.
 	Next() ([]byte, error)
-	// Install puts a certificate that the map lists to use.
+	// Install starts using the certificate der, which the map must already list.
 	Install(ctx context.Context, der []byte) error
 }
 
-// renewOwnCert replaces this node's own certificate if it has expired, and reports whether it is
-// valid. An interrupted renewal is continued.
+// renewOwnCert replaces this node's candidate certificate if it has expired, resuming an interrupted
+// renewal if there is one. It returns false if the certificate is still expired afterwards.
 func (l *Leader) renewOwnCert(ctx context.Context) bool {
 	if l.cfg.Own == nil || !pki.Expired(l.cfg.Own.Used(), l.now()) {
 		return true
@@ -181,6 +199,7 @@ func (l *Leader) replaceOwnCert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	der := l.cfg.Raft.State().Node(l.cfg.Self).Certs.Candidate
 	if cert, err := pki.ParseCertDER(der); err != nil || pki.PinOf(cert) != csr.Pin || pki.Expired(der, l.now()) {
 		if der, err = l.issueOwnCert(ctx, csr); err != nil {
@@ -190,26 +209,30 @@ func (l *Leader) replaceOwnCert(ctx context.Context) error {
 	if bytes.Equal(der, l.cfg.Own.Used()) {
 		return nil
 	}
-	// After a restart, masterd serves only if the map on disk lists its certificate.
+
+	// Do not install the certificate before noded has saved the new map. After a restart, masterd
+	// serves only if the map on disk lists its certificate.
 	if ack := l.Contact(l.cfg.Self).Ack; !ack.Durable || l.cfg.Raft.State().Head().Version.Newer(ack.Version) {
 		return errors.New("noded has not saved the map that lists the new certificate")
 	}
 	return l.cfg.Own.Install(ctx, der)
 }
 
-// issueOwnCert issues a certificate, and lists it in the map beside the one in use. The job that
-// renews certificates removes the old one later.
+// issueOwnCert issues a candidate certificate for this node from csr, and publishes a map that lists
+// both it and the certificate in use. The regular renewal job removes the old certificate later.
 func (l *Leader) issueOwnCert(ctx context.Context, csr pki.CSR) ([]byte, error) {
 	st := l.cfg.Raft.State()
 	ca, err := pki.ParseCA(st.CA.Cert, st.CA.Key)
 	if err != nil {
 		return nil, err
 	}
+
 	n := st.Node(l.cfg.Self)
 	der, err := ca.Issue(pki.Request{Kind: pki.KindCandidate, Node: n.UUID, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey}, l.now())
 	if err != nil {
 		return nil, err
 	}
+
 	change := state.NodeCerts{
 		Node: n.UUID,
 		Kind: state.CertCandidate,

@@ -15,29 +15,32 @@ import (
 	"rolekey/rpc"
 )
 
-// clock gives the time for maps and beacons. A majority of the voters must confirm it, by
-// signing a beacon, before anything is committed: no voter signs a map with a time in the
-// future. Once confirmed, the clock follows the monotonic clock if the wall clock jumps.
+// clock provides the timestamps for maps and beacons. No voter signs a map that is dated in the future,
+// so a majority of the voters must confirm the clock, by signing a beacon, before anything is
+// committed. If the wall clock jumps after that, clock ignores the jump and counts on from the
+// confirmed time with the monotonic clock.
 type clock struct {
 	wall func() time.Time
 
 	mu sync.Mutex
-	at time.Time // the time that was confirmed last; zero: none
-	on time.Time // when it was confirmed, with a monotonic reading
+	at time.Time // the time that the voters last confirmed; zero if they have not yet
+	on time.Time // local time of that confirmation, with a monotonic reading
 }
 
 func newClock(wall func() time.Time) *clock { return &clock{wall: wall} }
 
-// drift is how far the wall clock may be from the confirmed clock and still be used: readTime
-// follows slow corrections, but not jumps.
+// drift is how far the wall clock may deviate from the time that the voters confirmed, plus the time
+// elapsed since, before readTime stops using it. So readTime adopts slow corrections, but not jumps.
 const drift = candmap.MaxSkew / 2
 
-// readTime returns the wall clock's time, unless it has jumped since a majority
-// confirmed it.
+// readTime returns the wall clock's time. If the wall clock has jumped since the voters last confirmed
+// it, readTime returns the confirmed time plus the time elapsed since then.
 func (c *clock) readTime() time.Time { return c.listTimes()[0] }
 
-// listTimes returns the result of readTime, and then the wall clock's time if that has jumped. The
-// jump may have corrected a clock that was wrong when it was confirmed.
+// listTimes returns the possible current times. Normally that is just the wall clock's time. If the
+// wall clock has jumped since the voters confirmed it, the result is the time without the jump,
+// followed by the wall clock's time. Either may be right, because the jump may have corrected a clock
+// that was wrong when it was confirmed.
 func (c *clock) listTimes() []time.Time {
 	wall := c.wall()
 	c.mu.Lock()
@@ -48,7 +51,7 @@ func (c *clock) listTimes() []time.Time {
 	return []time.Time{wall}
 }
 
-// noteConfirmed notes that a majority has confirmed a clock that shows t at this moment.
+// noteConfirmed records that a majority of the voters agrees that the current time is t.
 func (c *clock) noteConfirmed(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -56,7 +59,8 @@ func (c *clock) noteConfirmed(t time.Time) {
 	c.on = time.Now()
 }
 
-// checkConfirmed fails if no majority has confirmed the clock within the limit.
+// checkConfirmed returns an error if the voters have never confirmed the clock, or last did so more
+// than limit ago.
 func (c *clock) checkConfirmed(limit time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,11 +71,13 @@ func (c *clock) checkConfirmed(limit time.Duration) error {
 	return nil
 }
 
-// confirmClock has the voters compare their clocks with a time, and notes that time if they
-// agree. It needs a majority of those who must sign the next map, and of each group in also.
-// They sign no beacon for the map in force if they have signed a newer one, or if it names a
-// master whom they evicted. So they are asked about the newest committed map, and what they
-// sign is not used.
+// confirmClock asks the voters whether their clocks agree with now, and records the time as confirmed
+// if they do. It needs a majority of the voters in the published map, of the voters in the committed
+// state, and of each group in also.
+//
+// The request is a beacon for the newest committed map, and the signatures are discarded. A beacon for
+// the published map would not do: voters refuse it if they have signed a newer map, or have evicted the
+// master that it lists.
 func (l *Leader) confirmClock(ctx context.Context, limit time.Duration, now time.Time, also ...[]cluster.NodeID) error {
 	st := l.cfg.Raft.State()
 	began := time.Now()
@@ -81,17 +87,19 @@ func (l *Leader) confirmClock(ctx context.Context, limit time.Duration, now time
 	if err != nil {
 		return err
 	}
+
 	req := rpc.SignRequest{PayloadType: candmap.BeaconType, Version: head.Version, Hash: head.Hash, Payload: payload, Term: l.cfg.Raft.Term()}
 	if err := l.awaitClockQuorum(ctx, limit, req, append(also, listVoters(l.getPublishedMap().Map), st.Voters())); err != nil {
 		return err
 	}
+
 	l.clock.noteConfirmed(b.Time.Add(time.Since(began)))
 	return nil
 }
 
-// agreeOnTime has a majority of the next voters confirm the clock. Otherwise they would not sign the
-// map that gives them a vote. A node that has just got the log may not know yet that the newest map
-// is committed, and so is asked again.
+// agreeOnTime checks that a majority of voters, the proposed new set of voters, agrees with this
+// master's clock. Otherwise they would not sign the map that makes them voters. It retries once,
+// because a node that has just received the raft log may not know yet that the newest map is committed.
 func (l *Leader) agreeOnTime(ctx context.Context, voters []cluster.NodeID) error {
 	if l.confirmClock(ctx, beaconTimeout, l.now(), voters) == nil {
 		return nil
@@ -103,8 +111,9 @@ func (l *Leader) agreeOnTime(ctx context.Context, voters []cluster.NodeID) error
 	return l.confirmClock(ctx, beaconTimeout, l.now(), voters)
 }
 
-// awaitClockQuorum asks the nodes in all groups to sign a beacon, and returns when a majority of each
-// group agrees with its time.
+// awaitClockQuorum sends the beacon signing request req to the nodes in all groups. It returns nil as
+// soon as a majority of each group agrees with the beacon's time, and an error if that does not happen
+// within limit.
 func (l *Leader) awaitClockQuorum(ctx context.Context, limit time.Duration, req rpc.SignRequest, groups [][]cluster.NodeID) error {
 	voters := slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(groups...)), state.CompareID))
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -112,6 +121,7 @@ func (l *Leader) awaitClockQuorum(ctx context.Context, limit time.Duration, req 
 	sign := func(ctx context.Context, v cluster.NodeID) ([]candmap.Signature, error) {
 		return l.requestSignature(ctx, v, req)
 	}
+
 	agreed := map[cluster.NodeID]bool{}
 	errs := []error{cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters did not confirm this master's clock")}
 	for a := range task.Stream(ctx, voters, sign) {
@@ -119,11 +129,13 @@ func (l *Leader) awaitClockQuorum(ctx context.Context, limit time.Duration, req 
 			errs = append(errs, a.Err)
 			continue
 		}
+
 		agreed[a.Item] = true
 		if !slices.ContainsFunc(groups, func(g []cluster.NodeID) bool { return !hasMajority(g, agreed) }) {
 			return nil
 		}
 	}
+
 	return errors.Join(errs...)
 }
 

@@ -14,16 +14,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// nodeClocks remembers the time that each node reported in its last acknowledgement.
+// nodeClocks stores the wall clock time that each node last reported to this master.
 type nodeClocks struct {
 	mu    sync.Mutex
 	nodes map[cluster.NodeID]reportedTime
 }
 
 type reportedTime struct {
-	time    time.Time     // by the node's clock; zero if its release does not report it
-	arrived time.Time     // with a monotonic reading
-	took    time.Duration // the whole call
+	time    time.Time     // time on the node's clock; zero if its release does not report the time
+	arrived time.Time     // when the reply arrived, with a monotonic reading
+	took    time.Duration // round-trip time of the call
 }
 
 func (c *nodeClocks) noteTime(node cluster.NodeID, reported time.Time, took time.Duration) {
@@ -35,8 +35,9 @@ func (c *nodeClocks) noteTime(node cluster.NodeID, reported time.Time, took time
 	c.nodes[node] = reportedTime{reported, time.Now(), took}
 }
 
-// findReading compares a node's clock with now, assuming that it has not been set since the node
-// reported it. age is how long ago that was. ok is false if the node has reported no time.
+// findReading returns how far n's clock differs from now, based on the time that n last reported. It
+// assumes that the clock has not been set since. age is how old that report is. ok is false if the node
+// has reported no time.
 func (c *nodeClocks) findReading(n *state.Node, now time.Time) (r clocks.Reading, age time.Duration, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,10 +49,14 @@ func (c *nodeClocks) findReading(n *state.Node, now time.Time) (r clocks.Reading
 	return clocks.MakeReading(n.Name, last.time, now.Add(-age), last.took), age, true
 }
 
-// checkOldDate protects nodes of releases before clocks.Level, which cut all expiries to the date of
-// the newest map. A master of such a release reaches no node with a date before the certificates, but
-// this one does. So it refuses to go back to such a date if at least half of the other nodes that
-// answer show a later one. Silence does not count: a cluster whose clocks were ahead must be able to heal.
+// checkOldDate refuses a change if its timestamp, date, appears to be far in the past. That is the case
+// if date precedes both the newest map and the validity of this node's certificate, and at least half
+// of the other nodes that answer report a later date. Unresponsive nodes are ignored, so that a cluster
+// whose clocks were ahead can return to the right date.
+//
+// The check protects nodes of releases before clocks.Level, which cap all expiry times according to the
+// date of the newest map. Masters of those releases cannot reach any node while their date precedes the
+// certificates, but a master of this release can.
 func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Time) error {
 	if st.FeatureLevel >= clocks.Level || !st.Founded() || st.HeadMap().Issued.Sub(date) <= wrongDate {
 		return nil
@@ -59,6 +64,7 @@ func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Ti
 	if self := st.Node(l.cfg.Self); self == nil || !rotateops.HasPostdatedCert(self, date) {
 		return nil
 	}
+
 	others := l.readOtherClocks(ctx, st)
 	later := 0
 	for _, r := range others {
@@ -69,6 +75,7 @@ func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Ti
 	if later == 0 || 2*later < len(others) {
 		return nil
 	}
+
 	all := clocks.Compare(append(others, clocks.Reading{Node: st.NameOf(l.cfg.Self)}), wrongDate)
 	return cluster.Errorf(cluster.CodeConflict,
 		"This change is not made, because the master's date would make nodes of older releases refuse all SSH keys: %s",
@@ -76,7 +83,8 @@ func (l *Leader) checkOldDate(ctx context.Context, st *state.State, date time.Ti
 		WithHint(voterclocks.RevokeHint)
 }
 
-// readOtherClocks asks the other online nodes for their time. Older releases do not report it unasked.
+// readOtherClocks queries the clocks of the other online nodes. An explicit query is needed because
+// older releases do not include the time in their acknowledgements.
 func (l *Leader) readOtherClocks(ctx context.Context, st *state.State) (readings []clocks.Reading) {
 	var others []cluster.NodeID
 	for id, n := range st.Nodes {
@@ -84,8 +92,10 @@ func (l *Leader) readOtherClocks(ctx context.Context, st *state.State) (readings
 			others = append(others, id)
 		}
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
 	defer cancel()
+
 	r := voterclocks.Reader{Nodes: l.cfg.Nodes, Now: l.now, State: st}
 	for a := range task.Stream(ctx, others, r.ReadClock) {
 		if a.Err == nil {

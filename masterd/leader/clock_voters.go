@@ -16,11 +16,13 @@ import (
 	"rolekey/rpc"
 )
 
-// refusalPause is the time from a voter's refusal until the clocks are read. It limits the readings,
-// and lets a correction reach all machines.
+// refusalPause is how long watchClocks waits, after a voter has rejected this master's time, before it
+// queries the voters' clocks. The delay limits the rate of these queries, and gives a clock correction
+// time to reach all machines.
 const refusalPause = time.Second
 
-// requestSignature is Nodes.Sign. It tells watchClocks if the voter refuses the time.
+// requestSignature calls Nodes.Sign, and wakes watchClocks if the voter refuses to sign because its
+// clock disagrees.
 func (l *Leader) requestSignature(ctx context.Context, voter cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	sigs, err := l.cfg.Nodes.Sign(ctx, voter, req)
 	if voterclocks.IsRefusal(err) {
@@ -29,8 +31,9 @@ func (l *Leader) requestSignature(ctx context.Context, voter cluster.NodeID, req
 	return sigs, err
 }
 
-// watchClocks returns when this master cannot work with its clock, or should give way to a voter
-// with a better one.
+// watchClocks compares the voters' clocks whenever a voter has rejected this master's time. It returns
+// an error, which ends the term, if the voters do not accept this master's clock or if a voter with a
+// better clock should take over.
 func (l *Leader) watchClocks(ctx context.Context) error {
 	for {
 		select {
@@ -41,6 +44,7 @@ func (l *Leader) watchClocks(ctx context.Context) error {
 		if err := task.Pause(ctx, refusalPause); err != nil {
 			return err
 		}
+
 		s := l.readClocks(ctx, l.cfg.Raft.State().HeadMap())
 		if !s.IsRefused(l.cfg.Self) {
 			continue
@@ -56,8 +60,9 @@ func (l *Leader) readClocks(ctx context.Context, next *candmap.Map) voterclocks.
 	return r.ReadClocks(ctx, l.cfg.Self, l.getPublishedMap().Map, next)
 }
 
-// isClockAccepted asks the voters for signatures. These count for more than readings: a voter whose
-// noded is down gives no reading, and signs.
+// isClockAccepted reports whether a majority of the voters accepts this master's time in a signing
+// request. That is more reliable than querying their clocks: a voter whose noded is down cannot report
+// its time, but its masterd still signs.
 func (l *Leader) isClockAccepted(ctx context.Context) bool {
 	if l.hasUnpublished() {
 		return l.confirmClock(ctx, answerLimit, l.now()) == nil
@@ -66,8 +71,8 @@ func (l *Leader) isClockAccepted(ctx context.Context) bool {
 	return err == nil || errors.Is(err, signer.ErrClockOnly)
 }
 
-// CheckVoterClocks fails if the voters' clocks differ so much that no master could publish a change.
-// It always asks, because a clock may have been set since the last beacon.
+// CheckVoterClocks returns an error if the voters' clocks differ so much that no master could publish a
+// change. It queries the clocks on every call, because one may have been set since the last beacon.
 func (l *Leader) CheckVoterClocks(ctx context.Context) error {
 	if s := l.readClocks(ctx, l.cfg.Raft.State().HeadMap()); s.IsBlocked(l.cfg.Self) && !l.isClockAccepted(ctx) {
 		return s.RefuseRequest()
@@ -75,18 +80,21 @@ func (l *Leader) CheckVoterClocks(ctx context.Context) error {
 	return nil
 }
 
-// checkNextClocks refuses a command that takes a vote or shortens the lease, if the clocks differ too
-// much for the map that it yields. That map would block all later ones.
+// checkNextClocks refuses a command that removes a voter or shortens the lease, if the voters' clocks
+// differ too much for the resulting map to be signed. A committed map that cannot be signed would block
+// all later maps.
 func (l *Leader) checkNextClocks(ctx context.Context, kind string, body any) error {
 	p := state.FindPremise(body)
 	if takesRole := p != nil && len(p.RaftVoters) > 0; !takesRole && kind != state.KindParamsChange {
 		return nil
 	}
+
 	held := l.getPublishedMap()
 	next := l.previewMap(kind, body)
 	if next == nil || (next.Lease() >= held.Lease() && slices.Equal(listVoters(next), listVoters(held.Map))) {
 		return nil
 	}
+
 	if s := l.readClocks(ctx, next); s.IsBlocked(l.cfg.Self) {
 		return cluster.Errorf(cluster.CodeConflict,
 			"This change is not made, because no majority of the voters would agree on the time after it: %s", s.Describe()).
@@ -95,7 +103,8 @@ func (l *Leader) checkNextClocks(ctx context.Context, kind string, body any) err
 	return nil
 }
 
-// previewMap returns the map that a command yields. It is nil if there is none, or the command is refused.
+// previewMap returns the map that a command would produce, without committing the command. It returns
+// nil if the command produces no map or would be refused.
 func (l *Leader) previewMap(kind string, body any) *candmap.Map {
 	c, err := state.Propose(l.cfg.Raft.State(), kind, body, state.Meta{Time: l.now()})
 	if err != nil {

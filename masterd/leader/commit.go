@@ -12,8 +12,8 @@ import (
 	"rolekey/rpc"
 )
 
-// commitCommand proposes a command, and writes to the audit log who asked for it and what it
-// changed. The command gets the present time unless meta names one.
+// commitCommand commits a command through raft, and writes to the audit log who requested it and what
+// it changed. If meta.Time is zero, the current time is used.
 func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, error) {
 	if meta.Actor == selfActor && changesAuthority(body) {
 		if err := l.checkOwnNoded(ctx); err != nil {
@@ -47,7 +47,8 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 		wake.Poke(l.rootKeys.changed)
 	}
 
-	isRepeated := meta.Actor == selfActor || errors.Is(err, state.ErrOutdated) // by masterd itself, if it fails
+	// Do not write a failure to the audit log if masterd will retry the command by itself.
+	isRepeated := meta.Actor == selfActor || errors.Is(err, state.ErrOutdated)
 	if err == nil || !isRepeated {
 		c := committed{before: before, after: l.cfg.Raft.State(), kind: kind, body: body, result: result}
 		for _, e := range c.buildEvents() {
@@ -61,27 +62,32 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 	return result, err
 }
 
-// pinChange is a command that changes the pins of certificates.
+// pinChange is a command that changes which certificates are pinned for nodes. Current returns the
+// command to propose for the given state.
 type pinChange interface {
 	Current(*state.State) (any, error)
 }
 
 var _, _ pinChange = state.NodeCerts{}, state.NodesCerts{}
 
-// proposeCommand proposes a command to raft. Changes of certificates are proposed one at a time,
-// and computed from the keys that the state lists at that moment: see state.NodeCerts. The
-// next one must see the result, so proposeCommand waits for it even if the caller leaves.
+// proposeCommand proposes a command to raft and returns its result.
+//
+// Certificate changes are proposed one at a time, and each is first checked against the keys that the
+// state lists at that moment; see state.NodeCerts. Each change must see the result of the previous one,
+// so once it is proposed, proposeCommand waits for the result even if ctx is canceled.
 func (l *Leader) proposeCommand(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, error) {
 	c, ok := body.(pinChange)
 	if !ok {
 		return l.cfg.Raft.Propose(ctx, kind, body, meta)
 	}
+
 	select {
 	case l.pinning <- struct{}{}:
 	case <-ctx.Done():
 		return state.Result{}, context.Cause(ctx)
 	}
 	defer func() { <-l.pinning }()
+
 	body, err := c.Current(l.cfg.Raft.State())
 	if err != nil {
 		return state.Result{}, err
@@ -89,25 +95,26 @@ func (l *Leader) proposeCommand(ctx context.Context, kind string, body any, meta
 	return l.cfg.Raft.Propose(context.WithoutCancel(ctx), kind, body, meta)
 }
 
-// selfActor is the actor of commands that the master gives by itself.
+// selfActor is recorded as the actor of commands that the master issues on its own initiative.
 const selfActor = state.SelfActor
 
-// mapRequest is the request that led to a map.
+// mapRequest pairs a map version with the ID of the request that produced it.
 type mapRequest struct {
 	version cluster.Version
 	id      string
 }
 
-// noteRequest remembers the request of a command that has yielded a map.
+// noteRequest records that the request with this id produced map version v. A zero v means that no map
+// was produced, and is ignored.
 func (l *Leader) noteRequest(v cluster.Version, id string) {
 	if !v.IsZero() {
 		l.newestRequest.Store(&mapRequest{v, id})
 	}
 }
 
-// nameRequest returns a context whose calls have the ID of the request that led to a map, if this master
-// remembers it. The reconciler may deliver a map sooner than that request does, and a node's audit log
-// names the delivery that came first.
+// nameRequest attaches to ctx the ID of the request that produced map version v, if this master still
+// has that ID. A node's audit log records the request ID of the first delivery of a map, and the
+// reconciler may deliver the map before the original request does.
 func (l *Leader) nameRequest(ctx context.Context, v cluster.Version) context.Context {
 	if r := l.newestRequest.Load(); r != nil && r.version == v {
 		return rpc.WithRequestID(ctx, r.id)

@@ -20,63 +20,67 @@ import (
 	"rolekey/rpc"
 )
 
-// contactTable remembers what each node acknowledged to this master last. After a change of master
-// it is empty. For a node that has not answered yet, it assumes the longest trust that the
-// parameters allow.
+// contactTable stores each node's last acknowledgement of a map or beacon. A new master starts with an
+// empty table. A node that has not answered yet is assumed to trust its map for as long as the
+// cluster's lease settings allow.
 type contactTable struct {
 	mu    sync.Mutex // guards nodes and until
 	nodes map[cluster.NodeID]Contact
-	// until is when the lease of the newest beacon expires. A node that does not answer this
-	// master may have heard that beacon from others.
+	// until is when the lease granted by the newest beacon expires. It also applies to nodes that do
+	// not answer this master, since they may have received that beacon from other nodes.
 	until time.Time
 
 	clocks nodeClocks
 }
 
-// Contact is what a master knows from its deliveries of maps and beacons to one node. It is a copy,
-// which needs no lock. It describes the last answer, and the failures since then:
+// Contact is what the master has learned from delivering maps and beacons to one node. It is a copy, so
+// it needs no lock. It holds the node's last answer and the failures since then:
 //
 //	At     Failures
-//	zero   0          no delivery has ended in this term
+//	zero   0          no delivery has finished in this term
 //	zero   > 0        the node has not acknowledged anything to this master
-//	set    0          the node is taken to answer, and Ack is its latest answer
-//	set    > 0        the node has stopped answering or refuses; Ack may be outdated
+//	set    0          the node is considered reachable, and Ack is its latest answer
+//	set    > 0        the node has stopped answering or refuses deliveries; Ack may be outdated
 //
-// An answer clears the failures. A failure keeps the last answer, because the leases in it are needed
-// to tell how long the node may trust an old map.
+// An answer resets Failures. A failure does not discard the last answer, because the leases in it are
+// needed to compute how long the node may trust an old map.
 //
-// A node that keeps failing or answering slowly is given up. It still gets every map, but as a rule
-// no publication waits for it; see isAwaited. One quick answer, or [Leader.Expect], ends that.
+// The master gives up on a node that keeps failing or answering slowly. Such a node still gets every
+// map, but publications normally do not wait for it; see isAwaited. They wait for it again after one
+// quick answer or a call of [Leader.Expect].
 type Contact struct {
-	Ack      rpc.MapAck // the last answer, with its expiry times limited to what a map can allow
+	Ack      rpc.MapAck // the node's last answer, with expiry times capped at the longest possible leases
 	At       time.Time  // when Ack arrived, by the master's clock
-	asked    time.Time  // when an attempt last began or ended; the reconciler's pause counts from it
-	Failures int        // failed attempts in a row
-	slow     int        // slow answers since the last quick one
-	healthy  time.Time  // when it last answered a health call; see probeIfLate
+	asked    time.Time  // when a delivery last began or ended; the retry delay is measured from then
+	Failures int        // number of consecutive failed deliveries
+	slow     int        // number of slow answers since the last quick one
+	healthy  time.Time  // when the node last answered a health probe; see probeIfLate
 
 	// These fields describe the last failure.
-	refused bool           // it came at once, because nothing listened
-	Err     string         // its text, as one line of limited length
-	code    cluster.Code   // its error code
-	silence health.Silence // its cause, as the status shows it
+	refused bool           // the connection was refused immediately
+	Err     string         // the error message, as one line of limited length
+	code    cluster.Code   // the error code
+	silence health.Silence // the cause of the failure, as shown in the cluster's status
 
-	// These times are the node's claims.
-	leaseUntil time.Time // Ack.LeaseUntil before it was limited; it reveals a map dated in the future
-	freshAt    time.Time // the node's clock at its last answer with a fresh map
+	// The following times are stored as the node reported them, without any check.
+	leaseUntil time.Time // Ack.LeaseUntil before it was capped; used to detect a map dated in the future
+	freshAt    time.Time // the node's time in the last answer in which its lease was still valid
 }
 
-// A node that keeps answering slowly must not delay every publication.
+// An answer is slow if it takes longer than slowAnswer. After givenUpAsSlow slow answers, publications
+// stop waiting for the node, so that it cannot delay every one of them.
 const (
 	slowAnswer    = time.Second
 	givenUpAsSlow = 3
 )
 
-// isGivenUp reports whether the node keeps failing, or answering slowly.
+// isGivenUp reports whether the node has failed or answered slowly so often that the master normally
+// does not wait for it.
 func (c Contact) isGivenUp() bool { return c.Failures >= givenUpAfter || c.slow >= givenUpAsSlow }
 
-// isAwaited reports whether a publication waits for the node. It does so even for a node that was
-// given up because its port was closed: the call either fails at once again, or noded is back.
+// isAwaited reports whether the publication of a map should wait for the node's answer. It is false for
+// a node that keeps failing or answering slowly, unless the node's port was closed at the last failure.
+// Waiting is cheap in that case: either the call fails immediately again, or noded is back.
 func (c Contact) isAwaited() bool {
 	failsQuickly := c.refused && c.slow < givenUpAsSlow
 	return !c.isGivenUp() || failsQuickly
@@ -85,34 +89,40 @@ func (c Contact) isAwaited() bool {
 // enforcesMap reports whether the node enforces the whole map that it holds.
 func (c Contact) enforcesMap() bool { return c.Ack.EnforcesMap() }
 
-// enforcesVersion reports whether the node enforces the whole of a map, or of a newer one.
+// enforcesVersion reports whether the node fully enforces map version at or a newer one.
 func (c Contact) enforcesVersion(at cluster.Version) bool {
 	return !at.Newer(c.Ack.Version) && c.enforcesMap()
 }
 
-// enforcesKeys reports whether noded and sshd follow a map or a newer one, whatever masterd does.
+// enforcesKeys reports whether the node's noded and sshd enforce map version at or a newer one, even if
+// its masterd has not applied that map yet.
 func (c Contact) enforcesKeys(at cluster.Version) bool {
 	return !at.Newer(c.Ack.Version) && (c.enforcesMap() || c.Ack.OnlyMasterdLags)
 }
 
-// lagsOnlyInMasterd reports whether the node has stored a map, and nothing but its masterd lacks it.
+// lagsOnlyInMasterd reports whether the node has stored map version at or a newer one, and its masterd
+// is the only part of the node that has not applied it.
 func (c Contact) lagsOnlyInMasterd(at cluster.Version) bool {
 	return c.Ack.OnlyMasterdLags && c.Ack.Durable && !at.Newer(c.Ack.Version)
 }
 
-// isBehind reports whether the node holds an older map, lacks roster documents, or does not enforce
-// all of its map.
+// isBehind reports whether the node's map is older than version at, or the node lacks roster documents
+// or does not fully enforce its map.
 func (c Contact) isBehind(at cluster.Version) bool {
 	return at.Newer(c.Ack.Version) || len(c.Ack.Missing) > 0 || !c.enforcesMap()
 }
 
 func newContactTable() *contactTable { return &contactTable{nodes: map[cluster.NodeID]Contact{}} }
 
-// noteAnswer notes an acknowledgement. slow is how long it took, or zero if it was quick. The expiry of
-// its leases is the node's own claim, so it is limited to the longest that any map allows. An SSH
-// lease that has expired counts as expiring now.
+// noteAnswer stores a node's acknowledgement and resets its failure count. slow is the duration of the
+// call if it was slow, and zero otherwise.
+//
+// The expiry times in ack are the node's own claims, so they are capped at the longest leases that any
+// map allows. An SSH expiry in the past is replaced with now.
 func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Time, slow time.Duration) {
-	ack.Problems = textform.FormatAckProblems(ack.Faults) // these are bounded
+	// Rebuild the problem texts from ack.Faults, whose size is bounded, instead of storing what the
+	// node sent.
+	ack.Problems = textform.FormatAckProblems(ack.Faults)
 	ack.Callers = slices.Clone(ack.Callers[:min(len(ack.Callers), rpc.MaxCallers)])
 	claimed := ack.LeaseUntil
 	ack.LeaseUntil = times.PickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
@@ -133,7 +143,7 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 	c.healthy = last.healthy
 	overlapsLast := slow > 0 && now.Add(-slow).Before(last.At)
 	if overlapsLast {
-		c.slow = max(last.slow, 1) // calls that waited at the same time count as one
+		c.slow = max(last.slow, 1) // slow calls that overlapped in time count as one slow answer
 	} else if slow > 0 {
 		c.slow = last.slow + 1
 	}
@@ -155,7 +165,8 @@ func (r *contactTable) noteFailure(id cluster.NodeID, err error, now time.Time) 
 	r.nodes[id] = c
 }
 
-// noteRefusal notes that the last failure came at once, because nothing listened.
+// noteRefusal records that the last call to the node failed immediately because the connection was
+// refused.
 func (r *contactTable) noteRefusal(id cluster.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,19 +175,22 @@ func (r *contactTable) noteRefusal(id cluster.NodeID) {
 	r.nodes[id] = c
 }
 
-// maxNodeText bounds what a node says of its problems. It has room for several, each with its hint.
+// maxNodeText is the maximum length of the problem text that the master keeps from a node. It leaves
+// room for several problems, each with its hint.
 const maxNodeText = 1500
 
-// sanitizeText makes one line of limited length from a text that may come from a node.
+// sanitizeText converts text, which may come from an untrusted node, to a single line of limited
+// length.
 func sanitizeText(text string) string {
 	return safetext.Shorten(strings.ReplaceAll(text, "\n", "; "), maxNodeText)
 }
 
-// explainLag returns why a node does not follow a map, in its own words, and the code if it
-// refused the map. Both are empty if the node does not answer.
+// explainLag returns the reason, as reported by the node, why it does not enforce map version at. code
+// is the error code if the node refused the map. Both results are empty if the node does not answer.
 func (c Contact) explainLag(at cluster.Version) (code, text string) {
 	unreachable := c.Failures > 0 && (c.code == cluster.CodeUnavailable || c.code == "")
 	notHeardYet := c.At.IsZero() && c.Failures == 0
+
 	switch {
 	case unreachable, notHeardYet:
 		return "", ""
@@ -191,8 +205,8 @@ func (c Contact) explainLag(at cluster.Version) (code, text string) {
 	return "", describeFaults(c.Ack)
 }
 
-// describeFaults returns a node's faults as one line, which is not empty if it holds a map that it
-// does not enforce.
+// describeFaults returns the faults in ack as one line. If the node does not enforce its map but
+// reports no fault, it returns a generic explanation.
 func describeFaults(ack rpc.MapAck) string {
 	text := sanitizeText(ack.Faults.JoinTexts())
 	if text == "" && !ack.EnforcesMap() && !ack.Version.IsZero() {
@@ -201,7 +215,8 @@ func describeFaults(ack rpc.MapAck) string {
 	return text
 }
 
-// describeFirst returns the text of the first fault, or else its code; "" if there is no fault.
+// describeFirst returns the text of the first fault, or its code if it has no text. It returns "" if
+// faults is empty.
 func describeFirst(faults fault.List) string {
 	if len(faults) == 0 {
 		return ""
@@ -209,15 +224,17 @@ func describeFirst(faults fault.List) string {
 	return sanitizeText(cmp.Or(faults[0].Text, string(faults[0].Code)))
 }
 
-// explainUnsaved returns why a node that follows a map cannot store it; empty if it can.
+// explainUnsaved returns the node's reason why it could not save its map to disk, or "" if the map is
+// saved.
 func explainUnsaved(ack rpc.MapAck) string {
 	if ack.Durable {
 		return ""
 	}
-	return describeFirst(ack.Faults.SelectUnsaved()) // the others have the same cause
+	return describeFirst(ack.Faults.SelectUnsaved()) // one fault is enough, since all failed writes have the same cause
 }
 
-// resetFailures notes that a node answers again, so that publications wait for it.
+// resetFailures clears a node's counts of failures and slow answers, so that publications wait for the
+// node again.
 func (r *contactTable) resetFailures(id cluster.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -228,8 +245,9 @@ func (r *contactTable) resetFailures(id cluster.NodeID) {
 	r.nodes[id] = c
 }
 
-// noteUnknownVoters notes that a node answers but does not know the voters. It needs the map at once,
-// even if it was given up before.
+// noteUnknownVoters records that a node is reachable, but could not verify a beacon because its map
+// lists other voters. It resets the node's contact so that the reconciler sends it the newest map
+// immediately, even if earlier deliveries had failed.
 func (r *contactTable) noteUnknownVoters(id cluster.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -242,7 +260,8 @@ func (r *contactTable) noteUnknownVoters(id cluster.NodeID) {
 	r.nodes[id] = c
 }
 
-// updateReadiness changes the readiness in a node's last acknowledgement.
+// updateReadiness applies update to the emergency readiness data in the node's last stored
+// acknowledgement.
 func (r *contactTable) updateReadiness(id cluster.NodeID, update func(*readiness.Node)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -251,7 +270,7 @@ func (r *contactTable) updateReadiness(id cluster.NodeID, update func(*readiness
 	r.nodes[id] = c
 }
 
-// noteAttempt notes that an attempt begins.
+// noteAttempt records now as the start time of a delivery to the node.
 func (r *contactTable) noteAttempt(id cluster.NodeID, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -260,7 +279,7 @@ func (r *contactTable) noteAttempt(id cluster.NodeID, now time.Time) {
 	r.nodes[id] = c
 }
 
-// choosePause is the pause between two attempts to reach the node.
+// choosePause returns the minimum delay between two attempts to deliver a map to the node.
 func (c Contact) choosePause() time.Duration {
 	switch {
 	case c.isGivenUp():
@@ -278,14 +297,15 @@ func (r *contactTable) getContact(id cluster.NodeID) Contact {
 	return r.nodes[id]
 }
 
-// Contact returns what is known of the last calls to a node.
+// Contact returns the results of the latest deliveries of maps and beacons to node.
 func (l *Leader) Contact(node cluster.NodeID) Contact { return l.push.contacts.getContact(node) }
 
-// Expect makes publications wait for a node again that had been given up.
+// Expect makes publications wait for node again, after the master had stopped waiting for it because it
+// kept failing or answering slowly.
 func (l *Leader) Expect(node cluster.NodeID) { l.push.contacts.resetFailures(node) }
 
-// Unacknowledged counts the nodes that have not confirmed that they follow the
-// newest map.
+// Unacknowledged returns the number of online nodes that have not confirmed that they enforce the
+// newest published map.
 func (l *Leader) Unacknowledged(st *state.State) int {
 	at := l.getPublishedMap().At()
 	n := 0

@@ -10,8 +10,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// notePublished notes that a map, or a beacon for it, is about to be published, and when the lease
-// that it gives expires.
+// notePublished records that nodes may hold a lease that lasts until the given time. It is called
+// before a map or a beacon is published.
 func (r *contactTable) notePublished(until time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -20,8 +20,9 @@ func (r *contactTable) notePublished(until time.Time) {
 	}
 }
 
-// findLeaseExpiry returns until when, at the latest, a node trusts the map that it holds, for calls and
-// for SSH logins.
+// findLeaseExpiry returns the latest times at which the node stops trusting the map that it holds:
+// rpcUntil for RPC calls, and sshUntil for SSH logins. sshUntil is zero if the node has reported no
+// expiry for its SSH keys.
 func (r *contactTable) findLeaseExpiry(
 	id cluster.NodeID, lease, sshLease time.Duration, now time.Time,
 ) (rpcUntil, sshUntil time.Time) {
@@ -33,48 +34,57 @@ func (r *contactTable) findLeaseExpiry(
 		return now.Add(lease), now.Add(lease).Add(sshLease)
 	}
 
-	rpcUntil = c.At // if the lease had expired by then, or never began
+	// Start with the time of the node's last answer. It is the result if the node's lease had already
+	// expired by then, or had never begun.
+	rpcUntil = c.At
 	for _, t := range []time.Time{c.Ack.LeaseUntil, r.until} {
 		if t.After(rpcUntil) {
 			rpcUntil = t
 		}
 	}
 	if c.Ack.SSHCommand {
-		return rpcUntil, rpcUntil // its sshd asks noded, which refuses after the lease
+		// The node's sshd asks noded at each login, so SSH access expires together with the lease.
+		return rpcUntil, rpcUntil
 	}
 
 	sshUntil = c.Ack.SSHUntil
-	// While its lease runs, a node extends the expiry. After a restart it does so even when stale,
-	// because it counts from the last time at which the cluster confirmed its map.
+	// The SSH expiry that the node reported is not an upper bound, because the node keeps extending it
+	// while its lease is valid. After a restart the node does so even if the lease has expired, because
+	// it computes the expiry from the last time at which the cluster confirmed its map.
 	if !sshUntil.IsZero() {
 		sshUntil = times.PickLater(sshUntil, rpcUntil.Add(sshLease))
 	}
 	return rpcUntil, sshUntil
 }
 
-// describeUnreachable returns until when, at the latest, an unreachable node trusts an older map,
-// and its sshd an older key.
+// describeUnreachable returns the latest times at which the unreachable node n stops trusting its old
+// map for RPC calls, and its sshd stops accepting the keys of that map.
 func (r *contactTable) describeUnreachable(n *state.Node, p state.Params, now time.Time) state.Unreachable {
 	lease := time.Duration(p.LeaseSeconds) * time.Second
 	sshLease := time.Duration(p.SSHLeaseSeconds) * time.Second
 	rpcUntil, sshUntil := r.findLeaseExpiry(n.UUID, lease, sshLease, now)
 	u := state.Unreachable{Node: string(n.Name), RPCUntil: stampTime(rpcUntil), SSHUntil: stampTime(sshUntil)}
+
 	if p.Policy == cluster.PolicyBestEffort {
-		u.RPCUntil = nil // it trusts the map for ever
+		u.RPCUntil = nil // under this policy, the node's trust in its map never expires
 	}
 	if r.getContact(n.UUID).Ack.SSHCommand {
 		u.SSHUntil = u.RPCUntil
-		if p.SSH().Authorize != cluster.AuthorizeCommand { // it may have changed to keys with an expiry time since
+		// The cluster has stopped using the mode in which sshd asks noded. Since its last answer, the
+		// node may have switched to key files, whose keys stay valid for sshLease longer.
+		if p.SSH().Authorize != cluster.AuthorizeCommand {
 			u.SSHUntil = stampTime(rpcUntil.Add(sshLease))
 		}
 	}
+
 	if !p.SSHSetup || sshUntil.IsZero() {
-		u.SSHUntil = nil // Rolekey wrote no key there, or keys without an expiry time
+		u.SSHUntil = nil // Rolekey wrote no SSH keys on the node, or keys that do not expire
 	}
 	return u
 }
 
-// readLeaseRecords returns the record of shortened leases, if a node has missed the map.
+// readLeaseRecords returns the state's revocation records, from which callers read when leases were
+// shortened. If no node has missed the map, they are not needed and the result is empty.
 func readLeaseRecords(st *state.State, o Outcome) *state.Revocations {
 	if len(o.missed) == 0 {
 		return new(state.Revocations)
@@ -82,8 +92,9 @@ func readLeaseRecords(st *state.State, o Outcome) *state.Revocations {
 	return new(st.ListRevocations())
 }
 
-// extendSSHExpiry covers a node that has missed the shortening of a lease, and counts with the longer
-// one after a restart.
+// extendSSHExpiry postpones u.SSHUntil to the latest expiry in longer, which lists the expiries under
+// earlier, longer leases. A node that has missed the shortening of a lease still applies the longer
+// lease after a restart.
 func extendSSHExpiry(u *state.Unreachable, longer []state.Expiry) {
 	for _, e := range longer {
 		if u.SSHUntil != nil {
@@ -92,12 +103,13 @@ func extendSSHExpiry(u *state.Unreachable, longer []state.Expiry) {
 	}
 }
 
-// listPeopleExpiry returns findPeopleExpiry for the nodes that have not confirmed a map, by their
-// names.
+// listPeopleExpiry returns, by node name, the latest time at which the administrators' SSH keys expire
+// on each node that missed the map in o. It omits nodes on which only masterd is behind.
 func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 	st := l.cfg.Raft.State()
 	out := map[string]time.Time{}
 	records := readLeaseRecords(st, o)
+
 	for _, id := range o.missed {
 		n := st.Node(id)
 		if n != nil && !l.Contact(id).lagsOnlyInMasterd(l.getPublishedMap().At()) {
@@ -108,19 +120,20 @@ func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 			out[string(n.Name)] = candmap.Stamp(end)
 		}
 	}
+
 	return out
 }
 
-// findPeopleExpiry returns when the SSH keys of people expire on a node, at the latest. The time
-// that the node has reported is no upper bound: after a restart, noded computes it again from the
+// findPeopleExpiry returns the latest time at which the administrators' SSH keys expire on a node. The
+// time that the node has reported is not an upper bound: after a restart, noded recomputes it from the
 // last time at which the cluster confirmed its map.
 func (r *contactTable) findPeopleExpiry(id cluster.NodeID, p state.Params, now time.Time) time.Time {
 	rpcUntil, _ := r.findLeaseExpiry(id, time.Duration(p.LeaseSeconds)*time.Second, 0, now)
 	return times.PickLater(r.getContact(id).Ack.PeopleUntil, rpcUntil.Add(p.PeopleLease()))
 }
 
-// FindMargins returns what must be added to the expiry times that this master reports, because the
-// nodes' clocks may differ from its own.
+// FindMargins returns the safety margins to add to the expiry times that this master reports, because
+// the nodes' clocks may differ from the master's.
 func (l *Leader) FindMargins() clocks.Margins {
 	st := l.cfg.Raft.State()
 	now := l.now()
@@ -152,8 +165,8 @@ func (l *Leader) FindMargins() clocks.Margins {
 	return margins
 }
 
-// applyMargin adds a margin to a node's expiry times. If the clocks allow no promise, it removes the
-// times and records why.
+// applyMargin adds the clock safety margin m to the expiry times in u. If the clocks are too uncertain
+// to guarantee any expiry, it clears the times and stores the reason in u.EndUnknown.
 func applyMargin(u *state.Unreachable, m clocks.Margin) {
 	convert := func(expiry *time.Time) *time.Time {
 		if expiry == nil || m.Doubt != "" {

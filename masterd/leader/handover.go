@@ -10,11 +10,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// handoverPause is the pause between two steps of a handover.
+// handoverPause is the delay between the steps that make the target of a leadership transfer a voter.
 const handoverPause = 50 * time.Millisecond
 
-// HandOver hands leadership to another candidate. If that is no voter, it becomes one first.
-// HandOver calls did after each step.
+// HandOver transfers leadership to the candidate to, first making it a voter if it is not one. It
+// reports each step by calling did with a progress message.
 func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format string, args ...any)) error {
 	select {
 	case l.moving <- struct{}{}:
@@ -22,9 +22,11 @@ func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format s
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+
 	if err := l.giveVote(ctx, to, did); err != nil {
 		return err
 	}
+
 	if err := l.cfg.Raft.Transfer(ctx, l.findServerID(to.UUID)); err != nil {
 		return cluster.Errorf(cluster.CodeUnavailable, "node %s did not take leadership over: %v", to.Name, err).
 			WithHint("this node leads on, or another one does: gnt-cluster getmaster; the command may be run again")
@@ -33,12 +35,14 @@ func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format s
 	return nil
 }
 
-// giveVote makes a candidate a voter, by the steps that the planner returns.
+// giveVote makes the candidate to a voter, by carrying out the steps that roles.NextHandover returns.
+// It reports each step to did.
 func (l *Leader) giveVote(ctx context.Context, to *state.Node, did func(format string, args ...any)) error {
 	return task.Until(ctx, handoverPause, func() (bool, error) {
 		if l.hasUnpublished() {
 			return false, nil
 		}
+
 		step, ready := roles.NextHandover(l.probeVoters(ctx, to.UUID), to.UUID)
 		switch {
 		case ready:
@@ -48,6 +52,7 @@ func (l *Leader) giveVote(ctx context.Context, to *state.Node, did func(format s
 		case step.Kind == roles.VoterNone:
 			return false, nil
 		}
+
 		did("%s %s in raft", step.Kind, to.Name)
 		return false, l.takeStep(ctx, step)
 	})

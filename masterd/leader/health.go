@@ -17,7 +17,8 @@ import (
 	"rolekey/rpc"
 )
 
-// AssessHealth returns the health of the cluster as this master knows it. It calls no node.
+// AssessHealth returns the health of the cluster, based on what this master has already collected. It
+// does not contact any node.
 func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
 	f := l.collectHealthFacts(st)
 	f.Remaining = l.Remaining()
@@ -31,8 +32,8 @@ func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
 	return health.Assess(f)
 }
 
-// AssessNodes is AssessHealth without the remaining access, the rotations and the services, which
-// cost more, and on which the health of no node depends.
+// AssessNodes is a cheaper AssessHealth that leaves out remaining access, CA rotations and services.
+// None of these affects the health of an individual node.
 func (l *Leader) AssessNodes(st *state.State) *health.Assessment {
 	return health.Assess(l.collectHealthFacts(st))
 }
@@ -78,16 +79,20 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 	return contacts, l.watch.began
 }
 
-// isUnableToStore reports whether a candidate that has been answering for some time does not store raft's
-// log. One that was only unreachable gets storingWithin to catch up.
+// isUnableToStore reports whether a candidate fails to store the raft log although its masterd answers.
+// answering is how long it has been answering. Unless the candidate has refused a log entry, it is
+// allowed storingWithin to catch up, since it may just have been unreachable.
 func (l *Leader) isUnableToStore(id cluster.NodeID, answering time.Duration) bool {
 	server := l.findServerID(id)
 	return l.cfg.Raft.HasRefusedEntry(server) || (answering > storingWithin && l.cfg.Raft.Stuck(server))
 }
 
-// recallClock compares a node's wall clock with l.now, which ignores an unconfirmed jump. Readings of
-// one beacon are compared, so that a step of all clocks blames none. If beacons have stopped, this
-// node's clock may be the cause, so it is read again.
+// recallClock returns how far n's last reported wall clock differs from l.now, which ignores jumps that
+// the voters have not confirmed.
+//
+// The reported time is used for this node too. All readings then come from the same beacon, so no node
+// appears wrong if all clocks jump together. If the beacons have stopped, this node's clock may be the
+// cause, so it is read directly.
 func (l *Leader) recallClock(st *state.State, n *state.Node) clocks.Reading {
 	r, age, _ := l.push.contacts.clocks.findReading(n, l.now())
 	if head := st.HeadMap(); n.UUID == l.cfg.Self && head != nil && age > head.Lease()/2 {
@@ -96,22 +101,24 @@ func (l *Leader) recallClock(st *state.State, n *state.Node) clocks.Reading {
 	return r
 }
 
-// IsUnlocking tells verify what health.Contact.Unlocking says.
+// IsUnlocking reports whether the candidate node may have been unlocked only recently, and so may not
+// have its SSH key yet; see health.Contact.Unlocking.
 func (v verifier) IsUnlocking(node cluster.NodeID) bool {
 	contacts, _ := v.l.describeContacts(v.l.cfg.Raft.State())
 	return contacts[node].Unlocking
 }
 
-// IsEvicted tells verify what health.Contact.Evicted says.
+// IsEvicted reports whether root on the master has evicted the candidate node.
 func (v verifier) IsEvicted(node cluster.NodeID) bool { return v.l.isEvicted(node) }
 
-// RefusesLog tells verify whether a candidate is in the state health.MasterdRefusing.
+// RefusesLog reports whether the candidate node refuses this master's raft log, which the status shows
+// as health.MasterdRefusing.
 func (v verifier) RefusesLog(node cluster.NodeID) bool {
 	return v.l.cfg.Raft.RefusesLog(v.l.findServerID(node))
 }
 
-// State implements verify.Nodes. It records the node's time and readiness, so that the status agrees
-// with verify before the next beacon.
+// State implements verify.Nodes. It also records the time and the readiness data in the node's reply,
+// so that the cluster's status shows the same as verify without waiting for the next beacon.
 func (v verifier) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
 	defer v.l.push.probeIfLate(ctx, node)()
 	began := time.Now()
@@ -126,7 +133,7 @@ func (v verifier) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState
 	return s, v.l.Contact(node).markIfSlow(err)
 }
 
-// Clock implements verify.ClockReader, and records the time as State does.
+// Clock implements verify.ClockReader. It also records the node's time for the cluster's status.
 func (v verifier) Clock(ctx context.Context, node cluster.NodeID) (time.Time, error) {
 	began := time.Now()
 	reported, err := v.Nodes.Clock(ctx, node)
@@ -136,7 +143,8 @@ func (v verifier) Clock(ctx context.Context, node cluster.NodeID) (time.Time, er
 	return reported, err
 }
 
-// NoteOwnBackup makes the status show a backup of this node before its noded reports it.
+// NoteOwnBackup records a backup made on this node, so that the cluster's status shows it even before
+// the local noded has reported it.
 func (l *Leader) NoteOwnBackup(note *readiness.BackupNote) {
 	l.push.contacts.updateReadiness(l.cfg.Self, func(r *readiness.Node) { r.Backup = note })
 }
@@ -157,6 +165,7 @@ func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 		HasFork:       ack.Forks > 0,
 		TooFewAnswers: ack.TooFewAnswers,
 	}
+
 	if isForCandidate := ack.Resources != nil; isForCandidate {
 		c.Release = cmp.Or(sanitizeText(ack.Software), "0.4.0 or older")
 	}

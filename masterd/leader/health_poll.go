@@ -13,16 +13,27 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Nodes answer the master three times in a lease. To know their health sooner, the master
-// watches what costs no traffic: its open connections and raft's heartbeats. It calls a node
-// only if these contradict the node's last answer, or if that answer reported a fault.
+// Timing of the health checks between beacons. Nodes answer a beacon only three times per lease. To
+// notice problems sooner without extra traffic, the master watches its open connections and raft's
+// heartbeats. It rechecks a node with a call only if these contradict the node's last answer, or if
+// that answer reported a fault.
 const (
-	watchRound    = time.Second
-	recheckPause  = 2 * time.Second // at least; it grows to a quarter of the age of the reason
-	recheckLimit  = 32              // calls in a round
-	masterdGrace  = 10 * time.Second
-	unlockGrace   = time.Minute      // for the job that gives an unlocked candidate its SSH key
-	storingWithin = 20 * time.Second // raft's longest pause before it sends the log to a server that is back
+	watchRound = time.Second
+
+	// recheckPause is the minimum interval between two rechecks of a node. The interval grows to a
+	// quarter of the time for which the problem has lasted.
+	recheckPause = 2 * time.Second
+
+	recheckLimit = 32 // maximum number of nodes rechecked in one round
+	masterdGrace = 10 * time.Second
+
+	// unlockGrace is the time allowed for the job that gives a candidate its SSH key after the
+	// candidate was unlocked.
+	unlockGrace = time.Minute
+
+	// storingWithin is the longest that raft waits before it sends the log to a server that has become
+	// reachable again.
+	storingWithin = 20 * time.Second
 )
 
 // recheckReason is a reason to call a node before the next beacon.
@@ -32,32 +43,33 @@ const (
 	noRecheck recheckReason = iota
 	lostConnection
 	noAnswer
-	masterdSilent // it may be locked, or the whole node may be gone
-	masterdBack   // the node said that it is locked
+	masterdSilent // masterd does not answer raft; it may be locked, or the whole node may be down
+	masterdBack   // masterd answers raft again, although the node last reported it as locked
 	reportedFault
 )
 
-// watched is what the master has seen of a node.
+// watched holds what the master's health checks have observed about one node.
 type watched struct {
 	enforced cluster.Version
 
-	answering   bool      // its masterd
-	heard       bool      // since it became a candidate
-	raftChanged time.Time // when answering changed; zero: it is no candidate
-	locked      time.Time // when it was last seen to be locked
+	answering   bool      // the node's masterd answers raft
+	heard       bool      // its masterd has answered at least once since the node became a candidate
+	raftChanged time.Time // when answering last changed; zero if the node is not a candidate
+	locked      time.Time // when the node's masterd was last seen to be locked
 
 	reason             recheckReason
 	reasonSince, asked time.Time
 }
 
-// nodeWatch holds the results of the rounds of watchNodes.
+// nodeWatch holds the observations that watchNodes has made about each node.
 type nodeWatch struct {
 	mu    sync.Mutex
 	began time.Time
 	nodes map[cluster.NodeID]watched
 }
 
-// watchNodes keeps the contacts up to date between two beacons.
+// watchNodes keeps each node's Contact up to date between beacons, until ctx is done. It sends the map
+// again to nodes whose health may have changed, to get a new acknowledgement.
 func (l *Leader) watchNodes(ctx context.Context) error {
 	for {
 		for _, id := range l.selectRechecks(l.cfg.Raft.State(), time.Now()) {
@@ -70,8 +82,9 @@ func (l *Leader) watchNodes(ctx context.Context) error {
 	}
 }
 
-// choosePause returns the time until the next round. It is not shortened while a node is to be
-// called again, because the call could then miss its round.
+// choosePause returns the delay until the next round of watchNodes. The delay is normally shortened to
+// end at the process's shared wake-up tick. That is not done while a node needs a recheck, because an
+// early round could find the recheck not yet due and postpone it by a whole round.
 func (w *nodeWatch) choosePause() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -83,16 +96,19 @@ func (w *nodeWatch) choosePause() time.Duration {
 	return wake.Align(watchRound)
 }
 
-// selectRechecks looks at all nodes, and returns those that are to be called now.
+// selectRechecks updates the observations of all nodes, and returns up to recheckLimit nodes that are
+// due for a recheck.
 func (l *Leader) selectRechecks(st *state.State, now time.Time) (ids []cluster.NodeID) {
 	w := &l.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.nodes == nil {
 		w.nodes = map[cluster.NodeID]watched{}
 		w.began = l.now()
 	}
 	maps.DeleteFunc(w.nodes, func(id cluster.NodeID, _ watched) bool { return st.Node(id) == nil })
+
 	for id, n := range st.Nodes {
 		seen := l.updateWatched(n, w.nodes[id], now)
 		if seen.isDue(now) && len(ids) < recheckLimit {
@@ -126,6 +142,7 @@ func (l *Leader) observeMasterd(n *state.Node, seen watched, now time.Time) watc
 		seen.raftChanged = time.Time{}
 		return seen
 	}
+
 	answering := n.UUID == l.cfg.Self || l.cfg.Raft.IsAnswering(l.findServerID(n.UUID))
 	if answering != seen.answering || seen.raftChanged.IsZero() {
 		seen.answering = answering
@@ -147,7 +164,8 @@ func (w watched) rateMasterd(now time.Time) health.Masterd {
 
 func (l *Leader) findRecheckReason(n *state.Node, c *Contact, masterd health.Masterd) recheckReason {
 	switch {
-	case n.Flags.Offline || l.getPublishedMap().At().Newer(c.Ack.Version) || !c.enforcesMap(): // updateLagging calls it
+	case n.Flags.Offline || l.getPublishedMap().At().Newer(c.Ack.Version) || !c.enforcesMap():
+		// The reconciler takes care of nodes that are offline or behind; see updateLagging.
 		return noRecheck
 	case c.Failures > 0:
 		return noAnswer
@@ -165,8 +183,9 @@ func (l *Leader) findRecheckReason(n *state.Node, c *Contact, masterd health.Mas
 	return noRecheck
 }
 
-// isUnlocking reports whether a candidate may have been unlocked a moment ago. The master does not
-// see the lock of one that unlocks itself, or that was unlocked before its term began.
+// isUnlocking reports whether the candidate may have been unlocked within the last unlockGrace. A
+// recent change in whether its masterd answers raft also counts, because the master never sees the
+// locked state of a candidate that unlocks itself or was unlocked before this term began.
 func (w watched) isUnlocking(now time.Time) bool {
 	return now.Sub(w.locked) < unlockGrace || now.Sub(w.raftChanged) < unlockGrace
 }

@@ -35,8 +35,8 @@ func (v verifier) HooksExcept(ctx context.Context, idle *hooks.Idle, away func(c
 	return hooks.Run(ctx, v.Nodes, st, hooks.Call{Op: hooks.Verify(st), Phase: rpc.HooksPost, Idle: idle}, away)
 }
 
-// runFailoverHooks runs the post phase of a change of master, on the new master. If that dies
-// meanwhile, the phase is not repeated: another change of master follows.
+// runFailoverHooks runs the post hooks for a change of master from old to this node. If this node dies
+// while they run, they are not repeated, since that causes another change of master.
 func (l *Leader) runFailoverHooks(ctx context.Context, old cluster.NodeID) {
 	st := l.cfg.Raft.State()
 	report := hooks.Run(ctx, l.cfg.Nodes, st, hooks.Call{Op: hooks.Failover(st, st.NameOf(old)), Phase: rpc.HooksPost}, nil)
@@ -45,8 +45,9 @@ func (l *Leader) runFailoverHooks(ctx context.Context, old cluster.NodeID) {
 	}
 }
 
-// MayAdmit runs the pre phase of node-add, before the join token is made. It runs one
-// call at a time, because a node runs the scripts of few calls at once.
+// MayAdmit checks whether a node may be added, before its join token is created. It returns an error if
+// the cluster has no room for the node, or if a pre hook of node-add vetoes it. Calls are serialized,
+// because each node runs only a few hook requests concurrently.
 func (l *Leader) MayAdmit(ctx context.Context, name cluster.Name, addresses []netip.Addr, flags cluster.Flags) error {
 	if err := l.cfg.Raft.State().RoomFor(name); err != nil {
 		return err

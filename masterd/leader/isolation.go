@@ -14,17 +14,20 @@ import (
 )
 
 const (
-	isolationPause = 15 * time.Second // between two calls to a node
-	maxIsolating   = 16               // nodes that are asked at the same time
+	isolationPause = 15 * time.Second // minimum interval between two attempts for the same node
+	maxIsolating   = 16               // maximum number of nodes contacted concurrently
 )
 
-// ensureIsolation gets the answers that the isolation of nodes waits for, if their jobs could not.
-// It also asks offline nodes that answer, so setting a node online gives nobody access.
+// ensureIsolation completes the pending steps of node isolation, which bars a node from a candidate's
+// powers before people with a scope get access to it. A step stays pending if its job could not get the
+// node's confirmation. Offline nodes that answer are included, so that setting a node online does not
+// in itself give anybody access.
 func (l *Leader) ensureIsolation(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	for range st.ActiveJobs() {
 		return
 	}
+
 	var due []*state.Node
 	for _, n := range st.Nodes {
 		if n.Isolation.IsPending() && l.now().Sub(l.isolationAsked[n.UUID]).Abs() >= isolationPause && l.followsHead(st, n) {
@@ -32,6 +35,7 @@ func (l *Leader) ensureIsolation(ctx context.Context) {
 			due = append(due, n)
 		}
 	}
+
 	if len(due) > 0 {
 		l.push.startBackground(func() {
 			task.ForEach(due, maxIsolating, func(_ int, n *state.Node) { l.settleIsolation(ctx, n) })
@@ -39,8 +43,9 @@ func (l *Leader) ensureIsolation(ctx context.Context) {
 	}
 }
 
-// followsHead reports whether a node has acknowledged the newest map of a state, and can be given
-// its next step: the end of an isolation needs all of the map to be enforced.
+// followsHead reports whether n is ready for the next step of its isolation: it must be reachable and
+// have acknowledged the newest map of st. If the isolation is being lifted, n must also fully enforce
+// that map.
 func (l *Leader) followsHead(st *state.State, n *state.Node) bool {
 	c := l.push.contacts.getContact(n.UUID)
 	return n.Joined && c.Failures == 0 && c.Ack.Version == st.Head().Version && (n.Isolation != state.IsolationEnding || c.enforcesMap())

@@ -11,12 +11,12 @@ import (
 	"rolekey/masterd/internal/voterclocks"
 )
 
-// resumePause is the pause between two checks whether the jobs can resume.
+// resumePause is the interval at which awaitCommits checks whether raft can commit again.
 const resumePause = 250 * time.Millisecond
 
-// runJobs runs the jobs until the term ends. If no majority stores one of their commits, it waits until
-// commits work again, and resumes the jobs as a new master would. Ending the term instead would stop the
-// beacons, and no other voter could commit either.
+// runJobs runs the job queue until the term ends. If a job's commit fails for lack of a raft majority,
+// it waits until commits work again and then resumes the jobs as a new master would. It does not step
+// down in that case, because that would stop the beacons, and no other voter could commit either.
 func (l *Leader) runJobs(ctx context.Context) error {
 	for {
 		err := l.work(ctx)
@@ -29,9 +29,10 @@ func (l *Leader) runJobs(ctx context.Context) error {
 			return err
 		}
 
-		// If the voters store entries and still sign nothing, the fault may be this master's.
+		// Commits work again. If the voters still do not confirm the clock, the fault may lie with this
+		// master, so end the term.
 		if l.checkClock(ctx) != nil {
-			_, _ = l.makeFirstBeacon(ctx) // gives a repaired voter time to apply the log
+			_, _ = l.makeFirstBeacon(ctx) // its retries give a recovered voter time to apply the raft log
 			if err := l.checkClock(ctx); err != nil {
 				return err
 			}
@@ -39,8 +40,9 @@ func (l *Leader) runJobs(ctx context.Context) error {
 	}
 }
 
-// awaitCommits waits until a new entry is applied. The state then has every command whose proposal has
-// timed out. The log does not grow meanwhile.
+// awaitCommits waits until raft can commit and apply a new entry. The state then includes every command
+// whose proposal had timed out. After a failed attempt it waits for the pending entries instead of
+// adding more, so the log does not keep growing.
 func (l *Leader) awaitCommits(ctx context.Context) error {
 	for {
 		if err := task.Pause(ctx, resumePause); err != nil {

@@ -26,52 +26,53 @@ import (
 	"rolekey/rpc"
 )
 
-// Config is what a leader works with.
+// Config holds the dependencies of a Leader.
 type Config struct {
 	Raft    *consensus.Node
 	Self    cluster.NodeID
-	Keeper  *candmap.Keeper // holds the maps that this node can prove
+	Keeper  *candmap.Keeper // this node's store of verified maps
 	Nodes   Nodes
-	Access  AccessFetcher             // nil: the nodes are asked as those of 0.2.0 are
-	Own     OwnCert                   // nil: this node's certificate is not renewed here
-	Evicted func(cluster.NodeID) bool // whether root on this node has evicted another; nil: nobody
+	Access  AccessFetcher             // if nil, only root's key lines are requested, as from release 0.2.0
+	Own     OwnCert                   // if nil, the leader does not renew its own expired certificate
+	Evicted func(cluster.NodeID) bool // reports whether root on this node has evicted a node; may be nil
 	Now     func() time.Time
 	Audit   *audit.Log
 	Log     *zap.Logger
 }
 
-// Leader is the master for one raft term. All that it starts ends with that term, and none of its
-// fields is stored: the next Leader has the replicated state, and asks the nodes for the rest.
+// Leader is the master for one raft term. Everything that it starts stops when the term ends. None of
+// its fields is persisted: the next Leader starts from the replicated state, and queries the nodes for
+// the rest.
 //
-// Call Run once. After Ready has reported true, the other methods may be called concurrently. There
-// is no lock for the whole Leader, so that a call to a slow node does not hold up unrelated work.
+// Call Run once. After Ready has reported true, the other methods may be called concurrently. There is
+// no lock for the whole Leader, so that a call to a slow node does not hold up unrelated work.
 type Leader struct {
 	// New sets these fields. The values that they point to do their own locking.
 	cfg      Config
-	calls    required.ByLeader           // the methods of cfg.Nodes that the released interface lacks
-	push     *pusher                     // delivers maps and beacons, and holds the contacts
+	calls    required.ByLeader           // further methods of cfg.Nodes that are not in the Nodes interface
+	push     *pusher                     // delivers maps and beacons, and records the nodes' answers
 	clock    *clock                      // the time that the voters have confirmed
 	access   *accessWatch                // the nodes' answers about remaining access
 	rootKeys *rootKeyWatch               // root's default SSH keys on each node
-	rotator  *rotator.Driver             // rotates the authorities for services
+	rotator  *rotator.Driver             // rotates the service CAs
 	work     func(context.Context) error // runs the jobs
 
 	// Run sets term and former before it closes ready. They do not change afterwards.
-	term   context.Context // ends with the term
+	term   context.Context // canceled when the term ends
 	former cluster.NodeID  // the previous master, if that was another node
-	ready  chan struct{}   // closed when a published map names this node as the master
+	ready  chan struct{}   // closed once a published map lists this node as the master
 
 	// Each of these channels wakes one loop. It buffers one signal, and senders do not block.
-	wake    chan struct{} // start the next round of the reconciler
-	sooner  chan struct{} // send a beacon
-	signed  chan struct{} // make raft's voters follow the map, as after one was signed
-	refused chan struct{} // read the voters' clocks, because one has refused a time
+	wake    chan struct{} // starts the reconciler's next round
+	sooner  chan struct{} // makes sendBeacons send a beacon immediately
+	signed  chan struct{} // makes moveVoters update raft's voters, for example after a map was signed
+	refused chan struct{} // tells watchClocks that a voter has rejected this master's time
 
-	newestRequest atomic.Pointer[mapRequest] // of the last map that this master committed
-	signing       atomic.Int32               // counts the changes that collect the signatures of their maps
+	newestRequest atomic.Pointer[mapRequest] // the request that produced this master's last committed map
+	signing       atomic.Int32               // number of changes that are collecting signatures for their maps
 	workLocks
 
-	// The state of single tasks; see their types.
+	// The remaining fields hold the state of individual tasks, and are documented with their types.
 	watch      nodeWatch
 	unrecorded unrecorded
 	running    runningClock
@@ -83,11 +84,11 @@ type Leader struct {
 // workLocks serialize work that must not overlap. Each is a channel of capacity 1: a send locks it,
 // and a receive unlocks it. Unlike with a mutex, a caller can stop waiting when its context ends.
 type workLocks struct {
-	publishing chan struct{} // collect signatures of maps
-	delivering chan struct{} // deliver the map of a new node
-	moving     chan struct{} // give and take votes
-	pinning    chan struct{} // change the pins of certificates
-	admitting  chan struct{} // run the hooks for a new node
+	publishing chan struct{} // held while the signatures for maps are collected
+	delivering chan struct{} // held while a map that adds a node is delivered
+	moving     chan struct{} // held while voters are added or removed
+	pinning    chan struct{} // held while a change of pinned certificates is committed
+	admitting  chan struct{} // held while the pre hooks for a new node run
 }
 
 func newLocks() workLocks {
@@ -95,7 +96,7 @@ func newLocks() workLocks {
 	return workLocks{one(), one(), one(), one(), one()}
 }
 
-// New makes a leader; Run runs it once.
+// New returns a Leader for one term. Call Run once to start it.
 func New(cfg Config) *Leader {
 	l := &Leader{
 		cfg:       cfg,
@@ -124,7 +125,8 @@ func New(cfg Config) *Leader {
 	return l
 }
 
-// Ready reports whether a published map names this node as the master.
+// Ready reports whether this node has completed its start as master, which means that a published map
+// lists it as the master.
 func (l *Leader) Ready() bool {
 	select {
 	case <-l.ready:
@@ -134,7 +136,8 @@ func (l *Leader) Ready() bool {
 	}
 }
 
-// Run leads until ctx ends or something fails; then raft elects again.
+// Run does the master's work until ctx is done or something fails. After that, raft elects a leader
+// again.
 func (l *Leader) Run(ctx context.Context) error {
 	ctx, end := context.WithCancelCause(ctx)
 	var watcher task.Fanout
@@ -144,9 +147,14 @@ func (l *Leader) Run(ctx context.Context) error {
 			end(errStalled)
 		}
 	})
+
 	defer watcher.Wait()
 	defer end(errClosing)
-	defer l.push.drainDeliveries() // watchClocks ends those that wait for signatures in vain
+
+	// Wait for the background deliveries while watchClocks is still running. It cancels those that wait
+	// for signatures which the voters refuse because of the clock.
+	defer l.push.drainDeliveries()
+
 	err := l.runTerm(ctx)
 	if cause, ok := errors.AsType[*voterclocks.Error](context.Cause(ctx)); ok {
 		return cause
@@ -157,13 +165,15 @@ func (l *Leader) Run(ctx context.Context) error {
 	return err
 }
 
-// stallLimit is how long the beginning of a term may make no progress, besides the time for its writes.
+// stallLimit is how long a new master may go without progress while it starts its term, before it gives
+// up. isStartStalled adds an allowance for the time that commits take.
 const stallLimit = 12 * time.Second
 
 var errStalled = errors.New("this node cannot begin its term as master")
 
-// isStartStalled waits until the term has begun, and returns true if nothing is committed or published
-// for too long before that. Whatever the cause is, another voter may not share it.
+// isStartStalled watches the start of the term. It returns true if no map is committed or published for
+// too long, and false once the Leader is ready or ctx is done. A stalled master steps down whatever the
+// cause, since another voter may not have the same problem.
 func (l *Leader) isStartStalled(ctx context.Context) bool {
 	readProgress := func() [2]cluster.Version {
 		return [2]cluster.Version{l.cfg.Raft.State().Head().Version, l.getPublishedMap().At()}
@@ -179,7 +189,7 @@ func (l *Leader) isStartStalled(ctx context.Context) bool {
 	return false
 }
 
-// runTerm begins the term, and runs the master's loops until ctx ends or one of them fails.
+// runTerm begins the term, and runs the master's background loops until ctx is done or a loop fails.
 func (l *Leader) runTerm(ctx context.Context) error {
 	l.term = ctx
 	if err := l.beginTerm(ctx); err != nil {
@@ -187,6 +197,7 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	}
 	close(l.ready)
 	defer l.auditTerm()()
+
 	g := task.New(ctx)
 	g.Go("beacons", l.sendBeacons)
 	g.Go("reconcile", l.runReconciler)
@@ -205,13 +216,13 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	return g.Wait()
 }
 
-// briefPublishTimeout bounds how long a new master waits for nodes to take a map. The node of
-// the old master may be dead.
+// briefPublishTimeout limits how long a new master waits for the nodes to acknowledge a map. It is
+// short because the previous master's node may be dead.
 const briefPublishTimeout = 500 * time.Millisecond
 
-// beginTerm publishes the maps that an earlier master committed and did not publish. Then
-// it has a majority confirm this node's clock, and publishes a map that names this node
-// master.
+// beginTerm takes over as master. It publishes the maps that an earlier master committed but did not
+// publish, and asks a majority of the voters to confirm this node's clock. If another node was master
+// before, it then publishes a map that lists this node as the master.
 func (l *Leader) beginTerm(ctx context.Context) error {
 	if err := l.cfg.Raft.Barrier(ctx); err != nil {
 		return err
@@ -228,7 +239,7 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 		}
 	}
 
-	// A majority must confirm the clock before anything is committed with its time.
+	// A majority of the voters must confirm this node's clock before any commit is timestamped with it.
 	switch env, err := l.makeFirstBeacon(ctx); {
 	case errors.Is(err, signer.ErrClockOnly):
 		l.cfg.Log.Warn("voters have evicted the master that the map names: there is no beacon before the next map")
@@ -254,9 +265,9 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 	return l.publishBriefly(ctx, result.Version)
 }
 
-// completeHead publishes the newest map that an earlier master committed. If that map
-// names an evicted master, it is signed but not delivered: the next one, which names this
-// node, follows at once.
+// completeHead publishes the newest map that an earlier master committed. If the master listed in that
+// map has been evicted, the map is signed but not delivered, since the next map, which lists this node
+// as the master, follows immediately.
 func (l *Leader) completeHead(ctx context.Context, st *state.State) error {
 	if !l.isEvicted(st.Master) {
 		return l.publishBriefly(ctx, st.Head().Version)
@@ -265,10 +276,11 @@ func (l *Leader) completeHead(ctx context.Context, st *state.State) error {
 	return err
 }
 
-// isEvicted reports whether root on this node has evicted a candidate.
+// isEvicted reports whether an administrator, as root on this node, has evicted the candidate id.
 func (l *Leader) isEvicted(id cluster.NodeID) bool { return l.cfg.Evicted != nil && l.cfg.Evicted(id) }
 
-// publishBriefly publishes a map, and waits at most briefPublishTimeout for the nodes.
+// publishBriefly publishes map version v, and waits at most briefPublishTimeout for the nodes to
+// acknowledge it.
 func (l *Leader) publishBriefly(ctx context.Context, v cluster.Version) error {
 	return l.publishWithin(ctx, v, briefPublishTimeout)
 }
@@ -285,10 +297,11 @@ func (l *Leader) publishWithin(ctx context.Context, v cluster.Version, limit tim
 	return wake.Pause(ctx, limit, ended)
 }
 
-// Now returns the time of the leader's clock, which a majority has confirmed.
+// Now returns the current time. It ignores a jump of the wall clock until a majority of the voters has
+// confirmed the new time.
 func (l *Leader) Now() time.Time { return l.clock.readTime() }
 
 func (l *Leader) now() time.Time { return l.Now() }
 
-// getPublishedMap returns the newest map that this node can prove.
+// getPublishedMap returns the newest signed and verified map that this node holds.
 func (l *Leader) getPublishedMap() *candmap.Verified { return l.cfg.Keeper.View().Map }

@@ -18,31 +18,36 @@ const (
 	// levelPause is how long the master waits before it asks again whether all nodes are
 	// upgraded.
 	levelPause = 5 * time.Second
-	// heldPause is that time for each node while the level is held, which may last for weeks.
+	// heldPause, multiplied by the number of nodes, replaces levelPause if that is longer and a node
+	// holds the feature level back. Such a hold may last for weeks.
 	heldPause = 20 * time.Millisecond
-	// levelHolds is the level of the first release whose noded reads hold-feature-level.
+	// levelHolds is the feature level of the first release whose noded reads the file
+	// hold-feature-level.
 	levelHolds = 7
 )
 
-// levelAnswer is what a daemon says about feature levels.
+// levelAnswer is one daemon's reply to the query for its feature level.
 type levelAnswer struct {
 	node   *state.Node
 	daemon rpc.Daemon
-	knows  int // the newest level; 0: it does not answer
+	knows  int // highest feature level that the daemon supports; 0 if it did not answer
 	holds  bool
 }
 
-// followLevel records which nodes hold the feature level, and raises it when it may.
+// followLevel polls the nodes until ctx is done. It records which of them hold the cluster's feature
+// level back, and raises the level as soon as the nodes allow it.
 func (l *Leader) followLevel(ctx context.Context) error {
 	for told := ""; ; {
 		st := l.cfg.Raft.State()
 		answers := l.askLevels(ctx, st)
 		l.recordHolds(ctx, answers)
+
 		pause := levelPause
 		st = l.cfg.Raft.State()
 		if len(st.LevelHolders()) > 0 {
 			pause = max(pause, time.Duration(len(st.Nodes))*heldPause)
 		}
+
 		switch level, holder := findAllowedLevel(st, answers); {
 		case level > st.FeatureLevel:
 			l.raiseLevel(ctx, level)
@@ -50,6 +55,7 @@ func (l *Leader) followLevel(ctx context.Context) error {
 			l.cfg.Log.Info("the feature level stays", zap.Int("level", st.FeatureLevel), zap.String("held_back_by", holder))
 			told = holder
 		}
+
 		if err := task.Pause(ctx, wake.Align(pause)); err != nil {
 			return err
 		}
@@ -65,9 +71,10 @@ func (l *Leader) raiseLevel(ctx context.Context, level int) {
 	}
 }
 
-// findAllowedLevel returns the highest level that all nodes allow, and the name of a node that allows
-// no more. A node that holds the level, does not answer or was not asked allows none. An offline
-// node counts only if it holds the level; it must be upgraded before it comes back.
+// findAllowedLevel returns the highest feature level that all nodes allow, and the name of a node that
+// prevents a higher one. The level is 0 if a node has put a hold on the level, did not answer, or was
+// not asked. An offline node's answer matters only if it has such a hold; that node must be upgraded
+// before it comes back.
 func findAllowedLevel(st *state.State, answers []levelAnswer) (level int, holder string) {
 	level = cluster.FeatureLevel
 	asked := map[cluster.NodeID]bool{}
@@ -82,6 +89,7 @@ func findAllowedLevel(st *state.State, answers []levelAnswer) (level int, holder
 			holder = string(n.Name)
 		}
 	}
+
 	for _, n := range st.SortedNodes() {
 		if n.HoldsLevel() || !asked[n.UUID] {
 			return 0, string(n.Name)
@@ -90,11 +98,13 @@ func findAllowedLevel(st *state.State, answers []levelAnswer) (level int, holder
 	return level, holder
 }
 
-// askLevels asks the daemons whose answer can change something, all at once.
+// askLevels queries daemons for their feature levels in parallel. It skips the daemons whose answer
+// could neither raise the cluster's level nor change whether their node is recorded as holding it back.
 func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []levelAnswer) {
 	mayRise := st.FeatureLevel < cluster.FeatureLevel
 	for _, n := range st.SortedNodes() {
-		// An acknowledgement is as old as the last beacon, so it only gives cause to ask.
+		// The node's acknowledgement may be as old as the last beacon. So if it disagrees with the
+		// state about holding the level back, ask the node instead of relying on it.
 		if c := l.push.contacts.getContact(n.UUID); mayRise || (!c.At.IsZero() && c.Ack.HoldsLevel != n.HoldsLevel()) {
 			answers = append(answers, levelAnswer{node: n, daemon: rpc.Noded})
 		}
@@ -102,6 +112,7 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 			answers = append(answers, levelAnswer{node: n, daemon: rpc.Masterd})
 		}
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	return task.Map(answers, task.Unlimited, func(a levelAnswer) levelAnswer {
@@ -113,8 +124,9 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 	})
 }
 
-// askLevel asks a daemon for the newest feature level that it knows. It returns 0 if the daemon
-// does not answer, and 1 for masterd of the first release, which does not know the call.
+// askLevel asks a daemon for the highest feature level that it supports, and whether its node holds the
+// level back. knows is 0 if the daemon does not answer, and 1 for a masterd of the first release, which
+// does not implement the call.
 func (l *Leader) askLevel(ctx context.Context, to rpc.Target) (knows int, holds bool) {
 	v, err := l.cfg.Nodes.VersionAt(ctx, to)
 	switch {
@@ -126,17 +138,20 @@ func (l *Leader) askLevel(ctx context.Context, to rpc.Target) (knows int, holds 
 	return max(v.Features, v.Knows), v.HoldsLevel
 }
 
-// recordHolds makes the tag of each node say what the node has answered. The tag stays if the node
-// does not answer, or runs a release that does not look for the file.
+// recordHolds adds or removes state.HoldTag on each node, according to whether the node answered that
+// it holds the feature level back. The tag is left unchanged if the node did not answer, or runs a
+// release that does not read the file hold-feature-level.
 func (l *Leader) recordHolds(ctx context.Context, answers []levelAnswer) {
 	for _, a := range answers {
 		if a.daemon != rpc.Noded || a.knows < levelHolds || a.holds == a.node.HoldsLevel() {
 			continue
 		}
+
 		change := state.NodeChange{Node: a.node.UUID, DelTags: []string{state.HoldTag}}
 		if a.holds {
 			change.AddTags, change.DelTags = change.DelTags, nil
 		}
+
 		log := l.cfg.Log.With(zap.String("node", string(a.node.Name)), zap.Bool("holds", a.holds))
 		if _, _, err := l.Change(ctx, state.KindNodeChange, change, state.Meta{Actor: selfActor}); err == nil {
 			log.Info("a node's hold of the feature level has changed")

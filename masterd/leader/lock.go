@@ -13,19 +13,20 @@ import (
 	"rolekey/rpc"
 )
 
-// lockRound is how often the master checks the locks of the candidates' data.
+// lockRound is the interval between the autolock checks of ensureLocks.
 const lockRound = time.Minute
 
-// lockWatch is what the leader remembers of its work on the locks.
+// lockWatch is the state that ensureLocks keeps between calls.
 type lockWatch struct {
 	checked time.Time
-	wait    time.Duration // how long the next job waits after the last one
-	queued  time.Time     // when a job was last queued
+	wait    time.Duration // minimum delay between the last autolock job and the next
+	queued  time.Time     // when an autolock job was last queued
 }
 
-// ensureLocks removes the recipient keys of people whose access has expired. Then the
-// candidates lock their data with new keys. It also finishes what --autolock=yes had to
-// leave, when a candidate that was away has locked its data.
+// ensureLocks does the periodic work for autolock. It removes the recipient keys of administrators
+// whose access has expired, after which the candidates lock their data with new keys. It also queues
+// the job that completes --autolock=yes, once a candidate that was unreachable during that command has
+// locked its data.
 func (l *Leader) ensureLocks(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	now := l.now()
@@ -56,8 +57,9 @@ func (l *Leader) ensureLocks(ctx context.Context) {
 	}
 }
 
-// removeRecipient removes the recipient key of a person. The state refuses that for the last
-// one of a cluster that locks, because nobody could unlock it any more.
+// removeRecipient removes the recipient key of administrator a, and logs the result. With autolock on,
+// the state refuses to remove the last recipient key, because nobody could unlock the cluster
+// afterwards.
 func (l *Leader) removeRecipient(ctx context.Context, st *state.State, a state.Admin) {
 	a.Recipient = ""
 	change := state.AdminChange{Name: a.Name, Set: &a, Was: st.AdminChanged(a.Name)}
@@ -69,8 +71,9 @@ func (l *Leader) removeRecipient(ctx context.Context, st *state.State, a state.A
 	}
 }
 
-// hasLateLock reports whether a candidate has locked its data after the cluster's keys were
-// renewed for that.
+// hasLateLock reports whether a candidate in st.Lock.Exposed has locked its data by now. These
+// candidates had not done so when the cluster's keys were renewed for autolock, so the keys must be
+// renewed again.
 func (l *Leader) hasLateLock(ctx context.Context, st *state.State) bool {
 	ctx, cancel := context.WithTimeout(ctx, ensureLimit)
 	defer cancel()

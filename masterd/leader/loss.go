@@ -16,19 +16,24 @@ import (
 	"rolekey/masterd/state"
 )
 
-// holdVoters must precede a command that takes a node's role. It fails unless raft has the voters with
-// which the plan has found a majority. Until release, it excludes the steps of the voters: one that was
-// planned before the command could give a vote to a node that the others refuse.
+// holdVoters blocks other changes of the voters until release is called. It must be called before
+// committing a command that revokes a node's role. Otherwise a change planned before that command could
+// give a vote to a node that the others refuse afterwards.
+//
+// It fails if raft's voters differ from those in p, with which the plan verified that a majority
+// remains.
 func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func(), err error) {
 	select {
 	case l.moving <- struct{}{}:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+
 	release = func() {
 		<-l.moving
-		wake.Poke(l.signed) // moveVoters may have found the lock taken
+		wake.Poke(l.signed) // wake moveVoters, which skips its work while the lock is held
 	}
+
 	if err := p.CheckRaftVoters(l.viewVoters().RaftVoters); err != nil {
 		release()
 		return nil, err
@@ -36,7 +41,8 @@ func (l *Leader) holdVoters(ctx context.Context, p *state.Premise) (release func
 	return release, nil
 }
 
-// collectDemotionHints says what the demotions that Ganeti has made are waiting for.
+// collectDemotionHints covers the nodes that Ganeti has demoted but Rolekey has not. For each one whose
+// demotion would currently be refused, it returns the hint on what the demotion is waiting for.
 func (l *Leader) collectDemotionHints(st *state.State) map[cluster.NodeID]string {
 	hints := map[cluster.NodeID]string{}
 	for _, n := range access.ListUncopiedDemotions(st) {
@@ -47,12 +53,14 @@ func (l *Leader) collectDemotionHints(st *state.State) map[cluster.NodeID]string
 	return hints
 }
 
-// voteMoveLimit is the time after which a revocation waits for no further step of moving a vote.
+// voteMoveLimit limits how long a revocation is delayed by moving the node's vote to another candidate.
+// After this time, moveVote starts no further step.
 const voteMoveLimit = time.Second
 
-// prepareLoss moves the vote of a node that is about to lose its role to a spare candidate, and returns
-// the command for the voters that result. Otherwise three voters would become one, and then three again,
-// and meanwhile the death of one machine could stop the cluster. The caller holds moving.
+// prepareLoss tries to move the vote of a node that is about to lose its role to a candidate without a
+// vote. It returns the command body, adjusted to the new voters if the vote has moved. Without the
+// move, the cluster would go from three voters to one and back to three, and in between the failure of
+// one machine could stop it. The caller must hold l.moving.
 func (l *Leader) prepareLoss(kind string, body any) any {
 	premise := *state.FindPremise(body)
 	spare, ok := l.findSpare(premise.Node)
@@ -60,7 +68,7 @@ func (l *Leader) prepareLoss(kind string, body any) any {
 		return body
 	}
 	if _, err := state.Propose(l.cfg.Raft.State(), kind, body, state.Meta{Time: l.now()}); err != nil {
-		return body // it is refused in any case
+		return body // the command will be refused anyway, so leave the vote where it is
 	}
 
 	if err := l.moveVote(premise.Node, spare); err != nil {
@@ -85,8 +93,9 @@ func (l *Leader) prepareLoss(kind string, body any) any {
 	return body
 }
 
-// findSpare returns a candidate that has the log and no vote, if the leaver is one of three voters. A
-// slow disk would not let the vote move in time.
+// findSpare returns a candidate that can take over the vote of leaver: a reachable non-voter with an
+// up-to-date raft log. ok is false if there is none, if leaver is not one of exactly three voters, or
+// if commits are too slow to move the vote within voteMoveLimit.
 func (l *Leader) findSpare(leaver cluster.NodeID) (spare cluster.NodeID, ok bool) {
 	v := l.viewVoters()
 	isOneOfThree := len(v.MapVoters) == 3 && len(v.RaftVoters) == 3 && slices.Contains(v.MapVoters, leaver)
@@ -101,14 +110,17 @@ func (l *Leader) findSpare(leaver cluster.NodeID) (spare cluster.NodeID, ok bool
 	return spare, false
 }
 
-// moveVote gives a vote to the spare and takes the leaver's, in raft and in the map. No step needs the
-// leaver. A commit that has begun is completed, because the revocation could not be committed before it.
+// moveVote makes spare a voter in place of leaver, both in raft and in the map. No step needs an answer
+// from leaver. After voteMoveLimit no further step is started. A commit in progress is not interrupted,
+// because the revocation could not be committed ahead of it anyway.
 func (l *Leader) moveVote(leaver, spare cluster.NodeID) error {
 	limited, cancel := slack.WithTimeout(l.term, voteMoveLimit)
 	defer cancel()
+
 	voters := l.cfg.Raft.State().Voters()
 	voters[slices.Index(voters, leaver)] = spare
 	slices.SortFunc(voters, state.CompareID)
+
 	for _, step := range []func() error{
 		func() error { return l.checkOwnNoded(limited) },
 		func() error { return l.cfg.Nodes.Alive(limited, spare) },

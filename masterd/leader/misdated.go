@@ -16,16 +16,19 @@ import (
 	"rolekey/rpc"
 )
 
-// replaceMisdated commits the newest map again, with the right time, if a wrong clock dated it,
-// or a beacon, into the future. The voters do not sign such a map until that time has come, and
-// after such a beacon the nodes ignore all times before it. Both end with the new map.
+// replaceMisdated commits the newest map again with the correct time, if a wrong clock dated that map
+// or a beacon in the future. The voters do not sign a future-dated map until its time has come, and
+// after a future-dated beacon the nodes ignore all earlier timestamps. The new map solves both
+// problems.
 func (l *Leader) replaceMisdated(ctx context.Context) { l.replaceIfAhead(ctx, l.findHarmlessLead()) }
 
-// minCorrection is how much earlier a map must be dated for nodes to take it as a correction.
+// minCorrection is how far a new map's time must go back for the nodes to treat it as the correction of
+// a wrong clock.
 const minCorrection = 2 * candmap.MaxSkew
 
-// findHarmlessLead returns how far a time may be ahead of this master's because the clock of the
-// master before it was faster. Such a time is corrected only if a voter or a node cannot go on.
+// findHarmlessLead returns how far the time of a map or beacon may be ahead of this master's clock
+// merely because the previous master's clock ran ahead. A time within this tolerance is corrected only
+// if it blocks a voter or a node.
 func (l *Leader) findHarmlessLead() time.Duration {
 	st := l.cfg.Raft.State()
 	return clocks.FindAllowance(st.FeatureLevel, st.HeadMap().Lease()) + candmap.MaxSkew
@@ -37,8 +40,9 @@ func (l *Leader) replaceIfAhead(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// isMisdated reports whether the newest map is more than limit ahead of one of these times, or the
-// newest time that was heard since it was published.
+// isMisdated reports whether the newest committed map is dated more than limit after any of the clock
+// readings. If that map is already published, the latest timestamp received since, such as that of a
+// beacon, is checked too.
 func (l *Leader) isMisdated(limit time.Duration, readings ...time.Time) bool {
 	newest := l.cfg.Raft.State().HeadMap().Issued
 	if !l.hasUnpublished() {
@@ -47,15 +51,17 @@ func (l *Leader) isMisdated(limit time.Duration, readings ...time.Time) bool {
 	return slices.ContainsFunc(readings, func(now time.Time) bool { return newest.Sub(now) > limit })
 }
 
-// belief records that a map was replaced because a node had heard a time in the future.
+// belief records that the master replaced the map because a node claimed to have received a timestamp
+// in the future.
 type belief struct {
-	at     time.Time // with a monotonic reading
-	helped bool      // the node has reported a right time since
+	at     time.Time // when the map was replaced, with a monotonic reading
+	helped bool      // the node has reported a plausible lease expiry since then
 }
 
-// replaceForNodes does the same for nodes that heard a time in the future before this term
-// began. So that a node cannot keep the master busy, it is believed again only if the last map
-// has helped it, and a lease has passed.
+// replaceForNodes commits the newest map again with the correct time, if a node's lease shows that the
+// node received a future-dated map or beacon before this term began. So that a node cannot keep the
+// master busy, it can trigger another replacement only if the previous one solved its problem and a
+// lease period has passed.
 func (l *Leader) replaceForNodes(ctx context.Context) {
 	held := l.getPublishedMap()
 	now := l.now()
@@ -91,18 +97,21 @@ func (l *Leader) replaceForNodes(ctx context.Context) {
 	}
 }
 
-// replaceMap commits a map with the present time, if that is still necessary when a majority has
-// confirmed the clock. It returns whether it did.
+// replaceMap commits a new map with the current time, and reports whether it did. It first makes sure
+// that a majority of the voters has confirmed the clock, and then commits only if necessary still
+// returns true.
 func (l *Leader) replaceMap(ctx context.Context, necessary func() bool) bool {
 	st := l.cfg.Raft.State()
 	anew := st.FeatureLevel >= state.LevelLeaders
 	if !anew && st.Master == l.cfg.Self {
-		return false // older releases know no new map without a change
+		return false // older releases cannot produce a new map unless its content changes
 	}
+
 	err := l.checkClock(ctx)
 	if err == nil && !necessary() {
 		return false
 	}
+
 	if err == nil {
 		l.cfg.Log.Warn("a wrong clock dated the newest map, or a beacon, into the future; a new map replaces it")
 		_, err = l.commitCommand(ctx, state.KindSetMaster, state.SetMaster{Node: l.cfg.Self, Anew: anew},

@@ -13,8 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Nodes calls the daemons of the cluster's nodes. Most calls go to noded. Those
-// that change a node name the map and the raft term by which they are made.
+// Nodes makes RPC calls to the daemons of the cluster's nodes, mostly to noded. Calls that change a
+// node carry the master's map version and raft term.
 type Nodes interface {
 	verify.Nodes
 	verify.ClockReader
@@ -24,32 +24,34 @@ type Nodes interface {
 	hooks.Asker
 
 	PutBeacon(ctx context.Context, node cluster.NodeID, env candmap.Envelope) (rpc.MapAck, error)
-	// KeyCreate has a candidate make its keys, and install the certificate if the
-	// request contains one.
+	// KeyCreate asks a candidate to create its keys, and to install the certificate if the request
+	// contains one.
 	KeyCreate(ctx context.Context, node cluster.NodeID, r rpc.KeyCreateRequest) (rpc.CandidateKeys, error)
 	KeyDestroy(ctx context.Context, node cluster.NodeID) (rpc.KeyDestroyReply, error)
-	// CertPrepare has a node make its next keys, and CertInstall has it use the
-	// certificates that were issued for them.
+	// CertPrepare asks a node to create new keys for a renewal. CertInstall asks it to start using the
+	// certificates that were issued for these keys.
 	CertPrepare(ctx context.Context, node cluster.NodeID, r rpc.CertPrepareRequest) (rpc.CertPrepareReply, error)
 	CertInstall(ctx context.Context, node cluster.NodeID, r rpc.CertInstallRequest) (rpc.CertInstallReply, error)
-	// Repair has a node correct its own files.
+	// Repair asks a node to repair its local files.
 	Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error)
-	// SSHSettle has a node wait until it has decided about pending SSH logins.
+	// SSHSettle asks a node to wait until the SSH logins in progress have been accepted or refused.
 	SSHSettle(ctx context.Context, node cluster.NodeID, r rpc.SSHSettleRequest) (rpc.SSHSettleReply, error)
 
-	// These call a daemon that the roster may not list, at its address.
+	// The following methods take an explicit target, so they can reach a daemon that the roster does
+	// not list.
 	PutMapAt(ctx context.Context, to rpc.Target, d rpc.MapDelivery) (rpc.MapAck, error)
 	KeyDestroyAt(ctx context.Context, to rpc.Target) (rpc.KeyDestroyReply, error)
 	VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error)
 
-	// Sign asks a voter's masterd, which may be this one, for its signature. It
-	// returns two while the voter's signing key is being replaced.
+	// Sign asks a voter's masterd, which may be the local one, for its signature. It returns two
+	// signatures while the voter's signing key is being replaced.
 	Sign(ctx context.Context, voter cluster.NodeID, r rpc.SignRequest) ([]candmap.Signature, error)
 	// Alive returns nil if a candidate's masterd answers and can store raft's log.
 	Alive(ctx context.Context, candidate cluster.NodeID) error
 }
 
-// requireCalls returns the calls that Nodes does not list.
+// requireCalls returns nodes as a required.ByLeader, which has the methods that the leader needs beyond
+// the Nodes interface. If nodes lacks them, it logs a warning and returns a stub whose calls fail.
 func requireCalls(nodes Nodes, log *zap.Logger) required.ByLeader {
 	if calls, ok := nodes.(required.ByLeader); ok {
 		return calls

@@ -20,7 +20,7 @@ import (
 // An Outcome is not updated: a missed node may confirm the map later, which only its [Contact] shows.
 type Outcome struct {
 	effective []cluster.NodeID // nodes that enforce this map or a newer one
-	missed    []cluster.NodeID // nodes that had not confirmed that when the wait ended
+	missed    []cluster.NodeID // nodes that had not confirmed the map when the master stopped waiting
 	acks      map[cluster.NodeID]rpc.MapAck
 }
 
@@ -31,7 +31,7 @@ type answer struct {
 	ok   bool // the node enforces the delivered map or a newer one
 }
 
-// addAnswer counts a node that confirmed the map.
+// addAnswer adds a's node to o.effective if the node confirmed the map.
 func (o *Outcome) addAnswer(a answer) {
 	if a.ok {
 		o.effective = append(o.effective, a.node)
@@ -39,7 +39,7 @@ func (o *Outcome) addAnswer(a answer) {
 	}
 }
 
-// noteMissed notes the nodes that did not confirm the map.
+// noteMissed adds to o.missed each of nodes that has not confirmed the map.
 func (o *Outcome) noteMissed(nodes []cluster.NodeID) {
 	for _, n := range nodes {
 		if _, ok := o.acks[n]; !ok {
@@ -105,7 +105,7 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 		extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
 		applyMargin(&u, margins.FindMargin(id))
 		if c.lagsOnlyInMasterd(l.getPublishedMap().At()) {
-			u.SSHUntil = stampTime(c.At) // sshd has followed the map since that answer at the latest
+			u.SSHUntil = stampTime(c.At) // sshd already enforced the map at the node's last answer
 		}
 		u.Code, u.Answer = c.explainLag(l.getPublishedMap().At())
 		out = append(out, u)
@@ -118,8 +118,8 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 	return out
 }
 
-// listUnsaved lists the nodes that follow the map and cannot store it. If such a node
-// restarts, it trusts an older map until it hears of a newer one.
+// listUnsaved returns a message for each node that enforces the map but cannot save it to disk. If such
+// a node restarts, it trusts an older map until it learns of a newer one.
 func (l *Leader) listUnsaved(o Outcome) []string {
 	var out []string
 	for _, id := range o.effective {
@@ -133,8 +133,9 @@ func (l *Leader) listUnsaved(o Outcome) []string {
 	return out
 }
 
-// listNotAsking returns the nodes that have confirmed a map, and whose sshd does not ask noded for
-// keys although the cluster wants that.
+// listNotAsking applies to clusters in which sshd should ask noded for the authorized keys at each
+// login. It returns the nodes that have confirmed the map, but report a fault and have not switched
+// their sshd to that mode.
 func listNotAsking(st *state.State, acks map[cluster.NodeID]rpc.MapAck) (nodes []cluster.Name) {
 	if !st.Params.SSHSetup || st.Params.SSH().Authorize != cluster.AuthorizeCommand {
 		return nil

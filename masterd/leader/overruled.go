@@ -17,15 +17,16 @@ import (
 	"rolekey/rpc"
 )
 
-// overruled has the maps that a recovery did not know and replaced, by the nodes that hold
-// them.
+// overruled holds the overruled map that each node has reported. An overruled map is one that a
+// recovery of the cluster replaced without knowing about it.
 type overruled map[cluster.NodeID]*rpc.Overruled
 
-// recallOverruled collects them from the nodes' acknowledgements.
+// recallOverruled returns the overruled maps, which a recovery replaced without knowing about them,
+// that the nodes reported in their last acknowledgements.
 func (l *Leader) recallOverruled(st *state.State) overruled {
 	all := overruled{}
 	if st.Head().Version.Epoch == 1 {
-		return all // there was no recovery
+		return all // epoch 1 means that the cluster was never recovered
 	}
 	for id := range st.Nodes {
 		if o := l.push.contacts.getContact(id).Ack.Overruled; o != nil {
@@ -35,17 +36,20 @@ func (l *Leader) recallOverruled(st *state.State) overruled {
 	return all
 }
 
-// listOverruled is recallOverruled for the reconciler. It writes new ones to the audit log.
+// listOverruled is like recallOverruled, but also writes each newly reported map to the audit log. It
+// is meant for the reconciler.
 func (l *Leader) listOverruled(st *state.State) overruled {
 	all := l.recallOverruled(st)
 	if len(all) == 0 {
 		return all
 	}
+
 	for _, n := range st.SortedNodes() {
 		o := all[n.UUID]
 		if o == nil || l.overruledAudited[n.UUID] == o.Hash {
 			continue
 		}
+
 		if l.overruledAudited == nil {
 			l.overruledAudited = map[cluster.NodeID]cluster.Digest{}
 		}
@@ -55,13 +59,15 @@ func (l *Leader) listOverruled(st *state.State) overruled {
 	return all
 }
 
-// blocksPromotion reports whether an administrator must decide if a node becomes a candidate again.
-// That is so if it held an overruled map, or if an overruled map did not list it as a candidate. A
-// node that invents such a map can only keep nodes from becoming candidates, itself included.
+// blocksPromotion reports whether node id must not be promoted automatically after a recovery, so that
+// an administrator has to decide. That is the case if the node held a map that the recovery overruled,
+// or if any such map did not list it as a candidate. A node that fabricates such a map can only prevent
+// promotions, including its own.
 func (o overruled) blocksPromotion(id cluster.NodeID) bool {
 	if o[id] != nil {
 		return true
 	}
+
 	for _, knew := range o {
 		listed := false
 		for _, c := range knew.Candidates {
@@ -74,8 +80,8 @@ func (o overruled) blocksPromotion(id cluster.NodeID) bool {
 	return false
 }
 
-// describeOverruled returns one line for each overruled map that was held by a node which has
-// confirmed a change. The log of the job shows them.
+// describeOverruled returns warnings for a job's log, one for each distinct map that the nodes in acks
+// report as overruled by a recovery. Each warning lists the nodes that held the map.
 func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []string {
 	names := map[cluster.Digest][]string{}
 	what := map[cluster.Digest]*rpc.Overruled{}
@@ -85,12 +91,14 @@ func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []st
 		if o == nil {
 			continue
 		}
+
 		if what[o.Hash] == nil {
 			what[o.Hash] = o
 			order = append(order, o.Hash)
 		}
 		names[o.Hash] = append(names[o.Hash], string(n.Name))
 	}
+
 	var notes []string
 	for _, h := range order {
 		notes = append(notes, fmt.Sprintf("warning: %s %s", strings.Join(names[h], ", "), what[h]))
@@ -98,15 +106,16 @@ func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []st
 	return notes
 }
 
-// overruledCollector asks each node once after a recovery which map it held, and suspends what a
-// newer map had revoked.
+// overruledCollector asks each node, once after a recovery, which map it held before. If that map was
+// newer than the recovered data, the collector suspends the access that the map had revoked and the
+// recovery brought back.
 type overruledCollector struct {
 	*Leader
-	failures map[cluster.NodeID]int // nodes that send no proof are asked last
+	failures map[cluster.NodeID]int // failed attempts to fetch each node's map; failing nodes are asked last
 }
 
-// collectOverruled runs until all nodes are heard. It does not run in the reconciler, which a slow node
-// must not delay.
+// collectOverruled asks the nodes after a recovery which maps they held before it, until all have
+// answered. It runs separately from the reconciler, so that a slow node cannot delay the reconciler.
 func (l *Leader) collectOverruled(ctx context.Context) error {
 	h := overruledCollector{l, map[cluster.NodeID]int{}}
 	for h.hasUnheard() {
@@ -116,7 +125,8 @@ func (l *Leader) collectOverruled(ctx context.Context) error {
 		}
 	}
 	l.queryAllUnrecorded(ctx)
-	<-ctx.Done() // another recovery ends this term
+	// Nothing more can come up in this term, because another recovery would end the term.
+	<-ctx.Done()
 	return context.Cause(ctx)
 }
 
@@ -125,11 +135,13 @@ func (h overruledCollector) hasUnheard() bool {
 	return st.HasRecoveryRecord() && len(st.Recovered.Unheard) > 0
 }
 
-// queryReturned asks the nodes that have acknowledged a map of the present epoch.
+// queryReturned asks nodes which map they held before the recovery, and commits the results. It asks
+// the nodes that have not reported this yet, but have already acknowledged a map of the current epoch.
 func (h overruledCollector) queryReturned(ctx context.Context) {
 	st := h.cfg.Raft.State()
 	nodes := h.listReturned(st)
 	claims := verify.FetchClaims(ctx, h.calls, st, nodes)
+
 	var heard []cluster.NodeID
 	for _, n := range nodes {
 		claim, answered := claims[n.UUID]
@@ -140,6 +152,7 @@ func (h overruledCollector) queryReturned(ctx context.Context) {
 			heard = append(heard, n.UUID)
 		}
 	}
+
 	if len(heard) > 0 {
 		h.commitReport(ctx, state.OverruledReport{Heard: heard})
 	}
@@ -157,13 +170,15 @@ func (h overruledCollector) listReturned(st *state.State) (nodes []*state.Node) 
 	return nodes
 }
 
-// followsEpoch reports whether a node answers, and has acknowledged a map of the present epoch.
+// followsEpoch reports whether a node is reachable and has acknowledged a map of the current epoch,
+// that is, one issued since the last recovery.
 func (l *Leader) followsEpoch(st *state.State, id cluster.NodeID) bool {
 	c := l.push.contacts.getContact(id)
 	return c.Ack.Version.Epoch == st.Head().Version.Epoch && c.Failures == 0
 }
 
-// examineClaim commits what follows from the map of one node, and reports whether it succeeded.
+// examineClaim fetches the map that n claims to have held before the recovery, and commits which
+// revoked access the recovery has brought back according to that map. It reports whether it succeeded.
 func (h overruledCollector) examineClaim(ctx context.Context, n *state.Node, claim rpc.OverruledClaim) bool {
 	found, proven, err := verify.ExamineClaim(ctx, h.calls, h.cfg.Raft.State(), n, claim)
 	if err != nil {
@@ -171,11 +186,13 @@ func (h overruledCollector) examineClaim(ctx context.Context, n *state.Node, cla
 		h.cfg.Log.Warn("a node does not send the map that the recovery overruled", zap.String("node", string(n.Name)), zap.Error(err))
 		return false
 	}
+
 	for ; len(found) > state.MaxReturnedAtOnce; found = found[state.MaxReturnedAtOnce:] {
 		if !h.commitReport(ctx, state.OverruledReport{Found: found[:state.MaxReturnedAtOnce]}) {
 			return false
 		}
 	}
+
 	last := state.OverruledReport{Found: found}
 	if proven {
 		last.Examined = claim.Hash
@@ -195,15 +212,18 @@ func (h overruledCollector) commitReport(ctx context.Context, r state.OverruledR
 	return err == nil
 }
 
-// auditReturned writes one line for each piece of access that was found to have come back.
+// auditReturned writes an audit event for each item of revoked access that a recovery has brought back,
+// if the item is recorded in the state after but not in the state before.
 func (l *Leader) auditReturned(before, after *state.State, meta state.Meta) {
 	describe := func(s *state.State, r *state.Returned) [2]string {
 		return [2]string{string(r.Kind.Holder()) + " " + s.NameHolder(r), s.DescribeReturned(r)}
 	}
+
 	known := map[[2]string]bool{}
 	for _, r := range before.ListReturned() {
 		known[describe(before, &r)] = true
 	}
+
 	for _, r := range after.ListReturned() {
 		if text := describe(after, &r); !known[text] {
 			e := audit.Event{Act: audit.AccessReturned, Op: string(r.Kind), Target: text[0], After: audit.Values{"finding": text[1]}}

@@ -16,29 +16,36 @@ import (
 	"rolekey/rpc"
 )
 
-// Below feature level 7 the state has no record of a recovery. Then each master asks the nodes
-// once for the maps that the recovery overruled, and keeps them in memory.
+// Below feature level 7, the replicated state keeps no record of a recovery. In such a cluster, each
+// new master asks the nodes once for the maps that the recovery overruled (replaced without knowing
+// about them), and keeps these maps in memory.
 
-// unrecordedTimeout is how long a request for the list of remaining access waits for these maps.
+// unrecordedTimeout is how long a request for the list of remaining access waits for the nodes to send
+// the maps that a recovery overruled.
 const unrecordedTimeout = time.Second
 
-// unrecorded is what this master has learned about such a recovery.
+// unrecorded holds what this master has learned from the nodes about a recovery of which the replicated
+// state keeps no record.
 type unrecorded struct {
 	mu     sync.Mutex
-	epoch  uint64                              // for which began was looked up
-	began  time.Time                           // zero: no recovery began it
-	heard  map[cluster.NodeID]cluster.Digest   // the hash of the node's overruled map; zero: it has none
-	proven map[cluster.Digest]*state.Overruled // by hash
+	epoch  uint64                              // the map epoch that the other fields describe
+	began  time.Time                           // time of the recovery that began the epoch; zero if there is none
+	heard  map[cluster.NodeID]cluster.Digest   // hash of each answering node's overruled map; zero if it has none
+	proven map[cluster.Digest]*state.Overruled // the verified overruled maps, by hash
 }
 
-// listUnheard returns the members at the time of the recovery that this master has not heard.
+// listUnheard returns the nodes that were members at the time of the last recovery and have not yet
+// told this master which map they held. It returns nil if there was no recovery, or if the state has a
+// record of it.
 func (u *unrecorded) listUnheard(st *state.State) []*state.Node {
 	epoch := st.Head().Version.Epoch
 	if epoch == 1 || st.HasRecoveryRecord() {
 		return nil
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if u.epoch != epoch {
 		u.epoch = epoch
 		u.heard = map[cluster.NodeID]cluster.Digest{}
@@ -47,13 +54,15 @@ func (u *unrecorded) listUnheard(st *state.State) []*state.Node {
 			u.began = first.Issued
 		}
 	}
+
 	return slices.DeleteFunc(st.SortedNodes(), func(n *state.Node) bool {
 		_, heard := u.heard[n.UUID]
 		return heard || n.CTime.After(u.began)
 	})
 }
 
-// lacksProof reports whether a claimed map must be fetched.
+// lacksProof reports whether the overruled map in a node's claim still has to be fetched, because this
+// master has no verified copy of the map and its roster.
 func (u *unrecorded) lacksProof(claim rpc.OverruledClaim) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -70,13 +79,16 @@ func (u *unrecorded) noteHeard(id cluster.NodeID, hash cluster.Digest, o *state.
 	}
 }
 
-// queryUnrecorded asks the unheard nodes that follow the present epoch.
+// queryUnrecorded asks nodes which map they held before the recovery, and stores the answers in
+// l.unrecorded. It asks the nodes that have not answered this yet, but have already acknowledged a map
+// of the current epoch.
 func (l *Leader) queryUnrecorded(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	nodes := slices.DeleteFunc(l.unrecorded.listUnheard(st), func(n *state.Node) bool { return !l.followsEpoch(st, n.UUID) })
 	if len(nodes) == 0 {
 		return
 	}
+
 	for id, claim := range verify.FetchClaims(ctx, anyRelease{l.calls, st.Head().Version.Epoch}, st, nodes) {
 		var o *state.Overruled
 		if l.unrecorded.lacksProof(claim) {
@@ -84,27 +96,30 @@ func (l *Leader) queryUnrecorded(ctx context.Context) {
 			if err != nil {
 				continue
 			}
-			o, _ = st.VerifyOverruled(claim.Version, claim.Hash, proof.Maps, proof.Docs) // verify reports unproven claims
+			// Ignore the error here: gnt-cluster verify reports claims that cannot be verified.
+			o, _ = st.VerifyOverruled(claim.Version, claim.Hash, proof.Maps, proof.Docs)
 		}
 		l.unrecorded.noteHeard(id, claim.Hash, o)
 	}
 }
 
-// queryAllUnrecorded runs until all nodes are heard, or ctx ends.
+// queryAllUnrecorded repeats queryUnrecorded until all nodes have answered or ctx is done.
 func (l *Leader) queryAllUnrecorded(ctx context.Context) {
 	for len(l.unrecorded.listUnheard(l.cfg.Raft.State())) > 0 && task.Pause(ctx, reconcilePause) == nil {
 		l.runEach(ctx, l.queryUnrecorded)
 	}
 }
 
-// queryUnrecordedBriefly is queryUnrecorded for a caller that waits.
+// queryUnrecordedBriefly runs queryUnrecorded with a short timeout, for requests whose client is
+// waiting.
 func (l *Leader) queryUnrecordedBriefly(ctx context.Context) {
 	ctx, cancel := slack.WithTimeout(ctx, unrecordedTimeout)
 	defer cancel()
 	l.queryUnrecorded(ctx)
 }
 
-// anyRelease takes a node of an earlier release, which keeps no proof, for one without a claim.
+// anyRelease wraps an OverruledAsker so that it also works with nodes of older releases, which do not
+// keep the map that a recovery overruled. Such a node is treated as having no overruled map.
 type anyRelease struct {
 	verify.OverruledAsker
 	epoch uint64
@@ -119,16 +134,19 @@ func (a anyRelease) FetchOverruledClaim(ctx context.Context, node cluster.NodeID
 	return claim, err
 }
 
-// describeRecovery returns this knowledge as input for the list of remaining access.
+// describeRecovery returns the overruled maps collected so far and the nodes that have not answered, as
+// input for computing the list of remaining access.
 func (u *unrecorded) describeRecovery(in access.Input) (out access.Unrecorded) {
 	unheard := u.listUnheard(in.State)
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if in.Now.Sub(u.began) < candmap.TrustPeriod {
 		for _, n := range unheard {
 			out.Unheard = append(out.Unheard, string(n.Name))
 		}
 	}
+
 	disputed := map[cluster.Digest]bool{}
 	for id, hash := range u.heard {
 		disputed[hash] = disputed[hash] || in.Nodes[id].Ack.Overruled != nil

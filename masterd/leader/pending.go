@@ -12,8 +12,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// ListPending returns what this master has yet to do by itself. It calls no node. Nothing is pending
-// for an offline node that does not answer.
+// ListPending returns the background work that this master still has to do. It does not contact any
+// node. No work is listed for an offline node that does not answer.
 func (l *Leader) ListPending() []pending.Work {
 	st := l.cfg.Raft.State()
 	return slices.Concat(
@@ -66,6 +66,7 @@ func (l *Leader) listVoterWork(st *state.State) (list []pending.Work) {
 	if step := roles.NextVoters(v); step.Kind != roles.VoterNone || step.Blocked != "" {
 		list = pending.Report(pending.Voters, "", step.Blocked)
 	}
+
 	for _, id := range v.Candidates {
 		switch {
 		case id == l.cfg.Self:
@@ -110,9 +111,9 @@ func (l *Leader) listPromotionWork(st *state.State) (list []pending.Work) {
 	return list
 }
 
-// listAccessWork names the nodes that have not reported since the last revocation, or whose
-// incomplete report awaits its first retry. What a report finds is remaining access, which only
-// an administrator can end.
+// listAccessWork returns pending work for each reachable node that has sent no access report since the
+// last revocation, or whose report was incomplete and has not been retried yet. Remaining access found
+// in a report is not pending work, since only an administrator can remove it.
 func (l *Leader) listAccessWork() (list []pending.Work) {
 	in := l.observeAccess()
 	open := access.ListQuestions(in)

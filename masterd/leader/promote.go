@@ -13,14 +13,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// promotionPause is the pause between two attempts to promote a node.
+// promotionPause is the minimum interval between two attempts to promote the same node after a
+// recovery.
 const promotionPause = time.Minute
 
-// promoteAgain queues jobs that promote nodes which were candidates before a recovery: one
-// at a time, when the node holds the newest map, and while the pool has room. The node has
-// destroyed its old keys by then, and gets new ones. If a node holds a map that the recovery
-// did not know, or the cluster locks its data, an administrator must decide: the disk of the
-// node may be stolen.
+// promoteAgain queues jobs that promote the nodes which were candidates before a recovery. It promotes
+// one node at a time, once the node holds the newest map and as long as the candidate pool has room. By
+// then the node has destroyed its old keys, so it gets new ones.
+//
+// The decision is left to an administrator if the node holds a map that the recovery did not know
+// about, or if autolock is on, because the node's disk may have been stolen.
 func (l *Leader) promoteAgain(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	knew := l.listOverruled(st)
@@ -41,7 +43,8 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 		}
 
 		l.promotionQueued[n.UUID] = l.now()
-		if l.hasScopedAccess(st, n) { // the job would be refused
+		if l.hasScopedAccess(st, n) {
+			// A person with a scope may still be root on the node, so the promotion would be refused.
 			continue
 		}
 
@@ -55,9 +58,12 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 	}
 }
 
-// selectWanted returns the former candidates for which there is room: in the pool, or among the
-// candidates of an adopted Ganeti. Until its roles are stored again, all count: sync needs the
-// SSH key of Ganeti's master, which has lost it with its role.
+// selectWanted filters former, the candidates from before a recovery, down to those that should be
+// promoted again. Normally it keeps them all if the candidate pool has room.
+//
+// If the roles are copied from Ganeti, it keeps the nodes that are candidates in Ganeti and were not
+// demoted in Rolekey. Ganeti's roles are ignored until a sync has stored them again after the recovery,
+// because that sync needs the SSH key of Ganeti's master, which lost the key together with its role.
 func selectWanted(st *state.State, former []*state.Node) []*state.Node {
 	return slices.DeleteFunc(former, func(n *state.Node) bool {
 		if st.Ganeti != nil {

@@ -21,13 +21,12 @@ import (
 	"rolekey/rpc"
 )
 
-// publishPause is the pause before the voters are asked again for signatures.
+// publishPause is the delay before the voters are asked again for signatures.
 const publishPause = 200 * time.Millisecond
 
-// Change commits one command and, if it yields a map, publishes that. If there is an error
-// after the commit, the command stays committed, and this master or the next one publishes
-// the map later. When the caller's context ends, Change returns and the publication goes
-// on.
+// Change commits one command and publishes the resulting map, if there is one. If an error occurs after
+// the commit, the command stays committed, and this master or the next one publishes the map later. If
+// ctx is canceled, Change returns, but the publication continues in the background.
 func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, Outcome, error) {
 	if err := l.checkClock(ctx); err != nil {
 		return state.Result{}, Outcome{}, err
@@ -35,11 +34,13 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 	if err := l.checkNextClocks(ctx, kind, body); err != nil {
 		return state.Result{}, Outcome{}, err
 	}
+
 	before := l.cfg.Keeper.View().Roster
 	if addsNewNode(body) {
 		l.admissions.waiting.Add(1)
 		defer l.admissions.waiting.Add(-1)
 	}
+
 	result, err := l.commitCommand(ctx, kind, body, meta)
 	if err != nil {
 		return result, Outcome{}, err
@@ -47,18 +48,23 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 	if result.Version.IsZero() {
 		return result, Outcome{}, nil
 	}
-	l.push.startBackground(func() { l.cfg.Raft.AnnounceCommit(l.term) }) // a voter signs only what it has applied
+
+	// Notify the followers of the commit right away, because a voter signs only maps that it has
+	// applied.
+	l.push.startBackground(func() { l.cfg.Raft.AnnounceCommit(l.term) })
 	o, err := l.publishMap(ctx, result.Version, meta.RequestID, addsNewNode(body), before)
 	return result, o, voterclocks.SetOutcome(err,
 		"the change is committed, and takes effect when a majority agrees with a master's clock")
 }
 
-// checkClock fails if no majority confirms the clock. It asks the voters only if the last
-// confirmation is older than a lease, or the wall clock has jumped since. No voter would
-// sign a map with a time in the future, and no other map could follow it.
+// checkClock returns an error unless a majority of the voters has confirmed this master's clock. It
+// asks them again only if the last confirmation is older than a lease, or the wall clock has jumped
+// since. The check keeps the master from committing a map dated in the future, which no voter would
+// sign and which would block all later maps.
 func (l *Leader) checkClock(ctx context.Context) error {
 	unconfirmed := l.clock.checkConfirmed(l.getPublishedMap().Lease())
-	isTrusted := unconfirmed == nil && len(l.clock.listTimes()) == 1 // after a jump there are two times
+	// listTimes returns two times if the wall clock has jumped since the confirmation.
+	isTrusted := unconfirmed == nil && len(l.clock.listTimes()) == 1
 	if isTrusted {
 		return nil
 	}
@@ -69,10 +75,12 @@ func (l *Leader) checkClock(ctx context.Context) error {
 	return nil
 }
 
-// publishMap collects signatures for all committed maps up to v that lack them, and delivers
-// the newest to all nodes. It returns when every node that answers holds it, or when the
-// caller's context ends; then the publication goes on. The deliveries carry the ID of the
-// request. admission says that the map only adds a new node; before is the roster that preceded it.
+// publishMap collects the missing signatures for all committed maps up to v, and delivers the newest
+// map to all nodes. It returns when every node that answers holds the map. If ctx is done earlier, it
+// returns and the publication continues in the background.
+//
+// request is the request ID that the deliveries carry. admission is true if the map only adds a new
+// node, and before is the roster before that change.
 func (l *Leader) publishMap(
 	ctx context.Context, v cluster.Version, request string, admission bool, before *candmap.Roster,
 ) (Outcome, error) {
@@ -95,7 +103,8 @@ func (l *Leader) publishMap(
 			return
 		}
 
-		// Without an error, the caller would read an empty outcome as "no node was missed".
+		// Return a panic as an error. Otherwise the caller would take the empty outcome to mean that no
+		// node missed the map.
 		err = l.push.containPanic(func() error {
 			if admission {
 				o = l.deliverAdmission(term, v, before)
@@ -118,25 +127,28 @@ func (l *Leader) publishMap(
 	}
 }
 
-// announceIfMissed must follow the first delivery of each map. Other nodes may reach those that have
-// missed it, but gossip carries only a beacon, and a node drops its beacon when it gets a newer map.
+// announceIfMissed requests an immediate beacon if a node that may be running has missed the map. It
+// must be called after the first delivery of each map. Other nodes may be able to notify the missed
+// node by gossip, but gossip carries only beacons, and they dropped their previous beacon when they got
+// the new map.
 func (l *Leader) announceIfMissed(o Outcome) {
 	if slices.ContainsFunc(o.missed, l.mayBeServing) {
 		l.requestBeacon()
 	}
 }
 
-// mayBeServing reports whether a node may accept calls. A new node does not while it waits for the
-// answer to its admission.
+// mayBeServing reports whether a node may be accepting calls. It is false for a new node that may still
+// be waiting for the reply to its join request.
 func (l *Leader) mayBeServing(id cluster.NodeID) bool {
 	n := l.cfg.Raft.State().Node(id)
 	return n == nil || n.Joined || n.Incarnation > 1 || !l.push.contacts.getContact(id).At.IsZero()
 }
 
-// signMaps collects the signatures for all committed maps up to v, and returns the newest,
-// ready for delivery. It leaves out maps that a later one replaces, and goes on to that one.
-// Signatures are collected one map at a time. Deliveries may overlap, so that a slow node
-// does not delay the next map.
+// signMaps collects the signatures for all committed maps up to v, and returns a delivery of the
+// newest. If a map was misdated and a later map replaces it, signMaps skips it and signs the later one.
+//
+// Signatures are collected for one map at a time. Deliveries happen outside this lock and may overlap,
+// so that a slow node does not delay the next map.
 func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, error) {
 	select {
 	case l.publishing <- struct{}{}:
@@ -144,12 +156,14 @@ func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, err
 		return delivery{}, context.Cause(ctx)
 	}
 	defer func() { <-l.publishing }()
+
 	before := l.cfg.Keeper.View().Roster
 	for v.Newer(l.getPublishedMap().At()) {
 		e, replaced, ok := l.findNextMap()
 		if !ok {
 			break
 		}
+
 		if err := l.restoreTrust(ctx, e); err != nil {
 			return delivery{}, err
 		}
@@ -157,11 +171,13 @@ func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, err
 			return delivery{}, err
 		}
 	}
+
 	wake.Poke(l.signed)
 	return l.buildDelivery(before), nil
 }
 
-// buildDelivery returns a delivery of the published map, with what the roster has gained over before.
+// buildDelivery returns a delivery of the published map. It includes the roster documents that are new
+// compared with the roster before.
 func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	held := l.getPublishedMap()
 	d := delivery{env: held.Envelope, at: held.At()}
@@ -173,8 +189,9 @@ func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	return d
 }
 
-// listMoved returns the nodes that have other addresses than in the roster before, which may be nil.
-// A node that is added again is not among them: it answers only after this publication.
+// listMoved returns the nodes whose addresses differ between the rosters before and after. before may
+// be nil. A node that was added again is left out, because it starts to answer only after this map is
+// published.
 func listMoved(before, after *candmap.Roster) (moved []cluster.NodeID) {
 	if before == nil {
 		return nil
@@ -189,8 +206,8 @@ func listMoved(before, after *candmap.Roster) (moved []cluster.NodeID) {
 	return moved
 }
 
-// findNextMap returns the oldest committed map to publish after the one that is held, and those
-// before it that it replaces.
+// findNextMap returns the oldest committed map that still has to be published. It skips misdated maps
+// that a later map replaces, and returns them in replaced. ok is false if there is nothing to publish.
 func (l *Leader) findNextMap() (e state.ChainEntry, replaced []state.ChainEntry, ok bool) {
 	st := l.cfg.Raft.State()
 	for _, e := range st.After(l.getPublishedMap().At()) {
@@ -202,9 +219,10 @@ func (l *Leader) findNextMap() (e state.ChainEntry, replaced []state.ChainEntry,
 	return state.ChainEntry{}, replaced, false
 }
 
-// signMap collects signatures for one committed map until it has enough, and gives the
-// map to this node's keeper. The voters of the maps that it replaces sign, too, because some
-// nodes may hold one of these. If the map itself is replaced meanwhile, signMap returns.
+// signMap collects signatures for the committed map e, retrying until it has enough, and puts the
+// signed map into this node's map store. replaced lists the misdated maps that e replaces. Their voters
+// must sign too, because some nodes may hold one of those maps. If e itself is replaced in the
+// meantime, signMap returns nil without storing it.
 func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []state.ChainEntry) error {
 	m, err := candmap.DecodeMap(e.Payload)
 	if err != nil {
@@ -228,7 +246,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 
 	for {
 		if !e.Version.Newer(l.getPublishedMap().At()) {
-			return nil // an earlier master published it, and another node delivered it
+			return nil // an earlier master published the map, and another node has passed it on to this one
 		}
 		if l.cfg.Raft.State().Replaced(e) {
 			return nil
@@ -269,6 +287,7 @@ func (l *Leader) listTargets(before *candmap.Roster) (ids, offline []cluster.Nod
 			ids = append(ids, n.UUID)
 		}
 	}
+
 	for digest, doc := range st.Roster().Docs() {
 		if before == nil || before.Docs()[digest] == nil {
 			docs = append(docs, doc)

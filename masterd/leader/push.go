@@ -18,55 +18,57 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of deliveries. A node that did not answer the last times gets the map as well,
-// but nobody waits for its answer.
+// Timeouts and limits for delivering maps and beacons. A node whose last deliveries have failed still
+// gets each map, but the master normally does not wait for its answer.
 const (
 	pushTimeout   = 3 * time.Second
-	givenUpAfter  = 2 // failed attempts in a row
+	givenUpAfter  = 2 // consecutive failures after which the master stops waiting for a node
 	beaconTimeout = 2 * time.Second
-	// perNode is added to the time limits for each node of the cluster, because the master
-	// must speak with all of them at once.
+	// perNode is added to the timeouts once for each node in the cluster, because the master must call
+	// all nodes at the same time.
 	perNode = time.Millisecond
 
-	// A map revokes roles, so it does not wait for the roster. If the new documents make
-	// more than heavyDocs for all nodes together, the nodes get the change of the roster
-	// instead. If that is too much as well, the map goes alone, and then at most rostersAtOnce
-	// nodes at a time get what they lack.
+	// heavyDocs limits the bytes of roster data sent along with a map, summed over all nodes. A map may
+	// revoke roles, so a large roster must not delay it. If the new roster documents exceed the limit,
+	// a diff of the roster is sent instead. If the diff is too large as well, the map is sent alone,
+	// and the missing documents follow to at most rostersAtOnce nodes at a time.
 	heavyDocs     = 8 << 20
 	rostersAtOnce = 32
 )
 
-// pusher delivers maps and beacons to all nodes in parallel, and notes their answers in contacts. It
+// pusher delivers maps and beacons to all nodes in parallel, and records their answers in contacts. It
 // is safe for concurrent use, and deliveries to the same node may overlap.
 //
-// A delivery can outlast the call that started it, but not Leader.Run: startBackground counts it in
-// pending, and drainDeliveries sets closed before it waits for pending.
+// A delivery can outlast the call that started it, but not Leader.Run: startBackground adds it to
+// pending, and drainDeliveries sets closed and then waits for pending.
 type pusher struct {
 	call     Nodes
 	contacts *contactTable
 	now      func() time.Time
 	log      *zap.Logger
-	// chain returns the maps that prove the newest one to a node that holds this version.
+	// chain returns the maps that a node which holds version from needs in order to verify the newest
+	// map.
 	chain func(from cluster.Version) []candmap.Envelope
-	// docs returns the missing documents if the newest roster has them.
+	// docs returns the documents of the newest roster whose digests are listed in missing.
 	docs func(missing []cluster.Digest) [][]byte
-	size func() int // of the cluster; nil: small
+	size func() int // returns the number of nodes; if nil, the cluster is assumed to be small
 
 	latest      atomic.Pointer[rosterChange]
-	rosterSlots chan struct{} // held while a node gets the documents that it lacks
-	largeSlots  chan struct{} // held while a node gets a large map
+	rosterSlots chan struct{} // semaphore that limits concurrent deliveries of missing roster documents
+	largeSlots  chan struct{} // semaphore that limits concurrent deliveries of large maps
 	deltas      deltaCache
 
 	mu         sync.Mutex             // guards delivering and closed
-	delivering map[cluster.NodeID]int // counts the publications that are on their way to each node
+	delivering map[cluster.NodeID]int // number of map deliveries in progress, by node
 	closed     bool                   // the term has ended
-	pending    sync.WaitGroup         // the goroutines of startBackground
+	pending    sync.WaitGroup         // tracks the goroutines started by startBackground
 }
 
-// errClosing refuses work after the end of the term.
+// errClosing is returned for work that is requested after this master's term has ended.
 var errClosing = errors.New("this node no longer leads")
 
-// startBackground runs f in the background. After the end of the term it returns false instead.
+// startBackground runs f in a new goroutine and returns true. If the term has ended, it returns false
+// without running f.
 func (p *pusher) startBackground(f func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,8 +84,8 @@ func (p *pusher) startBackground(f func()) bool {
 	return true
 }
 
-// containPanic is task.Contain for work in the background. It also logs the panic, because the error
-// may reach nobody.
+// containPanic calls f and converts a panic into an error. It also logs the panic, because in
+// background work nobody may be left to receive the error.
 func (p *pusher) containPanic(f func() error) (err error) {
 	if bug := task.ContainFunc(func() { err = f() }); bug != nil {
 		p.log.Error("a delivery to a node has failed", zap.Error(bug))
@@ -92,18 +94,18 @@ func (p *pusher) containPanic(f func() error) (err error) {
 	return err
 }
 
-// delivery is one map, and the nodes that get it.
+// delivery describes a signed map to be sent, and the nodes to send it to.
 type delivery struct {
-	nodes   []cluster.NodeID // the nodes that the Outcome counts
-	offline []cluster.NodeID // these get the map, too, but are not counted or waited for
-	moved   []cluster.NodeID // nodes with new addresses, which are waited for even if they were given up
+	nodes   []cluster.NodeID // the online nodes, whose results make up the Outcome
+	offline []cluster.NodeID // offline nodes, which get the map but are neither counted nor waited for
+	moved   []cluster.NodeID // nodes with new addresses, which are waited for despite earlier failures
 	env     candmap.Envelope // the signed map
-	at      cluster.Version  // its version
-	docs    [][]byte         // the roster documents to send with it
-	change  []byte           // makes the new roster from the one before; nil: there is none
+	at      cluster.Version  // the map's version
+	docs    [][]byte         // the roster documents to send with the map
+	change  []byte           // diff from the previous roster to the new one, or nil
 }
 
-// newPusher makes the pusher of a term.
+// newPusher returns a pusher for use during one term as master.
 func newPusher(cfg *Config) *pusher {
 	return &pusher{
 		call:        cfg.Nodes,
@@ -123,7 +125,7 @@ func newPusher(cfg *Config) *pusher {
 	}
 }
 
-// scaleTimeout lengthens a time limit by perNode for each node of the cluster.
+// scaleTimeout returns limit plus perNode for each node in the cluster.
 func (p *pusher) scaleTimeout(limit time.Duration) time.Duration {
 	if p.size == nil {
 		return limit
@@ -131,8 +133,8 @@ func (p *pusher) scaleTimeout(limit time.Duration) time.Duration {
 	return limit + time.Duration(p.size())*perNode
 }
 
-// buildMessage returns the first message to each node: the map, with as much of the roster as
-// heavyDocs allows.
+// buildMessage returns the first message to send to each node. It contains the map, plus the new roster
+// documents or else the roster diff, if they fit within heavyDocs.
 func (d delivery) buildMessage() rpc.MapDelivery {
 	m := rpc.MapDelivery{Maps: []candmap.Envelope{d.env}}
 	switch change := [][]byte{d.change}; {
@@ -144,7 +146,8 @@ func (d delivery) buildMessage() rpc.MapDelivery {
 	return m.Shared()
 }
 
-// isTooLarge reports whether documents are too much to go to all nodes with the map.
+// isTooLarge reports whether sending docs to all nodes of the delivery would exceed heavyDocs bytes in
+// total.
 func (d delivery) isTooLarge(docs [][]byte) bool {
 	size := 0
 	for _, doc := range docs {
@@ -153,9 +156,10 @@ func (d delivery) isTooLarge(docs [][]byte) bool {
 	return size*(len(d.nodes)+len(d.offline)) > heavyDocs
 }
 
-// deliverToAll delivers the map to every node. It returns when all nodes have answered or failed,
-// except those that were given up before. A node counts as done when it enforces the whole
-// map. After each answer, deliverToAll calls tell, if it is not nil, with the number of these nodes.
+// deliverToAll delivers the map to every node. It waits until the online nodes have answered or failed,
+// except for those that have repeatedly failed or been slow before. If tell is not nil, it is called
+// after each answer with the number of online nodes that fully enforce the map, and the number of all
+// online nodes.
 func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, all int)) Outcome {
 	o := Outcome{acks: map[cluster.NodeID]rpc.MapAck{}}
 	answers := make(chan answer, len(d.nodes)+len(d.offline))
@@ -190,10 +194,12 @@ func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, a
 	return o
 }
 
-// givenUpTimeout is how long deliverToUnconfirmed waits for a node that was given up. It may be back.
+// givenUpTimeout is the short timeout for a call to a node that is probably down. Such a node is still
+// tried, because it may have come back.
 const givenUpTimeout = 300 * time.Millisecond
 
-// deliverToUnconfirmed delivers the map only to the nodes that have not confirmed it.
+// deliverToUnconfirmed delivers the map to the online nodes that have not confirmed it yet. The
+// returned Outcome also includes the nodes that had confirmed it before.
 func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 	o := Outcome{acks: map[cluster.NodeID]rpc.MapAck{}}
 	answers := make(chan answer, len(d.nodes))
@@ -224,8 +230,8 @@ func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 	return o
 }
 
-// startDelivery delivers to one node in the background. After the end of the term it returns false
-// instead.
+// startDelivery delivers a map to node n in the background, and sends the result on answers. If the
+// term has ended, it returns false and sends nothing.
 func (p *pusher) startDelivery(
 	ctx context.Context, n cluster.NodeID, at cluster.Version, what rpc.MapDelivery, answers chan<- answer,
 ) bool {
@@ -236,6 +242,7 @@ func (p *pusher) startDelivery(
 			ack, err = p.deliverToNode(ctx, n, what)
 			return err
 		})
+
 		p.countDelivery(n, -1)
 		confirmed := err == nil && !at.Newer(ack.Version) && ack.EnforcesMap()
 		answers <- answer{n, ack, confirmed}
@@ -260,8 +267,8 @@ func (p *pusher) isDelivering(n cluster.NodeID) bool {
 	return p.delivering[n] > 0
 }
 
-// deliverToNode delivers one map to one node. A node that cannot verify the map has missed a change
-// of the authority, and gets the maps in between, too.
+// deliverToNode delivers a map to one node and records the result. If the node cannot verify the map
+// because it has missed a change of the signing keys, the maps in between are sent too.
 func (p *pusher) deliverToNode(ctx context.Context, node cluster.NodeID, what rpc.MapDelivery) (rpc.MapAck, error) {
 	defer p.probeIfLate(ctx, node)()
 	return p.deliverWithin(ctx, node, what, pushTimeout)
@@ -271,12 +278,16 @@ func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what
 	calls := mapCalls{pusher: p, limit: limit, node: node, answers: p.contacts.getContact(node).isAwaited()}
 	ack, err := calls.putNewestMap(parent, what)
 	if cluster.CodeOf(err) == cluster.CodeTooLarge && len(what.Docs) > 0 {
-		what = rpc.MapDelivery{Maps: what.Maps} // the map alone revokes roles; the roster follows in parts
+		// Retry with the map alone, which is enough to revoke roles. deliverMissingDocs then sends the
+		// roster in parts.
+		what = rpc.MapDelivery{Maps: what.Maps}
 		ack, err = calls.putNewestMap(parent, what)
 	}
 
-	// The chain continues after the map that the node acknowledged, because it may be too long for one
-	// delivery. A node whose disk was restored no longer holds that map, and needs the whole chain.
+	// If the node cannot verify the map, send the chain of maps that leads to it. Start after the map
+	// that the node last acknowledged, because the whole chain may be too long for one delivery. If
+	// that fails, start from the beginning: a node whose disk was restored has lost the acknowledged
+	// map.
 	acknowledged := p.contacts.getContact(node).Ack.Version
 	beginning := cluster.Version{}
 	for _, from := range slices.Compact([]cluster.Version{acknowledged, beginning}) {
@@ -295,29 +306,33 @@ func (p *pusher) deliverWithin(parent context.Context, node cluster.NodeID, what
 	return ack, err
 }
 
-// needsChain reports whether a node has refused a map that it may accept after the earlier ones.
+// needsChain reports whether err means that a node refused a map, but might accept it together with the
+// preceding maps.
 func needsChain(err error) bool {
 	code := cluster.CodeOf(err)
 	return code == cluster.CodeBadSignature || code == cluster.CodeConflict
 }
 
-// redeliverMap delivers a map to a node whatever it has acknowledged, and notes the result.
+// redeliverMap delivers the map env to node even if the node has already acknowledged it, and so
+// refreshes the node's Contact.
 func (p *pusher) redeliverMap(ctx context.Context, node cluster.NodeID, env candmap.Envelope) {
-	_, _ = p.deliverToNode(ctx, node, rpc.MapDelivery{Maps: []candmap.Envelope{env}}) // it notes the result
+	_, _ = p.deliverToNode(ctx, node, rpc.MapDelivery{Maps: []candmap.Envelope{env}}) // deliverToNode records the result
 }
 
-// deliverBeacon delivers a beacon to every node and returns when all have answered or
-// failed. The number of parallel calls is not limited: otherwise calls to silent nodes could delay
-// the others until their leases expire.
+// deliverBeacon delivers a beacon to nodes, and returns when all have answered or failed. The number of
+// parallel calls is not limited, because calls to unresponsive nodes could otherwise delay the other
+// nodes until their leases expire.
 func (p *pusher) deliverBeacon(parent context.Context, nodes []cluster.NodeID, env candmap.Envelope) {
 	ctx, cancel := context.WithTimeout(parent, p.scaleTimeout(beaconTimeout))
 	defer cancel()
+
 	task.ForEach(nodes, task.Unlimited, func(_ int, n cluster.NodeID) {
 		began := time.Now()
 		ack, err := p.call.PutBeacon(ctx, n, env)
 		if cluster.CodeOf(err) == cluster.CodeBadSignature {
-			// The node holds a map with other voters, for example from before a recovery.
-			// Nobody but this master delivers the newest map to it.
+			// The node cannot verify the beacon because its map lists other voters, for example from
+			// before a recovery. Schedule a delivery of the newest map, which the node gets from nobody
+			// but this master.
 			p.contacts.noteUnknownVoters(n)
 			return
 		}
@@ -325,12 +340,13 @@ func (p *pusher) deliverBeacon(parent context.Context, nodes []cluster.NodeID, e
 	})
 }
 
-// noteResult remembers the answer, or the failure. It ignores failures that come from the caller
-// giving up.
+// noteResult records the answer or the failure of a delivery in the node's Contact. A failure is
+// ignored if parent is done, since the caller rather than the node has caused it.
 func (p *pusher) noteResult(parent context.Context, node cluster.NodeID, ack rpc.MapAck, err error, took time.Duration) {
 	if err == nil {
 		p.contacts.clocks.noteTime(node, ack.Time, took)
 	}
+
 	switch {
 	case err == nil && took > slack.Add(p.scaleTimeout(slowAnswer)):
 		p.contacts.noteAnswer(node, ack, p.now(), took)

@@ -12,47 +12,54 @@ import (
 	"rolekey/rpc"
 )
 
-// A map with many people, sent to many nodes at once, would fill the master's link for seconds, and
-// raft's heartbeats would not get through. So the nodes get only its difference from a map that they
-// have. What is still large goes to largeAtOnce nodes at a time. A slot is free again after slotTime,
-// so silent nodes cannot hold them all; that still limits the rate to about 100 Mbit/s.
+// Limits for delivering large maps. Sending a map with many administrators to many nodes at once would
+// saturate the master's link for seconds, and block raft's heartbeats. So each node gets only a delta
+// against a map that it already has. Messages that are still large go to at most largeAtOnce nodes at a
+// time. Each of these slots is released after slotTime at the latest, so that unresponsive nodes cannot
+// occupy them all. That still limits the rate to about 100 Mbit/s.
 const (
-	largeMap    = 16 << 10 // bytes; with less, the map is sent as it is
+	largeMap    = 16 << 10 // size in bytes up to which a map is sent whole rather than as a delta
 	largeAtOnce = 32
 	slotTime    = 500 * time.Millisecond
 	maxDeltas   = 16
 )
 
-// deltaCache makes each delta once for all nodes.
+// deltaCache caches the deltas between maps, so that each delta is computed once rather than once per
+// node.
 type deltaCache struct {
 	findMap  func(cluster.Digest) (candmap.Envelope, bool)
-	previous func() cluster.Digest // of the map before the newest
-	level    func() int            // the cluster's feature level
+	previous func() cluster.Digest // returns the hash of the map that precedes the newest
+	level    func() int            // returns the cluster's feature level
 
 	mu     sync.Mutex
 	deltas map[deltaKey]*rpc.MapDelta
 }
 
 type deltaKey struct {
-	payload *byte // copies of an envelope share it
+	payload *byte // identifies the new map by its payload's address, which copies of an envelope share
 	held    cluster.Digest
 }
 
-// findDelta returns the delta for a node that has acknowledged a map, or nil. If that map is not
-// known, the node most likely has the one before the newest.
+// findDelta returns the delta from the map with hash held, which a node has acknowledged, to the map
+// env. If held is unknown, the delta starts from the map before the newest, which the node most likely
+// has. findDelta returns nil if no delta is available.
 func (c *deltaCache) findDelta(env candmap.Envelope, held cluster.Digest) *rpc.MapDelta {
-	if c.level() < state.LevelScopes { // earlier releases refuse a delta
+	if c.level() < state.LevelScopes { // releases below this feature level refuse deltas
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	key := deltaKey{&env.Payload[0], held}
 	if d, ok := c.deltas[key]; ok {
 		return d
 	}
+
 	if c.deltas == nil || len(c.deltas) == maxDeltas {
 		c.deltas = map[deltaKey]*rpc.MapDelta{}
 	}
+
 	base, ok := c.findMap(held)
 	if !ok {
 		base, ok = c.findMap(c.previous())
@@ -64,17 +71,18 @@ func (c *deltaCache) findDelta(env candmap.Envelope, held cluster.Digest) *rpc.M
 	return c.deltas[key]
 }
 
-// mapCalls are the calls that deliver one map to one node. They share one time limit.
+// mapCalls tracks the sequence of calls that deliver one map to one node. The calls share a single
+// timeout, limit.
 type mapCalls struct {
 	*pusher
 	node    cluster.NodeID
 	limit   time.Duration
-	answers bool          // the node is expected to
-	took    time.Duration // without the waits for a slot
+	answers bool          // whether the node is expected to answer
+	took    time.Duration // total duration of the calls so far, excluding waits for largeSlots
 }
 
-// putNewestMap sends a delta if the map is large. A node that cannot use the delta, such as one of
-// an earlier release, gets the map.
+// putNewestMap sends the map to the node, as a delta if the map is large. If the node cannot use the
+// delta, for example because it runs an older release, the whole map is sent.
 func (c *mapCalls) putNewestMap(ctx context.Context, what rpc.MapDelivery) (rpc.MapAck, error) {
 	if len(what.Maps) != 1 || len(what.Maps[0].Payload) <= largeMap {
 		return c.putMaps(ctx, what)
@@ -90,7 +98,8 @@ func (c *mapCalls) putNewestMap(ctx context.Context, what rpc.MapDelivery) (rpc.
 	return ack, err
 }
 
-// putMaps makes one call. A large one waits for a slot, unless the node is not expected to answer.
+// putMaps makes one PutMap call within the remaining time. A large message first waits for a slot in
+// largeSlots, unless the node is not expected to answer.
 func (c *mapCalls) putMaps(ctx context.Context, what rpc.MapDelivery) (rpc.MapAck, error) {
 	if size := countMapBytes(what); c.answers && size > largeMap && c.size != nil && size*c.size() > heavyDocs {
 		release, err := c.takeLargeSlot(ctx)
@@ -99,12 +108,14 @@ func (c *mapCalls) putMaps(ctx context.Context, what rpc.MapDelivery) (rpc.MapAc
 		}
 		defer release()
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, c.scaleTimeout(c.limit)-c.took)
 	defer cancel()
+
 	began := time.Now()
 	ack, err := c.call.PutMap(ctx, c.node, what)
 	c.took += time.Since(began)
-	c.answers = true // only an answer leads to another call
+	c.answers = true // a further call is made only if the node has answered this one
 	return ack, err
 }
 

@@ -9,22 +9,25 @@ import (
 	"rolekey/rpc"
 )
 
-// rosterChange makes the newest roster from the one before.
+// rosterChange holds a message with the diff from the previous roster to the newest one, whose hash is
+// to.
 type rosterChange struct {
 	to   cluster.Digest
 	what rpc.MapDelivery
 }
 
-// noteRosterChange notes how the newest roster differs from the one before, unless it does not.
+// noteRosterChange stores change, the diff that leads to the roster with hash to, for
+// deliverMissingDocs. It does nothing if change is nil.
 func (p *pusher) noteRosterChange(to cluster.Digest, change []byte) {
 	if change != nil {
 		p.latest.Store(&rosterChange{to, rpc.MapDelivery{Docs: [][]byte{change}}.Shared()})
 	}
 }
 
-// deliverMissingDocs delivers the roster documents that a node says it lacks. A delivery has only the
-// documents that are new with its map, so a node that missed a map lacks some. Without them
-// it does not know new keys, and refuses nodes that have just renewed theirs.
+// deliverMissingDocs sends a node the roster documents listed in ack.Missing, and returns the node's
+// latest acknowledgement. Each map is delivered with only the documents that are new with it, so a node
+// that has missed a map lacks some. Without them the node does not know new keys, and refuses nodes
+// that have just renewed theirs.
 func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID, ack rpc.MapAck) (rpc.MapAck, error) {
 	if len(ack.Missing) == 0 || p.docs == nil {
 		return ack, nil
@@ -41,7 +44,8 @@ func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID,
 	defer cancel()
 
 	if c := p.latest.Load(); c != nil && slices.Equal(ack.Missing, []cluster.Digest{c.to}) {
-		// Most nodes have the roster before. To any other one this changes nothing.
+		// Try the diff first, since most nodes have the previous roster. It has no effect on a node
+		// with any other roster.
 		more, err := p.call.PutMap(ctx, node, c.what)
 		if err != nil {
 			return ack, err
@@ -54,7 +58,7 @@ func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID,
 		before = ack.Missing
 		docs := limitDocs(p.docs(ack.Missing))
 		if len(docs) == 0 {
-			break // they belong to an older roster, and a newer map is on its way
+			break // the missing documents belong to an older roster, and a newer map is on its way
 		}
 
 		more, err := p.call.PutMap(ctx, node, rpc.MapDelivery{Docs: docs})
@@ -67,7 +71,8 @@ func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID,
 	return ack, nil
 }
 
-// limitDocs returns as many documents as go into one delivery, and at least one.
+// limitDocs returns the longest prefix of docs that fits into one delivery. The first document is
+// included even if it is too large.
 func limitDocs(docs [][]byte) [][]byte {
 	const most = 4 << 20
 	size := 0

@@ -12,7 +12,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// queueJob submits a job of one operation, for the cluster itself.
+// queueJob submits a job with a single operation on the master's own initiative. request is the request
+// ID to record.
 func queueJob[R any](ctx context.Context, l *Leader, request string, job *ops.Job[R], req R) error {
 	op, err := job.Encode(req, opcode.Options{})
 	if err != nil {
@@ -25,8 +26,8 @@ func queueJob[R any](ctx context.Context, l *Leader, request string, job *ops.Jo
 // archiveRound is how often the master looks for jobs to archive.
 const archiveRound = time.Minute
 
-// archiveJobs removes jobs from the state that ended long ago, or that take too much room. In
-// Ganeti, the watcher does that.
+// archiveJobs removes jobs from the state if they finished long ago or take up too much space. In
+// Ganeti, this is the task of the watcher.
 func (l *Leader) archiveJobs(ctx context.Context) {
 	if l.now().Sub(l.archived).Abs() < archiveRound {
 		return

@@ -14,11 +14,12 @@ import (
 	"rolekey/rpc"
 )
 
-// reconcilePause is the pause between two rounds, unless wakeReconciler ends it.
+// reconcilePause is the interval between two rounds of the reconciler. wakeReconciler cuts it short.
 const reconcilePause = time.Second
 
-// runReconciler makes the cluster match the intent: it delivers the map to nodes that hold an
-// older one, and certificates to candidates that lack them.
+// runReconciler repeatedly brings the cluster in line with the committed state, until ctx is done.
+// Among other things, it delivers the newest map to nodes that hold an older one, and certificates to
+// candidates that lack them.
 func (l *Leader) runReconciler(ctx context.Context) error {
 	for {
 		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.recheckOfflineNodes,
@@ -29,8 +30,9 @@ func (l *Leader) runReconciler(ctx context.Context) error {
 	}
 }
 
-// chooseReconcilePause returns the time until the next round. It is not shortened while a node does
-// not answer, because the next delivery to it could then miss its round.
+// chooseReconcilePause returns the delay until the reconciler's next round. The delay is normally
+// shortened to end at the process's shared wake-up tick. That is not done while a node is failing,
+// because an early round could find the node's retry not yet due and postpone it by a whole round.
 func (l *Leader) chooseReconcilePause() time.Duration {
 	for id := range l.cfg.Raft.State().Nodes {
 		if l.push.contacts.getContact(id).Failures > 0 {
@@ -40,17 +42,20 @@ func (l *Leader) chooseReconcilePause() time.Duration {
 	return wake.Align(reconcilePause)
 }
 
-// ensureCredentials maintains keys and certificates, once those of this master are right.
+// ensureCredentials maintains the nodes' keys and certificates. If this master's own certificate has
+// expired, it renews that first, and does nothing else until the renewal has succeeded.
 func (l *Leader) ensureCredentials(ctx context.Context) {
 	if l.renewOwnCert(ctx) {
 		l.runEach(ctx, l.ensureKeys, l.ensureSSHKeys, l.ensureCertificates, l.ensureLocks)
 	}
 }
 
-// publishHead publishes the newest committed map if the call that committed it ended before
-// it could.
+// publishHead publishes the newest committed map if it is still unpublished, which happens when the
+// call that committed it ended early.
 func (l *Leader) publishHead(ctx context.Context) {
-	if !l.hasUnpublished() || l.signing.Load() > 0 || l.admissions.waiting.Load() > 0 { // they would all deliver it
+	// If a change is collecting signatures or adding a node, leave the delivery to that change, so that
+	// the map is not sent twice.
+	if !l.hasUnpublished() || l.signing.Load() > 0 || l.admissions.waiting.Load() > 0 {
 		return
 	}
 	head := l.cfg.Raft.State().Head().Version
@@ -62,23 +67,28 @@ func (l *Leader) publishHead(ctx context.Context) {
 	}
 }
 
-// updateLagging delivers the newest map to the nodes that hold an older one, lack roster documents,
-// or do not enforce all of it. It does not wait for nodes that were given up, or are offline. One
-// that is back may know no address of any other node, if it has lost the roster.
+// updateLagging delivers the newest map to the nodes that hold an older one, lack roster documents, or
+// do not fully enforce it. Nodes that are offline or keep failing are tried in the background. They
+// must be tried, because a node that comes back without its roster may not know the address of any
+// other node.
 func (l *Leader) updateLagging(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	held := l.getPublishedMap()
-	what := rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}}.Shared() // a node says which documents it lacks
+	// Send the map without roster documents. Each node lists the documents that it lacks in its reply.
+	what := rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}}.Shared()
+
 	var awaited []*state.Node
 	for _, n := range st.SortedNodes() {
 		c := l.push.contacts.getContact(n.UUID)
-		waited := l.now().Sub(c.asked).Abs() // the clock may have been set back
+		waited := l.now().Sub(c.asked).Abs() // Abs, because the clock may have been set back
 		if !c.isBehind(held.At()) || waited < c.choosePause() || (n.Flags.Offline && waited < pushTimeout) {
 			continue
 		}
+
 		if isUp := c.Failures == 0 || c.isSlow(held.At()); isUp && (l.push.isDelivering(n.UUID) || (l.admissions.waiting.Load() > 0 && !c.At.IsZero())) {
-			continue // a second call would only make a busy node slower
+			continue // a delivery is already under way, and a second one would only slow a busy node down
 		}
+
 		l.push.contacts.noteAttempt(n.UUID, l.now())
 		if c.isGivenUp() || n.Flags.Offline {
 			l.push.startBackground(func() { l.updateNode(ctx, n, held.At(), what) })
@@ -86,6 +96,7 @@ func (l *Leader) updateLagging(ctx context.Context) {
 			awaited = append(awaited, n)
 		}
 	}
+
 	task.ForEach(awaited, task.Unlimited, func(_ int, n *state.Node) { l.updateNode(ctx, n, held.At(), what) })
 }
 
@@ -102,11 +113,13 @@ func (l *Leader) updateNode(ctx context.Context, n *state.Node, at cluster.Versi
 	l.cfg.Log.Info("node caught up", zap.String("node", string(n.Name)), zap.Stringer("version", at))
 }
 
-// offlineRecheckPause is the time after which an offline node gets the map again.
+// offlineRecheckPause is the interval at which the newest map is sent again to an offline node that has
+// already confirmed it.
 const offlineRecheckPause = 30 * time.Second
 
-// recheckOfflineNodes delivers the newest map again to the offline nodes that have confirmed it. They
-// get no beacons, so nothing else would show that a restored disk has brought back an older map.
+// recheckOfflineNodes delivers the newest map again to the offline nodes that have already confirmed
+// it. Offline nodes get no beacons, so the master would otherwise not notice if restoring a node's disk
+// had brought back an older map.
 func (l *Leader) recheckOfflineNodes(ctx context.Context) {
 	held := l.getPublishedMap()
 	for id, n := range l.cfg.Raft.State().Nodes {
@@ -121,8 +134,8 @@ func (l *Leader) recheckOfflineNodes(ctx context.Context) {
 	}
 }
 
-// runEach runs duties one after another. One that panics is logged, and the others go on.
-// Otherwise every master would resign because of the same state.
+// runEach runs duties one after another. If a duty panics, runEach logs that and continues with the
+// next. Otherwise a replicated state that triggers the panic would make every master resign in turn.
 func (l *Leader) runEach(ctx context.Context, duties ...func(context.Context)) {
 	for _, duty := range duties {
 		if err := task.ContainFunc(func() { duty(ctx) }); err != nil {
@@ -131,18 +144,18 @@ func (l *Leader) runEach(ctx context.Context, duties ...func(context.Context)) {
 	}
 }
 
-// reconcilerState is what the reconciler remembers of its rounds.
+// reconcilerState is the state that the reconciler keeps between its rounds.
 type reconcilerState struct {
-	keyConfirmations keyConfirmations                  // what candidates reported of their keys
-	certs            certWatch                         // the jobs that renew certificates
-	locks            lockWatch                         // the locks of the candidates' data
+	keyConfirmations keyConfirmations                  // the last key check of each candidate
+	certs            certWatch                         // scheduling of certificate renewal jobs
+	locks            lockWatch                         // scheduling of autolock checks and jobs
 	rotationQueued   time.Time                         // when a job was last queued to replace SSH keys
-	rotationWait     time.Duration                     // how long the next one waits
-	archived         time.Time                         // when old jobs were last looked for
-	promotionQueued  map[cluster.NodeID]time.Time      // when a job was last queued to promote a node again
-	isolationAsked   map[cluster.NodeID]time.Time      // when a node was last asked for its isolation
-	overruledAudited map[cluster.NodeID]cluster.Digest // overruled maps that are in the audit log
-	believed         map[cluster.NodeID]belief         // nodes that heard a time in the future
+	rotationWait     time.Duration                     // minimum delay before the next SSH key job
+	archived         time.Time                         // when archiveJobs last checked for old jobs
+	promotionQueued  map[cluster.NodeID]time.Time      // when promoteAgain last tried to promote each node
+	isolationAsked   map[cluster.NodeID]time.Time      // when ensureIsolation last tried each node
+	overruledAudited map[cluster.NodeID]cluster.Digest // hash of the overruled map last audited for each node
+	believed         map[cluster.NodeID]belief         // nodes for which a future-dated map was replaced
 }
 
 // wakeReconciler starts the next round of the reconciler at once.

@@ -14,56 +14,68 @@ import (
 	"rolekey/rpc"
 )
 
-// AccessFetcher asks a node for the ways into root's account that the map does not control.
+// AccessFetcher fetches a node's access report, which lists the means of access to its root account
+// that the map does not control.
 type AccessFetcher interface {
 	FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
 }
 
-// Jobs and verify find the list by a type assertion, because their interfaces are released.
+// Packages jobs and verify obtain access.Lister by a type assertion, because their own interfaces are
+// released API and cannot gain methods. So check at compile time that these types implement it.
 var (
 	_ access.Lister = (*Leader)(nil)
 	_ access.Lister = worker{}
 	_ access.Lister = verifier{}
 )
 
-// accessWatch is what the nodes have told this master about remaining access.
+// accessWatch stores what the nodes have reported to this master about remaining access: revoked keys
+// that may still work, and their sessions.
 type accessWatch struct {
 	mu    sync.Mutex
 	nodes map[cluster.NodeID]accessAnswers
-	// When somebody last read the list, or the reports. Nobody else needs them to be recent.
+
+	// listRead and reportsRead are when a client last read the list of remaining access and the nodes'
+	// reports. The master polls to keep them up to date only while somebody reads them.
 	listRead, reportsRead time.Time
 	polled                time.Time // when pollAccess last ran
 
-	proofs        map[*[]string]bool   // the keys of each proof in progress
-	listSightings access.SightingsFunc // for the state in which nodes were last asked
+	// proofs has an entry for each job that is verifying a revocation. The entry lists the fingerprints
+	// of the revoked keys; see beginProof.
+	proofs map[*[]string]bool
 
-	derived     state.Revocations // of a state that stores none
+	// listSightings extracts the remaining access from a node's report. askNodes rebuilds it from the
+	// current state each time it queries nodes.
+	listSightings access.SightingsFunc
+
+	derived     state.Revocations // cached revocations of derivedFrom, a state that does not store them itself
 	derivedFrom *state.State
-	turn        chan struct{} // held while confirmations are committed
+	turn        chan struct{} // lock that serializes storeConfirmations
 }
 
-// accessAnswers are the answers of one incarnation of a node. Requests are numbered because they may
-// overlap. Neither stored nor ended exceeds number. If ended exceeds stored, a request has failed since
-// the report was fetched, so the report may be outdated.
+// accessAnswers holds the answers about remaining access from one incarnation (installation) of a node.
+//
+// Requests are numbered because they may overlap. The fields stored and ended never exceed number. If
+// ended is greater than stored, a request has failed since report was fetched, so report may be
+// outdated.
 type accessAnswers struct {
 	incarnation uint64
 	report      *access.Report
 	reportError string
-	generation  uint64          // of the lock that the node uses
-	erased      cluster.Version // a map under which it had no keys of a candidate
+	generation  uint64          // generation of the autolock key that the node uses
+	erased      cluster.Version // map version at which the node confirmed that it has no candidate keys
 	services    access.Services
 	features    int
 
-	keyFiles      *rpc.RootKeysReply // see access.Node.KeyFiles
-	keyFilesAfter int                // the value of number when the master asked for keyFiles
+	keyFiles      *rpc.RootKeysReply // root's unmanaged key lines, if newer than report; see access.Node.KeyFiles
+	keyFilesAfter int                // the value of the field number when keyFiles was requested
 
-	number int             // of the last request that has begun
-	stored int             // of the request that report answers
-	ended  int             // of the last request for a report that has ended, with or without one
+	number int             // number of the last request that was started
+	stored int             // number of the request that returned the stored report
+	ended  int             // number of the last report request that has finished, successfully or not
 	asked  time.Time       // when the last request began
-	head   cluster.Version // the newest map at that time
-	pause  time.Duration   // how long the next one waits while something is unsettled
-	busy   int             // requests in progress
+	head   cluster.Version // version of the newest map when the last request began
+	pause  time.Duration   // delay before the next request, while the master still needs an answer
+	busy   int             // number of requests in progress
 }
 
 func newAccessWatch() *accessWatch {
@@ -74,7 +86,8 @@ func newAccessWatch() *accessWatch {
 	}
 }
 
-// getAnswers returns the answers of a node. Those of an earlier incarnation do not count.
+// getAnswers returns the stored answers of node n. Answers from an earlier incarnation of the node,
+// before it was added again, are ignored.
 func (w *accessWatch) getAnswers(n *state.Node) accessAnswers {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -85,7 +98,8 @@ func (w *accessWatch) getAnswers(n *state.Node) accessAnswers {
 	return accessAnswers{}
 }
 
-// updateAnswers changes the answers of a node, and returns them.
+// updateAnswers applies change to the stored answers of node n under the lock, and returns the result.
+// If n is an outdated incarnation of the node, it changes nothing and returns the zero value.
 func (w *accessWatch) updateAnswers(n *state.Node, change func(*accessAnswers)) accessAnswers {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -101,17 +115,19 @@ func (w *accessWatch) updateAnswers(n *state.Node, change func(*accessAnswers)) 
 	return a
 }
 
-// followIncarnation moves the answers of a node's earlier incarnation to the ID of its former machine.
-// forgetRemoved drops them unless that machine was replaced. The caller holds mu.
+// followIncarnation resets the stored answers of n if the node has been added again since they were
+// received. The old answers move to an ID derived for the node's previous machine. forgetRemoved drops
+// them later, unless that machine was replaced by other hardware. The caller must hold w.mu.
 func (w *accessWatch) followIncarnation(n *state.Node) {
 	if a, ok := w.nodes[n.UUID]; ok && a.incarnation < n.Incarnation {
-		a.busy = 0 // the requests in progress cannot change these answers any more
+		a.busy = 0 // requests in progress will not update the moved entry, so do not count them
 		w.nodes[remaining.DeriveMachineID(n.UUID, a.incarnation)] = a
 		w.nodes[n.UUID] = accessAnswers{incarnation: n.Incarnation}
 	}
 }
 
-// listRevocations returns st.ListRevocations, and derives it only once for a state.
+// listRevocations returns st.ListRevocations. At older feature levels the result has to be computed, so
+// it is cached for the most recent st.
 func (w *accessWatch) listRevocations(st *state.State) state.Revocations {
 	if st.FeatureLevel >= state.LevelVerbatim {
 		return st.Revocations
@@ -131,7 +147,8 @@ func (w *accessWatch) noteRead(at *time.Time, now time.Time) {
 	*at = now
 }
 
-// observeAccess returns all that this master knows about remaining access.
+// observeAccess returns a snapshot of everything that this master has collected about remaining access,
+// as input for package access.
 func (l *Leader) observeAccess() access.Input {
 	st := l.cfg.Raft.State()
 	in := access.Input{
@@ -196,8 +213,8 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 	return out
 }
 
-// Remaining implements access.Lister. While it is called regularly and keys are revoked, the
-// master keeps the reports recent; see pollAccess.
+// Remaining implements access.Lister. As long as it is called regularly and there are revoked keys, the
+// master polls the nodes to keep their reports up to date; see pollAccess.
 func (l *Leader) Remaining() remaining.List {
 	l.access.noteRead(&l.access.listRead, l.now())
 	return access.ListRemaining(l.observeAccess())
@@ -209,7 +226,9 @@ func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
 	return l.refreshRemaining(ctx, l.observeAccess(), false)
 }
 
-// refreshRemaining asks all nodes if the list depends on their reports, and returns the list.
+// refreshRemaining queries the nodes and returns the updated list of remaining access. It requests a
+// new report from every node if the list depends on the reports. isProof is true if a revoking command
+// is waiting for the result.
 func (l *Leader) refreshRemaining(ctx context.Context, in access.Input, isProof bool) remaining.List {
 	l.askAboutAccess(ctx, in, accessquery.Query{Again: in.NeedsReports(), IsProof: isProof})
 	l.queryUnrecordedBriefly(ctx)
@@ -231,13 +250,14 @@ func (l *Leader) DescribeSearch(people []string) finding.List {
 // NodeReport is the last access report of a node.
 type NodeReport struct {
 	rpc.AccessReport
-	Time    time.Time // when the master asked for it; zero: there is none
-	Partial bool      // the node's release reports neither connections nor denials
-	Error   string    // why the last request failed; empty: it did not
+	Time    time.Time // when the master requested the report; zero if there is no report
+	Partial bool      // the node's release is too old to report connections and locally denied people
+	Error   string    // why the last request failed; empty if it succeeded
 }
 
-// ListAccessReports returns the last report of every node, without I/O. While it is called
-// regularly, the master keeps the reports recent. The caller must not modify them.
+// ListAccessReports returns the last access report of every node, without I/O. As long as it is called
+// regularly, the master polls the nodes to keep the reports up to date. The caller must not modify the
+// reports.
 func (l *Leader) ListAccessReports() map[cluster.NodeID]NodeReport {
 	l.access.noteRead(&l.access.reportsRead, l.now())
 	out := map[cluster.NodeID]NodeReport{}

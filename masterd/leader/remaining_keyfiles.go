@@ -8,8 +8,9 @@ import (
 	"rolekey/rpc"
 )
 
-// fetchKeyFiles asks a node for the lines of root that Rolekey did not write. It keeps the answer for the
-// list of remaining access, because the node may be silent by the time that one of these keys is revoked.
+// fetchKeyFiles asks a node for the lines in root's authorized keys files that Rolekey did not write.
+// It also stores the answer for the list of remaining access, because the node may be unreachable by
+// the time one of these keys is revoked.
 func (l *Leader) fetchKeyFiles(ctx context.Context, id cluster.NodeID) (rpc.RootKeysReply, error) {
 	n := l.cfg.Raft.State().Node(id)
 	if n == nil {

@@ -14,25 +14,35 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Times of the requests in the background.
+// Intervals for polling the nodes about remaining access in the background.
 const (
 	accessRound = time.Second
-	// revocationPause is the longest time for which the job of a revocation holds up these requests. It
-	// covers the job's wait for slow nodes, which precedes its own requests.
+	// revocationPause is the longest time for which polling is suspended while a revocation job runs.
+	// It is long enough for the job to wait for slow nodes, after which the job queries the nodes
+	// itself.
 	revocationPause = 2*pushTimeout + slowLimit
-	// A node with something unsettled is asked again after a pause that doubles.
+
+	// While the master still needs an answer from a node, it polls the node at an interval that doubles
+	// from minAccessPause to maxAccessPause.
 	minAccessPause = time.Second
 	maxAccessPause = 45 * time.Second
-	maxRetryPause  = time.Hour // for a check that gave no answer, which on some machines it never does
-	// Other nodes are asked only while somebody reads the result, and in a large cluster less
-	// often: the interval is at least pollPerNode for each node.
+
+	// maxRetryPause is the longest interval for retrying a check that gave no result on a node. It is
+	// long because on some machines the check never gives one.
+	maxRetryPause = time.Hour
+
+	// Nodes from which no answer is outstanding are polled only if a client has read the results within
+	// readerTimeout. The interval is listInterval for readers of the list of remaining access, and
+	// reportInterval for readers of the reports. In a large cluster it is at least pollPerNode times
+	// the number of nodes.
 	readerTimeout  = 5 * time.Minute
 	listInterval   = 40 * time.Second
 	reportInterval = 10 * time.Second
 	pollPerNode    = 50 * time.Millisecond
 )
 
-// noteRequest notes the start of a request. After a new map, the pauses begin anew.
+// noteRequest records the start of a request to the node, and increases the delay before the next one.
+// The backoff restarts if head, the version of the newest map, has changed since the last request.
 func (a *accessAnswers) noteRequest(head cluster.Version, now time.Time) {
 	if head != a.head {
 		a.pause = 0
@@ -44,27 +54,34 @@ func (a *accessAnswers) noteRequest(head cluster.Version, now time.Time) {
 	a.head = head
 }
 
-// beginRetries makes the master ask a node again soon, although it has paused for long. The caller holds mu.
+// beginRetries resets the polling backoff in a, so that the master queries the node again soon. The
+// caller must hold w.mu.
 func (w *accessWatch) beginRetries(a *accessAnswers) {
 	a.pause = minAccessPause
 	w.polled = time.Time{}
 }
 
-// followAccess keeps the list of remaining access current.
+// followAccess polls the nodes until ctx is done, to keep the list of remaining access up to date.
 func (l *Leader) followAccess(ctx context.Context) error {
-	var settled *state.State // a state for which nothing was left to ask or to store
+	// settled is the state for which pollAccess found nothing left to query or store. It is nil while
+	// there is work to do.
+	var settled *state.State
 	for {
-		pause := accessRound // whole rounds, while nodes are to be asked again
+		// Wait a full round while nodes still have to be polled. When idle, wake up at the process's
+		// shared tick instead.
+		pause := accessRound
 		if settled != nil {
 			pause = wake.Align(pause)
 		}
 		if err := task.Pause(ctx, pause); err != nil {
 			return err
 		}
+
 		st := l.cfg.Raft.State()
 		if st == settled && !l.isAccessDue(st) {
 			continue
 		}
+
 		settled = nil
 		l.runEach(ctx, func(ctx context.Context) {
 			if l.pollAccess(ctx) {
@@ -74,7 +91,9 @@ func (l *Leader) followAccess(ctx context.Context) error {
 	}
 }
 
-// isAccessDue reports whether time, a reader or a node's answer may have brought new work.
+// isAccessDue reports whether pollAccess should run although the state has not changed. That is the
+// case if the last poll is too old, a retry was requested, a client is reading the results, or an
+// administrator's access has just expired.
 func (l *Leader) isAccessDue(st *state.State) bool {
 	l.access.mu.Lock()
 	defer l.access.mu.Unlock()
@@ -83,7 +102,8 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 		return true
 	}
 
-	// A command may have asked a node between two polls, so listInterval can end long before the next one.
+	// Run more often than listInterval. A command may have queried a node between two polls, so that
+	// node's listInterval can expire long before the next poll would otherwise run.
 	isListRead := now.Sub(l.access.listRead).Abs() < readerTimeout
 	if isListRead && now.Sub(l.access.polled).Abs() >= max(reportInterval, spreadPolls(len(st.Nodes))) {
 		return true
@@ -97,11 +117,12 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 	return false
 }
 
-// pollAccess asks the nodes whose turn it is, stores what they confirm, and reports whether
-// nothing is due within maxAccessPause. It leaves silent nodes to the reconciler, which finds out when they
-// are back.
+// pollAccess queries the nodes that are due about remaining access, and commits what they confirm. It
+// returns true if no further query is due within maxAccessPause. Unresponsive nodes are skipped; the
+// reconciler notices when they are back.
 func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
-	// The job asks the nodes itself. Each that is asked earlier would offer the lost keys to its sshd twice.
+	// Do not poll while a revocation job runs, since the job queries the nodes itself. A node that was
+	// also polled would test the revoked keys against its sshd twice.
 	if isRevoking(l.cfg.Raft.State(), l.now(), revocationPause) {
 		return false
 	}
@@ -143,7 +164,8 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 	return settled
 }
 
-// isRevoking reports whether a job that takes access away is active, and is younger than maxAge.
+// isRevoking reports whether a job that revokes access is active, and was started (or else submitted)
+// less than maxAge ago.
 func isRevoking(st *state.State, now time.Time, maxAge time.Duration) bool {
 	for j := range st.ActiveJobs() {
 		if now.Sub(cmp.Or(j.Start, j.Received)).Abs() < maxAge && j.HasOp(opcode.Request.IsRevocation) {
@@ -153,10 +175,11 @@ func isRevoking(st *state.State, now time.Time, maxAge time.Duration) bool {
 	return false
 }
 
-// spreadPolls returns the shortest interval at which that many nodes are asked.
+// spreadPolls returns the minimum polling interval for the given number of nodes.
 func spreadPolls(nodes int) time.Duration { return time.Duration(nodes) * pollPerNode }
 
-// choosePollInterval returns how often nodes without anything unsettled are asked; 0: never.
+// choosePollInterval returns the polling interval for nodes from which no answer is outstanding, or 0
+// if they need not be polled. It also records the time of this poll.
 func (l *Leader) choosePollInterval(in access.Input) time.Duration {
 	l.access.mu.Lock()
 	defer l.access.mu.Unlock()
@@ -170,7 +193,8 @@ func (l *Leader) choosePollInterval(in access.Input) time.Duration {
 	return 0
 }
 
-// forgetRemoved drops the answers of nodes that the list does not depend on any more.
+// forgetRemoved drops the stored answers of removed nodes once the list of remaining access does not
+// depend on them.
 func (w *accessWatch) forgetRemoved(in access.Input) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -13,12 +13,14 @@ import (
 	"rolekey/masterd/internal/access"
 )
 
-// levelGuessesProofs is the feature level of release 0.6.0. In its first search after a revocation, its
-// noded may report a cached refusal. So a proof asks it twice.
+// levelGuessesProofs is the feature level of release 0.6.0. In its first report after a revocation, a
+// noded of that release may state from its cache that sshd refuses a key, without testing again. So the
+// master asks such a node twice when it verifies a revocation.
 const levelGuessesProofs = 10
 
-// beginProof makes all requests for a report name these keys, until end is called. That includes the
-// requests of others, because their reports may replace those of the proof before the job reads them.
+// beginProof adds keys, the fingerprints of the revoked keys that a job is checking, to all requests
+// for access reports until end is called. Requests from other callers must include the keys too,
+// because their reports may replace the job's reports before the job reads them.
 func (w *accessWatch) beginProof(keys []string) (end func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -31,7 +33,8 @@ func (w *accessWatch) beginProof(keys []string) (end func()) {
 	}
 }
 
-// addProofKeys returns the keys of the proofs in progress, and then the given ones.
+// addProofKeys returns the key fingerprints currently registered with beginProof, followed by those in
+// keys that are not among them.
 func (w *accessWatch) addProofKeys(keys []string) (all []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,7 +85,9 @@ func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
 	var all task.Fanout
 	all.Go(func() { l.askNodes(briefly, in, offline) })
 	for _, id := range except {
-		if in.Nodes[id].Answers { // root there may have made a key since the last routine request
+		// Refresh root's default SSH keys of the excluded node, because root on that node may have
+		// created a key since the last routine poll.
+		if in.Nodes[id].Answers {
 			all.Go(func() { _ = l.askRootKeys(briefly, id) })
 		}
 	}

@@ -21,21 +21,25 @@ import (
 	"rolekey/rpc"
 )
 
-// This file asks the nodes about remaining access, and notes their answers in Leader.access. Package
-// access judges them. A failed call adds no evidence, so what it should have confirmed stays open.
+// This file queries the nodes about remaining access, and stores their answers in Leader.access.
+// Package access evaluates the answers. A failed call proves nothing, so whatever it should have
+// confirmed is still reported as open.
 
 // Limits of the requests about remaining access.
 const (
 	accessAtOnce  = 128
-	accessTimeout = 5 * time.Second // for one node
-	// lateReportLimit is how long a request stays open. Until then the master polls for no other report.
+	accessTimeout = 5 * time.Second // timeout for the requests to one node
+
+	// lateReportLimit is how long a request for a report keeps running, even if its caller has stopped
+	// waiting. While it runs, the master does not poll that node for another report.
 	lateReportLimit = 30 * time.Second
-	// accessPerNode is added to the limit for all nodes together.
+
+	// accessPerNode is added to the overall timeout of askNodes once for each node queried.
 	accessPerNode = 5 * time.Millisecond
 )
 
-// askAboutAccess asks the nodes for which package access has open questions. If the query demands a new
-// search, it also asks every node for a report with that query.
+// askAboutAccess queries the nodes from which package access still needs answers. If query.Again is
+// set, it also requests a new access report from every node, using query.
 func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, query accessquery.Query) {
 	questions := access.ListQuestions(in)
 	for id := range in.State.Nodes {
@@ -48,8 +52,8 @@ func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, query acce
 	l.askNodes(ctx, in, questions)
 }
 
-// askNodes asks nodes in parallel. Those that have answered lately go first, so that silent ones
-// cannot use up the time.
+// askNodes sends each node its questions, in parallel. Nodes whose last delivery failed are asked last,
+// so that they cannot use up the overall timeout before the others are asked.
 func (l *Leader) askNodes(ctx context.Context, in access.Input, questions map[cluster.NodeID]access.Questions) {
 	ctx, cancel := context.WithTimeout(ctx, 2*slack.Add(accessTimeout)+time.Duration(len(questions))*accessPerNode)
 	defer cancel()
@@ -71,8 +75,8 @@ func (l *Leader) askNodes(ctx context.Context, in access.Input, questions map[cl
 	})
 }
 
-// askNode asks one node, and notes its answers. It delivers the newest map first, so that the answers
-// describe the node after the revocation.
+// askNode sends the questions q to node n, and stores the answers. It first makes sure that the node
+// has the newest map, so that the answers describe the node after the revocation.
 func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q access.Questions) {
 	number := l.access.updateAnswers(n, func(a *accessAnswers) { a.noteRequest(st.Head().Version, l.now()) }).number
 	defer l.access.updateAnswers(n, func(a *accessAnswers) {
@@ -108,8 +112,9 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 	all.Wait()
 }
 
-// contactNode delivers the newest map to a node unless it has acknowledged it and is not locked,
-// and reports whether the node answers. A node that has failed before gets little time.
+// contactNode reports whether n is reachable, by delivering the newest map to it. It skips the delivery
+// and returns true if n has confirmed that map, has not failed since, and its masterd is not locked. A
+// node that is probably down gets a short timeout.
 func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	c := l.push.contacts.getContact(n.UUID)
 	held := l.getPublishedMap()
@@ -117,25 +122,31 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	if upToDate {
 		return true
 	}
+
 	probablyDown := c.Failures > 0 || (n.Flags.Offline && c.At.IsZero())
 	if probablyDown {
 		var cancel context.CancelFunc
 		ctx, cancel = slack.WithTimeout(ctx, givenUpTimeout)
 		defer cancel()
 	}
+
 	_, err := l.push.deliverToNode(ctx, n.UUID, rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}})
 	return err == nil
 }
 
-// awaitReport asks for a report, and waits until ctx ends. A later answer is kept, too. Like every report,
-// it counts only for the map that the node had confirmed before the request; see access.NewReport.
+// awaitReport requests an access report from n, and waits until the request finishes or ctx is done. A
+// report that arrives later is still stored. Like every report, it applies only to the map that the
+// node had confirmed before the request; see access.NewReport.
 func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, search accessquery.Query) {
 	if ctx.Err() != nil {
 		return
 	}
+
 	ended := make(chan struct{})
 	l.access.updateAnswers(n, func(a *accessAnswers) { a.busy++ })
-	go func() { // it ends with the term, which must not wait for it
+
+	// Use an untracked goroutine: the end of the term cancels the request, but must not wait for it.
+	go func() {
 		defer close(ended)
 		defer l.access.updateAnswers(n, func(a *accessAnswers) { a.busy-- })
 		open, cancel := slack.WithTimeout(context.WithoutCancel(ctx), lateReportLimit)
@@ -143,6 +154,7 @@ func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, sea
 		defer context.AfterFunc(cmp.Or(l.term, ctx), cancel)()
 		l.runEach(open, func(ctx context.Context) { l.askReport(ctx, n, number, search) })
 	}()
+
 	select {
 	case <-ended:
 	case <-ctx.Done():
@@ -154,8 +166,9 @@ func (l *Leader) awaitReport(ctx context.Context, n *state.Node, number int, sea
 	}
 }
 
-// askReport fetches a node's access report for the request with this number. Requests may overlap, and
-// the report of an earlier one never replaces that of a later one.
+// askReport fetches and stores n's access report. number is the sequence number of the request.
+// Requests may overlap, and the report from an earlier request never replaces the report from a later
+// one.
 func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, search accessquery.Query) {
 	before := l.observeNode(n, l.getPublishedMap().At())
 	asked := l.now()
@@ -179,7 +192,8 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 	report.Named = search.Keys
 	report.DropRefusals(keys[len(search.Keys):])
 	if !before.Enforces {
-		// Ask which keys the node has written. Without an answer, its acknowledgement decides.
+		// The node has not confirmed that it enforces its map, so ask which keys it has actually
+		// written. If this call fails, the node is judged by its last acknowledgement.
 		if s, err := l.cfg.Nodes.State(ctx, n.UUID); err == nil {
 			report.Written = slices.Concat(s.People, s.Authorized)
 		}
@@ -188,8 +202,8 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, searc
 	l.access.storeReport(n, before, report, number)
 }
 
-// storeReport replaces a node's report, unless that answers a later request. The sightings of the old
-// report pass to the new one.
+// storeReport stores report, the reply to request number, unless n's stored report comes from a later
+// request. The remaining access seen in the previous report is carried over in report.Earlier.
 func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *access.Report, number int) {
 	w.updateAnswers(n, func(a *accessAnswers) {
 		if number <= a.stored {
@@ -214,8 +228,9 @@ func (w *accessWatch) storeReport(n *state.Node, heard access.Node, report *acce
 	})
 }
 
-// fetchAccess gets a node's report. It is partial for older releases: a node of 0.2.0 lists only the
-// key lines that Rolekey does not manage, and one of 0.1.0, which knows no people, lists nothing.
+// fetchAccess fetches a node's access report. partial is true for nodes of older releases: 0.2.0
+// reports only the key lines that Rolekey does not manage, and 0.1.0, which does not support
+// administrators, reports nothing.
 func (l *Leader) fetchAccess(
 	ctx context.Context, node cluster.NodeID, search accessquery.Query,
 ) (reply rpc.AccessReport, partial bool, err error) {
@@ -231,6 +246,7 @@ func (l *Leader) fetchAccess(
 			return reply, false, err
 		}
 	}
+
 	reply.RootKeys, err = l.cfg.Nodes.RootKeys(ctx, node)
 	predatesPeople := cluster.CodeOf(err) == cluster.CodeNotFound && l.cfg.Raft.State().FeatureLevel < state.LevelPeople
 	if predatesPeople {
@@ -239,8 +255,8 @@ func (l *Leader) fetchAccess(
 	return reply, true, err
 }
 
-// askLock notes which generation of the lock a candidate uses. A claim above the state's generation
-// counts as the state's.
+// askLock asks candidate n which generation of the autolock key it uses, and records the answer. The
+// value is capped at lock.Generation, the generation in the replicated state.
 func (l *Leader) askLock(ctx context.Context, n *state.Node, lock state.Lock) {
 	reply, err := l.cfg.Nodes.Lock(ctx, n.UUID, rpc.LockRequest{Generation: lock.Generation, On: lock.On})
 	if err == nil {
@@ -250,8 +266,8 @@ func (l *Leader) askLock(ctx context.Context, n *state.Node, lock state.Lock) {
 	}
 }
 
-// askServices notes which revocation lists a node's services have loaded. The node gets a second to
-// fetch the newest ones.
+// askServices asks n which certificate revocation lists its services have loaded, and records the
+// answer. The node is given one second to fetch the newest lists.
 func (l *Leader) askServices(ctx context.Context, st *state.State, n *state.Node) {
 	want := rpc.GrantsSettleRequest{
 		Trust:  st.Roster().Settings().Grants,
@@ -264,8 +280,9 @@ func (l *Leader) askServices(ctx context.Context, st *state.State, n *state.Node
 	}
 }
 
-// askErased asks a former candidate whether its keys are gone, and notes it if so. The answer does not
-// count if it names a map that is not published yet, because it would then cover later demotions.
+// askErased asks the former candidate n whether it has deleted its candidate keys, and records that if
+// it has. An answer that claims an unpublished map version is ignored, because it would also be taken
+// as the confirmation for later demotions.
 func (l *Leader) askErased(ctx context.Context, n *state.Node) {
 	s, err := l.cfg.Nodes.State(ctx, n.UUID)
 	if err != nil {
@@ -277,27 +294,31 @@ func (l *Leader) askErased(ctx context.Context, n *state.Node) {
 	}
 }
 
-// noteErased notes that a node had no keys of a candidate under a map.
+// noteErased records that n had no candidate keys while it held the given map version.
 func (l *Leader) noteErased(n *state.Node, version cluster.Version) {
 	l.access.updateAnswers(n, func(a *accessAnswers) { a.erased = version })
 }
 
-// storeConfirmations commits what the nodes have newly confirmed. A failure is safe and only logged: the
-// next master then reports these revocations as open until the nodes have answered it, too.
+// storeConfirmations commits the nodes' new confirmations of revocations to the replicated state. A
+// failure is safe, and is only logged: the next master then reports these revocations as open until it
+// has queried the nodes itself.
 func (l *Leader) storeConfirmations(ctx context.Context) {
 	if l.cfg.Raft.State().FeatureLevel < state.LevelVerbatim {
 		return
 	}
+
 	select {
 	case l.access.turn <- struct{}{}:
 		defer func() { <-l.access.turn }()
 	case <-ctx.Done():
 		return
 	}
+
 	confirm, ok := access.PlanConfirmation(l.observeAccess())
 	if !ok {
 		return
 	}
+
 	meta := state.Meta{Time: candmap.Stamp(l.now()), Actor: selfActor, RequestID: rpc.NewRequestID()}
 	_, err := l.proposeCommand(ctx, state.KindRevocationsConfirm, confirm, meta)
 	if err != nil && ctx.Err() == nil {
@@ -313,9 +334,11 @@ func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaini
 	if !access.HasLeftScope(w.State(), n) {
 		return nil, nil
 	}
+
 	last := l.access.getAnswers(n).number
 	q := access.Questions{Report: true, Search: accessquery.Query{Again: true}}
 	l.askNodes(ctx, l.observeAccess(), map[cluster.NodeID]access.Questions{n.UUID: q})
+
 	a := l.access.getAnswers(n)
 	list := access.ListScopedAccess(l.observeAccess(), n)
 	if a.stored <= last {
@@ -324,7 +347,8 @@ func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaini
 	return list, nil
 }
 
-// hasScopedAccess reports whether the last reports show that a scoped person may be root on a node.
+// hasScopedAccess reports whether n has left the scope of an administrator who, according to the last
+// access reports, may still have root access to it.
 func (l *Leader) hasScopedAccess(st *state.State, n *state.Node) bool {
 	return access.HasLeftScope(st, n) && len(access.ListScopedAccess(l.observeAccess(), n)) > 0
 }

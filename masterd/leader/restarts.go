@@ -14,27 +14,29 @@ import (
 	"rolekey/rpc"
 )
 
-// Limits of the requests about the state of a unit.
+// Limits for querying the nodes about the state of a systemd unit.
 const (
 	unitsAtOnce = 128
-	unitTimeout = 3 * time.Second // for one node
-	// A refusal may rest on answers of this age, so that waiting nodes do not multiply the requests.
+	unitTimeout = 3 * time.Second // timeout for the query to one node
+	// A restart may be refused on the basis of cached unit states up to this age, so that the retries
+	// of waiting nodes do not multiply the queries. In a large cluster the age is unitAgePerNode for
+	// each node.
 	unitAge        = 250 * time.Millisecond
 	unitAgePerNode = 20 * time.Millisecond
 )
 
-// restartQueues has the queue of each unit.
+// restartQueues holds the restart queue of each systemd unit, by unit name.
 type restartQueues struct {
 	mu    sync.Mutex
 	units map[string]*restartQueue
 }
 
-// restartQueue serializes the decisions about one unit.
+// restartQueue serializes the decisions about which node may restart one systemd unit next.
 type restartQueue struct {
-	deciding chan struct{} // held while the other fields are used
+	deciding chan struct{} // lock that guards the other fields
 	restarts.Queue
 	seen  map[cluster.NodeID]restarts.Status
-	asked map[cluster.NodeID]time.Time // when the request for seen ended
+	asked map[cluster.NodeID]time.Time // when each node's entry in seen was fetched
 }
 
 func (r *restartQueues) findQueue(st *state.State, unit string) *restartQueue {
@@ -50,8 +52,8 @@ func (r *restartQueues) findQueue(st *state.State, unit string) *restartQueue {
 	return r.units[unit]
 }
 
-// GiveRestartTurn answers a node that wants to restart a unit. A turn is committed before the node
-// learns of it, so it holds after a failover.
+// GiveRestartTurn decides whether node gets a turn, the permission to restart a systemd unit now. A
+// granted turn is committed before the reply is sent, so it survives a change of master.
 func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
 	req.Unit = restarts.QualifyUnit(req.Unit)
 	st := l.cfg.Raft.State()
@@ -89,7 +91,9 @@ func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req r
 	return reply, nil
 }
 
-// decideRestart asks as few nodes as a refusal needs. A turn rests on new answers of all.
+// decideRestart decides whether to grant the restart request r. To refuse it, it uses recently cached
+// unit states and queries as few nodes as possible. It grants the request only after a new query of all
+// nodes concerned.
 func (l *Leader) decideRestart(ctx context.Context, q *restartQueue, s restarts.Situation, r restarts.Request) (rpc.RestartTurnReply, error) {
 	if err := l.askUnit(ctx, q, s.Unit, q.selectOutdated(s.ListHolder(), l.now())); err != nil {
 		return rpc.RestartTurnReply{}, err
@@ -97,19 +101,22 @@ func (l *Leader) decideRestart(ctx context.Context, q *restartQueue, s restarts.
 	if refusal, refused := s.CheckTurn(r); refused {
 		return refusal, nil
 	}
+
 	all := s.ListNodes()
 	if len(q.selectOutdated(all, l.now())) == 0 {
 		if reply := s.Decide(r); !reply.Granted {
 			return reply, nil
 		}
 	}
+
 	if err := l.askUnit(ctx, q, s.Unit, all); err != nil {
 		return rpc.RestartTurnReply{}, err
 	}
 	return s.Decide(r), nil
 }
 
-// selectOutdated returns the nodes whose last answer is too old even for a refusal.
+// selectOutdated returns those of nodes whose cached unit state is too old to be used, even for
+// refusing a restart.
 func (q *restartQueue) selectOutdated(nodes []cluster.NodeID, now time.Time) (outdated []cluster.NodeID) {
 	limit := max(unitAge, time.Duration(len(nodes))*unitAgePerNode)
 	for _, id := range nodes {
@@ -120,10 +127,11 @@ func (q *restartQueue) selectOutdated(nodes []cluster.NodeID, now time.Time) (ou
 	return outdated
 }
 
-// askUnit asks nodes for the state of a unit, and notes the answers in the queue.
+// askUnit queries nodes for the state of the systemd unit, and caches the answers in q.
 func (l *Leader) askUnit(ctx context.Context, q *restartQueue, unit string, nodes []cluster.NodeID) error {
 	found := task.Map(nodes, unitsAtOnce, func(id cluster.NodeID) restarts.Status { return l.fetchUnitStatus(ctx, id, unit) })
-	if ctx.Err() != nil { // the caller has left: that says nothing about the nodes
+	if ctx.Err() != nil {
+		// Cache nothing: calls that failed because ctx is done show nothing about the nodes.
 		return context.Cause(ctx)
 	}
 	for i, id := range nodes {

@@ -22,44 +22,48 @@ import (
 	"rolekey/rpc"
 )
 
-// How long the master waits before it asks a node for root's default keys again.
+// Intervals at which the master asks each node for the default SSH keys of its root account.
 const (
 	rootKeysInterval = time.Minute
-	rootKeysRetry    = 10 * time.Second // after a failure
+	rootKeysRetry    = 10 * time.Second // interval after a failed request
 )
 
 // missingKeysTimeout is the longest time for which askForMissingRootKeys delays a command.
 const missingKeysTimeout = 2 * time.Second
 
-// rootKeysStoreDelay is the longest time for which a revocation delays the storing of newly proved keys.
+// rootKeysStoreDelay is the longest time for which an active revocation job postpones committing root's
+// newly reported SSH keys.
 const rootKeysStoreDelay = 5 * time.Second
 
-// rootKeyWatch has the default keys of root that the nodes have proved to this master. It collects
-// and stores them in advance, because a node may be dead, hostile or removed when it has lost its role.
+// rootKeyWatch holds the default SSH keys of each node's root account, whose possession the node has
+// proved to this master. The keys are collected and committed in advance, because by the time a node
+// loses its role it may be dead, hostile or removed.
 type rootKeyWatch struct {
-	changed chan struct{} // tells that a map was committed
+	changed chan struct{} // signaled when a map is committed
 
 	mu       sync.Mutex
-	first    cluster.Version // of a map that names this node master
+	first    cluster.Version // a map that lists this node as master; nodes with older maps are not polled
 	keys     map[cluster.NodeID]access.RootKeys
-	problems map[cluster.NodeID]string // why a node's last reply lacked a key; the state does not store that
+	problems map[cluster.NodeID]string // why a key was missing from a node's last reply; kept only in memory
 	requests map[cluster.NodeID]rootKeyRequest
 
-	// incarnations has the incarnation of each node for which keys was last changed or checked.
+	// incarnations records, for each node, its incarnation when its entry in keys was last updated or
+	// checked. It is used to notice that a node has been added again.
 	incarnations map[cluster.NodeID]uint64
 }
 
-// rootKeyRequest is the last request to a node.
+// rootKeyRequest describes the last request to a node for root's default SSH keys.
 type rootKeyRequest struct {
 	rootKeyOccasion
 	began   time.Time
-	pause   time.Duration // until the next one; 0: the node's release cannot answer
+	pause   time.Duration // delay until the next request; 0 if the node's release does not support it
 	running bool
 }
 
-// rootKeyOccasion is what makes the master ask a node at once when it changes.
+// rootKeyOccasion holds the properties of a node whose change makes the master ask it for root's SSH
+// keys again immediately.
 type rootKeyOccasion struct {
-	instance  cluster.UUID // of its noded
+	instance  cluster.UUID // identifies the running instance of the node's noded
 	candidate bool
 }
 
@@ -74,14 +78,16 @@ func newRootKeyWatch() *rootKeyWatch {
 	}
 }
 
-// copyProblems returns why the last replies of nodes lacked a key.
+// copyProblems returns, for each node whose last reply was missing one of root's SSH keys, the reason
+// that the node gave.
 func (w *rootKeyWatch) copyProblems() map[cluster.NodeID]string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return maps.Clone(w.problems)
 }
 
-// copyKeys returns the keys that this master knows, with those that earlier ones have stored.
+// copyKeys returns root's default SSH keys by node. It combines the keys that this master has collected
+// with those that earlier masters have stored in st.
 func (w *rootKeyWatch) copyKeys(st *state.State) map[cluster.NodeID]access.RootKeys {
 	all := make(map[cluster.NodeID]access.RootKeys, len(st.Nodes))
 	for id, stored := range st.Revocations.RootKeys {
@@ -94,8 +100,9 @@ func (w *rootKeyWatch) copyKeys(st *state.State) map[cluster.NodeID]access.RootK
 	return all
 }
 
-// followReplacements gives the keys of replaced machines the IDs that they have in the state, so that the
-// new machines do not inherit them. The caller holds the lock.
+// followReplacements handles nodes whose hardware was replaced. It moves their entries in w.keys to the
+// IDs under which st records the old machines, so that the new machines do not inherit the keys. The
+// caller must hold w.mu.
 func (w *rootKeyWatch) followReplacements(st *state.State) {
 	for id := range w.incarnations {
 		w.followReplacement(st, id)
@@ -132,18 +139,21 @@ func (w *rootKeyWatch) hasUnstored(st *state.State) bool {
 	return access.SelectUnstored(st, w.keys) != nil
 }
 
-// findOccasion returns a node's present occasion; ok is false unless the node answers, and would
-// take the call as its master's. The caller holds the lock.
+// findOccasion returns n's current noded instance and role. ok is true if n can be asked for root's
+// keys: it is reachable, and has a fresh map by which it accepts this node as its master. The caller
+// must hold l.rootKeys.mu.
 func (l *Leader) findOccasion(n *state.Node) (o rootKeyOccasion, ok bool) {
 	c := l.push.contacts.getContact(n.UUID)
 	return rootKeyOccasion{c.Ack.Instance.ID, n.Flags.MasterCandidate}, c.Failures == 0 && c.Ack.Fresh && !l.rootKeys.first.Newer(c.Ack.Version)
 }
 
-// followRootKeys asks the nodes whose turn it is, and stores their keys. Nothing waits for that.
+// followRootKeys polls the nodes for root's default SSH keys and commits new keys, until ctx is done.
+// No other work waits for it.
 func (l *Leader) followRootKeys(ctx context.Context) error {
 	l.rootKeys.mu.Lock()
 	l.rootKeys.first = l.getPublishedMap().At()
 	l.rootKeys.mu.Unlock()
+
 	for {
 		if due := l.beginDueRequests(l.cfg.Raft.State()); len(due) > 0 {
 			l.push.startBackground(func() {
@@ -153,22 +163,27 @@ func (l *Leader) followRootKeys(ctx context.Context) error {
 				})
 			})
 		}
-		// A revocation stores the keys together with its survey, and must not wait for another commit.
+
+		// Commit new keys, but not during a revocation job. That job commits them together with the
+		// results of its own queries, and must not have to wait for another commit.
 		if st := l.cfg.Raft.State(); l.rootKeys.hasUnstored(st) && !isRevoking(st, l.now(), rootKeysStoreDelay) {
 			l.runEach(ctx, l.storeConfirmations)
 		}
+
 		if err := wake.Pause(ctx, wake.Align(accessRound), l.rootKeys.changed); err != nil {
 			return err
 		}
 	}
 }
 
-// beginDueRequests returns the nodes to ask, and forgets those of which the state has no record.
+// beginDueRequests returns the nodes that are due to be asked for root's SSH keys, and marks their
+// requests as running. If there are any, it also drops the data of nodes that st has no record of.
 func (l *Leader) beginDueRequests(st *state.State) (due []cluster.NodeID) {
 	w := l.rootKeys
 	now := l.now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for id, n := range st.Nodes {
 		o, answers := l.findOccasion(n)
 		last, asked := w.requests[id]
@@ -178,6 +193,7 @@ func (l *Leader) beginDueRequests(st *state.State) (due []cluster.NodeID) {
 			due = append(due, id)
 		}
 	}
+
 	if len(due) > 0 {
 		w.forgetNodes(st)
 	}
@@ -208,13 +224,14 @@ func (w *rootKeyWatch) endRequest(id cluster.NodeID, err error) {
 	w.requests[id] = r
 }
 
-// askRootKeys asks one node, and adds the keys that it proves.
+// askRootKeys asks a node for root's default SSH keys, and records the keys whose possession the node
+// proves.
 func (l *Leader) askRootKeys(ctx context.Context, id cluster.NodeID) error {
 	return l.askRootKeysAt(ctx, id, rpc.Target{Node: id, Daemon: rpc.Noded})
 }
 
-// askRemovedForRootKeys asks a machine that has just answered for the last time. If it is slow, its
-// earlier keys count.
+// askRemovedForRootKeys makes a last request for root's default SSH keys to a node that has just been
+// removed. If the node does not answer quickly, the keys that it reported earlier are used.
 func (l *Leader) askRemovedForRootKeys(ctx context.Context, gone *state.Node) {
 	ctx, cancel := slack.WithTimeout(ctx, givenUpTimeout)
 	defer cancel()
@@ -236,21 +253,25 @@ func (l *Leader) askRootKeysAt(ctx context.Context, id cluster.NodeID, to rpc.Ta
 	return nil
 }
 
-// addReply reports whether the node's earlier reply, if it has sent one, was complete. It verifies
-// signatures without the lock, so that a hostile node cannot hold up the list.
+// addReply adds the keys proved in reply to the known keys of node id. It returns true if the node's
+// previous reply was complete, or if there was none. The signatures are verified without holding w.mu,
+// so that a hostile node cannot block readers of the list of remaining access.
 func (w *rootKeyWatch) addReply(st *state.State, id cluster.NodeID, reply rpc.MachineKeysReply) (wasComplete bool) {
 	for {
 		w.mu.Lock()
 		w.followReplacement(st, id)
 		before, known := w.keys[id]
 		w.mu.Unlock()
+
 		after := before
 		if !known {
 			after = access.RootKeys(st.Revocations.RootKeys[id])
 		}
 		after = after.AddReply(st.Cluster.UUID, id, reply)
+
 		w.mu.Lock()
-		isUnchanged := len(w.keys[id].Files) == len(before.Files) // keys are only added
+		// Check for a concurrent update. Keys are never removed, so comparing their number is enough.
+		isUnchanged := len(w.keys[id].Files) == len(before.Files)
 		if isUnchanged {
 			w.keys[id] = after
 			delete(w.problems, id)
@@ -259,14 +280,16 @@ func (w *rootKeyWatch) addReply(st *state.State, id cluster.NodeID, reply rpc.Ma
 			}
 		}
 		w.mu.Unlock()
+
 		if isUnchanged {
 			return before.Complete || !known
 		}
 	}
 }
 
-// askForMissingRootKeys repeats the request to the nodes that could not read one of root's keys, so that
-// a repair shows at once. It leaves out candidates, whose keys nobody looks for.
+// askForMissingRootKeys repeats the request to the nodes that could not read one of root's SSH keys, so
+// that a repair is visible immediately. It skips candidates, because the search for remaining access
+// does not look for their keys.
 func (l *Leader) askForMissingRootKeys(ctx context.Context) {
 	ctx, cancel := slack.WithTimeout(ctx, missingKeysTimeout)
 	defer cancel()
@@ -274,19 +297,20 @@ func (l *Leader) askForMissingRootKeys(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	task.ForEach(slices.Collect(maps.Keys(l.rootKeys.copyProblems())), accessAtOnce, func(_ int, id cluster.NodeID) {
 		if n := st.Node(id); n != nil && !n.Flags.MasterCandidate && l.push.contacts.getContact(id).Failures == 0 {
-			_ = l.askRootKeys(ctx, id) // its earlier reply counts
+			_ = l.askRootKeys(ctx, id) // on failure, the node's previous reply stays in use
 		}
 	})
 }
 
-// RefreshRootKeys asks the nodes that answer for root's default keys. It returns the present and
-// removed nodes that have each key, by fingerprint.
+// RefreshRootKeys asks the reachable online nodes for root's default SSH keys. It returns, for each key
+// fingerprint, the current and removed nodes that have the key.
 func (l *Leader) RefreshRootKeys(ctx context.Context) map[string][]cluster.Name {
 	task.ForEach(l.cfg.Raft.State().SortedNodes(), accessAtOnce, func(_ int, n *state.Node) {
 		if l.push.contacts.getContact(n.UUID).Failures == 0 && !n.Flags.Offline {
-			_ = l.askRootKeys(ctx, n.UUID) // its earlier keys count
+			_ = l.askRootKeys(ctx, n.UUID) // on failure, the keys reported earlier stay in use
 
-			// The caller shows root's lines beside these keys, so the list of remaining access must know them, too.
+			// Also refresh the unmanaged lines in root's authorized keys. The caller displays them next
+			// to the default keys, so the list of remaining access must take them into account too.
 			ctx, cancel := slack.WithTimeout(ctx, accessTimeout)
 			defer cancel()
 			_, _ = l.fetchKeyFiles(ctx, n.UUID)
@@ -296,15 +320,17 @@ func (l *Leader) RefreshRootKeys(ctx context.Context) map[string][]cluster.Name 
 	return access.Input{State: st, RootKeys: l.rootKeys.copyKeys(st)}.IndexRootKeys()
 }
 
-// listRootKeyWork names the nodes that answer, and that this master has yet to ask for the first time,
-// and those whose keys it has yet to store.
+// listRootKeyWork returns pending work for each reachable node whose first request for root's SSH keys
+// has not finished, and for each node whose keys are not committed yet.
 func (l *Leader) listRootKeyWork(st *state.State) (list []pending.Work) {
 	w := l.rootKeys
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for id := range access.SelectUnstored(st, w.keys) {
 		list = append(list, pending.Report(pending.Access, st.NameOf(id), "")...)
 	}
+
 	for _, n := range st.SortedNodes() {
 		_, answers := l.findOccasion(n)
 		_, known := w.keys[n.UUID]

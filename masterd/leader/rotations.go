@@ -16,7 +16,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Jobs and verify find the rotations by a type assertion, because their interfaces are released.
+// Packages jobs and verify obtain rotation.Lister by a type assertion, because their own interfaces are
+// released API and cannot gain methods. So check the implementations at compile time.
 var (
 	_ rotation.Lister = (*Leader)(nil)
 	_ rotation.Lister = worker{}
@@ -24,8 +25,8 @@ var (
 	_ rotator.Owner   = worker{}
 )
 
-// rotateAuthorities continues the rotations of the authorities for services. It is no job, so
-// nothing waits behind it.
+// rotateAuthorities advances the rotations of the service CAs until ctx is done. It runs outside the
+// job queue, so a rotation does not hold up any job.
 func (l *Leader) rotateAuthorities(ctx context.Context) error {
 	return l.rotator.Run(ctx, l.cfg.Raft.Watch, l.commitRotation, l.cfg.Log)
 }
@@ -35,6 +36,7 @@ func (l *Leader) commitRotation(ctx context.Context, planned rotation.Change, co
 		return err
 	}
 	l.wakeReconciler()
+
 	log := l.cfg.Log.With(zap.String("step", planned.Step), zap.String("authorities", strings.Join(planned.Authorities, ",")))
 	if len(planned.Unconfirmed) > 0 {
 		log = log.With(zap.String("unconfirmed", grants.JoinAwaited(planned.Unconfirmed)))
@@ -47,18 +49,21 @@ func (l *Leader) commitRotation(ctx context.Context, planned rotation.Change, co
 	return nil
 }
 
-// isReachable reports whether a node answers other calls, although one has failed with err.
+// isReachable reports whether node is still reachable although a call to it has failed with err. That
+// is the case if its last delivery succeeded and err does not indicate a closed port.
 func (l *Leader) isReachable(node cluster.NodeID, err error) bool {
 	c := l.push.contacts.getContact(node)
 	return c.Failures == 0 && !c.At.IsZero() && callerror.ClassifyError(err) != health.NothingListens
 }
 
-// NoteServices makes the status agree with a report that a command has fetched, with the checks.
+// NoteServices records a report about node's services that a command has fetched, so that the cluster's
+// status shows the same as the command. r must include the results of the services' checks.
 func (l *Leader) NoteServices(node cluster.NodeID, r *rpc.GrantsReport) {
 	l.rotator.NoteServices(node, r)
 }
 
-// GrantsSettle implements verify.GrantAsker, and makes the status agree with verify.
+// GrantsSettle implements verify.GrantAsker. It also records the node's report, so that the cluster's
+// status shows the same as verify.
 func (v verifier) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
 	report, err := v.Nodes.GrantsSettle(ctx, node, r)
 	if err == nil {

@@ -13,17 +13,20 @@ import (
 	"rolekey/rpc"
 )
 
-// maxUnstored is the most running time that the end of a term loses.
+// maxUnstored is how much of the cluster's running time may accumulate before it is committed, and so
+// the most that is lost when a term ends.
 const maxUnstored = 10 * time.Minute
 
-// runningClock continues the running time of the state during one term.
+// runningClock measures the cluster's total running time during one term, by counting on from the total
+// stored in the replicated state.
 type runningClock struct {
 	start sync.Once
-	base  time.Duration // of the state, at began
-	began time.Time     // with a monotonic reading
+	base  time.Duration // the total in the state when the measurement began
+	began time.Time     // when the measurement began, with a monotonic reading
 }
 
-// readTotal returns the running time. The state must have all entries of earlier terms.
+// readTotal returns the cluster's total running time, or 0 below feature level clocks.Level. s must
+// include all log entries of earlier terms.
 func (c *runningClock) readTotal(s *state.State) time.Duration {
 	if s.FeatureLevel < clocks.Level {
 		return 0
@@ -35,23 +38,28 @@ func (c *runningClock) readTotal(s *state.State) time.Duration {
 	return c.base + time.Since(c.began).Truncate(time.Millisecond) + time.Millisecond
 }
 
-// isTickDue reports whether the state lacks half of this term, or maxUnstored. So short terms count, too.
+// isTickDue reports whether the running time should be committed, because the part not yet stored in s
+// exceeds maxUnstored or half of this term's duration. The second condition ensures that short terms
+// also add to the total.
 func (c *runningClock) isTickDue(s *state.State) bool {
 	total := c.readTotal(s)
 	return total-s.Running.Total > min((total-c.base)/2, maxUnstored)
 }
 
-// commitTick stores the running time, and has revocation lists replaced that are dated ahead.
-// Only a cluster with authorities for services needs either.
+// commitTick commits a state.Tick if one is needed. The tick stores the cluster's running time, and
+// causes certificate revocation lists that are dated in the future to be replaced. Only a cluster with
+// service CAs needs either.
 func (l *Leader) commitTick(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	if st.FeatureLevel < clocks.Level || len(rotation.ListAuthorities(st)) == 0 {
 		return
 	}
+
 	isMisdated := st.HasMisdatedList(l.now())
 	if !isMisdated && !l.running.isTickDue(st) {
 		return
 	}
+
 	_, _, err := l.Change(ctx, state.KindTick, state.Tick{}, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
 	switch {
 	case err != nil:

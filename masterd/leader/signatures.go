@@ -12,14 +12,14 @@ import (
 	"rolekey/rpc"
 )
 
-// signFunc asks one voter, which may be this node, for its signature. A voter whose key is
-// being replaced returns two.
+// signFunc asks one voter, which may be this node, for its signature. A voter whose key is being
+// replaced returns two signatures.
 type signFunc func(ctx context.Context, voter cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error)
 
-// maxSigs is how many signatures of one voter are checked.
+// maxSigs is the maximum number of signatures that are checked in one voter's reply.
 const maxSigs = 2
 
-// listVoters returns the voters of some maps, each once.
+// listVoters returns the voters of all the given maps, without duplicates.
 func listVoters(maps ...*candmap.Map) []cluster.NodeID {
 	var ids []cluster.NodeID
 	for _, m := range maps {
@@ -39,8 +39,8 @@ func listAuthorities(maps []*candmap.Map) (list []candmap.Authority) {
 	return list
 }
 
-// hasQuorum reports whether the envelope carries a majority of each authority. The signatures of
-// voters in it must have been verified.
+// hasQuorum reports whether env has signatures from a majority of the voters of each of the
+// authorities. It only compares key IDs, so the caller must have verified the voters' signatures.
 func hasQuorum(env candmap.Envelope, authorities []candmap.Authority) bool {
 	for _, a := range authorities {
 		signers := slices.DeleteFunc(slices.Clone(a.Voters), func(k candmap.SigningKey) bool { return !hasSignatureOf(env, k) })
@@ -56,15 +56,16 @@ func hasSignatureOf(env candmap.Envelope, k candmap.SigningKey) bool {
 	return slices.ContainsFunc(env.Signatures, func(s candmap.Signature) bool { return s.KeyID == id })
 }
 
-// isVoterSignature reports whether a signature on the envelope's payload is that of a voter. Others
-// must not be added, because an envelope has room for few.
+// isVoterSignature reports whether sig is a valid signature of env's payload by a voter of one of the
+// authorities. Other signatures must not be added to an envelope, which has room for only a few.
 func isVoterSignature(env candmap.Envelope, sig candmap.Signature, authorities []candmap.Authority) bool {
 	env.Signatures = []candmap.Signature{sig}
 	return slices.ContainsFunc(authorities, func(a candmap.Authority) bool { return env.Signers(a.Voters) > 0 })
 }
 
-// collectSignatures asks the voters in parallel and returns as soon as a majority of every authority
-// has signed the envelope's payload. It ignores signatures that do not verify.
+// collectSignatures asks voters in parallel to sign env's payload. It returns the signed envelope as
+// soon as a majority of the voters of each of the authorities has signed. It ignores signatures that do
+// not verify.
 func collectSignatures(
 	ctx context.Context, sign signFunc, voters []cluster.NodeID,
 	authorities []candmap.Authority, env candmap.Envelope, req rpc.SignRequest,
@@ -80,11 +81,13 @@ func collectSignatures(
 			failed = append(failed, fmt.Errorf("voter %s: %w", a.Item, a.Err))
 			continue
 		}
+
 		env = candmap.Merge(env, good...)
 		if hasQuorum(env, authorities) {
 			return env, nil
 		}
 	}
+
 	short := cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters did not sign version %s", req.Version)
 	return env, errors.Join(append([]error{short}, failed...)...)
 }

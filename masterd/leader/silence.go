@@ -15,31 +15,38 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A node that heard nothing for the trust period refuses every change of the authority, until it gets a
-// beacon for the map that it holds. Voters sign no such beacon after they have signed the change. So
-// after a long outage the beacon must come first.
+// A node that has received no map or beacon for candmap.TrustPeriod refuses every change of the map's
+// signing keys, until it gets a beacon for the map that it holds. Once the voters have signed such a
+// change, they sign no more beacons for the old map. So after a long outage, the master must send a
+// beacon before it publishes the change.
 
 const (
-	// longSilence is shorter than the trust period, because nodes may have heard less than this one.
+	// longSilence is the time without a map or beacon after which the master assumes a long outage. It
+	// is shorter than the trust period, because other nodes may have been out of contact for longer
+	// than this one.
 	longSilence    = candmap.TrustPeriod / 2
 	beaconPatience = 3 * time.Second
 )
 
-// wasSilent reports whether the newest time that this node heard is so old that the trust of nodes
-// may have expired.
+// wasSilent reports whether this node's last map or beacon is so old that the trust period may have
+// expired on some nodes.
 func (l *Leader) wasSilent() bool { return l.now().Sub(l.cfg.Keeper.Lease().Last()) > longSilence }
 
-// restoreTrust prepares the nodes for a committed map, if that changes the authority after a long
-// silence. It does nothing for them if too many voters have signed that map already.
+// restoreTrust prepares the nodes for the committed map next, if that map changes the signing keys
+// after a long outage. It sends them the published map and a new beacon for it, without which they may
+// refuse next. It sends nothing if too many voters have already signed next, and therefore refuse that
+// beacon.
 func (l *Leader) restoreTrust(ctx context.Context, next state.ChainEntry) error {
 	if !l.wasSilent() {
 		return nil
 	}
+
 	held := l.getPublishedMap()
 	m, err := candmap.DecodeMap(next.Payload)
 	if err != nil || m.Authority().Equal(held.Authority()) {
 		return err
 	}
+
 	env, err := l.awaitBeacon(ctx)
 	switch {
 	case errors.Is(err, signer.ErrClockOnly):
@@ -47,13 +54,16 @@ func (l *Leader) restoreTrust(ctx context.Context, next state.ChainEntry) error 
 	case err != nil:
 		return fmt.Errorf("confirm map %s after a long silence: %w", held.At(), err)
 	}
-	l.push.deliverToAll(ctx, l.buildDelivery(l.cfg.Keeper.View().Roster), nil) // a beacon counts only with its map
+
+	// Deliver the map first, because a beacon has an effect only on nodes that hold its map.
+	l.push.deliverToAll(ctx, l.buildDelivery(l.cfg.Keeper.View().Roster), nil)
 	l.endSilence(ctx, env)
 	return nil
 }
 
-// awaitBeacon is makeBeacon, which asks again for beaconPatience if the voters only confirm the clock.
-// A voter that has just started does not know yet how far its log is committed.
+// awaitBeacon is like makeBeacon, but retries for up to beaconPatience while the voters confirm the
+// clock without signing. A voter that has just started may do that, because it does not know yet how
+// much of its log is committed.
 func (l *Leader) awaitBeacon(ctx context.Context) (candmap.Envelope, error) {
 	for began := time.Now(); ; {
 		l.cfg.Raft.Kick()
@@ -67,8 +77,9 @@ func (l *Leader) awaitBeacon(ctx context.Context) (candmap.Envelope, error) {
 	}
 }
 
-// endSilence delivers the first beacon after a long silence, and waits for the nodes. They ask one
-// another before they accept it, and a change of the authority must not overtake that.
+// endSilence delivers the first beacon after a long outage, and waits for the nodes' answers. The nodes
+// check with one another before they accept this beacon, and a map that changes the signing keys must
+// not arrive before they have finished.
 func (l *Leader) endSilence(ctx context.Context, beacon candmap.Envelope) {
 	l.deliverBeacon(ctx, beacon, l.push.scaleTimeout(beaconTimeout))
 	if _, err := l.cfg.Keeper.DeliverBeacon(beacon); err != nil {
@@ -76,8 +87,10 @@ func (l *Leader) endSilence(ctx context.Context, beacon candmap.Envelope) {
 	}
 }
 
-// keepSigned gives a signed map of this node's log to its keeper. The long-range rule does not stop
-// that: without the map there would be no master, and so no hash for local root to confirm.
+// keepSigned puts env, a signed map from this node's own raft log, into the local map store. It
+// bypasses the long-range rule, by which the store refuses new signing keys after a long outage.
+// Without the map there would be no master, and so no map hash for the administrator to confirm on the
+// nodes.
 func (l *Leader) keepSigned(ctx context.Context, env candmap.Envelope) error {
 	docs := l.cfg.Raft.State().Roster().DocList()
 	_, err := l.cfg.Keeper.Deliver(ctx, []candmap.Envelope{env}, docs)

@@ -15,29 +15,36 @@ import (
 	"rolekey/rpc"
 )
 
-// A node whose delivery has timed out is slow, and not down, if it answers a health call meanwhile. That
-// call needs no disk. No publication waits longer for such a node, but the end of a command does.
+// If a delivery to a node times out, but the node answers a health probe in the meantime, it is
+// considered slow rather than down. The probe needs no disk access on the node. The publication of a
+// map does not wait any longer for a slow node, but a command waits for it before it finishes.
 
 const (
-	// slowLimit is the longest wait at the end of a command.
+	// slowLimit is how long a command waits for slow nodes, at most, before it finishes.
 	slowLimit = 15 * time.Second
-	// healthMemory is how long an answer to a health call counts. It covers the longest delivery.
+	// healthMemory is how long a successful health probe is taken as evidence that the node is up. It
+	// exceeds the duration of the longest delivery.
 	healthMemory = slowLimit + 2*pushTimeout
 	slowRetry    = 200 * time.Millisecond
 )
 
-// probeIfLate makes a health call to a node unless stop is called soon.
+// probeIfLate schedules a health probe of node for when the caller's own request has taken longer than
+// slowAnswer. The caller calls stop when its request returns, which cancels a probe that has not
+// started.
 func (p *pusher) probeIfLate(ctx context.Context, node cluster.NodeID) (stop func() bool) {
 	return time.AfterFunc(p.scaleTimeout(slowAnswer), func() { p.startBackground(func() { p.probeHealth(ctx, node) }) }).Stop
 }
 
-// probeHealth reports whether a node answers a health call, and notes that.
+// probeHealth reports whether node answers a cheap call, the query for its time, and records the result
+// in the node's Contact.
 func (p *pusher) probeHealth(parent context.Context, node cluster.NodeID) bool {
 	ctx, cancel := slack.WithTimeout(parent, pushTimeout-slowAnswer)
 	defer cancel()
 	_, err := p.call.Clock(ctx, node)
+
 	p.contacts.mu.Lock()
 	defer p.contacts.mu.Unlock()
+
 	c := p.contacts.nodes[node]
 	if err == nil {
 		c.healthy = time.Now()
@@ -48,7 +55,8 @@ func (p *pusher) probeHealth(parent context.Context, node cluster.NodeID) bool {
 	return err == nil
 }
 
-// markIfSlow adds callerror.ErrSlow to the timeout of a call to a node that has just answered a health call.
+// markIfSlow wraps err with callerror.ErrSlow if err is a timeout and the node has recently answered a
+// health probe. Otherwise it returns err unchanged.
 func (c Contact) markIfSlow(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) && time.Since(c.healthy) < slack.Add(healthMemory) {
 		return fmt.Errorf("%w (%w)", callerror.ErrSlow, err)
@@ -56,7 +64,8 @@ func (c Contact) markIfSlow(err error) error {
 	return err
 }
 
-// isSlow reports whether a node lacks a map for no other known reason than time.
+// isSlow reports whether slowness is the only known reason why the node has not confirmed map version
+// at.
 func (c Contact) isSlow(at cluster.Version) bool {
 	if c.Failures > 0 {
 		return c.silence == health.Slow
@@ -74,7 +83,9 @@ func (l *Leader) findSlow(o Outcome) (names []string) {
 	return names
 }
 
-// isWorthWaiting reports whether a node is slow, or its masterd is, which raft's heartbeats show to run.
+// isWorthWaiting reports whether node is likely to confirm the published map if it is given more time.
+// That is the case if the node is merely slow, or if only its masterd is behind and raft's heartbeats
+// show that this masterd is running.
 func (l *Leader) isWorthWaiting(node cluster.NodeID) bool {
 	c := l.Contact(node)
 	at := l.getPublishedMap().At()
@@ -82,14 +93,16 @@ func (l *Leader) isWorthWaiting(node cluster.NodeID) bool {
 	return c.isSlow(at) || hasSlowMasterd
 }
 
-// awaitSlowNode delivers the newest map until a node has confirmed it, or is not merely slow.
+// awaitSlowNode repeatedly delivers the newest map to a slow node. It returns when the node has
+// confirmed the map or shows a problem other than slowness, and at the latest slowLimit after since.
 func (l *Leader) awaitSlowNode(ctx context.Context, node cluster.NodeID, since time.Time) {
 	ctx, cancel := context.WithDeadline(ctx, since.Add(slowLimit))
 	defer cancel()
 	l.push.countDelivery(node, 1)
 	defer l.push.countDelivery(node, -1)
 	for l.isWorthWaiting(node) && l.push.probeHealth(ctx, node) {
-		_, _ = l.push.deliverWithin(ctx, node, rpc.MapDelivery{Maps: []candmap.Envelope{l.getPublishedMap().Envelope}}, slowLimit) // it notes the result
+		// deliverWithin records its result in the node's Contact, where isWorthWaiting reads it.
+		_, _ = l.push.deliverWithin(ctx, node, rpc.MapDelivery{Maps: []candmap.Envelope{l.getPublishedMap().Envelope}}, slowLimit)
 		if l.isWorthWaiting(node) && task.Pause(ctx, slowRetry) != nil {
 			return
 		}

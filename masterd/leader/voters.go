@@ -21,8 +21,9 @@ import (
 	"rolekey/rpc"
 )
 
-// viewVoters returns what the leader knows about the voters, without asking them. If raft's
-// configuration cannot be read, the view has no raft voters, and the planner permits no step.
+// viewVoters returns the voters in the map and in raft, with their last known reachability. It does not
+// contact them. If raft's configuration cannot be read, the view has no raft voters, and package roles
+// then plans no change of the voters.
 func (l *Leader) viewVoters() roles.View {
 	st := l.cfg.Raft.State()
 	v := roles.View{
@@ -46,8 +47,9 @@ func (l *Leader) viewVoters() roles.View {
 	for _, s := range servers {
 		id, life, err := consensus.ParseServerID(s.ID)
 		if n := st.Node(id); n != nil && n.Incarnation != life {
-			// The node was added again, and this server's log is gone. So it must leave raft
-			// before the node may take part.
+			// This raft server belongs to the node's previous installation, whose log is gone. Treat
+			// the node as a non-candidate, so that the old server is removed from raft before the node
+			// joins again.
 			v.Candidates = slices.DeleteFunc(v.Candidates, func(c cluster.NodeID) bool { return c == id })
 		}
 
@@ -64,8 +66,9 @@ func (l *Leader) viewVoters() roles.View {
 	return v
 }
 
-// findServerID returns the name that a node's raft server has, or will have. Raft may still have the
-// server of a node that was removed or added again.
+// findServerID returns the ID that a node has in raft's configuration, or else the ID that it will get
+// when it joins. The configuration is checked first, because it may still contain the old server of a
+// node that was removed or added again.
 func (l *Leader) findServerID(id cluster.NodeID) raft.ServerID {
 	if servers, err := l.cfg.Raft.Servers(); err == nil {
 		for _, s := range servers {
@@ -80,16 +83,18 @@ func (l *Leader) findServerID(id cluster.NodeID) raft.ServerID {
 	return consensus.ServerID(id, 0)
 }
 
-// probeVoters is viewVoters with fresh answers of the voters, and of the nodes in also. A node that
-// was reachable at the last beacon may have died since, or its disk may be full. They are asked
-// at the first call of Reachable or Trouble.
+// probeVoters is like viewVoters, but contacts the voters and the nodes in also to see whether they
+// work. A node that was reachable at the last beacon may have died since, or its disk may be full. The
+// nodes are contacted lazily, at the first call of the view's Reachable or Trouble.
 func (l *Leader) probeVoters(ctx context.Context, also ...cluster.NodeID) roles.View {
 	v := l.viewVoters()
 	answers := sync.OnceValue(func() map[cluster.NodeID]error {
-		// A former candidate gets no more entries, and the planner does not count on its vote.
+		// Test only current candidates for whether they can store a log entry. A former candidate
+		// receives no more entries, and no plan relies on its vote.
 		storing := slices.DeleteFunc(slices.Concat(v.RaftVoters, v.RaftNonvoters), func(id cluster.NodeID) bool { return !slices.Contains(v.Candidates, id) })
 		return l.checkVoters(ctx, slices.Concat(v.RaftVoters, v.MapVoters, also), storing)
 	})
+
 	before := v.Reachable
 	v.Reachable = func(id cluster.NodeID) bool {
 		if err, asked := answers()[id]; asked {
@@ -97,6 +102,7 @@ func (l *Leader) probeVoters(ctx context.Context, also ...cluster.NodeID) roles.
 		}
 		return before(id)
 	}
+
 	v.Trouble = func(id cluster.NodeID) string {
 		if err := answers()[id]; errors.Is(err, consensus.ErrNotStored) {
 			return err.Error()
@@ -106,20 +112,22 @@ func (l *Leader) probeVoters(ctx context.Context, also ...cluster.NodeID) roles.
 	return v
 }
 
-// answerLimit is how long a voter may take to say that it is there.
+// answerLimit is the timeout for a quick query to a node, such as whether its masterd is alive.
 const answerLimit = time.Second
 
-// checkVoters asks the masterds of nodes at once whether they work. Those in raft among
-// them must also store an entry, because a voter whose disk fails cannot vote. Raft itself
-// watches the leader's disk.
+// checkVoters checks in parallel whether masterd works on the nodes ids, and returns nil or an error
+// for each. Those that are also in inRaft must store a new log entry as well, because a voter whose
+// disk fails cannot vote. The raft layer itself watches the leader's disk.
 func (l *Leader) checkVoters(ctx context.Context, ids, inRaft []cluster.NodeID) map[cluster.NodeID]error {
 	answers := l.pingCandidates(ctx, ids)
+
 	var up []raft.ServerID
 	for id, err := range answers {
 		if err == nil && slices.Contains(inRaft, id) {
 			up = append(up, l.findServerID(id))
 		}
 	}
+
 	stored := l.cfg.Raft.Storing(ctx, up)
 	for id, err := range answers {
 		if server := l.findServerID(id); err == nil && slices.Contains(up, server) && !stored[server] {
@@ -144,15 +152,16 @@ func (l *Leader) pingCandidates(ctx context.Context, ids []cluster.NodeID) map[c
 	return answers
 }
 
-// hasUnpublished reports whether a committed map is not signed yet. Voters that the map removes
-// must sign it, too, and they can do so only while they follow raft's log.
+// hasUnpublished reports whether a committed map is not signed yet. Raft's voters should not be changed
+// in that case: the voters that the map removes must sign it too, and they can do so only while they
+// receive the raft log.
 func (l *Leader) hasUnpublished() bool {
 	return l.cfg.Raft.State().Head().Version.Newer(l.getPublishedMap().At())
 }
 
-// moveVoters makes raft's voters follow the map. While a former voter still has its vote in raft,
-// the loss of one other machine may cost the majority. So this begins as soon as a map is signed,
-// and waits for no node that is slow to take it.
+// moveVoters keeps raft's voters in line with the voters in the map, until ctx is done. As long as a
+// removed voter still has its vote in raft, the failure of one other machine may cost the majority. So
+// moveVoters acts as soon as a map is signed, without waiting for slow nodes to acknowledge it.
 func (l *Leader) moveVoters(ctx context.Context) error {
 	for {
 		moved, err := l.stepVoters(ctx)
@@ -168,21 +177,25 @@ func (l *Leader) moveVoters(ctx context.Context) error {
 	}
 }
 
-// stepVoters makes one step towards the voters that there should be, and reports whether it
-// did. Before the step, it asks the voters and lets the planner decide again.
+// stepVoters makes one change toward the desired set of voters, and reports whether it attempted one.
+// If a change seems necessary, it first checks which voters work, and plans the change again with these
+// results.
 func (l *Leader) stepVoters(ctx context.Context) (bool, error) {
 	select {
 	case l.moving <- struct{}{}:
 		defer func() { <-l.moving }()
-	default: // a handover is changing the voters, or a node is losing its role
+	default:
+		// Try again later: a leadership transfer or the revocation of a role is changing the voters.
 		return false, nil
 	}
+
 	v := l.viewVoters()
 	if !l.mayTakeStep(ctx, roles.NextVoters(v)) {
 		return false, nil
 	}
-	// Non-voters are asked, too. If one of them became a voter and were dead, the voters
-	// that are left might be no majority, and nothing could undo that.
+
+	// Probe the non-voters too. If a dead node became a voter, the live voters might not form a
+	// majority, and the change could not be undone.
 	step := roles.NextVoters(l.probeVoters(ctx, v.RaftNonvoters...))
 	if !l.mayTakeStep(ctx, step) || l.hasUnpublished() {
 		return false, nil
@@ -190,15 +203,18 @@ func (l *Leader) stepVoters(ctx context.Context) (bool, error) {
 	return true, l.takeStep(ctx, step)
 }
 
-// mayTakeStep reports whether there is a step, and the map could follow it.
+// mayTakeStep reports whether step is a change that can be made now. A step that requires a map with
+// different voters cannot be made while the local noded would refuse that map.
 func (l *Leader) mayTakeStep(ctx context.Context, step roles.VoterStep) bool {
 	needsMap := step.Kind == roles.AddVoter || step.Kind == roles.SetMapVoters
 	return step.Kind != roles.VoterNone && (!needsMap || l.checkOwnNoded(ctx) == nil)
 }
 
-// takeStep makes one step. The caller must hold moving.
+// takeStep carries out one change of raft's membership or of the voters in the map. The caller must
+// hold l.moving.
 func (l *Leader) takeStep(ctx context.Context, step roles.VoterStep) error {
 	l.cfg.Log.Info("changing voters", zap.String("step", string(step.Kind)), zap.Stringer("node", step.Node))
+
 	switch id := l.findServerID(step.Node); step.Kind {
 	case roles.AddNonvoter:
 		return l.cfg.Raft.AddNonvoter(ctx, id)
@@ -213,7 +229,9 @@ func (l *Leader) takeStep(ctx context.Context, step roles.VoterStep) error {
 	}
 }
 
-// setVoters publishes a map with other voters. It does not wait long for the nodes.
+// setVoters checks that the current and the new voters agree with this master's clock, and then commits
+// and publishes a map with the new voters. It waits at most briefPublishTimeout for the nodes to
+// acknowledge the map.
 func (l *Leader) setVoters(ctx context.Context, voters []cluster.NodeID) error {
 	if err := l.checkClock(ctx); err != nil {
 		return err
@@ -224,7 +242,8 @@ func (l *Leader) setVoters(ctx context.Context, voters []cluster.NodeID) error {
 	return l.publishVoters(ctx, voters, briefPublishTimeout)
 }
 
-// publishVoters is setVoters without the checks of the clocks. It waits at most limit for the nodes.
+// publishVoters commits and publishes a map with the given voters. Unlike setVoters, it does not check
+// the clocks. It waits at most limit for the nodes to acknowledge the map.
 func (l *Leader) publishVoters(ctx context.Context, voters []cluster.NodeID, limit time.Duration) error {
 	result, err := l.commitCommand(ctx, state.KindSetVoters, state.SetVoters{Voters: voters}, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 	"rolekey/rpc"
 )
 
-// worker is the Leader as jobs see it: it implements engine.Master. It is a separate type so that
+// worker adapts a Leader to engine.Master, the interface that jobs use. It is a separate type so that
 // these methods stay out of Leader's released API, and it has no state of its own. Calls to a single
 // node go to the embedded Nodes, unless a method of worker overrides them.
 type worker struct {
@@ -97,6 +97,7 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 	if err != nil {
 		return engine.Spread{}, err
 	}
+
 	s := w.summarizeOutcome(o)
 	for _, n := range w.State().SortedNodes() {
 		for _, p := range textform.FormatAckProblems(o.acks[n.UUID].Faults) {
@@ -106,14 +107,17 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 	return s, nil
 }
 
-// Dismiss implements engine.Master. The roster does not list the node any more, so its address
-// and its key come from the state before the removal.
+// Dismiss implements engine.Master by delivering the newest map to a removed node. The roster does not
+// list that node any more, so its address and key come from gone, its entry in the state before the
+// removal.
 func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	if gone.Flags.Offline {
 		return nil
 	}
+
 	bounded, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
+
 	held := w.l.getPublishedMap()
 	d := rpc.MapDelivery{Maps: append(w.l.cfg.Keeper.Chain(), held.Envelope), Docs: w.State().Roster().DocList()}
 	if _, err := w.PutMapAt(bounded, makeTarget(gone, gone.Addresses[0]), d); err != nil {
@@ -121,6 +125,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 			"node %s was not told that it is removed; the other nodes refuse it: %v", gone.Name, err)
 	}
 	defer w.l.askRemovedForRootKeys(ctx, gone)
+
 	if !gone.Flags.MasterCandidate {
 		return nil
 	}
@@ -132,11 +137,13 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	return nodekeys.Remains(gone.Name, reply, err)
 }
 
-// Answers implements engine.Master. It asks for the version, which a node tells anybody, even
-// if its map is old, and then delivers the newest map, without which it might refuse the master's orders.
+// Answers implements engine.Master. It checks that node is reachable by asking for its version, which a
+// node reveals to any caller even if its map is old. It then delivers the newest map, without which the
+// node might refuse the master's requests.
 func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
+
 	v, err := w.VersionAt(ctx, rpc.Target{Node: node, Daemon: rpc.Noded})
 	if err != nil {
 		return err
@@ -146,13 +153,14 @@ func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 			"its noded, %.60s, knows feature level %d, and the cluster is at level %d", v.Software, v.Features, level).
 			WithHint("upgrade rolekey on that node first")
 	}
+
 	w.l.push.redeliverMap(ctx, node, w.l.getPublishedMap().Envelope)
 	w.l.Expect(node)
 	return nil
 }
 
-// AnswersAt implements engine.Master. The key in the certificate proves that it is this node
-// that answers at the address.
+// AnswersAt implements engine.Master. It checks that node is reachable at addr. The pinned key in the
+// server's certificate proves that the answer comes from that node.
 func (w worker) AnswersAt(ctx context.Context, node cluster.NodeID, addr netip.Addr) error {
 	n := w.State().Node(node)
 	if n == nil {
@@ -217,14 +225,15 @@ func (w worker) KillLeftovers(
 	return w.l.calls.KillLeftovers(ctx, node, r)
 }
 
-// ListKeySources implements engine.Master. It uses the reports that the master has.
+// ListKeySources implements engine.Master. It uses the stored access reports, and does not contact any
+// node.
 func (w worker) ListKeySources() []cluster.Name { return access.ListKeySources(w.l.observeAccess()) }
 
 // Audit implements engine.Master.
 func (w worker) Audit(e audit.Event) { w.l.cfg.Audit.Write(e) }
 
-// verifier is the Leader as package verify sees it. It has the fields of worker, so that each can be
-// converted to the other.
+// verifier adapts a Leader to the interfaces of package verify. It has the same fields as worker, so
+// that the two types can be converted to each other.
 type verifier struct {
 	Nodes
 	l *Leader
