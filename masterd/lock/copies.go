@@ -18,18 +18,20 @@ import (
 	"rolekey/seal"
 )
 
-// indexName is the file in the folder of copies that says what they are of. No person has
-// such a name.
+// indexName is the name of the index file in the directory that holds the encrypted copies of the lock
+// key. The copies are named after people, whose names never begin with a dot.
 const indexName = ".index"
 
-// index says which lock key the copies are of, and for which keys of which people.
+// index describes a directory of encrypted copies of a lock key: which lock key they contain, and to
+// which key of which person each copy is encrypted.
 type index struct {
-	Lock       string                    `json:"lock"` // id of the lock key
+	Lock       string                    `json:"lock"` // ID of the lock key
 	Generation uint64                    `json:"generation"`
 	Recipients map[string]cluster.Digest `json:"recipients"`
 }
 
-// readIndex returns an empty index if the folder has no readable one.
+// readIndex reads the index file in dir. It returns an empty index if the file is missing or
+// unreadable.
 func readIndex(dir string) (ix index) {
 	if ok, err := atomicfile.ReadJSON(filepath.Join(dir, indexName), &ix); !ok || err != nil {
 		return index{}
@@ -37,8 +39,8 @@ func readIndex(dir string) (ix index) {
 	return ix
 }
 
-// excludes reports whether the order lacks somebody who has a copy. A person with another key
-// counts as another person.
+// excludes reports whether somebody who has a copy of the lock key is missing from o.Recipients. A
+// person whose recipient key has changed is treated as missing.
 func (ix *index) excludes(o rpc.LockOrder) bool {
 	for name, digest := range ix.Recipients {
 		if !slices.ContainsFunc(o.Recipients, func(r rpc.LockRecipient) bool { return r.Name == name && digestOf(r) == digest }) {
@@ -50,18 +52,19 @@ func (ix *index) excludes(o rpc.LockOrder) bool {
 
 func digestOf(r rpc.LockRecipient) cluster.Digest { return cluster.DigestOf([]byte(r.Key)) }
 
-// maxCopy is more than any encrypted copy of a lock key needs.
+// maxCopy is the size limit, in bytes, for reading an encrypted copy of a lock key. Valid copies are
+// smaller.
 const maxCopy = 1 << 20
 
-// seenCopy identifies the content of a person's copy. masterd cannot decrypt a copy, so it can only
-// notice that the file has changed.
+// seenCopy records the hash of a person's encrypted copy of the lock key. masterd cannot decrypt the
+// copy to check it, so it can only notice that the file has changed.
 type seenCopy struct {
 	lock    string // the ID of the lock key
 	content cluster.Digest
 }
 
-// readCopy returns a person's copy of the lock key with the ID lock. It fails if the file is
-// incomplete, or has changed since addCopies saw it.
+// readCopy reads the named person's encrypted copy of the lock key from dir. lock is the ID of that
+// key. It fails if the file is incomplete, or has changed since addCopies recorded its hash.
 func (l *Lock) readCopy(dir, lock, name string) ([]byte, error) {
 	path := filepath.Join(dir, name)
 	text, err := atomicfile.ReadPlain(path, maxCopy)
@@ -78,8 +81,9 @@ func (l *Lock) readCopy(dir, lock, name string) ([]byte, error) {
 	return text, nil
 }
 
-// addCopies writes the copies of a lock key that are missing or damaged, and then
-// the index. It leaves out people whose key cannot be used, as long as anybody has a copy.
+// addCopies makes sure that dir has a copy of key, encrypted to each of o.Recipients. It writes the
+// copies that are missing or damaged, and then updates the index, whose current content is ix. A person
+// whose recipient key is unusable is skipped, but it is an error if nobody has a copy.
 func (l *Lock) addCopies(dir string, key seal.LockKey, ctx seal.Context, ix index, o rpc.LockOrder) error {
 	next := index{Lock: key.ID().String(), Generation: o.Generation, Recipients: maps.Clone(ix.Recipients)}
 	if next.Recipients == nil {
@@ -137,12 +141,13 @@ func encrypt(r rpc.LockRecipient, key cluster.Secret) ([]byte, error) {
 	return recipients.Encrypt([]recipients.Recipient{to.At(time.Now())}, key)
 }
 
-// isName reports whether a name can be that of a copy.
+// isName reports whether a person's name is safe to use as the file name of an encrypted copy.
 func isName(name string) bool {
 	return name != "" && !strings.HasPrefix(name, ".") && !strings.ContainsAny(name, "/\x00")
 }
 
-// copies returns the folder with the copies of the key that locks the keyring on disk.
+// copies returns the directory, and its index, that holds the encrypted copies of the key with which
+// the keyring on disk is locked.
 func (l *Lock) copies() (dir string, ix index, err error) {
 	id, locked, err := seal.LockID(l.cfg.Paths.Keyring())
 	if err != nil && !errors.Is(err, seal.ErrKeyringMissing) {
@@ -151,6 +156,7 @@ func (l *Lock) copies() (dir string, ix index, err error) {
 	if !locked {
 		return "", ix, cluster.Errorf(cluster.CodeNotFound, "this node has no lock key: the cluster does not lock its candidates, or this is none")
 	}
+
 	for _, dir := range []string{l.cfg.Paths.UnlockDir(), l.cfg.Paths.NextUnlockDir()} {
 		if ix := readIndex(dir); ix.Lock == id.String() {
 			return dir, ix, nil
@@ -159,14 +165,14 @@ func (l *Lock) copies() (dir string, ix index, err error) {
 	return "", ix, cluster.Errorf(cluster.CodeNotFound, "the encrypted copies of this node's lock key are missing from %s", l.cfg.Paths.UnlockDir())
 }
 
-// People returns the names of those who can unlock this node.
+// People returns the sorted names of the people who can unlock this node.
 func (l *Lock) People() []string {
-	_, ix, _ := l.copies() // without copies there is nobody
+	_, ix, _ := l.copies() // on error the index is empty, so nobody is listed
 	return slices.Sorted(maps.Keys(ix.Recipients))
 }
 
-// Sealed returns a person's copy of the lock key, or all usable copies if the name is "*". It fails
-// if it has none to return.
+// Sealed returns the named person's encrypted copy of the lock key, or all undamaged copies if name is
+// "*". It returns an error if there is no such copy.
 func (l *Lock) Sealed(name string) ([][]byte, error) {
 	dir, ix, err := l.copies()
 	if err != nil {

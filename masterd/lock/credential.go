@@ -18,12 +18,18 @@ import (
 )
 
 const (
-	watchEvery = 5 * time.Second  // whether the file has changed; a failure is first retried then, too
-	checkEvery = 15 * time.Minute // a trial decryption; the TPM may refuse a file that has not changed
+	// watchEvery is how often the TPM credential's file is checked for changes. It is also the delay
+	// before the first retry after a failure.
+	watchEvery = 5 * time.Second
+
+	// checkEvery is the interval between trial decryptions of the credential. They are needed because
+	// the TPM may start to refuse a file that has not changed.
+	checkEvery = 15 * time.Minute
 )
 
-// Run checks the credential until ctx ends: when the lock key or the file changes, when Report
-// asks, and at intervals. It also gets the key for a node that is locked.
+// Run keeps checking the TPM credential until ctx is done. It checks when the lock key or the
+// credential's file changes, when Report asks for it, and periodically. If the node is locked, the
+// check also obtains the lock key from the TPM.
 func (e *Enrollment) Run(ctx context.Context) error {
 	backoff := task.Backoff{First: watchEvery, Max: checkEvery}
 	for retry := time.Duration(0); ; {
@@ -34,18 +40,21 @@ func (e *Enrollment) Run(ctx context.Context) error {
 			retry = backoff.Next(retry)
 			pause = retry
 		case !r.enrolled:
-			pause = math.MaxInt64 // a new file changes the stamp
+			pause = math.MaxInt64 // no periodic check is needed; awaitChange notices a new credential file
 			retry = 0
 		default:
 			retry = 0
 		}
+
 		if err := e.awaitChange(ctx, stamp, pause); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitChange returns when a check is due. Without a lock key, none is.
+// awaitChange blocks until the credential should be checked again: a check was requested, the file's
+// metadata differs from stamp, or pause has elapsed. If the keyring has no lock key, it waits only for
+// a request.
 func (e *Enrollment) awaitChange(ctx context.Context, stamp string, pause time.Duration) error {
 	var tick <-chan time.Time
 	if g, _ := e.snapshot(); g.hasLock() {
@@ -53,6 +62,7 @@ func (e *Enrollment) awaitChange(ctx context.Context, stamp string, pause time.D
 		defer ticker.Stop()
 		tick = ticker.C
 	}
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -68,7 +78,9 @@ func (e *Enrollment) awaitChange(ctx context.Context, stamp string, pause time.D
 	}
 }
 
-// stampFile describes the credential's file, and its folder, which may be all that masterd can see.
+// stampFile returns the size and modification time of the credential's file and of its directory, as a
+// string for detecting changes. The directory is included because masterd may lack permission to look
+// inside it.
 func (e *Enrollment) stampFile() (stamp string) {
 	path := tpm.CredentialPath(e.cfg.Paths)
 	for _, p := range []string{filepath.Dir(path), path} {
@@ -85,22 +97,25 @@ func (e *Enrollment) snapshot() (goal, reading) {
 	return e.goal, e.last
 }
 
-// checkCredential reads the credential and mends it if that is due. ok is false if it was
-// interrupted.
+// checkCredential decrypts the TPM credential, reseals it if necessary, and returns the result. ok is
+// false if the check was interrupted.
 func (e *Enrollment) checkCredential(ctx context.Context) (_ reading, ok bool) {
 	e.mu.Lock()
 	e.begun++
 	number := e.begun
 	e.mu.Unlock()
+
 	before := e.State()
 	if e.useTurn(ctx, e.repairCredential) != nil {
 		return reading{}, false
 	}
+
 	e.mu.Lock()
 	e.ended = number
 	g := e.goal
 	r := e.last
 	e.mu.Unlock()
+
 	e.checked.Ring()
 	e.logChange(before, e.State())
 	if g.hasLock() && g.key.IsZero() {
@@ -119,7 +134,8 @@ func (e *Enrollment) logChange(before, now rpc.TPMState) {
 	}
 }
 
-// repairCredential returns what the credential holds, after it has sealed the keys if that is due.
+// repairCredential returns what the TPM credential contains. If the credential does not hold the lock
+// keys in g, and g.mend permits replacing it, these keys are sealed into it first.
 func (e *Enrollment) repairCredential(ctx context.Context, g goal, last reading) reading {
 	if !g.hasLock() {
 		return reading{}
@@ -127,12 +143,14 @@ func (e *Enrollment) repairCredential(ctx context.Context, g goal, last reading)
 	if e.lacksCredential() {
 		return reading{at: time.Now()}
 	}
+
 	if g.key.IsZero() || g.mend != mendAny || last.meets(g) {
 		r := e.unsealKeys(ctx, g)
 		if g.key.IsZero() || g.mend == mendNone || !r.enrolled || r.err != nil || r.meets(g) {
 			return r
 		}
 	}
+
 	sealed := reading{err: e.cfg.Step("seal lock key")}
 	if sealed.err == nil {
 		sealed = e.sealKeys(ctx, g)
@@ -140,7 +158,9 @@ func (e *Enrollment) repairCredential(ctx context.Context, g goal, last reading)
 	if sealed.err == nil {
 		return sealed
 	}
-	r := e.unsealKeys(ctx, g) // the old credential may still open the keyring
+
+	// Sealing has failed. Read the old credential, which may still hold the key that opens the keyring.
+	r := e.unsealKeys(ctx, g)
 	r.sealErr = sealed.err
 	return r
 }
@@ -161,10 +181,12 @@ func (e *Enrollment) sealKeys(ctx context.Context, g goal) reading {
 	return e.interpretAnswer(reading{keys: g.listKeys()}, tpm.Seal(ctx, e.cfg.Paths, text))
 }
 
-// interpretAnswer completes the reading of a call that has ended with err.
+// interpretAnswer converts the result of a call to the TPM helper into a reading. r holds the keys that
+// were sealed or unsealed, and err is the call's error.
 func (e *Enrollment) interpretAnswer(r reading, err error) reading {
 	r.at = time.Now()
 	r.enrolled = true
+
 	switch {
 	case errors.Is(err, tpm.ErrNotEnrolled):
 		return reading{at: r.at}
@@ -178,11 +200,13 @@ func (e *Enrollment) interpretAnswer(r reading, err error) reading {
 	return r
 }
 
-// awaitCheck has Run check the credential, and waits for the result until ctx ends.
+// awaitCheck asks Run for a new check of the credential, and waits until that check has finished or ctx
+// is done.
 func (e *Enrollment) awaitCheck(ctx context.Context) error {
 	e.mu.Lock()
 	earlier := e.begun
 	e.mu.Unlock()
+
 	wake.Poke(e.due)
 	for {
 		checked := e.checked.Wait()
@@ -192,6 +216,7 @@ func (e *Enrollment) awaitCheck(ctx context.Context) error {
 		if done {
 			return nil
 		}
+
 		select {
 		case <-checked:
 		case <-ctx.Done():

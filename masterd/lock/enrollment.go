@@ -17,49 +17,54 @@ import (
 	"rolekey/seal"
 )
 
-// sealLimit is how long a change of the lock key waits for the TPM. It is below the time that
-// noded gives masterd to make the keys of a new candidate.
+// sealLimit is how long a change of the lock key waits for the TPM. It is shorter than the time that
+// noded allows masterd for creating the keys of a new candidate.
 const sealLimit = 20 * time.Second
 
-// Enrollment keeps the lock key in the TPM's credential, if the machine has one. Its methods may
-// be called concurrently.
+// Enrollment keeps the current lock key in the TPM credential, a file sealed by the machine's TPM, if
+// that file exists. Its methods may be called concurrently.
 //
-// The credential and the keyring cannot change in one step. So the credential first gets both
-// keys, then the keyring changes, and then the credential loses the old key.
+// The credential and the keyring cannot be changed in one atomic step. So when the lock key changes,
+// the credential first gets both keys, then the keyring is locked with the new key, and finally the old
+// key is removed from the credential.
 type Enrollment struct {
 	cfg       Config
 	unsealed  func(fits bool)
 	sealLimit time.Duration
 
-	turn    sync.Mutex // held during calls of the helper, and locked before mu
+	turn    sync.Mutex // serializes calls to the TPM helper; must be acquired before mu
 	due     chan struct{}
 	checked wake.Bell
 
 	mu        sync.Mutex
 	goal      goal
 	last      reading
-	interrupt context.CancelCauseFunc // ends the call of whoever has the turn
-	urgent    bool                    // a change of the lock key waits for the turn
-	begun     uint64                  // checks
-	ended     uint64                  // the number of the newest check that was not interrupted
+	interrupt context.CancelCauseFunc // cancels the TPM call of the goroutine that holds e.turn
+	urgent    bool                    // true while a change of the lock key waits for or holds e.turn
+	begun     uint64                  // number of credential checks started so far
+	ended     uint64                  // sequence number of the last check that ran to completion
 }
 
-// goal says what the credential should hold.
+// goal describes which lock keys the TPM credential should hold.
 type goal struct {
-	ctx       seal.Context
-	id        seal.KeyID   // of the key that locks the keyring; zero: none does
-	key, next seal.LockKey // key is zero while the node is locked, next unless the key is changing
+	ctx seal.Context
+	id  seal.KeyID // ID of the key that locks the keyring; zero if there is no lock key
+
+	// key is the current lock key, or zero while the node waits to be unlocked. next is its replacement
+	// during a key change, and zero otherwise.
+	key, next seal.LockKey
 	mend      mending
 }
 
-// mending says which credentials are replaced without an administrator's command. What goes wrong
-// while masterd runs with one key is only reported: somebody else has changed the machine.
+// mending specifies when masterd reseals the TPM credential without an administrator's command. A
+// credential that breaks while masterd is running and the lock key is unchanged is only reported,
+// because that means that somebody else has changed the machine.
 type mending int
 
 const (
 	mendNone     mending = iota
-	mendOutdated         // after a start: one that decrypts to other keys
-	mendAny              // after a change of the lock key
+	mendOutdated         // after startup: reseal a credential that decrypts but holds the wrong keys
+	mendAny              // after a change of the lock key: reseal even one that does not decrypt
 )
 
 func (g goal) listKeys() []seal.LockKey {
@@ -73,41 +78,46 @@ func (g goal) equals(o goal) bool {
 	return g.ctx == o.ctx && g.id == o.id && g.key.ID() == o.key.ID() && g.next.ID() == o.next.ID()
 }
 
-// reading is what is known about the credential.
+// reading is the result of the last attempt to read or write the TPM credential.
 type reading struct {
-	at       time.Time // zero: nothing is known
+	at       time.Time // time of the attempt; zero if there has been none
 	enrolled bool
 	keys     []seal.LockKey
-	err      error // why the keys are unknown
-	sealErr  error // why they are not those of the goal
+	err      error // why the keys in the credential could not be determined
+	sealErr  error // why the desired keys could not be sealed into the credential
 }
 
 func (r reading) holds(id seal.KeyID) bool {
 	return slices.ContainsFunc(r.keys, func(k seal.LockKey) bool { return k.ID() == id })
 }
 
-// meets reports whether the credential has the keys of the goal, and no others.
+// meets reports whether the credential holds exactly the lock keys that g requires.
 func (r reading) meets(g goal) bool {
 	return slices.EqualFunc(r.keys, g.listKeys(), func(a, b seal.LockKey) bool { return a.ID() == b.ID() })
 }
 
-// NewEnrollment returns the enrollment of the machine in cfg.Paths. It needs Run. While the node
-// is locked, unsealed is called after each attempt to get the key from the TPM.
+// NewEnrollment returns the Enrollment for the machine whose files are in cfg.Paths. The caller must
+// start Run. While the node is locked, unsealed is called after each attempt to get the lock key from
+// the TPM, with fits set if the right key was obtained.
 func NewEnrollment(cfg Config, unsealed func(fits bool)) *Enrollment {
 	return &Enrollment{cfg: cfg.withDefaults(), unsealed: unsealed, sealLimit: sealLimit, due: make(chan struct{}, 1)}
 }
 
-// track notes which key locks the keyring on disk. key is zero if the node does not have it.
+// track records that the keyring on disk is locked with the key with this id, and requests a check of
+// the TPM credential if that is a change. key is the key itself, or zero if the node does not have it.
 func (e *Enrollment) track(ctx seal.Context, id seal.KeyID, key seal.LockKey) {
 	if e == nil {
 		return
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	g := goal{ctx: ctx, id: id, key: key, mend: max(e.goal.mend, mendOutdated)}
 	if g.equals(e.goal) {
 		return
 	}
+
 	if !g.hasLock() {
 		g = goal{}
 		e.last = reading{}
@@ -116,8 +126,8 @@ func (e *Enrollment) track(ctx seal.Context, id seal.KeyID, key seal.LockKey) {
 	wake.Poke(e.due)
 }
 
-// listUnsealed returns the keys that the TPM has yielded. pending is true if it is still to be
-// asked for the first time.
+// listUnsealed returns the lock keys that the TPM credential held at the last check. pending is true if
+// there may be a credential, but the first check has not finished yet.
 func (e *Enrollment) listUnsealed() (keys []seal.LockKey, pending bool) {
 	if e == nil {
 		return nil, false
@@ -127,7 +137,8 @@ func (e *Enrollment) listUnsealed() (keys []seal.LockKey, pending bool) {
 	return slices.Clone(e.last.keys), e.last.at.IsZero() && !e.lacksCredential()
 }
 
-// isEnrolled returns the result of the last check, if that could tell.
+// isEnrolled reports whether the machine had a TPM credential at the last check. known is false if
+// there has been no check, or the check could not tell.
 func (e *Enrollment) isEnrolled() (enrolled, known bool) {
 	if e == nil {
 		return false, false
@@ -136,21 +147,25 @@ func (e *Enrollment) isEnrolled() (enrolled, known bool) {
 	return r.enrolled, !r.at.IsZero() && (r.enrolled || r.err == nil)
 }
 
-// lacksCredential is false if masterd may not look into the folder. Only the helper can tell then.
+// lacksCredential reports whether the TPM credential's file is known not to exist. It returns false if
+// masterd lacks permission to look into the directory, in which case only the TPM helper can tell.
 func (e *Enrollment) lacksCredential() bool {
 	return atomicfile.Missing(tpm.CredentialPath(e.cfg.Paths))
 }
 
 var errInterrupted = errors.New("the lock key is changing")
 
-// addNext seals the next key beside the one in use, before the keyring changes. A TPM that fails
-// is no error, because the change may be a revocation: the credential is then reported as stale.
+// addNext seals both the current and the next lock key into the TPM credential. It is called before the
+// keyring is locked with next. A TPM failure is not returned as an error, because the key change may be
+// a revocation and must go ahead. The credential is then reported as stale.
 func (e *Enrollment) addNext(ctx seal.Context, key, next seal.LockKey) error {
 	if e == nil {
 		return nil
 	}
+
 	g := goal{ctx: ctx, id: key.ID(), key: key, next: next, mend: mendAny}
 	defer e.seizeTurn(g)()
+
 	r := reading{at: time.Now()}
 	if !e.lacksCredential() {
 		if err := e.cfg.Step("seal both keys"); err != nil {
@@ -163,13 +178,15 @@ func (e *Enrollment) addNext(ctx seal.Context, key, next seal.LockKey) error {
 	if r.enrolled && r.err != nil {
 		e.cfg.Log.Error("the lock key changes although the TPM has not sealed the next one", zap.Error(r.err))
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.last = r
 	return nil
 }
 
-// seizeTurn sets the goal, and interrupts whoever has the turn.
+// seizeTurn sets e.goal to g, cancels any TPM call in progress, and acquires e.turn. The returned
+// function releases e.turn and requests a check of the credential.
 func (e *Enrollment) seizeTurn(g goal) (release func()) {
 	e.mu.Lock()
 	e.goal = g
@@ -178,6 +195,7 @@ func (e *Enrollment) seizeTurn(g goal) (release func()) {
 		e.interrupt(errInterrupted)
 	}
 	e.mu.Unlock()
+
 	e.turn.Lock()
 	return func() {
 		e.mu.Lock()
@@ -188,8 +206,9 @@ func (e *Enrollment) seizeTurn(g goal) (release func()) {
 	}
 }
 
-// useTurn calls f with the current goal and the last reading, and stores the reading that f returns.
-// A change of the lock key interrupts it.
+// useTurn acquires e.turn, calls f with the current goal and the last reading, and stores the reading
+// that f returns. If a change of the lock key interrupts it, it stores nothing and returns
+// errInterrupted.
 func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, reading) reading) error {
 	e.turn.Lock()
 	defer e.turn.Unlock()
@@ -222,11 +241,12 @@ func (e *Enrollment) useTurn(ctx context.Context, f func(context.Context, goal, 
 	return nil
 }
 
-// ErrNoLockKey refuses to enroll a candidate whose keyring is not locked.
+// ErrNoLockKey is returned by Enroll if the candidate has no lock key to seal.
 var ErrNoLockKey = cluster.Errorf(cluster.CodeConflict, "this node has no lock key, because autolock is off").
 	WithHint("on the master: gnt-cluster modify --autolock=yes")
 
-// Enroll seals the lock key, whether or not there is a credential. Root must have called tpm.Permit.
+// Enroll seals the lock key with the TPM, creating the credential or replacing an existing one. A
+// process running as root must have called tpm.Permit first.
 func (e *Enrollment) Enroll(ctx context.Context) error {
 	var failed error
 	err := e.useTurn(ctx, func(ctx context.Context, g goal, last reading) reading {

@@ -10,9 +10,9 @@ import (
 	"rolekey/seal"
 )
 
-// Follow locks or unlocks the keyring as ordered. After a change of the lock, the keyring
-// has another active key, and the caller seals everything with that. After an error, Follow
-// can be called again.
+// Follow applies the autolock settings in o: it locks the keyring on disk, replaces its lock key, or
+// removes the lock, as needed. Whenever the lock changes, the keyring gets a new active key, with which
+// the caller must re-encrypt its data. After an error, Follow can be called again.
 func (l *Lock) Follow(ring *seal.Keyring, o rpc.LockOrder) error {
 	err := l.finish(ring)
 	if err == nil && o.On {
@@ -26,8 +26,8 @@ func (l *Lock) Follow(ring *seal.Keyring, o rpc.LockOrder) error {
 	return nil
 }
 
-// finish completes what an earlier call began. An error of Relock may come after the file
-// was replaced.
+// finish completes a change of the lock key that an earlier call of Follow left unfinished. It compares
+// ring with the file on disk, because Keyring.Relock may fail after it has already replaced that file.
 func (l *Lock) finish(ring *seal.Keyring) error {
 	onDisk, _, err := seal.LockID(l.cfg.Paths.Keyring())
 	if err != nil {
@@ -46,9 +46,11 @@ func (l *Lock) lock(ring *seal.Keyring, o rpc.LockOrder) error {
 	if !locked || ix.Lock != id.String() || ix.Generation != o.Generation || ix.excludes(o) || l.hasLeftTPM() {
 		return l.renew(ring, o)
 	}
+
 	if err := l.addCopies(dir, l.key, ring.Context(), ix, o); err != nil {
 		return err
 	}
+
 	l.cfg.Enrollment.track(ring.Context(), id, l.key)
 	if err := l.markSealed(dir); err != nil {
 		return err
@@ -56,8 +58,9 @@ func (l *Lock) lock(ring *seal.Keyring, o rpc.LockOrder) error {
 	return l.keep(ring.Context(), l.key)
 }
 
-// renew makes a lock key. Its copies are on disk before the keyring is locked with it, and
-// those of the key before it remain until then. The same holds for the TPM's credential.
+// renew creates a new lock key and locks the keyring with it. The new key's encrypted copies are
+// written to disk before the keyring changes, and the old key's copies are kept until then. Likewise,
+// the TPM credential holds both keys during the change.
 func (l *Lock) renew(ring *seal.Keyring, o rpc.LockOrder) error {
 	dir := l.cfg.Paths.NextUnlockDir()
 	if err := l.cfg.Step("make directory"); err != nil {
@@ -89,7 +92,8 @@ func (l *Lock) renew(ring *seal.Keyring, o rpc.LockOrder) error {
 	return l.relock(ring)
 }
 
-// sealedName is an empty file in a folder of copies, if the TPM may have sealed their lock key.
+// sealedName is the name of an empty marker file next to the encrypted copies of a lock key. It exists
+// if the TPM may have sealed that key.
 const sealedName = ".tpm"
 
 func (l *Lock) markSealed(dir string) error {
@@ -100,14 +104,16 @@ func (l *Lock) markSealed(dir string) error {
 	return l.write(path, nil)
 }
 
-// hasLeftTPM reports whether the lock key must change because the enrollment has ended. The removed
-// credential may remain in free blocks of the disk, and the TPM would decrypt it.
+// hasLeftTPM reports whether the TPM may have sealed the current lock key, and the credential has since
+// been removed. The lock key must then be replaced, because the removed credential may survive in free
+// blocks of the disk, and the TPM would still decrypt it.
 func (l *Lock) hasLeftTPM() bool {
 	enrolled, known := l.cfg.Enrollment.isEnrolled()
 	return known && !enrolled && atomicfile.Exists(filepath.Join(l.cfg.Paths.UnlockDir(), sealedName))
 }
 
-// relock locks the keyring with the next key, whose copies then replace those before.
+// relock locks the keyring with l.next and makes that the current lock key. The encrypted copies of the
+// new key then replace those of the old key.
 func (l *Lock) relock(ring *seal.Keyring) error {
 	if err := l.cfg.Step("lock keyring"); err != nil {
 		return err
@@ -123,8 +129,8 @@ func (l *Lock) relock(ring *seal.Keyring) error {
 	return l.keep(ring.Context(), l.key)
 }
 
-// adopt puts the next folder of copies in its place if it belongs to the lock key with this
-// id. Otherwise it removes that folder.
+// adopt renames the staging directory NextUnlockDir to UnlockDir, if it holds the encrypted copies of
+// the lock key with this id. Otherwise it removes the staging directory.
 func (l *Lock) adopt(id seal.KeyID) error {
 	dir, next := l.cfg.Paths.UnlockDir(), l.cfg.Paths.NextUnlockDir()
 	if atomicfile.Missing(next) {
@@ -133,9 +139,11 @@ func (l *Lock) adopt(id seal.KeyID) error {
 	if readIndex(next).Lock != id.String() {
 		return l.remove(next)
 	}
+
 	if err := l.remove(dir); err != nil {
 		return err
 	}
+
 	if err := l.cfg.Step("rename directory"); err != nil {
 		return err
 	}
@@ -145,7 +153,7 @@ func (l *Lock) adopt(id seal.KeyID) error {
 	return atomicfile.SyncDir(l.cfg.Paths.MasterdDir())
 }
 
-// remove removes a folder of copies.
+// remove durably deletes dir, a directory of encrypted copies of a lock key, if it exists.
 func (l *Lock) remove(dir string) error {
 	if atomicfile.Missing(dir) {
 		return nil
@@ -159,7 +167,8 @@ func (l *Lock) remove(dir string) error {
 	return atomicfile.SyncDir(l.cfg.Paths.MasterdDir())
 }
 
-// unlock writes the keyring unlocked, and removes the lock key and its copies.
+// unlock turns autolock off on this node: it rewrites the keyring without a lock, and removes the lock
+// key and its encrypted copies.
 func (l *Lock) unlock(ring *seal.Keyring) error {
 	if _, locked := ring.Locked(); locked {
 		l.next = seal.LockKey{}

@@ -12,11 +12,12 @@ import (
 	"rolekey/seal"
 )
 
-// maxKept is more than two lock keys need as text.
+// maxKept is the size limit, in bytes, for reading a file of plaintext lock keys. Two keys need less.
 const maxKept = 4 << 10
 
-// keep writes open lock keys to the file in memory, one on each line. If the file would be on
-// a disk, it writes nothing, and masterd is locked after a restart.
+// keep writes keys in plaintext, one per line, to a file on a memory file system, so that masterd can
+// unlock itself after a restart. If the file would be on a disk, keep writes nothing, and masterd is
+// locked after a restart.
 func (l *Lock) keep(ctx seal.Context, keys ...seal.LockKey) error {
 	path := l.cfg.Paths.LockKey()
 	if !l.cfg.InMemory(filepath.Dir(path)) {
@@ -27,11 +28,13 @@ func (l *Lock) keep(ctx seal.Context, keys ...seal.LockKey) error {
 		}
 		return nil
 	}
+
 	text := formatKeys(ctx, keys)
 	defer clear(text)
 	if old, err := atomicfile.ReadPlain(path, maxKept); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
+
 	if err := l.cfg.Step("keep lock key"); err != nil {
 		return err
 	}
@@ -48,7 +51,7 @@ func formatKeys(ctx seal.Context, keys []seal.LockKey) (text []byte) {
 	return text
 }
 
-// parseKeys returns the lock keys in the lines of a text. It leaves out those of other nodes.
+// parseKeys parses text as one lock key per line. It skips invalid lines and the keys of other nodes.
 func parseKeys(ctx seal.Context, text []byte) (keys []seal.LockKey) {
 	for line := range bytes.Lines(text) {
 		if key, err := seal.ParseLockKey(line, ctx); err == nil {
@@ -58,17 +61,18 @@ func parseKeys(ctx seal.Context, text []byte) (keys []seal.LockKey) {
 	return keys
 }
 
-// readKeys returns the lock keys in a file in memory.
+// readKeys returns the plaintext lock keys in the file at path, or nil if the file cannot be read.
 func readKeys(ctx seal.Context, path string) []seal.LockKey {
 	text, err := atomicfile.ReadPlain(path, maxKept)
 	if err != nil {
-		return nil // there is none, or somebody must unlock this node
+		return nil // not an error: either no lock key is needed, or the node must be unlocked another way
 	}
 	defer clear(text)
 	return parseKeys(ctx, text)
 }
 
-// Forget removes the open lock key.
+// Forget removes the plaintext lock key from l, and deletes the file that keeps it across restarts of
+// masterd.
 func (l *Lock) Forget() error {
 	l.key, l.next = seal.LockKey{}, seal.LockKey{}
 	l.cfg.Enrollment.track(seal.Context{}, seal.KeyID{}, l.key)
@@ -76,7 +80,7 @@ func (l *Lock) Forget() error {
 	return errors.Join(atomicfile.Remove(atomicfile.TempName(path)), atomicfile.Remove(path))
 }
 
-// inMemory reports whether a folder is on a file system that has no disk.
+// inMemory reports whether dir is on a file system that is held in memory (tmpfs or ramfs).
 func inMemory(dir string) bool {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {

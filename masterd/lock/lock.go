@@ -1,12 +1,13 @@
-// Package lock locks the keyring of a candidate, so that its disk alone reveals nothing.
+// Package lock implements autolock: it encrypts a candidate's keyring with a lock key, so that the
+// candidate's disk alone reveals nothing.
 //
-// The lock key is random, and other on each candidate. The folder beside the keyring has a
-// copy of it for each person who may unlock the candidate, encrypted to that person's public
-// key. The open key is also kept in a file in memory. So masterd can be restarted without a
-// person, but after a reboot somebody must unlock it, unless its TPM does; see Enrollment.
+// The lock key is random, and different on each candidate. A directory next to the keyring holds a copy
+// of it for each person who may unlock the candidate, encrypted to that person's public key. The
+// plaintext key is also kept in a file on a memory file system, so masterd can restart unattended.
+// After a reboot, a person must unlock the candidate, unless its TPM does; see Enrollment.
 //
-// A change of the lock can be interrupted at any moment. Then the keyring opens with the key
-// whose copies are there, and Follow completes the change.
+// A change of the lock may be interrupted at any moment. The encrypted copies of the key that opens the
+// keyring are then still on disk, and Follow completes the change.
 package lock
 
 import (
@@ -22,28 +23,30 @@ import (
 	"rolekey/seal"
 )
 
-// Config says where the files are. Only Paths is needed.
+// Config configures a Lock or an Enrollment. Only Paths is required.
 type Config struct {
 	Paths      paths.Layout
-	Credential string                // file with the lock key that the service manager decrypted
-	InMemory   func(dir string) bool // whether a folder is lost with a reboot; nil: as the kernel says
+	Credential string                // path of the file in which the service manager passes the lock key
+	InMemory   func(dir string) bool // reports whether dir is lost at a reboot; if nil, statfs is used
 	Step       func(step string) error
 	Log        *zap.Logger
-	Enrollment *Enrollment // nil: the TPM is not used
+	Enrollment *Enrollment // if nil, the TPM is not used
 }
 
 // Lock opens and locks one keyring. Its methods must not be called concurrently.
 type Lock struct {
 	cfg  Config
-	key  seal.LockKey // of the open keyring; zero: it is not locked
-	next seal.LockKey // that Follow locks the keyring with
-	told bool         // that the key cannot be kept
-	old  bool         // it was logged that the service manager's key does not fit
+	key  seal.LockKey // lock key of the opened keyring; zero if the keyring has no lock
+	next seal.LockKey // lock key to which Follow is switching the keyring
+	told bool         // whether the warning that the key cannot be kept in memory was logged
+	old  bool         // whether the warning that the service manager's key is outdated was logged
 
-	seen map[string]seenCopy // by person: the copy that this process wrote, or read first
+	// seen has, by person, the hash of the encrypted copy of the lock key as this process wrote it or
+	// first read it.
+	seen map[string]seenCopy
 }
 
-// New returns the lock of the keyring in cfg.Paths. It reads no file.
+// New returns a Lock for the keyring in cfg.Paths. It does not read any file.
 func New(cfg Config) *Lock { return &Lock{cfg: cfg.withDefaults(), seen: map[string]seenCopy{}} }
 
 func (cfg Config) withDefaults() Config {
@@ -69,12 +72,12 @@ func Locked(node cluster.Name) *cluster.Error {
 		WithHint("on your workstation: gnt-cluster unlock %s --identity FILE", name)
 }
 
-// ErrUnsealing means that it is not yet known whether the TPM unlocks this node. Open returns
-// no other error with its code.
+// ErrUnsealing means that the TPM has not answered yet, so it is not known whether it unlocks this
+// node. It is the only error with CodeUnavailable that Open returns.
 var ErrUnsealing = cluster.Errorf(cluster.CodeUnavailable, "it is asking the TPM for its lock key").WithHint("try again in a moment")
 
-// Open opens the keyring. If it is locked and this machine has no key for it, the code of
-// the error is CodeLocked, or the error is ErrUnsealing.
+// Open opens the keyring. If the keyring is locked and this machine does not have the lock key, Open
+// returns an error with CodeLocked, or ErrUnsealing while the TPM's first answer is pending.
 func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 	path := l.cfg.Paths.Keyring()
 	id, _, err := seal.LockID(path)
@@ -104,15 +107,17 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 	}
 
 	l.key = fits
-	// masterd may have ended in the middle of a change. The credential keeps the key before this
-	// one until no power cut can bring back the keyring before this one.
+	// Sync the directory before track lets the TPM credential drop the previous lock key. masterd may
+	// have exited in the middle of a key change, and until the sync a power cut could bring back the
+	// previous keyring, which needs that key.
 	if fits.IsZero() || atomicfile.SyncDir(l.cfg.Paths.MasterdDir()) == nil {
 		l.cfg.Enrollment.track(ctx, id, fits)
 	}
 	return ring, nil
 }
 
-// warnOfCredential logs, once, that the service manager has a key of an earlier lock.
+// warnOfCredential logs a warning, once, if the service manager has passed in a lock key. It is called
+// when no available key opens the keyring, so that key must be outdated.
 func (l *Lock) warnOfCredential() {
 	if l.old || l.cfg.Credential == "" || atomicfile.Missing(l.cfg.Credential) {
 		return
@@ -122,7 +127,8 @@ func (l *Lock) warnOfCredential() {
 		zap.String("file", l.cfg.Credential))
 }
 
-// Unlock takes the key that a person brings. If it fits, Open succeeds from then on.
+// Unlock accepts a lock key in text form from a person. If it is the right key, Open succeeds from then
+// on.
 func (l *Lock) Unlock(ctx seal.Context, text []byte) error {
 	key, err := seal.ParseLockKey(text, ctx)
 	if err == nil {

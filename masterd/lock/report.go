@@ -10,14 +10,15 @@ import (
 	"rolekey/rpc"
 )
 
-// How long Report waits for the TPM. One that is known to fail delays no job for long.
+// Timeouts for Report's wait for the TPM. brokenLimit applies if the last check found a problem, so
+// that a broken TPM does not delay jobs for long.
 const (
 	trialLimit  = 20 * time.Second
 	brokenLimit = 3 * time.Second
 )
 
-// Report has the credential decrypted on trial, and returns the result. If the TPM takes too long,
-// an earlier result counts only if it is bad.
+// Report requests a trial decryption of the TPM credential, and returns the resulting state. If the TPM
+// takes too long, Report returns the previous state if that showed a problem, and TPMUnknown otherwise.
 func (e *Enrollment) Report(ctx context.Context) rpc.TPMState {
 	limit := trialLimit
 	if e.State().Problem != "" {
@@ -33,7 +34,7 @@ func (e *Enrollment) Report(ctx context.Context) rpc.TPMState {
 	return s
 }
 
-// State says whether the TPM unlocks this node, as of the last check.
+// State returns whether the TPM can unlock this node, according to the last check.
 func (e *Enrollment) State() rpc.TPMState {
 	g, r := e.snapshot()
 	switch {
@@ -63,7 +64,9 @@ func (r reading) explainMismatch() string {
 	return "the credential holds an earlier lock key"
 }
 
-// judgeLoaded reports a credential that an administrator's own unit loads, and that has gone stale.
+// judgeLoaded checks the credential that the service manager passes to masterd if an administrator's
+// own unit file loads one. It returns TPMStale if that credential lacks the current lock key, and the
+// zero state otherwise.
 func (e *Enrollment) judgeLoaded(g goal) rpc.TPMState {
 	if e.cfg.Credential == "" || atomicfile.Missing(e.cfg.Credential) || (reading{keys: readKeys(g.ctx, e.cfg.Credential)}).holds(g.id) {
 		return rpc.TPMState{}
