@@ -1,5 +1,5 @@
-// Package opcode names the operations of which jobs consist, and builds them. Package
-// jobs carries them out.
+// Package opcode defines the names of the operations that jobs consist of, and builds and inspects
+// their JSON form. The job engine, masterd/internal/engine, runs them.
 package opcode
 
 import (
@@ -8,38 +8,39 @@ import (
 	"strings"
 )
 
-// The operations, by Ganeti's names where Ganeti has them.
+// The names of the operations. An operation that also exists in Ganeti has Ganeti's name.
 const (
 	NodeSetParams      = "OP_NODE_SET_PARAMS"
-	NodeAdd            = "OP_NODE_ADD"   // follows the first contact of an admitted node
+	NodeAdd            = "OP_NODE_ADD"   // runs after a new node has first contacted the master
 	NodeReadd          = "OP_NODE_READD" // prepares a node to join again; Ganeti does that within OP_NODE_ADD
 	NodeRemove         = "OP_NODE_REMOVE"
-	NodeRename         = "OP_NODE_RENAME"           // Rolekey's own
-	NodeRekey          = "OP_NODE_REKEY"            // Rolekey's own: new keys for a candidate that has lost them
-	NodeAcceptHostKeys = "OP_NODE_ACCEPT_HOST_KEYS" // Rolekey's own: accepts or rejects changed SSH host keys of a candidate
+	NodeRename         = "OP_NODE_RENAME"           // not in Ganeti; renames a node
+	NodeRekey          = "OP_NODE_REKEY"            // not in Ganeti; gives new keys to a candidate that has lost its keys
+	NodeAcceptHostKeys = "OP_NODE_ACCEPT_HOST_KEYS" // not in Ganeti; accepts or rejects a candidate's changed SSH host keys
 	TagsSet            = "OP_TAGS_SET"
 	TagsDel            = "OP_TAGS_DEL"
 	ClusterVerify      = "OP_CLUSTER_VERIFY"
 	ClusterSetParams   = "OP_CLUSTER_SET_PARAMS"
 	ClusterRename      = "OP_CLUSTER_RENAME"
 	ClusterRedistConf  = "OP_CLUSTER_REDIST_CONF"
-	ClusterSSHKeys     = "OP_CLUSTER_SSH_KEYS" // Rolekey's own: replaces the candidates' SSH keys where the parameters want others
+	ClusterSSHKeys     = "OP_CLUSTER_SSH_KEYS" // not in Ganeti; replaces candidates' SSH keys that do not match the settings
 	ClusterRenewCrypto = "OP_CLUSTER_RENEW_CRYPTO"
-	ClusterAdmin       = "OP_CLUSTER_ADMIN"       // Rolekey's own: changes or removes the access of a person
-	ClusterAdminApply  = "OP_CLUSTER_ADMIN_APPLY" // Rolekey's own: replaces the list of administrators
-	ClusterRenewDue    = "OP_CLUSTER_RENEW_DUE"   // Rolekey's own: renews certificates that are due or were missed
-	ClusterLock        = "OP_CLUSTER_LOCK"        // Rolekey's own: locks the data of the candidates, or unlocks it
-	ClusterGrants      = "OP_CLUSTER_GRANTS"      // Rolekey's own: waits until the nodes have what the grants say
+	ClusterAdmin       = "OP_CLUSTER_ADMIN"       // not in Ganeti; changes or removes an administrator's access
+	ClusterAdminApply  = "OP_CLUSTER_ADMIN_APPLY" // not in Ganeti; replaces the list of administrators
+	ClusterRenewDue    = "OP_CLUSTER_RENEW_DUE"   // not in Ganeti; renews certificates whose renewal is due or was missed
+	ClusterLock        = "OP_CLUSTER_LOCK"        // not in Ganeti; turns autolock of the candidates' data on or off
+	ClusterGrants      = "OP_CLUSTER_GRANTS"      // not in Ganeti; waits until the nodes have applied the grants
 )
 
 // Op is one operation of a job.
 type Op struct {
 	Body    json.RawMessage // a JSON object: OP_ID and the operation's fields
-	Summary string          // for people, as NODE_REMOVE(node4.example)
+	Summary string          // human-readable summary, such as NODE_REMOVE(node4.example)
 }
 
-// New builds an operation with the members of all the given objects. If several objects
-// have a member of the same name, the last one counts. Summary explains about.
+// New builds an operation named id, whose body merges the JSON fields of all objects. If several
+// objects have a field of the same name, the last one wins. about is the subject of the operation, as
+// for [Summary].
 func New(id, about string, objects ...any) (Op, error) {
 	members := map[string]json.RawMessage{}
 	for _, o := range append(objects, map[string]string{"OP_ID": id}) {
@@ -51,6 +52,7 @@ func New(id, about string, objects ...any) (Op, error) {
 			return Op{}, fmt.Errorf("encode %s: %w", id, err)
 		}
 	}
+
 	body, err := json.Marshal(members)
 	if err != nil {
 		return Op{}, fmt.Errorf("encode %s: %w", id, err)
@@ -58,7 +60,8 @@ func New(id, about string, objects ...any) (Op, error) {
 	return Op{Body: body, Summary: Summary(id, about)}, nil
 }
 
-// Summary names an operation and what it is about; "" stands for the cluster.
+// Summary returns a human-readable label for the operation id and its subject, about, such as
+// NODE_REMOVE(node4.example). about is empty for an operation on the whole cluster.
 func Summary(id, about string) string {
 	id = strings.TrimPrefix(id, "OP_")
 	if about == "" {
@@ -67,17 +70,18 @@ func Summary(id, about string) string {
 	return id + "(" + about + ")"
 }
 
-// Node is the object that names the node of an operation.
+// Node is the part of an operation's body that specifies which node it applies to.
 type Node struct {
 	Name string `json:"node_name"`
 }
 
-// Grants is the object of ClusterGrants.
+// Grants holds the parameters of a ClusterGrants operation.
 type Grants struct {
-	Revoked bool `json:"revoked,omitempty"` // the change that the nodes must follow has revoked certificates
+	Revoked bool `json:"revoked,omitempty"` // true if the change that the job waits for has revoked certificates
 }
 
-// ID returns the name of the operation that a body describes, or "" if it is none.
+// ID returns the OP_ID field of an operation's body, or "" if the body has no such field or cannot be
+// parsed.
 func ID(body json.RawMessage) string {
 	var head struct {
 		ID string `json:"OP_ID"`

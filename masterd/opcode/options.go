@@ -2,18 +2,20 @@ package opcode
 
 import "encoding/json"
 
-// Options are the members that every operation may have.
+// Options holds the fields that the body of any operation may have.
 type Options struct {
 	DryRun      bool `json:"dry_run,omitempty"`
-	NoRotate    bool `json:"no_rotate,omitempty"` // a loss of role leaves the shared SSH key as it is
+	NoRotate    bool `json:"no_rotate,omitempty"` // do not replace the shared SSH key when a node loses its role
 	RAPI        bool `json:"rapi,omitempty"`      // the request came over the network, and must not raise privileges
 	IgnoreHooks bool `json:"ignore_hooks,omitempty"`
-	// Revokes is set by the master if the operation takes access from a person in the state in which it
-	// is submitted, and its form does not show that. Releases up to 0.3.0 ignore it.
+	// Revokes marks an operation as a revocation although its other fields do not show that. The master
+	// sets it if, in the state at the time of submission, the operation would remove some of a person's
+	// access. Releases up to 0.3.0 ignore it.
 	Revokes bool `json:"revokes,omitempty"`
 }
 
-// ParseOptions reads the options of an operation. One that cannot be read counts as remote.
+// ParseOptions returns the options in an operation's body. If the body cannot be parsed, the result has
+// RAPI set, so that the restrictions for remote requests apply.
 func ParseOptions(body json.RawMessage) Options {
 	var o Options
 	if json.Unmarshal(body, &o) != nil {

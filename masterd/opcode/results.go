@@ -1,62 +1,67 @@
 package opcode
 
-// Closing has the members of ClusterAdmin that close what the revocation of a person's SSH
-// keys leaves open.
+// Closing holds the options of ClusterAdmin that remove the access left after a person's SSH keys are
+// revoked: key lines that Rolekey did not write, and processes that are still running.
 type Closing struct {
 	UnmanagedToo  bool `json:"unmanaged_too,omitempty"`
 	KillProcesses bool `json:"kill_processes,omitempty"`
 }
 
-// The names of these members as options of commands and as parameters of RAPI.
+// The names of Closing's fields as command-line options and as parameters of the remote API.
 const (
 	UnmanagedToo  = "unmanaged-too"
 	KillProcesses = "kill-processes"
 )
 
-// The result of an operation is a list of pairs of a kind and a value. These kinds tell more
-// than what has changed.
+// The result of an operation is a list of (kind, value) pairs. The following kinds give further
+// information, beyond which values the operation has changed.
 const (
-	// ResultIncomplete names a node on which a part of the operation is not done, and which the
-	// job does not list as unreachable. A renewal also names those who may know its keys: see
-	// IncompletePerson. Commands exit with 3.
+	// ResultIncomplete has as its value a node on which part of the operation was not done, and which
+	// the job does not list as unreachable. A renewal also uses it for people who may know its keys;
+	// see IncompletePerson. It makes commands exit with status 3.
 	ResultIncomplete = "incomplete"
-	// ResultNotLocked names a candidate whose disk does not follow a change of the locks.
-	// Commands exit with 3.
+	// ResultNotLocked has as its value a candidate that has not applied a change of autolock to its
+	// disk. It makes commands exit with status 3.
 	ResultNotLocked = "not_locked"
-	// ResultRotationWaits describes the rotation of an authority for services that a renewal has
-	// left unfinished. Commands exit with 3.
+	// ResultRotationWaits describes a rotation of a service CA that a renewal has left unfinished. It
+	// makes commands exit with status 3.
 	ResultRotationWaits = "rotation_waits"
-	// ResultOption names an option that the master has carried out. A master of an earlier
-	// release ignores the members of Closing.
+	// ResultOption has as its value an option that the master has carried out. Clients need this
+	// confirmation because a master of an earlier release ignores the options in Closing.
 	ResultOption = "option"
 
-	// ResultJobCanceled has the ID of a job that the operation canceled, or would in a dry run.
+	// ResultJobCanceled has as its value the ID of a job that the operation canceled, or in a dry run
+	// would have canceled.
 	ResultJobCanceled = "job_canceled"
 
-	// ResultLastLogin says that a person could log in to the master before the change, and none can
-	// afterwards. ResultLastRecipient says the same of recipient keys. Their value is True.
+	// ResultLastLogin means that some person could log in to the master before the change, and nobody
+	// can afterwards. ResultLastRecipient means that the change removed the last recipient key. The
+	// value of both is "True".
 	ResultLastLogin     = "last_login"
 	ResultLastRecipient = "last_recipient"
 
-	// ResultScope has a wire.Scope in JSON, if the person has a scope afterwards.
+	// ResultScope has as its value a wire.Scope in JSON. It is present if the person's access is
+	// limited to a set of nodes after the change.
 	ResultScope = "scope"
 
-	// ResultPeopleChanged has the number of people whom ClusterAdminApply adds, changes or removes.
+	// ResultPeopleChanged has as its value the number of people that ClusterAdminApply adds, changes or
+	// removes.
 	ResultPeopleChanged = "people_changed"
 
 	ResultLineDisabled   = "line_disabled"
 	ResultLineSkipped    = "line_skipped"
 	ResultProcessesEnded = "processes_ended"
-	ResultNotShown       = "not_shown" // the number of such pairs for which the result has no room
+	ResultNotShown       = "not_shown" // number of line and process entries omitted to keep the result small
 )
 
-// IncompletePerson begins a value of ResultIncomplete that is no node. The name of a person follows.
+// IncompletePerson is the prefix of a ResultIncomplete value that refers to a person rather than a
+// node. The person's name follows it.
 //
 // Deprecated: Use the subjects of the job's findings.
 const IncompletePerson = "person "
 
-// LostFilesMark begins the line of a job's log about a node that destroys files of grants which a
-// recovery did not know. The name of the node follows.
+// LostFilesMark is the prefix of the line in a job's log which warns that a node will destroy the files
+// of grants that were unknown to a recovery. The node's name follows it.
 //
 // Deprecated: Use the codes of the job's findings.
 const LostFilesMark = " - WARNING: With this change, node "

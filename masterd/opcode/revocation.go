@@ -6,10 +6,11 @@ import (
 	"slices"
 )
 
-// Request has the members of an operation that decide its place in the queue.
+// Request holds the fields of an operation's body that determine its position in the job queue, where
+// revocations can overtake other jobs.
 type Request struct {
 	ID           string `json:"OP_ID"`
-	AfterRemoval bool   `json:"after_removal"` // it replaces keys that a former member or candidate knows
+	AfterRemoval bool   `json:"after_removal"` // the operation replaces keys known to a former node or candidate
 	Options
 
 	Node      string `json:"node_name"`
@@ -22,8 +23,8 @@ type Request struct {
 	Addresses   []string `json:"addresses"`
 	SecondaryIP *string  `json:"secondary_ip"`
 
-	Name string   `json:"name"` // of a person, or of the node whose tags change
-	Kind string   `json:"kind"` // of the object whose tags change
+	Name string   `json:"name"` // name of the person, or of the node whose tags change
+	Kind string   `json:"kind"` // kind of object whose tags change, such as "node"
 	Tags []string `json:"tags"`
 
 	New         bool         `json:"new"`
@@ -37,7 +38,7 @@ type Request struct {
 	Closing
 	Subjects []Subject `json:"subjects"`
 
-	On         json.RawMessage       `json:"on"` // the selectors of a person; ClusterLock has a boolean here
+	On         json.RawMessage       `json:"on"` // node selectors of a person's scope; for ClusterLock, a boolean
 	KeyOptions map[string]keyOptions `json:"options"`
 
 	renewalParts
@@ -47,7 +48,8 @@ type Request struct {
 	Reach         string `json:"ssh_reach"`
 }
 
-// renewalParts has the members of ClusterRenewCrypto that say what to replace.
+// renewalParts holds the fields of ClusterRenewCrypto that select which keys and certificates to
+// replace.
 type renewalParts struct {
 	NewCA          bool `json:"new_cluster_certificate"`
 	NewCerts       bool `json:"new_node_certificates"`
@@ -58,24 +60,27 @@ type renewalParts struct {
 	NewAuthorities bool `json:"new_service_authorities"`
 }
 
-// RenewsOnlyNodeCerts reports whether the operation replaces certificates of nodes and nothing else.
-// That gives and takes no access, so its order among other changes does not matter.
+// RenewsOnlyNodeCerts reports whether the operation replaces node certificates and nothing else. Such
+// an operation neither grants nor revokes access, so its order relative to other changes does not
+// matter.
 func (r Request) RenewsOnlyNodeCerts() bool {
 	return r.ID == ClusterRenewCrypto && r.renewalParts == renewalParts{NewCerts: true}
 }
 
-// Certificate is the part of ClusterAdmin that replaces a certificate or changes its permission.
+// Certificate is the part of a ClusterAdmin operation that replaces a person's certificate or changes
+// its permission.
 type Certificate struct {
 	Permission string `json:"permission"`
 	CSR        string `json:"csr"`
 }
 
-// keyOptions has the option of a security key that narrows its use.
+// keyOptions holds the option of a hardware security key that restricts how the key can be used.
 type keyOptions struct {
 	VerifyRequired bool `json:"verify_required"`
 }
 
-// ParseRequest reads an operation. One that cannot be read has no ID, and counts as remote.
+// ParseRequest parses an operation's body. If that fails, the result has an empty ID and RAPI set, so
+// that the restrictions for remote requests apply.
 func ParseRequest(body json.RawMessage) Request {
 	var r Request
 	if json.Unmarshal(body, &r) != nil {
@@ -84,13 +89,14 @@ func ParseRequest(body json.RawMessage) Request {
 	return r
 }
 
-// IsRevocation reports whether the operation takes access away: from a person, from a node, or from
-// the remote API. It reads no state, so the answer is the same before and after the change, and on
-// every master.
+// IsRevocation reports whether the operation revokes access from a person, from a node, or from the
+// remote API. It does not depend on the cluster's state, so the answer is the same before and after the
+// change, and on every master.
 func (r Request) IsRevocation() bool { return r.Revokes || r.asksToRevoke() }
 
-// asksToRevoke reports whether the operation is a revocation even if the present state loses nothing
-// by it: it may repeat one, or follow a waiting job that gives the access.
+// asksToRevoke reports whether the operation's fields request a revocation. That holds even if the
+// current state has no such access to revoke, because the operation may repeat an earlier revocation,
+// or come after a waiting job that grants the access.
 func (r Request) asksToRevoke() bool {
 	switch r.ID {
 	case ClusterAdmin:
@@ -99,13 +105,17 @@ func (r Request) asksToRevoke() bool {
 		return r.revokesSubject()
 	case ClusterSetParams:
 		return is(r.MayPromote, false) || is(r.MaySetCapable, false) || r.EndsReach()
-	case TagsDel: // grants and scopes follow the tags of nodes
+	case TagsDel:
+		// Removing a node's tag can revoke access, because grants and scopes select nodes by tag.
 		return r.NodeRef() != ""
 	}
-	return r.TakesRole() || (r.EndsScopes() && r.Force && !r.RAPI) // a node that was in a scope needs both
+	// Taking a node out of its scopes revokes access only if the request is both forced and local,
+	// since both are required for a node that has been in a scope.
+	return r.TakesRole() || (r.EndsScopes() && r.Force && !r.RAPI)
 }
 
-// EndsScopes reports whether the operation makes a node master capable, which takes it out of all scopes.
+// EndsScopes reports whether the operation makes a node master capable. That removes the node from all
+// scopes, so administrators who are limited to certain nodes lose access to it.
 func (r Request) EndsScopes() bool { return r.ID == NodeSetParams && is(r.Capable, true) }
 
 func (r Request) narrowsPerson() bool {
@@ -114,7 +124,7 @@ func (r Request) narrowsPerson() bool {
 		r.Closing != Closing{} || (c != nil && (c.CSR != "" || c.Permission != "admin")) || r.SetsScope() || r.requiresVerification()
 }
 
-// SetsScope reports whether the operation limits a person to some nodes.
+// SetsScope reports whether the operation limits a person's access to selected nodes.
 func (r Request) SetsScope() bool {
 	var selectors []string
 	return json.Unmarshal(r.On, &selectors) == nil && len(selectors) > 0
@@ -124,7 +134,8 @@ func (r Request) requiresVerification() bool {
 	return slices.Contains(slices.Collect(maps.Values(r.KeyOptions)), keyOptions{VerifyRequired: true})
 }
 
-// EndsReach reports whether the operation takes the SSH access of all nodes away.
+// EndsReach reports whether the operation sets ssh_reach to "none", which revokes every node's SSH
+// access to other nodes.
 func (r Request) EndsReach() bool { return r.ID == ClusterSetParams && r.Reach == "none" }
 
 // TakesRole reports whether the operation demotes, drains or removes a node, or sets it offline.
@@ -135,17 +146,19 @@ func (r Request) TakesRole() bool {
 	return r.ID == NodeRemove || r.ID == NodeReadd
 }
 
-// SetsAddresses reports whether the operation gives a node other addresses.
+// SetsAddresses reports whether the operation sets a node's addresses.
 func (r Request) SetsAddresses() bool {
 	return r.ID == NodeSetParams && (len(r.Addresses) > 0 || r.SecondaryIP != nil)
 }
 
-// ShutsNodeOut reports whether the operation leaves a node in the cluster, but gives it no more keys.
+// ShutsNodeOut reports whether the operation sets a node offline or prepares it to be added again. The
+// node then stays in the cluster, but receives no more keys.
 func (r Request) ShutsNodeOut() bool {
 	return (r.ID == NodeSetParams && is(r.Offline, true)) || r.ID == NodeReadd
 }
 
-// IsAboutPerson reports whether Name is that of a person whose access changes.
+// IsAboutPerson reports whether the operation changes the access of one person, whose name is in
+// r.Name.
 func (r Request) IsAboutPerson() bool { return r.ID == ClusterAdmin }
 
 // NodeRef returns the name or UUID of the node that the operation is about, or "".
@@ -156,8 +169,9 @@ func (r Request) NodeRef() string {
 	return r.Node
 }
 
-// MayUndo reports whether the operation could give a node back what a revocation takes from it.
-// A rename could: later operations would reach the node by another name.
+// MayUndo reports whether the operation r could give a node back what the operation revocation takes
+// from it. A rename always could, because later operations could then refer to the node by another
+// name.
 func (r Request) MayUndo(revocation Request) bool {
 	switch r.ID {
 	case NodeRename:

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Subject is a person whom ClusterAdminApply concerns.
+// Subject describes how a ClusterAdminApply operation affects one person.
 type Subject struct {
 	Name       string `json:"name"`
 	Removed    bool   `json:"removed,omitempty"`
-	LosesKeys  bool   `json:"loses_keys,omitempty"`  // SSH keys that nobody has afterwards
-	LosesNodes bool   `json:"loses_nodes,omitempty"` // the keys that stay open fewer nodes
-	Narrowed   bool   `json:"narrowed,omitempty"`    // the keys that stay work in fewer cases
+	LosesKeys  bool   `json:"loses_keys,omitempty"`  // the person loses SSH keys, and nobody else gets them
+	LosesNodes bool   `json:"loses_nodes,omitempty"` // the person's remaining keys give access to fewer nodes
+	Narrowed   bool   `json:"narrowed,omitempty"`    // the person's remaining keys get further restrictions
 	Revokes    bool   `json:"revokes,omitempty"`     // the person loses access of any kind
-	Open       bool   `json:"open,omitempty"`        // keys that were revoked earlier have left something that Closing closes
+	Open       bool   `json:"open,omitempty"`        // keys revoked earlier have left access that the Closing options remove
 }
 
 // ListRemovedPeople returns the people whom the operation removes.
@@ -36,14 +36,15 @@ func (r Request) revokesSubject() bool {
 // ChangesPeople reports whether the operation with this ID changes the access of people.
 func ChangesPeople(id string) bool { return id == ClusterAdmin || id == ClusterAdminApply }
 
-// DropPeople returns an operation without the keys of the people that ClusterAdminApply has. A
-// job that has ended keeps only this.
+// DropPeople returns the body of a ClusterAdminApply operation without its "people" field, which holds
+// the people's keys. A finished job stores only this shorter form. Other operations are returned
+// unchanged.
 func DropPeople(body json.RawMessage) json.RawMessage {
 	var members map[string]json.RawMessage
 	if ID(body) != ClusterAdminApply || json.Unmarshal(body, &members) != nil {
 		return body
 	}
 	delete(members, "people")
-	short, _ := json.Marshal(members) // the members were JSON
+	short, _ := json.Marshal(members) // cannot fail: members was just parsed from JSON
 	return short
 }
