@@ -15,25 +15,27 @@ import (
 	"rolekey/rpc"
 )
 
-// ErrRestored stops a candidate whose disk is older than what others saw from it.
+// ErrRestored means that a candidate must not start, because its disk is older than what other nodes
+// have already seen from it.
 var ErrRestored = errors.New("this disk is a restored or cloned copy: " +
 	"other nodes have seen newer raft entries or signatures of this node; if the original still runs, " +
 	"clear this copy with noded leave --yes-do-it; if not, " +
 	"remove the node and add it again, or without a master follow the advice of gnt-cluster status")
 
-// CheckCopy compares this disk with what others have seen from this node: the
-// candidates that answer, and the maps that its own noded holds. If the disk is
-// older, it is a copy, which could vote or sign a second time, and the error is
-// ErrRestored. Otherwise it returns the raft term that a majority of the voters has
-// reached. signed is the newest map that this disk knows to have signed.
+// CheckCopy detects whether this node's disk is a restored or cloned copy, which could vote or sign a
+// second time. at is the raft position on the disk, and signed is the newest map that the disk records
+// as signed. If another candidate, or a map held by the local noded, shows something newer from this
+// node, the error is ErrRestored. Otherwise CheckCopy returns the raft term that a majority of the
+// voters has reached.
 //
-// A signature proves itself, whoever shows it. A raft position is only a claim, so it
-// counts from voters alone: this node trusts them with the log, and local root can
-// evict one that lies.
+// A signature can be verified, so it is accepted as evidence from any candidate. A raft position is
+// only a claim, so it is accepted from voters alone: this node already trusts them with the log, and
+// root on this node can evict a voter that lies.
 func (p *Peers) CheckCopy(ctx context.Context, at consensus.Position, signed cluster.Version) (term uint64, err error) {
 	if shown := p.newestSigned(p.Keeper.View().Map.Envelope, p.Keeper.Chain()...); shown.Newer(signed) {
 		return 0, fmt.Errorf("%w (this node's noded holds map %s with its signature, this disk signed %s)", ErrRestored, shown, signed)
 	}
+
 	answers := p.askAll(ctx)
 	term = p.majorityTerm(answers)
 	for _, c := range p.Keeper.View().Map.Candidates {
@@ -41,21 +43,25 @@ func (p *Peers) CheckCopy(ctx context.Context, at consensus.Position, signed clu
 		if !ok {
 			continue
 		}
+
 		if seen.Signed != nil {
 			if shown := p.newestSigned(*seen.Signed); shown.Newer(signed) {
 				return 0, fmt.Errorf("%w (%s shows a signature of map %s, this disk signed %s)", ErrRestored, c.Name, shown, signed)
 			}
 		}
+
 		if p.votes(&c) && p.sawMore(c.UUID, seen.Seen, at, term) {
 			return 0, fmt.Errorf("%w (%s says that it saw term %d index %d, this disk has term %d index %d); if that is a lie of %s: gnt-cluster evict %s",
 				ErrRestored, c.Name, seen.Term, seen.Index, at.Term, max(at.LastIndex, at.SnapshotIndex), c.Name, c.Name)
 		}
 	}
+
 	return term, nil
 }
 
-// sawMore reports whether a voter has seen more from this node than its disk holds.
-// It ignores a claim of a term that no election can have led to.
+// sawMore reports whether seen, the raft position that voter has seen from this node, is newer than at,
+// the position on this node's disk. A claimed term that is too far ahead to result from real elections
+// is written to the audit log and ignored.
 func (p *Peers) sawMore(voter cluster.NodeID, seen rpc.Seen, at consensus.Position, term uint64) bool {
 	if own := max(at.Term, term); seen.Term > own && seen.Term-own > consensus.MaxTermJump {
 		p.auditTerm(voter, seen.Term)
@@ -64,13 +70,14 @@ func (p *Peers) sawMore(voter cluster.NodeID, seen rpc.Seen, at consensus.Positi
 	return seen.Term > at.Term || (seen.Term == at.Term && seen.Index > max(at.LastIndex, at.SnapshotIndex))
 }
 
-// newestSigned returns the newest of the maps that has a signature by a key of this
-// node.
+// newestSigned returns the highest version among the given maps that are signed with one of this node's
+// keys, or the zero version if there is no such map.
 func (p *Peers) newestSigned(first candmap.Envelope, more ...candmap.Envelope) cluster.Version {
 	var own []candmap.SigningKey
 	for _, k := range p.Signers() {
 		own = append(own, candmap.PublicHalf(k))
 	}
+
 	var newest cluster.Version
 	for _, env := range append(more, first) {
 		if env.Signers(own) == 0 {
@@ -83,8 +90,8 @@ func (p *Peers) newestSigned(first candmap.Envelope, more ...candmap.Envelope) c
 	return newest
 }
 
-// askAll asks the other candidates at once, except evicted ones. It leaves out those
-// that do not answer.
+// askAll calls Ask for all other candidates in parallel, except evicted ones, and returns the replies.
+// Candidates that do not answer are left out of the result.
 func (p *Peers) askAll(ctx context.Context) map[cluster.NodeID]rpc.SeenReply {
 	others := slices.DeleteFunc(slices.Clone(p.Keeper.View().Map.Candidates), func(c candmap.Candidate) bool { return c.UUID == p.Self || p.evicts(c.UUID) })
 	answers := map[cluster.NodeID]rpc.SeenReply{}

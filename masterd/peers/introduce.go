@@ -13,23 +13,23 @@ import (
 	"rolekey/rpc"
 )
 
-// Bounds of an introduction.
+// Limits for an introduction, in which this candidate sends its map to a node that does not recognise
+// it.
 const (
 	introduceLimit  = 3 * time.Second
-	introducePause  = 2 * time.Second // between two introductions to one node
-	introduceRounds = 16              // deliveries per introduction
-	introduceBytes  = 2 << 20         // of roster documents in one delivery
+	introducePause  = 2 * time.Second // minimum interval between two introductions to the same node
+	introduceRounds = 16              // maximum number of deliveries in one introduction
+	introduceBytes  = 2 << 20         // maximum size of the roster documents in one delivery
 	introduceQueue  = 16
 )
 
-// introducer delivers the map to nodes that refuse this candidate because they do not
-// recognise it. Usually the master delivers maps. But a voter that was away while
-// certificates were renewed recognises nobody when it is back, and if its vote is
-// needed to elect a master, there is none.
+// introducer sends this candidate's map to nodes that refuse its calls because they do not recognise
+// it. Normally the master delivers maps. But a voter that was down while certificates were renewed
+// recognises nobody when it comes back, and if its vote is needed for an election, there is no master
+// to update it.
 //
-// This needs no authorization: anybody may deliver a map, because maps prove
-// themselves, and the receiver is recognised by its pinned key. The introducer
-// delivers to one node at a time.
+// No authorization is needed: anybody may deliver a map, because maps are signed, and the receiver is
+// authenticated by its pinned key. The introducer delivers to one node at a time.
 type introducer struct {
 	client *rpc.Client
 	keeper *candmap.Keeper
@@ -42,8 +42,8 @@ func newIntroducer(c *rpc.Client, k *candmap.Keeper, evicts func(cluster.NodeID)
 	return &introducer{client: c, keeper: k, evicts: evicts, log: log, queue: make(chan cluster.NodeID, introduceQueue)}
 }
 
-// refused queues a node if the error of a call to its masterd says that it does not
-// recognise this one. It never blocks.
+// refused queues node to be sent this candidate's map, if err, the result of a call to the node's
+// masterd, shows that it does not recognise this candidate. It never blocks.
 func (i *introducer) refused(node cluster.NodeID, err error) {
 	switch cluster.CodeOf(err) {
 	case cluster.CodeNoCertificate, cluster.CodeNotInMap, cluster.CodeNotMaster:
@@ -52,11 +52,11 @@ func (i *introducer) refused(node cluster.NodeID, err error) {
 	}
 	select {
 	case i.queue <- node:
-	default: // the next call will be refused, too
+	default: // the queue is full; the next refused call will try to queue the node again
 	}
 }
 
-// run introduces this candidate until ctx ends.
+// run sends this candidate's map to each queued node, until ctx is done.
 func (i *introducer) run(ctx context.Context) error {
 	last := map[cluster.NodeID]time.Time{}
 	for {
@@ -75,9 +75,9 @@ func (i *introducer) run(ctx context.Context) error {
 	}
 }
 
-// introduce delivers what a node lacks of this candidate's map and roster. A node with the same map
-// may still lack the roster, which names the certificate authorities. A node with a newer map refuses
-// rightly.
+// introduce sends node the parts of this candidate's map and roster that it lacks. A node with the same
+// map may still lack the roster, which lists the CAs. Nothing is sent to a node with a newer map, since
+// its refusal of this candidate is justified.
 func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, introduceLimit)
 	defer cancel()
@@ -94,7 +94,9 @@ func (i *introducer) introduce(ctx context.Context, node cluster.NodeID) error {
 		return nil
 	}
 
-	var docs [][]byte // an empty delivery only asks which documents the node lacks
+	// If the node has the same map, start with an empty delivery, whose reply lists the roster
+	// documents that the node lacks.
+	var docs [][]byte
 	if view.At().Newer(at) {
 		docs = view.Roster.DocList()
 	}

@@ -1,9 +1,10 @@
-// Package peers is how a candidate deals with the other candidates: it carries
-// raft's messages, asks for signatures, and remembers what it has seen of each.
+// Package peers handles a candidate's communication with the other candidates. It carries raft's
+// messages, requests signatures, and records the newest raft position and signature seen from each
+// peer.
 //
-// That memory protects against restored copies. A candidate asks the others, before
-// it votes or signs, for the newest raft entry and signature that they have seen of
-// it; if its own disk is older, it must not serve.
+// These records protect against disks that were restored from a backup or cloned. Before a candidate
+// votes or signs, it asks the others for the newest raft entry and signature that they have seen from
+// it. If its own disk is older, it must not serve.
 package peers
 
 import (
@@ -26,40 +27,41 @@ import (
 	"rolekey/rpc"
 )
 
-// Config connects Peers with this candidate. All fields are needed.
+// Config holds what Peers needs from the local candidate. All fields are required.
 type Config struct {
 	Self    cluster.NodeID
 	Keeper  *candmap.Keeper
 	Client  *rpc.Client
-	Lane    *rpc.Client                 // for raft's messages alone, so that they wait behind nothing else
-	Evicted func() []cluster.NodeID     // whom local root has evicted
+	Lane    *rpc.Client                 // separate client for raft messages, so that other calls cannot delay them
+	Evicted func() []cluster.NodeID     // returns the candidates that root on this node has evicted
 	Signers func() []ed25519.PrivateKey // this node's signing keys
 	Audit   *audit.Log
 	Log     *zap.Logger
 }
 
-// Peers are the other candidates. The methods may be called concurrently.
+// Peers communicates with the other candidates on behalf of this one. Its methods may be called
+// concurrently.
 type Peers struct {
 	Config
-	raft  atomic.Pointer[consensus.Node] // nil until Joined
+	raft  atomic.Pointer[consensus.Node] // nil until Joined is called
 	seen  *seenBook
 	far   chan farTerm
 	intro *introducer
 }
 
-// New returns the Peers of a candidate that starts.
+// New returns the Peers for a candidate that is starting.
 func New(cfg Config) *Peers {
 	p := &Peers{Config: cfg, seen: newSeenBook(), far: make(chan farTerm, 1)}
 	p.intro = newIntroducer(cfg.Client, cfg.Keeper, p.evicts, cfg.Log)
 	return p
 }
 
-// Joined tells that this node takes part in raft. Raft calls some of the hooks
-// before.
+// Joined gives p the local raft node once that has started. Raft may call some of the functions
+// returned by Hooks even before then.
 func (p *Peers) Joined(n *consensus.Node) { p.raft.Store(n) }
 
-// Run introduces this candidate to those that do not recognise it, and judges claims
-// of far raft terms, until ctx ends.
+// Run does the background work until ctx is done. It sends this candidate's map to peers that do not
+// recognise it, and investigates raft terms that were refused for being too far ahead.
 func (p *Peers) Run(ctx context.Context) error {
 	g := task.New(ctx)
 	g.Go("introductions", p.intro.run)
@@ -69,13 +71,14 @@ func (p *Peers) Run(ctx context.Context) error {
 
 func (p *Peers) evicts(id cluster.NodeID) bool { return slices.Contains(p.Evicted(), id) }
 
-// errEvicted is why nothing is sent to a node.
+// errEvicted is returned instead of calling a peer that root on this node has evicted.
 var errEvicted error = cluster.Errorf(cluster.CodeEvicted, "root on this node has evicted it")
 
-// askLimit bounds a question to one candidate.
+// askLimit is the timeout for querying the status of one candidate.
 const askLimit = time.Second
 
-// Ask asks a candidate how it is, and what it has seen of this one.
+// Ask returns a peer's raft status, and the newest raft position and signature that the peer has seen
+// from this node.
 func (p *Peers) Ask(ctx context.Context, peer cluster.NodeID) (rpc.SeenReply, error) {
 	ctx, cancel := slack.WithTimeout(ctx, askLimit)
 	defer cancel()
@@ -97,11 +100,13 @@ func (p *Peers) Alive(ctx context.Context, peer cluster.NodeID) error {
 	return err
 }
 
-// Sign asks another voter for its signature, and remembers that it signed.
+// Sign asks another voter for its signature. A signature of a map is also recorded, so that a restored
+// copy of that voter can be detected.
 func (p *Peers) Sign(ctx context.Context, voter cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error) {
 	if p.evicts(voter) {
 		return nil, errEvicted
 	}
+
 	var reply rpc.SignReply
 	asked := p.Keeper.View().Map.Candidate(voter)
 	if err := p.Client.Call(ctx, rpc.Target{Node: voter, Daemon: rpc.Masterd}, rpc.MethodSign, "", req, &reply); err != nil {
@@ -111,6 +116,7 @@ func (p *Peers) Sign(ctx context.Context, voter cluster.NodeID, req rpc.SignRequ
 	if reply.ClockOnly {
 		return nil, signer.ErrClockOnly
 	}
+
 	if candmap.IsMapType(req.PayloadType) && asked != nil {
 		p.seen.signed(lifeOf(asked), proof{req.Version, reply.Signature})
 	}

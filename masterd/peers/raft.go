@@ -19,7 +19,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Send implements consensus.Sender over the RPC gate.
+// Send implements consensus.Sender by making an RPC call to the peer's masterd.
 func (p *Peers) Send(ctx context.Context, to raft.ServerID, message string, body []byte) ([]byte, error) {
 	node, _, err := consensus.ParseServerID(to)
 	if err != nil {
@@ -28,27 +28,31 @@ func (p *Peers) Send(ctx context.Context, to raft.ServerID, message string, body
 	if p.evicts(node) {
 		return nil, errEvicted
 	}
+
 	client := p.Lane
 	if message == consensus.MessageInstallSnapshot {
-		client = p.Client // it is large, and would delay heartbeats
+		client = p.Client // a snapshot is large, and would delay the heartbeats on p.Lane
 	}
+
 	var reply []byte
 	err = client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Masterd}, rpc.MethodRaft, message, body, &reply)
 	p.intro.refused(node, err)
 	return reply, err
 }
 
-// ServeRaft passes a message to raft. Raft itself believes any peer, so this takes
-// messages only from voters.
+// ServeRaft passes an incoming message to the local raft node. It accepts messages only from voters,
+// because raft itself trusts any sender.
 func (p *Peers) ServeRaft(ctx context.Context, q *rpc.Request) (any, error) {
 	c := p.Keeper.View().Map.Candidate(q.Grant.Node)
 	if !p.votes(c) {
 		return nil, cluster.Errorf(cluster.CodeNotMaster, "raft messages are taken from voters only")
 	}
+
 	message, err := readMessage(consensus.ServerID(c.UUID, c.Incarnation), q.Arg(), q.HTTP.Body)
 	if err != nil {
 		return nil, err
 	}
+
 	answer, err := p.raft.Load().Handle(ctx, message)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		err = cluster.Errorf(cluster.CodeUnavailable, "raft did not answer in time")
@@ -56,8 +60,8 @@ func (p *Peers) ServeRaft(ctx context.Context, q *rpc.Request) (any, error) {
 	return answer, err
 }
 
-// readMessage reads no more than a message of that name may need: only snapshots are
-// large.
+// readMessage reads and decodes a raft message of the type name. The size limit depends on the type,
+// since only snapshots need to be large.
 func readMessage(from raft.ServerID, name string, body io.Reader) (*consensus.Message, error) {
 	limit := consensus.MaxBody(name)
 	b, err := io.ReadAll(io.LimitReader(body, limit+1))
@@ -70,7 +74,8 @@ func readMessage(from raft.ServerID, name string, body io.Reader) (*consensus.Me
 	return consensus.Decode(from, name, b)
 }
 
-// Hooks returns what raft asks and tells about the other servers.
+// Hooks returns the callbacks through which the raft layer gets information about the other servers and
+// reports events that concern them.
 func (p *Peers) Hooks() consensus.Hooks {
 	return consensus.Hooks{
 		MayDepose:    p.mayDepose,
@@ -86,15 +91,16 @@ func (p *Peers) Hooks() consensus.Hooks {
 	}
 }
 
-// mayDepose reports whether a leader steps down when a server says that there is a
-// newer term. As with messages, only voters count.
+// mayDepose reports whether the leader should step down if server id reports a newer term. As with
+// incoming raft messages, only voters are trusted.
 func (p *Peers) mayDepose(id raft.ServerID) bool { return p.votes(p.candidate(id)) }
 
-// votes reports whether a candidate is a voter, by the map or by raft, and not
-// evicted. When a voter leaves, the map changes first; until raft follows, that voter
-// still elects, and may hold the newest committed entry. When a voter comes, raft
-// changes first; a node that has not heard of it recognises such a leader by the map
-// that names it master.
+// votes reports whether c is a voter, in the map or in raft, and has not been evicted.
+//
+// Both are checked because they do not change at the same time. When a voter is removed, the map
+// changes first. Until raft catches up, that voter still takes part in elections and may hold the
+// newest committed entry. When a voter is added, raft changes first. If it becomes the leader, a node
+// that has missed the raft change accepts it because the map lists it as the master.
 func (p *Peers) votes(c *candmap.Candidate) bool {
 	if c == nil || p.evicts(c.UUID) {
 		return false
@@ -106,23 +112,24 @@ func (p *Peers) votes(c *candmap.Candidate) bool {
 	return n != nil && n.Votes(consensus.ServerID(c.UUID, c.Incarnation))
 }
 
-// confirmed notes which entry a follower says that it holds. A follower that only
-// answers would otherwise leave no trace here, and its restored copy would not be
-// recognised.
+// confirmed records that follower id has acknowledged the log entry at term and index. A follower only
+// answers requests, so without this record there would be nothing by which to detect a restored copy of
+// it.
 func (p *Peers) confirmed(id raft.ServerID, term, index uint64) {
 	if c := p.candidate(id); c != nil {
 		p.seen.note(lifeOf(c), rpc.Seen{Term: term, Index: index})
 	}
 }
 
-// rules returns whom raft follows and elects. The map says who may move the master role as
-// soon as all nodes know these rules.
+// rules returns the restrictions on which servers raft may elect and accept as its leader. They are
+// derived from the map's FailoverBy, which specifies who may move the master role and is empty until
+// all nodes support these rules.
 func (p *Peers) rules() consensus.Rules {
 	by := p.Keeper.View().Map.FailoverBy
 	return consensus.Rules{Majority: by != "", Master: by == cluster.FailoverByMaster}
 }
 
-// voters returns the voters of the map.
+// voters returns the raft server IDs of the voters in the current map.
 func (p *Peers) voters() (ids []raft.ServerID) {
 	for _, c := range p.Keeper.View().Map.Candidates {
 		if c.Voter {
@@ -132,7 +139,8 @@ func (p *Peers) voters() (ids []raft.ServerID) {
 	return ids
 }
 
-// master returns the raft server of the map's master.
+// master returns the raft server ID of the master in the current map, or "" if the map does not list it
+// as a candidate.
 func (p *Peers) master() raft.ServerID {
 	m := p.Keeper.View().Map
 	if c := m.Candidate(m.Master); c != nil {
@@ -141,13 +149,14 @@ func (p *Peers) master() raft.ServerID {
 	return ""
 }
 
-// signedHead returns version and hash of the map in force.
+// signedHead returns the version and hash of the current signed map.
 func (p *Peers) signedHead() (cluster.Version, cluster.Digest) {
 	m := p.Keeper.View().Map
 	return m.At(), m.Hash
 }
 
-// contradicted records that this voter refuses a server for a while.
+// contradicted logs and audits that this node temporarily refuses raft server id, because that server
+// would change committed log entries.
 func (p *Peers) contradicted(id raft.ServerID, why error) {
 	name := string(id)
 	if c := p.candidate(id); c != nil {
@@ -157,7 +166,8 @@ func (p *Peers) contradicted(id raft.ServerID, why error) {
 	p.Audit.Write(audit.Event{Act: audit.LogRefused, Target: name, Op: why.Error(), Outcome: audit.Refused})
 }
 
-// candidate returns the map's entry of a raft server, or nil.
+// candidate returns the current map's entry for raft server id, or nil if the map lists no such
+// candidate.
 func (p *Peers) candidate(id raft.ServerID) *candmap.Candidate {
 	node, incarnation, err := consensus.ParseServerID(id)
 	if err != nil {
@@ -169,17 +179,19 @@ func (p *Peers) candidate(id raft.ServerID) *candmap.Candidate {
 	return nil
 }
 
-// stance asks a server for its stance. One of an older release does not say whether it
-// leads, so it counts as a leader.
+// stance asks raft server id for its term and its view of who the leader is. A server of an older
+// release does not report whether it is the leader, so it is assumed to be.
 func (p *Peers) stance(ctx context.Context, id raft.ServerID) (consensus.Stance, error) {
 	node, _, err := consensus.ParseServerID(id)
 	if err != nil {
 		return consensus.Stance{}, err
 	}
+
 	seen, err := p.Ask(ctx, node)
 	if err == nil && p.evicts(node) {
 		err = errEvicted
 	}
+
 	leads := seen.Leads == nil || *seen.Leads
 	return consensus.Stance{
 		Term:    seen.Now,
@@ -192,10 +204,12 @@ func (p *Peers) stance(ctx context.Context, id raft.ServerID) (consensus.Stance,
 	}, err
 }
 
-// late says of each server why it has not stored the log.
+// late asks each of servers why it has not stored the raft log, and returns the reasons as one line of
+// text.
 func (p *Peers) late(servers []raft.ServerID) string {
 	ctx, cancel := slack.WithTimeout(context.Background(), askLimit)
 	defer cancel()
+
 	why := task.Map(servers, task.Unlimited, func(id raft.ServerID) string {
 		node, _, err := consensus.ParseServerID(id)
 		if err == nil {

@@ -13,8 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// seenBook remembers the newest raft position and signature that each peer has
-// shown. It is kept in memory only, so it is lost when this masterd ends.
+// seenBook records the newest raft position and map signature seen from each peer. It is kept in memory
+// only, so it is lost when this masterd exits.
 type seenBook struct {
 	mu     sync.Mutex
 	last   map[life]rpc.Seen
@@ -27,9 +27,9 @@ type proof struct {
 	by      candmap.Signature
 }
 
-// life is one period of a node as a candidate. A node destroys its state when it
-// loses the role, and makes new keys when it gets it again. So what it showed in one
-// life must not be held against it in the next, even if the news arrive late.
+// life identifies one period during which a node is a candidate. A node destroys its raft state when it
+// is demoted, and creates new keys when it is promoted again. So what was seen from it in one period,
+// even in a message that arrives late, must not make it look like a restored copy in the next.
 type life struct {
 	node        cluster.NodeID
 	incarnation uint64
@@ -53,7 +53,8 @@ func (b *seenBook) note(l life, s rpc.Seen) {
 	b.last[l] = old
 }
 
-// signed remembers that a peer signed a map.
+// signed records the signature p of peer l, unless a signature of that map or a newer one is already
+// recorded.
 func (b *seenBook) signed(l life, p proof) {
 	b.note(l, rpc.Seen{Version: p.version})
 	b.mu.Lock()
@@ -75,7 +76,7 @@ func (b *seenBook) of(l life) rpc.Seen {
 	return b.last[l]
 }
 
-// keep forgets the lives that the map does not list.
+// keep drops the records of all peers except the current candidates of map m.
 func (b *seenBook) keep(m *candmap.Verified) {
 	listed := map[life]bool{}
 	for _, c := range m.Candidates {
@@ -87,9 +88,9 @@ func (b *seenBook) keep(m *candmap.Verified) {
 	maps.DeleteFunc(b.proofs, func(l life, _ proof) bool { return !listed[l] })
 }
 
-// Follow forgets candidates that the map does not list. Call it after the last
-// message of a removed one was handled.
-// It also tells raft who is master.
+// Follow applies the new map m: it drops the records of candidates that m does not list, and tells raft
+// which node is the master. Call it only after the last message from a removed candidate has been
+// handled.
 func (p *Peers) Follow(m *candmap.Verified) {
 	p.seen.keep(m)
 	if n := p.raft.Load(); n != nil {
@@ -97,12 +98,14 @@ func (p *Peers) Follow(m *candmap.Verified) {
 	}
 }
 
-// ServeSeen tells a candidate how this one is, and what it has seen of the caller.
+// ServeSeen is the server side of Ask. It returns this candidate's raft status, and the newest raft
+// position and signature that it has seen from the caller.
 func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	node, err := cluster.ParseUUID(q.Arg())
 	if err != nil || node != q.Grant.Node {
 		return nil, cluster.Errorf(cluster.CodeIdentityMismatch, "a candidate may ask about itself only")
 	}
+
 	n := p.raft.Load()
 	stance := n.Stance()
 	reply := rpc.SeenReply{Last: n.LastIndex(), Now: stance.Term, Leads: &stance.Leads, Led: stance.Led, Disk: n.Disk(), Evicted: p.Evicted()}
@@ -110,6 +113,7 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	reply.Voted = tell(stance.Voted)
 	reply.Heir = tell(stance.Heir)
 	reply.VoteRefusal = string(n.VoteRefusal())
+
 	if c := p.Keeper.View().Map.Candidate(node); c != nil {
 		reply.Seen = p.seen.of(lifeOf(c))
 		reply.Signed = p.signedMap(p.seen.proof(lifeOf(c)))
@@ -117,7 +121,8 @@ func (p *Peers) ServeSeen(_ context.Context, q *rpc.Request) (any, error) {
 	return reply, nil
 }
 
-// tell returns an office for an answer; nil if there is none.
+// tell converts o, a leader and its term, to the form used in RPC replies. It returns nil for the zero
+// value.
 func tell(o consensus.Office) *rpc.Office {
 	if o == (consensus.Office{}) {
 		return nil
@@ -125,7 +130,8 @@ func tell(o consensus.Office) *rpc.Office {
 	return &rpc.Office{Term: o.Term, Leader: string(o.Leader)}
 }
 
-// told is the opposite of tell.
+// told converts a leader and its term from the form used in RPC replies. It returns the zero value for
+// nil.
 func told(o *rpc.Office) consensus.Office {
 	if o == nil {
 		return consensus.Office{}
@@ -133,12 +139,13 @@ func told(o *rpc.Office) consensus.Office {
 	return consensus.Office{Term: o.Term, Leader: raft.ServerID(o.Leader)}
 }
 
-// maxProof bounds a map in an answer, because older releases read only 64 KiB. The
-// caller then goes by the raft position alone.
+// maxProof is the maximum size of a signed map in a reply of ServeSeen, because older releases read
+// only 64 KiB of the reply. A larger map is left out, and the caller then relies on the raft position
+// alone.
 const maxProof = 40 << 10
 
-// signedMap returns the map that was signed, with the signature; nil if it is too
-// large or not in the state.
+// signedMap returns an envelope with the map that a peer has signed and the peer's signature. It
+// returns nil if the map is larger than maxProof or is not in the state.
 func (p *Peers) signedMap(signed proof) *candmap.Envelope {
 	e, ok := p.raft.Load().State().Entry(signed.version)
 	if !ok || len(e.Payload) > maxProof {

@@ -22,11 +22,12 @@ type farTerm struct {
 	term uint64
 }
 
-// termPause is the least time between two judgements.
+// termPause is the minimum interval at which judgeTerms queries the other candidates.
 const termPause = time.Second
 
-// termRefused queues a claim for judgeTerms. It never blocks: an honest server
-// repeats its claim.
+// termRefused notifies judgeTerms that raft has refused a term for being too far ahead. It never
+// blocks, and drops the notification if one is already queued. That is harmless, because an honest
+// server sends its term again.
 func (p *Peers) termRefused(from raft.ServerID, term uint64) {
 	select {
 	case p.far <- farTerm{from, term}:
@@ -34,8 +35,9 @@ func (p *Peers) termRefused(from raft.ServerID, term uint64) {
 	}
 }
 
-// judgeTerms finds out whether a far term is a lie, or this node was away for very
-// long: then the other voters are in that term, too.
+// judgeTerms handles raft terms that were refused for being too far ahead, until ctx is done. Either
+// the sender is lying, or this node was away for a very long time, in which case the other voters are
+// in that term too. So it asks them, and lets raft accept the term that a majority has reached.
 func (p *Peers) judgeTerms(ctx context.Context) error {
 	for {
 		select {
@@ -47,6 +49,7 @@ func (p *Peers) judgeTerms(ctx context.Context) error {
 			}
 			p.raft.Load().VouchTerm(p.majorityTerm(p.askAll(ctx)))
 		}
+
 		if err := task.Pause(ctx, termPause); err != nil {
 			return err
 		}
@@ -62,8 +65,9 @@ func (p *Peers) auditTerm(node cluster.NodeID, term uint64) {
 	p.Audit.Write(audit.Event{Act: audit.TermRefused, Target: name, Op: strconv.FormatUint(term, 10), Outcome: audit.Refused})
 }
 
-// majorityTerm returns the highest raft term that a majority of the voters has
-// reached, by what the others say and without this node; zero if too few answer.
+// majorityTerm returns the highest raft term that a majority of the voters has reached, according to
+// the other candidates' answers. This node's own term is not counted. The result is zero if too few
+// voters have answered.
 func (p *Peers) majorityTerm(answers map[cluster.NodeID]rpc.SeenReply) uint64 {
 	var terms []uint64
 	voters := 0
@@ -76,10 +80,12 @@ func (p *Peers) majorityTerm(answers map[cluster.NodeID]rpc.SeenReply) uint64 {
 			terms = append(terms, a.Now)
 		}
 	}
+
 	majority := voters/2 + 1
 	if len(terms) < majority {
 		return 0
 	}
+
 	slices.Sort(terms)
 	return terms[len(terms)-majority]
 }
