@@ -8,23 +8,23 @@ import (
 	"strings"
 )
 
-// Bounds on what is parsed.
+// Limits on the filters that Parse and ParseWire accept.
 const (
-	MaxText   = 8 << 10  // bytes of a filter in text form
-	MaxWire   = 64 << 10 // bytes of a filter in wire form
+	MaxText   = 8 << 10  // maximum size in bytes of a filter in text form
+	MaxWire   = 64 << 10 // maximum size in bytes of a filter in wire (JSON) form
 	MaxDepth  = 32
-	maxRegexp = 1 << 10 // bytes, of all regular expressions of a filter
+	maxRegexp = 1 << 10 // maximum total size in bytes of a filter's regular expressions
 	maxField  = 64
-	maxNumber = 32 // characters
+	maxNumber = 32 // maximum length of a number, in characters
 
-	maxInteger = 1 << 53 // larger ones are not exact
+	maxInteger = 1 << 53 // a float64 cannot represent all larger integers exactly
 )
 
-// Op is an operator in its wire form.
+// Op is a filter operator, spelled as in the wire (JSON) form.
 type Op string
 
-// The operators. The first three have filters as operands, OpTrue a field, and
-// the others a field and a value.
+// The operators. OpAnd, OpOr and OpNot take filters as operands, OpTrue takes a field, and the others
+// take a field and a value.
 const (
 	OpAnd          Op = "&"
 	OpOr           Op = "|"
@@ -50,14 +50,14 @@ type Filter struct {
 	Field string
 	Value any // string, float64 or bool
 
-	re *regexp.Regexp // for OpMatch
+	re *regexp.Regexp // the compiled Value, if Op is OpMatch
 }
 
-// Any returns a filter that accepts a row if one of the filters in list does. It ignores
-// nil, and returns nil if no filter is left.
+// Any returns a filter that accepts a row if one of the filters in list does. It ignores nil filters,
+// and returns nil if list has no others.
 func Any(list ...*Filter) *Filter { return join(OpOr, list) }
 
-// All returns a filter that accepts a row if all filters in list do. It ignores nil.
+// All returns a filter that accepts a row if all filters in list do. It ignores nil filters.
 func All(list ...*Filter) *Filter { return join(OpAnd, list) }
 
 func join(op Op, list []*Filter) *Filter {
@@ -67,6 +67,7 @@ func join(op Op, list []*Filter) *Filter {
 			out.Args = append(out.Args, f)
 		}
 	}
+
 	switch len(out.Args) {
 	case 0:
 		return nil
@@ -76,16 +77,17 @@ func join(op Op, list []*Filter) *Filter {
 	return out
 }
 
-// Equal returns a filter that compares a field with a string, a float64 or a bool.
+// Equal returns a filter that accepts a row if field equals value, which must be a string, a float64 or
+// a bool.
 func Equal(field string, value any) *Filter {
 	return &Filter{Op: OpEqual, Field: field, Value: value}
 }
 
-// Glob returns the filter that matches a field with a pattern.
+// Glob returns a filter that accepts a row if field matches pattern, in which * and ? are wildcards.
 func Glob(field, pattern string) (*Filter, error) { return match(field, globRegexp(pattern)) }
 
-// regexps counts the bytes of all regular expressions in a filter. One byte may need 33
-// KB of memory.
+// regexps is the total size in bytes of the regular expressions in a filter. The total is limited,
+// because one byte of an expression may need 33 KB of memory when it is compiled.
 type regexps int
 
 func (n *regexps) match(field, pattern string) (*Filter, error) {
@@ -118,6 +120,7 @@ func globRegexp(pattern string) string {
 			b.WriteString(regexp.QuoteMeta(string(r)))
 		}
 	}
+
 	b.WriteString(`(\..*)?$`)
 	return b.String()
 }
@@ -154,11 +157,12 @@ func (f *Filter) walk(visit func(*Filter) error) error {
 	return nil
 }
 
-// MarshalJSON returns the wire form.
+// MarshalJSON returns the filter's wire form, a JSON list of the operator and its operands.
 func (f *Filter) MarshalJSON() ([]byte, error) {
 	if f == nil {
 		return []byte("null"), nil
 	}
+
 	list := []any{f.Op}
 	if f.Field != "" {
 		list = append(list, f.Field)
@@ -169,6 +173,7 @@ func (f *Filter) MarshalJSON() ([]byte, error) {
 	for _, arg := range f.Args {
 		list = append(list, arg)
 	}
+
 	return json.Marshal(list)
 }
 
@@ -210,7 +215,7 @@ func (f *Filter) String() string {
 	return f.Field + " " + textOps[f.Op] + " " + quote(f.Value)
 }
 
-// unit returns the text form as an operand, in parentheses if necessary.
+// unit returns the text form of f for use as an operand, enclosed in parentheses if necessary.
 func (f *Filter) unit() string {
 	if f.Op == OpAnd || f.Op == OpOr {
 		return "(" + f.String() + ")"

@@ -8,7 +8,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// Jobs defines the fields of jobs.
+// Jobs defines the fields of a job that lists can show and filter on.
 var Jobs = newTable([]Field[job]{
 	{Name: "id", Title: "ID", Kind: KindNumber, Doc: "Number, never used again", Cell: always(func(j job) any { return j.ID })},
 	{
@@ -32,7 +32,7 @@ var Jobs = newTable([]Field[job]{
 
 type job = wire.JobHead
 
-// jobOps returns the opcodes. As text it shows only their names.
+// jobOps returns the cell with a job's operations. Its text form shows only the operations' names.
 func jobOps(j job) Cell { return Cell{Value: j.Ops, Text: strings.Join(opIDs(j.Ops), ",")} }
 
 func opIDs(ops []json.RawMessage) []string {
@@ -50,7 +50,8 @@ func optionalText(text *string) Cell {
 	return Cell{Value: *text}
 }
 
-// jobTime returns the field of a time that may not be set yet.
+// jobTime returns the definition of a job's timestamp field. moment returns the timestamp, or nil if it
+// is not set yet.
 func jobTime(name, title, doc string, moment func(job) *wire.Time) Field[job] {
 	return Field[job]{
 		Name:  name,

@@ -13,7 +13,7 @@ import (
 // Status tells whether a row has a value for a field. The numbers are Ganeti's.
 type Status int
 
-// The statuses.
+// The possible values of Status.
 const (
 	StatusNormal      Status = iota
 	StatusUnknown            // the field does not exist
@@ -25,51 +25,53 @@ const (
 // Cell is the value of a field in a row.
 type Cell struct {
 	Status Status
-	Value  any      // string, number, bool, time.Time, list of texts, or anything else; JSON output contains it
-	Also   []string // other texts that are equal to Value in a filter
+	Value  any      // the value as in JSON output: a string, number, bool, time.Time, []string or other type
+	Also   []string // alternative spellings that a filter treats as equal to Value
 	Text   string   // the text to show instead of Value; may be empty
-	Name   bool     // Value is a host name, so a filter may use any form of it
+	Name   bool     // Value is a host name, so a filter's value is normalized before it is compared
 }
 
 // Kind is the type of a field.
 type Kind int
 
-// The kinds.
+// The possible types of a field.
 const (
 	KindText Kind = iota
 	KindBool
 	KindNumber
 	KindTime
-	KindList  // of texts
-	KindOther // for display only
+	KindList  // a list of strings
+	KindOther // a value that can be displayed, but not used in a filter
 )
 
-// kinds holds the names of the kinds, on the wire and for people. The wire form has no
-// name for lists.
+// kinds holds the name of each Kind in the remote API, and its human-readable name. The remote API has
+// no name for lists, and reports them as "other".
 var kinds = [...]struct{ wire, people string }{
 	KindText: {"text", "Text"}, KindBool: {"bool", "Boolean"}, KindNumber: {"number", "Number"},
 	KindTime: {"timestamp", "Timestamp"}, KindList: {"other", "List"}, KindOther: {"other", "Custom"},
 }
 
-// Wire returns Ganeti's word for the kind.
+// Wire returns the name of the kind in Ganeti's remote API.
 func (k Kind) Wire() string { return kinds[k].wire }
 
-// String names the kind for people.
+// String returns the human-readable name of the kind.
 func (k Kind) String() string { return kinds[k].people }
 
-// UnknownFieldError says that a filter names a field that does not exist.
+// UnknownFieldError is the error for a filter that refers to a field which does not exist.
 type UnknownFieldError struct{ Field string }
 
 // Error implements error.
 func (e *UnknownFieldError) Error() string { return fmt.Sprintf("Unknown filter field '%s'", e.Field) }
 
-// Check checks that the fields exist and fit their operators and values. For an unknown
-// field it returns an *UnknownFieldError.
+// Check verifies that the filter's fields exist, and that their types suit the operators and values
+// used with them. kindOf looks up a field's type. For an unknown field, Check returns an
+// *UnknownFieldError.
 func (f *Filter) Check(kindOf func(field string) (Kind, bool)) error {
 	return f.walk(func(f *Filter) error {
 		if f.Field == "" {
 			return nil
 		}
+
 		kind, ok := kindOf(f.Field)
 		if !ok {
 			return &UnknownFieldError{f.Field}
@@ -81,7 +83,7 @@ func (f *Filter) Check(kindOf func(field string) (Kind, bool)) error {
 	})
 }
 
-// mismatch returns why a condition does not fit a field of this kind, or "".
+// mismatch returns why the condition f cannot be applied to a field of this kind, or "" if it can.
 func (f *Filter) mismatch(kind Kind) string {
 	s, isText := f.Value.(string)
 	_, isNumber := f.Value.(float64)
@@ -150,7 +152,7 @@ func (f *Filter) Match(row func(field string) Cell) bool {
 	return c.Status == StatusNormal && f.holds(c)
 }
 
-// holds evaluates a condition on a value.
+// holds reports whether the value in c satisfies f, which must be a single condition on a field.
 func (f *Filter) holds(c Cell) bool {
 	switch f.Op {
 	case OpTrue:
@@ -194,11 +196,13 @@ func (f *Filter) same(c Cell) bool {
 			want = string(name)
 		}
 	}
+
 	for _, s := range c.Also {
 		if s == want {
 			return true
 		}
 	}
+
 	if b, ok := c.Value.(bool); ok {
 		return b == want
 	}
@@ -206,12 +210,13 @@ func (f *Filter) same(c Cell) bool {
 	return ok && order == 0
 }
 
-// compare compares the value of a row with that of a filter; ok is false if they cannot
-// be compared.
+// compare compares have, a row's value, with want, a filter's value, and returns -1, 0 or +1. ok is
+// false if the two cannot be compared.
 func compare(have, want any) (order int, ok bool) {
 	if t, isTime := have.(time.Time); isTime {
 		return compareTime(t, want)
 	}
+
 	switch want := want.(type) {
 	case string:
 		list := texts(have)
@@ -237,7 +242,8 @@ func compareTime(have time.Time, want any) (order int, ok bool) {
 	return 0, false
 }
 
-// texts returns the texts in a value.
+// texts returns v as a list of strings. It returns nil unless v is a string, a []string or a
+// fmt.Stringer.
 func texts(v any) []string {
 	switch v := v.(type) {
 	case string:

@@ -8,7 +8,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// Nodes defines the fields of nodes.
+// Nodes defines the fields of a node that lists can show and filter on.
 var Nodes = newTable(append(nodeFields, ganetiNodeFields...))
 
 type node = wire.Node
@@ -79,7 +79,8 @@ var nodeFields = []Field[node]{
 	{Name: "ndp/ssh_port", Title: "SSHPort", Kind: KindNumber, Doc: "Port of its sshd", Cell: always(func(n node) any { return n.Ports.SSH })},
 }
 
-// ganetiNodeFields are fields of Ganeti that scripts may request.
+// ganetiNodeFields are further node fields that exist for compatibility, because scripts written for
+// Ganeti may request them.
 var ganetiNodeFields = []Field[node]{
 	never[node]("group", "Group", KindText, "Node group"),
 	never[node]("group.uuid", "GroupUUID", KindText, "UUID of the node group"),
@@ -105,7 +106,8 @@ var ganetiNodeFields = []Field[node]{
 	never[node]("sptotal", "SpTotal", KindNumber, "Spindles"),
 }
 
-// nodeName returns the full name. In a filter, its first labels are equal to it.
+// nodeName returns the cell with a node's full name. Filters also treat the name's leading labels as
+// equal to it, so "node1" matches node1.example.org.
 func nodeName(n node) Cell {
 	c := Cell{Value: string(n.Name), Name: true}
 	for i, r := range string(n.Name) {
@@ -118,7 +120,8 @@ func nodeName(n node) Cell {
 
 func nodeRole(n node) Cell { return Cell{Value: n.RoleName, Also: []string{n.Role}} }
 
-// nodeHealth has no value if the answer is from an earlier release.
+// nodeHealth returns the cell with a node's health. The cell has no data if n comes from a server of an
+// earlier release, which does not report health.
 func nodeHealth(n node) Cell {
 	if n.Health == "" {
 		return Cell{Status: StatusNoData}
@@ -134,7 +137,9 @@ func nodeAddresses(n node) Cell {
 	return Cell{Value: list, Text: strings.Join(list, ",")}
 }
 
-// silence returns the status of values that a node has not reported to the master.
+// silence returns the cell status for values that the master learns from the node's answers. It is
+// StatusNormal if the node has confirmed a map, and otherwise gives the reason why the values are
+// missing.
 func silence(n node) Status {
 	switch {
 	case n.MapVersion > 0:
@@ -145,12 +150,14 @@ func silence(n node) Status {
 	return StatusNoData
 }
 
-// confirmed returns a cell that is 0 in JSON while the value is unknown.
+// confirmed returns the cell function for a number that the node reports to the master. Until the node
+// has answered, the cell is marked as missing, but its JSON value is 0 rather than null.
 func confirmed(value func(node) any) func(node) Cell {
 	return func(n node) Cell { return Cell{Status: silence(n), Value: value(n)} }
 }
 
-// heard returns a cell that is null in JSON while the value is unknown.
+// heard returns the cell function for a value that depends on the node's answers to the master. Until
+// the node has answered, the cell is marked as missing and its JSON value is null.
 func heard(value func(node) any) func(node) Cell {
 	return func(n node) Cell {
 		if status := silence(n); status != StatusNormal {
@@ -160,7 +167,8 @@ func heard(value func(node) any) func(node) Cell {
 	}
 }
 
-// measured returns a field with a number that the node's kernel reports.
+// measured returns the definition of a numeric field whose value comes from the node's kernel, such as
+// the number of processors.
 func measured(name, title, doc string, value func(node) *int) Field[node] {
 	return Field[node]{Name: name, Title: title, Kind: KindNumber, Doc: doc, Cell: func(n node) Cell {
 		switch v := value(n); {
@@ -173,13 +181,13 @@ func measured(name, title, doc string, value func(node) *int) Field[node] {
 	}}
 }
 
-// space returns such a field in MiB.
+// space is like measured, but for an amount of memory or disk space in MiB.
 func space(name, title, doc string, value func(node) *int) Field[node] {
 	f := measured(name, title, doc, value)
 	f.MiB = true
 	return f
 }
 
-// seconds converts a time from Ganeti's form, which is a number of seconds except for
-// jobs.
+// seconds converts seconds since 1970 to a time. Ganeti uses this format for timestamps other than
+// those of jobs.
 func seconds(s float64) time.Time { return time.UnixMilli(int64(s * 1000)).UTC() }

@@ -11,7 +11,7 @@ import (
 
 // SyntaxError is a syntax error in the text form of a filter.
 type SyntaxError struct {
-	Column int // counted in characters, from 1
+	Column int // position of the error in characters, starting at 1
 	Text   string
 }
 
@@ -29,10 +29,12 @@ func Parse(text string) (*Filter, error) {
 	case !utf8.ValidString(text):
 		return nil, &SyntaxError{1, "the filter is not UTF-8"}
 	}
+
 	f, err := p.or()
 	if err != nil {
 		return nil, err
 	}
+
 	p.skip()
 	if p.pos < len(p.text) {
 		return nil, p.fail("want and, or, or the end")
@@ -42,7 +44,7 @@ func Parse(text string) (*Filter, error) {
 
 type parser struct {
 	text    string
-	pos     int // bytes
+	pos     int // byte offset of the next unread character in text
 	depth   int
 	regexps regexps
 }
@@ -88,7 +90,7 @@ func (p *parser) word() string {
 	return p.text[p.pos:end]
 }
 
-// keyword consumes a keyword if it comes next.
+// keyword consumes k if it is the next word, and reports whether it was.
 func (p *parser) keyword(k string) bool {
 	if p.word() != k {
 		return false
@@ -101,7 +103,8 @@ func (p *parser) or() (*Filter, error) { return p.chain("or", OpOr, p.and) }
 
 func (p *parser) and() (*Filter, error) { return p.chain("and", OpAnd, p.unit) }
 
-// chain parses one or more parts with a keyword between them.
+// chain parses one or more operands that are separated by keyword, and combines them with op. part
+// parses one operand.
 func (p *parser) chain(keyword string, op Op, part func() (*Filter, error)) (*Filter, error) {
 	var list []*Filter
 	for {
@@ -182,7 +185,7 @@ func (p *parser) condition() (*Filter, error) {
 	}
 }
 
-// keywords cannot be names of fields.
+// keywords holds the reserved words, which cannot be used as field names.
 var keywords = map[string]bool{"and": true, "or": true, "not": true, "in": true, "true": true, "false": true, "True": true, "False": true}
 
 func (p *parser) field() (string, error) {
@@ -197,15 +200,16 @@ func (p *parser) field() (string, error) {
 	case len(word) > maxField:
 		return "", p.fail("the name of a field is over %d bytes", maxField)
 	}
+
 	p.pos += len(word)
 	return word, nil
 }
 
-// operators lists the operators after a field, the longer ones first. It contains the
-// invalid =, so that the error can explain it.
+// operators lists the operators that may follow a field, longest first. It includes "=", which is
+// invalid, so that the parser can suggest "==" in its error message.
 var operators = []string{"==", "!=", "=~", "!~", "=*", "!*", "<=", ">=", "<", ">", "="}
 
-// operator consumes the next operator, or returns "".
+// operator consumes and returns the operator at the current position. It returns "" if there is none.
 func (p *parser) operator() string {
 	for _, op := range operators {
 		if strings.HasPrefix(p.text[p.pos:], op) {
@@ -216,20 +220,23 @@ func (p *parser) operator() string {
 	return ""
 }
 
-// membership parses: value [not] in field.
+// membership parses a condition of the form "value [not] in field".
 func (p *parser) membership() (*Filter, error) {
 	value, err := p.value(false)
 	if err != nil {
 		return nil, err
 	}
+
 	negated := p.keyword("not")
 	if !p.keyword("in") {
 		return nil, p.fail("want in, or not in, after a value; a comparison begins with its field")
 	}
+
 	field, err := p.field()
 	if err != nil {
 		return nil, err
 	}
+
 	f := &Filter{Op: OpContains, Field: field, Value: value}
 	if negated {
 		return not(f), nil
@@ -256,6 +263,7 @@ func (p *parser) value(bools bool) (any, error) {
 	case c == 0:
 		return nil, p.fail("want a value, but the filter ends")
 	}
+
 	if r, _ := utf8.DecodeRuneInString(p.text[p.pos:]); unicode.Is(unicode.Quotation_Mark, r) {
 		return nil, p.fail("%c is a quote of word processors: want \" or '", r)
 	}
@@ -266,6 +274,7 @@ func (p *parser) quoted() (string, error) {
 	begin := p.pos
 	mark := p.text[p.pos]
 	var b strings.Builder
+
 	for p.pos++; p.pos < len(p.text); p.pos++ {
 		switch c := p.text[p.pos]; {
 		case c == mark:
@@ -355,14 +364,15 @@ func (p *parser) regexp(field string, negated bool) (*Filter, error) {
 	return f, nil
 }
 
-// modifiers consumes the letters after a regular expression, and returns the flags to put
-// before it.
+// modifiers consumes the modifiers i and s after a regular expression, and returns the equivalent
+// prefix in Go's syntax, such as "(?i)".
 func (p *parser) modifiers() string {
 	var i, s bool
 	for ; p.pos < len(p.text) && (p.text[p.pos] == 'i' || p.text[p.pos] == 's'); p.pos++ {
 		i = i || p.text[p.pos] == 'i'
 		s = s || p.text[p.pos] == 's'
 	}
+
 	switch {
 	case i && s:
 		return "(?is)"
@@ -378,15 +388,18 @@ func (p *parser) glob(field string, negated bool) (*Filter, error) {
 	if c := p.peek(); c != '"' && c != '\'' {
 		return nil, p.fail("want a pattern in quotes")
 	}
+
 	begin := p.pos
 	pattern, err := p.quoted()
 	if err != nil {
 		return nil, err
 	}
+
 	f, err := p.regexps.match(field, globRegexp(pattern))
 	if err != nil {
 		return nil, p.failAt(begin, "%v", err)
 	}
+
 	if negated {
 		return not(f), nil
 	}

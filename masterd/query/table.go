@@ -2,18 +2,19 @@ package query
 
 import "slices"
 
-// Field is a field of a T in lists.
+// Field defines one column of a list whose rows have the type T.
 type Field[T any] struct {
 	Name, Title string
 	Kind        Kind
-	Doc         string // one sentence, without a full stop
+	Doc         string // description of the field: one sentence, without a full stop
 	MiB         bool   // the values are ints in MiB
 	Cell        func(T) Cell
-	// Wire returns the value in Ganeti's form. It is nil if that is the value in Cell.
+	// Wire returns the value in the format of Ganeti's remote API. It is nil if that format is the same
+	// as the value returned by Cell.
 	Wire func(T) any
 }
 
-// Table holds all fields of a T.
+// Table holds the definitions of all fields for rows of type T.
 type Table[T any] struct {
 	Fields []Field[T]
 	byName map[string]int
@@ -27,7 +28,8 @@ func newTable[T any](fields []Field[T]) *Table[T] {
 	return t
 }
 
-// Find returns a field by name. For an unknown name it returns a field without values.
+// Find returns the field with the given name. If there is none, it returns false and a placeholder
+// field whose cells have StatusUnknown.
 func (t *Table[T]) Find(name string) (Field[T], bool) {
 	if i, ok := t.byName[name]; ok {
 		return t.Fields[i], true
@@ -51,7 +53,7 @@ func (t *Table[T]) Names() []string {
 	return out
 }
 
-// Check checks a filter; see Filter.Check.
+// Check verifies that f is a valid filter for this table's fields; see Filter.Check.
 func (t *Table[T]) Check(f *Filter) error {
 	return f.Check(func(name string) (Kind, bool) {
 		field, ok := t.Find(name)
@@ -59,7 +61,7 @@ func (t *Table[T]) Check(f *Filter) error {
 	})
 }
 
-// Select returns the rows that a filter accepts. Check the filter first.
+// Select returns the rows that f accepts. The caller should validate f with Check first.
 func (t *Table[T]) Select(rows []T, f *Filter) []T {
 	out := make([]T, 0, len(rows))
 	for _, row := range rows {
@@ -74,12 +76,13 @@ func (t *Table[T]) Select(rows []T, f *Filter) []T {
 	return out
 }
 
-// always returns the cell function of a field that every row has.
+// always returns the cell function for a field that has a value in every row.
 func always[T any](value func(T) any) func(T) Cell {
 	return func(row T) Cell { return Cell{Value: value(row)} }
 }
 
-// never returns a field of Ganeti for which Rolekey has no values.
+// never returns the definition of a Ganeti field that Rolekey does not support. Its value is
+// unavailable in every row.
 func never[T any](name, title string, kind Kind, doc string) Field[T] {
 	return Field[T]{
 		Name:  name,

@@ -9,7 +9,7 @@ import (
 
 // WireError is an error in the wire form of a filter.
 type WireError struct {
-	Path string // such as [1][2]; "" is the whole filter
+	Path string // position of the error in the nested lists, such as [1][2]; empty at the top level
 	Text string
 }
 
@@ -30,12 +30,14 @@ func ParseWire(text []byte) (*Filter, error) {
 	if !utf8.Valid(text) || !json.Valid(text) {
 		return nil, &WireError{"", "it is not JSON"}
 	}
+
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	var v any
 	if err := d.Decode(&v); err != nil {
 		return nil, &WireError{"", "it is not JSON"}
 	}
+
 	if v == nil {
 		return nil, nil
 	}
@@ -94,6 +96,7 @@ func (w *wireReader) args(op Op, list []any, path string, depth int) (*Filter, e
 	if len(list) == 0 || (op == OpNot && len(list) != 1) {
 		return nil, &WireError{path, fmt.Sprintf("%s has %d operands", op, len(list))}
 	}
+
 	args := make([]*Filter, len(list))
 	for i, v := range list {
 		f, err := w.filter(v, fmt.Sprintf("%s[%d]", path, i+1), depth+1)
@@ -102,6 +105,7 @@ func (w *wireReader) args(op Op, list []any, path string, depth int) (*Filter, e
 		}
 		args[i] = f
 	}
+
 	if op == OpNot {
 		return not(args[0]), nil
 	}
@@ -117,7 +121,8 @@ func isField(s string) bool {
 	return s != "" && len(s) <= maxField && isLetter(s[0]) && !keywords[s]
 }
 
-// value adds the value to a comparison.
+// value validates v, the decoded second operand of the condition f, and returns the condition with that
+// value set.
 func (w *wireReader) value(f *Filter, v any, path string) (*Filter, error) {
 	fail := func(want string) (*Filter, error) {
 		return nil, &WireError{path, fmt.Sprintf("the second operand of %s is not %s", f.Op, want)}
