@@ -16,7 +16,7 @@ import (
 	"rolekey/sshkeys"
 )
 
-// listAdministrators lists everybody who has any access, by name.
+// listAdministrators returns all administrators, whatever kind of access they have, sorted by name.
 func (a *api) listAdministrators(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
@@ -47,12 +47,14 @@ func (a *api) listAdministrators(*http.Request) (any, error) {
 	return list, nil
 }
 
-// addAccess adds what the record of a person says.
+// addAccess copies the SSH keys, access restrictions and recipient key of administrator p into the
+// response object d.
 func addAccess(s *state.State, p *state.Admin, d *wire.Person) {
 	for _, k := range p.SSH {
 		fingerprint := sshkeys.Fingerprint(k)
 		d.SSH = append(d.SSH, wire.PersonKey{SSHKey: k, Fingerprint: fingerprint, Comment: p.Comments[fingerprint], KeyOptions: p.Options.Find(k)})
 	}
+
 	d.From = s.Origins(p)
 	d.On = s.ListSelectors(p.Scope)
 	d.Recipient = p.Recipient
@@ -64,24 +66,28 @@ func addAccess(s *state.State, p *state.Admin, d *wire.Person) {
 	}
 }
 
-// setAdministrator issues a certificate for the key in the request. The previous
-// certificate of that administrator is refused from then on.
+// setAdministrator issues an administrator a client certificate for the public key in the request. That
+// administrator's previous certificate is refused from then on.
 func (a *api) setAdministrator(r *http.Request) (any, error) {
 	var body wire.AdministratorSet
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	c, out, err := directops.PlanAdminCertificate(s, mux.Vars(r)["name"], body, a.now())
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := a.changeLogin(r, state.FormatCertificateActor(out.Name), c); err != nil {
 		return nil, err
 	}
+
 	if hasFlag(r, flagDryRun) {
 		out.Certificate = nil
 	}
@@ -101,16 +107,21 @@ func (a *api) changeAccess(r *http.Request) (any, error) {
 	return a.submitAccess(r, req)
 }
 
-// checkAccessLevel keeps scopes and options out of the queue while a master of an earlier release
-// could run the job.
+// checkAccessLevel refuses a request that sets a scope or security key options while the cluster's
+// feature level is too low for them. Otherwise a master of an earlier release, which does not support
+// them, could end up running the job.
 func (a *api) checkAccessLevel(req *wire.AdministratorAccess) error {
 	s, err := a.b.State()
 	if err != nil || s.FeatureLevel >= state.LevelScopes {
 		return err
 	}
-	if req.On != nil && len(*req.On) == 0 { // nobody has a scope
+
+	// An empty list asks to remove the scope. Ignore it, since nobody has a scope at this feature
+	// level.
+	if req.On != nil && len(*req.On) == 0 {
 		req.On = nil
 	}
+
 	if req.On == nil && len(req.Options) == 0 {
 		return nil
 	}
@@ -125,7 +136,8 @@ func (a *api) removeAccess(r *http.Request) (any, error) {
 	return a.submitAccess(r, ops.AdminRequest{Remove: true})
 }
 
-// submitAccess completes a request from the path and the query, and submits it.
+// submitAccess fills in req with the administrator's name from the URL path and the flags from the
+// query, and submits it as a job.
 func (a *api) submitAccess(r *http.Request, req ops.AdminRequest) (any, error) {
 	req.Name = mux.Vars(r)["name"]
 	req.Force = hasFlag(r, flagForce)

@@ -15,9 +15,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// removeAdministrator removes all access of a person by the job that removeAccess submits, and
-// answers after its commit. Below state.LevelPeople people have only certificates, and there is no
-// such job.
+// removeAdministrator removes all access of a person. It submits the same job as removeAccess, but
+// responds only after the job has committed the removal. Below state.LevelPeople that job does not
+// exist and people have only certificates, so the certificate is removed directly.
 func (a *api) removeAdministrator(r *http.Request) (any, error) {
 	before, err := a.b.State()
 	if err != nil {
@@ -48,12 +48,14 @@ func (a *api) removeAdministrator(r *http.Request) (any, error) {
 	return a.describeRemoval(r, before, after, job, req.Name), nil
 }
 
-// awaitRemoval returns the state in which a job has removed a person.
+// awaitRemoval waits until job has removed the named person, and returns the resulting state. It fails
+// if the job ends without removing the person, or if the cluster cannot make progress.
 func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.State, error) {
 	look := time.NewTicker(checkQuorum)
 	defer look.Stop()
+
 	for {
-		changed := a.b.Watch() // before State, so that no change is missed
+		changed := a.b.Watch() // call Watch before State, so that no change in between is missed
 		s, err := a.b.State()
 		if err != nil {
 			return nil, cluster.Errorf(cluster.CodeNoQuorum, "job %d may still remove %s: %s", job, name, readMessage(err)).
@@ -62,6 +64,7 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 		if done, err := judgeRemoval(s, job, name); done {
 			return s, err
 		}
+
 		select {
 		case <-changed:
 		case <-look.C:
@@ -74,8 +77,8 @@ func (a *api) awaitRemoval(ctx context.Context, job int64, name string) (*state.
 	}
 }
 
-// judgeRemoval reports whether the person is removed or the job is over. The error says that the
-// person stays.
+// judgeRemoval reports whether the wait for job is over, because the named person has been removed or
+// the job has ended. err is non-nil if the job ended without removing the person.
 func judgeRemoval(s *state.State, job int64, name string) (done bool, err error) {
 	j := s.Jobs[job]
 	why := "it was canceled or archived"
@@ -90,8 +93,9 @@ func judgeRemoval(s *state.State, job int64, name string) (done bool, err error)
 	return true, cluster.Errorf(cluster.CodeConflict, "job %d has not removed %s: %s", job, name, why).WithHint("gnt-job info %d", job)
 }
 
-// describeRemoval names the person's jobs that are canceled, and the certificates that are revoked.
-// It returns nil if there are none.
+// describeRemoval cancels the removed person's jobs that are still waiting. It returns a response that
+// lists the person's canceled jobs and the certificates revoked by the removal, or nil if there are
+// neither.
 func (a *api) describeRemoval(r *http.Request, before, after *state.State, job int64, name string) *wire.CanceledJobs {
 	subject := state.FormatCertificateActor(name)
 	out := wire.CanceledJobs{IDs: append([]int64{}, a.cancelJobs(r, after.ListWaitingJobs(subject))...)}
@@ -101,9 +105,11 @@ func (a *api) describeRemoval(r *http.Request, before, after *state.State, job i
 		}
 	}
 	slices.Sort(out.IDs)
+
 	if warnings := directops.WarnOfRevokedPeople(before, after); len(warnings) > 0 {
 		out.Revoked = &wire.PeopleRevoked{Warnings: warnings, Job: job}
 	}
+
 	if len(out.IDs) == 0 && out.Revoked == nil {
 		return nil
 	}

@@ -26,7 +26,7 @@ func (a *api) createAdmission(r *http.Request) (any, error) {
 	return decodeCall(a, r, ops.AdmissionCreate, a.commitAdmission)
 }
 
-// readdNode queues the job that takes a node's role away before the node is added again.
+// readdNode queues the job that prepares a node to be added again, by revoking its role.
 func (a *api) readdNode(r *http.Request) (any, error) {
 	var req ops.NodeRequest
 	return submitNodeJob(a, r, ops.NodeReadd, &req, &req)

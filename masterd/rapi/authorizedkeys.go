@@ -17,8 +17,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// exportAuthorizedKeys answers the SSH keys that open one node, or all nodes, as lines of
-// authorized_keys. Only the master answers, because it alone knows whom the nodes deny.
+// exportAuthorizedKeys returns, in authorized_keys format, the administrators' SSH keys that give
+// access to the node in the URL path, or to all nodes if the path has none. Only the master serves it,
+// because only the master knows which people the nodes have blocked with "noded deny".
 func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
 	if err := a.checkOffice(r); err != nil {
 		return nil, err
@@ -57,7 +58,8 @@ func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
 	return e.out, nil
 }
 
-// indexDenials returns, for each person whom one of the nodes denies, such a node.
+// indexDenials maps the name of each person who is blocked with "noded deny" on any of nodes to one
+// node that blocks the person.
 func indexDenials(h *health.Assessment, nodes []*state.Node) (map[string]cluster.Name, error) {
 	index := map[string]cluster.Name{}
 	for _, n := range nodes {
@@ -65,8 +67,9 @@ func indexDenials(h *health.Assessment, nodes []*state.Node) (map[string]cluster
 		if names == "" {
 			continue
 		}
+
 		for name := range strings.SplitSeq(names, ", ") {
-			if candmap.CheckPersonName(name) != nil { // the list was shortened
+			if candmap.CheckPersonName(name) != nil { // an invalid name means that the list was truncated
 				return nil, cluster.Errorf(cluster.CodeConflict, "The master does not know all people whom %s denies", n.Name).
 					WithHint("on %s, noded deny lists them", n.Name)
 			}
@@ -76,9 +79,10 @@ func indexDenials(h *health.Assessment, nodes []*state.Node) (map[string]cluster
 	return index, nil
 }
 
-// keyExport collects the lines of the keys that work, and the reasons why the others do not.
+// keyExport builds the response of exportAuthorizedKeys: the authorized_keys lines for the usable keys,
+// and the reason why each other key was left out.
 type keyExport struct {
-	listed     []candmap.Person // by the newest map, for the nodes of the export
+	listed     []candmap.Person // the people whom the newest map admits to the nodes being exported
 	denied     map[string]cluster.Name
 	minRSABits int
 	now        time.Time
@@ -99,7 +103,8 @@ func (e *keyExport) addPerson(a *state.Admin) {
 	}
 }
 
-// exportKey returns the lines of a key, or why it has none. p is the person's entry in the map, if any.
+// exportKey returns the authorized_keys lines for key k of administrator a, or else the reason why the
+// key is left out. p is the administrator's entry in the map, or the zero value if there is none.
 func (e *keyExport) exportKey(a *state.Admin, p candmap.Person, k cluster.SSHKey) (lines []string, reason string) {
 	switch isListed := slices.ContainsFunc(p.SSH, k.Equal); {
 	case a.Expired(e.now) || (!p.Until.IsZero() && !e.now.Before(p.Until)):
@@ -111,6 +116,7 @@ func (e *keyExport) exportKey(a *state.Admin, p candmap.Person, k cluster.SSHKey
 	case e.denied[a.Name] != "":
 		return nil, fmt.Sprintf("root on %s refuses it by noded deny", e.denied[a.Name])
 	}
+
 	lines, err := sshkeys.Person{Name: p.Name, From: p.From, Until: p.Until, Options: p.Options}.ExportKey(k, e.minRSABits)
 	if err != nil {
 		return nil, err.Error()

@@ -16,11 +16,11 @@ import (
 	"rolekey/rpc"
 )
 
-// prepared is an encoded answer.
+// prepared is an already encoded response body with its ETag.
 type prepared struct {
 	text []byte
 	etag string
-	kind string // empty: JSON
+	kind string // media type; empty means application/json
 }
 
 func prepareAnswer(v any) (prepared, error) {
@@ -36,8 +36,8 @@ func prepareText(text []byte) prepared {
 	return prepared{text: text, etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:15]) + `"`}
 }
 
-// writeAnswer answers with the object, or with 304 to a client that has it already
-// (RFC 9110 §13.1.2).
+// writeAnswer writes p as the response. It sends 304 Not Modified instead if the request's
+// If-None-Match header matches the ETag (RFC 9110 §13.1.2).
 func (p prepared) writeAnswer(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("ETag", p.etag)
 	w.Header().Set("Cache-Control", "no-cache")
@@ -49,11 +49,11 @@ func (p prepared) writeAnswer(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	w.Header().Set("Content-Type", cmp.Or(p.kind, "application/json"))
-	_, _ = w.Write(p.text) // the peer may have closed the connection
+	_, _ = w.Write(p.text) // ignore the error: the client may have closed the connection
 }
 
-// nodeList caches the encoded list of all nodes until something in it changes. In a
-// large cluster the list has megabytes.
+// nodeList caches the encoded list of all nodes until something in it changes. In a large cluster the
+// list is several megabytes long.
 type nodeList struct {
 	mu    sync.Mutex
 	of    *state.State
@@ -61,7 +61,8 @@ type nodeList struct {
 	ready prepared
 }
 
-// confirmed is the part of a node's status that the list shows.
+// confirmed holds the parts of a node's status that appear in the list of nodes. A change in any of
+// them invalidates the cached list.
 type confirmed struct {
 	node                     cluster.NodeID
 	version                  cluster.Version

@@ -9,12 +9,12 @@ import (
 	"rolekey/rpc"
 )
 
-// Caller is who sent a request, and what this person or program may do.
+// Caller identifies the person or program that sent a request, and holds its permission.
 type Caller struct {
-	Actor      string // for jobs and the audit
-	Person     string // the administrator whose certificate or SSH session it is; empty: not known
+	Actor      string // the name under which jobs and the audit log record the caller
+	Person     string // the administrator whose certificate or SSH session was used; empty if unknown
 	Permission cluster.Permission
-	Local      bool // on the root-only socket: may also raise privileges
+	Local      bool // the caller uses the root-only socket, and so may also raise privileges
 }
 
 type callerKey struct{}
@@ -39,8 +39,9 @@ var (
 	errForbidden    = &statusError{http.StatusForbidden, "Forbidden"}
 )
 
-// authorizeRequest identifies the caller and checks the permission. It does so before anything
-// else, because which permission a path needs is no secret.
+// authorizeRequest identifies the caller, stores it in the returned request's context, and checks that
+// it has the needed permission. This check can come before all others, because it is no secret which
+// permission a path needs.
 func authorizeRequest(r *http.Request, identify func(*http.Request) (Caller, error), needed cluster.Permission) (*http.Request, error) {
 	c, err := identify(r)
 	if err != nil {
@@ -48,7 +49,8 @@ func authorizeRequest(r *http.Request, identify func(*http.Request) (Caller, err
 	}
 	ctx := audit.WithCaller(r.Context(), audit.Caller{Actor: c.Actor, Person: c.Person, Remote: audit.CallerOf(r.Context()).Remote})
 	r = r.WithContext(context.WithValue(ctx, callerKey{}, c))
-	if !c.Permission.Allows(needed) && !c.isGanetiSync() { // checkCaller decides for sync
+	// Requests from "rolekey ganeti sync" have their own rules, which checkCaller applies later.
+	if !c.Permission.Allows(needed) && !c.isGanetiSync() {
 		return r, errForbidden
 	}
 	return r, nil
@@ -59,5 +61,5 @@ func describeCaller(r *http.Request, request string) audit.Caller {
 	return audit.Caller{Actor: nameActor(r), Person: getCaller(r).Person, Remote: r.RemoteAddr, RequestID: request}
 }
 
-// nameActor names the caller for jobs and the audit log.
+// nameActor returns the name under which jobs and the audit log record the caller of r.
 func nameActor(r *http.Request) string { return getCaller(r).Actor }

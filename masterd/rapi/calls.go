@@ -10,15 +10,17 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The functions in this file carry out an ops.Call with its method of the backend. runCall has
-// checked the request against the state that they get.
+// The functions in this file each carry out one ops.Call, a write that needs no job, by calling the
+// matching method of the Backend. runCall has already checked the request against the state that it
+// passes to them.
 
 func (a *api) commitDrain(r *http.Request, _ *state.State, q wire.Queue) (any, error) {
 	return nil, a.explainLostLeadership(a.b.DrainQueue(r.Context(), q.Drained, nameActor(r), requestID(r)))
 }
 
-// commitCancellation asks for the end of a job. The job must be in the state that was checked: a
-// request for the next number could otherwise meet a revocation that is submitted meanwhile.
+// commitCancellation requests the cancellation of job id. The job must exist in s, the state against
+// which the request was checked. Otherwise a caller could pass the next unused ID, and so cancel a
+// revocation that is submitted after the check.
 func (a *api) commitCancellation(r *http.Request, s *state.State, id int64) (any, error) {
 	if s.Jobs[id] == nil {
 		return a.answerCancellation(r, id, cluster.Errorf(cluster.CodeNotFound, "Job %d not found", id))
@@ -26,7 +28,8 @@ func (a *api) commitCancellation(r *http.Request, s *state.State, id int64) (any
 	return a.answerCancellation(r, id, a.b.Cancel(r.Context(), id, nameActor(r), requestID(r)))
 }
 
-// cancelJobs cancels jobs at the same time, and returns those for which that came in time.
+// cancelJobs cancels the jobs in list concurrently, and returns the IDs of those for which the
+// cancellation was accepted.
 func (a *api) cancelJobs(r *http.Request, list []*state.Job) (ids []int64) {
 	errs := task.Map(list, task.Unlimited, func(j *state.Job) error { return a.b.Cancel(r.Context(), j.ID, nameActor(r), requestID(r)) })
 	for i, err := range errs {
@@ -61,6 +64,7 @@ func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (
 	if err != nil {
 		return nil, a.explainLostLeadership(err)
 	}
+
 	return wire.Admitted{
 		Token:     res.Token.Encode(),
 		Admission: admissionObject(res.Record),

@@ -35,8 +35,8 @@ func (a *api) drainQueue(r *http.Request) (any, error) {
 	return decodeCall(a, r, ops.QueueDrain, a.commitDrain)
 }
 
-// redistributeConfig queues the job that delivers map and roster to all nodes again, as
-// Ganeti's path of that name does with its configuration.
+// redistributeConfig queues the job that delivers the map and the roster to all nodes again. In Ganeti,
+// the same endpoint redistributes the cluster configuration.
 func (a *api) redistributeConfig(r *http.Request) (any, error) {
 	return submitJob(a, r, ops.ClusterRedistConf, wire.Redistribute{EvenIfDrained: hasFlag(r, flagEvenIfDrained)})
 }

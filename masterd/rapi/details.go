@@ -58,7 +58,7 @@ func pendingHostKeys(p *state.PendingHostKeys) *wire.PendingHostKeys {
 	}
 	digest, err := p.Digest()
 	if err != nil {
-		return nil // a value marshals
+		return nil // not expected: Digest only marshals a plain struct
 	}
 	return &wire.PendingHostKeys{HostKeys: listFingerprints(p.Keys), SSHPort: p.Port, Since: p.Since, Rejected: p.Rejected, Digest: digest}
 }
@@ -107,8 +107,8 @@ func describeCertificates(n *state.Node) []wire.NodeCertificate {
 	return out
 }
 
-// endedOf describes the expired certificates of a node. Nodes renew theirs while they
-// run, so these expired while the node was off.
+// endedOf returns a message for each of a node's certificates that has expired. A running node renews
+// its certificates, so these must have expired while the node was switched off.
 func endedOf(node cluster.Name, certs []wire.NodeCertificate, now time.Time) (out []string) {
 	for _, c := range certs {
 		switch limit := c.NotAfter.Add(pki.Grace); {
@@ -124,7 +124,8 @@ func endedOf(node cluster.Name, certs []wire.NodeCertificate, now time.Time) (ou
 	return out
 }
 
-// pendingOf lists, as text for people, what is not yet as it should be with a node.
+// pendingOf returns human-readable messages about everything that is still pending for node n, such as
+// an unconfirmed map, outdated certificates or unfinished jobs.
 func pendingOf(s *state.State, n *state.Node, c NodeStatus, certs []wire.NodeCertificate) (out []string) {
 	head := s.Head().Version
 	if !n.Joined {

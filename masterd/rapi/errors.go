@@ -14,7 +14,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// statusError is an error in Ganeti's form: a status and a message.
+// statusError is an error in the style of Ganeti's API: an HTTP status and a message.
 type statusError struct {
 	status  int
 	message string
@@ -23,7 +23,7 @@ type statusError struct {
 // Error implements error.
 func (e *statusError) Error() string { return e.message }
 
-// unsureError is the refusal of a change that may have been carried out.
+// unsureError wraps the error of a change that may nevertheless have taken effect.
 type unsureError struct{ error }
 
 // Unwrap returns the cause for errors.As.
@@ -35,7 +35,8 @@ var errNotJSON = &statusError{http.StatusBadRequest, "Unable to parse JSON data"
 
 var errNotFound = &statusError{http.StatusNotFound, "Not Found"}
 
-// explanations are those of Python's http.server, which Ganeti's server sends.
+// explanations holds the text of an error's "explain" field for each HTTP status. Ganeti's server sends
+// the same texts, which come from Python's http.server.
 var explanations = map[int]string{
 	400: "Bad request syntax or unsupported method",
 	401: "No permission -- see authorization schemes",
@@ -51,16 +52,17 @@ var explanations = map[int]string{
 	503: "The server cannot process the request due to a high load",
 }
 
-// reasons maps the status of a statusError to Rolekey's stable code.
+// reasons maps the HTTP status of a statusError to Rolekey's stable error code.
 var reasons = map[int]cluster.Code{
 	400: cluster.CodeBadFormat, 401: cluster.CodeUnauthorized, 403: cluster.CodeForbidden, 404: cluster.CodeNotFound,
 	413: cluster.CodeTooLarge, 415: cluster.CodeUnsupportedFormat, 501: cluster.CodeUnsupportedFormat,
 }
 
-// escape does what Python's html.escape does.
+// escape escapes HTML special characters exactly as Python's html.escape does.
 var escape = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&#x27;")
 
-// errorBody describes an error to the caller. Callers may know the full text.
+// errorBody converts err to the body of an error response. The error's text is not redacted, since
+// clients are allowed to see all of it.
 func errorBody(err error) wire.Error {
 	body := wire.Error{Code: http.StatusInternalServerError, Message: err.Error(), Reason: cluster.CodeInternal}
 
@@ -112,7 +114,7 @@ func encodeJSON(v any) ([]byte, error) {
 	return text.Bytes(), err
 }
 
-// writeJSON answers with the object as JSON.
+// writeJSON writes a response with the given status and v as its JSON body.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	text, err := encodeJSON(v)
 	if err != nil {
@@ -121,5 +123,5 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(text) // the peer may have closed the connection
+	_, _ = w.Write(text) // ignore the error: the client may have closed the connection
 }

@@ -12,11 +12,11 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// queryFlag is a parameter of the query that is on or off, as in ?bulk=1. Some have two
-// spellings.
+// queryFlag is a boolean URL query parameter, as in ?bulk=1. It lists the parameter's accepted
+// spellings, since some have two.
 type queryFlag []string
 
-// The flags that there are.
+// The boolean query parameters that the API accepts.
 var (
 	flagBulk          = queryFlag{"bulk"}
 	flagForce         = queryFlag{"force"}
@@ -28,17 +28,21 @@ var (
 	flagUnmanagedToo  = queryFlag{opcode.UnmanagedToo}
 	flagKillProcesses = queryFlag{opcode.KillProcesses}
 
-	flagLock = queryFlag{"lock"} // Ganeti's, for reads that wait for locks; Rolekey's take none
+	// flagLock is accepted and ignored. In Ganeti it makes a read wait for locks, but Rolekey's reads
+	// take no locks.
+	flagLock = queryFlag{"lock"}
 
 	queryFlags = slices.Concat(flagBulk, flagLock, flagForce, flagAutoPromote, flagDryRun,
 		flagNoRotate, flagIgnoreHooks, flagUnmanagedToo, flagKillProcesses, flagEvenIfDrained)
 )
 
-// integer matches what Python's int() reads, as Ganeti does.
+// integer matches the strings that Python's int() accepts, which is how Ganeti parses the value of a
+// flag.
 var integer = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*[+-]?[0-9]+(_[0-9]+)*\s*$`) })
 
-// yes lists the words that switch a flag on, too: release 0.1.0 accepted them. It also
-// took "no" and "false" for yes, so these are refused, as by Ganeti.
+// yes lists the words that turn a flag on, in addition to nonzero integers, because release 0.1.0
+// accepted them. That release also treated "no" and "false" as on, so these two words are refused, as
+// they are by Ganeti.
 var yes = []string{"true", "yes", "on"}
 
 // isOn reads the value of a flag; ok is false if the value is not valid.

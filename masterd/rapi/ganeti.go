@@ -25,7 +25,9 @@ func (a *api) listGanetiRoutes() []route {
 	}
 }
 
-// identifyRootOrSync identifies a caller on the root-only socket, who may ask to count as sync.
+// identifyRootOrSync identifies a caller on the root-only socket. If the request has
+// wire.GanetiSyncHeader, the caller is treated as "rolekey ganeti sync", which has fewer rights than
+// root.
 func (a *api) identifyRootOrSync(r *http.Request) (Caller, error) {
 	root, err := identifyLocalCaller(r)
 	if err != nil || len(r.Header.Values(wire.GanetiSyncHeader)) == 0 {
@@ -40,7 +42,8 @@ func (a *api) identifyRootOrSync(r *http.Request) (Caller, error) {
 
 func (c Caller) isGanetiSync() bool { return c.Actor == state.GanetiSyncActor }
 
-// checkSyncCaller allows the operations that are declared for sync, and the reads of a writer.
+// checkSyncCaller checks whether "rolekey ganeti sync" may perform op. It allows the operations marked
+// ForGanetiSync, and the reads that a user with write permission may make.
 func checkSyncCaller(c Caller, op ops.Info) error {
 	if op.ForGanetiSync || (op.ID == "" && c.Permission.Allows(op.Permission)) {
 		return nil
@@ -53,6 +56,7 @@ func (a *api) getGaneti(*http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	out := wire.Ganeti{Nodes: listGanetiNodes(s), Report: describeGanetiReport(state.GanetiReport{})}
 	if g := s.Ganeti; g != nil {
 		out.Mode = g.Mode
@@ -102,13 +106,16 @@ func (a *api) putGanetiRoles(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var body wire.GanetiRoles
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
+
 	if err := a.commitCommand(r, ops.GanetiRolesSet.MakeCommand(state.GanetiRoles(body))); err != nil {
 		return nil, err
 	}
+
 	plan := wire.GrantsPlan{Warnings: []string{}}
 	if !hasFlag(r, flagDryRun) && directops.TakesGrants(s, body, r.Header.Get(wire.RepeatedHeader) != "") {
 		a.followGrants(r, &plan, true)

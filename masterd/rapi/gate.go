@@ -23,7 +23,8 @@ type gate struct {
 	origin   http.CrossOriginProtection
 }
 
-// protectHandler serves a path to callers who have the permission.
+// protectHandler returns an HTTP handler that runs h for callers who have the needed permission. It
+// also checks the request's form, audits the request, and writes h's result or error as the response.
 func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := rpc.RequestID(r.Header)
@@ -32,8 +33,8 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 
 		r, err := authorizeRequest(r, g.identify, needed)
-		// A browser adds a stored password or certificate also to requests that another
-		// site's page makes.
+		// Reject cross-origin requests, because a browser attaches a stored password or certificate
+		// even to requests that another site's page makes.
 		if err == nil && g.origin.Check(r) != nil {
 			err = errForbidden
 		}
@@ -75,8 +76,8 @@ func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler
 	})
 }
 
-// writeRefusal answers with an error. If this node is not the master, the answer names the
-// master's address.
+// writeRefusal writes err as an error response. If the error is that this node is not the master, the
+// response includes the master's URL.
 func (g *gate) writeRefusal(w http.ResponseWriter, err error, details redact.Details) {
 	body := errorBody(err)
 	body.Message += escape.Replace(details.Text)
@@ -87,7 +88,8 @@ func (g *gate) writeRefusal(w http.ResponseWriter, err error, details redact.Det
 	writeError(w, body)
 }
 
-// checkForm refuses a body that is not JSON, and a query that cannot be read.
+// checkForm returns an error if the request has a body whose content type is not JSON, or if its URL
+// query is invalid.
 func checkForm(r *http.Request) error {
 	if r.ContentLength != 0 && !strings.EqualFold(r.Header.Get("Content-Type"), "application/json") {
 		return &statusError{http.StatusUnsupportedMediaType, "Unsupported Media Type"}
@@ -97,15 +99,14 @@ func checkForm(r *http.Request) error {
 
 type requestKey struct{}
 
-// requestID returns the id by which logs, jobs and the audit log name this request.
+// requestID returns the ID that identifies r in logs, jobs and the audit log.
 func requestID(r *http.Request) string {
 	id, _ := r.Context().Value(requestKey{}).(string)
 	return id
 }
 
-// auditRequest writes to the audit log requests that were refused or failed, and those that may
-// have changed something. It leaves out requests for a path or an object that does not
-// exist.
+// auditRequest writes r to the audit log if it was refused, failed, or may have changed something.
+// Requests for a path or an object that does not exist are not logged.
 func (g *gate) auditRequest(r *http.Request, id string, err error) {
 	e := audit.Event{
 		Act:    audit.RAPICalled,
@@ -113,11 +114,13 @@ func (g *gate) auditRequest(r *http.Request, id string, err error) {
 		Target: r.URL.Path,
 		Caller: describeCaller(r, id),
 	}.Of(err)
+
 	var plain *statusError
 	if errors.As(err, &plain) {
 		e.Outcome = audit.Refused
 		e.Code = reasons[plain.status]
 	}
+
 	switch e.Outcome {
 	case audit.OK:
 		if r.Method == http.MethodGet {
@@ -128,5 +131,6 @@ func (g *gate) auditRequest(r *http.Request, id string, err error) {
 			return
 		}
 	}
+
 	g.record(e)
 }

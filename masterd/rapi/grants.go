@@ -18,18 +18,20 @@ import (
 	"rolekey/rpc"
 )
 
-// GrantsReporter is a Backend that can ask a node what its services have.
+// GrantsReporter is an optional interface of a Backend. It asks a node for the state of the
+// certificates, secrets and files that its services receive through grants.
 type GrantsReporter interface {
 	GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error)
 }
 
 var errNoGrantsReporter = cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their grants")
 
-// maxGrantsBody is the largest body of a request about grants: JSON may need six bytes for one
-// of the text.
+// maxGrantsBody is the size limit for the body of a request about grants. The factor allows for JSON
+// escapes, which take up to six bytes for one byte of the grants file.
 const maxGrantsBody = 6*grants.MaxText + 4<<10
 
-// getGrants describes all of it, without the content of secrets and files.
+// getGrants returns the text of the grants file, the service CAs, and the list of stored secrets and
+// files without their contents.
 func (a *api) getGrants(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
@@ -66,7 +68,9 @@ func describeAuthority(g *state.GrantAuthority) (wire.GrantAuthority, error) {
 	if err != nil {
 		return wire.GrantAuthority{}, fmt.Errorf("read the certificate of authority %.80q: %w", g.Name, err)
 	}
+
 	out := wire.GrantAuthority{Name: g.Name, Fingerprint: cluster.DigestOf(cert.Raw).String(), NotAfter: cert.NotAfter, Revoked: len(g.Revoked)}
+
 	var last time.Time
 	for _, r := range g.Roots[1:] {
 		if r.Ends.After(last) {
@@ -79,16 +83,19 @@ func describeAuthority(g *state.GrantAuthority) (wire.GrantAuthority, error) {
 	return out, nil
 }
 
-// getGrantFile returns the text of a file. Only nodes get secrets.
+// getGrantFile returns the contents of a file that is stored for grants. It refuses to return a secret,
+// since secrets are given only to nodes.
 func (a *api) getGrantFile(r *http.Request) (any, error) {
 	kind, name := mux.Vars(r)["kind"], mux.Vars(r)["name"]
 	if kind != state.ValueFile {
 		return nil, cluster.Errorf(cluster.CodeForbidden, "the cluster shows secrets to nobody: only the nodes that need them get them")
 	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	v := s.Grants.Value(kind, name)
 	if v == nil {
 		return nil, directops.RefuseUnknownValue(kind, name)

@@ -18,16 +18,18 @@ import (
 	"rolekey/rpc"
 )
 
-// putGrants replaces the description of the grants.
+// putGrants replaces the cluster's grants file with the one in the request.
 func (a *api) putGrants(r *http.Request) (any, error) {
 	s, err := a.guardWrite(r, ops.GrantsApply.Info)
 	if err != nil {
 		return nil, err
 	}
+
 	var body wire.GrantsPut
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
+
 	c, err := directops.PlanGrants(s, body, a.now())
 	if err != nil {
 		return nil, err
@@ -35,21 +37,25 @@ func (a *api) putGrants(r *http.Request) (any, error) {
 	return a.changeGrants(r, s, c)
 }
 
-// putGrantValue sets a secret or a file. Its errors do not contain any of it.
+// putGrantValue stores the contents of a secret or a file for grants. Its error messages never quote
+// those contents.
 func (a *api) putGrantValue(r *http.Request) (any, error) {
 	s, err := a.guardWrite(r, ops.GrantValueSet.Info)
 	if err != nil {
 		return nil, err
 	}
+
 	kind, name := mux.Vars(r)["kind"], mux.Vars(r)["name"]
 	if err := directops.CheckValueName(name); err != nil {
 		return nil, err
 	}
+
 	var body wire.GrantValuePut
 	if decodeBody(r, &body) != nil {
 		return nil, badRequest(fmt.Sprintf("Invalid body: want {\"value\": \"BASE64\"}, with at most %d bytes", grants.MaxValue))
 	}
 	defer clear(body.Value)
+
 	c, err := directops.PlanValue(s, kind, name, body.Value)
 	if err != nil {
 		return nil, err
@@ -74,10 +80,12 @@ func (a *api) confirmGrants(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var body wire.GrantsConfirm
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
+
 	c, err := directops.PlanConfirmation(s, body)
 	if err != nil {
 		return nil, err
@@ -97,8 +105,8 @@ func (a *api) renewGrant(r *http.Request) (any, error) {
 	return a.changeGrants(r, s, directops.PlanRenewal(s, body))
 }
 
-// changeGrants commits a change, and has a job bring it to the nodes. It answers with what
-// the change means for them.
+// changeGrants commits a change of the grants and, if necessary, submits a job that waits for the nodes
+// to apply it. The response describes how the change affects the nodes.
 func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsChange) (any, error) {
 	c.DryRun = c.DryRun || hasFlag(r, flagDryRun)
 	e, err := c.PlanEffect(s, func(id cluster.NodeID) (rpc.GrantsReport, error) { return a.fetchGrantsReport(r.Context(), id) }, a.now())
@@ -115,13 +123,17 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 		}
 	}
 
-	repeated := !c.DryRun && r.Header.Get(wire.RepeatedHeader) != "" // the first attempt may have made the change
+	// Treat a retried request as a change even if nothing is left to do, because its first attempt may
+	// have made the change.
+	repeated := !c.DryRun && r.Header.Get(wire.RepeatedHeader) != ""
 	e.Changed = !c.Made || repeated
 	if !c.DryRun && (e.Follow || (c.Made && repeated)) {
 		a.followGrants(r, &e.GrantsPlan, e.Revokes)
 	}
 
-	// After the commit, so that a silent node delays no revocation. The job names such nodes; a dry run has none.
+	// Query the nodes about their services only after the commit, so that an unresponsive node cannot
+	// delay a revocation. The job reports unresponsive nodes. A dry run has no job, so they are
+	// reported here instead.
 	var background task.Fanout
 	background.Go(func() {
 		e.Unconfirmed, e.UnconfirmedUnchanged = c.DescribeUnconfirmed(r.Context(), a.findUnitsAsker(), s, e.Next, observed)
@@ -141,8 +153,9 @@ func (a *api) fetchGrantsReport(ctx context.Context, node cluster.NodeID) (rpc.G
 	return reporter.GrantsReport(ctx, node)
 }
 
-// followGrants submits the job that waits until the nodes have a change. They follow the state
-// in any case.
+// followGrants submits the job that waits until the nodes have applied a change of the grants, and
+// stores its ID in plan. A failure only adds a warning to plan, because the nodes apply the committed
+// change even without the job.
 func (a *api) followGrants(r *http.Request, plan *wire.GrantsPlan, revoked bool) {
 	job, err := submitJob(a, r, ops.ClusterGrants, opcode.Grants{Revoked: revoked})
 	if err != nil {

@@ -16,21 +16,25 @@ import (
 	"rolekey/pki"
 )
 
-// findEntitlement returns what the caller may get by the grant in the path. Only the certificate
-// of the connection names a person: root can choose the name that the socket reports.
+// findEntitlement returns the caller's entitlement to a certificate under the grant in the URL path.
+// The caller must be identified by a TLS client certificate. The local socket is refused, because root
+// can choose which person's name it reports.
 func (a *api) findEntitlement(r *http.Request) (*state.State, state.Entitlement, error) {
 	if getCaller(r).Local || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return nil, state.Entitlement{}, cluster.Errorf(cluster.CodeForbidden, "only an administrator's own certificate fetches a grant for people").
 			WithHint("on a workstation: gnt-cluster grants fetch GRANT --dir DIR --rapi URL --cert FILE --key FILE")
 	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return nil, state.Entitlement{}, err
 	}
+
 	login := s.RAPI.Admin(cluster.DigestOf(r.TLS.PeerCertificates[0].Raw))
 	if login == nil {
 		return nil, state.Entitlement{}, errUnauthorized
 	}
+
 	e, err := s.FindEntitlement(login.Name, mux.Vars(r)["grant"], a.now())
 	if err != nil {
 		return nil, e, err
@@ -38,7 +42,8 @@ func (a *api) findEntitlement(r *http.Request) (*state.State, state.Entitlement,
 	return s, e, s.Grants.CheckRevocable()
 }
 
-// issuePersonCertificate signs the key of a request, and answers after the commit.
+// issuePersonCertificate issues the calling administrator a certificate under a grant, for the CSR in
+// the request. It responds only after the certificate has been committed.
 func (a *api) issuePersonCertificate(r *http.Request) (any, error) {
 	_, e, err := a.findEntitlement(r)
 	if err != nil {
@@ -47,10 +52,12 @@ func (a *api) issuePersonCertificate(r *http.Request) (any, error) {
 	if _, err := a.guardWrite(r, ops.PersonCertIssue.Info); err != nil {
 		return nil, err
 	}
+
 	csr, err := decodeCSR(r)
 	if err != nil {
 		return nil, err
 	}
+
 	c, out, err := directops.PlanPersonCertificate(&e, csr, a.now())
 	if err != nil {
 		return nil, err
@@ -69,18 +76,20 @@ func decodeCSR(r *http.Request) (pki.CSR, error) {
 	return pki.ParseCSR(body.CSR)
 }
 
-// checkPersonCertificate says whether the caller should keep a certificate. It commits nothing,
-// and every candidate answers it.
+// checkPersonCertificate tells the caller whether their certificate with the serial number in the query
+// is current, due for renewal, or invalid. It commits nothing, so any candidate can serve it.
 func (a *api) checkPersonCertificate(r *http.Request) (any, error) {
 	s, e, err := a.findEntitlement(r)
 	if err != nil {
 		return nil, err
 	}
+
 	out := wire.PersonCertificateCheck{Status: wire.CertificateVoid, Roots: directops.ListRoots(e.Authority)}
 	var serial grants.Serial
 	if text := r.URL.Query().Get("serial"); text != "" && serial.UnmarshalText([]byte(text)) != nil {
 		return nil, badRequest("Invalid value for parameter 'serial'")
 	}
+
 	for _, c := range s.ListPersonCertificates() {
 		if c.Serial == serial && !c.IsAssumed() && c.Person == e.Person && c.Grant == e.Grant.Name {
 			out.Status = judgeFreshness(&e, &c, a.now())
@@ -89,7 +98,8 @@ func (a *api) checkPersonCertificate(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// judgeFreshness compares a certificate with the one that the person would get now.
+// judgeFreshness decides whether certificate c is current, due for renewal, or invalid, by comparing it
+// with the certificate that the person would be issued now.
 func judgeFreshness(e *state.Entitlement, c *state.PersonCertificate, now time.Time) wire.Freshness {
 	next := e.PlanCertificate(now)
 	life := c.Until.Sub(c.Issued)

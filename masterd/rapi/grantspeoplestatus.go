@@ -13,8 +13,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// describePeople returns what people hold and may fetch, by person and grant. A person who has
-// lost a grant stays in the list until the last certificate ends.
+// describePeople returns, for each person and grant, the unexpired certificates that the person holds
+// and whether the person may fetch another. A person whose grant was revoked stays in the list until
+// their last certificate expires.
 func describePeople(s *state.State, now time.Time) []wire.PersonGrant {
 	held := map[[2]string][]wire.HeldCertificate{}
 	for _, p := range s.ListPersonGrants() {
@@ -59,8 +60,8 @@ func describeHeldCertificate(c *state.PersonCertificate) wire.HeldCertificate {
 	return out
 }
 
-// describePeopleFor returns the part of the grants' status that is about people. It is empty
-// for a caller who may not list administrators, and in the status of single nodes.
+// describePeopleFor returns the result of describePeople for a grants status response. It returns nil
+// if the caller may not list administrators, or has asked for the status of specific nodes.
 func (a *api) describePeopleFor(r *http.Request, s *state.State) []wire.PersonGrant {
 	if !getCaller(r).Permission.Allows(cluster.PermissionAdmin) || r.URL.Query().Has("node") {
 		return nil
@@ -68,7 +69,7 @@ func (a *api) describePeopleFor(r *http.Request, s *state.State) []wire.PersonGr
 	return describePeople(s, a.now())
 }
 
-// addPersonGrants adds their grants to a list of administrators.
+// addPersonGrants adds each grant in held to the entry of its owner in list.
 func addPersonGrants(list []wire.Person, held []wire.PersonGrant) {
 	for _, p := range held {
 		if i := slices.IndexFunc(list, func(d wire.Person) bool { return d.Name == p.Person }); i >= 0 {
@@ -77,12 +78,14 @@ func addPersonGrants(list []wire.Person, held []wire.PersonGrant) {
 	}
 }
 
-// followRevokedPeople submits the job that waits for the nodes if a change without a job has
-// revoked certificates of people. Otherwise it returns nil.
+// followRevokedPeople checks whether a change that was committed without a job has revoked people's
+// certificates. before is the state before that change. If it has, followRevokedPeople submits the job
+// that waits for the nodes to apply the revocation, and returns its ID with warnings. Otherwise it
+// returns nil.
 func (a *api) followRevokedPeople(r *http.Request, before *state.State) *wire.PeopleRevoked {
 	after, err := a.b.State()
 	if err != nil {
-		return nil // the nodes follow the state in any case
+		return nil // the nodes apply a committed revocation even without the job
 	}
 	plan := wire.GrantsPlan{Warnings: directops.WarnOfRevokedPeople(before, after)}
 	if len(plan.Warnings) == 0 {

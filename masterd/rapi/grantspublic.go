@@ -12,8 +12,8 @@ import (
 	"rolekey/pki/services"
 )
 
-// Clients outside the cluster need to know which certificates of services they can trust. So
-// anybody may read what an authority trusts and revokes.
+// publicRoutes returns the paths that need no login: the root certificates and revocation lists of each
+// service CA. Clients outside the cluster need them to decide which service certificates to trust.
 func (a *api) publicRoutes() map[string]http.Handler {
 	return map[string]http.Handler{
 		"/grants/{authority}/ca.pem":    a.servePublicFile(typePEM, caPEM),
@@ -41,18 +41,20 @@ func (a *api) signDailyList(s *state.State, g *state.GrantAuthority) (publicList
 	return a.crls.getList(s.DailyList(*g, now), now)
 }
 
-// A list of revoked certificates for clients outside the cluster ends, unlike those on nodes:
-// such a client would not notice that it gets no newer one. It is signed again every day, and is
-// valid for seven days or up to a day more. All candidates give the same bytes.
+// Validity of the certificate revocation lists served to clients outside the cluster. Unlike the lists
+// on the nodes, these expire, because such a client would not otherwise notice that it gets no updates.
+// A list is signed again every day, and is valid for seven to eight days. All candidates serve
+// identical bytes.
 const (
 	day     = 24 * time.Hour
 	crlLife = 7 * day
 )
 
-// publicFile makes the content of a file about an authority.
+// publicFile builds the contents of one of a service CA's public files, such as ca.pem.
 type publicFile func(*state.State, *state.GrantAuthority) (prepared, error)
 
-// servePublicFile serves a path without a login.
+// servePublicFile returns a handler that serves the file built by do for the service CA in the URL
+// path. It requires no login.
 func (a *api) servePublicFile(mediaType string, do publicFile) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -71,6 +73,7 @@ func (a *api) ofAuthority(name string, do publicFile) (prepared, error) {
 	if err != nil {
 		return prepared{}, err
 	}
+
 	g := s.Grants.Authority(name)
 	switch {
 	case g == nil:
@@ -82,7 +85,7 @@ func (a *api) ofAuthority(name string, do publicFile) (prepared, error) {
 	return do(s, g)
 }
 
-// caPEM returns all certificates of an authority.
+// caPEM returns all root certificates of the service CA g in PEM format.
 func caPEM(_ *state.State, g *state.GrantAuthority) (prepared, error) {
 	return prepareText(services.PEM(services.PEMCertificate, listRootCertificates(g)...)), nil
 }
@@ -99,37 +102,43 @@ func listRootCertificates(g *state.GrantAuthority) (ders [][]byte) {
 	return ders
 }
 
-// publicLists keeps the signed lists of revoked certificates, so that requests cost little.
+// publicLists caches the signed certificate revocation lists, so that they need not be signed for each
+// request.
 type publicLists struct {
 	mu   sync.Mutex
-	made map[string]publicList // by authority
+	made map[string]publicList // keyed by the name of the service CA
 }
 
 type publicList struct {
 	of   issue
-	text prepared // the lists of all roots, in PEM
-	der  prepared // the list of the root that issues
+	text prepared // the revocation lists of all the CA's root certificates, in PEM
+	der  prepared // the revocation list of the root that currently issues certificates, in DER
 }
 
-// issue identifies what a list says, and who signed it.
+// issue identifies one version of a revocation list by its number, signing root and expiry. A cached
+// list is reused while these stay the same.
 type issue struct {
 	number uint64
 	root   cluster.Digest
 	until  time.Time
 }
 
-// getList returns the list of an authority, signed by each of its certificates.
+// getList returns the revocation lists of the service CA g, one for each of its root certificates. It
+// signs new lists if the cached ones are outdated.
 func (l *publicLists) getList(g *state.GrantAuthority, now time.Time) (publicList, error) {
 	of := issue{g.Number, cluster.DigestOf(g.Roots[0].Cert), now.UTC().Truncate(day).Add(day + crlLife)}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p := l.made[g.Name]; p.of == of {
 		return p, nil
 	}
+
 	ders, err := g.SignLists(of.until)
 	if err != nil {
 		return publicList{}, err
 	}
+
 	if l.made == nil {
 		l.made = map[string]publicList{}
 	}

@@ -9,21 +9,26 @@ import (
 	"rolekey/masterd/state"
 )
 
-// RotationLister is a Backend that lists the unfinished rotations of the authorities for services.
+// RotationLister is an optional interface of a Backend. It lists the unfinished rotations of the
+// service CAs.
 type RotationLister interface {
-	// RefreshRotations asks the awaited nodes first. It fails on a node that is not the master.
+	// RefreshRotations queries the nodes that the rotations are waiting for, and then returns the
+	// unfinished rotations. It fails on a node that is not the master.
 	RefreshRotations(ctx context.Context) ([]grants.Rotation, error)
 }
 
-// describeAuthorities returns the status of the authorities for services, with their rotations.
+// describeAuthorities returns the status of each service CA, including its rotation if one is in
+// progress.
 func (a *api) describeAuthorities(ctx context.Context, lister RotationLister, s *state.State) (out []wire.AuthorityStatus, err error) {
 	if s.Grants == nil {
 		return nil, nil
 	}
+
 	rotations, err := lister.RefreshRotations(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, authority := range s.Grants.Authorities {
 		status := wire.AuthorityStatus{Name: authority.Name, Renew: s.Grants.Config.ResolveRenewMode(authority.Name)}
 		if at := slices.IndexFunc(rotations, func(r grants.Rotation) bool { return r.Authority == authority.Name }); at >= 0 {

@@ -20,8 +20,8 @@ import (
 	"rolekey/rpc"
 )
 
-// getGrantsStatus asks the nodes what their services have, and compares that with the state.
-// Only the master may ask them.
+// getGrantsStatus asks the nodes which granted files their services have, and compares that with the
+// replicated state. It works only on the master, since no other node may query them.
 func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	reporter, ok := a.b.(GrantsReporter)
 	if !ok {
@@ -41,7 +41,8 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	}
 
 	scopes := directops.DescribeWithheldScopes(s, nodes)
-	nodes = slices.DeleteFunc(nodes, func(n *state.Node) bool { return n.Flags.Offline }) // they get nothing
+	// Skip offline nodes, which receive no grants.
+	nodes = slices.DeleteFunc(nodes, func(n *state.Node) bool { return n.Flags.Offline })
 
 	withheld := map[string][]string{}
 	for _, p := range directops.PlanUnconfirmed(s, a.now()).Nodes {
@@ -81,7 +82,8 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 		out.Error = strings.TrimPrefix(err.Error(), out.Node+": ")
 		var dial *net.OpError
 		switch {
-		case errors.As(err, &dial): // without all of its addresses
+		case errors.As(err, &dial):
+			// Report only the cause, without the node's addresses that the full error lists.
 			out.Error = "it does not answer: " + dial.Err.Error()
 		case cluster.CodeOf(err) == cluster.CodeNotFound:
 			out.Error = "its release knows no grants; upgrade it"
@@ -107,7 +109,8 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 	return out
 }
 
-// lastEnd returns when the last certificate for services ends that a node got.
+// lastEnd returns the latest expiry time of the service certificates issued to n, or zero if there are
+// none.
 func lastEnd(n *state.Node) (last time.Time) {
 	if n.Issued == nil {
 		return last
@@ -120,7 +123,8 @@ func lastEnd(n *state.Node) (last time.Time) {
 	return last
 }
 
-// compareGrants says of each grant of a node whether the node has it.
+// compareGrants returns the status of each of n's grants, by comparing the node's report with what it
+// should have according to s.
 func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now time.Time) (out []wire.GrantState) {
 	for _, f := range restarts.CompareFiles(s, n, report, now) {
 		g := describeGrant(&f.GrantReport, string(f.Status))
@@ -137,7 +141,8 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now 
 	return out
 }
 
-// addUnit adds what is known of the service that uses a grant.
+// addUnit returns g with information about the service that uses the grant: its systemd unit, whether
+// it has loaded the files, and any problems.
 func addUnit(g wire.GrantState, s *state.State, service restarts.Service) wire.GrantState {
 	g.Unit = service.Item.Unit()
 	g.LoadedUnknown = g.Unit == ""
@@ -168,7 +173,9 @@ func addUnit(g wire.GrantState, s *state.State, service restarts.Service) wire.G
 	return g
 }
 
-// describeLeftBehind completes the error of a node that does not say what its services have.
+// describeLeftBehind returns text to append to the error of a node that sent no grants report. The text
+// lists the node's grants that a CA rotation has cut off by continuing without the node, and is empty
+// if there are none.
 func describeLeftBehind(s *state.State, n *state.Node) (text string) {
 	for _, i := range s.GrantsOf(n.UUID).Items {
 		if authority, at := restarts.FindLeftBehind(s.Grants, n, i); authority != "" {

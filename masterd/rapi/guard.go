@@ -13,12 +13,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Every write passes checkCaller and then checkMaster, with its declaration from package ops. There
-// are three kinds: submitJob queues a job, commitCommand commits without one, and runCall does the
-// rest. Only this file submits jobs and commits commands, and only calls.go uses the backend's other
-// methods that write, so that a handler cannot forget the checks.
+// Every write request must pass checkCaller and then checkMaster, which enforce the requirements that
+// package ops declares for the operation. There are three kinds of writes: submitJob queues a job,
+// commitCommand commits a command without a job, and runCall handles the rest. So that no handler can
+// forget the checks, only this file submits jobs and commits commands, and only calls.go uses the
+// backend's other writing methods.
 
-// checkCaller refuses a caller who may not ask for an operation.
+// checkCaller returns an error if the caller of r is not allowed to request the operation op.
 func checkCaller(r *http.Request, op ops.Info) error {
 	switch c := getCaller(r); {
 	case c.isGanetiSync():
@@ -28,13 +29,13 @@ func checkCaller(r *http.Request, op ops.Info) error {
 	case !c.Permission.Allows(op.Permission):
 		return errForbidden
 	case !c.Local && !op.OverRAPI:
-		return op.Forbidden // if this is nil, the job is queued and fails when it runs
+		return op.Forbidden // if op.Forbidden is nil, the job is queued and then fails when it runs
 	}
 	return nil
 }
 
-// guardWrite checks the caller, that this node is the master, and the feature level. It returns
-// the state.
+// guardWrite checks that the caller may request op, that this node is the master, and that the
+// cluster's feature level supports op. It returns the current state.
 func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 	if err := checkCaller(r, op); err != nil {
 		return nil, err
@@ -42,8 +43,9 @@ func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 	return a.checkMaster(r, op.Level)
 }
 
-// checkOffice returns why this node does not work as master, or nil. For a GET, the error omits what
-// has become of the change, because there is none.
+// checkOffice returns nil if this node is the active master, and otherwise an error that explains why
+// not. For a GET request, which changes nothing, the error omits its usual note on whether the change
+// took effect.
 func (a *api) checkOffice(r *http.Request) error {
 	b, ok := a.b.(rapibackend.OfficeChecker)
 	switch {
@@ -77,7 +79,8 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 		return 0, err
 	}
 
-	// A repeated request gets the number of its first job, even if this node is no longer the master.
+	// If the client is retrying a request, return the job that its first attempt submitted, even if
+	// this node has stopped being the master since.
 	id, err := a.findSubmittedJob(r)
 	if id != 0 || err != nil {
 		return id, err
@@ -111,7 +114,8 @@ func readOptions(r *http.Request) opcode.Options {
 	}
 }
 
-// checkIgnoreHooks refuses to skip the hooks of anything but a revocation by root.
+// checkIgnoreHooks checks the option IgnoreHooks. Only root on the master may skip hooks, and only for
+// an operation that revokes access.
 func checkIgnoreHooks(o opcode.Options, revokes bool) error {
 	switch {
 	case !o.IgnoreHooks:
@@ -124,7 +128,8 @@ func checkIgnoreHooks(o opcode.Options, revokes bool) error {
 	return nil
 }
 
-// commitCommand commits a change without a job. A dry run only checks it.
+// commitCommand checks the caller and commits c directly, without a job. In a dry run it only checks
+// that c would succeed.
 func (a *api) commitCommand(r *http.Request, c ops.Command) error {
 	s, err := a.guardWrite(r, c.Op())
 	if err != nil {
@@ -137,18 +142,22 @@ func (a *api) commitCommand(r *http.Request, c ops.Command) error {
 	return a.explainLostLeadership(a.b.Change(r.Context(), c.Kind(), c.Body(), nameActor(r), requestID(r)))
 }
 
-// callBody carries out a request that has passed its checks against s, and returns the answer.
+// callBody is the implementation of an ops.Call. It carries out req, which has passed its checks
+// against the state s, and returns the response.
 type callBody[R any] func(r *http.Request, s *state.State, req R) (any, error)
 
-// runCall makes the checks that a call declares, and carries it out.
+// runCall checks req, the caller and the cluster's state as call requires, and then runs do to carry
+// out the request.
 func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBody[R]) (any, error) {
 	if err := call.CheckInput(req); err != nil {
 		return nil, err
 	}
+
 	s, err := a.guardWrite(r, call.Info)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := call.CheckState(s, req, !getCaller(r).Local); err != nil {
 		return nil, err
 	}
@@ -157,6 +166,7 @@ func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBo
 			return nil, err
 		}
 	}
+
 	out, err := do(r, s, req)
 	if cluster.CodeOf(err) == cluster.CodeNotMaster { // leadership was lost midway, so the call may have had an effect
 		err = unsureError{err}
@@ -173,8 +183,9 @@ func decodeCall[R any](a *api, r *http.Request, call *ops.Call[R], do callBody[R
 	return runCall(a, r, call, req, do)
 }
 
-// explainLostLeadership explains the error of a change during which this node stopped being the
-// master. Whether a majority has the change in its log is not known.
+// explainLostLeadership handles the case that this node stopped being the master during a change. It
+// replaces the not_master error with one that says that the change may still take effect, since a
+// majority may already have it in its raft log. Other errors are returned unchanged.
 func (a *api) explainLostLeadership(err error) error {
 	if !errors.Is(err, &cluster.Error{Code: cluster.CodeNotMaster}) {
 		return err

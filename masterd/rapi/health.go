@@ -9,11 +9,11 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Assessor is a Backend that assesses the health of the cluster. With any other Backend, the
-// health of the cluster and of its nodes is "unknown".
+// Assessor is an optional interface of a Backend that assesses the health of the cluster. If the
+// Backend does not implement it, the health of the cluster and of its nodes is "unknown".
 type Assessor interface {
 	AssessHealth(*state.State) *health.Assessment
-	// AssessNodes leaves out the remaining access.
+	// AssessNodes is like AssessHealth, but does not evaluate which revoked access remains.
 	AssessNodes(*state.State) *health.Assessment
 	// RecallSessions returns root's SSH connections as the nodes last reported them, and the time
 	// of the oldest report. ok is false unless this node is the master.
@@ -27,8 +27,8 @@ func (a *api) findAssessor() Assessor {
 	return unknownHealth{a}
 }
 
-// unknownHealth stands in for a Backend that is no Assessor. It has only the facts that a candidate
-// has while it is not the master, so it never calls anything healthy.
+// unknownHealth is the fallback for a Backend that does not implement Assessor. It uses only the facts
+// available to a candidate that is not the master, so it never reports anything as healthy.
 type unknownHealth struct{ *api }
 
 func (u unknownHealth) AssessHealth(s *state.State) *health.Assessment { return u.AssessNodes(s) }

@@ -19,7 +19,9 @@ func (a *api) archiveJobs(r *http.Request) (any, error) {
 	return decodeCall(a, r, ops.JobArchive, a.commitArchive)
 }
 
-// answerCancellation returns Ganeti's answer to a request to cancel a job, which ended with err.
+// answerCancellation builds the response to a request to cancel job id, in Ganeti's form [success,
+// message]. err is the result of Backend.Cancel. If it is nil, answerCancellation first waits briefly
+// for the job to stop.
 func (a *api) answerCancellation(r *http.Request, id int64, err error) (any, error) {
 	tooLate := []any{false, fmt.Sprintf("Job %d is no longer waiting in the queue", id)}
 	switch {
@@ -30,6 +32,7 @@ func (a *api) answerCancellation(r *http.Request, id int64, err error) (any, err
 	case err != nil:
 		return nil, a.explainLostLeadership(err)
 	}
+
 	switch a.awaitCancellation(r, id) {
 	case state.JobCanceled:
 		return []any{true, fmt.Sprintf("Job %d canceled", id)}, nil
@@ -39,17 +42,17 @@ func (a *api) answerCancellation(r *http.Request, id int64, err error) (any, err
 	return []any{true, fmt.Sprintf("Job %d will be canceled", id)}, nil
 }
 
-// maxCancel is how long a request to cancel a job waits for its end.
+// maxCancel is how long a cancellation request waits for the job to stop.
 const maxCancel = 5 * time.Second
 
-// awaitCancellation waits up to maxCancel for the end of a job that is being canceled, and
-// returns its status. It counts a job that is gone as canceled.
+// awaitCancellation waits up to maxCancel for a job that is being canceled to stop, and returns its
+// status. A job that has disappeared from the state is reported as canceled.
 func (a *api) awaitCancellation(r *http.Request, id int64) state.JobStatus {
 	limit := time.NewTimer(maxCancel)
 	defer limit.Stop()
 
 	for {
-		changed := a.b.Watch() // before State, so that no change is missed
+		changed := a.b.Watch() // call Watch before State, so that no change in between is missed
 		s, err := a.b.State()
 		if err != nil {
 			return state.JobCanceling

@@ -14,9 +14,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// A request that waits for a change of a job lasts at most maxWait, as in Ganeti. Every
-// checkQuorum it checks that the cluster has a quorum: losing it does not change the
-// state.
+// A request that waits for a job to change returns after maxWait at the latest, as in Ganeti. While it
+// waits, it checks at intervals of checkQuorum that the cluster still has a quorum. That needs polling,
+// because losing the quorum does not change the state.
 const (
 	maxWait     = 10 * time.Second
 	checkQuorum = time.Second
@@ -45,7 +45,8 @@ func (a *api) listJobs(r *http.Request) (any, error) {
 	return listJobHeads(r, s), nil
 }
 
-// unknownJob is Ganeti's answer for a job that does not exist.
+// unknownJob is the response for a job that does not exist. As in Ganeti, all fields but the ID are
+// null.
 type unknownJob struct {
 	ID       int64     `json:"id"`
 	Ops      *struct{} `json:"ops"`
@@ -108,6 +109,7 @@ func jobObject(j *state.Job) wire.Job {
 		Remaining:   j.ListRemaining(),
 	}
 	out.Findings, _ = j.ListFindings()
+
 	for _, op := range j.Log {
 		out.OpLog = append(out.OpLog, logEntries(op, -1))
 	}
@@ -141,9 +143,9 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 	defer limit.Stop()
 	defer look.Stop()
 
-	var seen *state.Job // the version that had no news for the caller
+	var seen *state.Job // the last version of the job in which nothing was new to the caller
 	for {
-		changed := a.b.Watch() // before State, so that no change is missed
+		changed := a.b.Watch() // call Watch before State, so that no change in between is missed
 		s, err := a.b.State()
 		if err != nil {
 			return nil, err
@@ -153,7 +155,8 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 			return nil, errNotFound
 		}
 
-		if j != seen { // else another job has changed
+		// Skip the comparison if this job is unchanged, as when the wake-up was for another job.
+		if j != seen {
 			news, err := findJobChanges(showJob(r, s, j), req)
 			if news != nil || err != nil {
 				return news, err
@@ -175,13 +178,15 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 	}
 }
 
-// findJobChanges returns what the caller does not know yet, or nil. An ended job always has
-// news, so that nobody waits for it.
+// findJobChanges returns the requested fields of j and its new log entries, or nil if the caller has
+// seen all of them according to req. For a finished job it never returns nil, so that nobody keeps
+// waiting for it.
 func findJobChanges(j *state.Job, req wire.WaitRequest) (any, error) {
 	info, err := jobFields(j, req.Fields)
 	if err != nil {
 		return nil, err
 	}
+
 	after := int64(-1)
 	if req.PreviousLogSerial != nil {
 		after = *req.PreviousLogSerial
@@ -190,13 +195,14 @@ func findJobChanges(j *state.Job, req wire.WaitRequest) (any, error) {
 	for _, op := range j.Log {
 		lines = append(lines, logEntries(op, after)...)
 	}
+
 	if !j.Status.Ended() && len(lines) == 0 && sameInfo(info, req.PreviousJobInfo) {
 		return nil, nil
 	}
 	return wire.WaitReply{JobInfo: info, LogEntries: lines}, nil
 }
 
-// jobFields returns the fields that were asked for, in order.
+// jobFields returns the JSON values of the named fields of j, in the order of fields.
 func jobFields(j *state.Job, fields []string) ([]json.RawMessage, error) {
 	all, err := json.Marshal(jobObject(j))
 	if err != nil {
@@ -206,6 +212,7 @@ func jobFields(j *state.Job, fields []string) ([]json.RawMessage, error) {
 	if err := json.Unmarshal(all, &byName); err != nil {
 		return nil, fmt.Errorf("encode job %d: %w", j.ID, err)
 	}
+
 	out := make([]json.RawMessage, len(fields))
 	for i, name := range fields {
 		value, ok := byName[name]
@@ -217,8 +224,8 @@ func jobFields(j *state.Job, fields []string) ([]json.RawMessage, error) {
 	return out, nil
 }
 
-// sameInfo reports whether the caller knows these values already. Spaces in the caller's
-// JSON make no difference.
+// sameInfo reports whether info, the current values of a job's fields, equals known, the values that
+// the caller saw last. Whitespace in the caller's JSON is ignored.
 func sameInfo(info, known []json.RawMessage) bool {
 	if known == nil || len(info) != len(known) {
 		return false

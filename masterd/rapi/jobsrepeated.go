@@ -7,8 +7,9 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// findSubmittedJob returns the job that this request submitted when it was sent before, or 0 if
-// there is none. A caller finds only jobs of its own.
+// findSubmittedJob returns the ID of the job that an earlier attempt of the request r submitted. It
+// returns 0 if r is not marked as a retry or there is no such job. Only the caller's own jobs are
+// considered.
 func (a *api) findSubmittedJob(r *http.Request) (int64, error) {
 	if r.Header.Get(wire.RepeatedHeader) == "" {
 		return 0, nil

@@ -9,12 +9,13 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Every route takes its jobs from these functions. Only callers who may list the administrators
-// see what jobs say about them.
+// Every handler that returns jobs gets them through the functions in this file. They hide what a job
+// reveals about administrators, unless the caller is allowed to list the administrators.
 
 func seesPeople(r *http.Request) bool { return getCaller(r).Permission.Allows(cluster.PermissionAdmin) }
 
-// showJob returns a job as the caller may see it.
+// showJob returns j, with the information about administrators removed unless the caller has admin
+// permission.
 func showJob(r *http.Request, s *state.State, j *state.Job) *state.Job {
 	if seesPeople(r) {
 		return j
@@ -22,7 +23,8 @@ func showJob(r *http.Request, s *state.State, j *state.Job) *state.Job {
 	return redact.NewFilter(s).HideInJob(j)
 }
 
-// listJobHeads returns all jobs, without logs and results, as the caller may see them.
+// listJobHeads returns all jobs without their logs and results. Information about administrators is
+// removed unless the caller has admin permission.
 func listJobHeads(r *http.Request, s *state.State) []wire.JobHead {
 	show := func(j *state.Job) *state.Job { return j }
 	if !seesPeople(r) {

@@ -25,17 +25,19 @@ func (a *api) makeLockProof(r *http.Request) (any, error) {
 	})
 }
 
-// setLock queues the job that locks or unlocks the data of the candidates, or replaces the
-// cluster's own unlock key.
+// setLock queues the job that turns autolock of the candidates' data on or off, or replaces the
+// cluster's spare unlock key.
 func (a *api) setLock(r *http.Request) (any, error) {
 	var body wire.LockSet
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	req, err := a.proof.PlanLock(s, body, hasFlag(r, flagDryRun), a.now())
 	if err != nil {
 		return nil, err

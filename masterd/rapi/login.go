@@ -16,40 +16,42 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Limits of logins. Checking a password takes about 60 ms of processor time, so only a
-// few are checked at a time. A peer that fails repeatedly has to wait.
+// Limits for password logins. Checking a password takes about 60 ms of CPU time, so only a few are
+// checked at a time. A client address with repeated failures has to wait before it may try again.
 const (
 	checksAtOnce  = 2
 	checkPatience = 5 * time.Second
 	cacheLife     = time.Minute
 	cacheSize     = 1024
-	freeFailures  = 10               // of one peer, before it has to wait
-	failureEvery  = 10 * time.Second // after which one failure is forgotten
-	throttledMax  = 4096             // peers remembered
+	freeFailures  = 10               // failed logins allowed from one address before it has to wait
+	failureEvery  = 10 * time.Second // an address's failure count drops by one in this interval
+	throttledMax  = 4096             // maximum number of addresses whose failures are tracked
 )
 
-// Logins identifies remote callers by client certificate or password. It remembers a
-// checked password for cacheLife, together with the hash that it matched. So it refuses
-// a user at once who was changed or removed. Its methods may be called concurrently.
+// Logins identifies remote callers by client certificate or password. A successful password check is
+// cached for cacheLife. The cache key includes the user's stored hash, so a changed password or a
+// removed user is refused immediately. The methods of Logins may be called concurrently.
 type Logins struct {
 	state  func() (*state.State, error)
 	now    func() time.Time
 	slots  chan struct{}
-	secret [32]byte // makes the cache's keys, so that the cache holds no password
+	secret [32]byte // HMAC key for deriving the cache keys, so that the cache holds no passwords
 
 	mu     sync.Mutex
 	known  map[[32]byte]time.Time
 	failed map[netip.Prefix]*debt
-	nobody func() (cluster.Secret, error) // a hash that no password matches
+	nobody func() (cluster.Secret, error) // returns a dummy hash for unknown users, which no password matches
 }
 
-// debt counts the failed logins of a peer. It falls by one every failureEvery.
+// debt counts the recent failed logins from one client address. The count drops by one in each
+// failureEvery interval.
 type debt struct {
 	count float64
 	at    time.Time
 }
 
-// NewLogins makes the logins of a candidate.
+// NewLogins returns a Logins that checks callers against the users and certificates in the replicated
+// state, which it gets by calling state.
 func NewLogins(state func() (*state.State, error), now func() time.Time) *Logins {
 	l := &Logins{
 		state:  state,
@@ -59,21 +61,24 @@ func NewLogins(state func() (*state.State, error), now func() time.Time) *Logins
 		failed: map[netip.Prefix]*debt{},
 	}
 	_, _ = rand.Read(l.secret[:]) // never fails since Go 1.24
-	// It is made at the first login, to keep a promotion short.
+	// Compute the dummy hash only at the first login, so that the slow hashing does not delay this
+	// node's promotion to candidate.
 	l.nobody = sync.OnceValues(func() (cluster.Secret, error) { return rapiusers.HashBytes(l.secret[:]) })
 	return l
 }
 
-// Identify returns the caller. If the client shows a certificate that is not an
-// administrator's, it is refused, even with a correct password.
+// Identify authenticates the caller of r. A client that presents a certificate other than an
+// administrator's is refused, even with a correct password.
 func (l *Logins) Identify(r *http.Request) (Caller, error) {
 	s, err := l.state()
 	if err != nil {
 		return Caller{}, err
 	}
+
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
 		return l.byCertificate(s, r)
 	}
+
 	name, password, ok := r.BasicAuth()
 	if !ok {
 		return Caller{}, errUnauthorized
@@ -85,8 +90,9 @@ func (l *Logins) Identify(r *http.Request) (Caller, error) {
 	return Caller{Actor: state.FormatUserActor(u.Name), Permission: u.Permission}, nil
 }
 
-// byCertificate accepts a certificate whose digest the replicated state lists, while the
-// certificate is valid and the access of its owner has not ended.
+// byCertificate authenticates the caller by its client certificate. The replicated state must list the
+// certificate's digest, the certificate must be valid, and its owner's access must be neither expired
+// nor suspended.
 func (l *Logins) byCertificate(s *state.State, r *http.Request) (Caller, error) {
 	cert := r.TLS.PeerCertificates[0]
 	now := l.now()
@@ -100,8 +106,8 @@ func (l *Logins) byCertificate(s *state.State, r *http.Request) (Caller, error) 
 	return Caller{Actor: state.FormatCertificateActor(a.Name), Person: a.Name, Permission: a.Permission}, nil
 }
 
-// checkLogin returns the user. Refusing an unknown name takes as long as refusing a wrong
-// password.
+// checkLogin verifies name and password, and returns the user. It takes as long to refuse an unknown
+// name as a wrong password.
 func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Prefix, name, password string) (*state.RAPIUser, error) {
 	kept, err := l.nobody()
 	if err != nil {
@@ -134,8 +140,8 @@ func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Pref
 		return nil, cluster.Errorf(cluster.CodeBusy, "too many logins at a time")
 	}
 
-	// Other logins of this peer may have failed while this one waited: a thousand
-	// requests at once do not give it a thousand guesses.
+	// Check the rate limit again, because other logins from this address may have failed while this one
+	// waited for a slot. Otherwise a thousand concurrent requests would get a thousand guesses.
 	if wait := l.computeDelay(peer); wait > 0 {
 		return nil, tooMany(wait)
 	}
@@ -181,7 +187,8 @@ func (l *Logins) cacheLogin(key [32]byte) {
 	l.known[key] = now.Add(cacheLife)
 }
 
-// computeDelay returns how long a peer has to wait before it may try again.
+// computeDelay returns how long clients in the network p must wait before their next login attempt, or
+// 0 if they need not wait.
 func (l *Logins) computeDelay(p netip.Prefix) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -198,12 +205,14 @@ func (l *Logins) computeDelay(p netip.Prefix) time.Duration {
 func (l *Logins) recordFailure(p netip.Prefix) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.now()
 	for q, d := range l.failed {
 		if len(l.failed) >= throttledMax || d.computeRemainder(now) <= 0 {
 			delete(l.failed, q)
 		}
 	}
+
 	d := l.failed[p]
 	if d == nil {
 		d = &debt{}

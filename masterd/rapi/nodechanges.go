@@ -17,8 +17,8 @@ import (
 // maxNodeRef limits the name or UUID in a path. It is the length of the longest DNS name.
 const maxNodeRef = 253
 
-// resolveNodeName returns the name of the node in the request's path. If the node is not known,
-// the job fails and not the request, as in Ganeti.
+// resolveNodeName returns the full name of the node in the request's path. An unknown node's name is
+// returned unchanged, so that the job fails rather than the request, as in Ganeti.
 func (a *api) resolveNodeName(r *http.Request) (string, error) {
 	ref := mux.Vars(r)["node"]
 	if len(ref) > maxNodeRef {
@@ -34,8 +34,8 @@ func (a *api) resolveNodeName(r *http.Request) (string, error) {
 	return ref, nil
 }
 
-// submitNodeJob queues a job about the node in the request's path. node is the part of req that
-// names it.
+// submitNodeJob queues a job for the node in the request's path. node must point to the NodeRequest
+// inside req; submitNodeJob stores the node's name there.
 func submitNodeJob[R any](
 	a *api, r *http.Request, job *ops.Job[R], req *R, node *ops.NodeRequest,
 ) (id int64, err error) {
@@ -80,7 +80,8 @@ func (a *api) acceptHostKeys(r *http.Request) (any, error) {
 	return submitNodeJob(a, r, ops.NodeAcceptHostKeys, &req, &req.NodeRequest)
 }
 
-// setRole is modifyNode for a body that is the name of a role. Only a failover gives the master role.
+// setRole is like modifyNode, but the request body is just the name of the node's new role. It refuses
+// the master role, which only a failover can assign.
 func (a *api) setRole(r *http.Request) (any, error) {
 	var word string
 	if err := decodeBody(r, &word); err != nil {

@@ -16,7 +16,7 @@ import (
 	"rolekey/rpc"
 )
 
-// link is an element of a list without bulk.
+// link is the short form of a list element, returned when the request does not have ?bulk=1.
 type link[T any] struct {
 	ID  T      `json:"id"`
 	URI string `json:"uri"`
@@ -37,7 +37,7 @@ func (a *api) listNodes(r *http.Request) (any, error) {
 	return a.list.getAnswer(a, s)
 }
 
-// mapNodeStatus returns what each node last confirmed.
+// mapNodeStatus returns the last known status of each node, indexed by node ID.
 func (a *api) mapNodeStatus() map[cluster.NodeID]NodeStatus {
 	out := map[cluster.NodeID]NodeStatus{}
 	for _, n := range a.b.Nodes() {
@@ -56,7 +56,7 @@ func (a *api) getNode(r *http.Request) (any, error) {
 	return o, nil
 }
 
-// findNode returns the node that the path names.
+// findNode returns the current state and the node specified in the request's path.
 func (a *api) findNode(r *http.Request) (*state.State, *state.Node, error) {
 	s, err := a.b.State()
 	if err != nil {
@@ -69,7 +69,7 @@ func (a *api) findNode(r *http.Request) (*state.State, *state.Node, error) {
 	return s, n, nil
 }
 
-// Find returns the node that ref means, or nil; see state.State.Find.
+// Find returns the node with the name or UUID ref, or nil; see state.State.Find.
 func Find(s *state.State, ref string) *state.Node { return s.Find(ref) }
 
 func nodeObject(s *state.State, n *state.Node, c NodeStatus, h *health.Assessment) wire.Node {
@@ -128,7 +128,8 @@ func machineOf(c NodeStatus) rpc.Resources {
 	return *c.Resources
 }
 
-// fillResources fills in what a node has reported about its machine. Other fields stay null.
+// fillResources copies the memory, disk and CPU figures that a node has reported into o. Figures that
+// it has not reported stay null.
 func fillResources(o *wire.Node, has rpc.Resources) {
 	part := func(n, total int) *int {
 		if total <= 0 {
@@ -136,6 +137,7 @@ func fillResources(o *wire.Node, has rpc.Resources) {
 		}
 		return new(min(max(n, 0), total))
 	}
+
 	o.MTotal = part(has.MemTotal, has.MemTotal)
 	o.MFree = part(has.MemFree, has.MemTotal)
 	o.MNode = part(has.MemTotal-has.MemFree, has.MemTotal)
@@ -145,10 +147,12 @@ func fillResources(o *wire.Node, has rpc.Resources) {
 	o.CSockets = part(has.Sockets, has.Sockets)
 }
 
-// chooseSecondaryAddress is Ganeti's secondary address: the primary one where there is no other.
+// chooseSecondaryAddress returns the value for Ganeti's secondary IP field: the node's second address,
+// or its primary address if it has only one.
 func chooseSecondaryAddress(addrs []netip.Addr) netip.Addr { return addrs[min(1, len(addrs)-1)] }
 
-// convertToSeconds returns a time as Ganeti does outside of jobs: in seconds, as a fraction.
+// convertToSeconds returns t as fractional seconds since 1970. Ganeti uses this format for timestamps
+// other than those of jobs.
 func convertToSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
 func (a *api) getRole(r *http.Request) (any, error) {

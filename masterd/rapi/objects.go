@@ -63,6 +63,7 @@ func (a *api) rolekeyInfo(s *state.State) wire.RolekeyInfo {
 	for _, n := range s.Candidates() {
 		candidates = append(candidates, n.UUID)
 	}
+
 	return wire.RolekeyInfo{
 		Self:         a.b.Self(),
 		Ready:        a.b.Ready() == nil,
@@ -82,7 +83,8 @@ func (a *api) rolekeyInfo(s *state.State) wire.RolekeyInfo {
 	}
 }
 
-// writeSettings fills in the settings: Ganeti's at the top, the others below "rolekey".
+// writeSettings copies the cluster's settings into info. Settings that Ganeti also has go at the top
+// level, and the others into the "rolekey" object.
 func writeSettings(info *wire.Info, p state.Params) {
 	for _, s := range settings.ListIn(settings.InParams) {
 		v := settings.ReadOrDefault(s, &p)
@@ -97,7 +99,8 @@ func writeSettings(info *wire.Info, p state.Params) {
 	}
 }
 
-// describeArchitecture names the machine as Python's platform module does.
+// describeArchitecture returns this machine's word size and architecture, with the names that Python's
+// platform module uses.
 func describeArchitecture() []string {
 	machine, ok := map[string]string{"amd64": "x86_64", "arm64": "aarch64", "386": "i686"}[runtime.GOARCH]
 	if !ok {
@@ -176,6 +179,7 @@ func candidateObject(c *candmap.Candidate) wire.MapCandidate {
 	for _, k := range c.SSH {
 		ssh = append(ssh, publicLine(k))
 	}
+
 	return wire.MapCandidate{
 		UUID:    c.UUID,
 		Name:    c.Name,
@@ -201,6 +205,7 @@ func mapNode(s *state.State, n *state.Node, c NodeStatus) wire.MapNode {
 		EndUnknown: c.EndUnknown,
 		Problem:    c.Problem,
 	}
+
 	if !c.Version.IsZero() {
 		age := math.Round(c.Age.Seconds()*1000) / 1000
 		out.Hash = c.Hash.String()
@@ -235,9 +240,9 @@ func admissionObject(r pki.Record) wire.Admission {
 	}
 }
 
-// predictVoters returns how many candidates there will be when the node has joined, and the
-// present voters. The node becomes a candidate if it is master capable and the pool has
-// room.
+// predictVoters returns the number of candidates that the cluster will have once the node has joined,
+// together with the current voters. The node becomes a candidate if it is master capable and the
+// candidate pool has room.
 func predictVoters(s *state.State, joining wire.Admit) wire.VoterOutlook {
 	n := len(s.Candidates())
 	capable := joining.MasterCapable
@@ -245,10 +250,12 @@ func predictVoters(s *state.State, joining wire.Admit) wire.VoterOutlook {
 	if capable == nil && old != nil {
 		capable = &old.Flags.MasterCapable
 	}
+
 	if (old == nil || (!old.Flags.MasterCandidate && !old.StaysOut)) && (capable == nil || *capable) &&
 		!s.IsMarked(joining.Name) && n < s.Params.CandidatePoolSize {
 		n++
 	}
+
 	return wire.VoterOutlook{
 		Candidates:   n,
 		Voters:       listNodeNames(s, s.Voters()),

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// OpenAPI describes everything that is served.
+// OpenAPI is the OpenAPI description, in YAML, of everything that this package serves.
 //
 //go:embed openapi.yaml
 var OpenAPI []byte

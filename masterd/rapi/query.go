@@ -20,7 +20,7 @@ const maxFields = 256
 
 // resource is a kind of object that can be queried.
 type resource struct {
-	fields func(names []string) []wire.Field // of all, without names
+	fields func(names []string) []wire.Field // describes the named fields, or all fields if names is empty
 	query  func(a *api, r *http.Request, s *state.State, q wire.Query, f *query.Filter) (wire.QueryAnswer, error)
 }
 
@@ -79,6 +79,7 @@ func makeCells[T any](t *query.Table[T], names []string, row T) []wire.QueryCell
 	for _, name := range names {
 		f, _ := t.Find(name)
 		c := f.Cell(row)
+
 		cell := wire.QueryCell{int(c.Status), c.Value}
 		if c.Status == query.StatusNormal && f.Wire != nil {
 			cell[1] = f.Wire(row)
@@ -91,7 +92,8 @@ func makeCells[T any](t *query.Table[T], names []string, row T) []wire.QueryCell
 	return list
 }
 
-// resourceNamed returns the resource that the path names.
+// resourceNamed returns the name and definition of the resource in the request's path, such as "node"
+// or "job".
 func resourceNamed(r *http.Request) (string, resource, error) {
 	what := mux.Vars(r)["what"]
 	found, ok := resources[what]
@@ -139,7 +141,8 @@ func (a *api) runQuery(r *http.Request) (any, error) {
 	return found.query(a, r, s, q, f)
 }
 
-// parseURLFields returns the names in the URL's parameter fields. Ganeti allows spaces around them.
+// parseURLFields returns the comma-separated names in the URL's "fields" parameter. As in Ganeti,
+// spaces around a name are allowed.
 func parseURLFields(r *http.Request) (names []string) {
 	list := r.URL.Query().Get("fields")
 	if list == "" {
@@ -152,7 +155,8 @@ func parseURLFields(r *http.Request) (names []string) {
 	return names
 }
 
-// filterOf reads the filter. Ganeti's client sends it under two names.
+// filterOf parses the filter of q, and returns nil if there is none. It checks both QFilter and Filter,
+// because Ganeti's client sends the filter under both names.
 func filterOf(q wire.Query) (*query.Filter, error) {
 	text := q.QFilter
 	if isAbsent(text) {
@@ -161,6 +165,7 @@ func filterOf(q wire.Query) (*query.Filter, error) {
 	if isAbsent(text) {
 		return nil, nil
 	}
+
 	f, err := query.ParseWire(text)
 	var wrong *query.WireError
 	if errors.As(err, &wrong) {
@@ -176,7 +181,7 @@ func (a *api) listQueryFields(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := parseURLFields(r) // none: all
+	names := parseURLFields(r) // an empty list selects all fields
 	if len(names) > maxFields {
 		return nil, badRequest(fmt.Sprintf("More than %d fields", maxFields))
 	}

@@ -18,11 +18,12 @@ import (
 	"rolekey/masterd/ui"
 )
 
-// maxBody is the largest body of a request, in bytes.
+// maxBody is the default size limit for a request body, in bytes.
 const maxBody = 64 << 10
 
-// bodyLimit returns the largest body of this request. Only root on this machine sends grants,
-// the list of administrators, and the record of Ganeti.
+// bodyLimit returns the size limit for the body of r. Grants, the list of administrators and the data
+// copied from Ganeti have higher limits. These apply only on the local socket, because only root on
+// this machine sends such data.
 func bodyLimit(r *http.Request) int64 {
 	if getCaller(r).Local && strings.HasPrefix(r.URL.Path, "/2/grants") {
 		return maxGrantsBody
@@ -36,7 +37,7 @@ func bodyLimit(r *http.Request) int64 {
 	return maxBody
 }
 
-// api answers requests.
+// api holds the backend and the caches that the request handlers share.
 type api struct {
 	b     Backend
 	now   func() time.Time
@@ -45,15 +46,15 @@ type api struct {
 	crls  publicLists
 }
 
-// New returns the handler of all paths for the root-only socket.
+// New returns the API's handler for masterd's root-only socket.
 func New(b Backend, now func() time.Time) http.Handler {
 	a := &api{b: b, now: now, proof: directops.NewProofKey()}
 	return buildRouter(a, a.identifyRootOrSync, func(audit.Event) {})
 }
 
-// NewRemote returns the handler for the network. It calls identify to learn who sent a
-// request, and record for the audit log's events: refused and failed requests, and those
-// that may have changed something.
+// NewRemote returns the API's handler for requests from the network. It calls identify to authenticate
+// each request. It calls record with an audit event for each request that was refused, failed, or may
+// have changed something.
 func NewRemote(b Backend, now func() time.Time, identify func(*http.Request) (Caller, error), record func(audit.Event)) http.Handler {
 	return buildRouter(&api{b: b, now: now, proof: directops.NewProofKey()}, identify, record)
 }
@@ -61,31 +62,38 @@ func NewRemote(b Backend, now func() time.Time, identify func(*http.Request) (Ca
 func buildRouter(a *api, identify func(*http.Request) (Caller, error), record func(audit.Event)) http.Handler {
 	r := mux.NewRouter().SkipClean(true)
 	gate := &gate{b: a.b, identify: identify, record: record}
-	// Only callers with a login may learn which paths exist.
+
+	// Require a login for unknown paths and methods too, so that anonymous callers cannot find out
+	// which paths exist.
 	r.NotFoundHandler = gate.protectHandler(cluster.PermissionRead, handler(func(*http.Request) (any, error) { return nil, errNotFound }))
 	r.MethodNotAllowedHandler = gate.protectHandler(cluster.PermissionRead, handler(refuseMethod))
+
 	for _, route := range a.listRoutes() {
 		r.Handle(route.path, gate.protectHandler(route.op.Permission, route.serveRequest)).Methods(route.verb)
 	}
 	for path, h := range a.publicRoutes() {
 		r.Handle(path, h).Methods(http.MethodGet)
 	}
+
 	r.Handle("/ui", http.RedirectHandler(ui.Prefix, http.StatusPermanentRedirect)).Methods(http.MethodGet)
 	r.PathPrefix(ui.Prefix).Handler(a.statusPage(gate)).Methods(http.MethodGet)
+
 	for _, path := range notOurs {
 		r.Handle(path, gate.protectHandler(cluster.PermissionRead, foreignResource))
 	}
 	return r
 }
 
-// notOurs lists Ganeti's paths for what Rolekey does not have.
+// notOurs lists the paths of Ganeti features that Rolekey does not have. They are answered with 501 Not
+// Implemented.
 var notOurs = []string{
 	"/2/instances", "/2/instances/{rest:.*}", "/2/instances-multi-alloc", "/2/groups", "/2/groups/{rest:.*}", "/2/networks", "/2/networks/{rest:.*}",
 	"/2/os", "/2/filters", "/2/filters/{rest:.*}", "/2/nodes/{node}/{what:powercycle|evacuate|migrate|storage}", "/2/nodes/{node}/storage/{rest:.*}",
 }
 
-// features lists Ganeti's names of features, which its client looks for before it sends
-// requests that Rolekey does not serve, and the names of Rolekey's own features.
+// features is the response to GET /2/features. Besides Rolekey's own features, it lists the feature
+// names that Ganeti's client checks before it sends certain requests, although Rolekey does not serve
+// those requests.
 var features = []string{
 	"node-migrate-reqv1", "instance-create-reqv1", "instance-reinstall-reqv1", "node-evac-res1",
 	"rolekey-admissions", "rolekey-node-remove", "rolekey-node-rename", "rolekey-node-state", "rolekey-map", "rolekey-verify",
@@ -101,11 +109,11 @@ func refuseMethod(r *http.Request) (any, error) {
 	}
 }
 
-// handler answers a request with an object, which may be nil.
+// handler handles one API request and returns the value to encode as the response, which may be nil.
 type handler func(r *http.Request) (any, error)
 
-// decodeBody reads the body strictly: unknown members, and anything after the value, are
-// errors.
+// decodeBody decodes the request's JSON body into the value that into points to. Unknown fields and
+// trailing data are errors.
 func decodeBody(r *http.Request, into any) error {
 	text, err := io.ReadAll(r.Body)
 	var tooLarge *http.MaxBytesError
@@ -117,6 +125,7 @@ func decodeBody(r *http.Request, into any) error {
 	case !json.Valid(text):
 		return errNotJSON
 	}
+
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {

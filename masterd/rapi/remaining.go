@@ -11,22 +11,24 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// RemainingLister is a Backend that lists the revoked credentials that may still work. Both
-// methods fail on a node that is not the master.
+// RemainingLister is an optional interface of a Backend. It lists the revoked credentials that may
+// still work. Both methods fail on a node that is not the master.
 type RemainingLister interface {
-	// RefreshRemaining asks the nodes first.
+	// RefreshRemaining queries the nodes, and returns the updated list of remaining access.
 	RefreshRemaining(ctx context.Context) (remaining.List, error)
-	// Remaining uses the reports that the master has.
+	// Remaining returns the list of remaining access from the reports that the master already has.
 	Remaining() (remaining.List, error)
 }
 
-// SearchDescriber is a RemainingLister that also says what the nodes have not asked or searched.
+// SearchDescriber is an optional interface of a RemainingLister. It describes the gaps in the search
+// for remaining access: what the nodes have not checked or searched.
 type SearchDescriber interface {
 	DescribeSearch() finding.List
 }
 
-// listRemaining answers the list of remaining access. Only administrators make the master ask
-// the nodes, and only they learn who the people are.
+// listRemaining returns the list of revoked credentials that may still work. For a caller with admin
+// permission, the master first queries the nodes. Other callers get the list from the stored reports,
+// without the people's identities.
 func (a *api) listRemaining(r *http.Request) (any, error) {
 	isAdmin := getCaller(r).Permission.Allows(cluster.PermissionAdmin)
 	list, err := a.readRemaining(r.Context(), isAdmin)
@@ -39,7 +41,8 @@ func (a *api) listRemaining(r *http.Request) (any, error) {
 	return wire.Remaining{Remaining: list, Findings: append(list.ListFindings().GroupByCause(), a.describeSearch(isAdmin)...)}, nil
 }
 
-// describeSearch gives details only to administrators, because the names of accounts are those of people.
+// describeSearch returns findings about what the search for remaining access did not cover. Account
+// names are hidden unless isAdmin is true, because they reveal people's names.
 func (a *api) describeSearch(isAdmin bool) finding.List {
 	b, ok := a.b.(SearchDescriber)
 	if !ok {
@@ -66,7 +69,8 @@ func (a *api) readRemaining(ctx context.Context, refresh bool) (remaining.List, 
 	return lister.Remaining()
 }
 
-// dismissRemaining takes entries off the list: all that the request names, or none.
+// dismissRemaining removes the requested entries from the list of remaining access. It removes either
+// all of them or none.
 func (a *api) dismissRemaining(r *http.Request) (any, error) {
 	var body wire.RemainingDismiss
 	if err := decodeBody(r, &body); err != nil {
@@ -75,6 +79,7 @@ func (a *api) dismissRemaining(r *http.Request) (any, error) {
 	if len(body.IDs) == 0 {
 		return nil, badRequest("Name at least one entry in ids")
 	}
+
 	list, err := a.readRemaining(r.Context(), false)
 	if err != nil {
 		return nil, err
@@ -83,6 +88,7 @@ func (a *api) dismissRemaining(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c, chosen, err := directops.PlanDismissal(s, list, body.IDs)
 	if err == nil && c.Body() != nil {
 		err = a.commitCommand(r, c)

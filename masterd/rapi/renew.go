@@ -20,12 +20,14 @@ func (a *api) renewCrypto(r *http.Request) (any, error) {
 	return submitJob(a, r, ops.ClusterRenewCrypto, ops.RenewRequest{Renew: body})
 }
 
-// listRenewals returns what renewals still have to do.
+// listRenewals returns the unfinished work of key renewals: the nodes whose certificates or signing key
+// still have to be renewed, and the number of the cluster CA's root certificates.
 func (a *api) listRenewals(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	out := wire.Renewals{Behind: []wire.RenewBehind{}, Authorities: len(s.CA.Roots())}
 	for _, n := range s.SortedNodes() {
 		b := wire.RenewBehind{Node: string(n.Name), Signing: n.Keys != nil && n.Keys.RenewSigning}
@@ -39,8 +41,9 @@ func (a *api) listRenewals(*http.Request) (any, error) {
 	return out, nil
 }
 
-// setRAPICertificate installs a certificate of the administrator's own. This is not a
-// job, because the state keeps and shows jobs, and the certificate's key is secret.
+// setRAPICertificate installs a server certificate for the remote API that the administrator supplies.
+// It does not use a job, because jobs are stored and shown to clients, and the certificate's private
+// key must stay secret.
 func (a *api) setRAPICertificate(r *http.Request) (any, error) {
 	var body wire.RAPICertificate
 	if err := decodeBody(r, &body); err != nil {

@@ -20,16 +20,18 @@ func (a *api) getRootAccess(r *http.Request) (any, error) {
 	return a.describeRootAccess(mux.Vars(r)["node"])
 }
 
-// describeRootAccess says who is root on a node, and why.
+// describeRootAccess returns who has root access to the node with the name or UUID ref, and why.
 func (a *api) describeRootAccess(ref string) (*wire.RootAccess, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	n := s.Find(ref)
 	if n == nil {
 		return nil, cluster.Errorf(cluster.CodeNotFound, "Node '%.64s' not known", ref).WithHint("gnt-node list shows all")
 	}
+
 	h := a.findAssessor().AssessNodes(s)
 	out := &wire.RootAccess{Node: n.Name, Problem: explainOldMap(h, n), Denied: safetext.Line(h.Contacts[n.UUID].Denied)}
 	out.Entries = append(listRootPeople(s, n, a.now()), listRootNodes(s.HeadMap())...)
@@ -37,10 +39,12 @@ func (a *api) describeRootAccess(ref string) (*wire.RootAccess, error) {
 	return out, nil
 }
 
-// explainOldMap says why a node may admit others than the newest map does, or returns "".
+// explainOldMap returns the reason why root access on n may differ from what the newest map allows. It
+// returns "" if n is known to enforce that map.
 func explainOldMap(h *health.Assessment, n *state.Node) string {
 	head := h.State.Head().Version
 	c := h.Contacts[n.UUID]
+
 	switch {
 	case !h.Leads:
 		return "only the master knows which map the node enforces"
@@ -54,7 +58,9 @@ func explainOldMap(h *health.Assessment, n *state.Node) string {
 	return ""
 }
 
-// listRootPeople lists the people whose record selects a node. The map decides who of them is root.
+// listRootPeople returns an entry for each administrator with SSH keys whose scope selects n, or who
+// has no scope. The entry's Root field tells whether the newest map actually gives that person access
+// to n.
 func listRootPeople(s *state.State, n *state.Node, now time.Time) []wire.RootEntry {
 	list := []wire.RootEntry{}
 	admitted := s.HeadMap().ListPeopleOn(n.UUID)
@@ -104,7 +110,7 @@ func explainRootPerson(e *wire.RootEntry, match state.ScopeMatch, expired bool) 
 	}
 }
 
-// listRootNodes lists the candidates whose SSH keys every node admits.
+// listRootNodes returns the candidates whose SSH keys give root access to every node under the map m.
 func listRootNodes(m *candmap.Map) (list []wire.RootEntry) {
 	for _, c := range m.Candidates {
 		e := wire.RootEntry{Name: string(c.Name), Kind: wire.RootNode, Root: true, Reason: wire.RootCandidate, Detail: "master candidate"}

@@ -16,8 +16,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// listRootKeys answers which keys open root's account on nodes although Rolekey did not write
-// them. Only the master may ask the nodes.
+// listRootKeys asks the online nodes for the SSH keys that give access to root but were not written by
+// Rolekey, and returns them. It works only on the master, since no other node may query them.
 func (a *api) listRootKeys(r *http.Request) (any, error) {
 	finder, ok := a.b.(KeyFinder)
 	if !ok {
@@ -62,11 +62,11 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 	return f.sortKeys(), nil
 }
 
-// nodeKeys collects the answers of the nodes.
+// nodeKeys merges the nodes' replies into the response of listRootKeys.
 type nodeKeys struct {
 	s        *state.State
-	revoked  map[string]wire.Revocation // by fingerprint
-	machines map[string][]cluster.Name  // by fingerprint
+	revoked  map[string]wire.Revocation // the revoked keys, by fingerprint
+	machines map[string][]cluster.Name  // the nodes on which a key is one of root's default keys, by fingerprint
 	out      wire.FoundKeys
 }
 
@@ -107,13 +107,15 @@ func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err erro
 	}
 }
 
-// describeKey says whose key it is, and whether it can be a person's.
+// describeKey returns the response entry for k: which administrator or node owns the key, whether it
+// was revoked, and whether it is acceptable as an administrator's key.
 func (f *nodeKeys) describeKey(k cluster.SSHKey) wire.FoundKey {
 	out := wire.FoundKey{Key: publicLine(k), Fingerprint: sshkeys.Fingerprint(k)}
 	out.Machines = f.machines[out.Fingerprint]
 	if was, ok := f.revoked[out.Fingerprint]; ok {
 		out.Revoked = &was
 	}
+
 	for _, p := range f.s.Admins {
 		if slices.ContainsFunc(p.SSH, k.Equal) {
 			out.Administrator = p.Name
@@ -124,6 +126,7 @@ func (f *nodeKeys) describeKey(k cluster.SSHKey) wire.FoundKey {
 			out.Node = string(n.Name)
 		}
 	}
+
 	if err := sshkeys.CheckPersonKey(k, f.s.Params.LeastRSABits()); err != nil {
 		out.Unfit = strings.TrimPrefix(err.Error(), "parse ssh key: ")
 		if sshkeys.CheckPersonKey(k, cluster.LeastRSABits) == nil {
@@ -133,7 +136,8 @@ func (f *nodeKeys) describeKey(k cluster.SSHKey) wire.FoundKey {
 	return out
 }
 
-// sortKeys returns the keys by comment, and their lines and the problems by node.
+// sortKeys sorts the response and returns it. The keys are ordered by their comment. Each key's lines,
+// and the problems, are ordered by node.
 func (f *nodeKeys) sortKeys() wire.FoundKeys {
 	for _, k := range f.out.Keys {
 		slices.SortFunc(k.Lines, func(a, b wire.FoundLine) int {

@@ -9,21 +9,22 @@ import (
 	"rolekey/masterd/internal/ops"
 )
 
-// route is a method on a path. Its permission is op.Permission; that is all that a read declares.
+// route binds an HTTP method and path to a handler. op holds the requirements for calling it. For a
+// read, the only requirement is op.Permission.
 type route struct {
 	verb, path string
 	do         handler
 	op         ops.Info
 }
 
-// The declarations of routes that change nothing.
+// The requirements for read-only routes, one for each permission level.
 var (
 	forReaders = ops.Info{Needs: ops.Needs{Permission: cluster.PermissionRead}, OverRAPI: true}
 	forWriters = ops.Info{Needs: ops.Needs{Permission: cluster.PermissionWrite}, OverRAPI: true}
 	forAdmins  = ops.Info{Needs: ops.Needs{Permission: cluster.PermissionAdmin}, OverRAPI: true}
 )
 
-// serveRequest calls the handler, unless the operation is not for this caller.
+// serveRequest checks that the caller may request the route's operation, and then calls the handler.
 func (rt route) serveRequest(r *http.Request) (any, error) {
 	if err := checkCaller(r, rt.op); err != nil {
 		return nil, err
@@ -108,7 +109,7 @@ func (a *api) listJobRoutes() []route {
 	}
 }
 
-// listAccessRoutes lists the paths about those who use the API or log in to the nodes.
+// listAccessRoutes returns the routes for managing who may use the API or log in to the nodes.
 func (a *api) listAccessRoutes() []route {
 	const user, person = "/2/users/{name}", "/2/administrators/{name}"
 	return []route{
@@ -134,7 +135,8 @@ func (a *api) listAccessRoutes() []route {
 	}
 }
 
-// listGrantRoutes lists the paths about what services and people get by grants.
+// listGrantRoutes returns the routes for grants, which give certificates, secrets and files to
+// services, and certificates to people.
 func (a *api) listGrantRoutes() []route {
 	const value, certificate = "/2/grants/values/{kind:secret|file}/{name}", "/2/grants/certificates/{grant}"
 	return []route{

@@ -13,7 +13,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// getScope says what the scope of a person amounts to.
+// getScope describes the nodes that an administrator's scope currently selects.
 func (a *api) getScope(r *http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
@@ -27,16 +27,19 @@ func (a *api) getScope(r *http.Request) (any, error) {
 	return ops.DescribePresentScope(s, p, a.now()), nil
 }
 
-// describeMapScopes returns nil for a map that has no node in a scope, and no scoped person.
+// describeMapScopes summarizes the scopes in m: which nodes are in a scope, and how many people and
+// nodes each scope has. It returns nil if m has neither a node in a scope nor a person with one.
 func describeMapScopes(s *state.State, m *candmap.Map) *wire.MapScopes {
 	if len(m.ScopeNodes)+len(m.ScopedPeople) == 0 {
 		return nil
 	}
+
 	out := &wire.MapScopes{Nodes: []cluster.Name{}, Sets: make([]wire.MapScope, len(m.Scopes))}
 	for _, id := range m.ScopeNodes {
 		out.Nodes = append(out.Nodes, s.Node(id).Name)
 	}
 	slices.Sort(out.Nodes)
+
 	for i, p := range m.ScopedPeople {
 		set := &out.Sets[p.Scope]
 		set.People++

@@ -12,16 +12,17 @@ import (
 	"rolekey/rpc"
 )
 
-// LoginsReporter is a Backend that can ask a node for root's SSH connections.
+// LoginsReporter is an optional interface of a Backend. It asks a node for the SSH connections to its
+// root account.
 type LoginsReporter interface {
 	FetchLogins(ctx context.Context, node cluster.NodeID) (rpc.LoginsReport, error)
 }
 
-// serveSessions answers who is connected to root's account on the nodes.
+// serveSessions returns the current SSH connections to the root account on all nodes.
 func (a *api) serveSessions(r *http.Request) (any, error) { return a.collectSessions(r.Context()) }
 
-// collectSessions asks all nodes, also those that are set offline: their sshd may still run.
-// Only the master may ask.
+// collectSessions asks all nodes for root's SSH connections. That includes nodes that are set offline,
+// since their sshd may still be running. It fails unless this node is the master.
 func (a *api) collectSessions(ctx context.Context) (wire.Sessions, error) {
 	reporter, ok := a.b.(LoginsReporter)
 	if !ok {
@@ -30,10 +31,12 @@ func (a *api) collectSessions(ctx context.Context) (wire.Sessions, error) {
 	if err := a.b.Ready(); err != nil {
 		return wire.Sessions{}, err
 	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return wire.Sessions{}, err
 	}
+
 	answers := map[cluster.NodeID]sessions.Answer{}
 	ask := func(n *state.Node) (rpc.LoginsReport, error) { return reporter.FetchLogins(ctx, n.UUID) }
 	for _, got := range task.Collect(s.SortedNodes(), task.Unlimited, ask) {

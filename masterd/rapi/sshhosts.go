@@ -8,13 +8,14 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// listSSHHosts answers what a workstation needs to know to log in to the nodes. Host keys and
-// addresses are public.
+// listSSHHosts returns what a workstation needs in order to connect to the nodes with SSH. Read
+// permission is enough, since host keys and addresses are public.
 func (a *api) listSSHHosts(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	out := wire.SSHHosts{Cluster: s.Cluster.Name, Hosts: []wire.SSHHost{}}
 	contacts := a.findAssessor().AssessNodes(s).Contacts
 	for _, n := range s.SortedNodes() {

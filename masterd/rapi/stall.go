@@ -11,7 +11,8 @@ import (
 	"rolekey/masterd/internal/voterclocks"
 )
 
-// findStall returns nil unless the backend knows that changes have stopped.
+// findStall returns the backend's report on why the cluster currently cannot make changes. It returns
+// nil if the backend knows of no such problem.
 func (a *api) findStall() *stall.Report {
 	if b, ok := a.b.(rapibackend.StallFinder); ok {
 		return b.FindStall()
@@ -19,13 +20,16 @@ func (a *api) findStall() *stall.Report {
 	return nil
 }
 
-// checkJobCanRun returns why it is useless to wait any longer for a job, or nil.
+// checkJobCanRun returns an error if the cluster cannot run jobs, so that there is no point in waiting
+// for job any longer.
 func (a *api) checkJobCanRun(r *http.Request, job int64) error {
 	if report := a.findStall(); report != nil {
 		return report.RefuseWait(job)
 	}
 
-	// A refusal has details once there has been no master for long, even if elections go on.
+	// Keep waiting during a short election, but not during a long one. The error from checkOffice is a
+	// DetailedError once there has been no master for a long time, even if elections are still going
+	// on.
 	err := a.checkOffice(r)
 	isElectionOverdue := cluster.CodeOf(err) == cluster.CodeUnavailable && errors.As(err, new(*redact.DetailedError))
 	if isElectionOverdue || errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {

@@ -9,8 +9,9 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// getStatus answers the verdict. Only the master has one; it asks no node. If changes have stopped, the
-// other candidates say so in their refusal.
+// getStatus returns the overall assessment of the cluster's health, without contacting any node. Only
+// the master can provide it. Other candidates return an error, which also reports if the cluster
+// currently cannot make changes.
 func (a *api) getStatus(r *http.Request) (any, error) {
 	s, err := a.checkMaster(r, 0)
 	if report := a.findStall(); err != nil && report != nil {

@@ -14,7 +14,7 @@ import (
 	"rolekey/rpc"
 )
 
-// statusPage serves the status page to callers who may read.
+// statusPage returns the handler that serves the web status page to callers with read permission.
 func (a *api) statusPage(g *gate) http.Handler {
 	page := ui.New(ui.NewFeed((&pageSource{api: a}).collectFacts), func(r *http.Request) cluster.Permission { return getCaller(r).Permission })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -44,10 +44,12 @@ func (a *api) statusPage(g *gate) http.Handler {
 	})
 }
 
-// pageRootAccess is below the page, because only there browsers send the page's login unasked.
+// pageRootAccess is the path from which the status page fetches who has root access to a node. It lies
+// under the page's own path, because only there do browsers send the page's credentials without being
+// challenged.
 const pageRootAccess = ui.Prefix + "root-access"
 
-// serveRootAccess tells the page who is root on a node.
+// serveRootAccess responds to the status page's query for who has root access to a node.
 func (a *api) serveRootAccess(w http.ResponseWriter, r *http.Request) {
 	out, err := a.describeRootAccess(r.URL.Query().Get("node"))
 	if err != nil {
@@ -58,8 +60,9 @@ func (a *api) serveRootAccess(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, out)
 }
 
-// serveUnavailable shows a browser that this candidate does not know the cluster's state. It
-// returns false if that is not the error, or if the request is for data.
+// serveUnavailable serves an error page if err means that this candidate does not know the cluster's
+// current state, and reports whether it did. It returns false for other errors, and for requests that
+// fetch data rather than a page.
 func serveUnavailable(w http.ResponseWriter, r *http.Request, err error) bool {
 	code := cluster.CodeOf(err)
 	unknown := code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeMapStale
@@ -72,8 +75,9 @@ func isLoginPrompt(r *http.Request, err error) bool {
 	return errors.Is(err, errUnauthorized) && r.Header.Get("Authorization") == "" && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0)
 }
 
-// refusePage answers with an error. Only the page itself asks for a login: its script says so, and
-// does not make the browser ask again and again.
+// refusePage writes an error response to a request for the status page. A 401 response to the page's
+// script omits the WWW-Authenticate header, so that the browser does not prompt for a password again
+// and again. The script displays the problem instead.
 func (g *gate) refusePage(w http.ResponseWriter, r *http.Request, err error) {
 	if body := errorBody(err); body.Code == http.StatusUnauthorized && r.Header.Get("Sec-Fetch-Dest") == "empty" {
 		writeJSON(w, body.Code, body)
@@ -82,15 +86,16 @@ func (g *gate) refusePage(w http.ResponseWriter, r *http.Request, err error) {
 	g.writeRefusal(w, err, redact.Details{})
 }
 
-// The page gets this many connections and lines of the audit log, which is read at most every
-// auditEvery.
+// The status page receives at most pageConnections SSH connections and pageEvents lines of the audit
+// log. The log is read at most once per auditEvery.
 const (
 	pageConnections = 50
-	pageEvents      = 200 // most of them are routine work, which the page leaves out
+	pageEvents      = 200 // most of these lines record routine work, which the page does not show
 	auditEvery      = 2 * time.Second
 )
 
-// pageSource collects what the page shows. It asks no node. Its feed calls it one at a time.
+// pageSource collects the data for the status page, without contacting any node. It needs no lock,
+// because ui.Feed never calls it concurrently.
 type pageSource struct {
 	*api
 	events []json.RawMessage
@@ -102,6 +107,7 @@ func (p *pageSource) collectFacts() (*ui.Facts, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	h := p.findAssessor().AssessHealth(s)
 	f := &ui.Facts{
 		State:       s,
@@ -114,22 +120,26 @@ func (p *pageSource) collectFacts() (*ui.Facts, error) {
 		Audit:       p.readAuditTail(),
 		Connections: p.listConnections(s),
 	}
+
 	for _, n := range p.b.Nodes() {
 		f.Contacts[n.Node] = ui.Contact{LeaseUntil: n.LeaseUntil}
 	}
 	return f, nil
 }
 
-// listConnections returns the first of root's SSH connections; nil if they are not known here.
+// listConnections returns up to pageConnections of root's SSH connections, as the nodes last reported
+// them. It returns nil if this candidate does not have these reports.
 func (p *pageSource) listConnections(s *state.State) *ui.Connections {
 	all, oldest, ok := p.findAssessor().RecallSessions(s)
 	if !ok {
 		return nil
 	}
+
 	out := &ui.Connections{List: []ui.Connection{}, Unknown: []cluster.Name{}, More: max(0, len(all.Sessions)-pageConnections), AsOf: oldest.UTC()}
 	for _, c := range all.Sessions[:len(all.Sessions)-out.More] {
 		out.List = append(out.List, ui.Connection{Node: c.Node, Who: c.DescribeOwner(), From: c.DescribeOrigin(), Since: c.Since})
 	}
+
 	for _, problem := range all.Problems {
 		out.Unknown = append(out.Unknown, problem.Node)
 	}
@@ -137,7 +147,8 @@ func (p *pageSource) listConnections(s *state.State) *ui.Connections {
 	return out
 }
 
-// readAuditTail returns the end of the audit log; nothing if it cannot be read.
+// readAuditTail returns the last lines of the audit log, cached for auditEvery. The result is empty if
+// the log cannot be read.
 func (p *pageSource) readAuditTail() []json.RawMessage {
 	if time.Since(p.read) < auditEvery {
 		return p.events

@@ -10,12 +10,14 @@ import (
 	"rolekey/masterd/state"
 )
 
-// listSuspended answers with the access that a recovery gave back.
+// listSuspended returns the access that had been revoked, but came back when the cluster was recovered
+// from older data.
 func (a *api) listSuspended(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	out := wire.Suspended{Entries: []wire.ReturnedAccess{}, Unheard: s.ListUnheard(), Recorded: s.Head().Version.Epoch == 1 || s.HasRecoveryRecord()}
 	for _, r := range s.ListReturned() {
 		out.Entries = append(out.Entries, describeReturned(s, &r))
@@ -41,30 +43,36 @@ func describeReturned(s *state.State, r *state.Returned) wire.ReturnedAccess {
 	return out
 }
 
-// confirmSuspended keeps what came back of one holder, and answers with that.
+// confirmSuspended confirms that the holder named in the request may keep the revoked access that a
+// recovery brought back. It returns the confirmed entries.
 func (a *api) confirmSuspended(r *http.Request) (any, error) {
 	var body wire.SuspendedConfirm
 	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
+
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := directops.ResolveHolder(s, body.Name)
 	if err != nil {
 		return nil, err
 	}
+
 	confirmed := []wire.ReturnedAccess{}
 	for _, e := range s.ListReturned() {
 		if c.Covers(s, &e) {
 			confirmed = append(confirmed, describeReturned(s, &e))
 		}
 	}
+
 	return confirmed, a.commitCommand(r, ops.SuspendedConfirm.MakeCommand(c))
 }
 
-// listSuspendedKinds returns the kinds of a person's access that are suspended.
+// listSuspendedKinds returns which kinds of the named person's access are suspended because a recovery
+// brought them back after their revocation.
 func listSuspendedKinds(s *state.State, name string) (kinds []string) {
 	for _, r := range s.ListSuspended(state.HolderPerson, name) {
 		kinds = append(kinds, string(r.Kind))

@@ -35,8 +35,8 @@ func (a *api) changeClusterTags(r *http.Request) (any, error) {
 	return a.changeTags(r, wire.Tags{Kind: ops.TagsOfCluster})
 }
 
-// changeTags adds tags, or removes them if the method is DELETE. The tags are parameters
-// of the query, as in Ganeti, or a list in the body, which has room for many.
+// changeTags queues a job that adds tags, or removes them if the method is DELETE. The tags come from
+// "tag" query parameters, as in Ganeti, or from a JSON list in the body, which has room for more.
 func (a *api) changeTags(r *http.Request, t wire.Tags) (any, error) {
 	t.Tags = r.URL.Query()["tag"]
 	if r.ContentLength != 0 {
@@ -47,6 +47,7 @@ func (a *api) changeTags(r *http.Request, t wire.Tags) (any, error) {
 	if len(t.Tags) == 0 {
 		return nil, badRequest("Please name at least one tag, as in ?tag=NAME")
 	}
+
 	if r.Method == http.MethodDelete {
 		return submitJob(a, r, ops.TagsDel, t)
 	}

@@ -12,23 +12,25 @@ import (
 	"rolekey/masterd/state"
 )
 
-// teamPath is the path of the whole list of administrators.
+// teamPath is the URL path for reading or replacing the whole list of administrators.
 const teamPath = "/2/team"
 
-// maxTeamBody has room for the largest keys of all people.
+// maxTeamBody is the size limit for a request with the list of administrators. It is enough even if
+// every person has keys of the largest size.
 const maxTeamBody = 8 << 20
 
-// maxTeamJobs is how many jobs may wait with a list. Each can be as large as a command.
+// maxTeamJobs is the maximum number of active jobs that contain a whole list of administrators. It is
+// limited because each such job can reach the maximum size of a raft command.
 const maxTeamJobs = 16
 
-// MapConfirmer is a Backend that knows which nodes lack the newest map.
+// MapConfirmer is an optional interface of a Backend. It determines which nodes lack the newest map.
 type MapConfirmer interface {
 	// ConfirmMap delivers the map to the nodes that have not confirmed it, and returns those that
 	// still have not. It fails on a node that is not the master.
 	ConfirmMap(ctx context.Context) ([]state.Unreachable, error)
 }
 
-// exportTeam answers the list of administrators in the form that applyTeam takes.
+// exportTeam returns the list of administrators in the form that applyTeam accepts.
 func (a *api) exportTeam(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
@@ -37,8 +39,8 @@ func (a *api) exportTeam(*http.Request) (any, error) {
 	return ops.ExportTeam(s), nil
 }
 
-// applyTeam answers the plan for a list of administrators. It submits a job only if there is
-// something to do.
+// applyTeam replaces the list of administrators with the one in the request, and returns the planned
+// changes. It submits a job only if there is something to do.
 func (a *api) applyTeam(r *http.Request) (any, error) {
 	s, err := a.guardWrite(r, ops.ClusterAdminApply.Info)
 	if err != nil {
@@ -68,7 +70,9 @@ func (a *api) applyTeam(r *http.Request) (any, error) {
 
 	waiting, lists := countPeopleJobs(s)
 	switch {
-	case len(req.Subjects) == 0 && waiting == 0: // a job that waits could change the list, and goes first
+	case len(req.Subjects) == 0 && waiting == 0:
+		// Nothing changes, so no job is needed. That holds only if no other job is waiting to change
+		// administrators, since such a job would run first and could alter the list.
 		err = a.describeOpen(r.Context(), &plan)
 	case lists >= maxTeamJobs:
 		err = cluster.Errorf(cluster.CodeBusy, "%d jobs wait with a list of administrators", lists).
@@ -79,7 +83,8 @@ func (a *api) applyTeam(r *http.Request) (any, error) {
 	return plan, err
 }
 
-// countPeopleJobs returns how many jobs have yet to change people, and how many active ones have a list.
+// countPeopleJobs counts the active jobs that concern administrators. waiting is the number that have
+// yet to commit a change of administrators, and lists is the number that contain a whole list of them.
 func countPeopleJobs(s *state.State) (waiting, lists int) {
 	for j := range s.ActiveJobs() {
 		if !j.HasCommitted() && j.HasOp(func(op opcode.Request) bool { return opcode.ChangesPeople(op.ID) && !op.DryRun }) {
@@ -101,12 +106,14 @@ func (a *api) addOpenSubjects(ctx context.Context, req *ops.TeamRequest) error {
 	return err
 }
 
-// describeOpen adds to a plan without a job what earlier changes have left open.
+// describeOpen adds to plan what earlier changes have left unfinished: the nodes that lack the newest
+// map, and people's revoked access that may still work. It is used when the plan needs no job.
 func (a *api) describeOpen(ctx context.Context, plan *wire.TeamPlan) error {
 	b, ok := a.b.(MapConfirmer)
 	if !ok {
 		return cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot tell which nodes have the newest map")
 	}
+
 	late, err := b.ConfirmMap(ctx)
 	if err != nil {
 		return err
@@ -114,6 +121,7 @@ func (a *api) describeOpen(ctx context.Context, plan *wire.TeamPlan) error {
 	for _, u := range late {
 		plan.Unreachable = append(plan.Unreachable, wire.Unreachable(u))
 	}
+
 	list, err := a.readRemaining(ctx, true)
 	plan.Remaining = list.SelectPeople()
 	plan.Findings = append(plan.Remaining.ListFindings().GroupByCause(), a.describeSearch(true).SelectCode(remaining.CodeNotChecked)...)

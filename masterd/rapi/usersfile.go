@@ -8,17 +8,19 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Realm is the realm of Ganeti's API. The {HA1} hashes of its users file include it.
+// Realm is the HTTP authentication realm of Ganeti's API. It is an input to the {HA1} hashes in
+// Ganeti's users file.
 const Realm = rapiusers.Realm
 
 // HashPassword returns the hash that the cluster stores for a password.
 func HashPassword(password []byte) (cluster.Secret, error) { return rapiusers.HashPassword(password) }
 
-// HashHA1 returns the hash that the cluster stores for a user of Ganeti of whose
-// password only the HA1 hash (RFC 7616) is known.
+// HashHA1 returns the hash that the cluster stores for a user imported from Ganeti, when only the HA1
+// hash (RFC 7616) of the password is known.
 func HashHA1(ha1 string) (cluster.Secret, error) { return rapiusers.HashHA1(ha1) }
 
-// CheckHash returns an error unless kept is a hash that this package can check.
+// CheckHash returns an error unless kept is a password hash in a format that this package can verify
+// passwords against.
 func CheckHash(kept cluster.Secret) error { return rapiusers.CheckHash(kept) }
 
 // ParseUsers is ReadUsers without the warnings.
@@ -29,8 +31,8 @@ func ParseUsers(text []byte) (users []state.RAPIUser, problems []string) {
 	return users, problems
 }
 
-// ReadUsers reads Ganeti's file of users and hashes the passwords, which takes long for many
-// users. Warnings and problems name the line or the user, and never the password.
+// ReadUsers parses Ganeti's users file and hashes the passwords, which is slow if there are many users.
+// Warnings and problems identify the line or the user, and never contain a password.
 func ReadUsers(text []byte) (users []state.RAPIUser, warnings, problems []string) {
 	lines, warnings, problems := rapiusers.ReadLines(text)
 	for _, l := range lines {
