@@ -1,8 +1,8 @@
-// Package delta describes a JSON text by its difference from another one.
+// Package delta encodes a JSON text as its difference from another text, called the base.
 //
-// A delta is a sequence of instructions. Each begins with an unsigned varint n. If n is even, n/2
-// bytes follow that are appended to the result. If n is odd, another varint follows: the offset in
-// the base from which n/2 bytes are appended.
+// A delta is a sequence of instructions, each of which begins with an unsigned varint n. If n is even,
+// it is followed by n/2 literal bytes to append to the result. If n is odd, it is followed by a second
+// varint, the offset in the base from which to copy n/2 bytes to the result.
 package delta
 
 import (
@@ -12,13 +12,16 @@ import (
 	"iter"
 )
 
-// minCopy is the shortest piece for which a copy from a new offset is shorter than the piece.
+// minCopy is the minimum length in bytes of a piece of text that gets its own copy instruction. Shorter
+// pieces are written literally, because the instruction would not save space.
 const minCopy = 8
 
-// ErrInvalid is the error for a delta that is malformed, or does not fit its base or the limit.
+// ErrInvalid is returned by Apply if a delta is malformed, refers to bytes outside the base, or would
+// produce a result that exceeds the size limit.
 var ErrInvalid = errors.New("the delta is not valid")
 
-// splitPieces cuts a text after each closing brace, so that a changed object affects only its own pieces.
+// splitPieces splits text after each closing brace, so that a change to one JSON object leaves the
+// pieces of the other objects intact.
 func splitPieces(text []byte) iter.Seq[[]byte] { return bytes.SplitAfterSeq(text, []byte("}")) }
 
 func indexPieces(base []byte) map[string]int {
@@ -33,7 +36,8 @@ func indexPieces(base []byte) map[string]int {
 	return offsets
 }
 
-// writer joins adjacent copies. The one that is not written yet is base[from:to].
+// writer builds a delta in out, merging copies of adjacent ranges of the base text into one
+// instruction. from and to delimit the range whose copy instruction has not been written yet.
 type writer struct {
 	out      []byte
 	from, to int
@@ -51,11 +55,13 @@ func (w *writer) flushCopy() {
 func Make(base, next []byte) []byte {
 	offsets := indexPieces(base)
 	w := writer{}
+
 	for piece := range splitPieces(next) {
 		if bytes.HasPrefix(base[w.to:], piece) {
 			w.to += len(piece)
 			continue
 		}
+
 		w.flushCopy()
 		if at, ok := offsets[string(piece)]; ok && len(piece) >= minCopy {
 			w.from, w.to = at, at+len(piece)
@@ -63,11 +69,13 @@ func Make(base, next []byte) []byte {
 			w.out = append(binary.AppendUvarint(w.out, uint64(len(piece))<<1), piece...)
 		}
 	}
+
 	w.flushCopy()
 	return w.out
 }
 
-// Apply returns the text that a delta makes of base. It refuses a result of more than limit bytes.
+// Apply applies delta to base and returns the resulting text. It returns ErrInvalid if the delta is
+// invalid or the result would exceed limit bytes.
 func Apply(base, delta []byte, limit int) ([]byte, error) {
 	var out []byte
 	for len(delta) > 0 {
@@ -81,12 +89,14 @@ func Apply(base, delta []byte, limit int) ([]byte, error) {
 	return out, nil
 }
 
-// readInstruction returns the bytes that the first instruction appends, and the other instructions.
+// readInstruction decodes the first instruction of delta. It returns the bytes to append to the result,
+// and the remainder of delta. ok is false if the instruction is malformed or out of range.
 func readInstruction(base, delta []byte) (piece, rest []byte, ok bool) {
 	n, size := binary.Uvarint(delta)
 	if size <= 0 {
 		return nil, nil, false
 	}
+
 	length := n >> 1
 	rest = delta[size:]
 	if n&1 == 0 {
@@ -95,6 +105,7 @@ func readInstruction(base, delta []byte) (piece, rest []byte, ok bool) {
 		}
 		return rest[:length], rest[length:], true
 	}
+
 	at, size := binary.Uvarint(rest)
 	if size <= 0 || at > uint64(len(base)) || length > uint64(len(base))-at {
 		return nil, nil, false
