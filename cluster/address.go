@@ -5,19 +5,18 @@ import (
 	"net/netip"
 )
 
-// maxNetdev is the longest name of a network device: IFNAMSIZ without the zero byte
-// at its end.
+// maxNetdev is the maximum length of a network device name: IFNAMSIZ minus the terminating zero byte.
 const maxNetdev = 15
 
-// MasterAddress is the cluster's own address, which the master holds. It consists
-// of the address with the prefix length of its network, and the network device that
-// gets it.
+// MasterAddress is the cluster's floating IP address, which is configured on whichever node is the
+// master. It consists of the address with its prefix length, and the network device to add it to.
 type MasterAddress struct {
-	Address netip.Prefix `json:"address"` // not masked: 192.0.2.9/24
+	Address netip.Prefix `json:"address"` // host bits are kept, as in 192.0.2.9/24
 	Netdev  string       `json:"netdev"`
 }
 
-// Check returns an error if a device cannot have the address.
+// Check returns an error unless m has a unicast address, a nonzero prefix length and a valid device
+// name.
 func (m MasterAddress) Check() error {
 	if err := CheckAddr(m.Address.Addr()); err != nil {
 		return fmt.Errorf("cluster address: %w", err)
@@ -28,7 +27,7 @@ func (m MasterAddress) Check() error {
 	return CheckNetdev(m.Netdev)
 }
 
-// CheckNetdev accepts names of network devices that need no quoting anywhere.
+// CheckNetdev returns an error unless s is a network device name that is safe to use without quoting.
 func CheckNetdev(s string) error {
 	if s == "" || len(s) > maxNetdev || s[0] == '.' || s[0] == '-' {
 		return fmt.Errorf("network device %q: want 1 to %d characters, the first a letter or digit", clip(s), maxNetdev)

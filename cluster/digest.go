@@ -6,15 +6,14 @@ import (
 	"fmt"
 )
 
-// Digest is a SHA-256 hash (FIPS 180-4). Its text form is 64 lower-case hex
-// digits. What is hashed depends on the place: a DER certificate, a public
-// key in DER (SubjectPublicKeyInfo), a payload.
+// Digest is a SHA-256 hash (FIPS 180-4), for example of a DER certificate, a DER public key
+// (SubjectPublicKeyInfo) or a document's payload. Its text form is 64 lower-case hex digits.
 type Digest [sha256.Size]byte
 
 // DigestOf returns the SHA-256 of b.
 func DigestOf(b []byte) Digest { return sha256.Sum256(b) }
 
-// ParseDigest reads the text form: exactly 64 lower-case hex digits.
+// ParseDigest parses a digest written as exactly 64 lower-case hex digits.
 func ParseDigest(s string) (Digest, error) {
 	var d Digest
 	if len(s) != 2*len(d) {
@@ -29,10 +28,10 @@ func ParseDigest(s string) (Digest, error) {
 // IsZero reports whether d is unset.
 func (d Digest) IsZero() bool { return d == Digest{} }
 
-// String returns the text form.
+// String returns d as 64 lower-case hex digits.
 func (d Digest) String() string { return hex.EncodeToString(d[:]) }
 
-// Short returns the first twelve digits, for people; never compare it.
+// Short returns the first twelve hex digits of d, for display. Never use it to compare digests.
 func (d Digest) Short() string { return hex.EncodeToString(d[:6]) }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -5,11 +5,12 @@ import (
 	"fmt"
 )
 
-// Code is the stable short name of a refusal or failure on the wire. Scripts
-// may rely on it; the message beside it is for people and may change.
+// Code is the short, stable identifier in an error response that says why a request was refused or
+// failed. Scripts may rely on it, whereas the accompanying human-readable message may change.
 type Code string
 
-// Refusals of the RPC gate, of documents, and of admission.
+// Error codes, such as those for RPC callers that are not authorized, signed documents that are
+// rejected, and failed attempts to join the cluster.
 const (
 	// The caller presented no certificate of this cluster. Check whether the caller is a node at all.
 	CodeNoCertificate Code = "no_certificate"
@@ -98,7 +99,7 @@ const (
 	CodeForbidden Code = "forbidden"
 )
 
-// httpStatus is the one place where codes become HTTP statuses.
+// httpStatus is the single mapping from error codes to HTTP status codes.
 var httpStatus = map[Code]int{
 	CodeNoCertificate: 401, CodeUnauthorized: 401,
 	CodeForbidden: 403, CodeNotInRoster: 403, CodeNotInMap: 403, CodeIdentityMismatch: 403, CodeNotMaster: 403, CodeEvicted: 403,
@@ -112,7 +113,7 @@ var httpStatus = map[Code]int{
 	CodeMapStale: 503, CodeMapUnconfirmed: 503, CodeNoMap: 503, CodeNoQuorum: 503, CodeUnavailable: 503, CodeLocked: 503, CodeQueueDrained: 503,
 }
 
-// HTTPStatus returns the status that carries the code; 500 for an unknown one.
+// HTTPStatus returns the HTTP status for a response with error code c, or 500 if c is unknown.
 func (c Code) HTTPStatus() int {
 	if s, ok := httpStatus[c]; ok {
 		return s
@@ -120,8 +121,8 @@ func (c Code) HTTPStatus() int {
 	return 500
 }
 
-// Error is an error with a stable code. It is the body of a refusal on the wire,
-// and the commands explain it. It never holds a secret.
+// Error is an error with a stable code. Servers send it as the response body when they refuse a
+// request, and the command-line tools explain it to the user. It never holds a secret.
 type Error struct {
 	Code      Code   `json:"code"`
 	Message   string `json:"message"`
@@ -135,7 +136,7 @@ func Errorf(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// WithHint returns a copy that tells what to do next.
+// WithHint returns a copy of e with a formatted hint that tells the user what to do next.
 func (e *Error) WithHint(format string, args ...any) *Error {
 	c := *e
 	c.Hint = fmt.Sprintf(format, args...)

@@ -1,33 +1,34 @@
 package cluster
 
-// FeatureLevel is the highest feature level that this build knows. The
-// replicated level of a cluster is the lowest that any of its nodes reports;
-// nothing newer is emitted before all can read it.
+// FeatureLevel is the highest feature level, or generation of data formats, that this build supports. A
+// cluster's own level, kept in its replicated state, is the lowest that any of its nodes reports, so no
+// format is written before all nodes can read it. Each level adds:
 //
 //	1  the first release
-//	2  settings in the index of the roster, the cluster address, changes of
-//	   the cluster's name, tags and queue, remembered candidates
-//	3  SSH settings in the index of the roster, shared SSH keys in the map,
-//	   the kind of key in orders to make keys; users and administrators of
-//	   the remote API; host keys that nodes change themselves; authorities
-//	   and gossip keys in the index of the roster; the calls to repair files
-//	   and to wait for logins; marks of candidates whose signing key is to be
-//	   replaced
-//	4  what nodes answered, in jobs; longer summaries of jobs, and places in a
-//	   full queue for jobs that take power away; nodes that an administrator
+//	2  settings in the roster's index; the cluster address; changes to the
+//	   cluster's name, tags and job queue; a record of which offline nodes
+//	   were master candidates
+//	3  SSH settings, CAs and gossip keys in the roster's index; shared SSH keys
+//	   in the map; the key type in requests to generate keys; users and
+//	   administrators of the remote API; host keys that nodes change themselves;
+//	   the RPCs that repair files and wait for logins; a flag on candidates whose
+//	   signing key is to be replaced
+//	4  the nodes' responses in job records; longer job summaries; extra slots in
+//	   a full queue for jobs that revoke access; nodes that an administrator
 //	   keeps out of the candidate pool
-//	5  grants: certificates, secrets and files for services
-//	6  who may move the master role, in the map; voters follow only a leader that
-//	   a majority supports
-//	7  comments of people's SSH keys; files that are granted without templates;
-//	   numbers for the daily lists of revoked certificates; records of
-//	   revocations; restarts, rotations, subjects and people in grants
-//	8  the record of revocations compares the limits of people key by key
-//	9  the voters' clocks may differ by a quarter of the lease; records of
-//	   certificates are pruned by running time, too
-//	10 the default SSH keys of root on each machine; the incarnation that had a
-//	   revoked key; the nodes that know a secret
-//	11 the access that each machine has reported, and that no map can end
-//	12 the former machine of a node that was added again on other hardware; the
-//	   units that still run with a secret that a former candidate knows
+//	5  grants, which provide certificates, secrets and files to services
+//	6  a setting in the map for who may start a master failover; voters follow
+//	   only a leader that a majority supports
+//	7  comments on people's SSH keys; files that are granted without templates;
+//	   numbers for the daily certificate revocation lists; revocation records;
+//	   service restarts, CA rotations, certificate subjects and people in grants
+//	8  revocation records compare the restrictions on a person's access key by key
+//	9  the voters' clocks may differ by a quarter of the lease; pruning of
+//	   certificate records also takes the cluster's running time into account
+//	10 records of root's default SSH keys on each machine, of the node incarnation
+//	   that had a revoked key, and of the nodes that know a secret
+//	11 records of remaining access that a machine has reported and that no new map
+//	   can revoke
+//	12 records of the old machine of a node that was re-added on other hardware,
+//	   and of systemd units that still use a secret known to a former candidate
 const FeatureLevel = 12

@@ -1,20 +1,23 @@
 package cluster
 
-// GanetiMode says what a cluster has taken over from a Ganeti on the same machines.
+// GanetiMode specifies how much Rolekey manages when it runs on the same machines as a Ganeti cluster.
 type GanetiMode string
 
-// The modes. A cluster that does not run beside Ganeti has the empty one.
+// Values of GanetiMode. The mode is empty if the cluster does not run alongside Ganeti.
 const (
-	// GanetiPeopleOnly adds people and grants. Ganeti keeps its SSH keys.
+	// GanetiPeopleOnly means that Rolekey manages people's access and the credentials of services
+	// (grants), and leaves Ganeti's SSH keys in place.
 	GanetiPeopleOnly GanetiMode = "people-only"
-	// GanetiFull also replaces root's SSH keys, so Ganeti's ssh depends on this cluster.
+	// GanetiFull means that Rolekey replaces root's SSH keys in addition to managing people and grants,
+	// so Ganeti's SSH connections depend on Rolekey.
 	GanetiFull GanetiMode = "full"
 )
 
-// GanetiRole is what Ganeti says of a node. Drained and offline nodes are regular.
+// GanetiRole is a node's role according to Ganeti. Nodes that are drained or offline in Ganeti have the
+// role GanetiRegular.
 type GanetiRole string
 
-// The roles.
+// Values of GanetiRole.
 const (
 	GanetiCandidate GanetiRole = "candidate"
 	GanetiRegular   GanetiRole = "regular"

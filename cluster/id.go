@@ -10,7 +10,7 @@ import (
 // UUID means "none" and is never the identity of anything.
 type UUID [16]byte
 
-// NodeID identifies a node for ever. The names and addresses of a node may change.
+// NodeID identifies a node permanently, whereas its name and addresses may change.
 type NodeID = UUID
 
 // NewUUID returns a random UUID.
@@ -22,7 +22,7 @@ func NewUUID() UUID {
 	return u
 }
 
-// ParseUUID reads the canonical text form only: 36 characters, lower case.
+// ParseUUID parses a UUID. It accepts only the canonical form of 36 characters in lower case.
 func ParseUUID(s string) (UUID, error) {
 	var u UUID
 	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
@@ -35,7 +35,7 @@ func ParseUUID(s string) (UUID, error) {
 	return u, nil
 }
 
-// IsZero reports whether u names nothing.
+// IsZero reports whether u is unset.
 func (u UUID) IsZero() bool { return u == UUID{} }
 
 // String returns the canonical text form.

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// The range and the default of the least size of people's RSA keys, in bits.
+// The lowest, default and highest values of the min_rsa_bits setting, which is the minimum size that
+// people's RSA keys must have.
 const (
 	LeastRSABits      = 2048
 	DefaultMinRSABits = 3072
@@ -28,7 +29,7 @@ type KeyOptions struct {
 	VerifyRequired  bool `json:"verify_required,omitempty"`
 }
 
-// String returns the options as authorized_keys has them, separated by a comma.
+// String returns the options as a comma-separated list in authorized_keys syntax.
 func (o KeyOptions) String() string {
 	var words []string
 	if o.NoTouchRequired {
@@ -40,11 +41,11 @@ func (o KeyOptions) String() string {
 	return strings.Join(words, ",")
 }
 
-// OptionsByKey holds the options of those keys that have any, by fingerprint. It is replaced,
-// never modified, and nil if it is empty.
+// OptionsByKey maps SSH key fingerprints to the keys' options. Keys without options have no entry, and
+// an empty map is always nil. Treat it as immutable; With returns a modified copy.
 type OptionsByKey map[string]KeyOptions
 
-// Find returns the options of a key.
+// Find returns the options of key k, or the zero value if it has none.
 func (m OptionsByKey) Find(k SSHKey) KeyOptions {
 	if len(m) == 0 {
 		return KeyOptions{}
@@ -52,24 +53,26 @@ func (m OptionsByKey) Find(k SSHKey) KeyOptions {
 	return m[k.Fingerprint()]
 }
 
-// With returns a set in which a key has these options.
+// With returns a map like m in which key k has the options o. It does not modify m.
 func (m OptionsByKey) With(k SSHKey, o KeyOptions) OptionsByKey {
 	if m.Find(k) == o {
 		return m
 	}
+
 	next := OptionsByKey{}
 	maps.Copy(next, m)
 	next[k.Fingerprint()] = o
 	if o == (KeyOptions{}) {
 		delete(next, k.Fingerprint())
 	}
+
 	if len(next) == 0 {
 		return nil
 	}
 	return next
 }
 
-// Select returns the options of these keys only.
+// Select returns the subset of m that applies to the given keys.
 func (m OptionsByKey) Select(keys []SSHKey) (selected OptionsByKey) {
 	for _, k := range keys {
 		selected = selected.With(k, m.Find(k))

@@ -7,20 +7,20 @@ import (
 	"strings"
 )
 
-// Limits of a host name (RFC 1035 §2.3.4).
+// Maximum lengths of a host name and of each of its labels (RFC 1035 §2.3.4).
 const (
 	maxName  = 253
 	maxLabel = 63
 )
 
-// Name is a node's or cluster's host name: lower-case labels of letters,
-// digits and inner hyphens, joined by dots, the last one not all digits. The
-// grammar is stricter than DNS on purpose: names reach known_hosts, where a
-// pattern character would match every host.
+// Name is the host name of a node or cluster. It consists of dot-separated labels of lower-case
+// letters, digits and inner hyphens, and the last label must not be all digits. The grammar is
+// deliberately stricter than DNS, because names are written to known_hosts, where a wildcard could
+// match every host.
 type Name string
 
-// ParseName reads a host name. It accepts upper case and a dot at the end, and
-// returns the one spelling that the cluster uses.
+// ParseName parses a host name and returns its canonical form, in lower case and without a trailing
+// dot.
 func ParseName(s string) (Name, error) {
 	name := strings.Map(lower, strings.TrimSuffix(s, "."))
 	if err := checkParts(name); err != nil {
@@ -29,7 +29,7 @@ func ParseName(s string) (Name, error) {
 	return Name(name), nil
 }
 
-// Check returns an error unless n is spelled as ParseName returns it.
+// Check returns an error unless n is a valid host name in the canonical form that ParseName returns.
 func (n Name) Check() error {
 	if parsed, err := ParseName(string(n)); err != nil || parsed == n {
 		return err
@@ -37,8 +37,8 @@ func (n Name) Check() error {
 	return fmt.Errorf("host name %q: want lower case, and no dot at the end", clip(string(n)))
 }
 
-// lower changes only A to Z. Other characters that look like these letters stay as
-// they are, and are refused.
+// lower converts the ASCII letters A to Z to lower case. It leaves Unicode look-alikes unchanged, so
+// that host name validation rejects them.
 func lower(r rune) rune {
 	if 'A' <= r && r <= 'Z' {
 		return r + 'a' - 'A'
@@ -53,12 +53,14 @@ func checkParts(name string) error {
 	case len(name) > maxName:
 		return fmt.Errorf("it is longer than %d characters", maxName)
 	}
+
 	labels := strings.Split(name, ".")
 	for _, l := range labels {
 		if err := checkLabel(l); err != nil {
 			return err
 		}
 	}
+
 	if last := labels[len(labels)-1]; strings.Trim(last, "0123456789") == "" {
 		return errors.New("its last part is a number, so it looks like an IP address")
 	}
@@ -71,6 +73,7 @@ func checkLabel(l string) error {
 			return fmt.Errorf("character %q is not allowed: use letters from a to z, digits, hyphens and dots", c)
 		}
 	}
+
 	switch {
 	case l == "":
 		return errors.New("a dot has nothing before or after it")
@@ -91,13 +94,12 @@ func (n *Name) UnmarshalText(b []byte) (err error) {
 // MarshalText implements encoding.TextMarshaler.
 func (n Name) MarshalText() ([]byte, error) { return []byte(n), nil }
 
-// ParseAddr reads one unicast IP address without a zone. It accepts only the
-// canonical form, since each address must have one spelling in signed documents and
-// in files.
+// ParseAddr parses a unicast IP address without a zone. It accepts only the canonical form, because an
+// address must have a single representation in signed documents and in files.
 func ParseAddr(s string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(s)
 	if err != nil {
-		// The parser's own error repeats s, however long.
+		// Do not wrap err, which quotes all of s, however long it is.
 		return netip.Addr{}, fmt.Errorf("address %q: want an IP address", clip(s))
 	}
 	if err := CheckAddr(a); err != nil {

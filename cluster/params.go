@@ -2,40 +2,42 @@ package cluster
 
 import "fmt"
 
-// Policy says what a node does when its map is stale.
+// Policy specifies what a node does when its candidate map (the signed list of nodes to trust) is
+// stale, meaning that the map's lease has expired.
 type Policy string
 
-// The policies. With PolicyStrict a node refuses calls while its map is stale. With
-// PolicyBestEffort it serves them and reports that; an unreachable node may then
-// trust a revoked one for ever.
+// Values of Policy. With PolicyStrict, a node refuses calls while its candidate map is stale. With
+// PolicyBestEffort, it serves them and reports that it does so; a node that is cut off from the cluster
+// may then trust a revoked node indefinitely.
 const (
 	PolicyStrict     Policy = "strict"
 	PolicyBestEffort Policy = "best_effort"
 )
 
-// SSHReach says whose SSH keys the nodes authorize.
+// SSHReach specifies which nodes may log in to the other nodes over SSH.
 type SSHReach string
 
-// The reaches. With ReachCandidates the key of every candidate opens all nodes, as
-// in Ganeti. With ReachMaster only the current master's key does. With ReachNone no node
-// has SSH access to another, and root's ssh client is left alone.
+// Values of SSHReach. With ReachCandidates, every master candidate can log in to all nodes, as in
+// Ganeti. With ReachMaster, only the current master can. With ReachNone, no node has SSH access to
+// another, and Rolekey does not configure root's ssh client.
 const (
 	ReachCandidates SSHReach = "candidates"
 	ReachMaster     SSHReach = "master"
 	ReachNone       SSHReach = "none"
 )
 
-// FailoverBy says who may move the master role while the master works.
+// FailoverBy specifies who may move the master role to another node while the current master is still
+// working.
 type FailoverBy string
 
-// With FailoverByVoters every voter may take the role, as in Ganeti. With
-// FailoverByMaster only the master hands it over.
+// Values of FailoverBy. With FailoverByVoters, any raft voter may take over the master role, as in
+// Ganeti. With FailoverByMaster, only the master itself may hand the role over.
 const (
 	FailoverByVoters FailoverBy = "voters"
 	FailoverByMaster FailoverBy = "master"
 )
 
-// ParsePolicy reads a policy.
+// ParsePolicy parses "strict" or "best_effort".
 func ParsePolicy(s string) (Policy, error) {
 	if p := Policy(s); p == PolicyStrict || p == PolicyBestEffort {
 		return p, nil
@@ -43,7 +45,7 @@ func ParsePolicy(s string) (Policy, error) {
 	return "", fmt.Errorf("parse policy %q: want strict or best_effort", clip(s))
 }
 
-// ParseSSHReach reads a reach.
+// ParseSSHReach parses "candidates", "master" or "none".
 func ParseSSHReach(s string) (SSHReach, error) {
 	if r := SSHReach(s); r == ReachCandidates || r == ReachMaster || r == ReachNone {
 		return r, nil
@@ -51,7 +53,7 @@ func ParseSSHReach(s string) (SSHReach, error) {
 	return "", fmt.Errorf("parse ssh reach %q: want candidates, master or none", clip(s))
 }
 
-// ParseFailoverBy reads who may move the master role.
+// ParseFailoverBy parses "voters" or "master".
 func ParseFailoverBy(s string) (FailoverBy, error) {
 	if f := FailoverBy(s); f == FailoverByVoters || f == FailoverByMaster {
 		return f, nil
@@ -77,7 +79,7 @@ func (f *FailoverBy) UnmarshalText(b []byte) (err error) {
 	return err
 }
 
-// Ports are the TCP ports of one node (gossip also UDP).
+// Ports lists the TCP ports on which a node listens. The gossip port is also used for UDP.
 type Ports struct {
 	Noded   uint16 `json:"noded"`
 	Masterd uint16 `json:"masterd"`
@@ -101,8 +103,8 @@ func (p Ports) Valid() bool {
 	return true
 }
 
-// SSHKey is a public key as sshd knows it: the name of the algorithm and the wire
-// format (RFC 4253 §6.6). Package sshkeys parses and checks it.
+// SSHKey is an SSH public key, given as its algorithm name and its wire encoding (RFC 4253 §6.6).
+// Package sshkeys parses and validates such keys.
 type SSHKey struct {
 	Type string `json:"type"`
 	Blob []byte `json:"blob"`

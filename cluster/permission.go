@@ -2,12 +2,12 @@ package cluster
 
 import "fmt"
 
-// Permission is what a user of the remote API may do. Each permission includes the
-// ones before it.
+// Permission is the access level of a user of the remote API. The admin level includes write, and write
+// includes read.
 type Permission string
 
-// The permissions. PermissionAdmin allows what changes who holds power:
-// admission of nodes, failover, renewal of keys.
+// Values of Permission. PermissionAdmin is required for operations that change who controls the
+// cluster, such as adding nodes, failing over the master and renewing keys.
 const (
 	PermissionRead  Permission = "read"
 	PermissionWrite Permission = "write"
@@ -16,7 +16,7 @@ const (
 
 var permissions = map[Permission]int{PermissionRead: 1, PermissionWrite: 2, PermissionAdmin: 3}
 
-// ParsePermission reads a permission.
+// ParsePermission parses "read", "write" or "admin".
 func ParsePermission(s string) (Permission, error) {
 	if p := Permission(s); permissions[p] > 0 {
 		return p, nil
@@ -24,8 +24,8 @@ func ParsePermission(s string) (Permission, error) {
 	return "", fmt.Errorf("parse permission %q: want read, write or admin", clip(s))
 }
 
-// Allows reports whether a user with permission p may do what requires the
-// permission needed.
+// Allows reports whether p is at least as high as the needed permission. It returns false if either
+// permission is invalid.
 func (p Permission) Allows(needed Permission) bool {
 	return permissions[needed] > 0 && permissions[p] >= permissions[needed]
 }

@@ -2,12 +2,11 @@ package cluster
 
 import "fmt"
 
-// Role is what a node is at present, derived from its flags and from who is
-// master. The precedence is Ganeti's: master, then candidate, drained,
-// offline, regular.
+// Role is a node's current role in the cluster, derived from its Flags and from whether it is the
+// master. As in Ganeti, the first role that applies wins: master, candidate, drained, offline, regular.
 type Role uint8
 
-// The roles. Their order means nothing.
+// Values of Role. Their numeric order has no meaning.
 const (
 	RoleRegular Role = iota
 	RoleMaster
@@ -27,7 +26,7 @@ var roleWords = [...]struct {
 	RoleOffline:   {"offline", 'O'},
 }
 
-// String returns the word, such as "master-candidate".
+// String returns the name of the role, such as "master-candidate".
 func (r Role) String() string {
 	if int(r) < len(roleWords) {
 		return roleWords[r].name
@@ -43,7 +42,7 @@ func (r Role) Code() string {
 	return "?"
 }
 
-// ParseRole reads the word form.
+// ParseRole parses a role name as returned by Role.String.
 func ParseRole(s string) (Role, error) {
 	for r, w := range roleWords {
 		if w.name == s {
@@ -62,12 +61,12 @@ func (r *Role) UnmarshalText(b []byte) (err error) {
 	return err
 }
 
-// Candidate reports whether a node in this role may hold root's key and call
-// other nodes.
+// Candidate reports whether r is the master or a master candidate. Nodes in these roles may hold an SSH
+// key for root and call other nodes.
 func (r Role) Candidate() bool { return r == RoleMaster || r == RoleCandidate }
 
-// Flags are a node's replicated switches. MasterCandidate, Drained and
-// Offline exclude one another.
+// Flags are the boolean attributes of a node in the replicated state. MasterCandidate, Drained and
+// Offline are mutually exclusive.
 type Flags struct {
 	MasterCandidate bool `json:"master_candidate"`
 	Drained         bool `json:"drained"`

@@ -2,19 +2,18 @@ package cluster
 
 import "fmt"
 
-// Secret holds bytes that must never be printed. Every way of formatting it,
-// JSON included, yields "[redacted]"; only Reveal gives the bytes. Secrets do
-// not compare, neither with == nor with reflect.DeepEqual.
+// Secret holds bytes that must never be printed. Formatting it in any way, including as JSON, yields
+// "[redacted]"; only Reveal returns the bytes. Secrets cannot be compared with == or reflect.DeepEqual.
 type Secret struct {
-	// A closure, because package fmt does not call Format on what lies in an
-	// unexported field of a struct that it prints: there it would show bytes,
-	// and for some verbs what a pointer points to.
+	// reveal returns the secret bytes. It is a closure so that package fmt cannot print them. When a
+	// Secret is in an unexported field of another struct, fmt does not call its Format method, and
+	// would print a byte slice or, for some verbs, the target of a pointer.
 	reveal func() []byte
 }
 
 const redacted = "[redacted]"
 
-// NewSecret wraps b without copying it; the caller gives b up.
+// NewSecret wraps b without copying it. The Secret takes ownership of b.
 func NewSecret(b []byte) Secret { return Secret{func() []byte { return b }} }
 
 // Reveal returns the bytes themselves, not a copy.
@@ -28,9 +27,9 @@ func (s Secret) Reveal() []byte {
 // IsZero reports whether there is no secret.
 func (s Secret) IsZero() bool { return len(s.Reveal()) == 0 }
 
-// Format implements fmt.Formatter for every verb.
+// Format implements fmt.Formatter. It prints "[redacted]" for every verb.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(redacted)) }
 
-// MarshalText implements encoding.TextMarshaler: a secret in a document by
-// mistake shows as redacted instead of leaking.
+// MarshalText implements encoding.TextMarshaler. It returns "[redacted]", so that a secret that is
+// marshaled by mistake does not leak.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }

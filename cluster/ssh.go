@@ -2,23 +2,24 @@ package cluster
 
 import "fmt"
 
-// SSHKeyMode says who has the SSH keys with which root logs in to other nodes.
+// SSHKeyMode specifies whether master candidates use individual SSH keys or one shared key to log in to
+// other nodes as root.
 type SSHKeyMode string
 
-// The modes. PerCandidate: every candidate has its own key, whose private half
-// never leaves it. Shared: the cluster has one key. The master gives it to every
-// candidate, and replaces it when one of them loses the role.
+// Values of SSHKeyMode. With KeyPerCandidate, every master candidate has its own key pair, and the
+// private key never leaves that node. With KeyShared, the master gives the same key to every candidate,
+// and replaces it when a node stops being a candidate.
 const (
 	KeyPerCandidate SSHKeyMode = "per-candidate"
 	KeyShared       SSHKeyMode = "shared"
 )
 
-// SSHKeyStorage says where a node keeps the private half.
+// SSHKeyStorage specifies where a node keeps its private SSH key.
 type SSHKeyStorage string
 
-// The storages: a file that only root reads, or the memory of noded. From there
-// noded serves the key by the protocol of ssh-agent(1), and it needs a new key
-// after each restart.
+// Values of SSHKeyStorage. With StorageFile, the private key is in a file that only root can read. With
+// StorageAgent, noded keeps the key in memory and serves it over the ssh-agent(1) protocol, so it needs
+// a new key after each restart.
 const (
 	StorageFile  SSHKeyStorage = "file"
 	StorageAgent SSHKeyStorage = "agent"
@@ -27,21 +28,23 @@ const (
 // SSHAuthorize says how sshd learns which keys to accept.
 type SSHAuthorize string
 
-// The ways: sshd reads a block in authorized_keys, or it asks noded at each login
-// (AuthorizedKeysCommand in sshd_config(5)).
+// Values of SSHAuthorize. With AuthorizeFile, sshd reads the keys from a block that Rolekey maintains
+// in authorized_keys. With AuthorizeCommand, sshd queries noded at each login (see
+// AuthorizedKeysCommand in sshd_config(5)).
 const (
 	AuthorizeFile    SSHAuthorize = "file"
 	AuthorizeCommand SSHAuthorize = "command"
 )
 
-// SSHKeySpec is a kind of key: the type "ed25519", "ecdsa" or "rsa", as in
-// ssh-keygen(1), and the number of bits if the type allows a choice.
+// SSHKeySpec specifies the algorithm and size of an SSH key. Type is "ed25519", "ecdsa" or "rsa", as in
+// ssh-keygen(1). Bits is zero if the type has only one size.
 type SSHKeySpec struct {
 	Type string `json:"type"`
 	Bits int    `json:"bits,omitempty"`
 }
 
-// Bounds of RSA keys. Larger keys only slow down each login.
+// The range of RSA key sizes that an SSHKeySpec may specify. Larger keys would only slow down each
+// login.
 const (
 	MinRSABits = 3072
 	MaxRSABits = 8192
@@ -50,8 +53,8 @@ const (
 // DefaultSSHKey is the kind of key that a cluster uses by default.
 var DefaultSSHKey = SSHKeySpec{Type: "ed25519"}
 
-// ParseSSHKeySpec checks the type and the bits of a key. 0 bits means the default
-// of the type.
+// ParseSSHKeySpec validates a key type and size and returns them as an SSHKeySpec. If bits is 0, the
+// default size for the type is used.
 func ParseSSHKeySpec(kind string, bits int) (SSHKeySpec, error) {
 	switch {
 	case kind == "ed25519" && (bits == 0 || bits == 256):
@@ -72,7 +75,7 @@ func ParseSSHKeySpec(kind string, bits int) (SSHKeySpec, error) {
 	return SSHKeySpec{}, fmt.Errorf("ssh key type %q: want ed25519, ecdsa or rsa", clip(kind))
 }
 
-// String returns the spec for people, as in "rsa 4096".
+// String returns a human-readable form of s, such as "rsa 4096".
 func (s SSHKeySpec) String() string {
 	if s.Bits == 0 {
 		return s.Type
@@ -80,7 +83,7 @@ func (s SSHKeySpec) String() string {
 	return fmt.Sprintf("%s %d", s.Type, s.Bits)
 }
 
-// ParseSSHKeyMode reads a mode.
+// ParseSSHKeyMode parses "per-candidate" or "shared".
 func ParseSSHKeyMode(s string) (SSHKeyMode, error) {
 	if m := SSHKeyMode(s); m == KeyPerCandidate || m == KeyShared {
 		return m, nil
@@ -88,7 +91,7 @@ func ParseSSHKeyMode(s string) (SSHKeyMode, error) {
 	return "", fmt.Errorf("parse ssh key mode %q: want per-candidate or shared", clip(s))
 }
 
-// ParseSSHKeyStorage reads a storage.
+// ParseSSHKeyStorage parses "file" or "agent".
 func ParseSSHKeyStorage(s string) (SSHKeyStorage, error) {
 	if m := SSHKeyStorage(s); m == StorageFile || m == StorageAgent {
 		return m, nil
@@ -96,7 +99,7 @@ func ParseSSHKeyStorage(s string) (SSHKeyStorage, error) {
 	return "", fmt.Errorf("parse ssh key storage %q: want file or agent", clip(s))
 }
 
-// ParseSSHAuthorize reads a way.
+// ParseSSHAuthorize parses "file" or "command".
 func ParseSSHAuthorize(s string) (SSHAuthorize, error) {
 	if m := SSHAuthorize(s); m == AuthorizeFile || m == AuthorizeCommand {
 		return m, nil
@@ -126,7 +129,7 @@ func (m *SSHAuthorize) UnmarshalText(b []byte) (err error) {
 type SSHSettings struct {
 	KeyMode   SSHKeyMode    `json:"key_mode"`
 	KeyType   string        `json:"key_type"`
-	KeyBits   int           `json:"key_bits"` // 0: the type has only one size
+	KeyBits   int           `json:"key_bits"` // 0 if KeyType has only one size
 	Storage   SSHKeyStorage `json:"key_storage"`
 	Authorize SSHAuthorize  `json:"authorize"`
 }
@@ -134,16 +137,17 @@ type SSHSettings struct {
 // DefaultSSHSettings are the settings of a new cluster.
 var DefaultSSHSettings = SSHSettings{KeyMode: KeyPerCandidate, KeyType: DefaultSSHKey.Type, Storage: StorageFile, Authorize: AuthorizeFile}
 
-// KeySpec returns the kind of key.
+// KeySpec returns the configured key type and size.
 func (s SSHSettings) KeySpec() SSHKeySpec { return SSHKeySpec{s.KeyType, s.KeyBits} }
 
-// Check returns an error if no node can follow the settings.
+// Check returns an error if any of the settings is invalid.
 func (s SSHSettings) Check() error {
 	if spec, err := ParseSSHKeySpec(s.KeyType, s.KeyBits); err != nil {
 		return err
 	} else if spec != s.KeySpec() {
 		return fmt.Errorf("ssh key bits %d: want %d", s.KeyBits, spec.Bits)
 	}
+
 	if _, err := ParseSSHKeyMode(string(s.KeyMode)); err != nil {
 		return err
 	}

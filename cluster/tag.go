@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// MaxTag is the length of the longest tag.
+// MaxTag is the maximum length of a tag in bytes.
 const MaxTag = 128
 
-// CheckTag accepts the tags that Ganeti allows.
+// CheckTag returns an error unless tag satisfies Ganeti's rules for the length and characters of a tag.
 func CheckTag(tag string) error {
 	if tag == "" || len(tag) > MaxTag {
 		return fmt.Errorf("tag %.40q: want 1 to %d characters", tag, MaxTag)

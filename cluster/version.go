@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// Version orders candidate maps: the epoch, which only a recovery raises, is
-// compared before the version. The zero Version is older than every map.
+// Version is the version of a candidate map. Versions are ordered by Epoch first, then by Version. The
+// epoch increases only when the cluster is recovered. The zero value is older than the version of any
+// map.
 type Version struct {
 	Epoch   uint64 `json:"epoch"`
 	Version uint64 `json:"version"`
@@ -22,7 +23,7 @@ func (v Version) Compare(w Version) int {
 // Newer reports whether v is newer than w.
 func (v Version) Newer(w Version) bool { return v.Compare(w) > 0 }
 
-// IsZero reports whether v is older than every map.
+// IsZero reports whether v is the zero Version, which is older than that of any map.
 func (v Version) IsZero() bool { return v == Version{} }
 
 // String returns "epoch.version", the form used in URLs and messages.
