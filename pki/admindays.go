@@ -2,8 +2,8 @@ package pki
 
 import "time"
 
-// ConvertAdminDays returns the validity of an administrator's certificate that is given in days.
-// For a number that would overflow it returns a validity that IssueAdmin refuses.
+// ConvertAdminDays converts the lifetime of an administrator's certificate from days to a duration. To
+// avoid overflow, it clamps an out-of-range number to a duration that IssueAdmin still rejects.
 func ConvertAdminDays(days int) time.Duration {
 	return time.Duration(min(max(days, 0), int(MaxLifetimeAdmin/day)+1)) * day
 }

@@ -20,14 +20,13 @@ const (
 	serialBytes  = 16
 )
 
-// CA is the cluster's certificate authority. Its key exists only in the replicated
-// state.
+// CA is the cluster's certificate authority. Its private key is stored only in the replicated state.
 type CA struct {
 	Cert *x509.Certificate
 	key  hiddenKey
 }
 
-// Format implements fmt.Formatter for every verb.
+// Format implements fmt.Formatter. It prints a placeholder for every verb, to hide the key.
 func (CA) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("CA([redacted])")) }
 
 // NewCA makes a cluster CA with a new key.
@@ -35,8 +34,8 @@ func NewCA(id cluster.UUID, name cluster.Name, now time.Time) (*CA, error) {
 	return NewNextCA(id, name, now, nil)
 }
 
-// NewNextCA is NewCA for a CA that replaces the one with the certificate previous, in DER. It does
-// not expire before that one; see Request.Previous.
+// NewNextCA is like NewCA, but creates the successor of an existing CA, whose DER certificate is passed
+// as previous. The new CA does not expire before the old CA; see Request.Previous for the reason.
 func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byte) (*CA, error) {
 	if err := name.Check(); err != nil || id.IsZero() {
 		return nil, fmt.Errorf("make CA: cluster %s %q: want a UUID and a host name", id, name)
@@ -67,8 +66,7 @@ func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byt
 	return newCA(der, key)
 }
 
-// ParseCA reads a CA from its certificate in DER and its key as MarshalKey returned
-// it.
+// ParseCA reconstructs a CA from its DER certificate and its private key as encoded by MarshalKey.
 func ParseCA(der []byte, key cluster.Secret) (*CA, error) {
 	signer, err := parsePKCS8(key.Reveal())
 	if err != nil {
@@ -91,7 +89,8 @@ func newCA(der []byte, key crypto.Signer) (*CA, error) {
 	return &CA{Cert: cert, key: hide(key)}, nil
 }
 
-// checkCA accepts only what NewCA makes: a self-signed CA for end entities.
+// checkCA returns an error unless cert has the form that NewCA produces: a self-signed CA certificate
+// that can sign only end-entity certificates.
 func checkCA(cert *x509.Certificate) error {
 	if !cert.BasicConstraintsValid || !cert.IsCA || cert.MaxPathLen != 0 || cert.KeyUsage != x509.KeyUsageCertSign {
 		return errors.New("check CA: not a CA certificate of path length 0")
@@ -114,8 +113,7 @@ func ClusterOf(ca *x509.Certificate) (cluster.UUID, error) {
 	return parseUUIDURI(ca.URIs[0])
 }
 
-// MarshalKey returns the private key as PKCS #8 in DER, for the replicated
-// state.
+// MarshalKey returns the private key as PKCS #8 DER, for storage in the replicated state.
 func (ca *CA) MarshalKey() (cluster.Secret, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(ca.key())
 	if err != nil {
@@ -124,12 +122,12 @@ func (ca *CA) MarshalKey() (cluster.Secret, error) {
 	return cluster.NewSecret(der), nil
 }
 
-// newSerial returns 128 random bits. So serial numbers do not repeat, and do not
-// tell how many certificates there are.
+// newSerial returns a random 128-bit certificate serial number. Random serial numbers do not repeat,
+// and do not reveal how many certificates have been issued.
 func newSerial() *big.Int {
 	var b [serialBytes]byte
 	_, _ = rand.Read(b[:]) // never fails since Go 1.24
-	b[serialBytes-1] |= 1  // never zero
+	b[serialBytes-1] |= 1  // make sure that the serial number is not zero
 	return new(big.Int).SetBytes(b[:])
 }
 
@@ -137,9 +135,9 @@ func subject(name cluster.Name) pkix.Name {
 	return pkix.Name{CommonName: commonName(name), Organization: []string{organization}}
 }
 
-// Organizational units in the subjects. They make the subject of a node differ from
-// that of a CA with the same name. OpenSSL would take a certificate whose subject
-// is also its issuer for a self-signed one.
+// Organizational units used in certificate subjects. They keep a node's subject distinct from the CA's
+// even if the node and the cluster have the same name. OpenSSL would treat a certificate whose subject
+// equals its issuer as self-signed.
 const (
 	authorityUnit = "Cluster CA"
 	rapiUnit      = "Remote API"

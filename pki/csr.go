@@ -9,11 +9,11 @@ import (
 	"rolekey/cluster"
 )
 
-// CSR is the only part of a certificate request that counts: the key that signed
-// it.
+// CSR holds the public key of a verified certificate signing request. All other contents of the request
+// are ignored.
 type CSR struct {
 	PublicKey crypto.PublicKey
-	Pin       cluster.Digest // SHA-256 of its SubjectPublicKeyInfo
+	Pin       cluster.Digest // SHA-256 of the key's SubjectPublicKeyInfo
 }
 
 // NewCSR returns a certificate request in DER (RFC 2986) that contains only the
@@ -29,23 +29,26 @@ func NewCSR(key crypto.Signer) ([]byte, error) {
 	return der, nil
 }
 
-// ParseCSR reads a certificate request and checks that its sender has the private
-// key. It checks the kind of key before the signature, so that nobody can make it
-// verify a signature by a giant key.
+// ParseCSR parses a DER certificate request and verifies its signature, which proves that the sender
+// has the private key. It checks the key type first, so that a sender cannot force an expensive
+// verification with a huge key.
 func ParseCSR(der []byte) (CSR, error) {
 	if len(der) > maxCSR {
 		return CSR{}, cluster.Errorf(cluster.CodeTooLarge, "certificate request: over %d bytes", maxCSR)
 	}
+
 	req, err := x509.ParseCertificateRequest(der)
 	if err != nil {
 		return CSR{}, cluster.Errorf(cluster.CodeBadFormat, "certificate request: %v", err)
 	}
+
 	if err := CheckPublicKey(req.PublicKey); err != nil {
 		return CSR{}, cluster.Errorf(cluster.CodeBadFormat, "certificate request: %v", err)
 	}
 	if err := req.CheckSignature(); err != nil {
 		return CSR{}, cluster.Errorf(cluster.CodeBadSignature, "certificate request: %v", err)
 	}
+
 	pin, err := PinOfKey(req.PublicKey)
 	if err != nil {
 		return CSR{}, fmt.Errorf("certificate request: %w", err)

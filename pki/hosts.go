@@ -17,19 +17,19 @@ import (
 	"rolekey/cluster"
 )
 
-// HostsType is the type of a signed list of host keys. It is the first member of
-// the JSON.
+// HostsType is the media type of a node's signed statement of its SSH host keys. It appears in "type",
+// the first member of the statement's JSON.
 const HostsType = "application/vnd.rolekey.host-keys.v1+json"
 
-// Hosts is what a node states about its own sshd. Package sshkeys decides whether
-// the keys may be used.
+// Hosts is a statement in which a node reports the host keys and port of its own sshd. Package sshkeys
+// decides whether the keys are acceptable.
 type Hosts struct {
 	Cluster     cluster.UUID
 	Node        cluster.NodeID
 	Incarnation uint64
-	Issued      time.Time // UTC, whole milliseconds; later statements have later times
+	Issued      time.Time // in UTC and whole milliseconds; increases with each statement
 	Port        uint16
-	Keys        []cluster.SSHKey // sorted by type and blob, each once
+	Keys        []cluster.SSHKey // sorted by type and blob, without duplicates
 }
 
 type wireHosts struct {
@@ -42,14 +42,14 @@ type wireHosts struct {
 	Keys        []cluster.SSHKey `json:"host_keys"`
 }
 
-// SignedHosts is a statement as it is sent. Only Open returns its content.
+// SignedHosts is the signed wire form of a Hosts statement. Use Open to verify it and get its contents.
 type SignedHosts struct {
-	Statement []byte `json:"statement"` // JSON
+	Statement []byte `json:"statement"` // the Hosts value, encoded as JSON
 	Key       []byte `json:"key"`       // the signer's SubjectPublicKeyInfo, DER
 	Signature []byte `json:"signature"`
 }
 
-// SignHosts signs a statement with the key of the node's identity certificate.
+// SignHosts encodes and signs h. key is the private key of the node's identity certificate.
 func SignHosts(key crypto.Signer, h Hosts) (SignedHosts, error) {
 	if err := h.check(); err != nil {
 		return SignedHosts{}, fmt.Errorf("sign host keys: %w", err)
@@ -78,15 +78,17 @@ func SignHosts(key crypto.Signer, h Hosts) (SignedHosts, error) {
 	return SignedHosts{statement, pub, sig}, nil
 }
 
-// Open returns the statement if a key with one of the pins signed it. It parses
-// nothing before it has checked that.
+// Open verifies the signature and returns the decoded statement. The SHA-256 of the signer's public key
+// must be in pins. The statement is not parsed until both checks have passed.
 func (s SignedHosts) Open(pins []cluster.Digest) (Hosts, error) {
 	if len(s.Statement) > maxHosts || len(s.Key) > maxCSR || len(s.Signature) > maxSignature {
 		return Hosts{}, cluster.Errorf(cluster.CodeTooLarge, "host keys: over %d bytes", maxHosts)
 	}
+
 	if !slices.Contains(pins, cluster.DigestOf(s.Key)) {
 		return Hosts{}, cluster.Errorf(cluster.CodeIdentityMismatch, "host keys: the signing key is not an identity key of the node")
 	}
+
 	pub, err := x509.ParsePKIXPublicKey(s.Key)
 	if err == nil {
 		err = CheckPublicKey(pub)
@@ -94,9 +96,11 @@ func (s SignedHosts) Open(pins []cluster.Digest) (Hosts, error) {
 	if err != nil {
 		return Hosts{}, cluster.Errorf(cluster.CodeBadSignature, "host keys: %v", err)
 	}
+
 	if !verifies(pub, transcript(domainHosts, s.Statement), s.Signature) {
 		return Hosts{}, cluster.Errorf(cluster.CodeBadSignature, "host keys: the signature does not verify")
 	}
+
 	h, err := parseHosts(s.Statement)
 	if err != nil {
 		return Hosts{}, cluster.Errorf(cluster.CodeBadFormat, "host keys: %v", err)
@@ -115,8 +119,8 @@ func verifies(pub crypto.PublicKey, message, sig []byte) bool {
 	return false
 }
 
-// parseHosts accepts only what SignHosts writes: it encodes the result again, and
-// the text must be the same.
+// parseHosts decodes and validates a host key statement. It accepts only the canonical JSON that
+// SignHosts writes, which it checks by re-encoding the result and comparing it with b.
 func parseHosts(b []byte) (Hosts, error) {
 	var w wireHosts
 	d := json.NewDecoder(bytes.NewReader(b))
@@ -127,10 +131,12 @@ func parseHosts(b []byte) (Hosts, error) {
 	if w.Type != HostsType {
 		return Hosts{}, fmt.Errorf("type %.60q, want %s", w.Type, HostsType)
 	}
+
 	again, err := json.Marshal(w)
 	if err != nil || !bytes.Equal(again, b) {
 		return Hosts{}, errors.New("not the canonical encoding")
 	}
+
 	h := Hosts{w.Cluster, w.Node, w.Incarnation, w.Issued, w.Port, w.Keys}
 	return h, h.check()
 }
@@ -144,6 +150,7 @@ func (h Hosts) check() error {
 	case len(h.Keys) == 0 || len(h.Keys) > MaxHostKeys:
 		return fmt.Errorf("%d keys, want 1 to %d", len(h.Keys), MaxHostKeys)
 	}
+
 	for i, k := range h.Keys {
 		if i > 0 && CompareHostKeys(h.Keys[i-1], k) >= 0 {
 			return errors.New("the keys must be sorted, without duplicates")
@@ -152,7 +159,8 @@ func (h Hosts) check() error {
 	return nil
 }
 
-// CompareHostKeys orders keys as a statement lists them.
+// CompareHostKeys compares two keys by type and then by blob, which is the order required for
+// Hosts.Keys.
 func CompareHostKeys(a, b cluster.SSHKey) int {
 	if a.Type != b.Type {
 		if a.Type < b.Type {

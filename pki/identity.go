@@ -22,11 +22,11 @@ type Identity struct {
 	NotBefore time.Time
 	NotAfter  time.Time
 	Digest    cluster.Digest // SHA-256 of the certificate
-	Pin       cluster.Digest // SHA-256 of its SubjectPublicKeyInfo
+	Pin       cluster.Digest // SHA-256 of the certificate's SubjectPublicKeyInfo
 }
 
-// Identify reads a certificate, and refuses everything that Issue would not write.
-// It does not check the signature.
+// Identify extracts the holder's identity from cert. It rejects a certificate that does not have the
+// form that CA.Issue produces. It does not verify the signature.
 func Identify(cert *x509.Certificate) (Identity, error) {
 	if err := checkShape(cert); err != nil {
 		return Identity{}, fmt.Errorf("identify certificate: %w", err)
@@ -119,12 +119,13 @@ func readAddresses(cert *x509.Certificate) ([]netip.Addr, error) {
 	return addrs, nil
 }
 
-// DigestOf returns the SHA-256 of the certificate in DER, which the candidate map
-// lists.
+// DigestOf returns the SHA-256 of the DER certificate. The candidate map identifies certificates by
+// this digest.
 func DigestOf(cert *x509.Certificate) cluster.Digest { return cluster.DigestOf(cert.Raw) }
 
-// PinOf returns the SHA-256 of the certificate's SubjectPublicKeyInfo, which the
-// roster lists. It stays the same if a new certificate is issued for the same key.
+// PinOf returns the SHA-256 of the certificate's SubjectPublicKeyInfo. The roster (the list of all
+// nodes) identifies keys by this hash, which stays the same when a new certificate is issued for the
+// same key.
 func PinOf(cert *x509.Certificate) cluster.Digest {
 	return cluster.DigestOf(cert.RawSubjectPublicKeyInfo)
 }

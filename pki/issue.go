@@ -16,16 +16,16 @@ import (
 	"rolekey/cluster"
 )
 
-// Kind says what a certificate may be used for. The certificate contains it, so
-// that no other use is possible.
+// Kind specifies what a certificate may be used for. It is embedded in the certificate, so that
+// verifiers can reject any other use.
 type Kind string
 
-// The kinds.
+// Values of Kind.
 const (
-	KindServer    Kind = "server"    // noded's RPC server
-	KindIdentity  Kind = "identity"  // noded as client: the keyserver, pulling maps
-	KindCandidate Kind = "candidate" // masterd, as client and as server
-	KindRAPI      Kind = "rapi"      // RAPI's server
+	KindServer    Kind = "server"    // used by noded's RPC server
+	KindIdentity  Kind = "identity"  // used by noded as a client, to call the keyserver and fetch maps
+	KindCandidate Kind = "candidate" // used by masterd, both as a client and as a server
+	KindRAPI      Kind = "rapi"      // used by the remote API's server
 )
 
 const kindScheme = "rolekey:kind:"
@@ -42,23 +42,25 @@ var kinds = map[Kind]kindSpec{
 	KindRAPI:      {[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, LifetimeRAPI},
 }
 
-// Valid reports whether k is one of the kinds.
+// Valid reports whether k is one of the defined Kind constants.
 func (k Kind) Valid() bool { _, ok := kinds[k]; return ok }
 
-// Request says which certificate to issue. The issuer knows all of it itself,
-// except the key.
+// Request describes a certificate to issue. Only PublicKey comes from the requester; the issuer fills
+// in the other fields from its own data.
 type Request struct {
 	Kind      Kind
 	Node      cluster.NodeID
 	Name      cluster.Name
 	Addresses []netip.Addr     // may be empty
-	PublicKey crypto.PublicKey // of a CSR that ParseCSR accepted
-	// Previous is an earlier certificate of the node in DER, if any. The new one does not expire
-	// before it, so that it is still valid when a clock that is years behind has been corrected.
+	PublicKey crypto.PublicKey // taken from a certificate request that ParseCSR accepted
+
+	// Previous is the node's earlier certificate in DER, if any. The new certificate does not expire
+	// before Previous does. This way, a certificate issued while the clock is years behind is still
+	// valid after the clock has been corrected.
 	Previous []byte
 }
 
-// check returns an error for a request whose certificate Identify would refuse.
+// check validates the fields of r, so that no certificate is issued that Identify would reject.
 func (r Request) check() error {
 	if !r.Kind.Valid() {
 		return fmt.Errorf("unknown kind %q", r.Kind)
@@ -66,12 +68,14 @@ func (r Request) check() error {
 	if r.Node.IsZero() {
 		return errors.New("no node UUID")
 	}
+
 	if err := r.Name.Check(); err != nil {
 		return err
 	}
 	if err := checkAddresses(r.Addresses); err != nil {
 		return err
 	}
+
 	return CheckPublicKey(r.PublicKey)
 }
 
@@ -90,8 +94,9 @@ func checkAddresses(addrs []netip.Addr) error {
 	return nil
 }
 
-// Issue signs a certificate and returns it in DER. The certificate ends at the
-// latest with the CA. A CA that begins in the future issues, too.
+// Issue signs the certificate that r describes and returns it in DER. The certificate expires no later
+// than the CA. Issue fails if the CA has expired, but works if the CA's NotBefore is still in the
+// future.
 func (ca *CA) Issue(r Request, now time.Time) ([]byte, error) {
 	if err := r.check(); err != nil {
 		return nil, fmt.Errorf("issue certificate: %w", err)
@@ -113,10 +118,12 @@ func (r Request) template(now, latest time.Time) *x509.Certificate {
 	if end.After(latest) {
 		end = latest
 	}
+
 	ips := make([]net.IP, len(r.Addresses))
 	for i, a := range r.Addresses {
 		ips[i] = a.AsSlice()
 	}
+
 	return &x509.Certificate{
 		SerialNumber:          newSerial(),
 		Subject:               subject(r.Name),
@@ -131,7 +138,8 @@ func (r Request) template(now, latest time.Time) *x509.Certificate {
 	}
 }
 
-// extendEnd returns end, or the end of the previous certificate if that is later.
+// extendEnd returns the later of end and the expiry of the DER certificate previous. It returns end if
+// previous is empty or cannot be parsed.
 func extendEnd(end time.Time, previous []byte) time.Time {
 	if cert, err := ParseCertDER(previous); err == nil && cert.NotAfter.After(end) {
 		return cert.NotAfter
@@ -141,8 +149,9 @@ func extendEnd(end time.Time, previous []byte) time.Time {
 
 func kindURI(k Kind) *url.URL { return &url.URL{Scheme: "rolekey", Opaque: "kind:" + string(k)} }
 
-// commonName returns a name for people. X.520 allows 64 characters; a host name can
-// have 253, and its first label 63.
+// commonName returns the human-readable common name for host n's certificate. X.520 allows only 64
+// characters, whereas a host name can have 253, so a longer name is reduced to its first label (at most
+// 63 characters).
 func commonName(n cluster.Name) string {
 	if len(n) <= maxCommonName {
 		return string(n)

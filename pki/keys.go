@@ -22,7 +22,7 @@ const (
 	pemCert = "CERTIFICATE"
 )
 
-// errBadKey means that a text is not a private key that this package uses.
+// errBadKey is wrapped by the errors for a private key that is malformed or of an unsupported type.
 var errBadKey = errors.New("parse key")
 
 // GenerateKey returns a new ECDSA P-256 key. Every TLS library supports that kind.
@@ -52,8 +52,8 @@ func CheckPublicKey(pub crypto.PublicKey) error {
 	}
 }
 
-// checkEd25519 refuses points that are not encoded canonically, and points of small
-// order. For a point of small order anybody can make a signature that verifies.
+// checkEd25519 returns an error if k is not a canonically encoded curve point, or is a point of small
+// order. Anyone can forge signatures for a key of small order.
 func checkEd25519(k ed25519.PublicKey) error {
 	p, err := new(edwards25519.Point).SetBytes(k)
 	if err != nil || !bytes.Equal(p.Bytes(), k) {
@@ -97,9 +97,10 @@ func ParseKey(text cluster.Secret) (crypto.Signer, error) {
 func parsePKCS8(der []byte) (crypto.Signer, error) {
 	key, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
-		// The error of the parser may describe the secret bytes, so it is left out.
+		// Do not wrap err, because it may reveal something about the secret bytes.
 		return nil, fmt.Errorf("%w: not a PKCS #8 private key", errBadKey)
 	}
+
 	signer, ok := key.(crypto.Signer)
 	if !ok {
 		return nil, fmt.Errorf("%w: this kind of key cannot sign", errBadKey)
@@ -124,8 +125,8 @@ func ParseCert(text []byte) (*x509.Certificate, error) {
 	return certs[0], nil
 }
 
-// parseCerts reads one to limit certificates in PEM, and accepts nothing else in
-// the text.
+// parseCerts parses the PEM certificates in text. There must be at least one and at most limit of them,
+// and no other PEM blocks or trailing text.
 func parseCerts(text []byte, limit int) ([]*x509.Certificate, error) {
 	var certs []*x509.Certificate
 	for rest := bytes.TrimSpace(text); len(rest) > 0; rest = bytes.TrimSpace(rest) {
@@ -134,12 +135,14 @@ func parseCerts(text []byte, limit int) ([]*x509.Certificate, error) {
 		if block == nil || block.Type != pemCert {
 			return nil, errors.New("parse certificate: want PEM blocks CERTIFICATE only")
 		}
+
 		cert, err := ParseCertDER(block.Bytes)
 		if err != nil {
 			return nil, err
 		}
 		certs = append(certs, cert)
 	}
+
 	if len(certs) == 0 || len(certs) > limit {
 		return nil, fmt.Errorf("parse certificate: found %d certificates, want 1 to %d", len(certs), limit)
 	}
@@ -158,8 +161,9 @@ func ParseCertDER(der []byte) (*x509.Certificate, error) {
 	return cert, nil
 }
 
-// hiddenKey hides a private key from package fmt, which calls no methods on
-// unexported fields, and prints slices such as Ed25519 keys whole.
+// hiddenKey wraps a private key in a closure so that package fmt cannot print it. A Format method would
+// not be enough: fmt calls no methods on unexported fields, and prints slices such as Ed25519 keys in
+// full.
 type hiddenKey func() crypto.Signer
 
 func hide(key crypto.Signer) hiddenKey { return func() crypto.Signer { return key } }

@@ -6,64 +6,66 @@ import (
 	"rolekey/internal/input/recipients"
 )
 
-// Limits of what others send.
+// Limits on the size of input from other parties.
 const (
-	maxCSR         = 4096 // DER of a certificate request
-	maxCert        = 8192 // DER of a certificate
+	maxCSR         = 4096 // bytes in a DER certificate request
+	maxCert        = 8192 // bytes in a DER certificate
 	maxPEMFile     = 32 << 10
-	maxRoots       = 4 // certificates of a root pool: two during a rotation
-	maxAddresses   = 8 // IP addresses of one node
+	maxRoots       = 4 // trusted CA certificates; a CA rotation needs two
+	maxAddresses   = 8 // IP addresses per node
 	maxTokenText   = 600
 	maxRecords     = 256
 	maxActor       = 256
 	maxRecipients  = recipients.MaxKeys
-	maxCandidates  = 3 // addresses in a join token
+	maxCandidates  = 3 // master candidate addresses per join token
 	maxCommonName  = 64
 	rootCertsBytes = maxRoots * maxPEMFile
-	maxHosts       = 32 << 10 // JSON of a statement of host keys
+	maxHosts       = 32 << 10 // bytes in a node's JSON statement of its host keys
 	maxSignature   = 128
 
-	// MaxHostKeys is how many host keys a statement may have.
+	// MaxHostKeys is the maximum number of SSH host keys that a node may report in Hosts.
 	MaxHostKeys = 8
 )
 
 // Lifetimes of certificates.
 //
-// The certificates of nodes live long. They are trusted because of their pins in
-// the signed map, not because of their dates. And a third of their lifetime must be
-// longer than a year in which every machine was off (G7). The clients of RAPI have
-// no map, so its certificate is short-lived.
+// Node certificates can be long-lived, because trust in them comes from their hashes being listed in
+// the signed map, not from their dates. They also have to be: the third of the lifetime that is left
+// when renewal is due must outlast a year with every machine switched off (guarantee G7 in
+// docs/security.rst). The remote API's certificate is short-lived, because its clients have no map to
+// check it against.
 const (
 	LifetimeCA   = 20 * 365 * day
 	LifetimeNode = 4 * 365 * day
 	LifetimeRAPI = 90 * day
 
-	// Administrators' certificates.
+	// The default and maximum lifetimes of administrators' client certificates.
 	LifetimeAdmin    = 365 * day
 	MaxLifetimeAdmin = 5 * 365 * day
 
-	// Grace is how long after the end of its certificates a node may still ask for
-	// new ones. The pin in the roster authorizes that; a removed node has no pin.
-	// Grace only limits for how long a key that everybody forgot can be used. It is
-	// as long as the year in which every machine may be off.
+	// Grace is how long after its certificates have expired a node may still request new ones. Such a
+	// request is authorized by the hash of the node's key in the roster, so a removed node cannot make
+	// it. Grace only limits how long a forgotten key stays usable. It is one year because the cluster
+	// must survive a year with every machine switched off.
 	Grace = 365 * day
 
 	day      = 24 * time.Hour
-	backdate = time.Hour // for clocks that are behind the issuer's
+	backdate = time.Hour // subtracted from NotBefore, to tolerate clocks behind the issuer's
 )
 
-// maxChain bounds an administrator's own certificate chain for RAPI.
+// maxChain is the maximum number of certificates in a chain that an administrator supplies for the
+// remote API's server.
 const maxChain = 8
 
-// Lifetimes of admission records.
+// Lifetimes of join tokens and of the records that the cluster keeps about them.
 const (
 	DefaultTTL = time.Hour
 	MaxTTL     = 7 * day
 	MinTTL     = time.Minute
-	retention  = 7 * day // how long ended records are kept, for audits
+	retention  = 7 * day // how long a token's record is kept after it expires, for audits
 )
 
-// Limits of the files with which an administrator opens something.
+// Maximum size in bytes of the file that holds the cluster's recovery key.
 const (
 	maxRecoveryFile = 64 << 10
 )

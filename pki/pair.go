@@ -39,7 +39,7 @@ func NewPair(cert *x509.Certificate, key crypto.Signer) (Pair, error) {
 	return Pair{Cert: cert, key: hide(key)}, nil
 }
 
-// Key returns the private key; nil in the zero Pair.
+// Key returns the private key, or nil for the zero Pair.
 func (p Pair) Key() crypto.Signer {
 	if p.key == nil {
 		return nil
@@ -55,10 +55,10 @@ func (p Pair) TLS() tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{p.Cert.Raw}, PrivateKey: p.Key(), Leaf: p.Cert}
 }
 
-// Files is a pair on disk: Dir/Name.pem, Dir/Name.key, and Dir/Name.key.next while
-// a replacement is under way. The rename of the certificate commits a replacement.
-// If a crash interrupts one, the next load finishes it (see pki/README.rst,
-// "Files of a pair").
+// Files locates a certificate and its private key on disk, in Dir/Name.pem and Dir/Name.key. While they
+// are being replaced, the new key is in Dir/Name.key.next. Renaming the new certificate into place
+// commits the replacement. After a crash beyond that point, the next Load completes it (see "Files of a
+// pair" in pki/README.rst).
 type Files struct {
 	Dir  string
 	Name string
@@ -68,7 +68,8 @@ func (f Files) cert() string { return filepath.Join(f.Dir, f.Name+".pem") }
 func (f Files) key() string  { return filepath.Join(f.Dir, f.Name+".key") }
 func (f Files) next() string { return f.key() + ".next" }
 
-// Load returns the installed pair. The error is ErrNoPair if there is none.
+// Load returns the installed certificate and its key. The error wraps ErrNoPair if no certificate is
+// installed.
 func (f Files) Load() (Pair, error) {
 	p, err := f.load()
 	if err != nil {
@@ -85,16 +86,19 @@ func (f Files) load() (Pair, error) {
 	if err != nil {
 		return Pair{}, err
 	}
+
 	cert, err := ParseCert(text)
 	if err != nil {
 		return Pair{}, err
 	}
-	// Try the key in use first. Its error matters only if the next key does not fit
-	// either.
+
+	// Try the current key first. A failure to read it is reported only if the key in the .next file
+	// does not match the certificate either.
 	key, errKey := ReadKey(f.key())
 	if errKey == nil && samePublic(key, cert.PublicKey) {
 		return Pair{Cert: cert, key: hide(key)}, nil
 	}
+
 	next, errNext := ReadKey(f.next())
 	if errNext != nil || !samePublic(next, cert.PublicKey) {
 		return Pair{}, errors.Join(errors.New("no private key here belongs to the certificate"), errKey, errNext)
@@ -102,14 +106,14 @@ func (f Files) load() (Pair, error) {
 	return Pair{Cert: cert, key: hide(next)}, f.promote()
 }
 
-// Prepare returns the key for the next certificate request. The first call
-// generates it. It stays the same until Install or Discard, also after a restart,
-// because an admission record is bound to it.
+// Prepare returns the private key for the next certificate request, generating and storing it on the
+// first call. It returns the same key until Install or Discard is called, even across restarts, because
+// a join token can be retried only with the key that first used it.
 func (f Files) Prepare() (crypto.Signer, error) {
-	// load finishes an interrupted Install, whose key would otherwise be used
-	// again. Its error does not matter: a node whose pair is damaged needs a new
-	// one all the more.
+	// Call load to complete an interrupted Install, whose key would otherwise be reused. Ignore the
+	// error, because a node with a damaged certificate or key must still be able to request new ones.
 	_, _ = f.load()
+
 	key, err := ReadKey(f.next())
 	if err == nil {
 		return key, nil
@@ -117,6 +121,7 @@ func (f Files) Prepare() (crypto.Signer, error) {
 	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errBadKey) {
 		return nil, fmt.Errorf("prepare key: %w", err)
 	}
+
 	if key, err = GenerateKey(); err != nil {
 		return nil, err
 	}
@@ -126,9 +131,9 @@ func (f Files) Prepare() (crypto.Signer, error) {
 	return key, nil
 }
 
-// PrepareAnew is Prepare for a renewal that the master leads. The master asks for a
-// certificate at once, so an old prepared key is from a renewal that was given up.
-// PrepareAnew replaces it.
+// PrepareAnew is like Prepare, but replaces a prepared key that is older than preparedLife. It is for
+// renewals that the master drives. In those, the certificate is requested at once, so an old prepared
+// key must be left over from an abandoned renewal.
 func (f Files) PrepareAnew(now time.Time) (crypto.Signer, error) {
 	if LiesLong(f.next(), now) {
 		if err := f.Discard(); err != nil {
@@ -138,19 +143,20 @@ func (f Files) PrepareAnew(now time.Time) (crypto.Signer, error) {
 	return f.Prepare()
 }
 
-// preparedLife is how long a prepared key may be used. A renewal takes seconds. If
-// somebody renews keys because a disk or a backup was stolen, the new key must not
-// be one that was on it.
+// preparedLife is how long a key generated for a renewal may wait for its certificate before it is
+// replaced. A renewal normally takes seconds. The limit matters when keys are renewed because a disk or
+// backup was stolen: the new key must not be a leftover that the thief also has.
 const preparedLife = time.Hour
 
-// LiesLong reports whether the file of a prepared key is too old to be used.
+// LiesLong reports whether the file at path, which holds a key generated for a renewal, is too old to
+// use (over an hour). It returns false if the file cannot be examined.
 func LiesLong(path string, now time.Time) bool {
 	info, err := os.Lstat(path)
 	return err == nil && now.Sub(info.ModTime()) > preparedLife
 }
 
-// Install installs the certificate, which the caller has verified. Its key is the
-// prepared one, or the one in use.
+// Install makes cert the current certificate. The caller must have verified it. cert must match either
+// the current key or the key from Prepare, which then becomes the current key.
 func (f Files) Install(cert *x509.Certificate) error {
 	steps, err := f.installSteps(cert)
 	for i := 0; err == nil && i < len(steps); i++ {
@@ -162,15 +168,17 @@ func (f Files) Install(cert *x509.Certificate) error {
 	return nil
 }
 
-// installSteps returns the steps of Install. A crash may come between any two of
-// them.
+// installSteps returns the file operations that install cert, in order. It is safe to crash between any
+// two of them.
 func (f Files) installSteps(cert *x509.Certificate) ([]func() error, error) {
 	write := func() error {
 		return atomicfile.Write(f.cert(), EncodeCert(cert.Raw), atomicfile.Durable(certMode))
 	}
+
 	if next, err := ReadKey(f.next()); err == nil && samePublic(next, cert.PublicKey) {
 		return []func() error{write, f.promote}, nil
 	}
+
 	key, err := ReadKey(f.key())
 	if err != nil {
 		return nil, err
@@ -181,7 +189,7 @@ func (f Files) installSteps(cert *x509.Certificate) ([]func() error, error) {
 	return []func() error{write}, nil
 }
 
-// promote makes the prepared key the key in use.
+// promote renames the key that Prepare generated over the current key file.
 func (f Files) promote() error {
 	if err := os.Rename(f.next(), f.key()); err != nil {
 		return err
@@ -189,8 +197,8 @@ func (f Files) promote() error {
 	return atomicfile.SyncDir(f.Dir)
 }
 
-// Discard deletes a prepared key. It first finishes an interrupted Install, because
-// that needs the key.
+// Discard deletes the key that Prepare generated, if any. It first completes an interrupted Install,
+// whose certificate would otherwise lose its key.
 func (f Files) Discard() error {
 	if _, err := f.Load(); err != nil && !errors.Is(err, ErrNoPair) {
 		return err
@@ -198,13 +206,11 @@ func (f Files) Discard() error {
 	return removeAll(f.next())
 }
 
-// Remove deletes the pair and a prepared key. It deletes the keys first: after a
-// crash there may be a certificate without a key, but never a key without a
-// certificate.
+// Remove deletes the certificate, its key, and any key left by Prepare. The keys are deleted first, so
+// that a crash may leave a certificate without a key, but never a key without a certificate.
 func (f Files) Remove() error { return removeAll(f.next(), f.key(), f.cert()) }
 
-// removeAll removes files, and the temporary files that interrupted writes of them
-// left.
+// removeAll removes the given files, along with any temporary files left by interrupted writes to them.
 func removeAll(paths ...string) error {
 	var errs []error
 	for _, p := range paths {
@@ -223,7 +229,7 @@ func WriteKey(path string, key crypto.Signer) error {
 	return atomicfile.Write(path, text.Reveal(), atomicfile.Durable(keyMode))
 }
 
-// ReadKey reads what WriteKey wrote.
+// ReadKey reads a PEM private key from a file written by WriteKey.
 func ReadKey(path string) (crypto.Signer, error) {
 	text, err := readFile(path)
 	if err != nil {
@@ -237,13 +243,14 @@ func ReadKey(path string) (crypto.Signer, error) {
 	return key, nil
 }
 
-// readFile reads a file, and refuses a large one.
+// readFile returns the contents of path, or an error if they exceed maxPEMFile bytes.
 func readFile(path string) (_ []byte, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
+
 	text, err := io.ReadAll(io.LimitReader(file, maxPEMFile+1))
 	if err != nil {
 		return nil, fmt.Errorf("read file %s: %w", path, err)

@@ -15,8 +15,8 @@ func GenerateSigningKey() (ed25519.PublicKey, ed25519.PrivateKey, error) {
 	return ed25519.GenerateKey(nil)
 }
 
-// ProvePossession signs a statement that key is the signing key of this incarnation
-// of this node. It proves that the node has the private key.
+// ProvePossession returns a signature by which a node proves that it holds the private signing key. The
+// signature covers the public key, the cluster's id, the node and its incarnation.
 func ProvePossession(key ed25519.PrivateKey, id cluster.UUID, node cluster.NodeID, incarnation uint64) ([]byte, error) {
 	if len(key) != ed25519.PrivateKeySize {
 		return nil, errors.New("prove possession: not an Ed25519 private key")
@@ -25,8 +25,8 @@ func ProvePossession(key ed25519.PrivateKey, id cluster.UUID, node cluster.NodeI
 	return ed25519.Sign(key, possession(pub, id, node, incarnation)), nil
 }
 
-// CheckPossession checks the signature of ProvePossession. The map lists a key only
-// after that. If the check fails, the error has CodeBadSignature.
+// CheckPossession verifies a signature made by ProvePossession. A signing key must pass this check
+// before it is added to the candidate map. On failure the error has CodeBadSignature.
 func CheckPossession(pub ed25519.PublicKey, id cluster.UUID, node cluster.NodeID, incarnation uint64, sig []byte) error {
 	return checkSignature("possession of the signing key", pub, possession(pub, id, node, incarnation), sig)
 }

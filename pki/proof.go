@@ -10,26 +10,29 @@ import (
 )
 
 const (
-	// ExporterLabel is the label of the TLS exporter value in a proof.
+	// ExporterLabel is the label for exporting the TLS keying material that binds a joining node's
+	// proof to its connection.
 	ExporterLabel = "EXPORTER-rolekey-admission-v1"
-	// ExporterSize is the length of that value in bytes.
+	// ExporterSize is the length in bytes of the exported TLS keying material.
 	ExporterSize = 32
 )
 
-// Claim is what a new node signs with the seed of its join token.
+// Claim is the data that a new node signs to prove that it holds a join token. The signing key is
+// derived from the secret seed in the token.
 type Claim struct {
 	Cluster  cluster.UUID
 	Record   cluster.UUID
 	Name     cluster.Name
-	Request  cluster.Digest     // of the request's body
-	Exporter [ExporterSize]byte // of the connection that carries it
+	Request  cluster.Digest     // hash of the join request's body
+	Exporter [ExporterSize]byte // keying material exported from the request's TLS connection
 }
 
 func (c Claim) transcript() []byte {
 	return transcript(domainProof, c.Cluster[:], c.Record[:], []byte(c.Name), c.Request[:], c.Exporter[:])
 }
 
-// Prove signs the claim with the seed, which is never sent.
+// Prove signs c with the Ed25519 key derived from a join token's seed. The signature proves possession
+// of the token without sending the seed.
 func Prove(seed cluster.Secret, c Claim) ([]byte, error) {
 	if len(seed.Reveal()) != ed25519.SeedSize {
 		return nil, fmt.Errorf("prove admission: want a seed of %d bytes", ed25519.SeedSize)
@@ -37,14 +40,14 @@ func Prove(seed cluster.Secret, c Claim) ([]byte, error) {
 	return ed25519.Sign(ed25519.NewKeyFromSeed(seed.Reveal()), c.transcript()), nil
 }
 
-// CheckProof checks a signature of Prove. If the check fails, the error has
+// CheckProof verifies that sig is a signature of c made by Prove. On failure the error has
 // CodeBadSignature.
 func CheckProof(pub ed25519.PublicKey, c Claim, sig []byte) error {
 	return checkSignature("admission proof", pub, c.transcript(), sig)
 }
 
-// Exporter returns the value that binds a proof to one TLS connection (RFC 8446
-// §7.5). Both ends compute the same value.
+// Exporter returns the exported keying material (RFC 8446 §7.5) that binds a Claim to one TLS
+// connection. Both ends of the connection compute the same value.
 func Exporter(cs *tls.ConnectionState) ([ExporterSize]byte, error) {
 	var out [ExporterSize]byte
 	if cs == nil || !cs.HandshakeComplete || cs.Version != tls.VersionTLS13 {

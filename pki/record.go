@@ -12,10 +12,12 @@ import (
 	"rolekey/cluster"
 )
 
-// RecordState is the state of an admission record.
+// RecordState is the stage that a join token's Record has reached in its life cycle.
 type RecordState string
 
-// The states. pki/README.rst shows which follows which.
+// Values of RecordState. A record starts open, is bound to the key of the first node that uses the join
+// token, and is spent when that node first uses its certificate. An open or bound record can be
+// revoked. See pki/README.rst.
 const (
 	RecordOpen    RecordState = "open"
 	RecordBound   RecordState = "bound"
@@ -23,43 +25,50 @@ const (
 	RecordRevoked RecordState = "revoked"
 )
 
-// Record is what the cluster keeps about a join token. It is a value: its
-// methods return the next record and do not change this one.
+// Record is an admission record: the data that the cluster stores about one join token. Methods that
+// change its state return an updated copy and leave the receiver unchanged.
 type Record struct {
 	ID        cluster.UUID      `json:"id"`
 	Name      cluster.Name      `json:"name"`
-	Addresses []netip.Addr      `json:"addresses,omitempty"` // from which the request may come; empty: any
+	Addresses []netip.Addr      `json:"addresses,omitempty"` // allowed sources of the join request; empty allows any
 	PublicKey ed25519.PublicKey `json:"public_key"`
 	Created   time.Time         `json:"created"`
 	Expires   time.Time         `json:"expires"`
 	State     RecordState       `json:"state"`
-	Bound     cluster.Digest    `json:"bound,omitzero"` // pin of the node's identity key
-	Node      cluster.NodeID    `json:"node"`           // the UUID that the node will have
-	Actor     string            `json:"actor"`          // who asked for it
+	Bound     cluster.Digest    `json:"bound,omitzero"` // hash of the identity key of the node that used the token
+	Node      cluster.NodeID    `json:"node"`           // UUID that the joining node will get
+	Actor     string            `json:"actor"`          // who requested the join token
 
-	Wishes // from feature level 2 on
+	// Wishes holds the administrator's settings for the new node. It requires feature level 2.
+	Wishes
 
-	Remote bool `json:"remote,omitempty"` // somebody asked for it over the remote API; from feature level 5 on
+	// Remote is true if the join token was requested over the remote API. It is recorded from feature
+	// level 5 on.
+	Remote bool `json:"remote,omitempty"`
 
-	Tags []string `json:"tags,omitempty"` // that the node gets, sorted; from feature level 7 on
+	// Tags is the sorted list of tags that the node gets when it joins. It requires feature level 7.
+	Tags []string `json:"tags,omitempty"`
 
-	Person string `json:"person,omitempty"` // behind the actor, if known; from feature level 8 on
+	// Person is the person on whose behalf Actor requested the join token, if known. It is recorded
+	// from feature level 8 on.
+	Person string `json:"person,omitempty"`
 }
 
-// Wishes are settings that the administrator chose for the new node, besides its
-// name. The node decides what is not set, and cannot change what is.
+// Wishes holds the optional settings that the administrator chose for a new node when creating its join
+// token. Fields that are set override the node's own values; for the others, the node decides.
 type Wishes struct {
-	Secondary     netip.Addr `json:"secondary,omitzero"` // its second address
+	Secondary     netip.Addr `json:"secondary,omitzero"` // the node's secondary IP address
 	SSHPort       uint16     `json:"ssh_port,omitempty"`
 	MasterCapable *bool      `json:"master_capable,omitempty"`
 	VMCapable     *bool      `json:"vm_capable,omitempty"`
 }
 
-// Any reports whether anything is set.
+// Any reports whether any field of w is set.
 func (w Wishes) Any() bool { return w != Wishes{} }
 
-// Apply returns the addresses and ports of the node, with those that are set in
-// place of its own.
+// Apply merges w into the addresses and ports that a joining node reported, and returns the result. If
+// set, w.Secondary is inserted as the second address unless it is already listed, and w.SSHPort
+// replaces the SSH port.
 func (w Wishes) Apply(addrs []netip.Addr, ports cluster.Ports) ([]netip.Addr, cluster.Ports) {
 	if w.Secondary.IsValid() && !slices.Contains(addrs, w.Secondary) && len(addrs) > 0 {
 		addrs = slices.Insert(slices.Clone(addrs), 1, w.Secondary)
@@ -70,19 +79,19 @@ func (w Wishes) Apply(addrs []netip.Addr, ports cluster.Ports) ([]netip.Addr, cl
 	return addrs, ports
 }
 
-// RecordSpec says which node to admit.
+// RecordSpec describes the node for which NewRecord creates a join token.
 type RecordSpec struct {
 	Name      cluster.Name
 	Addresses []netip.Addr
-	Node      cluster.NodeID // of a node that is added again; zero: a new UUID
-	TTL       time.Duration  // zero: DefaultTTL
+	Node      cluster.NodeID // UUID of a node being re-added; zero generates a new UUID
+	TTL       time.Duration  // lifetime of the token; zero means DefaultTTL
 	Actor     string
-	Tags      []string // sorted
+	Tags      []string // tags for the new node, sorted
 	Wishes
 }
 
-// NewRecord makes an open record, and the seed for its join token. The
-// cluster does not keep the seed.
+// NewRecord creates the record for a new join token, in state RecordOpen. It also returns the secret
+// seed to put into the token. The cluster keeps only the public key derived from the seed.
 func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 	seed := make([]byte, ed25519.SeedSize)
 	_, _ = rand.Read(seed) // never fails since Go 1.24
@@ -117,7 +126,7 @@ func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 	return r, cluster.NewSecret(seed), nil
 }
 
-// Validate checks a record that was decoded.
+// Validate returns an error if r is malformed. Call it after decoding a record.
 func (r Record) Validate() error {
 	if err := r.validate(); err != nil {
 		return fmt.Errorf("check admission record: %w", err)
@@ -155,8 +164,8 @@ func (r Record) validate() error {
 	return checkEd25519(r.PublicKey)
 }
 
-// validateState checks that the record has a bound key if and only if its state
-// requires one. A revoked record may have one or not.
+// validateState checks that r.Bound is consistent with r.State. It must be unset in an open record and
+// set in a bound or spent record. A revoked record may have either.
 func (r Record) validateState() error {
 	switch r.State {
 	case RecordRevoked:
@@ -175,10 +184,10 @@ func (r Record) validateState() error {
 	return fmt.Errorf("the state %s and the bound key do not match", r.State)
 }
 
-// Check returns an error unless a request from remote, with this name and this key,
-// may be admitted now. The caller has checked the proof of the seed before, so only
-// somebody who has the string gets these answers. Check changes nothing; Bind does,
-// and checks again.
+// Check returns an error unless the record allows a node with the given name and key to join from the
+// address remote at time now. The caller must already have verified the proof of the join token (see
+// CheckProof), so that only the token's holder sees the detailed errors. Check changes nothing; Bind
+// repeats the check and updates the record.
 func (r Record) Check(now time.Time, name cluster.Name, remote netip.Addr, key cluster.Digest) error {
 	switch {
 	case key.IsZero():
@@ -204,11 +213,12 @@ func (r Record) Check(now time.Time, name cluster.Name, remote netip.Addr, key c
 	return nil
 }
 
-// allows reports whether a request may come from remote. A listener for both IPv4
-// and IPv6 reports IPv4 peers as IPv6.
+// allows reports whether a join request may come from remote. It unmaps the address first, because a
+// dual-stack listener reports IPv4 peers as IPv4-mapped IPv6 addresses.
 func (r Record) allows(remote netip.Addr) bool { return r.Allows(remote.Unmap().WithZone("")) }
 
-// Allows reports whether the node may have an address.
+// Allows reports whether the joining node may use address a. Any address is allowed if r.Addresses is
+// empty.
 func (r Record) Allows(a netip.Addr) bool {
 	return len(r.Addresses) == 0 || (a.IsValid() && a == r.Secondary) || slices.Contains(r.Addresses, a)
 }
@@ -224,8 +234,8 @@ func (r Record) revoked() error {
 		WithHint("Make a new one on the master: gnt-node add %s", r.Name)
 }
 
-// Bind binds the record to the key, or returns why it cannot. The same key may bind
-// again, since the node may have missed the reply.
+// Bind returns a copy of r that reserves the join token for the given key, or an error if Check refuses
+// the request. Binding the same key again succeeds, because the node may have missed the first reply.
 func (r Record) Bind(now time.Time, name cluster.Name, remote netip.Addr, key cluster.Digest) (Record, error) {
 	if err := r.Check(now, name, remote, key); err != nil {
 		return r, err
@@ -234,10 +244,11 @@ func (r Record) Bind(now time.Time, name cluster.Name, remote netip.Addr, key cl
 	return r, nil
 }
 
-// Spend ends the record when the identity certificate is used for the first time;
-// key is the pin of that certificate. A spent record does not change: the node may
-// have renewed its key since. An expired record can be spent, because its
-// certificate has been issued.
+// Spend returns a copy of r that marks the join token as used up. It is called when the new node first
+// uses its identity certificate; key is the hash of that certificate's public key.
+//
+// A record that is already spent is returned without checking key, because the node may have renewed
+// its key since. An expired record can still be spent, because the certificate has already been issued.
 func (r Record) Spend(key cluster.Digest) (Record, error) {
 	switch {
 	case r.State == RecordSpent:
@@ -253,8 +264,8 @@ func (r Record) Spend(key cluster.Digest) (Record, error) {
 	return r, nil
 }
 
-// Revoke makes the string useless. It returns an error if the node has joined with
-// it: then the node must be removed.
+// Revoke returns a copy of r that marks the join token as revoked. It fails if a node has already
+// joined with the token; that node must be removed instead.
 func (r Record) Revoke() (Record, error) {
 	if r.State == RecordSpent {
 		return r, cluster.Errorf(cluster.CodeConflict, "node %s has joined with this join token", r.Name).
@@ -264,8 +275,8 @@ func (r Record) Revoke() (Record, error) {
 	return r, nil
 }
 
-// keepUntil returns when the record can be deleted. A bound one is needed until its
-// identity certificate has expired.
+// keepUntil returns the time at which r may be deleted. A record in state RecordBound is needed until
+// the identity certificate issued for it has expired.
 func (r Record) keepUntil() time.Time {
 	if r.State == RecordBound {
 		return r.Expires.Add(LifetimeNode)

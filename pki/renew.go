@@ -8,15 +8,14 @@ import (
 	"rolekey/cluster"
 )
 
-// renewSpread sets the time over which renewals are spread: the lifetime divided by
-// it.
+// renewSpread controls the jitter of certificate renewals: they are spread over 1/renewSpread of the
+// certificate's lifetime.
 const renewSpread = 20
 
-// RenewAt returns when to renew a certificate: after two thirds of its lifetime, or
-// up to a twentieth of the lifetime earlier. The seed decides how much earlier. It
-// is the digest of the certificate, so nodes that were admitted together do not
-// renew together, and a restart does not change the date. At least a third of the
-// lifetime is left then.
+// RenewAt returns when to renew a certificate: after two thirds of its lifetime, minus a jitter of up
+// to a twentieth of the lifetime. At least a third of the lifetime therefore remains. The jitter is
+// derived from seed, the certificate's digest, so nodes that joined together do not renew together, and
+// a restart does not change the result.
 func RenewAt(notBefore, notAfter time.Time, seed cluster.Digest) time.Time {
 	life := notAfter.Sub(notBefore)
 	if life <= 0 {
@@ -27,18 +26,18 @@ func RenewAt(notBefore, notAfter time.Time, seed cluster.Digest) time.Time {
 	if spread == 0 {
 		return due
 	}
-	// The remainder of a 64-bit hash is even enough to spread dates.
+	// A 64-bit hash modulo spread is uniform enough for jitter.
 	return due.Add(-time.Duration(binary.BigEndian.Uint64(seed[:8]) % spread))
 }
 
 // RenewAt returns when this certificate is to be renewed.
 func (id Identity) RenewAt() time.Time { return RenewAt(id.NotBefore, id.NotAfter, id.Digest) }
 
-// Ended reports whether this certificate has ended.
+// Ended reports whether the certificate has expired at time now.
 func (id Identity) Ended(now time.Time) bool { return now.After(id.NotAfter) }
 
-// Expired reports whether der is a certificate of a node or candidate, and has
-// expired.
+// Expired reports whether the DER certificate has expired at time now. It returns false if der is not a
+// well-formed certificate of a node or master candidate.
 func Expired(der []byte, now time.Time) bool {
 	cert, err := ParseCertDER(der)
 	if err != nil {
@@ -48,8 +47,8 @@ func Expired(der []byte, now time.Time) bool {
 	return err == nil && id.Ended(now)
 }
 
-// Lapsed reports whether the certificate ended so long ago that the node cannot
-// renew with it.
+// Lapsed reports whether the certificate expired more than Grace ago, so that the node cannot use it to
+// request a new one.
 func (id Identity) Lapsed(now time.Time) bool { return now.After(id.NotAfter.Add(Grace)) }
 
 // IssuedAt returns when a certificate was issued, by the clock of the issuer.

@@ -12,8 +12,9 @@ import (
 	"rolekey/internal/input/recipients"
 )
 
-// EncryptTo encrypts what is written to age, ssh or OpenPGP public keys. Close completes the
-// message; without it, DecryptWith reports that the message is cut off.
+// EncryptTo returns a writer that encrypts its input to the given age, SSH or OpenPGP public keys and
+// writes the result to w. The caller must close the writer, or DecryptWith will report a truncated
+// message.
 func EncryptTo(w io.Writer, to []string) (io.WriteCloser, error) {
 	parsed, err := parseRecipients(to)
 	if err != nil {
@@ -26,12 +27,13 @@ func EncryptTo(w io.Writer, to []string) (io.WriteCloser, error) {
 	return out, nil
 }
 
-// DecryptWith decrypts what EncryptTo wrote, also in its armored form. If the
-// message was changed or cut off, reading fails, at the latest at the end.
+// DecryptWith returns a reader that decrypts the output of EncryptTo, in binary or ASCII-armored form,
+// with one of ids. If the message was modified or truncated, a read fails, possibly only the last one.
 func DecryptWith(r io.Reader, ids []age.Identity) (io.Reader, error) {
 	if len(ids) == 0 {
 		return nil, errors.New("decrypt: give an age identity or an ssh private key")
 	}
+
 	in := bufio.NewReader(r)
 	start, err := in.Peek(len(armor.Header))
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -41,6 +43,7 @@ func DecryptWith(r io.Reader, ids []age.Identity) (io.Reader, error) {
 	if string(start) == armor.Header {
 		message = armor.NewReader(in)
 	}
+
 	plain, err := age.Decrypt(message, ids...)
 	if err != nil {
 		return nil, fmt.Errorf("decrypt: %w", err)

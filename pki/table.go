@@ -11,12 +11,11 @@ import (
 	"rolekey/cluster"
 )
 
-// Table holds the admission records of a cluster by ID. It is part of the
-// replicated state, so the result of every method depends only on the table and the
-// arguments.
+// Table holds the records of a cluster's join tokens, keyed by record ID. It is part of the replicated
+// state, so its methods are deterministic: their results depend only on the table and the arguments.
 type Table map[cluster.UUID]Record
 
-// Validate checks a table that was decoded.
+// Validate returns an error if t is too large or has a malformed entry. Call it after decoding a table.
 func (t Table) Validate() error {
 	if len(t) > maxRecords {
 		return fmt.Errorf("check admission records: found %d, the limit is %d", len(t), maxRecords)
@@ -32,9 +31,9 @@ func (t Table) Validate() error {
 	return nil
 }
 
-// Add adds a new record and deletes the ones that are not needed any more. It
-// revokes earlier records for the same node and returns their IDs: only the newest
-// string is valid, so whoever loses one can simply make another.
+// Add stores the record of a new join token and prunes old records. It revokes the open or bound
+// records for the same node and returns their IDs. Only a node's newest token is therefore valid, and a
+// lost token can simply be replaced by creating another.
 func (t Table) Add(r Record, now time.Time) (superseded []cluster.UUID, err error) {
 	if err := r.Validate(); err != nil {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
@@ -64,7 +63,7 @@ func (t Table) Add(r Record, now time.Time) (superseded []cluster.UUID, err erro
 	return superseded, nil
 }
 
-// Lookup returns a record, or CodeTokenUnknown.
+// Lookup returns the record with the given ID, or an error with CodeTokenUnknown if there is none.
 func (t Table) Lookup(id cluster.UUID) (Record, error) {
 	r, ok := t[id]
 	if !ok {
@@ -75,17 +74,17 @@ func (t Table) Lookup(id cluster.UUID) (Record, error) {
 	return r, nil
 }
 
-// Bind is Record.Bind on the record id.
+// Bind calls Record.Bind on the record with the given ID and stores the result.
 func (t Table) Bind(id cluster.UUID, now time.Time, name cluster.Name, remote netip.Addr, key cluster.Digest) (Record, error) {
 	return t.update(id, func(r Record) (Record, error) { return r.Bind(now, name, remote, key) })
 }
 
-// Spend is Record.Spend on the record id.
+// Spend calls Record.Spend on the record with the given ID and stores the result.
 func (t Table) Spend(id cluster.UUID, key cluster.Digest) (Record, error) {
 	return t.update(id, func(r Record) (Record, error) { return r.Spend(key) })
 }
 
-// Revoke is Record.Revoke on the record id.
+// Revoke calls Record.Revoke on the record with the given ID and stores the result.
 func (t Table) Revoke(id cluster.UUID) (Record, error) {
 	return t.update(id, Record.Revoke)
 }
@@ -102,10 +101,10 @@ func (t Table) update(id cluster.UUID, change func(Record) (Record, error)) (Rec
 	return r, nil
 }
 
-// Binding returns the newest record that bound this key for this node, in any
-// state. When an identity certificate is used for the first time, Spend decides
-// whether it is valid. A node with neither such a record nor a pin in the roster is
-// unknown.
+// Binding returns the newest record of a join token that node has used with the given key, and whether
+// there is one. The record may be in any state; Spend decides whether the node's identity certificate
+// is accepted at its first use. A node that has neither such a record nor a key in the roster is
+// unknown to the cluster.
 func (t Table) Binding(node cluster.NodeID, key cluster.Digest) (Record, bool) {
 	for _, r := range slices.Backward(t.List()) {
 		if r.Node == node && r.Bound == key && !key.IsZero() {
@@ -115,7 +114,7 @@ func (t Table) Binding(node cluster.NodeID, key cluster.Digest) (Record, bool) {
 	return Record{}, false
 }
 
-// Prune deletes the records that are not needed any more.
+// Prune deletes the records whose retention period is over at time now.
 func (t Table) Prune(now time.Time) {
 	maps.DeleteFunc(t, func(_ cluster.UUID, r Record) bool { return !now.Before(r.keepUntil()) })
 }

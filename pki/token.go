@@ -23,8 +23,8 @@ const (
 	whitespace    = " \t\r\n"
 )
 
-// tokenBase64 refuses text whose unused bits are set, so that each value has only
-// one text.
+// tokenBase64 is the encoding of join tokens. It rejects nonzero trailing bits, so that each value has
+// only one encoding.
 var tokenBase64 = base64.RawURLEncoding.Strict()
 
 // TokenFields are the contents of a join token.
@@ -32,16 +32,16 @@ type TokenFields struct {
 	Cluster    cluster.UUID
 	Record     cluster.UUID
 	Name       cluster.Name
-	Candidates []netip.AddrPort // of masterd, in order of preference
-	MapPin     cluster.Digest   // of the map's payload
-	Seed       cluster.Secret   // 32 bytes
+	Candidates []netip.AddrPort // masterd addresses to contact, in order of preference
+	MapPin     cluster.Digest   // SHA-256 of the candidate map's payload when the token was made
+	Seed       cluster.Secret   // 32-byte Ed25519 seed with which the node proves it has the token
 }
 
-// Token is a valid join token. Printing it does not show the string; Encode
-// returns it.
+// Token is a validated join token, the secret that lets one machine join the cluster. It prints as
+// "[redacted]"; use Encode to get its text.
 type Token struct{ f TokenFields }
 
-// NewToken checks the fields.
+// NewToken validates f and returns a Token with these fields.
 func NewToken(f TokenFields) (Token, error) {
 	if err := f.check(); err != nil {
 		return Token{}, fmt.Errorf("make join token: %w", err)
@@ -50,26 +50,25 @@ func NewToken(f TokenFields) (Token, error) {
 	return Token{f}, nil
 }
 
-// Fields returns the contents.
+// Fields returns the contents of the token.
 func (t Token) Fields() TokenFields {
 	f := t.f
 	f.Candidates = slices.Clone(f.Candidates)
 	return f
 }
 
-// Format implements fmt.Formatter for every verb.
+// Format implements fmt.Formatter. It prints "[redacted]" for every verb.
 func (t Token) Format(s fmt.State, _ rune) { _, _ = s.Write([]byte("[redacted]")) }
 
 // String implements fmt.Stringer. It does not return the join token; Encode
 // does.
 func (t Token) String() string { return "[redacted]" }
 
-// MarshalText returns "[redacted]", in case a token gets into a document by
-// mistake.
+// MarshalText returns "[redacted]", so that a token that is marshaled by mistake does not leak.
 func (t Token) MarshalText() ([]byte, error) { return []byte("[redacted]"), nil }
 
-// check returns errors that contain nothing of the fields, because ParseToken
-// passes them on.
+// check validates the fields. Its errors never quote a field's value, because ParseToken passes them on
+// and must not reveal any part of a token.
 func (f TokenFields) check() error {
 	seed := f.Seed.Reveal()
 	switch {
@@ -82,9 +81,11 @@ func (f TokenFields) check() error {
 	case len(f.Candidates) == 0 || len(f.Candidates) > maxCandidates:
 		return fmt.Errorf("want 1 to %d candidate addresses", maxCandidates)
 	}
+
 	if _, err := cluster.ParseName(string(f.Name)); err != nil {
 		return errors.New("the node name is not a host name")
 	}
+
 	for i, c := range f.Candidates {
 		if cluster.CheckAddr(c.Addr()) != nil || c.Port() == 0 || slices.Contains(f.Candidates[:i], c) {
 			return errors.New("a candidate address is invalid or listed twice")
@@ -93,8 +94,8 @@ func (f TokenFields) check() error {
 	return nil
 }
 
-// Encode returns the join token, which is a secret. For the zero Token it
-// returns "".
+// Encode returns the text of the join token, which must be kept secret. It returns "" for the zero
+// Token.
 func (t Token) Encode() string {
 	if t.f.Record.IsZero() {
 		return ""
@@ -103,8 +104,8 @@ func (t Token) Encode() string {
 	return s + tokenSum(s)
 }
 
-// tokenSum returns the checksum of the text. It covers every character, not only
-// the decoded bytes.
+// tokenSum returns the checksum that is appended to a join token. It is computed over the encoded text
+// rather than the decoded bytes, so that it covers every character.
 func tokenSum(text string) string {
 	h := sha256.Sum256([]byte(text))
 	return tokenBase64.EncodeToString(h[:tokenSumBytes])
@@ -116,8 +117,10 @@ func (f TokenFields) payload() []byte {
 	b = append(b, f.Record[:]...)
 	b = append(b, f.MapPin[:]...)
 	b = append(b, f.Seed.Reveal()...)
+
 	b = append(b, byte(len(f.Name)))
 	b = append(b, f.Name...)
+
 	b = append(b, byte(len(f.Candidates)))
 	for _, c := range f.Candidates {
 		a := c.Addr().AsSlice()
@@ -128,18 +131,20 @@ func (f TokenFields) payload() []byte {
 	return b
 }
 
-// ParseToken reads a join token; whitespace around it is ignored.
-// Errors are *cluster.Error and contain no part of it.
+// ParseToken parses a join token, ignoring surrounding whitespace. Its errors are *cluster.Error values
+// and contain no part of the token.
 func ParseToken(text string) (Token, error) {
 	s := strings.Trim(text, whitespace)
 	if err := checkTokenText(s); err != nil {
 		return Token{}, err
 	}
+
 	body := s[len(tokenPrefix) : len(s)-tokenSumChars]
 	raw, err := tokenBase64.DecodeString(body)
 	if err != nil {
 		return Token{}, badToken("it is not base64url")
 	}
+
 	f, err := parsePayload(raw)
 	if err != nil {
 		return Token{}, badToken(err.Error())
@@ -148,15 +153,17 @@ func ParseToken(text string) (Token, error) {
 	if err != nil {
 		return Token{}, badToken(errors.Unwrap(err).Error())
 	}
+
 	if t.Encode() != s {
-		// The base64 decoder skips line ends, for example.
+		// Reject non-canonical text that decoded anyway. For example, the base64 decoder skips line
+		// breaks.
 		return Token{}, badToken("it is not written exactly as gnt-node add printed it")
 	}
 	return t, nil
 }
 
-// checkTokenText checks the format, the characters and the checksum, before
-// anything is decoded.
+// checkTokenText checks the length, format prefix and checksum of the join token s before it is
+// decoded.
 func checkTokenText(s string) error {
 	switch {
 	case s == "":
@@ -171,14 +178,15 @@ func checkTokenText(s string) error {
 	case len(s) < len(tokenPrefix)+tokenSumChars:
 		return badToken("it is cut off")
 	}
+
 	if rest, sum := s[:len(s)-tokenSumChars], s[len(s)-tokenSumChars:]; tokenSum(rest) != sum {
 		return badToken("its checksum is wrong: a character was changed or is missing")
 	}
 	return nil
 }
 
-// otherFormat reports whether s begins like a join token of another format:
-// with rk, a number and a dot.
+// otherFormat reports whether s looks like a join token of another format version, meaning that it
+// begins with "rk", a number and a dot.
 func otherFormat(s string) bool {
 	rest, ok := strings.CutPrefix(s, "rk")
 	digits := len(rest) - len(strings.TrimLeft(rest, "0123456789"))
@@ -190,7 +198,8 @@ func badToken(why string) error {
 		WithHint("Copy the whole line that gnt-node add printed, or make a new token.")
 }
 
-// parsePayload splits the payload into its fields. NewToken checks them.
+// parsePayload splits the binary payload of a join token into its fields. It leaves their validation to
+// NewToken.
 func parsePayload(b []byte) (TokenFields, error) {
 	r := reader{b: b}
 	var f TokenFields
@@ -199,18 +208,20 @@ func parsePayload(b []byte) (TokenFields, error) {
 	copy(f.MapPin[:], r.take(len(f.MapPin)))
 	f.Seed = cluster.NewSecret(r.take(ed25519.SeedSize))
 	f.Name = cluster.Name(r.take(r.byte()))
+
 	for n := min(r.byte(), maxCandidates+1); n > 0; n-- {
-		addr, _ := netip.AddrFromSlice(r.take(r.byte())) // an invalid one is refused by check
+		addr, _ := netip.AddrFromSlice(r.take(r.byte())) // NewToken rejects an invalid address later
 		f.Candidates = append(f.Candidates, netip.AddrPortFrom(addr, r.uint16()))
 	}
+
 	if r.bad || len(r.b) != 0 {
 		return TokenFields{}, errors.New("its length does not match its content")
 	}
 	return f, nil
 }
 
-// reader takes bytes from the front. Once there are too few, it returns only zero
-// values.
+// reader consumes bytes from the front of b. After an attempt to read past the end, it sets bad and
+// returns only zero values.
 type reader struct {
 	b   []byte
 	bad bool

@@ -7,16 +7,16 @@ import (
 	"rolekey/cluster"
 )
 
-// Domains of the transcripts that this package signs. A domain names the purpose of
-// a signature.
+// Domain separation strings. Each signed message begins with one of them, so that a signature made for
+// one purpose cannot be used for another.
 const (
 	domainProof      = "rolekey/admission-proof/v1"
 	domainPossession = "rolekey/signing-key/v1"
 	domainHosts      = "rolekey/host-keys/v1"
 )
 
-// transcript joins a domain and fields, each after its length, so that different
-// fields never give the same bytes.
+// transcript builds the message to sign by concatenating domain and fields. Each part is prefixed with
+// its length, so that different inputs never produce the same bytes.
 func transcript(domain string, fields ...[]byte) []byte {
 	t := binary.BigEndian.AppendUint32(nil, uint32(len(domain)))
 	t = append(t, domain...)
@@ -27,8 +27,8 @@ func transcript(domain string, fields ...[]byte) []byte {
 	return t
 }
 
-// checkSignature verifies an Ed25519 signature by a key that passes
-// CheckPublicKey.
+// checkSignature verifies the Ed25519 signature sig of message, and also rejects a key that
+// CheckPublicKey would reject. Error messages are prefixed with the description in what.
 func checkSignature(what string, pub ed25519.PublicKey, message, sig []byte) error {
 	if err := checkEd25519(pub); err != nil {
 		return cluster.Errorf(cluster.CodeBadSignature, "%s: %v", what, err)

@@ -12,15 +12,15 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// ParseIdentities reads the private keys that open files encrypted with age. The
-// text is a file of age identities, or an ssh private key without a passphrase.
+// ParseIdentities parses private keys for decrypting age files. text is either an age identity file or
+// an SSH private key without a passphrase.
 //
 // Deprecated: Rolekey does not use it.
 func ParseIdentities(text []byte) ([]age.Identity, error) { return recipients.Identities(text, nil) }
 
-// OpenRecovery returns the private half of a recovery key. file is the file that
-// gnt-cluster init wrote, or its decrypted text. The caller clears the key after
-// use.
+// OpenRecovery returns the private recovery key in file. file is either the age file that "gnt-cluster
+// init" wrote, which is decrypted with ids, or the already decrypted text. The caller should zero the
+// key after use.
 func OpenRecovery(file []byte, ids []age.Identity) (ed25519.PrivateKey, error) {
 	text, err := openRecovery(file, ids)
 	if err != nil {

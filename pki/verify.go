@@ -10,14 +10,15 @@ import (
 	"rolekey/cluster"
 )
 
-// Roots are the CAs that a node trusts: one, or two during a rotation. They are
-// immutable.
+// Roots is the immutable set of cluster CA certificates that a node trusts. There is normally one, and
+// two during a CA rotation.
 type Roots struct {
 	certs []*x509.Certificate
 	pool  *x509.CertPool
 }
 
-// NewRoots returns the pool of these CAs, which must belong to one cluster.
+// NewRoots returns a Roots that trusts the given CA certificates, which must all belong to the same
+// cluster.
 func NewRoots(certs ...*x509.Certificate) (*Roots, error) {
 	if len(certs) == 0 || len(certs) > maxRoots {
 		return nil, fmt.Errorf("make roots: %d certificates, want 1 to %d", len(certs), maxRoots)
@@ -45,15 +46,15 @@ func (r *Roots) add(c *x509.Certificate) error {
 	return nil
 }
 
-// dropStartDate returns a copy that crypto/x509 never finds "not yet valid". Signatures are checked
-// over the raw bytes, which stay the same.
+// dropStartDate returns a copy of c with a zero NotBefore, so that crypto/x509 never rejects it as not
+// yet valid. Its signature still verifies, because the raw bytes are unchanged.
 func dropStartDate(c *x509.Certificate) *x509.Certificate {
 	undated := *c
 	undated.NotBefore = time.Time{}
 	return &undated
 }
 
-// ParseRoots reads the PEM text of ca.pem.
+// ParseRoots parses CA certificates in PEM, as stored in a node's ca.pem file.
 func ParseRoots(text []byte) (*Roots, error) {
 	if len(text) > rootCertsBytes {
 		return nil, fmt.Errorf("parse roots: over %d bytes", rootCertsBytes)
@@ -65,7 +66,7 @@ func ParseRoots(text []byte) (*Roots, error) {
 	return NewRoots(certs...)
 }
 
-// Encode returns the PEM text for ca.pem.
+// Encode returns the CA certificates in PEM, as stored in a node's ca.pem file.
 func (r *Roots) Encode() []byte {
 	var text []byte
 	for _, c := range r.certs {
@@ -74,26 +75,27 @@ func (r *Roots) Encode() []byte {
 	return text
 }
 
-// Certificates returns the CAs.
+// Certificates returns the trusted CA certificates.
 func (r *Roots) Certificates() []*x509.Certificate { return slices.Clone(r.certs) }
 
-// Cluster returns the cluster of the CAs.
+// Cluster returns the UUID of the cluster that the CAs belong to.
 func (r *Roots) Cluster() cluster.UUID {
-	id, _ := ClusterOf(r.certs[0]) // checked by checkCA
+	id, _ := ClusterOf(r.certs[0]) // cannot fail, since NewRoots validated the certificate
 	return id
 }
 
-// VerifyChain checks the certificates of a peer. There must be exactly one, signed
-// by a root, not expired, and of this kind. Errors carry CodeNoCertificate or
-// CodeIdentityMismatch, and wrap those of crypto/x509.
+// VerifyChain verifies the certificates that a peer presented and returns the peer's identity. There
+// must be exactly one certificate, which must be signed by one of roots, unexpired and of the given
+// kind. Errors carry CodeNoCertificate or CodeIdentityMismatch, and wrap those of crypto/x509.
 //
-// The certificate and its root may begin in the future. That only shows that a clock is or was
-// wrong; the caller knows the peer by its pin.
+// NotBefore is ignored in both the certificate and its CA. A start date in the future only shows that a
+// clock is or was wrong, and the caller authenticates the peer by its pinned hash anyway.
 func VerifyChain(roots *Roots, certs []*x509.Certificate, kind Kind, now time.Time) (Identity, error) {
 	return VerifyAny(roots, certs, now, kind)
 }
 
-// VerifyAny is VerifyChain for a server whose clients are of several kinds.
+// VerifyAny is like VerifyChain, but accepts a certificate of any of the allowed kinds. It is for
+// servers that have several kinds of clients.
 func VerifyAny(roots *Roots, certs []*x509.Certificate, now time.Time, allowed ...Kind) (Identity, error) {
 	id, err := VerifyPast(roots, certs, now, allowed...)
 	if err == nil && id.Ended(now) {
@@ -103,8 +105,8 @@ func VerifyAny(roots *Roots, certs []*x509.Certificate, now time.Time, allowed .
 	return id, err
 }
 
-// VerifyPast is VerifyAny, but also accepts a certificate that has expired. The
-// caller decides what it can still be used for.
+// VerifyPast is like VerifyAny, but also accepts an expired certificate. The caller decides what such a
+// certificate may still be used for.
 func VerifyPast(roots *Roots, certs []*x509.Certificate, now time.Time, allowed ...Kind) (Identity, error) {
 	if len(certs) != 1 {
 		return Identity{}, cluster.Errorf(cluster.CodeNoCertificate, "verify certificate: peer presented %d certificates, want 1", len(certs))
