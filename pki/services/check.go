@@ -13,30 +13,34 @@ import (
 	"rolekey/pki"
 )
 
-// Check checks a certificate before a service gets it: the root signed it, it belongs to the
-// key, it has exactly the names and uses of the request, and it is valid now and for as long
-// as the request says. A node does not know the serial number: if it is zero, any is right.
+// Check verifies the DER certificate cert before it is handed to a service. The certificate must be
+// signed by root, be issued for key, be valid at time now, and have the names, key usages and lifetime
+// that q specifies. If q.Serial is zero, any serial number is accepted, because nodes do not know the
+// number in advance.
 func Check(cert, root []byte, key crypto.PublicKey, q Request, now time.Time) error {
 	issuer, err := parseRoot(root)
 	if err != nil {
 		return err
 	}
+
 	c, err := x509.ParseCertificate(cert)
 	if err != nil {
 		return fmt.Errorf("check certificate: %w", err)
 	}
+
 	pool := x509.NewCertPool()
 	pool.AddCert(issuer)
 	if _, err := c.Verify(x509.VerifyOptions{Roots: pool, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err != nil {
 		return fmt.Errorf("check certificate: %w", err)
 	}
+
 	if own, ok := key.(interface{ Equal(crypto.PublicKey) bool }); !ok || !own.Equal(c.PublicKey) {
 		return errors.New("check certificate: it does not belong to the private key")
 	}
 	return q.matches(c, issuer)
 }
 
-// matches compares the content of a certificate with the request.
+// matches returns an error unless the contents of certificate c are what q requests.
 func (q *Request) matches(c, issuer *x509.Certificate) error {
 	uses, err := q.usages()
 	if err != nil {
@@ -57,7 +61,8 @@ func (q *Request) matches(c, issuer *x509.Certificate) error {
 		return errors.New("check certificate: it is for another use")
 	}
 
-	// Another release may backdate by another time, up to twice as long.
+	// Allow NotBefore to be backdated by up to twice the usual amount, because the issuer may run
+	// another release that uses a different amount.
 	life := c.NotAfter.Sub(c.NotBefore)
 	if life > q.Lifetime+2*backdate || (life < q.Lifetime && !c.NotAfter.Equal(issuer.NotAfter)) {
 		return fmt.Errorf("check certificate: it is valid for %s instead of %s", life, q.Lifetime)
@@ -66,19 +71,20 @@ func (q *Request) matches(c, issuer *x509.Certificate) error {
 	return nil
 }
 
-// RenewAt returns when to renew a certificate: after two thirds of its lifetime, or up to a
-// twentieth of the lifetime earlier. How much earlier follows from the certificate. So nodes
-// that were admitted together do not renew together, and a restart does not change the date.
+// RenewAt returns when to renew cert: after two thirds of its lifetime, minus a jitter of up to a
+// twentieth of the lifetime. The jitter is derived from the certificate's hash, so nodes that joined
+// together do not renew together, and a restart does not change the result.
 func RenewAt(cert *x509.Certificate) time.Time {
 	return pki.RenewAt(cert.NotBefore.Add(backdate), cert.NotAfter, pki.DigestOf(cert))
 }
 
-// renewAhead is the part of the lifetime by which RenewAt differs between certificates that were
-// issued together.
+// renewAhead is the divisor for early renewal: a certificate may be renewed 1/renewAhead of its
+// lifetime before it is due. This covers the jitter that RenewAt adds to certificates issued together.
 const renewAhead = 20
 
-// RenewWith returns from when on a certificate is renewed if its node must ask for another one
-// anyway. So all that were issued together are renewed together, by one commit.
+// RenewWith returns the time from which cert is renewed early if its node has to request another
+// certificate anyway. This way, certificates that were issued together are renewed together, in a
+// single raft commit.
 func RenewWith(cert *x509.Certificate) time.Time {
 	return RenewAt(cert).Add(-cert.NotAfter.Sub(cert.NotBefore) / renewAhead)
 }

@@ -11,13 +11,15 @@ import (
 	"rolekey/internal/times"
 )
 
-// CRL signs a list of revoked certificates and returns it in DER. It is valid until the given
-// time, or as long as the root if that is zero. nginx, for one, refuses all clients when a
-// list has ended; so the lists on nodes do not.
+// CRL signs a certificate revocation list with the contents of rev and returns it in DER. The list
+// expires at until, or together with the root certificate if until is zero. The lists installed on
+// nodes last as long as the root, because servers such as nginx refuse all clients once a list has
+// expired.
 func (r *Root) CRL(rev grants.Revocations, until time.Time) ([]byte, error) {
 	if until.IsZero() {
 		until = r.Cert.NotAfter
 	}
+
 	since := crlDate(rev)
 	list := &x509.RevocationList{
 		Number:     new(big.Int).SetUint64(rev.Number),
@@ -27,6 +29,7 @@ func (r *Root) CRL(rev grants.Revocations, until time.Time) ([]byte, error) {
 	for _, s := range rev.Serials {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: s.Int(), RevocationTime: since})
 	}
+
 	der, err := x509.CreateRevocationList(nil, list, r.Cert, r.key())
 	if err != nil {
 		return nil, fmt.Errorf("sign list of revoked certificates: %w", err)
@@ -34,23 +37,25 @@ func (r *Root) CRL(rev grants.Revocations, until time.Time) ([]byte, error) {
 	return der, nil
 }
 
-// crlDate returns the date of a list and of all its entries.
+// crlDate returns the time to use as a CRL's ThisUpdate and as the revocation time of all its entries.
 func crlDate(rev grants.Revocations) time.Time {
 	return rev.Updated.UTC().Truncate(time.Second).Add(-backdate)
 }
 
-// crlExtensions is the number of extensions of a list: the key of its issuer, and its number.
+// crlExtensions is the number of extensions that a CRL must have: the authority key identifier and the
+// CRL number.
 const crlExtensions = 2
 
 var errCRL = errors.New("list of revoked certificates: its content is not what the cluster says")
 
-// CheckCRL checks a list for a node: the root signed it, its content is rev, and it does not
-// end before the root.
+// CheckCRL verifies a DER certificate revocation list that is meant for a node. The list must be signed
+// by the CA certificate root, have exactly the contents of rev, and expire together with root.
 func CheckCRL(der, root []byte, rev grants.Revocations) error {
 	issuer, err := parseRoot(root)
 	if err != nil {
 		return err
 	}
+
 	list, err := x509.ParseRevocationList(der)
 	if err != nil {
 		return fmt.Errorf("list of revoked certificates: %w", err)
@@ -58,11 +63,13 @@ func CheckCRL(der, root []byte, rev grants.Revocations) error {
 	if err := list.CheckSignatureFrom(issuer); err != nil {
 		return fmt.Errorf("list of revoked certificates: %w", err)
 	}
+
 	date := crlDate(rev)
 	if list.Number == nil || list.Number.Cmp(new(big.Int).SetUint64(rev.Number)) != 0 || len(list.Extensions) != crlExtensions ||
 		!list.ThisUpdate.Equal(date) || !list.NextUpdate.Equal(issuer.NotAfter) || len(list.RevokedCertificateEntries) != len(rev.Serials) {
 		return errCRL
 	}
+
 	for i, e := range list.RevokedCertificateEntries {
 		if e.SerialNumber.Cmp(rev.Serials[i].Int()) != 0 || !e.RevocationTime.Equal(date) || len(e.Extensions) > 0 {
 			return errCRL

@@ -17,12 +17,12 @@ const (
 	pemKey         = "PRIVATE KEY"
 )
 
-// PKCS12Password is the password of every PKCS#12 file. It protects nothing: the file's group
-// and mode do, as with the key in PEM. Java refuses files without a password, and must be
-// given this one to read the key.
+// PKCS12Password is the password of the files that PKCS12 creates. It offers no protection; as with PEM
+// keys, that is left to the file's group and mode. It exists because Java refuses key files without a
+// password, and Java must be given it to read the key.
 const PKCS12Password = pkcs12.DefaultPassword
 
-// PEM returns the PEM text of one or more blocks of a kind.
+// PEM encodes each of ders as a PEM block of type kind and returns the concatenated blocks.
 func PEM(kind string, ders ...[]byte) []byte {
 	var out []byte
 	for _, der := range ders {
@@ -41,12 +41,12 @@ func KeyPEM(key crypto.Signer) ([]byte, error) {
 	return PEM(pemKey, der), nil
 }
 
-// PKCS12 returns a PKCS#12 file with a private key, its certificate and the roots, encrypted
-// with PKCS12Password. It uses AES-256 and SHA-256, which OpenSSL reads from 1.1.1 on, and
-// Java from 12 on and in updates of 8 and 11. Java calls the entry "1", and does not take the
-// roots for trusted authorities: see EncodeTrustStore.
+// PKCS12 returns a PKCS#12 file with a private key, its certificate and the root certificates,
+// encrypted with PKCS12Password. It uses AES-256 and SHA-256, which require OpenSSL 1.1.1, Java 12, or
+// an updated Java 8 or 11. Java gives the entry the alias "1" and does not treat the roots as trusted
+// CAs; use EncodeTrustStore for that.
 //
-// The same content gives the same bytes, so that a file changes only with its content.
+// The output is deterministic, so that a file changes only when its contents do.
 func PKCS12(key crypto.Signer, cert []byte, roots [][]byte) ([]byte, error) {
 	leaf, err := x509.ParseCertificate(cert)
 	if err != nil {
@@ -78,11 +78,11 @@ func PKCS12(key crypto.Signer, cert []byte, roots [][]byte) ([]byte, error) {
 	return file, nil
 }
 
-// EncodeTrustStore returns a PKCS#12 file in which Java takes every root for a trusted authority.
-// The same roots give the same bytes.
+// EncodeTrustStore returns a PKCS#12 trust store that makes Java trust each of the DER certificates in
+// roots as a CA. The output is deterministic.
 //
-// The file is not encrypted and has no MAC, so Java reads it with any password or none. An
-// encrypted store would look empty to a program that is given no password.
+// The file is not encrypted and has no MAC, so Java reads it with any password or none. An encrypted
+// store would look empty to a program that is given no password.
 func EncodeTrustStore(roots [][]byte) ([]byte, error) {
 	certs := make([]*x509.Certificate, len(roots))
 	for i, root := range roots {
@@ -91,7 +91,10 @@ func EncodeTrustStore(roots [][]byte) ([]byte, error) {
 			return nil, fmt.Errorf("make trust store: %w", err)
 		}
 	}
-	file, err := pkcs12.Passwordless.EncodeTrustStore(certs, "") // the aliases are the subjects, which differ
+
+	// The encoder uses each certificate's subject as its alias. The aliases are unique, because every
+	// root certificate has a distinct subject.
+	file, err := pkcs12.Passwordless.EncodeTrustStore(certs, "")
 	if err != nil {
 		return nil, fmt.Errorf("make trust store: %w", err)
 	}

@@ -17,23 +17,26 @@ import (
 	"rolekey/pki"
 )
 
-// Request says which certificate to issue. The issuer knows all of it itself, except the key.
+// Request describes a certificate to issue. Only PublicKey comes from the requester; the issuer fills
+// in the other fields from its own data.
 type Request struct {
 	Serial    grants.Serial
-	Name      cluster.Name // of the node
+	Name      cluster.Name // name of the node that gets the certificate
 	DNS       []string
 	Addresses []netip.Addr
-	Use       []string // grants.UseServer, grants.UseClient
+	Use       []string // extended key usages: grants.UseServer, grants.UseClient or both
 	Lifetime  time.Duration
-	PublicKey crypto.PublicKey // of a request that pki.ParseCSR accepted
-	// CommonName and Organizations are the subject. Issue refuses a part that is too long. The
-	// defaults are the first DNS name or else Name, made to fit, and Rolekey.
+	PublicKey crypto.PublicKey // taken from a certificate request that pki.ParseCSR accepted
+
+	// CommonName and Organizations form the certificate's subject. Issue rejects values that are too
+	// long. CommonName defaults to the first DNS name, or to Name if there is none, shortened if
+	// necessary. Organizations defaults to "Rolekey".
 	CommonName    string
 	Organizations []string
 }
 
-// RequestFor returns what a node's certificate for a grant must be like. Master and node both
-// use it. The master adds serial number and key.
+// RequestFor describes the certificate that a node should have for grant i in its list of grants, l.
+// Both the master and the node call it. The master then fills in Serial and PublicKey.
 func RequestFor(l *grants.List, i *grants.Item) Request {
 	dns, ips := i.Certificate.Resolve(l)
 	q := newRequest(i.Certificate, i.Certificate.ResolveNodeSubject(l))
@@ -43,8 +46,9 @@ func RequestFor(l *grants.List, i *grants.Item) Request {
 	return q
 }
 
-// RequestForPerson returns what a person's certificate for a grant must be like. It has a subject
-// and no other names. The master adds serial number and key, and may shorten the lifetime.
+// RequestForPerson describes the certificate that person should get under a grant with the certificate
+// settings c. The certificate has a subject but no alternative names. The master fills in Serial and
+// PublicKey, and may shorten the lifetime.
 func RequestForPerson(person string, c *grants.Certificate) Request {
 	return newRequest(c, c.ResolveSubject(person))
 }
@@ -58,8 +62,9 @@ var usages = map[string]x509.ExtKeyUsage{
 	grants.UseClient: x509.ExtKeyUsageClientAuth,
 }
 
-// signingUsage is the key usage "digital signature". Package x509 would mark it as critical, and
-// libvirt refuses a critical key usage without "key encipherment", which no ECDSA key can have.
+// signingUsage is a non-critical key usage extension for "digital signature". It is encoded here
+// because package x509 would mark it as critical, and libvirt rejects a critical key usage without "key
+// encipherment", which an ECDSA key cannot have.
 var signingUsage = pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 15}, Value: []byte{asn1.TagBitString, 2, 7, 0x80}}
 
 func (q *Request) usages() (out []x509.ExtKeyUsage, err error) {
@@ -76,7 +81,8 @@ func (q *Request) usages() (out []x509.ExtKeyUsage, err error) {
 	return out, nil
 }
 
-// Issue signs a certificate and returns it in DER. It ends at the latest with the root.
+// Issue signs the certificate that q describes and returns it in DER. The certificate expires no later
+// than r's own certificate.
 func (r *Root) Issue(q Request, now time.Time) ([]byte, error) {
 	tmpl, err := r.template(&q, now.Truncate(time.Second))
 	if err != nil {

@@ -23,27 +23,29 @@ const backdate = grants.Backdate
 
 const (
 	organization  = "Rolekey"
-	maxNamePart   = 64 // characters in each part of a subject (X.520)
+	maxNamePart   = 64 // maximum length of a subject attribute, such as the common name (X.520)
 	keyIDBytes    = 20
 	shortIDBytes  = 4
 	shortIDLength = 1 + 2*shortIDBytes
 )
 
-// Root is a certificate of an authority, with its key. Its key is never printed.
+// Root is a root certificate of a CA for services, together with its private key. Formatting a Root
+// never prints the key.
 type Root struct {
 	Cert *x509.Certificate
-	key  func() crypto.Signer // a closure, because package fmt prints what fields contain
+	key  func() crypto.Signer // wrapped in a closure so that package fmt cannot print the key
 }
 
-// Format implements fmt.Formatter for every verb.
+// Format implements fmt.Formatter. It prints a placeholder for every verb, to hide the key.
 func (Root) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("Root([redacted])")) }
 
-// NewRoot makes a root for an authority of a cluster, with a new key.
+// NewRoot generates a key and a self-signed root certificate for the service CA named authority. The
+// second argument is the name of the cluster.
 func NewRoot(authority string, of cluster.Name, now time.Time) (*Root, error) {
 	return NewRootFrom(authority, of, now.Add(-backdate), now)
 }
 
-// NewRootFrom is NewRoot for a root that is valid from a given time.
+// NewRootFrom is like NewRoot, but uses from as the certificate's NotBefore.
 func NewRootFrom(authority string, of cluster.Name, from, now time.Time) (*Root, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -79,11 +81,12 @@ func NewRootFrom(authority string, of cluster.Name, from, now time.Time) (*Root,
 	return newRoot(der, key)
 }
 
-// ParseRoot reads a root from its certificate in DER and its key as MarshalKey returned it.
+// ParseRoot reconstructs a Root from its DER certificate and its private key as encoded by MarshalKey.
 func ParseRoot(der []byte, key cluster.Secret) (*Root, error) {
 	parsed, err := x509.ParsePKCS8PrivateKey(key.Reveal())
 	signer, ok := parsed.(*ecdsa.PrivateKey)
-	if err != nil || !ok { // the parser's error may describe the key, so it is left out
+	if err != nil || !ok {
+		// Do not wrap err, because it may reveal something about the key.
 		return nil, errors.New("parse root: its key is not an ECDSA key in PKCS #8")
 	}
 	return newRoot(der, signer)
@@ -100,13 +103,14 @@ func newRoot(der []byte, key *ecdsa.PrivateKey) (*Root, error) {
 	return &Root{Cert: cert, key: func() crypto.Signer { return key }}, nil
 }
 
-// parseRoot accepts only what NewRoot makes: a self-signed authority that signs certificates
-// and lists.
+// parseRoot parses a DER certificate and checks that it has the form that NewRoot produces: a
+// self-signed CA that may sign certificates and CRLs.
 func parseRoot(der []byte) (*x509.Certificate, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return nil, fmt.Errorf("parse root: %w", err)
 	}
+
 	if !cert.IsCA || cert.MaxPathLen != 0 || cert.KeyUsage != x509.KeyUsageCertSign|x509.KeyUsageCRLSign || len(cert.SubjectKeyId) == 0 {
 		return nil, errors.New("parse root: it is not the certificate of an authority for services")
 	}
@@ -119,7 +123,7 @@ func parseRoot(der []byte) (*x509.Certificate, error) {
 	return cert, nil
 }
 
-// MarshalKey returns the private key as PKCS #8 in DER, for the replicated state.
+// MarshalKey returns the private key as PKCS #8 DER, for storage in the replicated state.
 func (r *Root) MarshalKey() (cluster.Secret, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(r.key())
 	if err != nil {
@@ -128,7 +132,8 @@ func (r *Root) MarshalKey() (cluster.Secret, error) {
 	return cluster.NewSecret(der), nil
 }
 
-// keyID identifies a key in certificates (RFC 7093, method 1).
+// keyID returns the subject key identifier for key: the SHA-256 of its SubjectPublicKeyInfo, truncated
+// to 160 bits as in method 1 of RFC 7093.
 func keyID(key crypto.PublicKey) ([]byte, error) {
 	pin, err := pki.PinOfKey(key)
 	if err != nil {
@@ -137,8 +142,8 @@ func keyID(key crypto.PublicKey) ([]byte, error) {
 	return pin[:keyIDBytes], nil
 }
 
-// fit returns text with at most limit characters. If it is longer, its end is replaced by a
-// hash of the whole. So two names stay different, and none becomes another one's name.
+// fit shortens text to at most limit bytes by replacing its tail with a hash of the whole text. Unlike
+// plain truncation, this keeps different names distinct and does not turn one name into another.
 func fit(text string, limit int) string {
 	if len(text) <= limit {
 		return text

@@ -13,8 +13,8 @@ var (
 	oidOrganization = asn1.ObjectIdentifier{2, 5, 4, 10}
 )
 
-// commonName returns the common name that the request sets, or else the first DNS name, or that
-// of the node. PostgreSQL, for one, takes it for the name of a user.
+// commonName returns the certificate's common name: q.CommonName if set, otherwise the first DNS name,
+// otherwise the node's name. Some servers, such as PostgreSQL, treat it as a user name.
 func (q *Request) commonName() string {
 	switch {
 	case q.CommonName != "":
@@ -32,8 +32,9 @@ func (q *Request) listOrganizations() []string {
 	return []string{organization}
 }
 
-// buildSubject returns the subject of the certificate. Each organization is a name component of
-// its own: pkix.Name.Organization would join them into one set, which DER sorts.
+// buildSubject returns the subject of the certificate. It adds each organization as a separate name
+// component to preserve their order; pkix.Name.Organization would put them into one set, which DER
+// sorts.
 func (q *Request) buildSubject() (pkix.Name, error) {
 	var subject pkix.Name
 	for _, o := range q.listOrganizations() {
