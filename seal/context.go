@@ -7,17 +7,17 @@ import (
 	"rolekey/cluster"
 )
 
-// Context says whose data a keyring seals. Every record is bound to it. So data
-// that another node, another cluster or an earlier incarnation of this node sealed
-// does not open, even with the same keys.
+// Context identifies the node that owns a keyring. It is part of the associated data of every encrypted
+// record, so data from another node, another cluster or an earlier incarnation of this node fails to
+// decrypt even with the same keys.
 type Context struct {
 	Cluster     cluster.UUID
 	Node        cluster.NodeID
 	Incarnation uint64
 }
 
-// label keeps this package's associated data apart from any other use of the
-// same keys.
+// label is the first field of the AEAD associated data. It provides domain separation from any other
+// use of the same keys.
 const label = "rolekey sealed data"
 
 func (c Context) check() error {
@@ -27,8 +27,8 @@ func (c Context) check() error {
 	return nil
 }
 
-// associated encodes everything that a record or stream is bound to. Each field
-// follows its length, so that no two contexts have the same encoding.
+// associated returns the associated data that binds a record or stream to its header, node, purpose and
+// index. Each field is prefixed with its length, so that different inputs never have the same encoding.
 func (c Context) associated(h header, purpose string, index uint64) []byte {
 	const fixed = len(label) + headerSize + 2*16 + 2*8 + 7*4
 	b := make([]byte, 0, fixed+len(purpose))

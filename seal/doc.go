@@ -1,32 +1,33 @@
-// Package seal keeps secrets and replicated state sealed on disk.
+// Package seal encrypts and authenticates ("seals") secrets and replicated state on disk. To "open"
+// sealed data is to verify and decrypt it.
 //
-// A Keyring holds this node's data keys. With it, Seal and Open turn bytes
-// into a self-describing record and back, NewStreamWriter and NewStreamReader
-// do the same for content of any length, and SealFile and OpenFile for whole
-// small files. The formats are specified in seal/README.rst.
+// A Keyring holds this node's data keys, which encrypt the data. Its methods Seal and Open convert
+// between plaintext and a self-describing record. NewStreamWriter and NewStreamReader do the same for
+// content of any length, and SealFile and OpenFile for small files. The formats are specified in
+// seal/README.rst.
 //
 // # Guarantees
 //
-// If a record opens, this node sealed it, in this cluster and incarnation, for this
-// purpose and index. A changed, moved, cut, exchanged or
-// foreign record is an error, and so is one of an unknown format. Freshness is not
-// guaranteed: an older record for the same purpose and index opens, too.
+// If a record opens successfully, it was sealed by this incarnation of this node in this cluster, with
+// the same purpose and index. Opening fails for a record that was modified, moved, truncated, swapped
+// with another or sealed by another node, and for an unknown format. Freshness is not guaranteed: an
+// older record with the same purpose and index also opens.
 //
-// A keyring is created once and never replaced by a new one. Unless its file is locked,
-// sealing protects against tampering, and against the theft of any file except the
-// keyring, but not against the theft of the whole disk. Relock locks the file with a
-// LockKey, which must not lie on the same disk.
+// A keyring is created once and never replaced by a new one. By default its file holds the data keys in
+// plaintext. Sealing then protects against tampering and against the theft of any other file, but not
+// against the theft of the whole disk. Relock "locks" the keyring by encrypting the data keys with a
+// LockKey, which must not be stored on the same disk.
 //
-// No value of this package prints key material with any verb of package fmt.
+// No type in this package reveals key material when it is formatted by package fmt.
 //
 // # Concurrency
 //
-// A Keyring may be used concurrently. A stream must not. Only one
-// goroutine at a time may write a file with SealFile.
+// A Keyring is safe for concurrent use, but a stream is not. Only one goroutine at a time may write a
+// given file with SealFile.
 //
-// Sources: XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha), ChaCha20-Poly1305
-// (RFC 8439), HKDF (RFC 5869), STREAM (Hoang, Reyhanitabar, Rogaway, Vizár:
-// Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance, 2015).
+// Sources: XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha), ChaCha20-Poly1305 (RFC 8439), HKDF (RFC 5869),
+// STREAM (Hoang, Reyhanitabar, Rogaway, Vizár: Online Authenticated-Encryption and its Nonce-Reuse
+// Misuse-Resistance, 2015).
 package seal
 
 import (
@@ -35,7 +36,7 @@ import (
 	"rolekey/internal/newer"
 )
 
-// The reasons why something does not open.
+// Errors returned when sealed data cannot be decrypted or a keyring cannot be loaded.
 var (
 	ErrUnknownFormat  = errors.New("unknown format, as of a newer release of Rolekey: " + newer.Advice)
 	ErrWrongKey       = errors.New("sealed with a key that is not in this keyring")

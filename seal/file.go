@@ -11,13 +11,13 @@ import (
 // are small.
 const maxFile = 1 << 20
 
-// filePurpose keeps files apart from everything else that is sealed.
+// filePurpose prefixes purpose with "file/", so that an encrypted file cannot be substituted for
+// another kind of encrypted data.
 func filePurpose(purpose string) string { return "file/" + purpose }
 
-// SealFile seals the secret and writes it to path, with mode 0600. It replaces the
-// file in one step, and returns once it is on disk. The purpose, such as
-// "signing-key", is part of the seal: OpenFile refuses a file that was sealed for
-// another one.
+// SealFile encrypts secret and writes it atomically and durably to path, with mode 0600. The purpose,
+// such as "signing-key", is authenticated with the data, so OpenFile fails unless it is given the same
+// purpose.
 func (k *Keyring) SealFile(path, purpose string, secret cluster.Secret) error {
 	plaintext := secret.Reveal()
 	if len(plaintext) > maxFile {
@@ -30,8 +30,8 @@ func (k *Keyring) SealFile(path, purpose string, secret cluster.Secret) error {
 	return nil
 }
 
-// OpenFile returns what SealFile wrote for the same purpose. If the file is
-// missing, the error is fs.ErrNotExist.
+// OpenFile reads and decrypts a file that SealFile wrote with the same purpose. If the file is missing,
+// the error wraps fs.ErrNotExist.
 func (k *Keyring) OpenFile(path, purpose string) (cluster.Secret, error) {
 	record, err := readPrivate(path, maxFile+int64(Overhead))
 	if err != nil {

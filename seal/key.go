@@ -14,29 +14,29 @@ import (
 
 const keySize = 32
 
-// Labels of what is derived from a data key.
+// HKDF info strings for the values that are derived from a data key.
 const (
 	infoKeyID     = "rolekey data key id 1"
 	infoRecordKey = "rolekey record key 1"
 )
 
-// KeyID names a data key. It is derived from the key, but reveals nothing about it.
+// KeyID identifies a key. It is derived from the key, but reveals nothing about it.
 type KeyID [8]byte
 
 // String returns 16 hex digits.
 func (id KeyID) String() string { return hex.EncodeToString(id[:]) }
 
-// State says what a data key is used for.
+// State says whether a data key encrypts new data or only decrypts old data.
 type State uint8
 
-// The states. One key is active and seals; retiring keys only open what they
-// sealed before.
+// Values of State. A keyring has one Active key, which encrypts new data. Retiring keys are kept only
+// to decrypt existing data.
 const (
 	Active State = iota + 1
 	Retiring
 )
 
-// String returns the word of the keyring file.
+// String returns the name of the state as written in the keyring file.
 func (s State) String() string {
 	switch s {
 	case Active:
@@ -54,24 +54,26 @@ type KeyInfo struct {
 	State State
 }
 
-// dataKey is one key of the ring, with what is derived from it. Values hold it only
-// by pointer: package fmt prints a pointer inside another value as an address, so
-// the key is not shown.
+// dataKey is one encryption key in a keyring, with the ID and cipher derived from it. Other types hold
+// it only by pointer, because package fmt prints a nested pointer as an address and so does not reveal
+// the key.
 type dataKey struct {
 	KeyInfo
 	secret cluster.Secret
 	record cipher.AEAD
 }
 
-// newDataKey derives id and record cipher of a 32-byte secret.
+// newDataKey builds a dataKey from a 32-byte secret, deriving the key's ID and the cipher for records.
 func newDataKey(secret []byte, state State) (*dataKey, error) {
 	if len(secret) != keySize {
 		return nil, fmt.Errorf("data key has %d bytes, want %d", len(secret), keySize)
 	}
+
 	id, err := hkdf.Key(sha256.New, secret, nil, infoKeyID, len(KeyID{}))
 	if err != nil {
 		return nil, fmt.Errorf("derive key id: %w", err)
 	}
+
 	rk, err := hkdf.Key(sha256.New, secret, nil, infoRecordKey, chacha20poly1305.KeySize)
 	if err != nil {
 		return nil, fmt.Errorf("derive record key: %w", err)
@@ -80,17 +82,18 @@ func newDataKey(secret []byte, state State) (*dataKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("derive record key: %w", err)
 	}
+
 	return &dataKey{KeyInfo{KeyID(id), state}, cluster.NewSecret(secret), aead}, nil
 }
 
-// in returns the key in another state.
+// in returns a copy of k with the given state.
 func (k *dataKey) in(state State) *dataKey {
 	c := *k
 	c.State = state
 	return &c
 }
 
-// stream derives the cipher of one stream.
+// stream derives the cipher for one stream from k and the stream's salt and associated data.
 func (k *dataKey) stream(salt, associated []byte) (cipher.AEAD, error) {
 	sk, err := hkdf.Key(sha256.New, k.secret.Reveal(), salt, string(associated), chacha20poly1305.KeySize)
 	if err != nil {
@@ -99,30 +102,33 @@ func (k *dataKey) stream(salt, associated []byte) (cipher.AEAD, error) {
 	return chacha20poly1305.New(sk)
 }
 
-// Format implements fmt.Formatter: a key prints its id and state only.
+// Format implements fmt.Formatter. It prints only the key's ID and state.
 func (k *dataKey) Format(f fmt.State, _ rune) {
 	_, _ = fmt.Fprintf(f, "%s %s [redacted]", k.ID, k.State)
 }
 
-// keySet is the content of a keyring at one time. It is immutable.
+// keySet is an immutable snapshot of a keyring's contents.
 type keySet struct {
 	active *dataKey
 	all    []*dataKey
-	lock   LockKey // encrypts the file; zero if the keyring is not locked
+	lock   LockKey // encrypts the keys in the keyring file; zero if they are in plaintext
 }
 
-// newKeySet checks the rules of a keyring: one active key, no key twice.
+// newKeySet builds a keySet from keys. It fails if there are too many keys, if a key appears twice, or
+// unless exactly one key is active.
 func newKeySet(keys []*dataKey, lock LockKey) (*keySet, error) {
 	s := &keySet{all: keys, lock: lock}
 	if len(keys) > maxKeys {
 		return nil, fmt.Errorf("%d keys, the limit is %d", len(keys), maxKeys)
 	}
+
 	seen := make(map[KeyID]bool, len(keys))
 	for _, k := range keys {
 		if seen[k.ID] {
 			return nil, fmt.Errorf("key %s is listed twice", k.ID)
 		}
 		seen[k.ID] = true
+
 		if k.State != Active {
 			continue
 		}
@@ -131,6 +137,7 @@ func newKeySet(keys []*dataKey, lock LockKey) (*keySet, error) {
 		}
 		s.active = k
 	}
+
 	if s.active == nil {
 		return nil, fmt.Errorf("none of %d keys is active", len(keys))
 	}

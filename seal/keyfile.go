@@ -12,32 +12,34 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Limits of the keyring file.
+// Maximum size in bytes of the keyring file, and maximum number of keys in it.
 const (
 	maxKeyringFile = 64 << 10
 	maxKeys        = 16
 )
 
-// Lines of the keyring file; seal/README.rst specifies all of it.
+// Fixed parts of the keyring file's text, whose format is specified in seal/README.rst.
 const (
 	keyringTitle = "rolekey keyring "
-	openHead     = "1\nkek none\n" // of a keyring that is not locked
-	lockedHead   = "2\nkek "       // and the id of the lock key
+	openHead     = "1\nkek none\n" // follows the title if the keys are in plaintext
+	lockedHead   = "2\nkek "       // follows the title if they are encrypted; the lock key's ID comes next
 	sealedWord   = "keys "
 	sumWord      = "sum "
 	sumLine      = len(sumWord) + 2*sha256.Size + 1
 )
 
-// keyringText is a keyring file in its parts.
+// keyringText is a keyring file that has been split into header and keys. The keys are not yet
+// decrypted or parsed.
 type keyringText struct {
 	ctx  Context
-	lock KeyID  // of the lock key; zero if the keyring is not locked
-	head string // the lines before those of the keys
-	keys string // the lines of the keys; one encrypted line in a locked file
+	lock KeyID  // ID of the LockKey that encrypts the keys; zero if they are in plaintext
+	head string // header lines, which precede the keys
+	keys string // one line per key, or a single encrypted line if the keyring is locked
 }
 
-// encodeKeyring returns the text of the keyring file. The nonce is that of a locked one.
-// With the same nonce a keyring has only one text.
+// encodeKeyring returns the contents of the keyring file. If set has a lock key, the data keys are
+// encrypted with it using nonce; otherwise nonce is unused. The output is deterministic for a given
+// nonce.
 func encodeKeyring(ctx Context, set *keySet, nonce [nonceSize]byte) []byte {
 	head := encodeHead(ctx, set.lock.ID())
 	keys := encodeKeys(set.all)
@@ -66,20 +68,23 @@ func encodeKeys(keys []*dataKey) []byte {
 	return b.Bytes()
 }
 
-// splitKeyring checks everything that needs no lock key. Its errors quote no line, since a
-// line may hold a key.
+// splitKeyring splits a keyring file into header and keys, and validates the header and checksum, which
+// needs no decryption. Its errors never quote a line, because the line may contain a key.
 func splitKeyring(text []byte) (t keyringText, err error) {
 	if t.lock, err = checkFrame(text); err != nil {
 		return t, err
 	}
+
 	const headLines = 5
 	lines := strings.SplitAfterN(string(text[:len(text)-sumLine]), "\n", headLines+1)
 	if len(lines) <= headLines {
 		return t, fmt.Errorf("%w: lines are missing", ErrKeyringDamaged)
 	}
+
 	if t.ctx, err = parseContext(lines[2:headLines]); err != nil {
 		return t, fmt.Errorf("%w: %w", ErrKeyringDamaged, err)
 	}
+
 	t.head = strings.Join(lines[:headLines], "")
 	t.keys = lines[headLines]
 	if encodeHead(t.ctx, t.lock) != t.head {
@@ -88,14 +93,15 @@ func splitKeyring(text []byte) (t keyringText, err error) {
 	return t, nil
 }
 
-// checkFrame checks format, lock and checksum, and returns the id of the lock key. Format
-// and lock come first: a file of a later version may end in something other than a
-// checksum.
+// checkFrame checks a keyring file's format version, "kek" line and checksum. It returns the ID of the
+// lock key, or zero if the file is not encrypted. The checksum is checked last, because a file in a
+// newer format may not end in one.
 func checkFrame(text []byte) (lock KeyID, err error) {
 	rest, ok := bytes.CutPrefix(text, []byte(keyringTitle))
 	if !ok {
 		return lock, fmt.Errorf("%w: the first line is not that of a keyring", ErrKeyringDamaged)
 	}
+
 	if id, ok := bytes.CutPrefix(rest, []byte(lockedHead)); ok {
 		if n, err := hex.Decode(lock[:], id[:min(2*len(lock), len(id))]); err != nil || n < len(lock) {
 			return lock, fmt.Errorf("keyring is encrypted in a way that this version does not support: %w", ErrUnknownFormat)
@@ -103,6 +109,7 @@ func checkFrame(text []byte) (lock KeyID, err error) {
 	} else if !bytes.HasPrefix(rest, []byte(openHead)) {
 		return lock, fmt.Errorf("keyring: %w", ErrUnknownFormat)
 	}
+
 	if len(rest) < sumLine {
 		return lock, fmt.Errorf("%w: the end is missing", ErrKeyringDamaged)
 	}
@@ -112,8 +119,9 @@ func checkFrame(text []byte) (lock KeyID, err error) {
 	return lock, nil
 }
 
-// open returns the keys. It accepts only what encodeKeyring writes. An unlocked keyring
-// needs no lock key, and is not locked with the one that is given.
+// open parses the data keys, first decrypting them with lock if the file is locked. It accepts only the
+// canonical form that encodeKeyring writes. If the file is not locked, lock is ignored and the result
+// has no lock key.
 func (t keyringText) open(lock LockKey) (*keySet, error) {
 	plain, err := []byte(t.keys), error(nil)
 	switch {
@@ -145,7 +153,7 @@ func (t keyringText) open(lock LockKey) (*keySet, error) {
 	return set, nil
 }
 
-// unseal decrypts the keys of a locked file.
+// unseal decrypts the key lines of a locked keyring file with lock.
 func (t keyringText) unseal(lock LockKey) ([]byte, error) {
 	box, err := hex.DecodeString(strings.TrimSuffix(strings.TrimPrefix(t.keys, sealedWord), "\n"))
 	if err != nil || len(box) < nonceSize || fmt.Sprintf("%s%x\n", sealedWord, box) != t.keys {
@@ -158,7 +166,7 @@ func (t keyringText) unseal(lock LockKey) ([]byte, error) {
 	return plain, nil
 }
 
-// parseContext reads the lines cluster, node and incarnation.
+// parseContext parses the "cluster", "node" and "incarnation" lines of a keyring file.
 func parseContext(lines []string) (ctx Context, err error) {
 	if ctx.Cluster, err = parseUUIDLine("cluster ", lines[0]); err != nil {
 		return Context{}, err
@@ -193,17 +201,19 @@ func parseUUIDLine(word, line string) (cluster.UUID, error) {
 	return u, nil
 }
 
-// parseKeyLine reads one key. The caller encodes the key again, which shows whether the
-// ID belongs to it.
+// parseKeyLine parses one "key ID STATE SECRET" line of a keyring file. It does not check the ID; the
+// caller detects a wrong ID by re-encoding the keys and comparing the text.
 func parseKeyLine(line string) (*dataKey, error) {
 	words := strings.Split(line, " ")
 	if len(words) != 4 || words[0] != "key" {
 		return nil, fmt.Errorf("a line %q is invalid", "key")
 	}
+
 	secret, err := hex.DecodeString(words[3])
 	if err != nil {
 		return nil, fmt.Errorf("key %q is not hex", clip(words[1]))
 	}
+
 	for _, state := range [...]State{Active, Retiring} {
 		if words[2] == state.String() {
 			return newDataKey(secret, state)
@@ -212,7 +222,7 @@ func parseKeyLine(line string) (*dataKey, error) {
 	return nil, fmt.Errorf("key %q: %w: state %q", clip(words[1]), ErrUnknownFormat, clip(words[2]))
 }
 
-// clip shortens a word that an error quotes, so that it cannot show a whole key.
+// clip truncates s for use in an error message, so that the message cannot reveal a whole key.
 func clip(s string) string {
 	return safetext.CutText(s, 16, "…")
 }

@@ -15,13 +15,13 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// Keyring holds the data keys of one node. It may be used concurrently.
+// Keyring holds the keys with which one node encrypts its data on disk. It is safe for concurrent use.
 type Keyring struct {
 	path string
 	ctx  Context
 	keys atomic.Pointer[keySet]
-	mu   sync.Mutex    // held while the file is replaced
-	fs   atomicfile.FS // nil, except in tests
+	mu   sync.Mutex    // serializes updates of the keyring file
+	fs   atomicfile.FS // file system override for tests; nil otherwise
 }
 
 // Create makes a keyring with one new key, and returns once it is on disk. It fails
@@ -43,17 +43,20 @@ func create(path string, ctx Context) (*Keyring, error) {
 	if err := ctx.check(); err != nil {
 		return nil, err
 	}
-	// The folder is locked, so no other process creates the file between this check
-	// and the rename.
+
+	// The caller holds a lock on the directory, so no other process creates the keyring between this
+	// check and the write below.
 	if _, err := os.Lstat(path); err == nil {
 		return nil, fs.ErrExist
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	key, err := randomKey()
 	if err != nil {
 		return nil, err
 	}
+
 	k := &Keyring{path: path, ctx: ctx}
 	if err := k.replace([]*dataKey{key}, LockKey{}); err != nil {
 		return nil, err
@@ -61,13 +64,14 @@ func create(path string, ctx Context) (*Keyring, error) {
 	return k, nil
 }
 
-// Open reads the keyring at path, which must have been created for ctx. If the file
-// is missing, Open returns ErrKeyringMissing and creates nothing. If it is locked, Open
-// returns ErrLocked.
+// Open reads the keyring at path, which must have been created for ctx. If the file is missing, Open
+// returns ErrKeyringMissing and creates nothing. If the file is encrypted with a LockKey, Open returns
+// ErrLocked.
 func Open(path string, ctx Context) (*Keyring, error) { return OpenLocked(path, ctx, LockKey{}) }
 
-// OpenLocked is Open for a keyring that is locked with the key. With another key it
-// returns ErrWrongLockKey. A keyring that is not locked opens, too, and stays as it is.
+// OpenLocked is like Open, but decrypts a locked keyring with key. It returns ErrWrongLockKey if the
+// keyring was locked with a different key. If the keyring is not locked, key is ignored and the keyring
+// stays unlocked.
 func OpenLocked(path string, ctx Context, key LockKey) (*Keyring, error) {
 	k, err := open(path, ctx, key)
 	if err != nil {
@@ -90,8 +94,8 @@ func open(path string, ctx Context, key LockKey) (*Keyring, error) {
 			ErrKeyringForeign, text.ctx.Cluster, text.ctx.Node, text.ctx.Incarnation)
 	}
 
-	// An interrupted write left keys under the temporary name. They may be in clear, even
-	// if the keyring is locked.
+	// Remove the temporary file that an interrupted write may have left. It can hold keys in plaintext
+	// even if the keyring itself is encrypted.
 	if err := atomicfile.Remove(atomicfile.TempName(path)); err != nil {
 		return nil, err
 	}
@@ -106,7 +110,7 @@ func open(path string, ctx Context, key LockKey) (*Keyring, error) {
 	return k, nil
 }
 
-// readKeyring reads what a keyring file says without a lock key.
+// readKeyring reads the keyring file at path and parses its header, without decrypting the keys.
 func readKeyring(path string) (keyringText, error) {
 	text, err := readPrivate(path, maxKeyringFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -121,16 +125,17 @@ func readKeyring(path string) (keyringText, error) {
 	return splitKeyring(text)
 }
 
-// Ensure opens the keyring at path, or creates it if there is none and nothing has
-// been sealed yet. The caller names all files and folders that hold sealed data. If
-// one of the files exists, or one of the folders is not empty, a missing keyring is
-// ErrKeyringMissing: a new one could not open that data.
+// Ensure opens the keyring at path, or creates it if neither the keyring nor any encrypted data exists
+// yet. sealed must list all files and directories that hold encrypted data. If the keyring is missing
+// but one of those files exists or one of those directories is not empty, Ensure returns
+// ErrKeyringMissing, because a new keyring could not decrypt that data.
 func Ensure(path string, ctx Context, sealed ...string) (*Keyring, error) {
 	unlock, err := lockFolder(path)
 	if err != nil {
 		return nil, fmt.Errorf("ensure keyring: %w", err)
 	}
 	defer unlock()
+
 	k, err := open(path, ctx, LockKey{})
 	if errors.Is(err, ErrKeyringMissing) {
 		if err = refuseOrphans(sealed); err == nil {
@@ -143,8 +148,9 @@ func Ensure(path string, ctx Context, sealed ...string) (*Keyring, error) {
 	return k, nil
 }
 
-// Rotate makes a new active key. It is on disk before it seals anything, and before
-// Rotate returns. The old key becomes a retiring one. A locked keyring stays locked.
+// Rotate generates a new active key and returns its ID. The key is written to disk before it is used
+// and before Rotate returns. The previous key is kept for decryption, in state Retiring. A locked
+// keyring stays locked.
 func (k *Keyring) Rotate() (KeyID, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -155,7 +161,8 @@ func (k *Keyring) Rotate() (KeyID, error) {
 	return id, nil
 }
 
-// renew writes a new active key and the old ones, locked with the key.
+// renew adds a new active key, marks all existing keys as Retiring, and rewrites the keyring file,
+// encrypted with lock unless lock is zero. It returns the new key's ID.
 func (k *Keyring) renew(lock LockKey) (KeyID, error) {
 	key, err := randomKey()
 	if err != nil {
@@ -168,7 +175,7 @@ func (k *Keyring) renew(lock LockKey) (KeyID, error) {
 	return key.ID, k.replace(keys, lock)
 }
 
-// Keys describes the keys, the active one first.
+// Keys returns the ID and state of each data key, beginning with the active key.
 func (k *Keyring) Keys() []KeyInfo {
 	var infos []KeyInfo
 	for _, key := range k.keys.Load().all {
@@ -177,21 +184,22 @@ func (k *Keyring) Keys() []KeyInfo {
 	return infos
 }
 
-// Context returns whose data the keyring seals.
+// Context returns the cluster, node and incarnation that the keyring belongs to.
 func (k *Keyring) Context() Context { return k.ctx }
 
-// Format implements fmt.Formatter for every verb.
+// Format implements fmt.Formatter. For every verb it prints the keyring's path, but no keys.
 func (k *Keyring) Format(f fmt.State, _ rune) {
 	_, _ = fmt.Fprintf(f, "keyring %s [redacted]", k.path)
 }
 
-// replace writes the keys to the file, then to memory. In this order no key seals
-// anything that is not on disk.
+// replace makes keys the contents of the keyring. It writes the file before it updates memory, so that
+// nothing is encrypted with a key that is not yet on disk.
 func (k *Keyring) replace(keys []*dataKey, lock LockKey) error {
 	set, err := newKeySet(keys, lock)
 	if err != nil {
 		return err
 	}
+
 	var nonce [nonceSize]byte
 	_, _ = rand.Read(nonce[:]) // never fails since Go 1.24
 	opts := atomicfile.Durable(0o600)
@@ -199,6 +207,7 @@ func (k *Keyring) replace(keys []*dataKey, lock LockKey) error {
 	if err := atomicfile.Write(k.path, encodeKeyring(k.ctx, set, nonce), opts); err != nil {
 		return err
 	}
+
 	k.keys.Store(set)
 	return nil
 }
@@ -209,7 +218,8 @@ func randomKey() (*dataKey, error) {
 	return newDataKey(secret, Active)
 }
 
-// refuseOrphans returns an error if there is sealed data whose keyring is missing.
+// refuseOrphans returns ErrKeyringMissing if any of the paths in sealed holds data. It is called when
+// there is no keyring, since a new one could not decrypt that data.
 func refuseOrphans(sealed []string) error {
 	for _, path := range sealed {
 		there, err := holdsData(path)
@@ -225,7 +235,7 @@ func refuseOrphans(sealed []string) error {
 	return nil
 }
 
-// holdsData reports whether path is a file, or a folder with something in it.
+// holdsData reports whether path is a file or a non-empty directory.
 func holdsData(path string) (bool, error) {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -238,8 +248,8 @@ func holdsData(path string) (bool, error) {
 	return len(entries) > 0, err
 }
 
-// lockFolder locks the folder of path, so that no other process creates a keyring
-// in it at the same time.
+// lockFolder takes an exclusive flock on the directory that contains path, so that no other process
+// creates a keyring there at the same time.
 func lockFolder(path string) (unlock func(), err error) {
 	d, err := os.Open(filepath.Dir(path))
 	if err != nil {
@@ -248,17 +258,18 @@ func lockFolder(path string) (unlock func(), err error) {
 	if err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX); err != nil {
 		return nil, errors.Join(fmt.Errorf("lock directory %s: %w", d.Name(), err), d.Close())
 	}
-	return func() { _ = d.Close() }, nil // closing unlocks
+	return func() { _ = d.Close() }, nil // closing the directory releases the flock
 }
 
-// readPrivate reads a whole file of at most limit bytes. It refuses a file that
-// others than its owner may read.
+// readPrivate reads a regular file of at most limit bytes. It refuses a file whose mode gives any
+// access to users other than its owner.
 func readPrivate(path string, limit int64) (_ []byte, err error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -269,6 +280,7 @@ func readPrivate(path string, limit int64) (_ []byte, err error) {
 	if m := info.Mode().Perm(); m&0o077 != 0 {
 		return nil, fmt.Errorf("other users may access this file (mode %04o): find out who has read it, then run chmod 0600", m)
 	}
+
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(b)) > limit {
 		return nil, fmt.Errorf("more than %d bytes: %w", limit, ErrTooLarge)

@@ -12,14 +12,14 @@ import (
 	"rolekey/cluster"
 )
 
-// Labels of what is derived from a lock key.
+// HKDF info strings for the values that are derived from a LockKey.
 const (
 	infoLockID  = "rolekey lock key id 1"
 	infoLockBox = "rolekey lock keyring key 1"
 )
 
-// LockKey locks the keyring of one node: it encrypts the data keys in the file. The
-// zero LockKey stands for "not locked". Two lock keys are the same if their IDs are.
+// LockKey is a key-encryption key that "locks" a node's keyring by encrypting the data keys in the
+// keyring file. The zero LockKey means "not locked". To compare two lock keys, compare their IDs.
 type LockKey struct{ secret cluster.Secret }
 
 // NewLockKey returns a new random key.
@@ -32,8 +32,8 @@ func NewLockKey() LockKey {
 // IsZero reports whether there is no key.
 func (k LockKey) IsZero() bool { return k.secret.IsZero() }
 
-// ID returns the name of the key, which reveals nothing about it. The zero LockKey has
-// the zero ID.
+// ID returns an identifier that is derived from the key but reveals nothing about it. The zero LockKey
+// has the zero ID.
 func (k LockKey) ID() (id KeyID) {
 	if !k.IsZero() {
 		copy(id[:], k.derive(infoLockID, len(id)))
@@ -41,7 +41,7 @@ func (k LockKey) ID() (id KeyID) {
 	return id
 }
 
-// Format implements fmt.Formatter: a key prints its ID only.
+// Format implements fmt.Formatter. It prints only the key's ID.
 func (k LockKey) Format(f fmt.State, _ rune) {
 	if k.IsZero() {
 		_, _ = fmt.Fprint(f, "no lock key")
@@ -54,7 +54,7 @@ func (k LockKey) Format(f fmt.State, _ rune) {
 func (k LockKey) box() cipher.AEAD {
 	aead, err := chacha20poly1305.NewX(k.derive(infoLockBox, chacha20poly1305.KeySize))
 	if err != nil {
-		panic(err) // only for a key of another length
+		panic(err) // unreachable: NewX fails only if the key has the wrong length
 	}
 	return aead
 }
@@ -62,7 +62,7 @@ func (k LockKey) box() cipher.AEAD {
 func (k LockKey) derive(info string, n int) []byte {
 	b, err := hkdf.Key(sha256.New, k.secret.Reveal(), nil, info, n)
 	if err != nil {
-		panic(err) // only for a length beyond 8 KiB
+		panic(err) // unreachable: HKDF fails only if n is about 8 KiB or more
 	}
 	return b
 }

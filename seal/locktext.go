@@ -14,28 +14,29 @@ import (
 	"rolekey/internal/input/usertext"
 )
 
-// The reasons why ParseLockKey refuses a text.
+// Errors returned by ParseLockKey.
 var (
 	ErrLockTypo    = errors.New("this is not a complete lock key: a character is wrong, missing or too many")
 	ErrLockForeign = errors.New("this lock key is for another node")
-	// ErrLockShort comes with ErrLockTypo if the text may be the beginning of a lock key.
+	// ErrLockShort is wrapped in addition to ErrLockTypo if the text could be the beginning of a lock
+	// key but is too short.
 	ErrLockShort = errors.New("it is too short")
 )
 
-// A lock key as text is the title, the beginning of the node's UUID, and key and
-// checksum in groups of letters and digits. The alphabet has no i, l, o and u.
+// The text form of a LockKey consists of lockTitle, a prefix of the node's UUID in hex, and the key and
+// a checksum in hyphen-separated groups of base32 characters. The alphabet omits i, l, o and u.
 const (
 	lockTitle    = "rklock1"
 	lockAlphabet = "0123456789abcdefghjkmnpqrstvwxyz"
-	lockNode     = 4 // bytes of the node's UUID
-	lockSum      = 3 // bytes of the checksum; key and checksum fill the groups
+	lockNode     = 4 // number of leading bytes of the node's UUID to include
+	lockSum      = 3 // checksum size in bytes, chosen so that the last group of characters is full
 	lockGroup    = 4
 )
 
 var lockBase32 = base32.NewEncoding(lockAlphabet).WithPadding(base32.NoPadding)
 
-// Text returns the key as one line, without a line end, that a person can paste or
-// type. It begins with the node that it is for. ParseLockKey reads it.
+// Text returns the key as a single line, without a newline, that a person can paste or type. A prefix
+// identifies the node that the key belongs to. ParseLockKey parses this form.
 func (k LockKey) Text(ctx Context) cluster.Secret {
 	node := ctx.Node[:lockNode]
 	body := lockBase32.EncodeToString(append(bytes.Clone(k.secret.Reveal()), lockChecksum(node, k.secret.Reveal())...))
@@ -46,12 +47,14 @@ func (k LockKey) Text(ctx Context) cluster.Secret {
 	return cluster.NewSecret(line)
 }
 
-// ParseLockKey reads the text of a lock key, also with blanks, line breaks, quotes and
-// upper case letters. The error is ErrLockTypo or ErrLockForeign.
+// ParseLockKey parses the output of LockKey.Text, tolerating spaces, line breaks, quotes and upper
+// case. The error wraps ErrLockTypo if the text is malformed, or ErrLockForeign if the key is for a
+// node other than ctx.Node.
 func ParseLockKey(text []byte, ctx Context) (LockKey, error) {
 	if decoded, err := usertext.Decode(text); err == nil {
 		text = decoded
 	}
+
 	body, ok := strings.CutPrefix(lockLetters(usertext.Word(text)), lockLetters(lockTitle))
 	if !ok {
 		return LockKey{}, fmt.Errorf("%w; %s", ErrLockTypo, describeOther(text))
@@ -59,6 +62,7 @@ func ParseLockKey(text []byte, ctx Context) (LockKey, error) {
 	if err := checkLockLetters(body); err != nil {
 		return LockKey{}, fmt.Errorf("%w; %w", ErrLockTypo, err)
 	}
+
 	node, err := hex.DecodeString(body[:2*lockNode])
 	if err != nil {
 		return LockKey{}, ErrLockTypo
@@ -67,13 +71,15 @@ func ParseLockKey(text []byte, ctx Context) (LockKey, error) {
 	if err != nil || !bytes.Equal(b[keySize:], lockChecksum(node, b[:keySize])) {
 		return LockKey{}, fmt.Errorf("%w; the length is right, but the checksum is not", ErrLockTypo)
 	}
+
 	if !bytes.Equal(node, ctx.Node[:lockNode]) {
 		return LockKey{}, fmt.Errorf("%w: the UUID of that node begins with %x, and that of this node with %x", ErrLockForeign, node, ctx.Node[:lockNode])
 	}
 	return LockKey{cluster.NewSecret(b[:keySize])}, nil
 }
 
-// describeOther says what a text is that people mistake for a lock key. It quotes none of it.
+// describeOther returns a hint for a user who entered something other than a lock key, such as a
+// private key or a file that is still encrypted. The hint never quotes text.
 func describeOther(text []byte) string {
 	switch upper := bytes.ToUpper(text); {
 	case bytes.Contains(upper, []byte("AGE-SECRET-KEY-")), bytes.Contains(upper, []byte("PRIVATE KEY")):
@@ -84,7 +90,8 @@ func describeOther(text []byte) string {
 	return fmt.Sprintf("a lock key begins with %q", lockTitle)
 }
 
-// checkLockLetters checks the alphabet and the length of what follows the title.
+// checkLockLetters checks the characters and length of body, the part of a lock key's text after the
+// "rklock1" prefix.
 func checkLockLetters(body string) error {
 	want := 2*lockNode + lockBase32.EncodedLen(keySize+lockSum)
 	switch at := strings.IndexFunc(body, func(r rune) bool { return !strings.ContainsRune(lockAlphabet, r) }); {
@@ -106,7 +113,8 @@ func lockChecksum(node, key []byte) []byte {
 	return h.Sum(nil)[:lockSum]
 }
 
-// lockLetters removes hyphens of all kinds, and replaces letters that look like digits.
+// lockLetters normalizes a lock key that a person typed. It converts to lower case, removes all kinds
+// of dashes, and maps o to 0 and both i and l to 1.
 func lockLetters(s string) string {
 	return strings.Map(func(r rune) rune {
 		r = unicode.ToLower(r)

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// Formats of sealed data: the first byte of each. No two formats share a number.
+// Format numbers, stored in the first byte of encrypted data. Each format has a distinct number.
 const (
 	formatRecord = 1
 	formatStream = 2
@@ -22,8 +22,8 @@ const (
 	Overhead = headerSize + nonceSize + chacha20poly1305.Overhead
 )
 
-// header starts every record and stream: format and key id. It is
-// authenticated with the context.
+// header is the start of every encrypted record and stream: a format byte followed by the key ID. It is
+// authenticated as part of the associated data.
 type header [headerSize]byte
 
 func newHeader(format byte, id KeyID) (h header) {
@@ -34,15 +34,16 @@ func newHeader(format byte, id KeyID) (h header) {
 
 func (h header) keyID() KeyID { return KeyID(h[1:]) }
 
-// Seal returns plaintext as a record for this purpose and index, under the
-// active key. The same plaintext never gives the same record twice.
+// Seal encrypts plaintext with the active key and returns a record that can be opened only with the
+// same purpose and index. The nonce is random, so sealing the same plaintext twice gives different
+// records.
 func (k *Keyring) Seal(purpose string, index uint64, plaintext []byte) []byte {
 	var nonce [nonceSize]byte
 	_, _ = rand.Read(nonce[:]) // never fails since Go 1.24
 	return k.seal(nonce, purpose, index, plaintext)
 }
 
-// seal is Seal with a chosen nonce.
+// seal is like Seal, but uses the given nonce instead of a random one.
 func (k *Keyring) seal(nonce [nonceSize]byte, purpose string, index uint64, plaintext []byte) []byte {
 	key := k.keys.Load().active
 	h := newHeader(formatRecord, key.ID)
@@ -71,6 +72,7 @@ func (k *Keyring) open(purpose string, index uint64, record []byte) ([]byte, err
 	if len(record) < Overhead {
 		return nil, ErrTruncated
 	}
+
 	nonce, box := record[headerSize:headerSize+nonceSize], record[headerSize+nonceSize:]
 	plaintext, err := key.record.Open(nil, nonce, box, k.ctx.associated(h, purpose, index))
 	if err != nil {
@@ -79,7 +81,8 @@ func (k *Keyring) open(purpose string, index uint64, record []byte) ([]byte, err
 	return plaintext, nil
 }
 
-// openHeader finds the key of sealed data that must have the given format.
+// openHeader parses the header at the start of b, checks that it has the given format, and looks up the
+// key that encrypted the data.
 func (k *Keyring) openHeader(format byte, b []byte) (*dataKey, header, error) {
 	if len(b) == 0 {
 		return nil, header{}, ErrTruncated
@@ -95,8 +98,8 @@ func (k *Keyring) openHeader(format byte, b []byte) (*dataKey, header, error) {
 	return key, h, err
 }
 
-// KeyOf returns the ID of the key that sealed a record or stream. The beginning of
-// the data is enough. The ID is not authenticated.
+// KeyOf returns the ID of the key that encrypted a record or stream. It reads only the header, so a
+// prefix of the data is enough. The ID is not authenticated.
 func KeyOf(sealed []byte) (KeyID, error) {
 	if len(sealed) < headerSize {
 		return KeyID{}, fmt.Errorf("read key id: %w", ErrTruncated)

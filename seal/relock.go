@@ -2,8 +2,8 @@ package seal
 
 import "fmt"
 
-// LockID returns the ID of the key that locks the keyring at path, without opening it.
-// locked is false if the keyring is not locked.
+// LockID returns the ID of the LockKey that encrypts the keyring file at path, without decrypting the
+// file. locked is false if the file is not encrypted.
 func LockID(path string) (id KeyID, locked bool, err error) {
 	text, err := readKeyring(path)
 	if err != nil {
@@ -12,19 +12,19 @@ func LockID(path string) (id KeyID, locked bool, err error) {
 	return text.lock, text.lock != KeyID{}, nil
 }
 
-// Locked returns the ID of the key that locks the keyring.
+// Locked returns the ID of the LockKey that encrypts the keyring file, and false if the file is not
+// encrypted.
 func (k *Keyring) Locked() (KeyID, bool) {
 	lock := k.keys.Load().lock
 	return lock.ID(), !lock.IsZero()
 }
 
-// Relock locks the keyring with the key, or unlocks it if the key is zero. In the same
-// step it makes a new active data key, because the old ones can be read by whoever has
-// an old copy of the file and could open it. The old keys become retiring ones.
+// Relock rewrites the keyring file encrypted with key, or in plaintext if key is zero. The same write
+// adds a new active data key, because anyone who can read an old copy of the file knows the old data
+// keys. The old keys are kept in state Retiring.
 //
-// If the keyring is locked with this key already, nothing changes. So Relock can be
-// repeated after a crash. After an error, the file may be in the old or in the new form;
-// LockID tells which.
+// Relock does nothing if the keyring is already locked with key, so it can be repeated after a crash.
+// After an error, the file may be in the old or the new form; use LockID to find out which.
 func (k *Keyring) Relock(key LockKey) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -37,8 +37,8 @@ func (k *Keyring) Relock(key LockKey) error {
 	return nil
 }
 
-// DropRetiring removes all keys except the active one. What they sealed can never be
-// opened again, so everything must have been sealed with the active key.
+// DropRetiring removes all keys except the active one. Data encrypted with the removed keys becomes
+// unreadable for good, so the caller must first re-encrypt everything with the active key.
 func (k *Keyring) DropRetiring() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -19,14 +19,15 @@ const (
 	streamHeader = headerSize + saltSize
 )
 
-// StreamSize returns the length of a stream with n bytes of plaintext.
+// StreamSize returns the size of the encrypted stream for n bytes of plaintext.
 func StreamSize(n int64) int64 {
 	chunks := max(1, (n+chunkSize-1)/chunkSize)
 	return int64(streamHeader) + n + chunks*chacha20poly1305.Overhead
 }
 
-// chunkNonce numbers the chunks and marks the final one. So a reader notices if a
-// chunk is missing, repeated or moved, or if the end is cut off.
+// chunkNonce returns the nonce for chunk n of a stream. It encodes the chunk's number and whether it is
+// the final chunk, so that a reader detects missing, repeated or reordered chunks and a truncated
+// stream.
 func chunkNonce(n uint64, final bool) []byte {
 	var nonce [chacha20poly1305.NonceSize]byte
 	binary.BigEndian.PutUint64(nonce[3:11], n)
@@ -36,27 +37,27 @@ func chunkNonce(n uint64, final bool) []byte {
 	return nonce[:]
 }
 
-// StreamWriter seals what is written to it. Close writes the end of the stream; a
-// reader refuses a stream without it.
+// StreamWriter encrypts the data written to it. Close must be called to write the final chunk, without
+// which readers reject the stream.
 type StreamWriter struct {
 	w    io.Writer
 	aead cipher.AEAD
 	buf  []byte // plaintext of the next chunk
-	n    uint64 // its number
-	err  error  // sticky
+	n    uint64 // sequence number of the next chunk
+	err  error  // once set, returned by all later writes
 }
 
 var errStreamClosed = errors.New("stream is closed")
 
-// NewStreamWriter writes the head of a stream for this purpose and index to w. The
-// caller must close the stream first, then w.
+// NewStreamWriter writes a stream header to w and returns a writer that encrypts to w. The stream can
+// be read only with the same purpose and index. The caller must close the stream before closing w.
 func (k *Keyring) NewStreamWriter(w io.Writer, purpose string, index uint64) (*StreamWriter, error) {
 	var salt [saltSize]byte
 	_, _ = rand.Read(salt[:]) // never fails since Go 1.24
 	return k.newStreamWriter(w, salt, purpose, index)
 }
 
-// newStreamWriter is NewStreamWriter with a chosen salt.
+// newStreamWriter is like NewStreamWriter, but uses the given salt instead of a random one.
 func (k *Keyring) newStreamWriter(w io.Writer, salt [saltSize]byte, purpose string, index uint64) (*StreamWriter, error) {
 	key := k.keys.Load().active
 	h := newHeader(formatStream, key.ID)
@@ -75,15 +76,17 @@ func (s *StreamWriter) Write(p []byte) (int, error) {
 	if s.err != nil {
 		return 0, s.err
 	}
+
 	written := 0
 	for len(p) > 0 {
-		// A full chunk is written only when more data comes, since the last chunk
-		// is marked.
+		// Flush a full chunk only when more data arrives. Until then it could be the last chunk, which
+		// must be marked as final.
 		if len(s.buf) == chunkSize {
 			if err := s.flush(false); err != nil {
 				return written, err
 			}
 		}
+
 		n := min(len(p), chunkSize-len(s.buf))
 		s.buf = append(s.buf, p[:n]...)
 		p = p[n:]
@@ -107,7 +110,7 @@ func (s *StreamWriter) Close() error {
 	return nil
 }
 
-// Format implements fmt.Formatter: the plaintext in it does not print.
+// Format implements fmt.Formatter. It prints a placeholder, to hide the buffered plaintext.
 func (s *StreamWriter) Format(f fmt.State, _ rune) {
 	_, _ = io.WriteString(f, "sealed stream [redacted]")
 }
@@ -123,19 +126,19 @@ func (s *StreamWriter) flush(final bool) error {
 	return nil
 }
 
-// streamReader opens chunk by chunk.
+// streamReader verifies and decrypts a stream one chunk at a time.
 type streamReader struct {
 	r     *bufio.Reader
 	aead  cipher.AEAD
-	box   []byte // room for one chunk
-	plain []byte // what is verified and not yet read
+	box   []byte // buffer for one encrypted chunk
+	plain []byte // verified plaintext that Read has not returned yet
 	n     uint64 // number of the next chunk
-	err   error  // sticky; io.EOF after the final chunk
+	err   error  // once set, returned whenever plain is empty; io.EOF after the final chunk
 }
 
-// NewStreamReader returns the plaintext of the stream in r, which must end where
-// the stream ends. The reader returns only verified bytes, but the stream is known
-// to be complete only once it returns io.EOF. Errors are those of Open.
+// NewStreamReader returns a reader that decrypts the stream in r. No data may follow the stream in r.
+// The reader returns only verified bytes, but the stream is known to be complete only once it returns
+// io.EOF. The errors are the same as for Keyring.Open.
 func (k *Keyring) NewStreamReader(r io.Reader, purpose string, index uint64) (io.Reader, error) {
 	s, err := k.newStreamReader(bufio.NewReaderSize(r, boxSize), purpose, index)
 	if err != nil {
@@ -150,6 +153,7 @@ func (k *Keyring) newStreamReader(r *bufio.Reader, purpose string, index uint64)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
 	}
+
 	key, h, err := k.openHeader(formatStream, head[:n])
 	if err != nil {
 		return nil, err
@@ -157,6 +161,7 @@ func (k *Keyring) newStreamReader(r *bufio.Reader, purpose string, index uint64)
 	if n < streamHeader {
 		return nil, ErrTruncated
 	}
+
 	aead, err := key.stream(head[headerSize:], k.ctx.associated(h, purpose, index))
 	if err != nil {
 		return nil, err
@@ -169,6 +174,7 @@ func (s *streamReader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
+
 	for len(s.plain) == 0 {
 		if s.err != nil {
 			return 0, s.err
@@ -177,18 +183,19 @@ func (s *streamReader) Read(p []byte) (int, error) {
 			s.err = fmt.Errorf("read sealed stream, chunk %d: %w", s.n, s.err)
 		}
 	}
+
 	n := copy(p, s.plain)
 	s.plain = s.plain[n:]
 	return n, nil
 }
 
-// Format implements fmt.Formatter: the plaintext in it does not print.
+// Format implements fmt.Formatter. It prints a placeholder, to hide the buffered plaintext.
 func (s *streamReader) Format(f fmt.State, _ rune) {
 	_, _ = io.WriteString(f, "sealed stream [redacted]")
 }
 
-// next verifies one chunk. After the final one it returns io.EOF, with the
-// plaintext in place.
+// next reads, verifies and decrypts one chunk into s.plain. For the final chunk it sets s.plain and
+// also returns io.EOF.
 func (s *streamReader) next() error {
 	n, err := io.ReadFull(s.r, s.box)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -220,8 +227,9 @@ func (s *streamReader) next() error {
 	return nil
 }
 
-// diagnose finds out why a chunk did not open. If the chunk is good, the stream
-// ends too early or goes on too long; else the chunk is damaged.
+// diagnose returns the error for a chunk that failed to decrypt. It retries with the opposite value of
+// final. If that succeeds, the chunk is intact and the stream is either truncated or followed by extra
+// bytes. Otherwise the chunk is damaged.
 func (s *streamReader) diagnose(box []byte, final bool) error {
 	if _, err := s.aead.Open(nil, chunkNonce(s.n, !final), box, nil); err != nil {
 		return ErrTampered
