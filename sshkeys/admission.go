@@ -16,17 +16,18 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Visitor describes a login: who wants to log in, from where and with which keys.
+// Visitor describes a login attempt to check against sshd's configuration: where it comes from, which
+// keys it offers, and the state of the target account.
 type Visitor struct {
 	From   netip.Addr
-	Host   string   // its name, if sshd looks it up; "": the address
-	Groups []string // nil: not known
-	Locked bool     // the account's password is locked in /etc/shadow
+	Host   string   // host name of From, if sshd resolves it; if empty, the address is used
+	Groups []string // groups of the target account; nil if unknown
+	Locked bool     // whether the account's password is locked in /etc/shadow
 	Keys   []cluster.SSHKey
 }
 
-// Refusals returns the reasons why sshd refuses every key of the account, wherever
-// the login comes from and whatever is authorized.
+// Refusals returns a message for each setting that makes sshd refuse all public key logins to account
+// a, regardless of their origin and of the contents of authorized_keys.
 func (c Config) Refusals(a Account) []string { return c.listGeneralFaults(a).ListTexts() }
 
 func (c Config) listGeneralFaults(a Account) (list fault.List) {
@@ -39,17 +40,18 @@ func (c Config) listGeneralFaults(a Account) (list fault.List) {
 	return list
 }
 
-// Judge returns the reasons why the configuration of sshd refuses a visitor with
-// its keys, whatever is authorized. c must be the configuration for logins like
-// this one.
+// Judge returns the reasons why sshd's configuration would refuse the login v to account a even if v's
+// keys were in authorized_keys. c must be the effective configuration for that login (see SSHD.Ask).
 func (c Config) Judge(a Account, v Visitor) []string { return c.ListFaults(a, v).ListTexts() }
 
-// ListFaults is Judge with the setting that causes each reason.
+// ListFaults is like Judge, but returns each reason for refusing the login as a fault that identifies
+// the responsible sshd setting.
 func (c Config) ListFaults(a Account, v Visitor) fault.List {
 	return slices.Concat(c.listGeneralFaults(a), c.accountRefusals(a, v), c.methodRefusals(), c.keyRefusals(v.Keys))
 }
 
-// accountRefusals returns the reasons that come from the lists of users and groups.
+// accountRefusals returns the reasons why sshd would refuse the login because of AllowUsers, DenyUsers,
+// AllowGroups, DenyGroups or a locked password.
 func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 	from := caller{v.From, v.Host}
 	if v.Host == "" {
@@ -86,24 +88,29 @@ func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 	return list
 }
 
-// methodRefusals returns the reasons that hold for every key.
+// methodRefusals returns a fault for each of AuthenticationMethods, RefuseConnection and MaxSessions
+// that prevents a session with a key alone, whichever key is used.
 func (c Config) methodRefusals() (list fault.List) {
 	alone := func(methods string) bool { return methods == "any" || methods == "publickey" }
 	if methods := strings.Fields(c.readValue("AuthenticationMethods")); len(methods) > 0 && !slices.ContainsFunc(methods, alone) {
 		list = append(list, c.blameSetting("sshd asks for more than a key", "AuthenticationMethods", strings.Join(methods, " ")))
 	}
+
 	if c.readValue("RefuseConnection") == "yes" {
 		list = append(list, c.blameSetting("sshd refuses the connection", "RefuseConnection", "yes"))
 	}
+
 	if c.readValue("MaxSessions") == "0" {
 		f := c.blameSetting("sshd allows no sessions", "MaxSessions", "0")
 		f.Code = fault.NoCommand
 		list = append(list, f)
 	}
+
 	return list
 }
 
-// keyRefusals returns the reasons that depend on the keys.
+// keyRefusals returns the reasons why sshd would refuse any of the given keys because of its type, its
+// size or the RevokedKeys setting.
 func (c Config) keyRefusals(keys []cluster.SSHKey) (list fault.List) {
 	for _, k := range keys {
 		list = append(list, c.listKindFaults(k)...)
@@ -115,8 +122,9 @@ func (c Config) keyRefusals(keys []cluster.SSHKey) (list fault.List) {
 	return slices.Compact(list)
 }
 
-// listRevocationFiles returns the files of RevokedKeys. From OpenSSH 10.3 on there may be several, and
-// sshd prints them like one name with blanks.
+// listRevocationFiles returns the paths in sshd's RevokedKeys setting. From OpenSSH 10.3 on there may
+// be several, and sshd's output does not distinguish them from one path with spaces. The value is
+// therefore split only if no file has that name.
 func (c Config) listRevocationFiles() []string {
 	value := c.readValue("RevokedKeys")
 	switch {
@@ -128,7 +136,7 @@ func (c Config) listRevocationFiles() []string {
 	return strings.Fields(value)
 }
 
-// KindRefusals returns the reasons that depend on the type and size of a key.
+// KindRefusals returns the reasons why sshd would refuse k because of its type or size.
 func (c Config) KindRefusals(k cluster.SSHKey) []string { return c.listKindFaults(k).ListTexts() }
 
 func (c Config) listKindFaults(k cluster.SSHKey) (list fault.List) {
@@ -156,9 +164,9 @@ func (c Config) listRevocationFaults(path string, keys []cluster.SSHKey) (list f
 	return list
 }
 
-// Forced returns the setting by which sshd runs another command than the login asks
-// for, or runs it in another root folder, and where the setting is. It returns ""
-// if there is none.
+// Forced describes the ForceCommand or ChrootDirectory setting, either of which keeps sshd from running
+// the client's command as requested. The description has the setting's name, value and location. Forced
+// returns "" if neither is set.
 func (c Config) Forced() string {
 	for _, name := range []string{"ForceCommand", "ChrootDirectory"} {
 		if value := c.readValue(name); value != "" && value != "none" {
@@ -168,8 +176,8 @@ func (c Config) Forced() string {
 	return ""
 }
 
-// Unread returns an error if sshd reads the keys of the account from no file. It
-// returns nil if it reads them, or did not say.
+// Unread returns an error if sshd is configured to read no authorized_keys file for account a. It
+// returns nil if sshd reads such a file or did not report the setting.
 func (c Config) Unread(a Account) error {
 	if _, err := c.AllAuthorizedKeys(a); !errors.Is(err, ErrNoAuthorizedKeysFile) || len(c.AuthorizedKeysFile) == 0 {
 		return nil
@@ -180,18 +188,19 @@ func (c Config) Unread(a Account) error {
 	return fmt.Errorf("%w: %s", ErrNoAuthorizedKeysFile, c.quoteSetting("AuthorizedKeysFile", "none"))
 }
 
-// Answered reports whether sshd answered at all.
+// Answered reports whether c contains any settings, which means that querying sshd succeeded.
 func (c Config) Answered() bool { return len(c.values) > 0 }
 
-// UseDNS reports whether sshd looks up the names of those who log in.
+// UseDNS reports whether sshd resolves its clients' addresses to host names.
 func (c Config) UseDNS() bool { return c.readValue("UseDNS") == "yes" }
 
-// blameSetting returns the fault of a setting by which sshd refuses a login.
+// blameSetting returns a LoginRefused fault that describes effect and cites the sshd setting with the
+// given name and value as the cause.
 func (c Config) blameSetting(effect, name, value string) fault.Fault {
 	return fault.Fault{Code: fault.LoginRefused, Text: effect + ": " + c.quoteSetting(name, value), Setting: name, Place: c.At(name)}
 }
 
-// quoteSetting quotes a setting and names its line.
+// quoteSetting formats an sshd setting for use in a message, with its file and line if they are known.
 func (c Config) quoteSetting(name, value string) string {
 	return "its configuration says " + name + " " + value + c.locateSetting(name)
 }
@@ -203,7 +212,7 @@ func (c Config) locateSetting(name string) string {
 	return ""
 }
 
-// listWords returns the words of a setting, as sshd -T prints them.
+// listWords returns the values of the named setting, one for each line that sshd -T printed for it.
 func (c Config) listWords(name string) []string { return c.values[normalizeKeyword(name)] }
 
 func (c Config) readValue(name string) string {
@@ -219,8 +228,7 @@ func shorten(value string) string {
 	return safetext.CutText(value, longValue, "…")
 }
 
-// algorithmsOf returns the algorithms by which a client can prove that it has the
-// key.
+// algorithmsOf returns the signature algorithms that can be used to authenticate with key k.
 func algorithmsOf(k cluster.SSHKey) []string {
 	if k.Type == ssh.KeyAlgoRSA {
 		return []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
@@ -241,5 +249,6 @@ func rsaBits(k cluster.SSHKey) int {
 	return 0
 }
 
-// errDamaged means that the rest of a file does not fit its beginning.
+// errDamaged is returned for a file that has the magic number of a key revocation list but cannot be
+// parsed as one.
 var errDamaged = errors.New("it is damaged")

@@ -18,13 +18,13 @@ import (
 	"rolekey/internal/slack"
 )
 
-// Login is a login about which sshd is asked. The conditions of Match blocks in its
-// configuration depend on these fields.
+// Login describes a hypothetical connection for which to query sshd's configuration (sshd -T -C). sshd
+// evaluates its Match blocks against these fields.
 type Login struct {
 	User     string
-	From, To netip.Addr // invalid: this machine itself
-	Port     uint16     // 0: 22
-	Host     string     // the name of From, if sshd looks it up; "": the address
+	From, To netip.Addr // client and server address; if either is unset, both are 127.0.0.1
+	Port     uint16     // server port; 0 means 22
+	Host     string     // host name of From, if sshd resolves it; if empty, the address is used
 }
 
 func (l Login) formatSpec() string {
@@ -41,21 +41,21 @@ func (l Login) formatSpec() string {
 	return fmt.Sprintf("user=%s,host=%s,addr=%s,laddr=%s,lport=%d", l.User, l.Host, l.From, l.To, l.Port)
 }
 
-// SSHD is an sshd program that is asked for its effective configuration.
+// SSHD is an sshd executable that can be run to query or check its configuration.
 type SSHD struct {
 	Path    string
-	Args    []string // that go before ours, such as -f FILE
-	Version Version  // zero: unknown, which costs no more than speed
+	Args    []string // extra arguments to pass first, such as -f FILE
+	Version Version  // OpenSSH version; may be zero if unknown, which only makes queries slower
 }
 
-// Ask returns the configuration that holds for a login.
+// Ask runs sshd -T and returns the effective configuration for login l.
 //
-// Since 9.3 sshd answers in any state of the machine (-G). Older versions need
-// their host keys and, as root, the folder that the systemd unit makes. If systemd
-// starts sshd only for a login, that folder is missing until the first one, so Ask
-// makes it.
+// From OpenSSH 9.3 on it adds -G, which works in any state of the machine. Older versions need their
+// host keys and, when run as root, the privilege separation directory that sshd's systemd unit creates.
+// With socket activation that directory does not exist until the first login, so Ask creates it if
+// necessary.
 func (s SSHD) Ask(ctx context.Context, l Login) (Config, error) {
-	// With -ddd sshd also logs the line of each setting.
+	// -ddd makes sshd log the file and line number of each setting.
 	args := append(s.Args[:len(s.Args):len(s.Args)], "-ddd", "-T", "-C", l.formatSpec())
 	if s.Version.AtLeast(9, 3) {
 		args = append(args, "-G")
@@ -69,8 +69,8 @@ func (s SSHD) Ask(ctx context.Context, l Login) (Config, error) {
 	return c, nil
 }
 
-// Check makes sshd check its configuration and host keys (sshd -t). An sshd that is
-// told to read a bad configuration stops.
+// Check runs sshd -t to validate sshd's configuration and host keys. This matters before a reload,
+// because sshd exits if it reloads an invalid configuration.
 func (s SSHD) Check(ctx context.Context) error {
 	if _, log, err := s.run(ctx, append(s.Args[:len(s.Args):len(s.Args)], "-t")); err != nil {
 		return fmt.Errorf("%s -t: %w: %.300s", s.Path, err, extractErrorText(log))
@@ -90,16 +90,18 @@ var noRunDir = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^Missing privilege separation directory: (/(?:var/)?run/[^/\r\n]+)\r?$`)
 })
 
-// makeRunDir makes the folder as sshd's unit does (RuntimeDirectory).
+// makeRunDir creates sshd's privilege separation directory, as RuntimeDirectory in sshd's systemd unit
+// would.
 func makeRunDir(path string) error {
 	if err := os.Mkdir(filepath.Clean(path), 0o755); err != nil {
 		return err
 	}
 	selinux.LabelNew(path)
-	return os.Chmod(path, 0o755) // whatever the umask says
+	return os.Chmod(path, 0o755) // override the umask
 }
 
-// extractErrorText returns what sshd prints to its standard error, without the log lines.
+// extractErrorText removes the debug messages from sshd's standard error output and joins the remaining
+// lines into one.
 func extractErrorText(log []byte) string {
 	var list []string
 	for line := range strings.Lines(string(log)) {
@@ -113,14 +115,14 @@ func extractErrorText(log []byte) string {
 
 var debugLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug[1-3]: `) })
 
-// Limits on what the probes wait for and read.
+// The timeout, and the output limit in bytes, for running sshd or ssh to query it.
 const (
 	probeTime   = 10 * time.Second
 	probeOutput = 1 << 20
 )
 
-// run returns what a program prints to its standard output and to its standard
-// error.
+// run runs the program at path with a timeout of probeTime, and returns its standard output and
+// standard error.
 func run(ctx context.Context, path string, args ...string) (out, log []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
@@ -132,7 +134,7 @@ func run(ctx context.Context, path string, args ...string) (out, log []byte, err
 	return stdout.Bytes(), stderr.Bytes(), err
 }
 
-// bounded keeps only the beginning of what is written to it.
+// bounded is a buffer whose Write method keeps the first probeOutput bytes and discards the rest.
 type bounded struct{ bytes.Buffer }
 
 func (b *bounded) Write(p []byte) (int, error) {
@@ -142,7 +144,8 @@ func (b *bounded) Write(p []byte) (int, error) {
 
 // ProbeSSHD asks the program at path, sshd or ssh, for its version.
 func ProbeSSHD(ctx context.Context, path string) (Version, error) {
-	// The exit status does not matter: old servers exit with 1 after a usage text.
+	// Ignore the exit status if the output has a version. An old sshd does not support -V, and exits
+	// with 1 after a usage message that includes the version.
 	out, log, err := run(ctx, path, "-V")
 	v, perr := ParseVersion(append(out, log...))
 	if perr != nil {
@@ -151,15 +154,15 @@ func ProbeSSHD(ctx context.Context, path string) (Version, error) {
 	return v, nil
 }
 
-// ProbeConfig asks sshd for the configuration that holds for a login. args, such as
-// -f FILE, go before the other arguments.
+// ProbeConfig runs the sshd at path and returns its effective configuration for login l. args, such as
+// -f FILE, are passed before the other arguments.
 //
 // Deprecated: Use the methods of [SSHD].
 func ProbeConfig(ctx context.Context, path string, l Login, args ...string) (Config, error) {
 	return SSHD{Path: path, Args: args}.Ask(ctx, l)
 }
 
-// CheckConfig has sshd check its configuration and host keys.
+// CheckConfig runs sshd -t to validate sshd's configuration and host keys.
 //
 // Deprecated: Use [SSHD.Check].
 func CheckConfig(ctx context.Context, sshd string, args ...string) error {

@@ -2,8 +2,8 @@ package sshkeys
 
 import "fmt"
 
-// AuthInfoDropIn returns the text of the drop-in that makes sshd tell the sessions of an
-// account by which key they were made.
+// AuthInfoDropIn returns the text of an sshd_config drop-in file that enables ExposeAuthInfo for
+// account, so that sshd tells each session which key was used to log in.
 func AuthInfoDropIn(account string) ([]byte, error) {
 	if !userName().MatchString(account) {
 		return nil, fmt.Errorf("make sshd configuration: user name %.40q: want letters, digits, dots, hyphens and underscores", account)
@@ -12,12 +12,12 @@ func AuthInfoDropIn(account string) ([]byte, error) {
 		"Match User " + account + "\n\tExposeAuthInfo yes\n"), nil
 }
 
-// KnowsAuthInfo reports whether sshd said that it has the setting ExposeAuthInfo, which came
-// with OpenSSH 7.6.
+// KnowsAuthInfo reports whether sshd supports the ExposeAuthInfo setting, which was added in OpenSSH
+// 7.6.
 func (c Config) KnowsAuthInfo() bool { return c.readValue("ExposeAuthInfo") != "" }
 
-// HidesKeys returns why sshd does not tell a session by which key it was made, or "". The
-// reason names the line of the setting, if there is one.
+// HidesKeys returns "" if ExposeAuthInfo is on, so that sshd tells each session which key was used to
+// log in. Otherwise it returns a message that cites the setting, with its location if known.
 func (c Config) HidesKeys() string {
 	if c.readValue("ExposeAuthInfo") == "yes" {
 		return ""

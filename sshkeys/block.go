@@ -12,33 +12,37 @@ import (
 	"rolekey/cluster"
 )
 
-// Authorized is a node whose keys open this node, according to the map.
+// Authorized is a node that the candidate map allows to log in to this node, together with its SSH
+// keys.
 type Authorized struct {
 	Node cluster.NodeID
 	Keys []cluster.SSHKey
-	From []netip.Prefix // where its connections may come from; empty authorizes nothing
+	From []netip.Prefix // allowed source addresses; if empty, the keys are not authorized at all
 }
 
-// Host is a node to which this node connects, according to the roster.
+// Host describes a cluster node as a target of SSH connections from this node. The data comes from the
+// roster, the cluster's list of nodes.
 type Host struct {
 	Node      cluster.NodeID
 	Name      cluster.Name
-	Addresses []netip.Addr // the first is the one that ssh connects to
+	Addresses []netip.Addr // ssh connects to the first address when given the node's name
 	Port      uint16
-	Keys      []cluster.SSHKey // its host keys
+	Keys      []cluster.SSHKey // the node's SSH host keys
 }
 
-// Block is the text that one file should have for one cluster. AuthorizedBlock and KnownHostsBlock
-// make it.
+// Block is the set of lines that one cluster should have in an authorized_keys or known_hosts file.
+// Create it with AuthorizedBlock or KnownHostsBlock.
 //
-// A block is always complete, and replaces all of the cluster's lines. So a revoked key disappears
-// whichever maps the node has missed, and nobody has to remember what to delete.
+// A block is always complete and replaces all of the cluster's existing lines. A revoked key therefore
+// disappears even if the node has missed some updates, and there is no need to track what to delete.
 type Block struct {
-	// Former are keys of former candidates. Splice reports foreign lines that
-	// hold one of them, as it does for the keys of the block itself.
+	// Former lists the keys of former master candidates. If a line that Rolekey did not write contains
+	// one of them, or one of the block's own keys, Splice reports that line.
 	Former []cluster.SSHKey
-	// Listed is Owner.Listed. With it, Splice also replaces the cluster's lines outside
-	// the markers.
+
+	// Listed reports whether a candidate map of the cluster has listed a key; see Owner.Listed. If it
+	// is set, Splice also replaces the cluster's lines that have been moved outside the BEGIN and END
+	// markers.
 	Listed func(cluster.SSHKey) bool
 
 	cluster cluster.UUID
@@ -47,30 +51,34 @@ type Block struct {
 }
 
 type blockLine struct {
-	text string // without newline
-	key  string // blob
+	text string // the whole line, without its newline
+	key  string // the line's public key in SSH wire encoding
 }
 
-// AuthorizedBlock makes the block of authorized_keys: for each key
+// AuthorizedBlock builds the authorized_keys block of cluster id. Each key in list gets a line of this
+// form:
 //
 //	from="<addresses>",expiry-time="<YYYYMMDDHHMMSSZ>" <type> <blob> rolekey:<node>
 //
-// Invalid entries are left out, and the error names them. The returned block is valid
-// even so and must be applied, since a missing key does less harm than a missing
-// revocation. There is no block only if the expiry or the cluster is missing. Without
-// entries the block is empty, and expires may be zero.
+// Invalid entries are skipped and reported in the error. The returned block is still valid and must be
+// applied, because a missing key does less harm than a missed revocation. The zero Block is returned
+// only if id or expires is missing or invalid. If list is empty, the block is empty and expires may be
+// zero.
 func AuthorizedBlock(id cluster.UUID, list []Authorized, expires time.Time, o Options) (Block, error) {
 	if id.IsZero() {
 		return Block{}, fmt.Errorf("make key block: no cluster id")
 	}
+
 	b := Block{cluster: id, file: authorizedKeys}
 	if len(list) == 0 {
 		return b, nil
 	}
+
 	until, err := o.expiryOption(expires)
 	if err != nil {
 		return Block{}, fmt.Errorf("make key block: %w", err)
 	}
+
 	var errs []error
 	for _, a := range list {
 		lines, err := a.lines(until)
@@ -79,6 +87,7 @@ func AuthorizedBlock(id cluster.UUID, list []Authorized, expires time.Time, o Op
 		}
 		b.lines = append(b.lines, lines...)
 	}
+
 	b.sort()
 	return b, errors.Join(errs...)
 }
@@ -91,6 +100,7 @@ func (a Authorized) lines(until string) ([]blockLine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var lines []blockLine
 	var errs []error
 	for _, k := range a.Keys {
@@ -103,18 +113,20 @@ func (a Authorized) lines(until string) ([]blockLine, error) {
 	return lines, errors.Join(errs...)
 }
 
-// fromOption returns prefixes in the form that sshd reads: sorted, each once, and
-// whole addresses without a length. The bits of the host are zero, since sshd would
-// refuse the whole list otherwise.
+// fromOption formats prefixes as a from="..." option for authorized_keys. The entries are sorted and
+// deduplicated, and single addresses have no prefix length. Host bits are cleared, because sshd would
+// otherwise reject the whole list.
 func fromOption(prefixes []netip.Prefix) (string, error) {
 	if len(prefixes) == 0 {
 		return "", fmt.Errorf("no address from which the keys may be used")
 	}
+
 	var texts []string
 	for _, p := range prefixes {
 		if !p.IsValid() || p.Addr().Is4In6() || p.Addr().Zone() != "" {
 			return "", fmt.Errorf("prefix %s: want a plain IPv4 or IPv6 prefix", p)
 		}
+
 		p = p.Masked()
 		if p.IsSingleIP() {
 			texts = append(texts, p.Addr().String())
@@ -122,19 +134,20 @@ func fromOption(prefixes []netip.Prefix) (string, error) {
 			texts = append(texts, p.String())
 		}
 	}
+
 	slices.Sort(texts)
 	return `from="` + strings.Join(slices.Compact(texts), ",") + `"`, nil
 }
 
-// KnownHostsBlock makes the block of known_hosts. It has one line for each host
-// key, with the name and addresses of the host, and also their [host]:port forms if
-// the port is not 22. The plain name is always there, because HostKeyAlias looks it
-// up. Invalid entries are left out, and the error names them; the returned block is
-// valid even so.
+// KnownHostsBlock builds the known_hosts block of cluster id. Each host key gets one line with the
+// host's name and addresses, in [host]:port form if the port is not 22. The plain name is always
+// included, because ssh looks it up through HostKeyAlias. Invalid entries are skipped and reported in
+// the error, and the returned block is still valid.
 func KnownHostsBlock(id cluster.UUID, hosts []Host) (Block, error) {
 	if id.IsZero() {
 		return Block{}, fmt.Errorf("make host key block: no cluster id")
 	}
+
 	b := Block{cluster: id, file: knownHosts}
 	var errs []error
 	for _, h := range hosts {
@@ -144,6 +157,7 @@ func KnownHostsBlock(id cluster.UUID, hosts []Host) (Block, error) {
 		}
 		b.lines = append(b.lines, lines...)
 	}
+
 	b.sort()
 	return b, errors.Join(errs...)
 }
@@ -152,6 +166,7 @@ func (h Host) lines() ([]blockLine, error) {
 	if err := h.check(); err != nil {
 		return nil, err
 	}
+
 	names := strings.Join(h.patterns(), ",")
 	var lines []blockLine
 	var errs []error
@@ -165,8 +180,8 @@ func (h Host) lines() ([]blockLine, error) {
 	return lines, errors.Join(errs...)
 }
 
-// check checks the host once more before its name reaches a file. Any string can be
-// converted to a Name, and a pattern among the names would match every host.
+// check validates h before it is written to a file. The name is checked again because any string can be
+// converted to a cluster.Name, and a wildcard in it could match every host.
 func (h Host) check() error {
 	if h.Node.IsZero() {
 		return fmt.Errorf("no node id")
@@ -174,6 +189,7 @@ func (h Host) check() error {
 	if err := h.Name.Check(); err != nil {
 		return err
 	}
+
 	if len(h.Addresses) == 0 || h.Port == 0 {
 		return fmt.Errorf("no address or no port")
 	}
@@ -211,8 +227,8 @@ func (b *Block) sort() {
 // Cluster returns the cluster that the block belongs to.
 func (b Block) Cluster() cluster.UUID { return b.cluster }
 
-// Without returns an empty block, for a file that must not have the keys of b.
-// Foreign lines that hold one of them are still reported.
+// Without returns an empty copy of b, for a file that must not contain b's keys. The keys are moved to
+// Former, so that Splice still reports them if they appear in lines that Rolekey did not write.
 func (b Block) Without() Block {
 	b.Former = slices.Clone(b.Former)
 	for _, l := range b.lines {
@@ -225,7 +241,8 @@ func (b Block) Without() Block {
 // Len returns the number of key lines.
 func (b Block) Len() int { return len(b.lines) }
 
-// Bytes returns the block with its markers, or nothing if it has no lines.
+// Bytes returns the text of the block between its BEGIN and END marker lines, inclusive. It returns nil
+// if the block is empty.
 func (b Block) Bytes() []byte {
 	if len(b.lines) == 0 {
 		return nil

@@ -12,7 +12,8 @@ import (
 	"rolekey/cluster"
 )
 
-// aliases are names of signature algorithms that sshd takes for the type of a key.
+// aliases maps the signature algorithm names that sshd also accepts as a key type to the canonical name
+// of that type.
 var aliases = map[string]string{
 	ssh.KeyAlgoRSASHA256:                          ssh.KeyAlgoRSA,
 	ssh.KeyAlgoRSASHA512:                          ssh.KeyAlgoRSA,
@@ -21,15 +22,17 @@ var aliases = map[string]string{
 
 func resolveAlias(name string) string { return cmp.Or(aliases[name], name) }
 
-// shortNames are further names of types, which sshd reads within a blob, in any case.
+// shortNames maps abbreviated key type names to canonical ones. sshd accepts the abbreviations inside a
+// key blob, ignoring case.
 var shortNames = map[string]string{
 	"rsa": ssh.KeyAlgoRSA, "ed25519": ssh.KeyAlgoED25519, "ed25519-sk": ssh.KeyAlgoSKED25519, "ecdsa-sk": ssh.KeyAlgoSKECDSA256,
 }
 
-// blobField returns the canonical form of one field of a blob.
+// blobField is a function that returns the canonical form of one field in a public key's wire encoding.
 type blobField func([]byte) []byte
 
-// blobFields lists the fields that follow the name, for the types that a map can have.
+// blobFields has, for each key type that Rolekey can authorize, one canonicalizing function per field
+// that follows the type name in the key's wire encoding.
 var blobFields = map[string][]blobField{
 	ssh.KeyAlgoRSA:        {trimNumber, trimNumber},
 	ssh.KeyAlgoED25519:    {bytes.Clone},
@@ -40,7 +43,7 @@ var blobFields = map[string][]blobField{
 	ssh.KeyAlgoSKECDSA256: {trimText, bytes.Clone, trimText},
 }
 
-// trimText removes the NUL that sshd allows at the end of a text.
+// trimText removes the trailing NUL byte that sshd tolerates in a string field of a key.
 func trimText(b []byte) []byte { return bytes.TrimSuffix(b, []byte{0}) }
 
 // trimNumber removes the leading zeros that an mpint does not need (RFC 4251 §5).
@@ -51,12 +54,13 @@ func trimNumber(b []byte) []byte {
 	return b
 }
 
-// canonicalizeKey returns the key that sshd reads from a blob, in the encoding that maps and
-// fingerprints use. sshd compares the values of keys, and reads several encodings of each. A
-// blob of an unknown type or form stays as it is.
+// canonicalizeKey converts a public key blob to the canonical encoding that candidate maps and
+// fingerprints use. This is needed to compare keys as sshd does, because sshd accepts several encodings
+// of the same key. A blob of an unknown type or form is returned unchanged.
 func canonicalizeKey(blob []byte) cluster.SSHKey {
 	name := string(trimText([]byte(blobType(blob))))
 	name = cmp.Or(shortNames[strings.ToLower(name)], resolveAlias(name))
+
 	rest := cryptobyte.String(blob)
 	out := appendField(nil, []byte(name))
 	var value cryptobyte.String
@@ -65,6 +69,7 @@ func canonicalizeKey(blob []byte) cluster.SSHKey {
 		ok = ok && readString(&rest, &value)
 		out = appendField(out, canonicalize(value))
 	}
+
 	if !ok || !rest.Empty() {
 		return keyOfBlob(string(blob))
 	}

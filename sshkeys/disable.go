@@ -6,19 +6,21 @@ import (
 	"fmt"
 )
 
-// DisabledPrefix begins a foreign line that was commented out on request. The line follows
-// unchanged, so removing the prefix restores it.
+// DisabledPrefix comments out an authorized_keys line that Rolekey did not write but was asked to
+// disable. The original line follows unchanged, so removing the prefix restores it.
 const DisabledPrefix = "# revoked by Rolekey: "
 
-// CommentOut puts DisabledPrefix before the lines whose numbers, from 1, choose returns for the
-// content. It replaces the file atomically and keeps its owner, mode and label. If somebody
-// changes the file meanwhile, it calls choose again.
+// CommentOut disables lines of the file by prepending DisabledPrefix. choose receives the file's
+// content and returns the 1-based numbers of the lines to disable. The file is replaced atomically and
+// keeps its owner, mode and SELinux label. If another process modifies it in the meantime, choose is
+// called again.
 func (f File) CommentOut(choose func(content []byte) []int) error {
 	return f.Edit(func(content []byte) ([]byte, error) { return prefixLines(content, choose(content)), nil })
 }
 
-// Edit replaces an authorized_keys file by what change returns for its content, with the care of
-// CommentOut. If change fails, the file stays as it is.
+// Edit passes the content of an authorized_keys file to change and replaces the file with the result.
+// Like CommentOut, it is atomic, preserves the file's metadata and retries after a concurrent
+// modification. If change fails, the file is left untouched.
 func (f File) Edit(change func(content []byte) ([]byte, error)) error {
 	for range tries {
 		if err := f.edit(change); !errors.Is(err, errChanged) {
@@ -48,6 +50,7 @@ func prefixLines(content []byte, numbers []int) (out []byte) {
 	for _, n := range numbers {
 		chosen[n] = true
 	}
+
 	n := 0
 	for l := range bytes.Lines(content) {
 		n++

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// noteLinks reports a file that has other names (hard links). It is replaced by a
-// new file, and the other names keep the old one.
+// noteLinks adds a message to r if the file has other hard links, because they will keep the old
+// content when the file is replaced.
 func (f File) noteLinks(r *Report, old state) {
 	if old.info == nil {
 		return
@@ -20,7 +20,8 @@ func (f File) noteLinks(r *Report, old state) {
 	}
 }
 
-// explain adds to an error of a write what the administrator can do about it.
+// explain appends advice for the administrator to a write error with a known cause, such as a full
+// disk.
 func (f File) explain(err error) error {
 	if why := f.findWriteObstacle(err); why != "" {
 		return fmt.Errorf("%w: %s", err, why)

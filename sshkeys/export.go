@@ -7,16 +7,16 @@ import (
 	"rolekey/cluster"
 )
 
-// westernmost is the time zone whose clocks are furthest behind. In every other zone, sshd reads a
-// local time of it as an earlier moment.
+// westernmost is UTC-12, the time zone whose clocks are furthest behind. If an expiry is written as
+// local time in this zone, an sshd in any other zone expires the key early rather than late.
 var westernmost = time.FixedZone("", -12*60*60)
 
-// ExportKey returns lines of authorized_keys for one of the person's keys that no cluster treats as
-// its own. A zero Until means that the key does not expire.
+// ExportKey returns standalone authorized_keys lines for the person's key k, in a form that no cluster
+// will manage or remove. If p.Until is zero, the key does not expire.
 //
-// A key that expires gets two lines, because the version and the time zone of the sshd that will
-// read them are not known. The first has the exact time, in a form that sshd before 9.1 skips.
-// The second has a local time that is not too late in any zone.
+// A key that expires gets two lines, because the version and time zone of the sshd that will read them
+// are unknown. The first has the exact time in UTC, and is skipped by sshd before 9.1. The second has a
+// local time, chosen so that the key does not expire late in any zone.
 func (p Person) ExportKey(k cluster.SSHKey, minRSABits int) ([]string, error) {
 	if !personName().MatchString(p.Name) {
 		return nil, fmt.Errorf("the name %.64q is not valid", p.Name)

@@ -25,19 +25,21 @@ type Account struct {
 	Home     string
 }
 
-// File is an authorized_keys or known_hosts file of an account.
+// File is an account's authorized_keys or known_hosts file.
 //
-// sshd may read it at any moment, and other programs may write it. So no change may expose a
-// partial file, which would lock root out, or lose a line that Rolekey did not write (G8).
+// sshd may read the file at any moment, and other programs may write it. An update must therefore never
+// expose a partial file, which would lock root out, and never lose a line that Rolekey did not write
+// (guarantee G8 in docs/security.rst).
 type File struct {
 	Path    string
 	Account Account
-	Lax     bool // sshd's StrictModes is off: owners and modes do not matter
-	// Writer is the node that writes the file. It is part of the temporary name, because
-	// nodes may share the folder. It may be zero.
+	Lax     bool // true if sshd's StrictModes is off, so that owners and modes need no checks
+
+	// Writer is the ID of the node that writes the file, or zero. It is included in the temporary
+	// file's name, because several nodes may share the directory.
 	Writer cluster.NodeID
 
-	fs atomicfile.FS // nil: this machine's own; tests of failing disks have another
+	fs atomicfile.FS // nil means the real file system; tests set it to simulate disk failures
 }
 
 func (f File) chooseFS() atomicfile.FS {
@@ -48,10 +50,11 @@ func (f File) chooseFS() atomicfile.FS {
 }
 
 var (
-	// ErrBusy means that others kept changing the file.
+	// ErrBusy means that an update was abandoned because other processes kept modifying the file.
 	ErrBusy = errors.New("the file keeps changing")
-	// ErrUnsafe means that the file, or a folder on the way to it, is of a wrong
-	// kind, such as a symbolic link.
+
+	// ErrUnsafe means that the file or one of its parent directories is not safe to use, for example
+	// because it is a symbolic link.
 	ErrUnsafe = errors.New("the path is not safe")
 
 	// ErrWriting means that another process has the file open for writing. The file
@@ -61,21 +64,20 @@ var (
 	errChanged = errors.New("the file changed meanwhile")
 )
 
-// tries is how often Apply starts again because others changed the file.
+// tries is the maximum number of attempts to update a file that other processes keep modifying.
 const tries = 10
 
-// Apply makes the file hold the block. It creates the file and its folder if there
-// is something to write, and writes nothing if the content is right already.
+// Apply replaces the cluster's lines in the file with block b. It creates the file and its directory if
+// there is something to write, and writes nothing if the content is already correct.
 //
-// For authorized_keys the result is durable. Apply also repairs an owner and modes
-// that sshd's StrictModes would refuse, since sshd would otherwise ignore every
-// line. If the file cannot be replaced, for example because the disk is full, Apply
-// changes it in place as far as possible. It then returns the error and a Report of
-// what it did: no revoked key opens the node, but new keys may be missing; see
-// patchInPlace.
+// For authorized_keys, the result is durable. Apply also repairs owners and modes that sshd's
+// StrictModes would reject, since sshd would then ignore the whole file. If the file cannot be
+// replaced, for example because the disk is full, Apply edits it in place as far as possible (see
+// patchInPlace), and returns the error together with a Report. Revoked keys are then disabled, but new
+// keys may be missing.
 //
-// known_hosts is synced whenever it is replaced. Otherwise a power failure could leave it
-// empty, without the administrator's lines.
+// known_hosts is synced whenever it is replaced. Otherwise a power failure could leave it empty and
+// lose the administrator's lines.
 func (f File) Apply(b Block) (Report, error) {
 	for range tries {
 		report, err := f.apply(b)
@@ -86,8 +88,9 @@ func (f File) Apply(b Block) (Report, error) {
 	return Report{}, fmt.Errorf("write %s: %w", f.Path, ErrBusy)
 }
 
-// apply makes one attempt to read, splice and replace the file. Other writers take no lock, so it compares
-// the file again just before the rename, and returns errChanged if the content differs.
+// apply makes one attempt to read the file, splice in b and replace the file. Because other writers
+// take no lock, it rereads the file just before the rename, and returns errChanged if the content has
+// changed.
 func (f File) apply(b Block) (Report, error) {
 	if !filepath.IsAbs(f.Path) {
 		return Report{}, fmt.Errorf("write %q: %w: want an absolute path", f.Path, ErrUnsafe)
@@ -125,7 +128,7 @@ func (f File) apply(b Block) (Report, error) {
 	return report, errors.Join(err, f.patchInPlace(old.content, b, &report))
 }
 
-// tempName returns the name of the temporary file.
+// tempName returns the path of the temporary file that is written and then renamed over f.Path.
 func (f File) tempName() string {
 	if f.Writer.IsZero() {
 		return atomicfile.TempName(f.Path)
@@ -133,8 +136,8 @@ func (f File) tempName() string {
 	return atomicfile.TempName(f.Path + "." + f.Writer.String())
 }
 
-// discardTemp removes the temporary file of an interrupted write. The next write
-// would do that as well, so an error does not matter.
+// discardTemp removes any temporary file left by an interrupted write. It ignores errors, because the
+// next write removes that file as well.
 func (f File) discardTemp() {
 	temp := f.tempName()
 	if _, err := f.chooseFS().Lstat(temp); err == nil {
@@ -142,10 +145,10 @@ func (f File) discardTemp() {
 	}
 }
 
-// syncUnchanged syncs a file whose content is right already: the call that wrote it may
-// have been interrupted before its last sync. For a file without unsaved changes
-// that costs next to nothing. known_hosts does not need it, because its earlier version has
-// the same lines of the administrator, and admits nobody.
+// syncUnchanged fsyncs an authorized_keys file that needed no update, in case the call that wrote it
+// was interrupted before its last sync. This costs almost nothing if the file is already on disk.
+// known_hosts is skipped, because reverting to its previous version would neither lose the
+// administrator's lines nor give anyone access.
 func (f File) syncUnchanged(old state, kind fileKind) error {
 	if kind != authorizedKeys || old.info == nil {
 		return nil
@@ -160,13 +163,14 @@ func (f File) syncUnchanged(old state, kind fileKind) error {
 	return atomicfile.SyncDirOn(f.chooseFS(), filepath.Dir(f.Path))
 }
 
-// state is the content of the file, and what is known about it.
+// state is a snapshot of a key file's content and metadata.
 type state struct {
 	content []byte
 	info    fs.FileInfo // nil if there is no file
 }
 
-// open opens the file, and returns nil if there is none. It follows no symbolic link below home.
+// open opens the file for reading. If the file does not exist, all results are nil. It refuses to
+// follow symbolic links below the account's home directory.
 func (f File) open() (io.ReadCloser, fs.FileInfo, error) {
 	if err := f.checkFolders(); err != nil {
 		return nil, nil, err
@@ -196,13 +200,14 @@ func (f File) open() (io.ReadCloser, fs.FileInfo, error) {
 	return nil, nil, err
 }
 
-// read reads the whole file.
+// read returns the file's content and metadata, or the zero state if the file does not exist.
 func (f File) read() (state, error) {
 	h, info, err := f.open()
 	if h == nil {
 		return state{}, err
 	}
 	defer func() { _ = h.Close() }()
+
 	content, err := atomicfile.ReadSized(h, info.Size(), MaxFile+1)
 	if err != nil {
 		return state{}, fmt.Errorf("read key file: %w", err)
@@ -214,8 +219,8 @@ func (f File) read() (state, error) {
 	return state{content, info}, nil
 }
 
-// listFolders returns the folders from just below home down to the file. If the file is
-// not below home, it returns only the folder of the file, and below is false.
+// listFolders returns the file's parent directories below the account's home, outermost first. If the
+// file is outside the home directory, it returns only the immediate parent, and below is false.
 func (f File) listFolders() (dirs []string, below bool) {
 	dir := filepath.Dir(f.Path)
 	rel, err := filepath.Rel(f.Account.Home, dir)
@@ -226,6 +231,7 @@ func (f File) listFolders() (dirs []string, below bool) {
 	if rel == "." {
 		return nil, true
 	}
+
 	path := f.Account.Home
 	for part := range strings.SplitSeq(rel, "/") {
 		path = filepath.Join(path, part)
@@ -244,6 +250,7 @@ func (f File) checkFolders() error {
 		if err != nil {
 			return fmt.Errorf("check directory: %w", err)
 		}
+
 		if !info.IsDir() {
 			return fmt.Errorf("check directory %s: %w: it is not a directory", dir, ErrUnsafe)
 		}
@@ -251,7 +258,8 @@ func (f File) checkFolders() error {
 	return nil
 }
 
-// write replaces the file, unless it changed since it was read.
+// write atomically replaces the file with data. It fails with errChanged if the file differs from the
+// snapshot old.
 func (f File) write(old state, data []byte, kind fileKind) error {
 	o := f.chooseWriteOptions(old)
 	if old.info == nil {
@@ -271,15 +279,16 @@ func (f File) write(old state, data []byte, kind fileKind) error {
 	defer watch.end()
 	o.Check = func() error {
 		selinux.LabelReplacement(o.Temp, f.Path)
-		// Only a few microseconds remain between the check and the rename.
+		// Check for concurrent changes last, so that only a few microseconds pass between this check
+		// and the rename.
 		return errors.Join(watch.begin(), f.checkUnchanged(old), watch.check())
 	}
 	return atomicfile.Write(f.Path, data, o)
 }
 
-// chooseWriteOptions returns the owner and mode for the new file: those of the old one, or
-// those of the account if there is none. Only root can give files away; for others
-// the kernel decides.
+// chooseWriteOptions returns the options for writing the replacement file. It keeps the old file's
+// owner and mode; if there is no old file, it uses the account and mode 0600. The owner is set only
+// when running as root, because other users cannot give files away.
 func (f File) chooseWriteOptions(old state) atomicfile.Options {
 	o := atomicfile.Durable(0o600)
 	o.FS, o.Temp = f.chooseFS(), f.tempName()
@@ -295,20 +304,23 @@ func (f File) chooseWriteOptions(old state) atomicfile.Options {
 	return o
 }
 
-// isKeptByRoot reports whether root writes the file for another account, outside its home. Root's
-// own file is not made readable: sshd would accept its keys for every account for which it is listed.
+// isKeptByRoot reports whether this process runs as root and the file is for a non-root account but
+// outside that account's home. Such an authorized_keys file is created root-owned and world-readable.
+// Root's own file is excluded, because if it were readable, sshd would accept its keys for every
+// account whose AuthorizedKeysFile includes it.
 func (f File) isKeptByRoot() bool {
 	_, below := f.listFolders()
 	return !below && os.Geteuid() == 0 && f.Account.UID != 0
 }
 
-// makePublicFolder makes the folder of a file outside the home, so that every account can enter it.
+// makePublicFolder creates the file's parent directory with mode 0755, so that every account can enter
+// it. It is used for files outside the home directory.
 func (f File) makePublicFolder() error {
 	dir := filepath.Dir(f.Path)
 	err := f.chooseFS().Mkdir(dir, 0o755)
 	if err == nil {
 		selinux.LabelNew(dir)
-		err = errors.Join(os.Chmod(dir, 0o755), atomicfile.SyncDirOn(f.chooseFS(), filepath.Dir(dir))) // whatever the umask says
+		err = errors.Join(os.Chmod(dir, 0o755), atomicfile.SyncDirOn(f.chooseFS(), filepath.Dir(dir))) // Chmod overrides the umask
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("make directory for %s: %w", f.Path, err)
@@ -323,6 +335,7 @@ func (f File) makeFolders() error {
 		if errors.Is(err, fs.ErrExist) {
 			continue
 		}
+
 		if err == nil && os.Geteuid() == 0 {
 			err = f.chooseFS().Lchown(dir, f.Account.UID, f.Account.GID)
 		}
@@ -337,7 +350,7 @@ func (f File) makeFolders() error {
 	return nil
 }
 
-// checkUnchanged returns an error if the file does not have the content that was read.
+// checkUnchanged rereads the file and returns errChanged if it differs from the snapshot old.
 func (f File) checkUnchanged(old state) error {
 	h, _, err := f.open()
 	if err != nil || (h == nil && old.info == nil) {
@@ -348,7 +361,8 @@ func (f File) checkUnchanged(old state) error {
 	}
 	defer func() { _ = h.Close() }()
 
-	// The old and the new content are in memory already, and each may have 16 MiB.
+	// Compare in chunks to avoid a third full copy in memory. The old and the new content are already
+	// there, and each can be 16 MiB.
 	piece := make([]byte, min(len(old.content)+1, 64<<10))
 	for rest := old.content; ; {
 		n, err := h.Read(piece)

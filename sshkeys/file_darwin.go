@@ -2,8 +2,8 @@ package sshkeys
 
 import "errors"
 
-// The client for macOS uses this package's formats. The checks that precede a change of a key file
-// need Linux, so they fail here.
+// errNeedsLinux is returned on macOS by the checks that precede any change to a key file, since they
+// require Linux. The package builds on macOS because the command-line client uses its formats.
 var errNeedsLinux = errors.New("key files can be managed only on Linux")
 
 type writers struct{}
@@ -16,7 +16,8 @@ func (*writers) check() error { return errNeedsLinux }
 
 func (*writers) end() {}
 
-// ExplainLinks gives every file a reason why it must not be replaced.
+// ExplainLinks returns the reason why the file must not be replaced. On macOS, the reason is always
+// that managing key files requires Linux.
 func (File) ExplainLinks() string { return errNeedsLinux.Error() }
 
 // BlockingAttribute returns "", because macOS has no chattr(1).

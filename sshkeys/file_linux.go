@@ -10,11 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writers detects other processes that have a file open for writing, with a read
-// lease (fcntl(2), F_SETLEASE): the kernel grants none while there is a writer.
-// Many editors and configuration managers write in place. If the file were replaced
-// meanwhile, they would go on writing the old one, which has no name any more.
-// Where leases do not work, such as on NFS, it detects nothing.
+// writers detects whether another process has a file open for writing. It does so by taking a read
+// lease (F_SETLEASE in fcntl(2)), which the kernel refuses while there is a writer. Many editors and
+// configuration managers write in place; if the file were replaced under them, their writes would go to
+// the unlinked old file and be lost. Where leases do not work, such as on NFS, nothing is detected.
 type writers struct {
 	path string
 	h    *os.File
@@ -27,20 +26,24 @@ func (f File) watchWriters(old state) *writers {
 	return &writers{path: f.Path}
 }
 
-// begin returns ErrWriting if there is a writer.
+// begin takes a read lease on the file. It returns ErrWriting if another process has the file open for
+// writing.
 func (w *writers) begin() error {
 	if w.path == "" {
 		return nil
 	}
+
 	h, err := os.OpenFile(w.path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return nil // the look at the content that follows says so better
+		return nil // the caller rereads the file next, which gives a better error
 	}
+
 	_, err = unix.FcntlInt(h.Fd(), unix.F_SETLEASE, unix.F_RDLCK)
 	if err == nil {
 		w.h = h
 		return nil
 	}
+
 	_ = h.Close()
 	if errors.Is(err, unix.EAGAIN) {
 		return ErrWriting
@@ -61,19 +64,21 @@ func (w *writers) check() error {
 	return nil
 }
 
-// end releases the lease.
+// end releases the file lease that begin took, if any.
 func (w *writers) end() {
 	if w.h != nil {
 		_ = w.h.Close()
 	}
 }
 
-// ExplainLinks says by which link or mount the content of the file has a second name, or
-// returns "". Replacing such a file would change more than this account's keys, or nothing.
+// ExplainLinks describes the symbolic link, hard link or mount through which the file is shared with
+// another path, or returns "" if there is none. Replacing a shared file would either affect more than
+// this account's keys or have no effect.
 func (f File) ExplainLinks() string {
 	if f.checkFolders() != nil {
 		return "its directory " + filepath.Dir(f.Path) + " is reached by a symbolic link"
 	}
+
 	var st unix.Statx_t
 	switch err := unix.Statx(unix.AT_FDCWD, f.Path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_TYPE|unix.STATX_NLINK, &st); {
 	case errors.Is(err, unix.ENOENT):
@@ -89,8 +94,8 @@ func (f File) ExplainLinks() string {
 	return ""
 }
 
-// BlockingAttribute returns the letter of the chattr(1) attribute that keeps root from
-// changing a file or folder, or "" if it has none.
+// BlockingAttribute returns the chattr(1) attribute that keeps even root from changing path: "i" for
+// immutable, "a" for append-only, or "" if neither is set.
 func BlockingAttribute(path string) string {
 	var st unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st); err != nil {

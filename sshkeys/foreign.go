@@ -11,10 +11,10 @@ import (
 	"rolekey/cluster"
 )
 
-// findForeign lists the lines outside the block that hold a key of the block, a
-// former key, a key that was just removed from the block, or any key with our
-// comment that is in no block of another cluster. It does not search known_hosts,
-// since a foreign host key there gives no access.
+// findForeign finds cluster keys in the lines of content that are outside block b. It reports a line if
+// its key is in b, in b.Former, or in taken, the keys of the block that b just replaced. It also
+// reports lines with a "rolekey:" comment, unless they are in another cluster's block. known_hosts is
+// not searched, since a host key gives no access.
 func findForeign(content []byte, b Block, taken []string) []Foreign {
 	if b.file != authorizedKeys {
 		return nil
@@ -31,7 +31,7 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 		s.former[key] = true
 	}
 
-	// This finds only the block that was just written.
+	// content has already been updated, so the only lines marked in mine are those of block b.
 	lines, mine, _ := b.owner().claimFile(content, b.file)
 	holds := s.findLines(lines, mine)
 
@@ -60,11 +60,12 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 
 type searcher struct{ current, former map[string]bool }
 
-// search looks at every word of a line, unless the line is a comment. sshd would
-// read fewer words, so an odd line is reported rather than missed. With byComment a
-// key with our comment counts as well.
+// search returns the first key in the line raw that is in s.current or s.former. If byComment is true,
+// any key matches in a line that ends in a Rolekey comment. Commented-out lines are skipped. In other
+// lines search checks every word, which is more than sshd does, so that an unusual line is reported
+// rather than missed.
 func (s searcher) search(raw []byte, byComment bool) (cluster.SSHKey, bool) {
-	text, _, _ := bytes.Cut(raw, []byte{0}) // sshd's lines end at a NUL
+	text, _, _ := bytes.Cut(raw, []byte{0}) // sshd ignores the rest of a line after a NUL byte
 	words := strings.Fields(string(text))
 	if len(words) == 0 || words[0][0] == '#' {
 		return cluster.SSHKey{}, false
@@ -78,7 +79,8 @@ func (s searcher) search(raw []byte, byComment bool) (cluster.SSHKey, bool) {
 	return cluster.SSHKey{}, false
 }
 
-// decodeWords returns the words of a line that are keys.
+// decodeWords returns, in canonical form, every base64-encoded public key that appears as a word in the
+// line raw.
 func decodeWords(raw []byte) (keys []cluster.SSHKey) {
 	text, _, _ := bytes.Cut(raw, []byte{0})
 	for w := range strings.FieldsSeq(ignoredInBase64.Replace(string(text))) {
@@ -89,17 +91,19 @@ func decodeWords(raw []byte) (keys []cluster.SSHKey) {
 	return keys
 }
 
-// keyIndex says which keys the foreign lines of a file have.
+// keyIndex is an index of the keys in the authorized_keys lines that this cluster does not manage.
 type keyIndex struct {
-	digest [sha256.Size]byte // of those lines
-	hashes []uint32          // of the keys
-	lines  []int32           // for each key, counted among those lines
+	digest [sha256.Size]byte // hash of all indexed lines, to detect an outdated index
+	hashes []uint32          // CRC-32 of each key
+	lines  []int32           // for each entry in hashes, the position of its line among the indexed lines
 }
 
-// lastIndex is that of the last large file. Its foreign lines rarely change, and every map searches them.
+// lastIndex caches the keyIndex of the last file that had many keys. The lines that Rolekey does not
+// manage rarely change, but are searched again for every new candidate map.
 var lastIndex atomic.Pointer[keyIndex]
 
-// findLines returns the indexes of the foreign lines that may have one of the keys.
+// findLines returns the indexes of the lines that may contain a key from s.current or s.former,
+// skipping the lines marked in mine. It compares checksums, so there can be false positives.
 func (s searcher) findLines(lines []line, mine []bool) map[int]bool {
 	const manyKeys = 100
 	foreign := make([]int, 0, len(lines))

@@ -10,19 +10,23 @@ import (
 	"rolekey/cluster"
 )
 
-// ForeignKey is a key in a line that Rolekey did not write.
+// ForeignKey describes a key in an authorized_keys line that Rolekey did not write.
 type ForeignKey struct {
-	Line       int            // from 1
-	Key        cluster.SSHKey // in its canonical encoding, however the line spells it
+	Line       int            // line number, starting at 1
+	Key        cluster.SSHKey // the key in canonical encoding, which may differ from the line's
 	Comment    string
 	Options    []string  // names of the options before the key, in lower case
-	Refuses    bool      // the options give the key no access, as those of cloud-init's disable_root
-	AboveBlock bool      // the block of the cluster follows in the file
-	InBlock    bool      // the line stands between the markers of the cluster
-	Expires    time.Time // sshd refuses the line after this time; zero: never, or not known
-	// Unrestricted says that the line is one of those that UnrestrictedKeys counts.
+	Refuses    bool      // true if the options deny access, like those of cloud-init's disable_root
+	AboveBlock bool      // true if the line precedes the cluster's block of managed lines
+	InBlock    bool      // true if the line is between the cluster's BEGIN and END markers
+	Expires    time.Time // time after which sshd refuses the line; zero if never or unknown
+
+	// Unrestricted is true if the key is certain to allow a login without limits on origin, time or
+	// command; see UnrestrictedKeys.
 	Unrestricted bool
-	// From has the addresses of from=, unless it also has a network, a pattern or a name.
+
+	// From lists the addresses in the line's from= option. It is nil if the option is absent or
+	// contains a network, a pattern or a host name.
 	From []netip.Addr
 }
 
@@ -31,16 +35,17 @@ func (k ForeignKey) HasExpired(now time.Time) bool {
 	return !k.Expires.IsZero() && now.Unix() > k.Expires.Unix()
 }
 
-// ForeignKeys returns the keys in an authorized_keys file that do not stand in the block
-// of this cluster. They open the account whatever the candidate map says.
+// ForeignKeys returns the keys in an authorized_keys file that are outside the block managed by cluster
+// id. They give access to the account regardless of the candidate map.
 //
 // Deprecated: Use [Owner.ListForeignKeys].
 func ForeignKeys(content []byte, id cluster.UUID) []ForeignKey {
 	return Owner{Cluster: id}.ListForeignKeys(content, nil)
 }
 
-// ListForeignKeys returns the keys in the lines of an authorized_keys file that are not the
-// owner's. zone is that of sshd; nil means that of this process.
+// ListForeignKeys returns the keys in those lines of an authorized_keys file that cluster o does not
+// manage. zone is sshd's time zone, used to interpret expiry times; nil means this process's local
+// zone.
 func (o Owner) ListForeignKeys(content []byte, zone *time.Location) (found []ForeignKey) {
 	lines, mine, _ := o.claimFile(content, authorizedKeys)
 	block := slices.Index(mine, true)

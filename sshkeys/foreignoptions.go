@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// refusal matches commands that only print a text, wait and fail, such as the one that
-// cloud-init writes for disable_root. Their words have no character that a shell expands.
+// refusal matches forced commands in authorized_keys that do nothing but print a message, sleep and
+// exit, such as the one that cloud-init writes for disable_root. It allows no characters that a shell
+// would expand.
 var refusal = func() *regexp.Regexp {
 	const (
 		word    = `(?:[A-Za-z0-9_.,:!/-]|'[^']*'|"[^"$\\` + "`" + `]*")+`
@@ -15,8 +16,8 @@ var refusal = func() *regexp.Regexp {
 	return regexp.MustCompile(`^` + command + `(?:;` + command + `)*;?$`)
 }()
 
-// refusesLogin reports whether a line with these options gives its key nothing: it forces a
-// command that does nothing, and allows no forwarding of ports. If in doubt, it reports false.
+// refusesLogin reports whether an authorized_keys line with these options gives no access, because it
+// forces a harmless command and disables port forwarding. If in doubt, it returns false.
 func refusesLogin(options []string) bool {
 	forced := false
 	forwards := true
@@ -37,5 +38,6 @@ func refusesLogin(options []string) bool {
 			return false
 		}
 	}
+
 	return forced && !forwards
 }

@@ -16,8 +16,8 @@ import (
 	"rolekey/cluster"
 )
 
-// Generate makes a private key of the given kind, without a passphrase, in the
-// format of ssh-keygen (PROTOCOL.key of OpenSSH). RSA keys take seconds.
+// Generate creates an SSH key pair of the given type and size. The private key has no passphrase and is
+// in ssh-keygen's format (OpenSSH's PROTOCOL.key). Generating an RSA key takes seconds.
 func Generate(spec cluster.SSHKeySpec, comment string) (cluster.Secret, cluster.SSHKey, error) {
 	if checked, err := cluster.ParseSSHKeySpec(spec.Type, spec.Bits); err != nil || checked != spec {
 		return cluster.Secret{}, cluster.SSHKey{}, errors.Join(fmt.Errorf("generate ssh key of kind %q", spec), err)
@@ -52,16 +52,18 @@ func Generate(spec cluster.SSHKeySpec, comment string) (cluster.Secret, cluster.
 	return text, KeyOf(signer.PublicKey()), nil
 }
 
-// ParsePrivate reads a private key in the format of Generate. It accepts only the
-// kinds of keys that a cluster can have.
+// ParsePrivate parses a private key as returned by Generate. It accepts only the key types and sizes
+// that cluster.ParseSSHKeySpec allows.
 func ParsePrivate(text cluster.Secret) (ssh.Signer, error) {
 	if len(text.Reveal()) > maxKeyFile {
 		return nil, errUnusable
 	}
+
 	signer, err := parsedKeys.parseSigner(text.Reveal())
 	if err != nil {
-		return nil, errUnusable // the parser's text could quote the key
+		return nil, errUnusable // not err, whose message could quote the key
 	}
+
 	if spec, err := SpecOf(KeyOf(signer.PublicKey())); err != nil {
 		return nil, errUnusable
 	} else if _, err := cluster.ParseSSHKeySpec(spec.Type, spec.Bits); err != nil {

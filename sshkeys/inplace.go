@@ -11,20 +11,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patchInPlace changes a file in place that cannot be replaced. It needs no space on
-// the disk and moves no byte:
+// patchInPlace applies block b by overwriting lines in an authorized_keys file that cannot be replaced.
+// It needs no free disk space, and every line keeps its offset and length:
 //
-//   - If the block does not have the key of a line of ours, a mark overwrites the
-//     beginning of that line, and makes it a comment.
-//   - If the key stays but the line changes, for example its expiry, the line is
-//     updated, unless it would grow.
-//   - A line that lacks verify-required, and has no room for it, becomes a comment.
-//   - A missing key gets the place of a revoked line that is long enough. So the key of
-//     a new master is added where that of the old one is removed.
+//   - A managed line whose key is not in b is commented out by overwriting its
+//     beginning with offPrefix.
+//   - A line whose key stays but whose text changes, for example in its expiry, is
+//     updated unless it would grow.
+//   - A line that needs the option verify-required but has no room for it is
+//     commented out.
+//   - A new key overwrites a revoked line that is long enough. For example, a new
+//     master's key takes the place of the old master's key.
 //
-// The next Splice recognises all of this, and writes a regular block.
-// Report.Disabled counts the revoked lines that are comments, including those of
-// earlier calls. Report.InPlace counts the lines that were written.
+// The next Splice recognizes these edits and writes a regular block. r.Disabled counts the revoked
+// lines that have been disabled, including those commented out by earlier calls. r.InPlace counts the
+// lines that were rewritten.
 func (f File) patchInPlace(old []byte, b Block, r *Report) error {
 	patches, off := planPatches(old, b)
 	r.Disabled = off
@@ -37,17 +38,18 @@ func (f File) patchInPlace(old []byte, b Block, r *Report) error {
 	return nil
 }
 
-// patch is the new text of one line. If the text is empty, the line becomes a
-// comment.
+// patch is an in-place edit of one authorized_keys line, from was to text. If text is empty, the line
+// is commented out.
 type patch struct {
-	at      int64 // of the line
+	at      int64 // byte offset of the line in the file
 	was     string
 	text    string
-	revoked bool // the line's key must open nothing
+	revoked bool // true if the key in the old line must be disabled
 }
 
-// planPatches returns the patches in the order in which they must be made, and the
-// number of lines that are comments already.
+// planPatches computes the in-place edits that apply block b to the file content old, in the order in
+// which they must be made. off is the number of managed lines that are already commented out and stay
+// so.
 func planPatches(old []byte, b Block) (patches []patch, off int) {
 	p := planner{wanted: map[string]bool{}, current: map[string]bool{}}
 	needsPIN := map[string]bool{}
@@ -82,17 +84,17 @@ func requiresPIN(line string) bool {
 	return e.readKeyOptions().VerifyRequired
 }
 
-// slot is the place of a line of ours that may be overwritten.
+// slot is an existing Rolekey line in authorized_keys that may be overwritten in place.
 type slot struct {
 	at    int64
-	text  string // without the end of the line
-	key   string // "" if it is a comment already
+	text  string // current text, without the line terminator
+	key   string // blob of the line's key; empty if the line is already commented out
 	taken bool
 }
 
 type planner struct {
-	wanted, current map[string]bool // texts and keys of the block
-	there           map[string]bool // texts that need not be written
+	wanted, current map[string]bool // the new block's line texts (wanted) and key blobs (current)
+	there           map[string]bool // wanted lines that are already in the file
 	slots           []slot
 	placed          []patch
 }
@@ -100,6 +102,7 @@ type planner struct {
 func (p *planner) collect(old []byte, b Block) {
 	p.there = map[string]bool{}
 	lines, drop, _ := b.owner().claimFile(old, b.file)
+
 	at := int64(0)
 	for i, l := range lines {
 		if drop[i] && (l.kind == keyLine || l.kind == cutLine) {
@@ -114,19 +117,22 @@ func (p *planner) collect(old []byte, b Block) {
 	}
 }
 
-// findSlot finds room for a line: first that of the same key, then that of a revoked
-// key, then that of a comment.
+// findSlot picks an existing line that is long enough to be overwritten with l, and adds the edit to
+// p.placed. It prefers a line with the same key, then a line with a revoked key, then a commented-out
+// line. If no line fits, l is left out.
 func (p *planner) findSlot(l blockLine) {
 	fits := []func(s slot) bool{
 		func(s slot) bool { return s.key == l.key },
 		func(s slot) bool { return s.key != "" && !p.current[s.key] },
 		func(s slot) bool { return s.key == "" },
 	}
+
 	for _, fit := range fits {
 		for i, s := range p.slots {
 			if s.taken || !fit(s) || len(s.text) < len(l.text) {
 				continue
 			}
+
 			p.slots[i].taken = true
 			text := l.text + strings.Repeat(" ", len(s.text)-len(l.text))
 			p.placed = append(p.placed, patch{at: s.at, was: s.text, text: text, revoked: s.key != "" && s.key != l.key})
@@ -135,14 +141,15 @@ func (p *planner) findSlot(l blockLine) {
 	}
 }
 
-// patch makes the changes to the file, which must still have the content old. If
-// one fails, it still tries the others.
+// patch applies patches to the file in place, provided that it still has the content old. If one patch
+// fails, the remaining ones are still attempted.
 func (f File) patch(old []byte, patches []patch, r *Report) (err error) {
 	h, err := f.chooseFS().OpenFile(f.Path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, h.Close()) }()
+
 	now, err := io.ReadAll(io.LimitReader(h, MaxFile+1))
 	if err != nil {
 		return err
@@ -150,6 +157,7 @@ func (f File) patch(old []byte, patches []patch, r *Report) (err error) {
 	if !bytes.Equal(now, old) {
 		return errChanged
 	}
+
 	var errs []error
 	for _, p := range patches {
 		errs = append(errs, p.write(h, r))
@@ -157,9 +165,9 @@ func (f File) patch(old []byte, patches []patch, r *Report) (err error) {
 	return errors.Join(append(errs, h.Sync())...)
 }
 
-// write makes one change, with one small write. So neither a reader nor a crash of
-// this process finds half a line. After a power failure there may be half a mark,
-// which is a comment as well, or half a key, which opens nothing.
+// write applies p with one small write, so that neither a concurrent reader nor a crash of this process
+// can observe half a line. A power failure can tear the write, but harmlessly: a partial offPrefix
+// still makes the line a comment, and a partial key gives no access.
 func (p patch) write(h io.WriterAt, r *Report) error {
 	var err error
 	if p.text != "" {
@@ -168,6 +176,7 @@ func (p patch) write(h io.WriterAt, r *Report) error {
 			r.InPlace++
 		}
 	}
+
 	if p.revoked && (p.text == "" || err != nil) {
 		_, offErr := h.WriteAt([]byte(offPrefix), p.at)
 		err = errors.Join(err, offErr)
@@ -175,6 +184,7 @@ func (p patch) write(h io.WriterAt, r *Report) error {
 			return err
 		}
 	}
+
 	if p.revoked {
 		r.Disabled++
 	}

@@ -10,28 +10,31 @@ import (
 	"rolekey/cluster"
 )
 
-// keptComment is the first line of a kept block: one that a cluster has left behind, with the lines of
-// its administrators, because the account has no other key. The Debian package writes the same
-// block when it is purged.
+// keptComment is the first line of a "kept" block in authorized_keys. When a machine leaves the cluster
+// and the account has no other key, the administrators' lines are kept in such a block. The Debian
+// package writes the same block when it is purged.
 const keptComment = "# ROLEKEY KEPT: this machine has left the cluster; these lines stay until they expire"
 
-// PersonLine is the line of a person's key in a cluster's block.
+// PersonLine is a parsed authorized_keys line that Rolekey wrote for an administrator's key.
 type PersonLine struct {
 	Name  string
 	Key   cluster.SSHKey
-	From  string    // the value of from=; "": anywhere
-	Until time.Time // zero: no expiry-time=
+	From  string    // value of the from= option; empty allows any source address
+	Until time.Time // value of the expiry-time= option; zero if there is none
 
 	text string
 }
 
-// PersonLines returns the lines of people in a cluster's block of authorized_keys. zone is that of
-// sshd, for expiry times without Z. A line whose time sshd cannot read is left out.
+// PersonLines returns the administrators' lines in the authorized_keys block of cluster id. zone is
+// sshd's time zone, used for expiry times without a Z suffix. Lines whose expiry time cannot be parsed
+// are skipped.
 func PersonLines(content []byte, id cluster.UUID, zone *time.Location) []PersonLine {
 	return Owner{Cluster: id}.ListPersonLines(content, zone)
 }
 
-// ListPersonLines does what PersonLines does, for all lines of the owner.
+// ListPersonLines returns the administrators' lines that cluster o manages in an authorized_keys file.
+// It is like PersonLines, but if o.Listed is set, it also finds lines that were moved out of the
+// cluster's block.
 func (o Owner) ListPersonLines(content []byte, zone *time.Location) (found []PersonLine) {
 	for _, e := range o.readOwnEntries(content) {
 		p := PersonLine{Name: PersonOf(e.comment), Key: e.key, From: e.findValue("from"), text: e.text}
@@ -41,6 +44,7 @@ func (o Owner) ListPersonLines(content []byte, zone *time.Location) (found []Per
 			p.Until = until
 			ok = ok && valid
 		}
+
 		if ok {
 			found = append(found, p)
 		}
@@ -48,7 +52,8 @@ func (o Owner) ListPersonLines(content []byte, zone *time.Location) (found []Per
 	return found
 }
 
-// parseExpiry reads what expiryOption writes.
+// parseExpiry parses an expiry-time value in the format that expiryOption writes. Without a Z suffix,
+// the value is read as standard time in zone.
 func parseExpiry(text string, zone *time.Location) (time.Time, bool) {
 	text, utc := strings.CutSuffix(text, "Z")
 	if utc {
@@ -58,9 +63,9 @@ func parseExpiry(text string, zone *time.Location) (time.Time, bool) {
 	return t, err == nil
 }
 
-// KeptBlock makes the block that a cluster leaves behind in authorized_keys. The lines are
-// unchanged. Without lines the block is empty. If the machine joins the cluster again, the
-// cluster's block replaces this one.
+// KeptBlock builds the authorized_keys block that stays behind when the machine leaves cluster id. It
+// has the given administrators' lines unchanged, and is empty if there are none. If the machine
+// rejoins, the cluster's regular block replaces it.
 func KeptBlock(id cluster.UUID, people []PersonLine) Block {
 	b := Block{cluster: id, file: authorizedKeys}
 	for _, p := range people {
@@ -73,11 +78,13 @@ func KeptBlock(id cluster.UUID, people []PersonLine) Block {
 	return b
 }
 
-// KeptClusters returns the clusters that have left a block behind in authorized_keys.
+// KeptClusters returns the IDs of the clusters that have left a block made by KeptBlock in the given
+// authorized_keys content.
 func KeptClusters(content []byte) []cluster.UUID {
 	if !bytes.Contains(content, []byte(keptComment)) {
 		return nil
 	}
+
 	var found []cluster.UUID
 	var before string
 	for raw := range bytes.Lines(content) {
@@ -90,13 +97,13 @@ func KeptClusters(content []byte) []cluster.UUID {
 	return found
 }
 
-// commonRSABits is the size of many older keys. Every sshd accepts it by default.
+// commonRSABits is the size of many older RSA keys, which every sshd accepts by default.
 const commonRSABits = 2048
 
-// UnrestrictedKeys returns the keys in authorized_keys that surely let their owner in when all
-// clusters have gone. A key does not count if it is weak or Rolekey's, or if an option limits its
-// origin, its time or its command, or if it is spelled in an unusual way, because nobody can tell
-// whether it is of use then.
+// UnrestrictedKeys returns the keys in an authorized_keys file that are certain to still allow a login
+// after the machine has left all clusters. It omits Rolekey's own keys. It also omits keys that might
+// not work when needed: weak keys, unusually encoded keys, and keys with options that restrict their
+// origin, lifetime or command.
 func UnrestrictedKeys(content []byte) []cluster.SSHKey {
 	var found []cluster.SSHKey
 	for raw := range bytes.Lines(content) {
@@ -116,7 +123,8 @@ func (e keyEntry) isUnrestricted() bool {
 	return err == nil || rsaBits(e.key) >= commonRSABits
 }
 
-// AcceptsKey reports whether sshd accepts the type and size of a key, and has not revoked it.
+// AcceptsKey reports whether sshd accepts the type and size of k, and k is not listed in sshd's
+// RevokedKeys.
 func (c Config) AcceptsKey(k cluster.SSHKey) bool {
 	return len(c.keyRefusals([]cluster.SSHKey{k})) == 0
 }

@@ -13,17 +13,18 @@ import (
 
 // keyEntry is a line of authorized_keys that holds a key.
 type keyEntry struct {
-	text    string // without blanks around it
+	text    string // the whole line, without surrounding whitespace
 	options []string
-	key     cluster.SSHKey // in its canonical encoding
+	key     cluster.SSHKey // the line's key, converted to canonical encoding
 	comment string
-	usual   bool // the key is spelled as ssh-keygen does it, which every sshd reads
+	usual   bool // true if the line encodes the key as ssh-keygen does, so that every sshd can read it
 }
 
-// readEntry reads a line of authorized_keys as sshd does: a key, or options and a key. It
-// checks neither, and knows every type, also those that Rolekey does not write.
+// readEntry parses an authorized_keys line as sshd does, as a key that may be preceded by options. It
+// validates neither the key nor the options, and accepts any key type, including types that Rolekey
+// does not write. ok is false if the line has no key.
 func readEntry(raw []byte) (e keyEntry, ok bool) {
-	raw, _, _ = bytes.Cut(raw, []byte{0}) // sshd's lines end at a NUL
+	raw, _, _ = bytes.Cut(raw, []byte{0}) // sshd ignores the rest of a line after a NUL byte
 	text := strings.TrimRight(strings.TrimLeft(string(raw), " \t"), blanks)
 	if strings.HasPrefix(text, "#") {
 		return e, false
@@ -37,10 +38,12 @@ func readEntry(raw []byte) (e keyEntry, ok bool) {
 	return e, ok
 }
 
-// ignoredInBase64 removes the white space that ends no word for sshd, and that its decoder skips.
+// ignoredInBase64 strips the whitespace characters that sshd tolerates inside a base64 key. sshd does
+// not treat them as word separators, and its decoder skips them.
 var ignoredInBase64 = strings.NewReplacer("\r", "", "\v", "", "\f", "")
 
-// readKey reads "type base64 comment". The comment may be missing, or have blanks.
+// readKey parses text of the form "type base64 comment". The comment is optional and may contain
+// spaces.
 func readKey(text string) (e keyEntry, ok bool) {
 	kind, rest := cutWord(text)
 	encoded, comment := cutWord(rest)
@@ -72,13 +75,13 @@ func (e keyEntry) listOptionNames() (names []string) {
 	return names
 }
 
-// readKeyOptions returns the options of a security key that the line has.
+// readKeyOptions returns the line's options for FIDO security keys.
 func (e keyEntry) readKeyOptions() cluster.KeyOptions {
 	names := e.listOptionNames()
 	return cluster.KeyOptions{NoTouchRequired: slices.Contains(names, "no-touch-required"), VerifyRequired: slices.Contains(names, "verify-required")}
 }
 
-// listValues returns the values of all options with a name, without their quotes.
+// listValues returns the unquoted values of all options with the given name.
 func (e keyEntry) listValues(name string) (values []string) {
 	for _, o := range e.options {
 		if n, value, _ := strings.Cut(o, "="); strings.EqualFold(n, name) {
@@ -88,7 +91,7 @@ func (e keyEntry) listValues(name string) (values []string) {
 	return values
 }
 
-// findValue returns the value of the first option with a name, or "".
+// findValue returns the value of the first option with the given name, or "" if there is none.
 func (e keyEntry) findValue(name string) string {
 	if values := e.listValues(name); len(values) > 0 {
 		return values[0]
@@ -96,7 +99,8 @@ func (e keyEntry) findValue(name string) string {
 	return ""
 }
 
-// listFromAddresses returns the value of from= if that is a list of single addresses.
+// listFromAddresses returns the addresses in the line's from= option. It returns nil unless every
+// element is a single IP address.
 func (e keyEntry) listFromAddresses() (list []netip.Addr) {
 	for word := range strings.SplitSeq(e.findValue("from"), ",") {
 		address, err := netip.ParseAddr(word)
@@ -108,7 +112,8 @@ func (e keyEntry) listFromAddresses() (list []netip.Addr) {
 	return list
 }
 
-// findExpiry returns a time after which sshd surely refuses the line, or zero.
+// findExpiry returns the earliest valid expiry-time of the line, after which sshd is certain to refuse
+// it. It returns the zero time if there is none.
 func (e keyEntry) findExpiry(zone *time.Location) (first time.Time) {
 	for _, value := range e.listValues("expiry-time") {
 		if t, ok := parseAnyExpiry(value, zone); ok && (first.IsZero() || t.Before(first)) {
@@ -118,10 +123,11 @@ func (e keyEntry) findExpiry(zone *time.Location) (first time.Time) {
 	return first
 }
 
-// expiryLayouts are the forms of expiry-time, by their length.
+// expiryLayouts maps the number of digits in an expiry-time value to the layout for parsing it.
 var expiryLayouts = map[int]string{8: "20060102", 12: "200601021504", 14: "20060102150405"}
 
-// parseAnyExpiry reads each form of expiry-time.
+// parseAnyExpiry parses an expiry-time value in any of the formats that sshd accepts. Without a Z or
+// UTC suffix, the value is read as standard time in zone.
 func parseAnyExpiry(text string, zone *time.Location) (time.Time, bool) {
 	for _, suffix := range []string{"Z", "UTC"} {
 		if digits, ok := strings.CutSuffix(strings.ToUpper(text), suffix); ok {

@@ -17,36 +17,36 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// The names of the files in a key folder.
+// Names of the files in a KeyDir.
 const (
 	privateName = "id"
 	publicName  = "id.pub"
 	nextName    = "id.next"
-	otherName   = "id.other"  // used in turns with id.next
-	agentPublic = "agent.pub" // public halves of keys that are only in memory; ssh chooses the keys by these files
+	otherName   = "id.other"  // replacement keys alternate between this name and id.next
+	agentPublic = "agent.pub" // this file and agentNext hold the public keys by which ssh selects agent keys
 	agentNext   = "agent.next.pub"
 )
 
-// maxKeyFile is the largest size of a key file that is read.
+// maxKeyFile is the maximum number of bytes to read from a key file.
 const maxKeyFile = 64 << 10
 
-// ErrNoKey means that the folder has no private key.
+// ErrNoKey means that the key directory contains no private key.
 var ErrNoKey = errors.New("no ssh key found")
 
-// KeyDir is the folder of the node's own SSH keys, which only Rolekey uses. Its
-// methods must not run concurrently.
+// KeyDir is the directory that holds the node's own SSH keys. Only Rolekey uses the directory. The
+// methods must not be called concurrently.
 type KeyDir struct {
 	Path string
-	Step func(name string) error // nil, or where a test makes a crash
+	Step func(name string) error // optional test hook, called before each step to simulate a crash
 }
 
-// PrivateFile returns the path of the private key, for IdentityFile of ssh.
+// PrivateFile returns the path of the private key, for use as ssh's IdentityFile.
 func (d KeyDir) PrivateFile() string { return filepath.Join(d.Path, privateName) }
 
-// Ensure returns the public key of the pair, and makes the pair if there is none.
-// It replaces a file that is not a usable key, such as a symbolic link: the folder
-// is ours, and an unusable key would block every promotion. It also repairs mode,
-// owner and id.pub.
+// Ensure returns the node's public key, generating a key pair if there is none. If something unusable,
+// such as a symbolic link, is in place of the private key, Ensure replaces it: the directory belongs to
+// Rolekey, and the node could otherwise never be promoted to master candidate. It also repairs the file
+// modes and id.pub.
 func (d KeyDir) Ensure(node cluster.NodeID) (key cluster.SSHKey, created bool, err error) {
 	if node.IsZero() {
 		return cluster.SSHKey{}, false, fmt.Errorf("make ssh key: no node id")
@@ -54,6 +54,7 @@ func (d KeyDir) Ensure(node cluster.NodeID) (key cluster.SSHKey, created bool, e
 	if err := d.ensureFolder(); err != nil {
 		return cluster.SSHKey{}, false, fmt.Errorf("make ssh key: %w", err)
 	}
+
 	signer, err := d.signer()
 	created = errors.Is(err, ErrNoKey) || errors.Is(err, errUnusable)
 	if created {
@@ -62,6 +63,7 @@ func (d KeyDir) Ensure(node cluster.NodeID) (key cluster.SSHKey, created bool, e
 	if err != nil {
 		return cluster.SSHKey{}, false, fmt.Errorf("make ssh key: %w", err)
 	}
+
 	key = KeyOf(signer.PublicKey())
 	if err := d.writePublicOf(privateName, key, node); err != nil {
 		return cluster.SSHKey{}, created, fmt.Errorf("make ssh key: %w", err)
@@ -69,7 +71,8 @@ func (d KeyDir) Ensure(node cluster.NodeID) (key cluster.SSHKey, created bool, e
 	return key, created, nil
 }
 
-// Load returns the public half of the private key on disk, or ErrNoKey.
+// Load returns the public key that belongs to the private key on disk. The error wraps ErrNoKey if
+// there is no private key.
 func (d KeyDir) Load() (cluster.SSHKey, error) {
 	signer, err := d.signer()
 	if err != nil {
@@ -78,8 +81,8 @@ func (d KeyDir) Load() (cluster.SSHKey, error) {
 	return KeyOf(signer.PublicKey()), nil
 }
 
-// Present lists the existing files of the pair, and what interrupted writes left.
-// Other files hold no key of ours.
+// Present returns the paths of Rolekey's key files that exist in the directory, including temporary
+// files left by interrupted writes. Rolekey stores no keys under other names.
 func (d KeyDir) Present() ([]string, error) {
 	found, err := atomicfile.Leftovers(d.Path)
 	for _, name := range ownNames() {
@@ -94,8 +97,8 @@ func (d KeyDir) Present() ([]string, error) {
 	return found, err
 }
 
-// Strays lists other files of the folder that hold a private key. Rolekey must not
-// remove them, but a node without the role should not have them.
+// Strays returns the private key files in the directory whose names Rolekey does not use. Rolekey must
+// not remove them, but a node that is not a master candidate should not have them.
 func (d KeyDir) Strays() ([]string, error) {
 	entries, err := os.ReadDir(d.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -111,8 +114,8 @@ func (d KeyDir) Strays() ([]string, error) {
 	return found, nil
 }
 
-// holdsPrivateKey looks only at the first line, which is alike in all formats of
-// OpenSSH and PEM.
+// holdsPrivateKey reports whether the file at path looks like a private key. It checks only the first
+// line, which is similar in the OpenSSH and PEM formats.
 func holdsPrivateKey(path string) bool {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -124,16 +127,15 @@ func holdsPrivateKey(path string) bool {
 	return err == nil && bytes.HasPrefix(line, []byte("-----BEGIN ")) && bytes.Contains(line, []byte("PRIVATE KEY-----"))
 }
 
-// Destroy removes the files of the pair, and what interrupted writes left. It
-// removes anything at these paths, follows no symbolic links, and makes the removal
-// durable. It returns the removed paths, and one error for each path that remains.
-// A missing folder is no error.
+// Destroy durably removes Rolekey's key files and the temporary files of interrupted writes. It removes
+// whatever is at these paths, without following symbolic links. It returns the removed paths, and one
+// error for each path that could not be removed. A missing directory is not an error.
 func (d KeyDir) Destroy() (removed []string, remains []error) {
 	return atomicfile.Erase(d.Path, ownNames()...)
 }
 
-// ownNames returns the names that this package gives to files in the folder, the
-// private ones first.
+// ownNames returns the names of the files that this package creates in a KeyDir, with the private keys
+// first.
 func ownNames() []string {
 	return []string{privateName, nextName, otherName, publicName, nextName + ".pub", otherName + ".pub", agentPublic, agentNext}
 }
@@ -149,7 +151,7 @@ func (d KeyDir) ensureFolder() error {
 	return errors.Join(unix.Fchmod(dir, 0o700), unix.Close(dir))
 }
 
-// errUnusable means that the file at the path of the key holds no key of ours.
+// errUnusable means that a key file exists but does not contain a private key that Rolekey can use.
 var errUnusable = errors.New("the file holds no usable key")
 
 func (d KeyDir) signer() (ssh.Signer, error) { return d.signerOf(privateName) }
@@ -169,14 +171,15 @@ func (d KeyDir) signerOf(name string) (ssh.Signer, error) {
 	return ParsePrivate(cluster.NewSecret(text))
 }
 
-// readPrivate reads the key file. It first repairs modes for which ssh would refuse
-// the file.
+// readPrivate reads a private key file. It first resets the mode to 0600 if necessary, because ssh
+// refuses a key file that others can access.
 func readPrivate(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -184,11 +187,13 @@ func readPrivate(path string) ([]byte, error) {
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%w: %s is not a regular file", errUnusable, path)
 	}
+
 	if info.Mode().Perm() != 0o600 {
 		if err := f.Chmod(0o600); err != nil {
 			return nil, err
 		}
 	}
+
 	return io.ReadAll(io.LimitReader(f, maxKeyFile))
 }
 
@@ -203,13 +208,13 @@ func (d KeyDir) generate(node cluster.NodeID) (ssh.Signer, error) {
 	return ParsePrivate(text)
 }
 
-// removeBlockingFolder removes a folder at the path of a file or of its temporary file, because
-// a file cannot replace it.
+// removeBlockingFolder removes any directory that occupies the path of the named file or of its
+// temporary file, because a file cannot replace a directory.
 func (d KeyDir) removeBlockingFolder(name string) error {
 	for _, path := range []string{filepath.Join(d.Path, name), atomicfile.TempName(filepath.Join(d.Path, name))} {
 		info, err := os.Lstat(path)
 		if err != nil || !info.IsDir() {
-			continue // the write itself tells
+			continue // if Lstat failed for a serious reason, the later write reports it
 		}
 		if _, remains := atomicfile.Erase(d.Path, filepath.Base(path)); len(remains) > 0 {
 			return errors.Join(remains...)
@@ -218,9 +223,9 @@ func (d KeyDir) removeBlockingFolder(name string) error {
 	return nil
 }
 
-// writePublicOf writes the public half beside a private one, unless it is right
-// already. It is for people, and for ssh, which offers it to the server before it
-// reads the private half. Rolekey itself does not read it.
+// writePublicOf writes k to the .pub file of the named private key, unless that file is already
+// correct. Rolekey does not use the file itself. It exists for people, and for ssh, which offers the
+// public key to the server before it reads the private key.
 func (d KeyDir) writePublicOf(private string, k cluster.SSHKey, node cluster.NodeID) error {
 	return d.writePublic(private+".pub", k, node, 0o644)
 }

@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/sshparse"
 )
 
-// Limits of keys. The largest RSA key that OpenSSH reads has 16384 bits; its blob
-// is smaller than maxBlob.
+// Size limits for public keys. maxBlob, in bytes, is enough for a 16384-bit RSA key, the largest that
+// OpenSSH reads.
 const (
 	maxBlob    = 4 << 10
 	minRSABits = 3072
@@ -29,22 +29,23 @@ var ErrNoHostKeys = errors.New("sshd has no host keys that can be used")
 // commentPrefix starts the comment of every key that Rolekey writes.
 const commentPrefix = "rolekey:"
 
-// ParseKey checks a public key before it is written to a file. It accepts Ed25519,
-// ECDSA on P-256, P-384 or P-521, and RSA of at least 3072 bits. The stated type
-// must be that of the blob, and the blob must be the canonical encoding of the key.
-// It refuses DSA, certificates and hardware-bound keys.
+// ParseKey parses and validates a public key before it is written to a file. It accepts Ed25519, ECDSA
+// on P-256, P-384 or P-521, and RSA of at least 3072 bits. k.Type must match the type inside k.Blob,
+// and the blob must be canonically encoded. DSA keys, certificates and hardware-bound keys are
+// rejected.
 func ParseKey(k cluster.SSHKey) (ssh.PublicKey, error) {
 	return parseKey(k, func(pub ssh.PublicKey) error { return checkStrength(pub, minRSABits) })
 }
 
-// ParsePersonKey does what ParseKey does, and also accepts keys on a security token.
-// People touch it at each login, which no node could do.
+// ParsePersonKey is like ParseKey, but also accepts FIDO security keys. Those are allowed only for
+// people, because a node could not touch the token at each login.
 func ParsePersonKey(k cluster.SSHKey) (ssh.PublicKey, error) {
 	return parsePersonKey(k, cluster.DefaultMinRSABits)
 }
 
-// CheckPersonKey checks a key as ParsePersonKey does, with another least size of RSA keys. Zero
-// means cluster.DefaultMinRSABits, and no size below cluster.LeastRSABits is accepted.
+// CheckPersonKey validates k as ParsePersonKey does, but with leastRSABits as the minimum RSA key size.
+// Zero means cluster.DefaultMinRSABits, and other values below cluster.LeastRSABits are raised to that
+// limit.
 func CheckPersonKey(k cluster.SSHKey, leastRSABits int) error {
 	_, err := parsePersonKey(k, max(cmp.Or(leastRSABits, cluster.DefaultMinRSABits), cluster.LeastRSABits))
 	return err
@@ -66,10 +67,12 @@ func parseKey(k cluster.SSHKey, check func(ssh.PublicKey) error) (ssh.PublicKey,
 	if len(k.Blob) > maxBlob {
 		return nil, fmt.Errorf("parse ssh key: %d bytes, the limit is %d", len(k.Blob), maxBlob)
 	}
+
 	pub, err := sshparse.ParseKey(k.Blob)
 	if err != nil {
 		return nil, fmt.Errorf("parse ssh key: %w", err)
 	}
+
 	if pub.Type() != k.Type {
 		return nil, fmt.Errorf("parse ssh key: it is listed as type %.40q, but its type is %q", k.Type, pub.Type())
 	}
@@ -102,6 +105,7 @@ func checkRSA(pub ssh.PublicKey, leastBits int) error {
 	if !ok {
 		return fmt.Errorf("ssh-rsa key without modulus and exponent")
 	}
+
 	switch n := k.N.BitLen(); {
 	case n < leastBits:
 		return fmt.Errorf("ssh-rsa key of %d bits: want %d or more", n, leastBits)
@@ -111,7 +115,7 @@ func checkRSA(pub ssh.PublicKey, leastBits int) error {
 	return nil
 }
 
-// KeyOf returns a parsed key as a cluster.SSHKey. It checks nothing; ParseKey does.
+// KeyOf converts pub to a cluster.SSHKey without validating it. Use ParseKey for validation.
 func KeyOf(pub ssh.PublicKey) cluster.SSHKey {
 	return cluster.SSHKey{Type: pub.Type(), Blob: pub.Marshal()}
 }
@@ -122,6 +126,7 @@ func ParsePublicLine(line []byte) (cluster.SSHKey, error) {
 	if len(line) > 3*maxBlob {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: more than %d bytes", 3*maxBlob)
 	}
+
 	pub, _, options, err := sshparse.ParseLine(string(line))
 	if kind, _, _ := strings.Cut(string(line), " "); strings.HasPrefix(kind, "ssh-mldsa") {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: Rolekey does not use keys of type %.60q: %w", kind, errors.ErrUnsupported)
@@ -132,6 +137,7 @@ func ParsePublicLine(line []byte) (cluster.SSHKey, error) {
 	if len(options) != 0 {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: options before the key are not allowed")
 	}
+
 	k := KeyOf(pub)
 	if _, err := ParseKey(k); err != nil {
 		return cluster.SSHKey{}, err
@@ -143,17 +149,18 @@ func ParsePublicLine(line []byte) (cluster.SSHKey, error) {
 // it.
 func Fingerprint(k cluster.SSHKey) string { return k.Fingerprint() }
 
-// Comment returns the comment of a node's key.
+// Comment returns "rolekey:<node UUID>", the comment that Rolekey puts on a node's SSH key.
 func Comment(node cluster.NodeID) string { return commentPrefix + node.String() }
 
-// keyText returns "type base64 comment", with which every line ends.
+// keyText formats a node's key as "type base64 comment", the final part of a line in authorized_keys or
+// known_hosts.
 func keyText(k cluster.SSHKey, node cluster.NodeID) string { return textOf(k, Comment(node)) }
 
 func textOf(k cluster.SSHKey, comment string) string {
 	return k.Type + " " + base64.StdEncoding.EncodeToString(k.Blob) + " " + comment
 }
 
-// parseComment returns the node from a comment that Comment made.
+// parseComment extracts the node ID from a key comment of the form "rolekey:<node UUID>".
 func parseComment(s string) (cluster.NodeID, bool) {
 	text, ok := strings.CutPrefix(s, commentPrefix)
 	if !ok {
@@ -163,8 +170,8 @@ func parseComment(s string) (cluster.NodeID, bool) {
 	return id, err == nil && !id.IsZero()
 }
 
-// isComment reports whether Rolekey writes a comment in files of this kind. Only
-// authorized_keys has keys of people.
+// isComment reports whether s is a key comment that Rolekey writes in the given kind of file. A node's
+// comment is valid in both kinds, and a person's only in authorized_keys.
 func isComment(s string, kind fileKind) bool {
 	_, ok := parseComment(s)
 	return ok || (kind == authorizedKeys && PersonOf(s) != "")

@@ -15,16 +15,16 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// Held is a private key in the folder.
+// Held is a private key that is stored in a KeyDir.
 type Held struct {
 	Path    string
 	Key     cluster.SSHKey
 	Signer  ssh.Signer
-	Changed time.Time // of the file
+	Changed time.Time // modification time of the key file
 }
 
-// Held returns the usable keys in the folder, the older one first. It leaves out
-// files that hold no usable key; the next Add replaces them.
+// Held returns the usable private keys in the directory, oldest first. It skips files that contain no
+// usable key; the next Add replaces them.
 func (d KeyDir) Held() ([]Held, error) {
 	var list []Held
 	var errs []error
@@ -37,21 +37,23 @@ func (d KeyDir) Held() ([]Held, error) {
 			errs = append(errs, err)
 			continue
 		}
+
 		h := Held{Path: filepath.Join(d.Path, name), Key: KeyOf(signer.PublicKey()), Signer: signer}
 		if len(list) > 0 && list[0].Key.Equal(h.Key) {
-			continue // it was promoted
+			continue // same key as the first, under the name it had before it became "id"
 		}
 		if info, err := os.Lstat(h.Path); err == nil {
 			h.Changed = info.ModTime()
 		}
 		list = append(list, h)
 	}
+
 	return list, errors.Join(errs...)
 }
 
-// Add stores a private key durably. The file is id if that holds no usable key.
-// Otherwise it is id.next or id.other, whichever is not a second name of id. If the
-// key is there already, Add changes nothing.
+// Add stores a private key durably, unless the directory already has it. The key is written to the file
+// "id" if that has no usable key. Otherwise it is written to "id.next", or to "id.other" if "id.next"
+// holds the same key as "id".
 func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 	signer, err := ParsePrivate(private)
 	if err != nil {
@@ -83,18 +85,21 @@ func (d KeyDir) Add(private cluster.Secret, node cluster.NodeID) error {
 	return d.write(name, private, key, node)
 }
 
-// write stores a key. At no moment is there a public half beside a private one of
-// another key: ssh would offer the public half and then fail to prove it.
+// write stores a key pair in the files name and name.pub. It removes the old .pub file first, so that
+// the two files never hold different keys. ssh would otherwise offer a public key for which it cannot
+// sign.
 func (d KeyDir) write(name string, private cluster.Secret, key cluster.SSHKey, node cluster.NodeID) error {
 	if err := errors.Join(d.erase(name+".pub"), d.removeBlockingFolder(name)); err != nil {
 		return err
 	}
+
 	if err := d.reportStep("ssh key is written"); err != nil {
 		return err
 	}
 	if err := atomicfile.Write(filepath.Join(d.Path, name), private.Reveal(), atomicfile.Durable(0o600)); err != nil {
 		return err
 	}
+
 	if err := d.reportStep("its public half is written"); err != nil {
 		return err
 	}
@@ -113,13 +118,14 @@ func (d KeyDir) reportStep(name string) error {
 	return d.Step(name)
 }
 
-// holdsKey reports whether a file holds a private key.
+// holdsKey reports whether the named file contains the private key for k.
 func (d KeyDir) holdsKey(name string, k cluster.SSHKey) bool {
 	signer, err := d.signerOf(name)
 	return err == nil && k.Equal(KeyOf(signer.PublicKey()))
 }
 
-// listOtherNames returns the paths of a key's additional names, and of their public halves.
+// listOtherNames returns the names of the other files in the directory that contain the same key as h,
+// and the names of their .pub files.
 func (d KeyDir) listOtherNames(h Held) (names []string) {
 	for _, name := range []string{nextName, otherName} {
 		if name != filepath.Base(h.Path) && d.holdsKey(name, h.Key) {
@@ -129,9 +135,9 @@ func (d KeyDir) listOtherNames(h Held) (names []string) {
 	return names
 }
 
-// Keep destroys all keys in the folder except those listed. If that destroys id,
-// the next key becomes id. It returns what it removed, and one error for each file
-// that remains.
+// Keep destroys all keys in the directory except those in keep. If the key in the file "id" is
+// destroyed, its replacement takes over that name. Keep returns the paths that it removed, and one
+// error for each file that it could not remove.
 func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []string, remains []error) {
 	list, err := d.Held()
 	if err != nil {
@@ -146,10 +152,12 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 			continue
 		}
 
-		names := d.listOtherNames(h) // first: what is left after a crash must not look like the next key
+		// Remove the key's other links first. If a crash left only such a link, it would be mistaken
+		// for the replacement key.
+		names := d.listOtherNames(h)
 		if filepath.Base(h.Path) != privateName || len(list) < 2 || !wanted(list[1]) {
 			names = append(names, filepath.Base(h.Path), filepath.Base(h.Path)+".pub")
-		} // else the rename below replaces it
+		} // otherwise d.promote below overwrites "id" with the replacement key
 
 		if err := d.reportStep("ssh key is removed"); err != nil {
 			return removed, append(remains, err)
@@ -173,12 +181,11 @@ func (d KeyDir) Keep(keep []cluster.SSHKey, node cluster.NodeID) (removed []stri
 	return removed, remains
 }
 
-// promote renames the next key to id. This single step also destroys the key that
-// was id; its public half is removed first.
+// promote makes h the current key by renaming a hard link to it over the file "id". The rename also
+// destroys the previous key, whose .pub file is removed first.
 //
-// The key keeps its other name until that is needed for a new key. ssh reads a
-// private key only when the server asks for it. So a login that is under way must
-// still find the key at the path that ssh offered.
+// h also stays at its old path until that name is needed for a new key. ssh reads a private key only
+// once the server has accepted the public key, so a login in progress must still find it there.
 func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 	if err := d.reportStep("public half of the old ssh key is removed"); err != nil {
 		return err
@@ -189,7 +196,7 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 		return err
 	}
 	if err := os.Link(h.Path, link); err != nil {
-		link = h.Path // a file system without links
+		link = h.Path // the file system may lack hard links, so rename the file itself
 	}
 
 	if err := d.reportStep("ssh key takes the place of the old one"); err != nil {
@@ -208,15 +215,15 @@ func (d KeyDir) promote(h Held, node cluster.NodeID) error {
 	return d.writePublicOf(privateName, h.Key, node)
 }
 
-// Tidy finishes what a crash interrupted. If there is a key but no id, the key
-// becomes id. Public halves that do not belong to their private ones are written
-// again.
+// Tidy cleans up the key directory after a crash. If the only key is not in the file "id", Tidy puts it
+// there. It also rewrites .pub files that do not match their private keys.
 func (d KeyDir) Tidy(node cluster.NodeID) error {
 	err := atomicfile.RemoveTemp(d.Path)
 	list, heldErr := d.Held()
 	if err = errors.Join(err, heldErr); err == nil && len(list) == 1 && list[0].Path != d.PrivateFile() {
 		err = d.promote(list[0], node)
 	}
+
 	for _, name := range []string{privateName, nextName, otherName} {
 		switch signer, readErr := d.signerOf(name); {
 		case err != nil:
@@ -226,6 +233,7 @@ func (d KeyDir) Tidy(node cluster.NodeID) error {
 			err = d.erase(name + ".pub")
 		}
 	}
+
 	if err != nil {
 		return fmt.Errorf("tidy ssh keys: %w", err)
 	}
@@ -237,11 +245,12 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Publish writes the public halves of at most two keys that are only in memory, and
-// returns their paths in the same order. A key keeps its file name: ssh reads its
-// configuration first and these files later, so a login that is under way must find
-// the same key there. Without the agent ssh takes such a file for a private key,
-// and complains that others can read it.
+// Publish writes the public keys of up to two keys that are held by the in-memory agent, and returns
+// the files' paths in the same order.
+//
+// A key that already has a file keeps it, because ssh reads these files after its configuration, and a
+// login in progress must still find the same key there. The files have mode 0600, because without the
+// agent ssh treats them as private keys and complains if others can read them.
 func (d KeyDir) Publish(keys []cluster.SSHKey, node cluster.NodeID) ([]string, error) {
 	names := d.agentNames(keys)
 	var errs []error
@@ -253,6 +262,7 @@ func (d KeyDir) Publish(keys []cluster.SSHKey, node cluster.NodeID) ([]string, e
 			errs = append(errs, err)
 		}
 	}
+
 	var paths []string
 	for i, name := range names {
 		if err := errors.Join(d.ensureFolder(), d.writePublic(name, keys[i], node, 0o600)); err != nil {
@@ -264,10 +274,12 @@ func (d KeyDir) Publish(keys []cluster.SSHKey, node cluster.NodeID) ([]string, e
 	return paths, errors.Join(errs...)
 }
 
-// agentNames chooses a name for each of the first two keys.
+// agentNames assigns a public key file name to each of the first two keys. A key that already has a
+// file keeps that name.
 func (d KeyDir) agentNames(keys []cluster.SSHKey) []string {
 	keys = keys[:min(len(keys), 2)]
 	names := make([]string, len(keys))
+
 	free := []string{}
 	for _, name := range []string{agentPublic, agentNext} {
 		i := -1
@@ -281,6 +293,7 @@ func (d KeyDir) agentNames(keys []cluster.SSHKey) []string {
 			names[i] = name
 		}
 	}
+
 	for i := range names {
 		if names[i] == "" {
 			names[i], free = free[0], free[1:]

@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// SampleLogins returns logins from anywhere to the given ends, one for each kind that the Match
-// lines of the configuration distinguish.
+// SampleLogins returns representative logins by user to the server addresses in ends, from any origin.
+// There is one login for each case that the Match lines in sshd's configuration distinguish.
 func (c Config) SampleLogins(user string, ends []netip.AddrPort) (list []Login) {
 	origins, hosts := c.sampleWildcards()
+
 	seen := map[string]bool{}
 	for _, from := range append(c.SampleOrigins(nil), origins...) {
 		for _, host := range append(hosts, "") {
@@ -27,14 +28,15 @@ func (c Config) SampleLogins(user string, ends []netip.AddrPort) (list []Login) 
 	return list
 }
 
-// sampleWildcards returns an address or a host name for each pattern of a Match line that names
-// no network.
+// sampleWildcards returns an example address or host name for each pattern in sshd's Match Address and
+// Match Host lines. It skips CIDR networks, negated patterns and a lone "*".
 func (c Config) sampleWildcards() (origins []netip.Addr, hosts []string) {
 	for _, m := range c.from.criteria {
 		for pattern := range strings.SplitSeq(m.patterns, ",") {
 			if (m.on != "address" && m.on != "host") || strings.ContainsAny(pattern, "!/") || pattern == "*" || pattern == nobody {
 				continue
 			}
+
 			if a, ok := fillAddress(pattern); ok {
 				origins = append(origins, a)
 			} else if m.on == "host" {
@@ -55,11 +57,12 @@ func fillAddress(pattern string) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// FindKeyFiles returns the files that AuthorizedKeysFile may name for the account. Beyond
-// AllAuthorizedKeys, these are the existing files whose names have blanks, which sshd -T prints
-// without quotes, and those that match a pattern, which sshd expands from version 10.0 on.
+// FindKeyFiles returns the files from which sshd may read authorized keys for account a. It extends
+// AllAuthorizedKeys with two kinds of existing files: those with spaces in their names, which are
+// ambiguous because sshd -T prints them unquoted, and those that match a glob pattern, which sshd
+// expands from version 10.0 on.
 func (c Config) FindKeyFiles(a Account, v Version) []string {
-	paths, _ := c.AllAuthorizedKeys(a) // the error is reported when the cluster's keys are placed
+	paths, _ := c.AllAuthorizedKeys(a) // the code that writes the cluster's keys reports this error
 	paths = append(paths, c.findNamesWithBlanks(a)...)
 	if v.AtLeast(10, 0) {
 		for _, pattern := range paths {
@@ -82,10 +85,11 @@ func (c Config) findNamesWithBlanks(a Account) (paths []string) {
 	return paths
 }
 
-// FindAuthorityFile returns the file that TrustedUserCAKeys names, or "".
+// FindAuthorityFile returns the absolute path of sshd's TrustedUserCAKeys file, or "" if none is
+// configured.
 func (c Config) FindAuthorityFile() string {
 	if path := c.readValue("TrustedUserCAKeys"); !slices.Contains([]string{"", "none"}, strings.ToLower(path)) {
-		return filepath.Join("/", path) // sshd runs in the root folder
+		return filepath.Join("/", path) // sshd resolves relative paths against "/", its working directory
 	}
 	return ""
 }

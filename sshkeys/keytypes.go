@@ -11,20 +11,21 @@ import (
 	"rolekey/cluster"
 )
 
-// allowsType reports whether a setting that lists algorithms has one for this type of key.
-// If sshd did not tell the setting, it has all.
+// allowsType reports whether the algorithm list in the named sshd setting permits keys of type keyType.
+// It returns true if sshd did not report the setting.
 func (c Config) allowsType(setting, keyType string) bool {
 	list := c.readValue(setting)
 	return list == "" || anyGlob(strings.Split(list, ","), algorithmsOf(cluster.SSHKey{Type: keyType}))
 }
 
-// OffersHostKey reports whether sshd shows clients a host key of this type, if it has one.
+// OffersHostKey reports whether sshd's HostKeyAlgorithms setting lets it present a host key of k's type
+// to clients.
 func (c Config) OffersHostKey(k cluster.SSHKey) bool {
 	return c.allowsType("HostKeyAlgorithms", k.Type)
 }
 
-// AcceptedKeySpec returns a kind of key that a cluster can use and that sshd accepts. ECDSA
-// comes first, because in FIPS mode sshd may list Ed25519 and still refuse it.
+// AcceptedKeySpec returns a key type and size that both Rolekey and this sshd support. It prefers
+// ECDSA, because in FIPS mode sshd may list Ed25519 as accepted and still refuse it.
 func (c Config) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 	least, _ := strconv.Atoi(c.readValue("RequiredRSASize"))
 	for _, kind := range []struct {
@@ -44,8 +45,9 @@ func (c Config) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 	return cluster.SSHKeySpec{}, false
 }
 
-// JudgePerson is Judge for a person, who can pass further methods of authentication and may
-// need no session.
+// JudgePerson returns the reasons why sshd would refuse a person's login. Unlike Judge, it ignores
+// settings such as AuthenticationMethods and MaxSessions, because a person can complete further
+// authentication steps and may not need a session.
 func (c Config) JudgePerson(a Account, v Visitor) []string {
 	list := slices.Concat(c.keyRefusals(v.Keys), c.listGeneralFaults(a))
 	if _, complete := c.namedNetworks(); complete {
@@ -54,12 +56,12 @@ func (c Config) JudgePerson(a Account, v Visitor) []string {
 	return list.ListTexts()
 }
 
-// everywhere represents logins from arbitrary addresses. It has networks that are reserved for
-// documentation, which no sshd_config is expected to name.
+// everywhere supplies sample addresses that represent an arbitrary SSH client. These networks are
+// reserved for documentation, so no sshd_config is expected to treat them specially.
 var everywhere = []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24"), netip.MustParsePrefix("2001:db8::/32")}
 
-// SampleOrigins returns one address within the networks for each case that sshd's configuration
-// distinguishes. No networks means all addresses.
+// SampleOrigins returns sample client addresses within networks, one for each case that sshd's
+// configuration distinguishes. An empty networks list allows any address.
 func (c Config) SampleOrigins(networks []netip.Prefix) (list []netip.Addr) {
 	named, _ := c.namedNetworks()
 	for _, p := range slices.Concat(networks, everywhere, named) {
@@ -75,8 +77,9 @@ func (c Config) SampleOrigins(networks []netip.Prefix) (list []netip.Addr) {
 	return list
 }
 
-// namedNetworks returns the networks that Match lines and lists of users name. complete is
-// false if they also have host names or wildcards.
+// namedNetworks returns the addresses and networks that appear in sshd's Match, AllowUsers and
+// DenyUsers lines. complete is false if those lines also select clients by host name or wildcard
+// pattern.
 func (c Config) namedNetworks() (list []netip.Prefix, complete bool) {
 	var patterns []string
 	for _, m := range c.from.criteria {

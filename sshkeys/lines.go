@@ -13,16 +13,17 @@ import (
 	"rolekey/cluster"
 )
 
-// The markers of a block, and the mark that overwrites the beginning of a disabled
-// line. The mark is shorter than every key line, so the comment at the end of the
-// line stays.
+// beginPrefix and endPrefix start the marker lines around a cluster's block of keys. offPrefix is
+// written over the beginning of a key line to disable it in place. It is shorter than any key line, so
+// the Rolekey comment at the end of the line survives.
 const (
 	beginPrefix = "# BEGIN ROLEKEY "
 	endPrefix   = "# END ROLEKEY "
 	offPrefix   = "# ROLEKEY OFF"
 )
 
-// blanks are the characters that an editor may have added around a line of ours.
+// blanks are the whitespace characters to ignore around a Rolekey line, since an editor may have added
+// them.
 const blanks = " \t\r\n"
 
 type fileKind uint8
@@ -35,25 +36,25 @@ const (
 type lineKind uint8
 
 const (
-	textLine   lineKind = iota // not Rolekey's
-	keyLine                    // of a form that Rolekey writes
-	beginOurs                  // markers of this cluster
+	textLine   lineKind = iota // any line that is not in one of Rolekey's formats
+	keyLine                    // key line in a format that Rolekey writes
+	beginOurs                  // BEGIN marker of this cluster; endOurs is its END marker
 	endOurs                    //
-	beginOther                 // markers of another cluster
+	beginOther                 // BEGIN marker of another cluster; endOther is its END marker
 	endOther                   //
-	cutLine                    // the end of a file that was cut within a line of ours
+	cutLine                    // Rolekey key line that is truncated by the end of the file
 )
 
-// line is one line of a file, with its newline if it has one.
+// line is a classified line of authorized_keys or known_hosts. Its bytes include the newline, if any.
 type line struct {
 	bytes []byte
 	kind  lineKind
-	id    cluster.UUID // of a marker of another cluster
-	key   string       // blob of a key line or cut line; "" if the line is disabled
+	id    cluster.UUID // cluster UUID, if the line is a BEGIN or END marker
+	key   string       // key blob of a keyLine or cutLine; empty if the line is commented out
 }
 
-// parseFile splits the content at newlines, as sshd does, and finds out what each
-// line is. A carriage return alone does not end a line.
+// parseFile splits content into lines and classifies each of them. As in sshd, only a newline ends a
+// line; a lone carriage return does not.
 func parseFile(content []byte, ours cluster.UUID, kind fileKind) []line {
 	lines := make([]line, 0, bytes.Count(content, []byte("\n"))+1)
 	for raw := range bytes.Lines(content) {
@@ -62,13 +63,15 @@ func parseFile(content []byte, ours cluster.UUID, kind fileKind) []line {
 	return lines
 }
 
-// mayBeOurs is a fast test that every line passes unless it is a textLine.
+// mayBeOurs is a cheap prefilter for lines that Rolekey may have written. If it returns false, raw is
+// certainly a textLine and need not be parsed.
 func mayBeOurs(raw []byte) bool {
 	return bytes.Contains(raw, []byte(commentPrefix)) || bytes.IndexByte(raw, '#') >= 0 || !bytes.HasSuffix(raw, []byte("\n"))
 }
 
-// collapseForeignLines keeps only the first of consecutive lines that cannot be ours. That changes the
-// owner of no line, and spares a caller that needs only our lines the memory for all others.
+// collapseForeignLines returns content with each run of lines that cannot be Rolekey's reduced to its
+// first line. This saves memory for callers that need only Rolekey's lines, and does not change which
+// lines are recognized as Rolekey's.
 func collapseForeignLines(content []byte) (out []byte) {
 	followsForeign := false
 	for raw := range bytes.Lines(content) {
@@ -105,7 +108,7 @@ func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 	}
 
 	if text == keptComment {
-		l.kind = keyLine // it goes with its block, as a disabled line does
+		l.kind = keyLine // so that this comment is removed together with its block
 	} else if key, ok := parseOwn(text, kind); ok {
 		l.kind, l.key = keyLine, key
 	} else if key, ok := parseCut(raw); ok && kind == authorizedKeys {
@@ -114,8 +117,8 @@ func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 	return l
 }
 
-// parseCut reports whether raw is a line of ours whose comment is cut off by the
-// end of the file, and returns its key. sshd accepts such a line.
+// parseCut reports whether raw is a Rolekey key line whose trailing comment was truncated by the end of
+// the file, and returns its key blob. Such a line must be recognized because sshd still accepts it.
 func parseCut(raw []byte) (key string, ok bool) {
 	text := string(raw)
 	if strings.HasSuffix(text, "\n") {
@@ -130,8 +133,9 @@ func parseCut(raw []byte) (key string, ok bool) {
 		return "", false
 	}
 
-	// A line with one option is a person's, or one that somebody else wrote. Only Rolekey
-	// gives the second at which a key expires.
+	// Identify the line by its options. A node's line has two, starting with from=. A line with one
+	// option may be an administrator's key that Rolekey wrote, or an unrelated line. Accept it if the
+	// option is an expiry with seconds, which only Rolekey writes.
 	options = slices.DeleteFunc(options, isSecurityKeyOption)
 	node := len(options) == 2 && strings.HasPrefix(text, `from="`)
 	if !node && (len(options) != 1 || !exactExpiry().MatchString(options[0])) {
@@ -158,11 +162,11 @@ func parseMarker(text, prefix string) (cluster.UUID, bool) {
 	return id, err == nil && !id.IsZero()
 }
 
-// parseOwn reports whether text has a form that Rolekey writes, and returns its
-// key.
+// parseOwn reports whether text is a key line in a format that Rolekey writes, and returns its key
+// blob. The blob is empty if the line has been commented out in place.
 func parseOwn(text string, kind fileKind) (key string, ok bool) {
-	// This check is fast, and every line of ours passes it. So keys in foreign
-	// lines are not decoded.
+	// First check that the line ends in a Rolekey comment. This is cheap, and avoids decoding the keys
+	// in unrelated lines.
 	i := strings.LastIndexAny(text, " \t")
 	if i < 0 {
 		return "", false
@@ -170,6 +174,7 @@ func parseOwn(text string, kind fileKind) (key string, ok bool) {
 	if !isComment(text[i+1:], kind) {
 		return "", false
 	}
+
 	if kind == knownHosts {
 		return parseOwnHost(text)
 	}
@@ -179,9 +184,10 @@ func parseOwn(text string, kind fileKind) (key string, ok bool) {
 	return parseOwnAuthorized(text)
 }
 
-// isDisabled reports whether a line was disabled in place; the line ends in our comment.
-// After a power failure only part of the mark may be written. If it is too short to be
-// certain, the line must be one of ours with the characters that it covers.
+// isDisabled reports whether text, which ends in a Rolekey comment, has been commented out by
+// overwriting its beginning with offPrefix. A power failure may have left only part of the prefix. If
+// that part is too short to be conclusive, isDisabled checks whether restoring the overwritten
+// characters would yield a valid Rolekey line.
 func isDisabled(text string) bool {
 	n := 0
 	for n < min(len(text), len(offPrefix)) && text[n] == offPrefix[n] {
@@ -196,7 +202,8 @@ func isDisabled(text string) bool {
 	})
 }
 
-// starts are the prefixes of the lines that Rolekey writes. All have the same length.
+// starts lists the possible first six characters of a key line that Rolekey writes to authorized_keys.
+// The entries must all have the same length.
 var starts = []string{`from="`, "expiry", "ssh-ed", "ssh-rs", "ecdsa-", "sk-ssh", "sk-ecd", "verify", "no-tou"}
 
 func parseOwnAuthorized(text string) (key string, ok bool) {
@@ -210,8 +217,8 @@ func parseOwnAuthorized(text string) (key string, ok bool) {
 	return parseKeyText(rest)
 }
 
-// parseKeyText reads what keyText writes. It accepts weak keys, too, because lines
-// of older releases must still be removed.
+// parseKeyText parses "type base64 comment" with a Rolekey comment, and returns the key blob. It
+// accepts weak keys too, so that lines written by older releases can still be removed.
 func parseKeyText(text string) (key string, ok bool) {
 	f := strings.FieldsFunc(text, isBlank)
 	if len(f) != 3 || !isComment(f[2], authorizedKeys) {
@@ -224,8 +231,8 @@ func parseKeyText(text string) (key string, ok bool) {
 	return string(blob), true
 }
 
-// blobType reads the algorithm name in front of a key blob (RFC 4253 §6.6), or
-// returns "".
+// blobType returns the algorithm name at the start of a key blob (RFC 4253 §6.6), or "" if the blob is
+// malformed.
 func blobType(blob []byte) string {
 	if len(blob) < 4 {
 		return ""
@@ -237,8 +244,8 @@ func blobType(blob []byte) string {
 	return string(blob[4 : 4+n])
 }
 
-// cutOptions splits a line into its options and the rest at the first blank outside
-// quotes, as sshd does. A quote after a backslash does not count.
+// cutOptions splits an authorized_keys line into its options and the rest. As in sshd, the options end
+// at the first unquoted space or tab, and a backslash escapes a quote.
 func cutOptions(text string) (options []string, rest string, ok bool) {
 	quoted := false
 	start := 0
@@ -255,21 +262,22 @@ func cutOptions(text string) (options []string, rest string, ok bool) {
 			return append(options, text[start:i]), text[i+1:], true
 		}
 	}
+
 	return nil, "", false
 }
 
 func isBlank(r rune) bool { return r == ' ' || r == '\t' }
 
-// plainOptions are the options without a value that this or a later release may
-// write. A line with any other option, such as command, belongs to the
-// administrator.
+// plainOptions is the set of valueless authorized_keys options that this or a later release of Rolekey
+// may write. A line with an option that Rolekey never writes, such as command=, is treated as the
+// administrator's.
 var plainOptions = map[string]bool{
 	"restrict": true, "pty": true, "user-rc": true, "agent-forwarding": true,
 	"port-forwarding": true, "x11-forwarding": true, "no-pty": true, "no-user-rc": true,
 	"no-agent-forwarding": true, "no-port-forwarding": true, "no-x11-forwarding": true,
 }
 
-// isSecurityKeyOption reports whether an option is one of cluster.KeyOptions.
+// isSecurityKeyOption reports whether name is one of the FIDO key options in cluster.KeyOptions.
 func isSecurityKeyOption(name string) bool {
 	return name == "verify-required" || name == "no-touch-required"
 }
@@ -291,8 +299,8 @@ func isQuoted(s string) bool {
 	return len(s) >= 2 && s[0] == '"' && strings.IndexByte(s[1:], '"') == len(s)-2
 }
 
-// parseOwnHost reads a line of known_hosts that Rolekey wrote: names, key and
-// comment. The names must be host names and addresses only.
+// parseOwnHost reports whether text is a known_hosts line in Rolekey's format, and returns its key
+// blob. Such a line has a list of plain host names and addresses, a key, and a Rolekey comment.
 func parseOwnHost(text string) (key string, ok bool) {
 	i := strings.IndexFunc(text, isBlank)
 	if i < 0 {
@@ -314,7 +322,10 @@ func isHostPattern(s string) bool {
 		}
 		s = host
 	}
-	if a, err := netip.ParseAddr(s); err == nil { // first, because the error about a name is costly
+
+	// Try an IP address first, because ParseName would reject it with an error that is expensive to
+	// build.
+	if a, err := netip.ParseAddr(s); err == nil {
 		return cluster.CheckAddr(a) == nil
 	}
 	_, err := cluster.ParseName(s)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// DemandsSeveralMethods reports whether a login may need more than one method, such as a key and a
-// password. sshd then logs only the last.
+// DemandsSeveralMethods reports whether sshd may require more than one authentication method for a
+// login, such as a key and a password. In that case sshd logs only the last method.
 func (c Config) DemandsSeveralMethods() bool {
 	return strings.Contains(c.readValue("AuthenticationMethods"), ",")
 }
@@ -22,30 +22,31 @@ func (c Config) IsQuiet() bool {
 	return false
 }
 
-// Penalties are the settings by which sshd blocks the addresses of clients that fail. The zero value
-// blocks nobody.
+// Penalties holds the PerSourcePenalties settings with which sshd blocks client addresses after failed
+// logins. The zero value means that sshd does not block them.
 type Penalties struct {
-	Failure time.Duration // that a failed login adds
-	Least   time.Duration // that an address must have before it is blocked
-	Bits    int           // of an IPv4 address that sshd tells clients apart by
+	Failure time.Duration // penalty added for each failed login
+	Least   time.Duration // accumulated penalty at which an address is blocked
+	Bits    int           // IPv4 prefix length by which sshd groups clients for penalties
 }
 
-// ReadPenalties returns what PerSourcePenalties and PerSourceNetBlockSize say.
+// ReadPenalties parses sshd's PerSourcePenalties and PerSourceNetBlockSize settings.
 func (c Config) ReadPenalties() Penalties {
 	values := map[string]time.Duration{}
 	for word := range strings.FieldsSeq(c.readValue("PerSourcePenalties")) {
 		name, seconds, _ := strings.Cut(word, ":")
-		values[name], _ = time.ParseDuration(seconds + "s") // some values are words
+		values[name], _ = time.ParseDuration(seconds + "s") // ignore errors, since some values are not numbers
 	}
 	if values["authfail"] == 0 {
 		return Penalties{}
 	}
 	text, _, _ := strings.Cut(c.readValue("PerSourceNetBlockSize"), ":")
-	bits, _ := strconv.Atoi(text) // then all clients may count as one
+	bits, _ := strconv.Atoi(text) // 0 on error, which assumes that all clients share one penalty
 	return Penalties{values["authfail"], values["min"], bits}
 }
 
-// ClassifyAccount returns a text that is the same for all accounts that no Match line distinguishes.
+// ClassifyAccount returns an opaque key for the account with the given name and groups. Two accounts
+// get the same key if they match the same patterns in sshd's Match User and Match Group lines.
 func (c Config) ClassifyAccount(name string, groups []string) string {
 	var b strings.Builder
 	for _, m := range c.from.criteria {
@@ -61,7 +62,8 @@ func (c Config) ClassifyAccount(name string, groups []string) string {
 	return b.String()
 }
 
-// ReadMaxAuthTries returns the number of failures at which sshd ends a connection, or 0 if it did not say.
+// ReadMaxAuthTries returns the number of failed authentication attempts after which sshd closes a
+// connection, or 0 if sshd did not report the setting.
 func (c Config) ReadMaxAuthTries() int {
 	tries, _ := strconv.Atoi(c.readValue("MaxAuthTries"))
 	return tries

@@ -7,19 +7,23 @@ import (
 	"rolekey/cluster"
 )
 
-// Options say which form of the expiry the sshd of this node understands. If sshd
-// cannot parse an option, it ignores the whole line. OptionsFor returns them.
+// Options controls how authorized_keys lines are written, mainly the format of expiry-time. The format
+// must suit this node's sshd, which ignores a whole line if it cannot parse one of its options.
+// OptionsFor chooses the format for an sshd version.
 type Options struct {
 	// ExpiryZ writes the expiry in UTC with a Z (OpenSSH 9.1 and later).
 	// Otherwise it is in local time, which older servers assume.
 	ExpiryZ bool
-	// NoExpiry leaves the expiry out, for servers before 7.7. sshd then trusts the
-	// keys of a stale map without limit, which verify must report.
+
+	// NoExpiry omits expiry-time, which sshd before 7.7 does not support. sshd then keeps accepting the
+	// keys even after the candidate map has gone stale, which "gnt-cluster verify" must report.
 	NoExpiry bool
-	// Location is the time zone of sshd for the form without Z; nil means that of
-	// this process. sshd reads that form as standard time, also in summer.
+
+	// Location is sshd's time zone, used when ExpiryZ is false. nil means this process's local zone.
+	// sshd reads a local expiry as standard time, even during daylight saving time.
 	Location *time.Location
-	// MinRSABits is the least size of people's RSA keys; see CheckPersonKey.
+
+	// MinRSABits is the minimum size of people's RSA keys; see CheckPersonKey.
 	MinRSABits int
 }
 
@@ -29,8 +33,9 @@ func OptionsFor(v Version) Options {
 	return Options{ExpiryZ: v.AtLeast(9, 1), NoExpiry: v != Version{} && !v.AtLeast(7, 7)}
 }
 
-// ExplainUnknown returns why an sshd of this version refuses a line with these options, or "".
-// An sshd whose version is not known may know them.
+// ExplainUnknown returns a message if sshd version v does not support one of the options in o, and
+// would therefore refuse the authorized_keys line. It returns "" if the options are supported or the
+// version is unknown.
 func (v Version) ExplainUnknown(o cluster.KeyOptions) string {
 	switch {
 	case v == Version{}:
@@ -45,7 +50,8 @@ func (v Version) ExplainUnknown(o cluster.KeyOptions) string {
 // lastYear is the last year with four digits.
 const lastYear = 9999
 
-// expiryOption returns the option with a comma in front.
+// expiryOption formats expires as an expiry-time option with a leading comma. It returns "" if
+// o.NoExpiry is set.
 func (o Options) expiryOption(expires time.Time) (string, error) {
 	if o.NoExpiry {
 		return "", nil
@@ -53,10 +59,12 @@ func (o Options) expiryOption(expires time.Time) (string, error) {
 	if expires.IsZero() || expires.Unix() < 0 || expires.UTC().Year() >= lastYear {
 		return "", fmt.Errorf("expiry %s: want a time from 1970 to %d", expires.UTC().Format(time.RFC3339), lastYear-1)
 	}
+
 	const layout = "20060102150405"
 	if o.ExpiryZ {
 		return `,expiry-time="` + expires.UTC().Format(layout) + `Z"`, nil
 	}
+
 	loc := o.Location
 	if loc == nil {
 		loc = time.Local

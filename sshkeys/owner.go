@@ -11,18 +11,21 @@ import (
 	"rolekey/cluster"
 )
 
-// Owner is a cluster as the owner of lines in authorized_keys. The package comment says which
-// lines are its own.
+// Owner holds what is needed to recognize the lines that one cluster manages in authorized_keys. The
+// package comment gives the rules.
 type Owner struct {
 	Cluster cluster.UUID
-	// Listed reports whether a map of the cluster has listed a key. If it is nil, the
-	// markers alone decide.
+
+	// Listed reports whether a candidate map of the cluster has listed the key. It is used to recognize
+	// lines that were moved out of the cluster's block. If it is nil, ownership is decided by the BEGIN
+	// and END markers alone.
 	Listed func(cluster.SSHKey) bool
 }
 
 func (b Block) owner() Owner { return Owner{Cluster: b.cluster, Listed: b.Listed} }
 
-// claimFile splits a file into lines, and says which of them are the owner's.
+// claimFile splits content into lines and sets mine[i] for each line that cluster o manages. r
+// describes any damage to the cluster's block.
 func (o Owner) claimFile(content []byte, kind fileKind) (lines []line, mine []bool, r Report) {
 	lines = parseFile(content, o.Cluster, kind)
 	mine, r = claim(lines)
@@ -38,15 +41,16 @@ func (o Owner) claimFile(content []byte, kind fileKind) (lines []line, mine []bo
 	return lines, mine, r
 }
 
-// releaseUnlisted gives up the lines with keys that no map has listed. Markers that were moved
-// or lost may enclose lines of another cluster.
+// releaseUnlisted clears mine[i] for each line whose key o.Listed does not recognize. It is used when
+// BEGIN or END markers have been moved or lost, since they may then enclose another cluster's lines.
 func (o Owner) releaseUnlisted(lines []line, mine []bool) {
 	for i, l := range lines {
 		mine[i] = mine[i] && (l.key == "" || o.Listed(keyOfBlob(l.key)))
 	}
 }
 
-// claimMoved claims the owner's lines outside its markers, and reports whether there are any.
+// claimMoved sets mine[i] for the cluster's lines that have been moved outside its BEGIN and END
+// markers. It reports whether it found any.
 func (o Owner) claimMoved(lines []line, mine []bool) (found bool) {
 	others := findOtherBlocks(lines)
 	for i, l := range lines {
@@ -58,7 +62,8 @@ func (o Owner) claimMoved(lines []line, mine []bool) (found bool) {
 	return found
 }
 
-// findOtherBlocks says which lines stand between a BEGIN of another cluster and its END.
+// findOtherBlocks reports, for each line, whether it is between another cluster's BEGIN and END
+// markers.
 func findOtherBlocks(lines []line) []bool {
 	inside := make([]bool, len(lines))
 	begins := map[cluster.UUID]int{}
@@ -71,6 +76,7 @@ func findOtherBlocks(lines []line) []bool {
 			delete(begins, l.id)
 		}
 	}
+
 	end := 0
 	for i := range lines {
 		end = max(end, reach[i])
@@ -79,13 +85,14 @@ func findOtherBlocks(lines []line) []bool {
 	return inside
 }
 
-// exactForm matches a line as blockLine has it. Its groups are the addresses, the key and the comment.
+// exactForm matches an authorized_keys line exactly as Rolekey writes it. Its submatches are the from=
+// addresses, the key and the comment.
 var exactForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:from="([^"]+)",)?expiry-time="[0-9]{14}Z?"(?:,no-touch-required)?(?:,verify-required)? (\S+ \S+) (\S+)$`)
 })
 
-// hasExactForm reports whether Rolekey writes a key line in exactly this way. Blanks may follow
-// it, because patchInPlace adds them.
+// hasExactForm reports whether the key line l is formatted exactly as Rolekey would write it. Trailing
+// whitespace is allowed, because patchInPlace pads lines with spaces.
 func hasExactForm(l line) bool {
 	m := exactForm().FindStringSubmatch(string(bytes.TrimRight(l.bytes, blanks)))
 	if m == nil || m[2] != blobType([]byte(l.key))+" "+base64.StdEncoding.EncodeToString([]byte(l.key)) {
@@ -98,7 +105,7 @@ func hasExactForm(l line) bool {
 	return err == nil && from == `from="`+m[1]+`"`
 }
 
-// parseFrom returns the addresses and networks in the value of from=. It leaves out patterns.
+// parseFrom returns the addresses and networks in the value of a from= option, skipping any patterns.
 func parseFrom(value string) (list []netip.Prefix) {
 	for one := range strings.SplitSeq(value, ",") {
 		if a, err := netip.ParseAddr(one); err == nil {
@@ -114,18 +121,19 @@ func keyOfBlob(blob string) cluster.SSHKey {
 	return cluster.SSHKey{Type: blobType([]byte(blob)), Blob: []byte(blob)}
 }
 
-// OwnKey is a key in a line of the owner. It is a node's or a person's, unless the file ends
-// within the line's comment.
+// OwnKey describes a key in an authorized_keys line that the cluster manages. Either Node or Person is
+// set, unless the file was truncated within the line's comment.
 type OwnKey struct {
 	Key    cluster.SSHKey
-	Node   cluster.NodeID // zero: no node's
-	Person string         // empty: no person's
+	Node   cluster.NodeID // node that owns the key, or zero
+	Person string         // administrator who owns the key, or empty
 	From   []netip.Prefix
-	// Options are those of a security key.
+
+	// Options holds the line's options for FIDO security keys.
 	Options cluster.KeyOptions
 }
 
-// ListOwnKeys returns the keys in the owner's lines of an authorized_keys file.
+// ListOwnKeys returns the keys in those lines of an authorized_keys file that cluster o manages.
 func (o Owner) ListOwnKeys(content []byte) (list []OwnKey) {
 	for _, e := range o.readOwnEntries(content) {
 		k := OwnKey{Key: e.key, Person: PersonOf(e.comment), From: parseFrom(e.findValue("from")), Options: e.readKeyOptions()}

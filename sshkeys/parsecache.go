@@ -10,12 +10,14 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// parseCache maps the digest of an RSA key's text to the parsed key, while that key is in use.
+// parseCache caches parsed RSA private keys by the SHA-256 of their text.
 //
-// noded reads its key files several times for each map and each verify, and other work waits for that.
-// Parsing an RSA key validates it, which takes 10 ms with 3072 bits and half a second with 8192.
+// Parsing an RSA key validates it, which takes 10 ms for 3072 bits and half a second for 8192. noded
+// reads its key files several times for each new map and each "gnt-cluster verify", and other work has
+// to wait meanwhile.
 //
-// The pointers are weak, so that the cache does not keep a destroyed key in memory.
+// The pointers are weak, so a key stays cached only while it is in use, and the cache does not keep a
+// destroyed key in memory.
 type parseCache struct {
 	mu   sync.Mutex
 	keys map[textDigest]weak.Pointer[rsa.PrivateKey]
@@ -41,14 +43,14 @@ func (c *parseCache) parseSigner(text []byte) (ssh.Signer, error) {
 	return ssh.NewSignerFromKey(parsed)
 }
 
-// findKey returns nil if the key is not in use.
+// findKey returns the cached key for digest, or nil if it is not cached or has been garbage collected.
 func (c *parseCache) findKey(digest textDigest) *rsa.PrivateKey {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.keys[digest].Value()
 }
 
-// addKey also drops the entries of keys that the garbage collector has freed.
+// addKey caches key under digest, and drops the entries whose keys have been garbage collected.
 func (c *parseCache) addKey(digest textDigest, key *rsa.PrivateKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// matchGlob matches like the patterns of sshd: * matches any text, ? one character.
+// matchGlob reports whether text matches an sshd pattern, in which * matches any string and ? any
+// single character.
 func matchGlob(pattern, text string) bool {
 	for ; pattern != ""; pattern, text = pattern[1:], text[1:] {
 		if pattern[0] == '*' {
@@ -19,6 +20,7 @@ func matchGlob(pattern, text string) bool {
 			}
 			return false
 		}
+
 		if text == "" || (pattern[0] != '?' && pattern[0] != text[0]) {
 			return false
 		}
@@ -26,13 +28,14 @@ func matchGlob(pattern, text string) bool {
 	return text == ""
 }
 
-// caller is the origin of a login.
+// caller is the address and host name of an SSH client, for matching against sshd's patterns.
 type caller struct {
 	addr netip.Addr
-	host string // its name, or the address again
+	host string // host name, or the address as text if no name is known
 }
 
-// matchesElement reports whether one element of a list matches, without its exclamation mark.
+// matchesElement reports whether the client matches pattern, which is a network, an address or a glob.
+// Any leading "!" must already have been removed.
 func (c caller) matchesElement(pattern string) bool {
 	if p, err := netip.ParsePrefix(pattern); err == nil {
 		return p.Masked().Contains(c.addr)
@@ -43,8 +46,8 @@ func (c caller) matchesElement(pattern string) bool {
 	return matchGlob(pattern, c.addr.String()) || matchGlob(strings.ToLower(pattern), strings.ToLower(c.host))
 }
 
-// matchesList reports whether a list matches. An element with an exclamation mark excludes
-// what it matches.
+// matchesList reports whether the client matches a comma-separated list of patterns. It must match at
+// least one pattern, and none that is negated with "!".
 func (c caller) matchesList(patterns string) bool {
 	found := false
 	for p := range strings.SplitSeq(patterns, ",") {
@@ -59,19 +62,20 @@ func (c caller) matchesList(patterns string) bool {
 	return found
 }
 
-// isUser reports whether an element of AllowUsers or DenyUsers matches: user, or
-// user@host.
+// isUser reports whether a login as user from this client matches pattern, an AllowUsers or DenyUsers
+// entry of the form "user" or "user@host".
 func (c caller) isUser(pattern, user string) bool {
 	name, hosts, limited := strings.Cut(pattern, "@")
 	return matchGlob(name, user) && (!limited || c.matchesList(hosts))
 }
 
-// Alike returns the same text for two logins of one user if no Match line of the
-// configuration distinguishes them. Then sshd needs to be asked only once.
+// Alike returns an opaque key for login l. Two logins by the same user get the same key if no Match
+// line in sshd's configuration distinguishes them, so sshd needs to be queried only once per key.
 func (c Config) Alike(l Login) string {
 	if l.Host == "" {
 		l.Host = l.From.String()
 	}
+
 	var b strings.Builder
 	for _, m := range c.from.criteria {
 		for p := range strings.SplitSeq(m.patterns, ",") {
@@ -86,6 +90,7 @@ func (c Config) Alike(l Login) string {
 			}
 		}
 	}
+
 	return b.String()
 }
 

@@ -13,23 +13,25 @@ import (
 	"rolekey/cluster"
 )
 
-// Person is an administrator whose keys open this node, according to the map.
+// Person is an administrator whom the candidate map allows to log in to this node.
 type Person struct {
 	Name  string
 	Keys  []cluster.SSHKey
-	From  []netip.Prefix // where the keys may come from; none: anywhere
+	From  []netip.Prefix // allowed source addresses; empty allows any
 	Until time.Time      // when sshd stops accepting the keys
-	// Options are those of the keys that are security keys.
+
+	// Options holds the authorized_keys options for the FIDO security keys in Keys.
 	Options cluster.OptionsByKey
 }
 
-// personPrefix starts the comment of a person's key. The name follows.
+// personPrefix, followed by a person's name, forms the comment on that person's key in authorized_keys.
 const personPrefix = commentPrefix + "person:"
 
-// personName matches the names that a map can have.
+// personName matches the administrator names that are valid in a candidate map.
 var personName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@+-]{0,63}$`) })
 
-// PersonOf returns the name in the comment of a person's key, or "".
+// PersonOf extracts the name from a key comment of the form "rolekey:person:<name>". It returns "" for
+// any other comment.
 func PersonOf(comment string) string {
 	name, ok := strings.CutPrefix(comment, personPrefix)
 	if !ok || !personName().MatchString(name) {
@@ -38,14 +40,14 @@ func PersonOf(comment string) string {
 	return name
 }
 
-// WithPeople returns a block of authorized_keys that also has a line for each key of these
-// people:
+// WithPeople returns a copy of the authorized_keys block b with a line added for each key of the people
+// in list:
 //
 //	from="<prefixes>",expiry-time="<YYYYMMDDHHMMSSZ>" <type> <blob> rolekey:person:<name>
 //
-// A person who may come from anywhere has no from=. The options of a security key follow
-// expiry-time=, whatever the version of sshd: one that does not know them refuses the line.
-// Invalid entries are left out, and the error names them; the returned block is valid even so.
+// from= is omitted for a person who may log in from anywhere. Security key options are appended after
+// expiry-time= regardless of sshd's version, so an sshd that does not support them refuses the line.
+// Invalid entries are skipped and reported in the error, and the returned block is still valid.
 func (b Block) WithPeople(list []Person, o Options) (Block, error) {
 	b.lines = slices.Clone(b.lines)
 	var errs []error
@@ -68,6 +70,7 @@ func (p Person) lines(o Options) ([]blockLine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var lines []blockLine
 	var errs []error
 	for _, k := range p.Keys {
@@ -80,7 +83,8 @@ func (p Person) lines(o Options) ([]blockLine, error) {
 	return lines, errors.Join(errs...)
 }
 
-// options returns the options that all lines of the person have.
+// options returns the from= and expiry-time= options that all of the person's authorized_keys lines
+// share.
 func (p Person) options(o Options) (string, error) {
 	until, err := o.expiryOption(p.Until)
 	if err != nil {
@@ -95,7 +99,8 @@ func (p Person) options(o Options) (string, error) {
 	return from + until, nil
 }
 
-// joinOptions returns the options of a line and a blank, or nothing.
+// joinOptions joins a person's common options and one key's own options into the start of an
+// authorized_keys line, including the trailing space. It returns "" if there are no options.
 func joinOptions(common string, own cluster.KeyOptions) string {
 	if text := strings.Trim(common+","+own.String(), ","); text != "" {
 		return text + " "

@@ -12,10 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// repair changes what StrictModes refuses: a file or folder that belongs to neither
-// root nor the account, or that others may write. It changes only the file and the
-// folders below home, and only reports home and folders elsewhere. It also reports
-// what it could not repair, and goes on. It changes nothing in another account's folder.
+// repair fixes owners and modes that sshd's StrictModes would reject. A path is rejected if it is owned
+// by neither root nor the account, or is writable by others.
+//
+// repair changes only the file and its parent directories below the account's home, and changes nothing
+// inside a directory of another account. Problems with the home directory or with directories elsewhere
+// are only added to r, as are failed repairs, which do not stop the others.
 func (f File) repair(r *Report, old *state) {
 	dirs, below := f.listFolders()
 	isForeign := slices.ContainsFunc(f.listUnrepairableFolders(), f.belongsToOther)
@@ -24,14 +26,17 @@ func (f File) repair(r *Report, old *state) {
 			f.repairOne(r, dir, 0o700, unix.O_DIRECTORY)
 		}
 	}
+
 	for _, dir := range f.listUnrepairableFolders() {
 		f.inspect(r, dir)
 	}
+
 	if old.info == nil || isForeign {
 		return
 	}
 	f.repairOne(r, f.Path, 0o600, unix.O_NONBLOCK)
-	// The next write uses this owner and mode.
+
+	// Refresh old.info, because the replacement file copies its owner and mode from there.
 	if info, err := f.chooseFS().Lstat(f.Path); err == nil {
 		old.info = info
 	}
@@ -47,8 +52,9 @@ func (f File) belongsToOther(path string) bool {
 	return uid != 0 && uid != f.Account.UID
 }
 
-// listUnrepairableFolders returns the folders that StrictModes checks and that repair must not
-// change: home, or all folders up to the root for a file elsewhere.
+// listUnrepairableFolders returns the directories that sshd's StrictModes checks but that Rolekey must
+// not modify. For a file under the account's home, that is the home directory. For any other file, it
+// is every parent directory up to "/".
 func (f File) listUnrepairableFolders() []string {
 	if _, below := f.listFolders(); below {
 		return []string{f.Account.Home}
@@ -62,17 +68,19 @@ func (f File) listUnrepairableFolders() []string {
 	}
 }
 
-// Fit returns an error if sshd would refuse the file even after the repairs of
-// Apply.
+// Fit checks that the file is a usable place for authorized keys. It returns an error if sshd would
+// refuse the file even after Apply has repaired the owners and modes that it may change.
 func (f File) Fit() error {
 	if _, err := f.read(); err != nil {
 		return err
 	}
+
 	if _, below := f.listFolders(); !below {
 		if _, err := os.Stat(filepath.Dir(f.Path)); err != nil {
 			return fmt.Errorf("check directory: %w", err)
 		}
 	}
+
 	var r Report
 	for _, dir := range f.listUnrepairableFolders() {
 		f.inspect(&r, dir)
@@ -83,8 +91,8 @@ func (f File) Fit() error {
 	return nil
 }
 
-// Holds reports whether the file has lines of the cluster, or cannot be read. It
-// follows symbolic links.
+// Holds reports whether the file contains lines that b's cluster manages. It also returns true if the
+// file exists but cannot be read. It follows symbolic links.
 func (f File) Holds(b Block) bool {
 	text, err := os.ReadFile(f.Path)
 	if err != nil {
@@ -95,7 +103,8 @@ func (f File) Holds(b Block) bool {
 	return err != nil || r.Changed
 }
 
-// checkStrictModes returns why StrictModes refuses info, or "".
+// checkStrictModes returns the reason why sshd's StrictModes would reject the owner or mode in info, or
+// "" if they are acceptable.
 func (f File) checkStrictModes(info fs.FileInfo) string {
 	uid, _ := owner(info)
 	switch {
@@ -111,7 +120,7 @@ func (f File) checkStrictModes(info fs.FileInfo) string {
 func (f File) inspect(r *Report, path string) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return // missing: the write that follows says so better
+		return // if the path is missing, the later write gives a better error
 	}
 	if c := f.checkStrictModes(info); c != "" {
 		r.Unsafe = append(r.Unsafe, path+": "+c)
@@ -141,7 +150,9 @@ func (f File) repairOne(r *Report, path string, mode os.FileMode, flag int) {
 
 	if uid, _ := owner(info); uid != 0 && uid != f.Account.UID {
 		err = h.Chown(f.Account.UID, f.Account.GID)
-	} else if uid != f.Account.UID { // the account must still read what is root's
+	} else if uid != f.Account.UID {
+		// The path is owned by root. Clear only the write bits for group and others, so that the
+		// account can still read it.
 		mode = info.Mode().Perm() &^ 0o022
 	}
 	if err = errors.Join(err, h.Chmod(mode)); err != nil {

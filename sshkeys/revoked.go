@@ -13,13 +13,15 @@ import (
 	"rolekey/internal/sshparse"
 )
 
-// readRevoked reads the file that RevokedKeys names. It is a list of public keys,
-// one on each line, or a key revocation list (PROTOCOL.krl of OpenSSH).
+// readRevoked loads sshd's RevokedKeys file and returns a function that reports whether a key is
+// revoked. The file is either a list of public keys, one per line, or a key revocation list (OpenSSH's
+// PROTOCOL.krl).
 func readRevoked(path string) (func(cluster.SSHKey) bool, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
+
 	set := map[string]bool{}
 	if list, ok := bytes.CutPrefix(text, []byte(krlMagic)); ok {
 		if !readKRL(cryptobyte.String(list), set) {
@@ -32,6 +34,7 @@ func readRevoked(path string) (func(cluster.SSHKey) bool, error) {
 			}
 		}
 	}
+
 	return func(k cluster.SSHKey) bool {
 		old := sha1.Sum(k.Blob)
 		hash := sha256.Sum256(k.Blob)
@@ -39,11 +42,11 @@ func readRevoked(path string) (func(cluster.SSHKey) bool, error) {
 	}, nil
 }
 
-// Sections of a key revocation list that concern plain keys. Each has keys, or
-// hashes of them.
+// Constants of OpenSSH's key revocation list (KRL) format. The last three are the types of the sections
+// that revoke plain keys, either by value or by hash.
 const (
 	krlMagic  = "SSHKRL\n\x00"
-	krlHeader = 4 + 8 + 8 + 8 // format, version, time, flags
+	krlHeader = 4 + 8 + 8 + 8 // bytes for format version, list version, date and flags
 	krlKeys   = 2
 	krlSHA1   = 3
 	krlSHA256 = 5
@@ -54,12 +57,14 @@ func readKRL(s cryptobyte.String, into map[string]bool) bool {
 	if !s.Skip(krlHeader) || !readString(&s, &reserved) || !readString(&s, &comment) {
 		return false
 	}
+
 	for !s.Empty() {
 		var kind uint8
 		var body, item cryptobyte.String
 		if !s.ReadUint8(&kind) || !readString(&s, &body) {
 			return false
 		}
+
 		for (kind == krlKeys || kind == krlSHA1 || kind == krlSHA256) && !body.Empty() {
 			if !readString(&body, &item) {
 				return false
@@ -70,7 +75,8 @@ func readKRL(s cryptobyte.String, into map[string]bool) bool {
 	return true
 }
 
-// readString reads a string in the format of SSH: its length comes first.
+// readString reads a length-prefixed string in SSH wire format from s into out, and reports whether it
+// succeeded.
 func readString(s, out *cryptobyte.String) bool {
 	var n uint32
 	var b []byte

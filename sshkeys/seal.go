@@ -10,16 +10,17 @@ import (
 	"rolekey/cluster"
 )
 
-// sealDomain begins the info of every sealed key; sshkeys/README.rst specifies it.
+// sealDomain is the domain separation string at the start of the HPKE info with which a shared SSH key
+// is encrypted. sshkeys/README.rst specifies the format.
 const sealDomain = "rolekey shared ssh key v1"
 
-// SealContext says what a sealed key is, and for which node. The ciphertext is
-// bound to it, and does not open with another one.
+// SealContext identifies an encrypted SSH key and the node that it is meant for. Decryption fails
+// unless it uses the same context as the encryption did.
 type SealContext struct {
 	Cluster     cluster.UUID
 	Node        cluster.NodeID
 	Incarnation uint64
-	Key         cluster.SSHKey // the public half
+	Key         cluster.SSHKey // public key of the encrypted private key
 }
 
 func (c SealContext) info() []byte {
@@ -36,11 +37,11 @@ func (c SealContext) info() []byte {
 
 func kem() hpke.KEM { return hpke.DHKEM(ecdh.X25519()) }
 
-// Recipient opens what was sealed to it. It exists only in memory, so what was
-// sealed to a daemon cannot be opened after the daemon has ended.
-type Recipient struct{ key func() hpke.PrivateKey } // a closure, so that nothing prints it
+// Recipient holds an HPKE key pair with which a daemon receives encrypted SSH keys. The pair exists
+// only in memory, so data encrypted to it cannot be decrypted after the daemon exits.
+type Recipient struct{ key func() hpke.PrivateKey } // key is a closure so that fmt cannot print it
 
-// NewRecipient makes a recipient.
+// NewRecipient returns a Recipient with a newly generated key pair.
 func NewRecipient() (*Recipient, error) {
 	key, err := kem().GenerateKey()
 	if err != nil {
@@ -49,16 +50,16 @@ func NewRecipient() (*Recipient, error) {
 	return &Recipient{func() hpke.PrivateKey { return key }}, nil
 }
 
-// Public returns the public key to which others seal.
+// Public returns the recipient's public key, which senders pass to Seal.
 func (r *Recipient) Public() []byte { return r.key().PublicKey().Bytes() }
 
-// Open opens a private key, and checks that it belongs to the public one in the
-// context.
+// Open decrypts a private SSH key that Seal encrypted, and checks that it matches the public key c.Key.
 func (r *Recipient) Open(sealed []byte, c SealContext) (cluster.Secret, error) {
 	text, err := hpke.Open(r.key(), hpke.HKDFSHA256(), hpke.ChaCha20Poly1305(), c.info(), sealed)
 	if err != nil {
 		return cluster.Secret{}, errors.New("open sealed ssh key: it was changed, or encrypted for another node, another key or an earlier run of this daemon")
 	}
+
 	secret := cluster.NewSecret(text)
 	signer, err := ParsePrivate(secret)
 	if err != nil {
@@ -70,8 +71,8 @@ func (r *Recipient) Open(sealed []byte, c SealContext) (cluster.Secret, error) {
 	return secret, nil
 }
 
-// Seal seals a private key to a recipient (HPKE, RFC 9180: base mode, X25519,
-// HKDF-SHA256, ChaCha20-Poly1305).
+// Seal encrypts a private SSH key to the public key recipient, binding it to c. It uses HPKE (RFC 9180)
+// in base mode with X25519, HKDF-SHA256 and ChaCha20-Poly1305.
 func Seal(private cluster.Secret, recipient []byte, c SealContext) ([]byte, error) {
 	to, err := kem().NewPublicKey(recipient)
 	if err != nil {

@@ -7,40 +7,47 @@ import (
 	"rolekey/cluster"
 )
 
-// MaxFile is the largest size of a file that Splice reads. A larger one is an
-// error, because Splice must read the whole file to keep all of it.
+// MaxFile is the maximum size in bytes of an authorized_keys or known_hosts file. A larger file is an
+// error, because Splice must read all of it to preserve its other lines.
 const MaxFile = 16 << 20
 
 // Report says what Splice found and what File.Apply did.
 type Report struct {
 	// Changed is true if the new content differs from the old one.
 	Changed bool
+
 	// Damage has a message for each irregularity of the block, such as a BEGIN without END.
 	Damage []string
-	// Kept counts foreign lines that stood between our markers.
+
+	// Kept is the number of lines that were found between this cluster's BEGIN and END markers but were
+	// preserved because they are not the cluster's.
 	Kept int
-	// Foreign are lines that Rolekey did not write and that hold a key of the
-	// block, a former key, or a key with our comment. They are never changed.
+
+	// Foreign lists the lines outside the cluster's block that contain a current or former key of the
+	// cluster, or a key with a "rolekey:" comment. They are reported but never changed.
 	Foreign []Foreign
-	// Repaired has a message for each owner or mode that was corrected. Unsafe has one for
-	// each that sshd may refuse and that Rolekey must not change.
+
+	// Repaired has a message for each file owner or mode that was corrected. Unsafe has a message for
+	// each owner or mode that sshd may reject but that Rolekey must not or could not change.
 	Repaired, Unsafe []string
-	// Disabled and InPlace count the lines that were changed in place, because the
-	// file could not be replaced: revoked lines that are comments, and lines that
-	// were written.
+
+	// Disabled and InPlace count the lines that were edited in place because the file could not be
+	// replaced. Disabled counts the revoked lines that were disabled, and InPlace the lines that were
+	// overwritten with new text.
 	Disabled, InPlace int
 }
 
-// Foreign is a line that Rolekey did not write and that holds a cluster key.
+// Foreign is an authorized_keys line that Rolekey did not write but that contains one of the cluster's
+// keys.
 type Foreign struct {
-	Line    int // in the new content, from 1
+	Line    int // line number in the updated file, starting at 1
 	Key     cluster.SSHKey
-	Current bool // the key is authorized by the block too; otherwise it should open nothing
+	Current bool // true if the cluster also authorizes the key; if false, the key should have no access
 }
 
-// Splice returns old with this cluster's block replaced by b, or removed if b
-// is empty. Foreign bytes are kept exactly and in order; see the package
-// comment for the rule. Splicing the same block again changes nothing.
+// Splice returns the file content old with the cluster's block replaced by b, or removed if b is empty.
+// All other lines are preserved byte for byte and in order. The package comment explains which lines
+// belong to the cluster. Splice is idempotent.
 func Splice(old []byte, b Block) ([]byte, Report, error) {
 	if b.cluster.IsZero() {
 		return nil, Report{}, fmt.Errorf("splice key block: no cluster id")
@@ -48,6 +55,7 @@ func Splice(old []byte, b Block) ([]byte, Report, error) {
 	if len(old) > MaxFile {
 		return nil, Report{}, fmt.Errorf("splice key block: the file has more than %d bytes", MaxFile)
 	}
+
 	lines, drop, report := b.owner().claimFile(old, b.file)
 	var taken []string
 	for i, l := range lines {
@@ -55,17 +63,20 @@ func Splice(old []byte, b Block) ([]byte, Report, error) {
 			taken = append(taken, l.key)
 		}
 	}
+
 	block := b.Bytes()
 	out := make([]byte, 0, len(old)+len(block))
 	at := findBlockStart(drop)
 	out = append(appendKept(out, lines[:at], drop[:at]), block...)
 	out = appendKept(out, lines[at:], drop[at:])
+
 	report.Changed = !bytes.Equal(old, out)
 	report.Foreign = findForeign(out, b, taken)
 	return out, report, nil
 }
 
-// findBlockStart returns the index of the first dropped line, or 0 if there is none.
+// findBlockStart returns the line index at which to insert the new block: that of the first line marked
+// in drop, or 0 if none is marked.
 func findBlockStart(drop []bool) int {
 	for i, d := range drop {
 		if d {
@@ -84,17 +95,17 @@ func appendKept(out []byte, lines []line, drop []bool) []byte {
 	return out
 }
 
-// claimer reads the lines in order and decides by the markers which ones belong to this cluster.
-// The package comment has the rule.
+// claimer scans the lines of a key file in order, and uses the BEGIN and END markers to decide which
+// lines belong to this cluster. The package comment gives the rules.
 type claimer struct {
 	lines  []line
-	drop   []bool // for each line: it is ours, so the new block replaces it
+	drop   []bool // true for each line that belongs to this cluster and is to be replaced
 	report Report
 
-	ours   bool         // the current line is after our BEGIN and before its END
-	begins int          // how many of our BEGINs were read
-	other  cluster.UUID // the other cluster whose block the current line is in, or zero
-	outer  cluster.UUID // the other cluster whose block ours is nested in
+	ours   bool         // true while between this cluster's BEGIN and END markers
+	begins int          // number of this cluster's BEGIN markers seen so far
+	other  cluster.UUID // other cluster whose block contains the current line, or zero
+	outer  cluster.UUID // other cluster whose block encloses this cluster's block, or zero
 }
 
 func claim(lines []line) ([]bool, Report) {
@@ -131,6 +142,7 @@ func (c *claimer) readLine(i int, l line) {
 	case keyLine:
 		c.drop[i] = c.ours && c.other.IsZero()
 	}
+
 	if c.ours && !c.drop[i] {
 		c.report.Kept++
 	}
@@ -143,8 +155,10 @@ func (c *claimer) readBegin(i int) {
 	} else if c.begins > 1 {
 		c.reportDamage(i, "a second block")
 	}
+
 	c.drop[i] = true
 	c.ours = true
+
 	switch {
 	case c.other.IsZero():
 	case c.overlaps(i):
@@ -154,8 +168,8 @@ func (c *claimer) readBegin(i int) {
 	}
 }
 
-// overlaps reports whether the open block of another cluster ends between our
-// BEGIN at i and our END: then both could claim what lies before that end.
+// overlaps reports whether the block of cluster c.other ends between this cluster's BEGIN marker at
+// line i and its END marker. If so, the lines in the overlap could belong to either cluster.
 func (c *claimer) overlaps(i int) bool {
 	for _, l := range c.lines[i+1:] {
 		if l.kind == endOurs {
@@ -181,7 +195,8 @@ func (c *claimer) readEnd(i int) {
 	c.outer = cluster.UUID{}
 }
 
-// claimRun claims the key lines directly before an END without BEGIN.
+// claimRun handles an END marker at index end that has no BEGIN. It marks the unbroken run of Rolekey
+// key lines directly above it as this cluster's.
 func (c *claimer) claimRun(end int) {
 	if !c.other.IsZero() {
 		return

@@ -18,51 +18,60 @@ import (
 	"rolekey/internal/selinux"
 )
 
-// ClientConfig is the content of the drop-in for ssh(1), except the hosts.
+// ClientConfig holds the host-independent settings of the drop-in configuration file that Rolekey
+// generates for ssh(1).
 type ClientConfig struct {
-	// LocalUser is the account to which the drop-in applies; "" means root. It does
-	// not change ssh for other users, who cannot read the key.
+	// LocalUser is the local account to which the configuration applies; "" means root. Other users
+	// cannot read the key, and their ssh is not affected.
 	LocalUser string
+
 	// User is the account to log in to; "" means root.
 	User string
-	// Identities are the key files, the newest first: private ones, or public ones
-	// of keys that the agent has. On a node without a key there are none, and ssh
-	// uses whatever keys its user has.
+
+	// Identities lists the IdentityFile paths, newest first. They are private key files, or public key
+	// files if the agent holds the keys. The list is empty on a node that has no key, where ssh falls
+	// back to the user's own keys.
 	Identities []string
-	// Agent is the socket of the agent that has the keys; "" means that they are in
-	// the files.
+
+	// Agent is the socket path of the SSH agent that holds the private keys, or "" if they are stored
+	// in files.
 	Agent string
-	// KnownHosts is the file with our block.
+
+	// KnownHosts is the path of the known_hosts file that has the cluster's host keys.
 	KnownHosts string
-	// Bind returns the local address from which to connect to another. It should be
-	// one from which others let this node in. If it is nil or returns the zero
+
+	// Bind returns the local address to use for connections to the given address. It should be an
+	// address from which other nodes accept this node's key. If Bind is nil or returns the zero
 	// address, the kernel chooses.
 	Bind func(to netip.Addr) netip.Addr
 }
 
-// Render returns the drop-in's text. Per host there is
+// Render returns the text of the ssh drop-in file. Each host gets two stanzas:
 //
 //	Match localuser root host <name>,<first label>
 //		HostName <first address>
 //	Match localuser root host <name>,<first label>,<addresses>
 //		Port …, User …, HostKeyAlias <name>, …
 //
-// "Match host" compares the host name after a HostName of the user's own configuration
-// was applied, so the user's aliases of a node work as well. Our own HostName is also
-// applied by then, so the second stanza lists the addresses. With them "ssh <address>"
-// works for every address, and connects to that one.
+// "Match host" sees the host name after any HostName substitution, so aliases for a node in the user's
+// own configuration work too. The first stanza's HostName is substituted as well, which is why the
+// second stanza lists the addresses. As a result, "ssh <address>" also works for each address, and
+// connects to that address.
 //
-// Invalid hosts are left out, and the error names them; the returned text is valid even
-// so. If the syntax of ssh cannot express a path, there is no text.
+// Invalid hosts are skipped and reported in the error, and the returned text is still valid. If a path
+// cannot be expressed in ssh_config syntax, Render returns no text.
 func (c ClientConfig) Render(hosts []Host) ([]byte, error) {
 	common, err := c.renderCommon()
 	if err != nil {
 		return nil, fmt.Errorf("make ssh configuration: %w", err)
 	}
+
 	hosts = slices.Clone(hosts)
 	slices.SortFunc(hosts, func(a, b Host) int { return strings.Compare(string(a.Name), string(b.Name)) })
+
 	var out bytes.Buffer
 	out.WriteString("# Written by Rolekey from the cluster's roster. Changes are lost: use ~/.ssh/config,\n# which ssh reads first.\n")
+
 	var errs []error
 	short := ShortNames(hosts)
 	for _, h := range hosts {
@@ -70,17 +79,19 @@ func (c ClientConfig) Render(hosts []Host) ([]byte, error) {
 			errs = append(errs, fmt.Errorf("make ssh configuration: node %.64q: %w", string(h.Name), err))
 			continue
 		}
+
 		names := []string{string(h.Name)}
 		if label, ok := short[h.Name]; ok {
 			names = append(names, label)
 		}
 		c.writeStanza(&out, h, names, common)
 	}
+
 	return out.Bytes(), errors.Join(errs...)
 }
 
-// ShortNames returns the first label of each host, unless another host has the same
-// one, or it is the whole name or a number.
+// ShortNames maps each host's name to its first label, for use as an abbreviation. A host is omitted if
+// that label is shared with another host, is the whole name, or is a number.
 func ShortNames(hosts []Host) map[cluster.Name]string {
 	owners := map[string][]cluster.Name{}
 	for _, h := range hosts {
@@ -100,7 +111,7 @@ func (c ClientConfig) writeStanza(out *bytes.Buffer, h Host, names []string, com
 	local := orRoot(c.LocalUser)
 	fmt.Fprintf(out, "\nMatch localuser %s host %s\n\tHostName %s\n", local, strings.Join(names, ","), h.Addresses[0])
 
-	bound := map[netip.Addr][]string{} // the names and addresses by where ssh comes from
+	bound := map[netip.Addr][]string{} // h's names and addresses, grouped by the local address to bind to
 	var order []netip.Addr
 	for i, a := range h.Addresses {
 		by := []string{a.String()}
@@ -138,7 +149,7 @@ func (c ClientConfig) bind(to netip.Addr) netip.Addr {
 	return c.Bind(to)
 }
 
-// renderCommon returns the part that is the same for every host.
+// renderCommon returns the ssh_config lines that are the same for every host.
 func (c ClientConfig) renderCommon() (string, error) {
 	for _, name := range []string{orRoot(c.LocalUser), orRoot(c.User)} {
 		if !userName().MatchString(name) {
@@ -152,8 +163,8 @@ func (c ClientConfig) renderCommon() (string, error) {
 	}
 
 	var out strings.Builder
-	// UpdateHostKeys would let ssh write host keys into the file. Only the roster
-	// decides which ones are right.
+	// Turn off UpdateHostKeys, which would let ssh add host keys to known_hosts. Only the cluster's
+	// roster of nodes may decide which host keys are valid.
 	fmt.Fprintf(&out, "\tUser %s\n\tUserKnownHostsFile %s\n\tStrictHostKeyChecking yes\n\tUpdateHostKeys no\n", orRoot(c.User), known)
 
 	for _, file := range c.Identities {
@@ -188,10 +199,10 @@ func orRoot(name string) string {
 	return name
 }
 
-// quotePath returns a path as one word of ssh_config. It is quoted because of
-// spaces, and percent signs are doubled because ssh expands tokens. ssh also
-// expands ${NAME}, which cannot be escaped, and its rules for backslashes and
-// quotes inside quotes changed over time. So quotePath refuses these.
+// quotePath formats an absolute path as one ssh_config argument. It adds quotes to protect spaces, and
+// doubles percent signs to prevent token expansion. It rejects paths with "${", which ssh expands and
+// which cannot be escaped. It also rejects backslashes and double quotes, because ssh versions differ
+// in how they treat them inside quotes.
 func quotePath(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		return "", fmt.Errorf("path %q: want an absolute path", path)
@@ -203,28 +214,31 @@ func quotePath(path string) (string, error) {
 	return `"` + strings.ReplaceAll(path, "%", "%%") + `"`, nil
 }
 
-// WriteClientConfig replaces the drop-in at path, unless it is right already. It
-// does not sync the file, which can be derived again. Everybody may read it,
-// because ssh reads it as its user.
+// WriteClientConfig writes text to the ssh drop-in file at path, unless the file is already up to date.
+// The file is not synced, since it can be regenerated. It is world-readable, because ssh reads it with
+// the permissions of whoever runs ssh.
 func WriteClientConfig(path string, text []byte) (changed bool, err error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Mode().Perm() == 0o644 {
 		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, text) {
 			return false, nil
 		}
 	}
+
 	if dir := filepath.Dir(path); atomicfile.Missing(dir) {
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil { // whatever the umask says
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil { // Chmod overrides the umask
 			return false, fmt.Errorf("write ssh configuration: %w", err)
 		}
 		selinux.LabelNew(dir)
 	}
+
 	if err := writeLabeled(path, text, atomicfile.Derived(0o644)); err != nil {
 		return false, fmt.Errorf("write ssh configuration: %w", err)
 	}
 	return true, nil
 }
 
-// writeLabeled replaces a file by one that has its SELinux label from the start.
+// writeLabeled atomically replaces the file at path, setting the new file's SELinux label before it is
+// renamed into place.
 func writeLabeled(path string, text []byte, o atomicfile.Options) error {
 	o.Check = func() error {
 		selinux.LabelReplacement(atomicfile.TempName(path), path)
@@ -233,7 +247,7 @@ func writeLabeled(path string, text []byte, o atomicfile.Options) error {
 	return atomicfile.Write(path, text, o)
 }
 
-// RemoveClientConfig removes the drop-in.
+// RemoveClientConfig removes the ssh drop-in file at path, if it exists.
 func RemoveClientConfig(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove ssh configuration: %w", err)

@@ -22,7 +22,7 @@ func (v Version) AtLeast(major, minor int) bool {
 	return v.Major > major || (v.Major == major && v.Minor >= minor)
 }
 
-// String returns "9.2", or "unknown".
+// String returns the version in a form such as "9.2", or "unknown" for the zero Version.
 func (v Version) String() string {
 	if v == (Version{}) {
 		return "unknown"
@@ -51,22 +51,21 @@ func ParseVersion(output []byte) (Version, error) {
 
 // Config is the part of sshd's effective configuration that Rolekey needs.
 type Config struct {
-	AuthorizedKeysFile []string // as configured, with tokens
-	HostKey            []string // private key files; the public halves end in .pub
+	AuthorizedKeysFile []string // paths as configured, with tokens such as %h not expanded
+	HostKey            []string // paths of the private host keys; append .pub for the public keys
 	Port               []uint16
 	StrictModes        bool
-	PermitRootLogin    string // "yes", "no", ...; empty: sshd did not say
+	PermitRootLogin    string // "yes", "no", etc.; empty if sshd did not report the setting
 	PubkeyAuth         string // "yes" or "no"
 	Listen             []netip.AddrPort
 	Source             KeySource
 
-	values map[string][]string // all of it, by keyword
+	values map[string][]string // every setting that sshd -T printed, by lower-case keyword
 	from   sources
 }
 
-// ParseConfig reads the output of sshd -T. That output does not quote, so a path
-// with a space looks like two paths. Such a path must be configured for noded as
-// well.
+// ParseConfig parses the output of sshd -T. sshd does not quote values there, so a path that contains a
+// space looks like two paths. Such a path must therefore also be set in noded's own configuration.
 func ParseConfig(sshdT string) Config {
 	c := Config{Source: parseKeySource(sshdT), values: map[string][]string{}}
 	for text := range strings.Lines(sshdT) {
@@ -102,9 +101,8 @@ func ParseConfig(sshdT string) Config {
 // ErrNoAuthorizedKeysFile means that sshd reads no authorized_keys file.
 var ErrNoAuthorizedKeysFile = errors.New("sshd reads no authorized_keys file")
 
-// Path returns the first authorized_keys file that sshd reads for the account, from
-// the output of sshd -T. Relative paths start at the home of the account; %h, %u,
-// %U and %% are expanded.
+// Path returns the first authorized_keys file that sshd reads for account a, given the output of sshd
+// -T. It resolves relative paths against the account's home directory, and expands %h, %u, %U and %%.
 func Path(sshdT string, a Account) (string, error) {
 	return ParseConfig(sshdT).AuthorizedKeys(a)
 }
@@ -118,8 +116,8 @@ func (c Config) AuthorizedKeys(a Account) (string, error) {
 	return all[0], nil
 }
 
-// AllAuthorizedKeys returns the authorized_keys files that sshd reads for the
-// account, at least one.
+// AllAuthorizedKeys returns the absolute paths of the authorized_keys files that sshd reads for account
+// a. It returns ErrNoAuthorizedKeysFile instead of an empty list.
 func (c Config) AllAuthorizedKeys(a Account) ([]string, error) {
 	var all []string
 	for _, text := range c.AuthorizedKeysFile {
@@ -181,9 +179,9 @@ func expandTokens(text string, a Account) (string, error) {
 	return out.String(), nil
 }
 
-// HostKeys reads the public host keys of the sshd of this machine. The error names
-// missing files, and keys of a type or strength that Rolekey does not use; the
-// others are returned even so.
+// HostKeys reads the public host keys of this machine's sshd. Missing files, and keys of a type or size
+// that Rolekey does not accept, are reported in the error. The usable keys are returned even if there
+// is an error.
 func (c Config) HostKeys() ([]cluster.SSHKey, error) {
 	var keys []cluster.SSHKey
 	var errs []error
@@ -193,6 +191,7 @@ func (c Config) HostKeys() ([]cluster.SSHKey, error) {
 			errs = append(errs, fmt.Errorf("read host key: %w", err))
 			continue
 		}
+
 		k, err := ParsePublicLine(text)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read host key %s.pub: %w", private, err))
@@ -200,5 +199,6 @@ func (c Config) HostKeys() ([]cluster.SSHKey, error) {
 		}
 		keys = append(keys, k)
 	}
+
 	return keys, errors.Join(errs...)
 }

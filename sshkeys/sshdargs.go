@@ -6,30 +6,33 @@ import (
 	"sync"
 )
 
-// sshdTitle matches the title of the sshd process that listens. sshd puts its
-// command line there: "sshd: /usr/sbin/sshd -D -p 2222 [listener] 0 of 10-100
-// startups".
+// sshdTitle matches the process title of a listening sshd and captures the command line in it. An
+// example title is "sshd: /usr/sbin/sshd -D -p 2222 [listener] 0 of 10-100 startups".
 var sshdTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^sshd: (.*?)(?: \[listener\].*)?$`) })
 
-// RunningOptions returns the options -o and -p from the command line of a running
-// sshd, as proc(5) shows it. They override its configuration.
+// RunningOptions extracts the -o and -p options from cmdline, the contents of a running sshd's
+// /proc/PID/cmdline. These options override sshd's configuration files.
 func RunningOptions(cmdline string) (args []string) { return selectOptions(cmdline, "op") }
 
-// FindConfigFile returns the file that such a command line names with -f, or "".
+// FindConfigFile returns the argument of the last -f option in sshd's command line, or "" if there is
+// none.
 func FindConfigFile(cmdline string) string {
 	args := append([]string{""}, selectOptions(cmdline, "f")...)
 	return args[len(args)-1]
 }
 
-// sshdSwitches are sshd's options without a value. Another option may follow them in one word.
+// sshdSwitches lists the letters of sshd's options that take no value. They can be combined with
+// another option in one argument, as in -Dp22.
 const sshdSwitches = "46DdeGiqTtV"
 
-// selectOptions returns the options with these letters, each followed by its value.
+// selectOptions extracts from sshd's command line the options whose letter is in letters. It returns
+// alternating options and values, such as "-p", "22".
 func selectOptions(cmdline, letters string) (args []string) {
 	text := strings.TrimSpace(strings.ReplaceAll(cmdline, "\x00", " "))
 	if m := sshdTitle().FindStringSubmatch(text); m != nil {
 		text = m[1]
 	}
+
 	words := strings.Fields(text)
 	for i := 1; i < len(words); i++ {
 		word, isOption := strings.CutPrefix(words[i], "-")
@@ -37,8 +40,10 @@ func selectOptions(cmdline, letters string) (args []string) {
 		if !isOption || word == "" || !strings.Contains(letters, word[:1]) {
 			continue
 		}
+
 		option, value := "-"+word[:1], word[1:]
-		// The title does not quote, so a value ends at the next option.
+		// sshd's process title does not quote arguments, so treat all words up to the next option as
+		// the value.
 		for i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
 			i++
 			value = strings.TrimSpace(value + " " + words[i])
@@ -47,14 +52,17 @@ func selectOptions(cmdline, letters string) (args []string) {
 			args = append(args, option, value)
 		}
 	}
+
 	return args
 }
 
-// onCommandLine is the place that is reported for settings from arguments.
+// onCommandLine is reported instead of "file:line" for a setting that was passed to sshd as an
+// argument.
 const onCommandLine = "sshd's command line"
 
-// readArgs reads the settings that were given as arguments. They override those in
-// files, except in Match blocks.
+// readArgs records the command line as the origin of the settings given by -o and -p in args. Arguments
+// override configuration files but not Match blocks, so the settings in matched, which come from Match
+// blocks, keep their origin.
 func (c *Config) readArgs(args []string, matched map[string][]string) {
 	for i := 0; i+1 < len(args); i++ {
 		key := "port"
@@ -70,7 +78,8 @@ func (c *Config) readArgs(args []string, matched map[string][]string) {
 	}
 }
 
-// findArgValue returns the value of the first option -o with a keyword, or "".
+// findArgValue returns the value of the first -o option in args that sets keyword, or "" if there is
+// none.
 func findArgValue(args []string, keyword string) string {
 	for i := 0; i+1 < len(args); i++ {
 		words := strings.Fields(strings.ReplaceAll(args[i+1], "=", " "))

@@ -15,34 +15,37 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// nobody is an address from which no connection comes. The drop-in for sshd does
-// not apply to it. So if sshd is asked about a connection from there, it answers
-// what is configured apart from the drop-in.
+// nobody is an address from which no real connection can come. Rolekey's AuthorizedKeysCommand drop-in
+// file excludes it, so querying sshd about a login from this address shows the configuration without
+// that file.
 const nobody = "0.0.0.0"
 
-// KeyCommand is the program that sshd runs to get the keys of an account
-// (AuthorizedKeysCommand in sshd_config(5)), and the drop-in that configures it.
+// KeyCommand describes the program that sshd runs to look up an account's keys (AuthorizedKeysCommand
+// in sshd_config(5)). Render generates the drop-in file that configures it.
 type KeyCommand struct {
-	Account string   // whose logins; it also runs the command
+	Account string   // account whose logins use the command; sshd also runs it as this account
 	Program string   // absolute path
-	Args    []string // literal ones; user, type and key follow as sshd's tokens
+	Args    []string // fixed arguments; the user name, key type and key (%u %t %k) are appended
 }
 
-// Line returns the command as it stands in the configuration of sshd, and as sshd
-// -T prints it.
+// Line returns the value of AuthorizedKeysCommand, as it is written in sshd's configuration and printed
+// by sshd -T.
 func (c KeyCommand) Line() (string, error) {
 	if !filepath.IsAbs(c.Program) {
 		return "", fmt.Errorf("program %q: want an absolute path", c.Program)
 	}
-	words := []string{"/" + quoteWord(c.Program[1:])} // sshd wants a slash first
+
+	words := []string{"/" + quoteWord(c.Program[1:])} // sshd requires a leading slash, so keep it outside any quotes
 	for _, a := range c.Args {
 		words = append(words, quoteWord(strings.ReplaceAll(a, "%", "%%")))
 	}
+
 	for _, w := range words {
 		if strings.ContainsFunc(w, func(r rune) bool { return r < ' ' || r == 0x7f }) || strings.ContainsAny(strings.Trim(w, `/"`), `"\'#`) {
 			return "", fmt.Errorf("%q: sshd's configuration cannot hold quotes, backslashes, number signs and control characters", w)
 		}
 	}
+
 	return strings.Join(append(words, "%u", "%t", "%k"), " "), nil
 }
 
@@ -53,7 +56,7 @@ func quoteWord(w string) string {
 	return `"` + w + `"`
 }
 
-// Render returns the drop-in's text.
+// Render returns the text of an sshd drop-in file that sets c as the account's AuthorizedKeysCommand.
 func (c KeyCommand) Render() ([]byte, error) {
 	line, err := c.Line()
 	if err == nil && !userName().MatchString(c.Account) {
@@ -62,6 +65,7 @@ func (c KeyCommand) Render() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make sshd configuration: %w", err)
 	}
+
 	var out bytes.Buffer
 	out.WriteString("# Written by Rolekey, since the cluster says --ssh-authorize=command. Changes are\n" +
 		"# lost. Nobody connects from " + nobody + ": with it Rolekey asks sshd what else is set.\n")
@@ -70,8 +74,8 @@ func (c KeyCommand) Render() ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// WriteDropIn writes sshd's drop-in durably. Its folder must exist, because it
-// belongs to sshd.
+// WriteDropIn durably writes an sshd drop-in configuration file. It does not create the parent
+// directory, because that belongs to sshd.
 func WriteDropIn(path string, text []byte) error {
 	if err := writeLabeled(path, text, atomicfile.Durable(0o644)); err != nil {
 		return fmt.Errorf("write sshd configuration: %w", err)
@@ -79,7 +83,7 @@ func WriteDropIn(path string, text []byte) error {
 	return nil
 }
 
-// HasDropIn reports whether the drop-in holds exactly this text.
+// HasDropIn reports whether path is a regular file whose content is exactly text.
 func HasDropIn(path string, text []byte) bool {
 	info, err := os.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() {
@@ -89,15 +93,17 @@ func HasDropIn(path string, text []byte) bool {
 	return err == nil && bytes.Equal(old, text)
 }
 
-// KeySource is where sshd gets the keys of an account, apart from files.
+// KeySource holds sshd's settings for looking up authorized keys with a command, and the path of sshd's
+// PID file.
 type KeySource struct {
-	Command string // as configured; "": none
-	User    string // who runs it
-	PidFile string // "": none
+	Command string // value of AuthorizedKeysCommand; empty if there is none
+	User    string // value of AuthorizedKeysCommandUser
+	PidFile string // path of sshd's PID file; empty if there is none
 }
 
-// ProbeKeySource asks sshd where it gets the keys for logins to the account, with
-// the drop-in or as if that did not exist. args go before the other arguments.
+// ProbeKeySource queries sshd for the AuthorizedKeysCommand settings that apply to account. If dropIn
+// is false, it returns the settings that would apply without Rolekey's drop-in file. args are passed to
+// sshd before the other arguments.
 //
 // Deprecated: Use the methods of [SSHD].
 func ProbeKeySource(ctx context.Context, sshd, account string, dropIn bool, args ...string) (KeySource, error) {
@@ -109,8 +115,8 @@ func ProbeKeySource(ctx context.Context, sshd, account string, dropIn bool, args
 	return c.Source, err
 }
 
-// Besides returns the same login from an address to which the drop-in does not
-// apply.
+// Besides returns a copy of l with a source address that Rolekey's AuthorizedKeysCommand drop-in file
+// excludes. Querying sshd about that login shows the configuration without the file.
 func (l Login) Besides() Login {
 	l.From = netip.MustParseAddr(nobody)
 	l.Host = ""
@@ -127,6 +133,7 @@ func parseKeySource(sshdT string) KeySource {
 		if value == "none" {
 			value = ""
 		}
+
 		switch strings.ToLower(key) {
 		case "authorizedkeyscommand":
 			s.Command = value
@@ -139,18 +146,20 @@ func parseKeySource(sshdT string) KeySource {
 	return s
 }
 
-// CheckProgram returns an error if sshd would refuse to run a program: the program
-// and all folders above it must belong to root, and nobody else may write them.
+// CheckProgram returns an error if sshd would refuse to run path as an AuthorizedKeysCommand. The
+// program and all its parent directories must be owned by root and writable by no one else.
 func CheckProgram(path string) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return fmt.Errorf("sshd cannot run the program: %w", err)
 	}
+
 	for p := path; ; p = filepath.Dir(p) {
 		info, err := os.Stat(p)
 		if err != nil {
 			return fmt.Errorf("sshd cannot run %s: %w", path, err)
 		}
+
 		if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Uid != 0 {
 			return fmt.Errorf("sshd will not run %s: %s must belong to root", path, p)
 		}
@@ -160,13 +169,14 @@ func CheckProgram(path string) error {
 		if p == path && !info.Mode().IsRegular() {
 			return fmt.Errorf("sshd will not run %s: it is not a file", path)
 		}
+
 		if p == filepath.Dir(p) {
 			return nil
 		}
 	}
 }
 
-// MissingDir reports whether the folder of sshd's drop-ins is missing.
+// MissingDir reports whether the parent directory of the sshd drop-in file dropIn does not exist.
 func MissingDir(dropIn string) bool {
 	_, err := os.Stat(filepath.Dir(dropIn))
 	return errors.Is(err, fs.ErrNotExist)

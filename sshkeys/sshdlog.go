@@ -8,9 +8,9 @@ import (
 	"sync"
 )
 
-// Messages that sshd logs while it reads its configuration. If a version words them
-// differently, only the line numbers are missing, and sshd is asked more often than
-// necessary.
+// Patterns for the debug messages that sshd logs while it reads its configuration. If an sshd version
+// words them differently, the only effects are that settings are reported without line numbers, and
+// that sshd is queried more often than necessary.
 var (
 	logFile = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^debug2: load_server_config: filename (.+)$`)
@@ -22,25 +22,26 @@ var (
 	})
 )
 
-// reprocessed is the name that sshd logs for its main file when it reads the file
-// again for the Match blocks that apply.
+// reprocessed is what sshd logs in place of its main configuration file's name during the second pass,
+// in which it applies the Match blocks.
 const reprocessed = "reprocess config"
 
-// sources says where a configuration comes from.
+// sources records the files, lines and Match conditions that make up sshd's configuration.
 type sources struct {
-	files    []string            // that were read, and patterns of Include
-	lines    map[string][]string // by keyword, as "file:line"; those in force come first
-	criteria []criterion         // of all Match lines
+	files    []string            // files that sshd read, and the patterns of its Include lines
+	lines    map[string][]string // "file:line" locations by keyword, effective ones first
+	criteria []criterion         // conditions of all Match lines
 }
 
-// criterion is one condition of a Match line.
+// criterion is one condition of a Match line in sshd_config: an attribute such as "address", and its
+// comma-separated patterns.
 type criterion struct{ on, patterns string }
 
-// readLog reads what sshd, started with these arguments, logged at the highest
-// level.
+// readLog parses the debug output of sshd -ddd and records in c where each setting comes from. args are
+// the extra arguments that sshd was run with.
 func (c *Config) readLog(log string, args []string) {
 	s := sources{lines: map[string][]string{}}
-	matched := map[string][]string{} // by Match blocks, which go before the rest
+	matched := map[string][]string{} // locations of settings in Match blocks, which take precedence
 	again := false
 	level := ""
 
@@ -79,7 +80,8 @@ func (c *Config) readLog(log string, args []string) {
 	c.from = s
 	c.readArgs(args, matched)
 
-	// The option that makes sshd write this log also replaces its LogLevel, except that of a Match block.
+	// Running sshd with -ddd makes it report LogLevel DEBUG3, unless a Match block sets the level.
+	// Restore the level that is really configured.
 	if c.readValue("LogLevel") == "DEBUG3" && matched["loglevel"] == nil {
 		c.values["loglevel"] = []string{strings.Trim(cmp.Or(findArgValue(args, "loglevel"), level, "INFO"), `"`)}
 	}
@@ -91,7 +93,8 @@ func (s *sources) addFile(path string) {
 	}
 }
 
-// addCriteria splits a Match line, such as "Address 192.0.2.0/24,!192.0.2.7 User root".
+// addCriteria parses the conditions of a Match line, such as "Address 192.0.2.0/24,!192.0.2.7 User
+// root", and adds them to s.criteria.
 func (s *sources) addCriteria(line string) {
 	words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' || r == '=' })
 	for i := 0; i < len(words); i++ {
@@ -106,7 +109,8 @@ func (s *sources) addCriteria(line string) {
 	}
 }
 
-// normalizeKeyword returns the current name of a setting, in lower case.
+// normalizeKeyword converts an sshd_config keyword to lower case and replaces an obsolete name with the
+// current one.
 func normalizeKeyword(name string) string {
 	name = strings.ToLower(name)
 	if today, ok := renamed[name]; ok {
@@ -117,17 +121,16 @@ func normalizeKeyword(name string) string {
 
 var renamed = map[string]string{
 	"pubkeyacceptedkeytypes": "pubkeyacceptedalgorithms",
-	"rsaminsize":             "requiredrsasize", // as Red Hat had it first
+	"rsaminsize":             "requiredrsasize", // Red Hat's original name for the setting
 	"authorizedkeysfile2":    "authorizedkeysfile",
 }
 
-// cumulative are the settings to which each line adds something. For others only
-// the first line counts.
+// cumulative lists the sshd settings whose values accumulate over several lines. For other settings,
+// only the first line takes effect.
 var cumulative = []string{"allowusers", "denyusers", "allowgroups", "denygroups", "port", "listenaddress", "hostkey"}
 
-// At returns the lines in which a setting that is in force stands, for people: for
-// example "/etc/ssh/sshd_config:12". It returns "" if that is unknown, or if
-// nothing is configured.
+// At returns the human-readable locations of the lines that determine the named setting, such as
+// "/etc/ssh/sshd_config:12". It returns "" if the setting is not configured or its location is unknown.
 func (c Config) At(name string) string {
 	key := normalizeKeyword(name)
 	at := c.from.lines[key]
@@ -137,6 +140,6 @@ func (c Config) At(name string) string {
 	return strings.Join(at, ", ")
 }
 
-// Files returns the files that sshd read, and the patterns of its Include lines.
-// Some versions of sshd do not log them.
+// Files returns the configuration files that sshd read, and the patterns of its Include lines. The list
+// may be empty, because some versions of sshd do not log them.
 func (c Config) Files() []string { return slices.Clone(c.from.files) }

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Zone returns the local time of a program that starts now, according to the
-// setting of the machine, such as /etc/localtime. Go itself reads that setting only
-// once in the life of a process.
+// Zone loads the machine's current time zone from the file localtime, such as /etc/localtime. This is
+// the zone that a newly started program would use. time.Local may be out of date, because Go reads the
+// file only once per process.
 func Zone(localtime string) (*time.Location, error) {
 	data, err := os.ReadFile(localtime)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -24,25 +24,28 @@ func Zone(localtime string) (*time.Location, error) {
 	return time.LoadLocationFromTZData("Local", data)
 }
 
-// ZoneOf returns the local time of a program with this value of TZ in its
-// environment; see tzset(3).
+// ZoneOf returns the time zone of a program whose TZ environment variable is tz; see tzset(3).
 func ZoneOf(tz string) (*time.Location, error) {
 	tz = strings.TrimPrefix(tz, ":")
 	if filepath.IsAbs(tz) {
 		return Zone(tz)
 	}
-	if zone, err := time.LoadLocation(tz); err == nil && tz != "Local" { // "" is UTC
+	if zone, err := time.LoadLocation(tz); err == nil && tz != "Local" { // an empty tz means UTC
 		return zone, nil
 	}
-	// A rule, such as CET-1CEST,M3.5.0,M10.5.0/3. Go reads one at the end of a
-	// time zone file (RFC 9636), of which this is the smallest.
+
+	// Treat tz as a POSIX rule, such as CET-1CEST,M3.5.0,M10.5.0/3. Go parses such rules in the footer
+	// of a time zone file (RFC 9636), so wrap it in a minimal file.
 	header := "TZif2" + strings.Repeat("\x00", 15)
 	counts := func(types, chars byte) string {
 		return strings.Repeat("\x00", 16) + string([]byte{0, 0, 0, types, 0, 0, 0, chars})
 	}
 	data := header + counts(0, 0) + header + counts(1, 4) + "\x00\x00\x00\x00\x00\x00" + "UTC\x00" + "\n" + tz + "\n"
+
 	zone, err := time.LoadLocationFromTZData(tz, []byte(data))
-	if err == nil { // what Go does not understand it takes for UTC
+	if err == nil {
+		// Go silently falls back to UTC if it cannot parse the rule, so accept UTC only if tz asks for
+		// it.
 		if name, _ := time.Now().In(zone).Zone(); name != "UTC" || strings.HasPrefix(tz, name) {
 			return zone, nil
 		}
@@ -50,9 +53,12 @@ func ZoneOf(tz string) (*time.Location, error) {
 	return nil, fmt.Errorf("time zone %.60q is not known", tz)
 }
 
-// findStandardZone returns the standard time of t's zone. Without a Z, sshd reads expiry-time in it.
+// findStandardZone returns a fixed zone with the standard (non-DST) offset of t's location. sshd uses
+// this offset to interpret an expiry-time without a Z suffix.
 func findStandardZone(t time.Time) *time.Location {
-	for range 4 { // a summer time may have several periods
+	// Step back until t is in standard time. Daylight saving time may span several consecutive zone
+	// periods.
+	for range 4 {
 		if start, _ := t.ZoneBounds(); t.IsDST() && !start.IsZero() {
 			t = start.Add(-time.Second)
 		}
@@ -60,7 +66,7 @@ func findStandardZone(t time.Time) *time.Location {
 	return time.FixedZone(t.Zone())
 }
 
-// parseStandardTime reads a time without a zone as sshd does.
+// parseStandardTime parses text as standard time in zone, ignoring daylight saving time as sshd does.
 func parseStandardTime(layout, text string, zone *time.Location) (time.Time, error) {
 	near, err := time.ParseInLocation(layout, text, zone)
 	if err != nil || zone == time.UTC {
@@ -70,9 +76,8 @@ func parseStandardTime(layout, text string, zone *time.Location) (time.Time, err
 	return t.In(zone), err
 }
 
-// Unrepeated returns the nearest times to t, one not after and one not before it,
-// whose text in local time is unambiguous. Both are t, except in the two hours that
-// have the same text when clocks are set back.
+// Unrepeated returns the nearest times at or before t, and at or after t, whose local time in zone is
+// unambiguous. Both equal t, unless t falls in the hour that occurs twice when clocks are set back.
 //
 // Deprecated: Expiry times are written in standard time, in which no hour repeats.
 func Unrepeated(t time.Time, zone *time.Location) (before, after time.Time) {
@@ -81,6 +86,7 @@ func Unrepeated(t time.Time, zone *time.Location) (before, after time.Time) {
 		if change.IsZero() {
 			continue
 		}
+
 		_, old := change.Add(-time.Second).Zone()
 		_, now := change.Zone()
 		back := time.Duration(old-now) * time.Second
