@@ -7,11 +7,12 @@ import (
 	"rolekey/candmap"
 )
 
-// Access lists kinds of access by the name of the person or user. The name of the unlock key
-// is empty.
+// Access maps the name of each person or remote API user to the kinds of access that they have, such as
+// "SSH" or "password". The cluster's unlock key is listed under the empty name.
 type Access map[string][]string
 
-// Access returns the access of everybody.
+// Access returns the kinds of access that each person and each user of the remote API has. The result
+// also lists the cluster's unlock key, if there is one.
 func (s *State) Access() Access {
 	out := Access{}
 	add := func(name, kind string, has bool) {
@@ -19,6 +20,7 @@ func (s *State) Access() Access {
 			out[name] = append(out[name], kind)
 		}
 	}
+
 	for _, a := range s.Admins {
 		add(a.Name, "SSH", len(a.SSH) > 0)
 		add(a.Name, "recipient key", a.Recipient != "")
@@ -30,10 +32,11 @@ func (s *State) Access() Access {
 		add(u.Name, "password", true)
 	}
 	add("", "unlock key", s.Lock.Shared != "")
+
 	return out
 }
 
-// Without returns what a has and b lacks.
+// Without returns, for each name, the kinds of access that are in a but not in b.
 func (a Access) Without(b Access) Access {
 	out := Access{}
 	for name, kinds := range a {
@@ -46,7 +49,8 @@ func (a Access) Without(b Access) Access {
 	return out
 }
 
-// setAccess adds the hashes of all access and the lock to the settings.
+// setAccess fills in two of the roster's settings in out: the access hashes, which identify the
+// currently valid passwords, certificates and other access, and the status of autolock.
 func (s *State) setAccess(out *candmap.Settings) {
 	out.Access = append(joinHashes(s.listAccessItems()...), s.joinGrantHashes()...)
 	if s.Lock.Generation > 0 {
@@ -54,8 +58,9 @@ func (s *State) setAccess(out *candmap.Settings) {
 	}
 }
 
-// adoptAccess removes the access that the newest map and its roster do not confirm, and adds
-// the people of that map. A map of format 1 lists no people, and confirms nothing.
+// adoptAccess updates the access in an outdated state during a recovery. m is the newest map, and set
+// holds the settings of its roster. Access that neither of them confirms is removed, and the people
+// whom m lists are added. A map of format 1 lists no people, and confirms nothing.
 func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 	if m.People == nil || set == nil {
 		d.Admins = nil
@@ -94,7 +99,8 @@ func (d *draft) makeAdmin(p *candmap.Person, scope *Scope) Admin {
 	return Admin{Name: p.Name, SSH: p.SSH, From: notEmpty(p.From), Until: p.Until, Changed: d.now, Scope: scope, Options: p.Options}
 }
 
-// adoptPerson keeps those parts of a person's access that the hashes of the newest map confirm.
+// adoptPerson copies a person's access from an outdated state to the recovered one. It keeps only the
+// parts that are confirmed by m, the newest map, or by known, the access hashes in that map's roster.
 func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	old := p.whole.Admin
 	certified := p.whole.Cert != nil && known.has(p.whole, p.cert)
@@ -126,19 +132,22 @@ func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	}
 }
 
-// adoptLock has the candidates make new lock keys, because the list of recipients may have
-// become shorter. They count as exposed: the old state has old keys of the cluster. If nobody
-// is left who could unlock them, they do not lock their data.
+// adoptLock takes over the autolock setting of the newest roster during a recovery; nil means off. It
+// makes the candidates create new lock keys, because some recipient keys may have been removed. The
+// candidates are listed in Lock.Exposed, because the old state contains old keys of the cluster. If
+// nobody is left who could unlock the candidates, autolock is turned off.
 func (d *draft) adoptLock(newest *candmap.Lock) {
 	if newest == nil {
 		newest = new(candmap.Lock)
 	}
+
 	changed := newest.On || d.Lock.On
 	d.Lock.On = newest.On
 	d.Lock.Generation = max(d.Lock.Generation, newest.Generation)
 	if changed {
 		d.Lock.Generation++
 	}
+
 	if d.checkLock() != nil {
 		d.Lock.On = false
 	}

@@ -9,23 +9,25 @@ import (
 	"rolekey/cluster"
 )
 
-// The package comment explains access hashes.
+// The roster contains a short hash of each item of access, so that a recovery can check which items of
+// an older state were still valid. See "Access hashes" in the package comment.
 //
-// Up to feature level 6 one hash covers all of a person. From level 7 on, the record, the
-// scope, the recipient key and the certificate have one each, and so have the settings that no map
-// contains, and the nodes that wait to become candidates again.
+// Up to feature level 6, one hash covers all access of a person. From level 7 on, the person's record,
+// scope, recipient key and certificate are hashed separately. There is then also a hash for each
+// setting that the map does not contain, and for each node that waits to become a candidate again.
 
-// accessItem is what a hash stands for. It contains no secret.
+// accessItem is one item of access, such as a user or a certificate, in the form that is hashed for the
+// roster. Its encoding contains no secret.
 type accessItem struct {
 	User      *RAPIUser      `json:"user,omitempty"`
 	Admin     *Admin         `json:"admin,omitempty"`
 	Cert      *RAPIAdmin     `json:"cert,omitempty"`
 	Shared    string         `json:"shared,omitempty"` // the public half of the unlock key
 	Recipient *Recipient     `json:"recipient,omitempty"`
-	Until     time.Time      `json:"until,omitzero"` // of a person whom the map does not list
+	Until     time.Time      `json:"until,omitzero"` // expiry of a person whom the map does not list
 	Setting   string         `json:"setting,omitempty"`
-	Waiting   cluster.NodeID `json:"waiting,omitzero"` // a node with WasCandidate
-	Scoped    string         `json:"scoped,omitempty"` // the person who has Scope
+	Waiting   cluster.NodeID `json:"waiting,omitzero"` // a node that waits to become a candidate again
+	Scoped    string         `json:"scoped,omitempty"` // name of the person to whom Scope belongs
 	Scope     *Scope         `json:"scope,omitempty"`
 }
 
@@ -34,12 +36,12 @@ func describeScopeAccess(a *Admin) accessItem { return accessItem{Scoped: a.Name
 type accessHash [candmap.MarkSize]byte
 
 func (m accessItem) computeHash() accessHash {
-	text, _ := json.Marshal(m) // plain values marshal
+	text, _ := json.Marshal(m) // cannot fail for these plain values
 	sum := cluster.DigestOf(text)
 	return accessHash(sum[:candmap.MarkSize])
 }
 
-// hashSet holds the hashes of a roster.
+// hashSet is the set of the access hashes that one roster contains.
 type hashSet map[accessHash]bool
 
 func readHashes(set *candmap.Settings) hashSet {
@@ -52,7 +54,8 @@ func readHashes(set *candmap.Settings) hashSet {
 	return known
 }
 
-// hasAny reports whether the set has one of the hashes in a list that joinHashes made.
+// hasAny reports whether the set contains any hash in list, a concatenation of hashes as returned by
+// joinHashes.
 func (k hashSet) hasAny(list []byte) bool {
 	for c := range slices.Chunk(list, candmap.MarkSize) {
 		if len(c) == candmap.MarkSize && k[accessHash(c)] {
@@ -72,11 +75,13 @@ func joinHashes(all ...accessItem) (list []byte) {
 	return list
 }
 
-// personAccess are the forms in which a roster can confirm the access of a person.
+// personAccess holds the items that a roster may contain hashes of for one person: whole covers all of
+// the person's access, and each other field covers one part of it.
 type personAccess struct{ whole, record, recipient, cert accessItem }
 
-// describeAccess returns the forms for a person. If the map lists the person, it says when the
-// access ends. Otherwise the hashes do.
+// describeAccess returns the hashable items for the access of the named person. listed says whether the
+// map lists the person, and so states when the access expires. If it does not, the expiry is included
+// in the items for the recipient key and the certificate.
 func (s *State) describeAccess(name string, listed bool) personAccess {
 	a := s.Admin(name)
 	c := s.RAPI.AdminNamed(name)
@@ -99,8 +104,9 @@ func (s *State) isListed(name string) (listed bool) {
 	return listed
 }
 
-// listAccessItems returns what the roster confirms: people, then users of the remote API, each by
-// name, then the unlock key, the settings and the waiting nodes. It leaves out what is suspended.
+// listAccessItems returns the items whose hashes go into the roster, in this order: people by name,
+// users of the remote API by name, the unlock key, settings, and the nodes that wait to become
+// candidates again. It leaves out suspended access.
 func (s *State) listAccessItems() (out []accessItem) {
 	for _, name := range s.AdminNames() {
 		out = append(out, s.listAccessItemsOf(name)...)
@@ -110,9 +116,11 @@ func (s *State) listAccessItems() (out []accessItem) {
 			out = append(out, accessItem{User: &s.RAPI.Users[i]})
 		}
 	}
+
 	if s.Lock.Shared != "" {
 		out = append(out, accessItem{Shared: s.Lock.Shared})
 	}
+
 	if s.FeatureLevel >= LevelVerbatim {
 		out = append(out, s.Params.listSwitchItems()...)
 		out = append(out, s.listWaitingItems()...)
@@ -120,8 +128,9 @@ func (s *State) listAccessItems() (out []accessItem) {
 	return out
 }
 
-// listWaitingItems returns the nodes that wait to become candidates again. The size of the
-// roster's index is limited, so their number is too; the others count as demoted.
+// listWaitingItems returns an item for each node that waits to become a candidate again. Because the
+// size of the roster's index is limited, it returns at most candmap.MaxCandidates items. Any further
+// nodes are treated as demoted.
 func (s *State) listWaitingItems() (out []accessItem) {
 	waiting := s.sortedIDs(func(n *Node) bool { return n.WasCandidate })
 	for _, n := range waiting[:min(len(waiting), candmap.MaxCandidates)] {
@@ -135,6 +144,7 @@ func (s *State) listAccessItemsOf(name string) (out []accessItem) {
 	if s.FeatureLevel < LevelVerbatim {
 		return []accessItem{p.whole}
 	}
+
 	a := s.Admin(name)
 	if a != nil && len(s.ListSuspended(HolderPerson, name)) == 0 {
 		out = append(out, p.record)

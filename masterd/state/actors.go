@@ -6,10 +6,12 @@ import (
 	"rolekey/cluster"
 )
 
-// SelfActor is the actor of what the master does by itself.
+// SelfActor is recorded as the actor (the requester) of the commands that the master issues on its own
+// initiative.
 const SelfActor = "masterd"
 
-// The parts of other actors.
+// Prefixes and suffix of actor strings, which identify who requested a command, as in "user bob
+// (RAPI)".
 const (
 	userPrefix        = "user "
 	certificatePrefix = "administrator "
@@ -17,10 +19,12 @@ const (
 	remoteSuffix      = " (RAPI)"
 )
 
-// FormatUserActor returns the actor of a user of the remote API.
+// FormatUserActor returns the actor string that identifies the named user of the remote API as the
+// requester of a command.
 func FormatUserActor(name string) string { return userPrefix + name + remoteSuffix }
 
-// FormatCertificateActor returns the actor of a person who uses the remote API with a certificate.
+// FormatCertificateActor returns the actor string that identifies the named person as the requester of
+// a command, if that person called the remote API with a client certificate.
 func FormatCertificateActor(name string) string { return certificatePrefix + name + remoteSuffix }
 
 // IsRemoteActor reports whether an actor used the remote API over the network.
@@ -32,8 +36,8 @@ func isRootActor(actor string) bool {
 	return !IsRemoteActor(actor) && actor != SelfActor && !strings.HasPrefix(actor, nodePrefix)
 }
 
-// LookUpPermission returns what a remote actor may do. It is empty if the user or the
-// certificate does not exist.
+// LookUpPermission returns the current permission of actor, a caller of the remote API. It returns ""
+// if the actor's user or certificate does not exist.
 func (s *State) LookUpPermission(actor string) cluster.Permission {
 	if actor == GanetiSyncActor && s.Ganeti != nil {
 		return cluster.PermissionWrite

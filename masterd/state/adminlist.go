@@ -10,8 +10,8 @@ import (
 	"rolekey/cluster"
 )
 
-// OriginNode begins the name of a node in the list of places from which a person may log in.
-// originGone begins that of a node which is no longer in the cluster.
+// Prefixes of node names in the list of sources from which a person may log in. OriginNode is used for
+// a member of the cluster, and originGone for a node that has been removed.
 const (
 	OriginNode = "node:"
 	originGone = "removed-node:"
@@ -30,7 +30,8 @@ func (s *State) Origins(a *Admin) []string {
 	return out
 }
 
-// describeNodeRef returns node:NAME, or removed-node:NAME.
+// describeNodeRef formats the node id as "node:NAME", or as "removed-node:NAME" if it has left the
+// cluster. If the name is unknown, the UUID takes its place.
 func (s *State) describeNodeRef(id cluster.NodeID) string {
 	if n := s.Nodes[id]; n != nil {
 		return OriginNode + string(n.Name)
@@ -41,7 +42,7 @@ func (s *State) describeNodeRef(id cluster.NodeID) string {
 	return originGone + id.String()
 }
 
-// originText leaves out the prefix length of a single address.
+// originText formats p in CIDR notation, or without the prefix length if p is a single address.
 func originText(p netip.Prefix) string {
 	if p.IsSingleIP() {
 		return strings.TrimSuffix(p.String(), "/"+strconv.Itoa(p.Bits()))
@@ -49,11 +50,12 @@ func originText(p netip.Prefix) string {
 	return p.String()
 }
 
-// LogsIn reports whether the SSH keys of a person open all nodes at that time.
+// LogsIn reports whether the SSH keys of a give access to all nodes at the given time.
 func (s *State) LogsIn(a *Admin, at time.Time) bool { return !s.isScoped(a) && s.HasLogin(a, at) }
 
-// LastKeys says which kinds of keys no administrator would have any more if the record of
-// this person became next. next is nil if the person is removed.
+// LastKeys returns the kinds of keys ("SSH key", "recipient key") of which the cluster would lose its
+// last usable one if the record of the named person were replaced by next. A nil next means that the
+// person is removed.
 func (s *State) LastKeys(name string, next *Admin, now time.Time) (kinds []string) {
 	admins := slices.DeleteFunc(slices.Clone(s.Admins), func(a Admin) bool { return a.Name == name })
 	if next != nil {
@@ -62,7 +64,8 @@ func (s *State) LastKeys(name string, next *Admin, now time.Time) (kinds []strin
 	return s.ListLostKinds(admins, now)
 }
 
-// ListLostKinds says which kinds of keys no administrator would have any more with these records.
+// ListLostKinds returns the kinds of keys ("SSH key", "recipient key") of which the cluster would lose
+// its last usable one if s.Admins were replaced by admins.
 func (s *State) ListLostKinds(admins []Admin, now time.Time) (kinds []string) {
 	after := *s
 	after.Admins = admins

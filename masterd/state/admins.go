@@ -17,36 +17,46 @@ import (
 // remote API, if there is one, is in RAPI.Admins under the same name.
 type Admin struct {
 	Name string           `json:"name"`
-	SSH  []cluster.SSHKey `json:"ssh,omitempty"` // log in as root
-	// Comments tell the SSH keys apart, by their SHA256 fingerprints. No map lists them.
+	SSH  []cluster.SSHKey `json:"ssh,omitempty"` // keys with which the person logs in as root
+
+	// Comments maps the SHA256 fingerprint of an SSH key to a comment that helps to tell the keys
+	// apart. Comments are not published in the candidate map.
 	Comments map[string]string `json:"comments,omitempty"`
+
 	// From and FromNodes say where the SSH keys may be used from. If both are empty, they
 	// may be used from anywhere.
 	From      []netip.Prefix   `json:"from,omitempty"`
-	FromNodes []cluster.NodeID `json:"from_nodes,omitempty"` // follows the addresses of these nodes
-	Until     time.Time        `json:"until,omitzero"`       // all access ends then; zero: it does not end by itself
+	FromNodes []cluster.NodeID `json:"from_nodes,omitempty"` // allows the current addresses of these nodes
+	Until     time.Time        `json:"until,omitzero"`       // when all access expires; zero means never
 	Recipient string           `json:"recipient,omitempty"`  // public key to which secrets are encrypted
 	Changed   time.Time        `json:"changed"`
-	// Scope limits the nodes that the SSH keys open; nil: they open all.
+
+	// Scope limits the nodes to which the SSH keys give access. Nil means all nodes.
 	Scope *Scope `json:"scope,omitempty"`
-	// Options are those of the SSH keys that are security keys.
+
+	// Options holds the touch and verification requirements of the SSH keys that are hardware security
+	// keys.
 	Options cluster.OptionsByKey `json:"options,omitempty"`
 }
 
-// Expired reports whether all access of the person has ended by itself.
+// Expired reports whether the person's access has an expiry time that has been reached.
 func (a *Admin) Expired(now time.Time) bool { return !a.Until.IsZero() && !now.Before(a.Until) }
 
-// IsLimited reports whether the access of the person ends by itself, or is bound to places.
+// IsLimited reports whether the person's access has an expiry time, or is restricted to certain source
+// networks or nodes.
 func (a *Admin) IsLimited() bool { return !a.Until.IsZero() || len(a.From)+len(a.FromNodes) > 0 }
 
 // AdminChange replaces the record of a person, or removes all access of the person: SSH
 // keys, recipient key and certificate.
 type AdminChange struct {
 	Name string           `json:"name"`
-	Set  *Admin           `json:"set,omitempty"`  // nil: remove the person
-	Cert *RAPIAdminChange `json:"cert,omitempty"` // together with Set: also changes the certificate
-	Was  time.Time        `json:"was,omitzero"`   // AdminChanged when the change was planned; zero: not compared
-	Job  *JobUpdate       `json:"job,omitempty"`
+	Set  *Admin           `json:"set,omitempty"`  // the new record, or nil to remove the person
+	Cert *RAPIAdminChange `json:"cert,omitempty"` // optional change of the certificate; used only with Set
+
+	// Was is the result of State.AdminChanged when the change was planned. The command is refused if
+	// the person has been changed since. Zero skips this check.
+	Was time.Time  `json:"was,omitzero"`
+	Job *JobUpdate `json:"job,omitempty"`
 }
 
 // Admin returns the record of a person, or nil. A person who has only a certificate has
@@ -59,9 +69,9 @@ func (s *State) Admin(name string) *Admin {
 	return &s.Admins[i]
 }
 
-// CheckNewAdminName refuses a name that nobody has and that differs from a person's only in
-// case: the removal of one would leave the other. Apply does not check this, because earlier
-// releases stored such names.
+// CheckNewAdminName refuses a new name that differs only in case from the name of an existing person,
+// because removing one of the two would leave the other with access. Apply does not check this, because
+// earlier releases stored such names.
 func (s *State) CheckNewAdminName(name string) error {
 	if s.Admin(name) != nil || s.RAPI.AdminNamed(name) != nil {
 		return nil
@@ -75,7 +85,8 @@ func (s *State) CheckNewAdminName(name string) error {
 	return nil
 }
 
-// AdminNames returns the sorted names of all who have a record or a certificate.
+// AdminNames returns the sorted names of all people who have a record in s.Admins or a certificate for
+// the remote API.
 func (s *State) AdminNames() []string {
 	names := []string{}
 	for _, p := range s.Admins {
@@ -102,7 +113,9 @@ func (s *State) AdminChanged(name string) (last time.Time) {
 
 func (c *AdminChange) apply(d *draft) error {
 	old := d.Admin(c.Name)
-	d.recordRecipientOwner(old) // a recovery may have added the person
+	// Record which of this person's keys decrypt the recovery key. That may not be recorded yet if a
+	// recovery added the person.
+	d.recordRecipientOwner(old)
 	if !c.Was.IsZero() && !d.AdminChanged(c.Name).Equal(c.Was) {
 		return conflict("the access of %s was changed meanwhile", c.Name).WithHint("gnt-cluster admin list shows it; then repeat the command")
 	}
@@ -131,7 +144,8 @@ func (c *AdminChange) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-// removeAdmin removes the certificate of a person whose record is removed.
+// removeAdmin removes the remote API certificate of a person who is being removed. known says whether
+// the person has a record in Admins; if so, a missing certificate is not an error.
 func (d *draft) removeAdmin(c *AdminChange, known bool) error {
 	err := (&RAPIAdminChange{Name: c.Name}).apply(d)
 	if known && cluster.CodeOf(err) == cluster.CodeNotFound {
@@ -170,17 +184,19 @@ func (d *draft) setAdmin(c *AdminChange, others []Admin) ([]Admin, error) {
 	return others, nil
 }
 
-// keysAreFree refuses a key that another person or a candidate has: nodes could not tell
-// whose session it is.
+// keysAreFree returns an error if an SSH key of a also belongs to a person in others or to a master
+// candidate. Nodes could not tell whose session such a key has opened.
 func (d *draft) keysAreFree(a Admin, others []Admin) error {
 	has := func(keys []cluster.SSHKey) bool {
 		return slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return slices.ContainsFunc(a.SSH, k.Equal) })
 	}
+
 	for _, o := range others {
 		if has(o.SSH) {
 			return conflict("an SSH key of %s belongs to %s already", a.Name, o.Name)
 		}
 	}
+
 	for _, n := range d.Candidates() {
 		if has(n.Keys.SSH) {
 			return conflict("an SSH key of %s belongs to node %s", a.Name, n.Name)
@@ -217,7 +233,7 @@ func (a *Admin) check() error {
 	return nil
 }
 
-// MaxAdmins returns the current limit of administrators.
+// MaxAdmins returns the maximum number of administrators at the cluster's feature level.
 func (s *State) MaxAdmins() int {
 	if s.FeatureLevel < LevelScopes {
 		return candmap.MaxPeople
@@ -225,7 +241,7 @@ func (s *State) MaxAdmins() int {
 	return candmap.MaxAllPeople
 }
 
-// checkAdmins checks the list of a decoded state.
+// checkAdmins checks that s.Admins is sorted, within its limits, and made of valid records.
 func (s *State) checkAdmins() error {
 	if len(s.Admins) > s.MaxAdmins() {
 		return fmt.Errorf("%d administrators, the limit is %d", len(s.Admins), s.MaxAdmins())
@@ -258,8 +274,8 @@ func (s *State) checkAdmins() error {
 	return nil
 }
 
-// people returns the entries of the map: everybody who can log in to the nodes; nil while
-// some nodes could not read them.
+// people returns the candidate map's entries for the people who can log in to all nodes. It returns nil
+// below feature level LevelPeople, because some nodes could not read the entries.
 func (s *State) people() []candmap.Person {
 	if s.FeatureLevel < LevelPeople {
 		return nil
@@ -273,14 +289,15 @@ func (s *State) people() []candmap.Person {
 	return out
 }
 
-// person returns the entry of an administrator who logs in to all nodes; ok is false for others.
+// person returns the candidate map's entry for a. ok is false if a has a scope or cannot log in at all.
 func (s *State) person(a *Admin) (p candmap.Person, ok bool) {
 	p, ok = s.makeEntry(a)
 	return p, ok && !s.isScoped(a)
 }
 
-// makeEntry returns the entry of an administrator; ok is false if there is nowhere to log in
-// from. An empty list of networks would mean "from anywhere".
+// makeEntry returns the candidate map's entry for a, with any suspensions applied. ok is false if no
+// SSH key is left, or if a is restricted to certain sources and none of them is left. The entry must
+// not be used then, because an empty list of networks means "from anywhere".
 func (s *State) makeEntry(a *Admin) (p candmap.Person, ok bool) {
 	from := slices.Clone(a.From)
 	for _, id := range a.FromNodes {

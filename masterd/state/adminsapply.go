@@ -10,20 +10,22 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// AdminsChanged is the message with which a change is refused that was planned for another list.
+// AdminsChanged is the error message for a change that is refused because the list of administrators
+// was modified after the change was planned.
 const AdminsChanged = "the list of administrators has changed since the plan was made"
 
-// AdminsChange changes the access of many people at once. Keys may pass from one to another.
+// AdminsChange changes the access of many people in one command. It may move an SSH key from one person
+// to another.
 type AdminsChange struct {
 	Set    []Admin    `json:"set,omitempty"`
-	Remove []string   `json:"remove,omitempty"` // they lose their certificates, too
-	Was    string     `json:"was"`              // AdminsVersion when the change was planned
+	Remove []string   `json:"remove,omitempty"` // people to remove, together with their certificates
+	Was    string     `json:"was"`              // result of State.AdminsVersion when the change was planned
 	Job    *JobUpdate `json:"job,omitempty"`
 }
 
 func (c *AdminsChange) level() int { return LevelScopes }
 
-// ListNames returns the sorted names of the people who change.
+// ListNames returns the sorted names of the people whom c sets or removes.
 func (c *AdminsChange) ListNames() []string {
 	names := slices.Clone(c.Remove)
 	for _, a := range c.Set {
@@ -33,13 +35,14 @@ func (c *AdminsChange) ListNames() []string {
 	return names
 }
 
-// AdminsVersion identifies the records of all people, and who has a certificate with which
-// permission. Replicas compare it, so a later release must compute the same.
+// AdminsVersion returns a hash of the records of all people, and of the names and permissions of the
+// certificate holders. Every replica compares it when it applies an AdminsChange, so later releases
+// must compute the same value.
 func (s *State) AdminsVersion() string {
 	var text []byte
 	for _, a := range s.Admins {
 		a.Changed = time.Time{}
-		record, _ := json.Marshal(a) // the state was encoded
+		record, _ := json.Marshal(a) // cannot fail: the record has been encoded before
 		text = append(text, record...)
 	}
 	for _, c := range s.RAPI.Admins {
@@ -49,7 +52,8 @@ func (s *State) AdminsVersion() string {
 	return hex.EncodeToString(sum[:12])
 }
 
-// CheckAdminsVersion returns an error if the list of administrators has another version.
+// CheckAdminsVersion returns an error if version differs from the current AdminsVersion, which means
+// that the list of administrators has changed.
 func (s *State) CheckAdminsVersion(version string) error {
 	if version == s.AdminsVersion() {
 		return nil
@@ -99,8 +103,9 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 	return d.linkJob(c.Job)
 }
 
-// limitOp returns the largest size of an operation. One with the keys of all people may fill a
-// command, because dropPeople shortens it when its job ends.
+// limitOp returns the maximum size of the operation op, in bytes. An "admin apply" operation contains
+// the keys of all people, and may be as large as a whole command, because dropPeople shortens it when
+// its job ends.
 func limitOp(op json.RawMessage) int {
 	if len(op) > MaxOp && opcode.ID(op) == opcode.ClusterAdminApply {
 		return MaxCommand
@@ -108,7 +113,7 @@ func limitOp(op json.RawMessage) int {
 	return MaxOp
 }
 
-// dropPeople removes the keys of people from a job that has ended.
+// dropPeople removes people's keys from the job's "admin apply" operations if the job has ended.
 func (j *Job) dropPeople() {
 	if j.Status.Ended() {
 		j.Ops = slices.Clone(j.Ops)

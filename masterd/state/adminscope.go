@@ -10,18 +10,20 @@ import (
 	"rolekey/cluster"
 )
 
-// The words that stand in place of the selectors of a scope.
+// Keywords that are used in place of a scope's list of node selectors.
 const (
-	ScopeAll  = "all"  // the person has no scope
-	ScopeNone = "none" // the scope has no selector
+	ScopeAll  = "all"  // no scope: the person has access to all nodes
+	ScopeNone = "none" // an empty scope, which selects no node
 )
 
-// MaxScopeTags is how many tags one scope can have. It can name every node.
+// MaxScopeTags is the maximum number of tags in one scope. It does not limit the nodes that a scope
+// lists individually, which may be all of them.
 const MaxScopeTags = 64
 
-// CheckScopedPowers refuses what would give a scoped person power over the whole cluster: a
-// recipient key opens backups and the disks of candidates, and the permission write changes roles.
-// permission is that of the person's certificate, or empty. a may be nil.
+// CheckScopedPowers returns an error if a is limited to a scope but would still have power over the
+// whole cluster, either through a recipient key, which decrypts backups and the disks of candidates, or
+// through a permission above "read", which allows changing roles. permission is the permission of the
+// person's certificate, or empty if there is none. a may be nil.
 func (a *Admin) CheckScopedPowers(permission cluster.Permission) error {
 	switch {
 	case a == nil || a.Scope == nil:
@@ -44,7 +46,8 @@ func (s *State) FindPermission(name string) cluster.Permission {
 	return ""
 }
 
-// checkSelectors demands the one form of a scope. c may be nil.
+// checkSelectors checks that the scope is within its limits and in canonical form, with its tags and
+// nodes sorted and unique. A nil scope is valid.
 func (c *Scope) checkSelectors() error {
 	if c == nil {
 		return nil
@@ -60,7 +63,8 @@ func (c *Scope) checkSelectors() error {
 	return CheckTags(c.Tags)
 }
 
-// ListOpenNodes returns the sorted nodes that the SSH keys of a person open at that time. a may be nil.
+// ListOpenNodes returns the sorted IDs of the nodes to which the SSH keys of a give access at the given
+// time. It returns nil if a is nil.
 func (s *State) ListOpenNodes(a *Admin, at time.Time) (nodes []cluster.NodeID) {
 	switch {
 	case a == nil || !s.HasLogin(a, at):
@@ -75,8 +79,8 @@ func (s *State) ListOpenNodes(a *Admin, at time.Time) (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// IsInScope reports whether a person has no scope, or one that gives access to a node. A suspension
-// counts as a scope.
+// IsInScope reports whether a has no scope, or has a scope that gives access to n. If a suspension
+// after a recovery limits the person to certain nodes, that limit is treated as a scope.
 func (s *State) IsInScope(a *Admin, n *Node) bool {
 	if s.IsSuspended(ReturnedScope, a.Name) {
 		nodes, _ := s.ResolveNodes(a)
@@ -85,18 +89,20 @@ func (s *State) IsInScope(a *Admin, n *Node) bool {
 	return a.Scope == nil || a.Scope.covers(n)
 }
 
-// HasLogin reports whether the SSH keys of a person are in force at that time, with or without a scope.
+// HasLogin reports whether a has SSH keys that are valid at the given time, whether for all nodes or
+// only within a scope.
 func (s *State) HasLogin(a *Admin, at time.Time) bool {
 	p, listed := s.makeEntry(a)
 	return listed && (p.Until.IsZero() || at.Before(p.Until))
 }
 
-// ListGrantsOn returns the sorted grants whose files root can read on any of these nodes. It
-// includes those that an offline node gets when it returns.
+// ListGrantsOn returns the sorted names of the grants whose files the root account can read on any of
+// the given nodes. It includes the grants that an offline node receives when it returns.
 func (s *State) ListGrantsOn(nodes []cluster.NodeID) (names []string) {
 	if s.Grants == nil {
 		return nil
 	}
+
 	selectors := map[string]bool{}
 	for _, id := range nodes {
 		n := s.Nodes[id]
@@ -104,6 +110,7 @@ func (s *State) ListGrantsOn(nodes []cluster.NodeID) (names []string) {
 			selectors[selector] = selectors[selector] || n.Confirmed == nil || slices.Contains(n.Confirmed.Selectors, selector)
 		}
 	}
+
 	for _, g := range s.Grants.Config.Grants {
 		if slices.ContainsFunc(g.To, func(to string) bool { return selectors[to] }) {
 			names = append(names, g.Name)
@@ -113,7 +120,7 @@ func (s *State) ListGrantsOn(nodes []cluster.NodeID) (names []string) {
 	return names
 }
 
-// Describe says why a node is excluded.
+// Describe returns a human-readable explanation of why the node is excluded from a scope.
 func (e Exclusion) Describe() string {
 	switch e {
 	case ExcludedCapable:
@@ -136,7 +143,8 @@ func (e Exclusion) FormatRemedy(node cluster.Name) string {
 	return "gnt-node modify --master-capable=no " + string(node)
 }
 
-// FindRemovedNode returns the node of a scope that ListSelectors calls removed-node:NAME. c may be nil.
+// FindRemovedNode returns the ID of the removed node in scope c that selector refers to. selector has
+// the form "removed-node:NAME", as returned by ListSelectors. c may be nil.
 func (s *State) FindRemovedNode(c *Scope, selector string) (id cluster.NodeID, ok bool) {
 	if c == nil {
 		return id, false
@@ -148,10 +156,11 @@ func (s *State) FindRemovedNode(c *Scope, selector string) (id cluster.NodeID, o
 	return c.Nodes[i], true
 }
 
-// NodeCount says how many nodes the SSH keys of a person open, and how many more the scope selects.
+// NodeCount counts the nodes of one person. Open is the number of nodes to which the person's SSH keys
+// give access. Excluded is the number of nodes that the person's scope selects but gives no access to.
 type NodeCount struct{ Open, Excluded int }
 
-// CountNodes returns the counts of everybody who has a record, by name.
+// CountNodes returns the NodeCount of each person in s.Admins at the given time, keyed by name.
 func (s *State) CountNodes(at time.Time) map[string]NodeCount {
 	counts := map[string]NodeCount{}
 	byScope := map[string]NodeCount{"": {Open: len(s.Nodes)}}
@@ -163,6 +172,7 @@ func (s *State) CountNodes(at time.Time) map[string]NodeCount {
 			count = s.countMatches(a.Scope)
 			byScope[key] = count
 		}
+
 		if !s.HasLogin(a, at) || s.IsSuspended(ReturnedScope, a.Name) {
 			count.Open = len(s.ListOpenNodes(a, at))
 		}

@@ -9,17 +9,19 @@ import (
 	"rolekey/pki"
 )
 
-// needsNewString lists the refusals whose hint is to make another join token.
+// needsNewString lists the error codes of a refused join whose hint advises creating a new join token.
 var needsNewString = []cluster.Code{cluster.CodeTokenUnknown, cluster.CodeTokenUsed, cluster.CodeTokenExpired, cluster.CodeTokenNodeMismatch}
 
-// Advise adapts the hint of a refused admission to this state. A node that is in the
-// cluster can only be added with --readd, which revokes its keys; one that is not cannot be
-// removed, and neither is possible for the master.
+// Advise takes refused, the error for a join with the token of r, and adapts its hint so that the
+// suggested commands work in this state. A member of the cluster can only be added with --readd, which
+// revokes its keys. A node that is not a member cannot be removed. The master can be neither readded
+// nor removed.
 func (s *State) Advise(r pki.Record, refused error) error {
 	var e *cluster.Error
 	if !errors.As(refused, &e) || !slices.Contains(needsNewString, e.Code) {
 		return refused
 	}
+
 	n := s.Node(r.Node)
 	switch {
 	case e.Code == cluster.CodeTokenUsed && n == nil:

@@ -15,25 +15,28 @@ import (
 
 // Meta describes the origin of a command.
 type Meta struct {
-	Time      time.Time // of the leader's clock
+	Time      time.Time // current time by the leader's clock
 	Actor     string
-	Person    string // who is behind the actor; empty: not known
+	Person    string // the person acting as Actor; empty if unknown
 	RequestID string
-	Running   time.Duration // see RunningTime.Total; zero: that of the state
+
+	// Running is the total time for which the cluster has had a master; see RunningTime.Total. Zero
+	// leaves the state's value unchanged.
+	Running time.Duration
 }
 
 // Result is the result of a command. It is the same on every replica.
 type Result struct {
-	Err        *cluster.Error  // the command was refused; the state is unchanged
-	Version    cluster.Version // of the new map, if the command made one
-	Hash       cluster.Digest  // of that map's payload
-	JobID      int64           // of the submitted job
+	Err        *cluster.Error  // set if the command was refused and changed nothing
+	Version    cluster.Version // version of the new map, if the command made one
+	Hash       cluster.Digest  // hash of the new map's payload
+	JobID      int64           // ID of the job that was submitted or updated
 	Node       cluster.NodeID  // the node that was changed or admitted
-	Superseded []cluster.UUID  // admission records that a new one replaced
+	Superseded []cluster.UUID  // IDs of the join tokens that a new token has replaced
 }
 
-// Propose makes a command for the state, including the map that results from it. The
-// error is the *cluster.Error that Apply would return, or ErrOutdated.
+// Propose builds a command of the given kind for the state s, including the candidate map that results
+// from it. The error is the *cluster.Error that Apply would return, or ErrOutdated.
 func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 	if err := FindPremise(body).checkState(s); err != nil {
 		return Command{}, err
@@ -78,11 +81,13 @@ func (s *State) Apply(c Command, index, term uint64) (*State, Result) {
 	if err != nil {
 		return s, Result{Err: err}
 	}
+
 	if !bytes.Equal(c.Map, d.payload) {
 		return s, Result{Err: cluster.Errorf(cluster.CodeConflict,
 			"%s at index %d was made for another state: it carries a map of %d bytes, this state yields one of %d",
 			c.Kind, index, len(c.Map), len(d.payload)).WithHint("Another change came first. Try again.")}
 	}
+
 	if d.next != nil {
 		e := newEntry(d.next, d.payload, s.headMap, term)
 		e.Recovery = d.proof
@@ -90,6 +95,7 @@ func (s *State) Apply(c Command, index, term uint64) (*State, Result) {
 		d.State.headMap, d.State.roster = d.next, d.nextRoster
 		d.res.Version, d.res.Hash = e.Version, e.Hash
 	}
+
 	d.recordRevocations(s)
 	if c.Kind == KindSetMaster || c.Kind == KindGenesis {
 		d.State.MasterTerm = term
@@ -142,22 +148,26 @@ type draft struct {
 	*State
 	now              time.Time
 	actor, requestID string
-	ownNodes         bool // Nodes is a copy
-	ownsGrants       bool // Grants is a copy
-	remote           bool // somebody asked for it over the remote API
+	ownNodes         bool // Nodes has been copied, and may be modified
+	ownsGrants       bool // Grants has been copied, and may be modified
+	remote           bool // the change is treated as a request over the remote API
 	ownJobs          bool
 	mapped           bool // map or roster may have changed
-	anew             bool // there is a new map even if nothing has changed
+	anew             bool // make a new map even if its content is unchanged
 	res              Result
-	lostGrants       map[cluster.Name]LostGrant // by node
+
+	// lostGrants describes the service certificates that the command revokes, by node name.
+	lostGrants map[cluster.Name]LostGrant
 
 	next       *candmap.Map
 	nextRoster *candmap.Roster
 	payload    []byte
-	proof      []candmap.Signature // signatures that the map needs beside the voters'
+	proof      []candmap.Signature // recovery keys' signatures, if the new map needs them
 }
 
-// deriveMap makes the next map version if the content has changed.
+// deriveMap updates the parts of the state that depend on what the command has changed, and checks the
+// result. It then derives the next candidate map and stores it in d, if its content differs from the
+// current map or d.anew is set.
 func (d *draft) deriveMap(before *State) error {
 	if !d.mapped {
 		return nil
@@ -198,9 +208,11 @@ func (d *draft) deriveMap(before *State) error {
 			return err
 		}
 
-		// The time of a map must not decrease because clocks differ slightly. If the
-		// difference is larger, a wrong clock dated the old map, and no voter would sign a
-		// new one before that time. A map that is made anew is meant to correct the time.
+		// If the previous map is dated slightly ahead of the new one, reuse its date, so that small
+		// differences between clocks do not make the dates of maps decrease. A larger difference means
+		// that a wrong clock dated the previous map. That date is not reused, because no voter would
+		// sign the new map until then. With d.anew the purpose of the new map is to correct the date,
+		// so only candmap.MaxSkew is tolerated.
 		slight := clocks.FindAllowance(before.FeatureLevel, m.Lease())
 		if d.anew {
 			slight = candmap.MaxSkew
@@ -221,7 +233,8 @@ func (d *draft) deriveMap(before *State) error {
 	return nil
 }
 
-// node returns a copy of a node that may be changed.
+// node replaces the node id in the draft with a copy that the caller may modify, and returns the copy.
+// It updates the node's modification time and serial number.
 func (d *draft) node(id cluster.NodeID) (*Node, error) {
 	n := d.Nodes[id]
 	if n == nil {
@@ -230,6 +243,7 @@ func (d *draft) node(id cluster.NodeID) (*Node, error) {
 		}
 		return nil, cluster.Errorf(cluster.CodeNotFound, "node %s is not in the cluster", id)
 	}
+
 	c := *n
 	c.MTime = d.now
 	c.Serial = n.Serial + 1

@@ -40,7 +40,8 @@ func (c *AdmissionCreate) apply(d *draft) error {
 	return nil
 }
 
-// checkAdmittedTags refuses tags with which the node could not join.
+// checkAdmittedTags refuses the join token r if its tags are malformed, or would give the node too many
+// tags. The node could not join with such a token.
 func (d *draft) checkAdmittedTags(r pki.Record) error {
 	if err := CheckTags(r.Tags); err != nil {
 		return badFormat("admission record: %v", err)
@@ -60,8 +61,9 @@ func inUse(name cluster.Name) error {
 		WithHint("If the machine was set up again: gnt-node add --readd %s", name)
 }
 
-// mayReadd refuses to admit a candidate again. It must first be demoted by a separate
-// change, so that the demotion does not depend on the new admission.
+// mayReadd returns an error if the existing node id must not be added again, because it is the master,
+// has been renamed or is a candidate. A candidate must first be demoted by a separate change, so that
+// the demotion does not depend on the node joining again.
 func (d *draft) mayReadd(id cluster.NodeID, name cluster.Name) error {
 	n := d.Nodes[id]
 	switch {
@@ -78,9 +80,9 @@ func (d *draft) mayReadd(id cluster.NodeID, name cluster.Name) error {
 	return nil
 }
 
-// dropOldestEnded makes room in a full table, because a cluster may grow by hundreds of
-// nodes in a day. A string without a record is still refused, only with a less exact
-// error.
+// dropOldestEnded deletes the oldest record of a used or revoked join token, and reports whether there
+// was one. This makes room in a full table, because a cluster may grow by hundreds of nodes in a day. A
+// token without a record is still refused, only with a less exact error.
 func dropOldestEnded(table pki.Table) bool {
 	for _, r := range table.List() {
 		if r.State == pki.RecordSpent || r.State == pki.RecordRevoked {
@@ -108,6 +110,7 @@ func (c *AdmissionSpent) apply(d *draft) error {
 	}
 	d.Admissions = table
 	d.res.Node = r.Node
+
 	n := d.Nodes[r.Node]
 	if n == nil {
 		return conflict("node %s of admission record %s is not in the cluster", r.Node, r.ID)
@@ -148,7 +151,8 @@ func (c *NodeAdmit) apply(d *draft) error {
 			return cluster.Errorf(cluster.CodeTokenUsed, "node %s was admitted with this token and is no longer a member", r.Name).
 				WithHint("Make a new one on the master: gnt-node add %s", r.Name)
 		}
-		return nil // the reply was lost, and the node repeats the request
+		// The node has already been admitted. It repeats its request because the reply was lost.
+		return nil
 	}
 	return d.admit(c, r, old)
 }
@@ -169,7 +173,8 @@ func (c *NodeAdmit) checkAddresses(r pki.Record) error {
 	return nil
 }
 
-// admit adds the node. If the node is admitted again, it replaces the former incarnation.
+// admit adds the node that joins with the token r. If the node is being added again, old is its
+// previous incarnation, which is replaced; otherwise old is nil.
 func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 	n := &Node{
 		UUID:        c.Node,
@@ -211,7 +216,9 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 		n.HeldGrants = old.HeldGrants
 		n.Ganeti = old.Ganeti
 		if !r.Remote {
-			n.Ganeti.setHold(false, true) // root's readd ends a maintenance
+			// When root on the master adds the node again, its maintenance is over. If only the
+			// maintenance kept the Ganeti sync from promoting the node, lift that hold.
+			n.Ganeti.setHold(false, true)
 		}
 	}
 
@@ -229,7 +236,8 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 	return nil
 }
 
-// nextIncarnation returns the incarnation that an admission of the node must have.
+// nextIncarnation returns the incarnation number that the node id must have when it next joins: one
+// more than its last number, or 1 for a new node.
 func (d *draft) nextIncarnation(id cluster.NodeID) uint64 {
 	if n := d.Nodes[id]; n != nil {
 		return n.Incarnation + 1
@@ -240,8 +248,8 @@ func (d *draft) nextIncarnation(id cluster.NodeID) uint64 {
 	return 1
 }
 
-// NextIncarnation returns the incarnation for the next admission of a node. It is 1 for a
-// new node.
+// NextIncarnation returns the incarnation number that the node id must have when it next joins: one
+// more than its last number, or 1 for a new node.
 func (s *State) NextIncarnation(id cluster.NodeID) uint64 {
 	return (&draft{State: s}).nextIncarnation(id)
 }

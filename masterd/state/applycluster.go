@@ -60,11 +60,12 @@ func (c *SetMaster) apply(d *draft) error {
 
 func (c *SetVoters) apply(d *draft) error { return d.setVoters(&c.Voters) }
 
-// setVoters sets the map's voters to these candidates. With nil it changes nothing.
+// setVoters makes the given candidates the voters of the map. It changes nothing if voters is nil.
 func (d *draft) setVoters(voters *[]cluster.NodeID) error {
 	if voters == nil {
 		return nil
 	}
+
 	for i, id := range *voters {
 		if n := d.Nodes[id]; n == nil || !n.listed() {
 			return conflict("node %s is not a master candidate, so it cannot vote", id)
@@ -73,6 +74,7 @@ func (d *draft) setVoters(voters *[]cluster.NodeID) error {
 			return badFormat("voter %s is listed twice", id)
 		}
 	}
+
 	for id, n := range d.Nodes {
 		if votes := slices.Contains(*voters, id); votes != n.Voter {
 			c := *n
@@ -102,8 +104,9 @@ func (c *FeatureLevel) apply(d *draft) error {
 	return nil
 }
 
-// doubtOpen marks the open join tokens of earlier levels. Their records do not say
-// whether somebody asked for them over the remote API, so root confirms what such nodes get.
+// doubtOpen marks all unused join tokens as requested over the remote API. It is called when the
+// cluster reaches LevelGrants, because records from lower feature levels do not store how the token was
+// requested. The administrator must then confirm the grants of the nodes that join with these tokens.
 func (d *draft) doubtOpen() {
 	table := maps.Clone(d.Admissions)
 	for id, r := range table {
@@ -120,9 +123,10 @@ func (c *ClusterChange) apply(d *draft) error {
 		d.Cluster.Name = *c.Name
 		d.mapped = true
 	}
+
 	d.Cluster.Tags = mergeTags(d.Cluster.Tags, c.AddTags, c.DelTags)
 	if len(d.Cluster.Tags) == 0 {
-		d.Cluster.Tags = nil // no tags are encoded as an absent member
+		d.Cluster.Tags = nil // an empty list is omitted from the JSON, and decodes as nil
 	}
 	if len(d.Cluster.Tags) > MaxTags {
 		return conflict("more than %d tags", MaxTags)
@@ -130,6 +134,7 @@ func (c *ClusterChange) apply(d *draft) error {
 	if err := CheckTags(d.Cluster.Tags); err != nil {
 		return err
 	}
+
 	d.setDrained(c.QueueDrained)
 	return d.linkJob(c.Job)
 }

@@ -10,15 +10,16 @@ import (
 	"rolekey/internal/grants"
 )
 
-// GrantsChange replaces the description of the grants.
+// GrantsChange replaces the grants file, which defines the certificates, secrets and files that
+// services receive.
 type GrantsChange struct {
 	Text   string
 	Config grants.Config
-	New    []NewRoot      // of each authority that does not exist yet
-	Was    cluster.Digest // of the text that it replaces
+	New    []NewRoot      // a root certificate for each service CA that does not exist yet
+	Was    cluster.Digest // digest of the grants file that is being replaced
 }
 
-// NewRoot is a new certificate of an authority, with its key.
+// NewRoot is a new root certificate for a service CA, with its private key.
 type NewRoot struct {
 	Authority string
 	Cert      []byte         // DER
@@ -57,7 +58,7 @@ func (c *grantsWire) level() int {
 	return LevelGrants
 }
 
-// GrantsText returns the description of the grants as root wrote it.
+// GrantsText returns the grants file as the administrator wrote it, or "" if there is none.
 func (s *State) GrantsText() string {
 	if s.Grants == nil {
 		return ""
@@ -75,6 +76,7 @@ func (c *grantsWire) apply(d *draft) error {
 	if err := c.Config.Check(); err != nil {
 		return badFormat("%v", err)
 	}
+
 	before := *d.State
 	d.ownGrants()
 	g := d.Grants
@@ -84,6 +86,7 @@ func (c *grantsWire) apply(d *draft) error {
 	g.catalog = nil
 	d.mapped = true
 	g.Renewals = dropRecords(g.Renewals, func(r GrantRenewal) bool { return g.Config.Grant(r.Grant) == nil })
+
 	if err := g.followAuthorities(c.New, d.now); err != nil {
 		return err
 	}
@@ -91,7 +94,8 @@ func (c *grantsWire) apply(d *draft) error {
 	return d.checkSubjects(&before)
 }
 
-// lastEnd returns when the last certificate that was issued to any node or person ends.
+// lastEnd returns the latest expiry among the recorded certificates that the service CAs have issued to
+// nodes and people.
 func (s *State) lastEnd() time.Time {
 	last := s.Grants.findPeopleEnd()
 	for _, n := range s.Nodes {
@@ -107,33 +111,43 @@ func (s *State) lastEnd() time.Time {
 	return last
 }
 
-// moveGrants remembers the authorities that grants had before, until their last certificate ends.
+// moveGrants records in Grants.Moved the previous CA of each grant that next assigns to a different CA.
+// A record is kept until the certificates issued so far have expired.
 func (d *draft) moveGrants(next *grants.Config) {
 	g := d.Grants
 	until := d.lastEnd()
 	keep := d.findLastKeep()
+
 	moved := slices.Clone(g.Moved)
 	for _, old := range g.Config.Grants {
 		n := next.Grant(old.Name)
 		if old.Certificate == nil || n == nil || n.Certificate == nil || n.Certificate.Authority == old.Certificate.Authority {
-			continue // nothing was moved, or what was issued is revoked
+			// Either the grant does not move to another CA, or it stops providing certificates, in
+			// which case the issued ones are revoked.
+			continue
 		}
 		moved = slices.DeleteFunc(moved, func(m MovedGrant) bool { return m.Grant == old.Name && m.Authority == old.Certificate.Authority })
 		moved = append(moved, MovedGrant{old.Name, old.Certificate.Authority, until, keep})
 	}
+
 	g.Moved = slices.DeleteFunc(moved, func(m MovedGrant) bool { return d.mayPrune(m.Until, m.Keep, d.now) })
 }
 
-// followAuthorities keeps the authorities that the description names, and adds new ones.
+// followAuthorities makes g.Authorities match the service CAs that g.Config lists. It keeps the listed
+// CAs that exist, drops the others, and creates the missing ones with their root certificates from
+// fresh.
 func (g *Grants) followAuthorities(fresh []newRootWire, now time.Time) error {
 	var out []GrantAuthority
-	held := cluster.Digest{} // new authorities have revoked nothing that a recovery did not know
+	// Keep g.Held only if an existing CA stays. A new CA has no revocations that a recovery could have
+	// missed.
+	held := cluster.Digest{}
 	for _, name := range g.Config.Authorities {
 		if a := g.Authority(name); a != nil {
 			out = append(out, *a)
 			held = g.Held
 			continue
 		}
+
 		at := slices.IndexFunc(fresh, func(r newRootWire) bool { return r.Authority == name })
 		if at < 0 {
 			return badFormat("grants: the new authority %.80q has no certificate", name)
@@ -142,8 +156,10 @@ func (g *Grants) followAuthorities(fresh []newRootWire, now time.Time) error {
 		if err != nil {
 			return err
 		}
+
 		out = append(out, GrantAuthority{Name: name, Roots: []GrantRoot{root}, Number: 1, Updated: now.Truncate(time.Second)})
 	}
+
 	g.Authorities, g.Held = out, held
 	return nil
 }
@@ -159,7 +175,7 @@ func (r *newRootWire) root() (GrantRoot, error) {
 type GrantValueChange struct {
 	Kind    string
 	Name    string
-	Content cluster.Secret // the salt, and after it the value; empty: remove it
+	Content cluster.Secret // the salt followed by the value; empty to remove the value
 }
 
 type grantValueWire struct {
@@ -177,6 +193,7 @@ func (c *grantValueWire) apply(d *draft) error {
 	if err := grants.CheckName(c.Name); err != nil {
 		return badFormat("%s: %v", c.Kind, err)
 	}
+
 	before := d.Grants
 	d.ownGrants()
 	g := d.Grants
@@ -189,6 +206,7 @@ func (c *grantValueWire) apply(d *draft) error {
 	} else if err := g.put(c, d.now); err != nil {
 		return err
 	}
+
 	d.followReplacedSecrets(before)
 	g.catalog = nil
 	d.mapped = true
@@ -201,12 +219,14 @@ func (g *Grants) put(c *grantValueWire, now time.Time) error {
 	if size < 0 || size > grants.MaxValue {
 		return cluster.Errorf(cluster.CodeTooLarge, "%s %s has %d bytes, the limit is %d", c.Kind, c.Name, size, grants.MaxValue)
 	}
+
 	for _, v := range g.Values {
 		all += v.Size
 	}
 	if all+size > grants.MaxValues {
 		return cluster.Errorf(cluster.CodeTooLarge, "all secrets and files would have %d bytes, the limit is %d", all+size, grants.MaxValues)
 	}
+
 	g.Values = append(g.Values, GrantValue{
 		Kind:    c.Kind,
 		Name:    c.Name,
@@ -223,23 +243,29 @@ func (v *GrantValue) order(o *GrantValue) int {
 	return cmp.Or(strings.Compare(v.Kind, o.Kind), strings.Compare(v.Name, o.Name))
 }
 
-// GrantIssue records that a node gets certificates. It is committed before they are signed,
-// so that every certificate can be revoked.
+// GrantIssue records that a batch of service certificates is issued to a node. It is committed before
+// the certificates are signed, so that every certificate can be revoked.
 type GrantIssue struct {
 	Node    cluster.NodeID `json:"node"`
-	Number  uint64         `json:"number"`  // the next one of this node
-	Until   time.Time      `json:"until"`   // when the last of the certificates ends
-	Request cluster.Digest `json:"request"` // what the node asked for
-	List    cluster.Digest `json:"list"`    // what the node gets; it must not have changed
+	Number  uint64         `json:"number"`  // sequence number of the batch; must equal Node.NextIssue
+	Until   time.Time      `json:"until"`   // when the last of the certificates expires
+	Request cluster.Digest `json:"request"` // digest of the node's request
+	List    cluster.Digest `json:"list"`    // digest of the node's grants, which must still be current
 }
 
-// Limits of what is known of the certificates of a node.
+// Limits on the record of the service certificates that were issued to one node.
 const (
-	maxSpans = 32   // further ones are joined
-	maxLive  = 5000 // issues, more than masterd/keyserver allows; all are revoked when the node loses a grant
+	// maxSpans is the maximum length of Issued.Live. Beyond it, neighboring spans are merged.
+	maxSpans = 32
+
+	// maxLive is the maximum number of certificate batches that may still be valid. It is higher than
+	// what masterd/keyserver allows. When the node loses a grant, the grant's certificate is revoked
+	// for each of these batches.
+	maxLive = 5000
 )
 
-// NextIssue returns the number of a node's next issue.
+// NextIssue returns the sequence number for the next batch of service certificates that is issued to
+// the node.
 func (n *Node) NextIssue() uint64 {
 	if n.Issued == nil || n.Issued.Incarnation != n.Incarnation {
 		return 1
@@ -274,14 +300,14 @@ func (c *GrantIssue) apply(d *draft) error {
 	mapped := d.mapped
 	n.Issued = next
 	d.putNode(&n)
-	d.mapped = mapped // neither map nor roster contain it
+	d.mapped = mapped // undo putNode's flag: Issued is in neither the map nor the roster
 	d.res.Node = c.Node
 	return nil
 }
 
-// add records an issue. If there are too many spans, it joins the two neighbors that cover the
-// shortest time together. So a span ends soon after its certificates, however many issues
-// follow, and the lists of revoked certificates stay short.
+// add appends the span s to i.Live. If that exceeds maxSpans, it merges the two neighboring spans whose
+// expiry times lie closest together. So a span expires soon after its certificates, however many are
+// issued later, and the revocation lists stay short.
 func (i *Issued) add(s IssuedSpan) {
 	i.Live = append(i.Live, s)
 	if len(i.Live) <= maxSpans {
@@ -297,7 +323,7 @@ func (i *Issued) add(s IssuedSpan) {
 	i.Live = slices.Replace(i.Live, at, at+2, best)
 }
 
-// join returns the span of two neighbors.
+// join returns one span that covers both s and next, the span that follows it.
 func (s IssuedSpan) join(next IssuedSpan) IssuedSpan {
 	out := IssuedSpan{s.From, next.To, s.First, s.Until, joinKeeps(s.Keep, next.Keep)}
 	if next.First.Before(out.First) {
@@ -309,7 +335,7 @@ func (s IssuedSpan) join(next IssuedSpan) IssuedSpan {
 	return out
 }
 
-// live returns how many issues may have valid certificates.
+// live returns the number of issued batches whose certificates may still be valid.
 func (i *Issued) live() (sum uint64) {
 	for _, s := range i.Live {
 		sum += s.To - s.From + 1
@@ -319,8 +345,9 @@ func (i *Issued) live() (sum uint64) {
 
 func (s IssuedSpan) width() time.Duration { return s.Until.Sub(s.First) }
 
-// GrantsConfirm says that root agrees with what these nodes are now. It ends the limits that
-// came from changes over the remote API, and from a recovery.
+// GrantsConfirm records that the administrator accepts the current names, addresses, tags and roles of
+// the given nodes. It lifts the restrictions that changes over the remote API or a recovery have put on
+// the nodes' grants.
 type GrantsConfirm struct {
 	Nodes []cluster.NodeID `json:"nodes"`
 }
@@ -331,12 +358,14 @@ func (c *GrantsConfirm) apply(d *draft) error {
 		if n == nil {
 			return cluster.Errorf(cluster.CodeNotFound, "node %s is not in the cluster", id)
 		}
+
 		next := *n
 		next.Confirmed = nil
 		next.HeldGrants = cluster.Digest{}
 		next.KeepsRevoked = false
 		d.putNode(&next)
 	}
+
 	d.confirmGrants(c.Nodes)
 	return nil
 }

@@ -58,6 +58,7 @@ func (c *JobSubmit) check(maxSummary int) error {
 	if len(c.Person) > MaxActor {
 		return badFormat("job: person over %d bytes", MaxActor)
 	}
+
 	for i, op := range c.Ops {
 		if len(op) > limitOp(op) {
 			return badFormat("the request has %d bytes, the limit is %d", len(op), limitOp(op))
@@ -69,6 +70,7 @@ func (c *JobSubmit) check(maxSummary int) error {
 			return badFormat("job: summary over %d bytes", maxSummary)
 		}
 	}
+
 	return checkResume(c.Step, c.Data)
 }
 
@@ -81,9 +83,9 @@ func checkResume(step string, data json.RawMessage) error {
 
 func (u *JobUpdate) apply(d *draft) error { return d.linkJob(u) }
 
-// linkJob applies the update of a job that is part of another command. u may be nil. If
-// the job has ended, it refuses the whole command, so a canceled job cannot change
-// anything.
+// linkJob applies u, a job update that may be part of another command. It does nothing if u is nil. If
+// the job has already ended, it returns an error that refuses the whole command, so a canceled job
+// cannot change anything.
 func (d *draft) linkJob(u *JobUpdate) error {
 	if u == nil {
 		return nil
@@ -194,12 +196,14 @@ func (u *JobUpdate) moveTo(j *Job, d *draft) {
 			}
 		}
 	}
+
 	if u.OpStatus != nil {
 		j.OpStatus = u.OpStatus
 	}
 	if u.OpResult != nil {
 		j.OpResult = u.OpResult
 	}
+
 	if j.Start.IsZero() && j.Status == JobRunning {
 		j.Start = d.now
 	}
@@ -214,6 +218,7 @@ func (u *JobUpdate) appendLog(j *Job, d *draft) {
 	if len(u.Log) == 0 {
 		return
 	}
+
 	j.Log = slices.Clone(j.Log)
 	for _, l := range u.Log {
 		j.LogSerial++
@@ -221,6 +226,7 @@ func (u *JobUpdate) appendLog(j *Job, d *draft) {
 		e := LogEntry{j.LogSerial, d.now, kind, safetext.CutToValidUTF8(l.Text, MaxLogText)}
 		j.Log[l.Op] = append(slices.Clip(j.Log[l.Op]), e)
 	}
+
 	for entries, size := logSize(j); entries > MaxLogEntries || size > MaxLogBytes; entries-- {
 		size -= dropOldest(j)
 	}
@@ -236,7 +242,7 @@ func logSize(j *Job) (entries, size int) {
 	return entries, size
 }
 
-// dropOldest removes the entry with the lowest serial number and returns its size.
+// dropOldest removes the oldest entry from the job's log, and returns the size of its text.
 func dropOldest(j *Job) int {
 	first := -1
 	for i, op := range j.Log {
@@ -265,7 +271,7 @@ func (c *JobArchive) apply(d *draft) error {
 	return nil
 }
 
-// SortedJobs returns the jobs by number.
+// SortedJobs returns all jobs, sorted by ID.
 func (s *State) SortedJobs() []*Job {
 	return slices.SortedFunc(maps.Values(s.Jobs), func(a, b *Job) int { return cmp.Compare(a.ID, b.ID) })
 }
@@ -279,6 +285,7 @@ func stampUnreachable(list []Unreachable) []Unreachable {
 			Answer:     safetext.CutToValidUTF8(u.Answer, MaxAnswer),
 			EndUnknown: safetext.CutToValidUTF8(u.EndUnknown, MaxAnswer),
 		}
+
 		if u.RPCUntil != nil {
 			out[i].RPCUntil = new(candmap.Stamp(*u.RPCUntil))
 		}

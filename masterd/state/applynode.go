@@ -57,15 +57,17 @@ func (c *NodeChange) apply(d *draft) error {
 	return c.followIsolation(d, n)
 }
 
-// setFlags changes the flags, and records whether an offline node was a candidate. Older
-// releases do not record that, so it is done only from LevelSettings on.
+// setFlags sets the node's flags to f, and records in WasCandidate whether a node that is offline was a
+// candidate before. Older releases do not record that, so it is done only from feature level
+// LevelSettings on.
 func (n *Node) setFlags(f cluster.Flags, level int) {
 	was := n.Flags.MasterCandidate || n.WasCandidate
 	n.WasCandidate = level >= LevelSettings && was && f.Offline && f.MasterCapable
 	n.Flags = f
 }
 
-// checkCandidateCert checks that the map lists the stored candidate certificate.
+// checkCandidateCert checks that the node's stored candidate certificate, if any, is among the digests
+// that the candidate map lists for the node.
 func (n *Node) checkCandidateCert() error {
 	if len(n.Certs.Candidate) == 0 || n.Keys == nil {
 		return nil
@@ -95,7 +97,7 @@ func (c *NodeAddress) apply(d *draft) error {
 	}
 
 	if c.Name != nil && *c.Name != n.Name && d.FeatureLevel >= LevelSettings {
-		d.revokeAdmissions(n) // they would restore the old name
+		d.revokeAdmissions(n) // a join with an earlier token would restore the old name
 	}
 
 	former := n.Name
@@ -115,13 +117,14 @@ func (c *NodeAddress) apply(d *draft) error {
 	return d.checkRename(n, former)
 }
 
-// checkUnique checks that name and addresses are unique. The roster would refuse
-// duplicates, too, but this error has Ganeti's text.
+// checkUnique returns an error if another node uses the name or an address of n. The roster would
+// refuse duplicates, too, but the errors here have the same wording as Ganeti's.
 func (d *draft) checkUnique(n *Node) error {
 	for _, other := range d.SortedNodes() {
 		if other.UUID == n.UUID {
 			continue
 		}
+
 		if other.Name == n.Name {
 			return inUse(n.Name)
 		}
@@ -130,6 +133,7 @@ func (d *draft) checkUnique(n *Node) error {
 				return conflict("New node ip address(es) conflict with existing node %s", other.Name)
 			}
 		}
+
 		if d.certifies(other, n) {
 			return conflict("services of node %s still get certificates with the name or an address that node %s would have", other.Name, n.Name).
 				WithHint("%s was changed over the remote API. If that is right, run on the master, "+
@@ -144,6 +148,7 @@ func (c *NodeCerts) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	switch c.Kind {
 	case CertServer:
 		err = renewPins(&n.Server, c.Pins)
@@ -157,10 +162,12 @@ func (c *NodeCerts) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	return d.linkJob(c.Job)
 }
 
-// renewKeys applies the kinds of NodeCerts that only candidates have.
+// renewKeys applies c to one of the keys that only a master candidate has: its client certificate, its
+// SSH keys or its signing key.
 func (c *NodeCerts) renewKeys(n *Node) error {
 	if n.Keys == nil {
 		return conflict("node %s is not a master candidate, so it has no %.20s keys", n.Name, c.Kind)
@@ -176,7 +183,7 @@ func (c *NodeCerts) renewKeys(n *Node) error {
 		}
 		n.Certs.Candidate = keepNewer(n.Certs.Candidate, c.Cert)
 		if len(c.Cert) == 0 && !slices.Contains(keys.Client, cluster.DigestOf(n.Certs.Candidate)) {
-			n.Certs.Candidate = nil // it was the retired certificate
+			n.Certs.Candidate = nil // the stored certificate is the one that c retires
 		}
 		return n.checkCandidateCert()
 	case CertSSH:
@@ -224,17 +231,19 @@ func (c *NodeRemove) apply(d *draft) error {
 	if n.UUID == d.Master {
 		return conflict("Node is the master node, failover to another node is required")
 	}
+
 	delete(d.Nodes, n.UUID)
 	d.addTombstone(n)
 	d.revokeAdmissions(n)
+
 	if err := d.setVoters(c.Voters); err != nil {
 		return err
 	}
 	return d.linkJob(c.Job)
 }
 
-// revokeAdmissions revokes the join tokens of a removed node, so that a delayed
-// request cannot add it again.
+// revokeAdmissions revokes the join tokens for the UUID or name of n, so that a delayed join request
+// cannot undo the node's removal or rename.
 func (d *draft) revokeAdmissions(n *Node) {
 	table := maps.Clone(d.Admissions)
 	for id, r := range table {

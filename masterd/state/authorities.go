@@ -10,26 +10,29 @@ import (
 
 // Steps of AuthoritiesChange.
 const (
-	AuthoritiesPrepare = "prepare" // all nodes also trust the next roots
-	AuthoritiesSwitch  = "switch"  // the next roots issue certificates; the former ones are still trusted
-	AuthoritiesRetire  = "retire"  // former roots are no longer trusted
-	AuthoritiesReplace = "replace" // the new roots replace all others at once
+	AuthoritiesPrepare = "prepare" // all nodes start to trust the next root certificates, too
+	AuthoritiesSwitch  = "switch"  // the next root certificates take over issuing; the old ones stay trusted
+	AuthoritiesRetire  = "retire"  // the old root certificates stop being trusted
+	AuthoritiesReplace = "replace" // new root certificates replace all others at once
 
-	// These need LevelServices.
-	AuthoritiesRequest = "request" // the authority must get a next root
-	AuthoritiesFinish  = "finish"  // no service trusts a former root
-	AuthoritiesAdopt   = "adopt"   // a recovered state takes over what the nodes trust
+	// The following steps need feature level LevelServices.
+	AuthoritiesRequest = "request" // records that the CA must get a new root certificate
+	AuthoritiesFinish  = "finish"  // ends the rotation, once no service trusts an old root certificate
+	AuthoritiesAdopt   = "adopt"   // after a recovery, takes over the nodes' root certificates and revocations
 )
 
-// AuthoritiesChange is one phase of the renewal of the authorities for services.
+// AuthoritiesChange performs one step in the rotation of the CAs that issue certificates for services.
 type AuthoritiesChange struct {
 	Step string
-	New  []NewRoot // for AuthoritiesPrepare and AuthoritiesReplace: one for each authority
+	New  []NewRoot // a root certificate for each CA; for AuthoritiesPrepare and AuthoritiesReplace
 	Job  *JobUpdate
 
-	// These need LevelServices.
-	Only   *OneAuthority // nil: the step concerns all authorities
-	Newest *grants.Trust // for AuthoritiesAdopt; New has a root for each authority that it lacks
+	// The following fields need feature level LevelServices.
+	Only *OneAuthority // limits the step to one CA; nil means all CAs
+
+	// Newest holds the root certificates and revocations that the nodes have, for AuthoritiesAdopt. New
+	// must contain a root certificate for each CA that Newest lacks.
+	Newest *grants.Trust
 }
 
 type authoritiesWire struct {
@@ -54,16 +57,18 @@ func (c *authoritiesWire) level() int {
 	return LevelGrants
 }
 
-// maxRoots is how many roots of one authority are trusted at once.
+// maxRoots is the maximum number of root certificates of one service CA that are trusted at the same
+// time.
 const maxRoots = 4
 
-// HasRoom reports whether the authority can have one more root.
+// HasRoom reports whether the CA can take one more root certificate.
 func (a *GrantAuthority) HasRoom() bool { return len(a.Roots) < maxRoots }
 
 func (c *authoritiesWire) apply(d *draft) error {
 	if d.Grants == nil {
 		return conflict("there are no authorities for services")
 	}
+
 	d.ownGrants()
 	change := c.changeAll
 	switch {
@@ -75,6 +80,7 @@ func (c *authoritiesWire) apply(d *draft) error {
 	if err := change(d); err != nil {
 		return err
 	}
+
 	if c.Step != AuthoritiesRequest && c.Step != AuthoritiesFinish {
 		d.Grants.catalog = nil
 		d.mapped = true
@@ -95,8 +101,12 @@ func (c *authoritiesWire) changeAll(d *draft) error {
 	return nil
 }
 
-// change takes a step as LevelGrants defines it. Logs of that level are replayed, so a next root
-// displaces the oldest one if there is no room. The master does not ask for that.
+// change applies the rotation step c.Step to the CA a. last is when the last certificate issued so far
+// expires.
+//
+// If the CA has no room for another root certificate, AuthoritiesPrepare drops the oldest one. The
+// master does not request that, but feature level LevelGrants defined the step this way, and logs
+// written at that level are still replayed.
 func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) error {
 	a.Roots = slices.Clone(a.Roots)
 	switch c.Step {
@@ -106,7 +116,7 @@ func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) er
 		case at < 0 && c.Step == AuthoritiesReplace:
 			return conflict("authority %s would not be replaced", a.Name)
 		case at < 0:
-			return nil // this one is not renewed
+			return nil // the command does not renew this CA
 		}
 
 		root, err := c.New[at].root()

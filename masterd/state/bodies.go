@@ -14,11 +14,14 @@ import (
 
 // The kinds of commands.
 const (
-	KindGenesis            = "genesis"
-	KindSetMaster          = "set-master"
-	KindSetVoters          = "set-voters"
-	KindParamsChange       = "params-change"
-	KindFeatureLevel       = "feature-raise" // releases of level 1 do not know it, so they stop instead of falling behind
+	KindGenesis      = "genesis"
+	KindSetMaster    = "set-master"
+	KindSetVoters    = "set-voters"
+	KindParamsChange = "params-change"
+
+	// KindFeatureLevel is unknown to releases of feature level 1, so their replicas stop at this
+	// command instead of falling behind.
+	KindFeatureLevel       = "feature-raise"
 	KindGossipChange       = "gossip-change"
 	KindRecoveryChange     = "recovery-change"
 	KindClusterChange      = "cluster-change"
@@ -136,8 +139,10 @@ type Genesis struct {
 	Recovery candmap.Recovery `json:"recovery"`
 	Node     Node             `json:"node"`
 
-	FeatureLevel int `json:"feature_level,omitempty"` // 0 means 1
-	// Recipients is as in RecoveryChange.
+	FeatureLevel int `json:"feature_level,omitempty"` // initial feature level; 0 is treated as 1
+
+	// Recipients holds the fingerprints of the public keys to which the recovery key is encrypted. It
+	// is empty if they are unknown.
 	Recipients []string `json:"recipients,omitempty"`
 }
 
@@ -149,10 +154,12 @@ type genesisWire struct {
 
 func (g Genesis) wire() any { return genesisWire{g, g.CA.Key.Reveal(), g.Gossip.Reveal()} }
 
-// SetMaster names the master. It is the first command of a new leader.
+// SetMaster records which node is the master. It is the first command of a new raft leader.
 type SetMaster struct {
 	Node cluster.NodeID `json:"node"`
-	// Anew makes a new map even if nothing else changes, because a wrong clock dated the last one.
+
+	// Anew forces a new map even if nothing else changes. It is used when the last map was dated by a
+	// wrong clock.
 	Anew bool `json:"anew,omitempty"`
 }
 
@@ -167,8 +174,8 @@ type ParamsChange struct {
 	Job    *JobUpdate  `json:"job,omitempty"`
 }
 
-// ClusterChange changes the cluster's name and tags, and whether it accepts new jobs.
-// Absent members do not change anything.
+// ClusterChange changes the cluster's name and tags, and whether it accepts new jobs. Fields that are
+// not set change nothing.
 type ClusterChange struct {
 	Name         *cluster.Name `json:"name,omitempty"`
 	AddTags      []string      `json:"add_tags,omitempty"`
@@ -193,7 +200,8 @@ type gossipWire struct {
 
 func (g GossipChange) wire() any { return gossipWire{g.Key.Reveal()} }
 
-// AdmissionCreate adds an admission record, and revokes earlier ones for the same name.
+// AdmissionCreate adds the record of a new join token, and revokes earlier tokens for the same node
+// name.
 type AdmissionCreate struct {
 	Record pki.Record `json:"record"`
 }
@@ -203,24 +211,25 @@ type AdmissionRevoke struct {
 	ID cluster.UUID `json:"id"`
 }
 
-// AdmissionSpent records the first use of a node's identity certificate.
+// AdmissionSpent marks a join token as spent when the admitted node first uses its identity
+// certificate.
 type AdmissionSpent struct {
 	ID       cluster.UUID   `json:"id"`
 	Identity cluster.Digest `json:"identity"` // pin of the certificate that was used
 }
 
-// NodeAdmit binds an admission record to a key and adds its node as a regular one.
-// Repeating it with the same identity key changes nothing.
+// NodeAdmit binds a join token to the identity key of the joining machine, and adds the machine as a
+// regular node. Repeating it with the same identity key changes nothing.
 type NodeAdmit struct {
 	Record        cluster.UUID     `json:"record"`
 	Remote        netip.Addr       `json:"remote"` // where the request came from
-	Node          cluster.NodeID   `json:"node"`   // the node of the record
+	Node          cluster.NodeID   `json:"node"`   // the node for which the join token was created
 	Incarnation   uint64           `json:"incarnation"`
 	Name          cluster.Name     `json:"name"`
 	Addresses     []netip.Addr     `json:"addresses"`
 	Ports         cluster.Ports    `json:"ports"`
 	HostKeys      []cluster.SSHKey `json:"host_keys"`
-	Server        cluster.Digest   `json:"server"` // pins
+	Server        cluster.Digest   `json:"server"` // pin of the server key, as Identity is of the identity key
 	Identity      cluster.Digest   `json:"identity"`
 	ServerCert    []byte           `json:"server_cert"` // DER
 	IdentityCert  []byte           `json:"identity_cert"`
@@ -234,20 +243,30 @@ type NodeChange struct {
 	Node      cluster.NodeID    `json:"node"`
 	Flags     *FlagPatch        `json:"flags,omitempty"`
 	Keys      *CandidateKeys    `json:"keys,omitempty"`
-	Candidate []byte            `json:"candidate,omitempty"` // DER of the client certificate, with Keys
-	Voters    *[]cluster.NodeID `json:"voters,omitempty"`    // the map's new voters, when they change
+	Candidate []byte            `json:"candidate,omitempty"` // client certificate in DER; requires Keys
+	Voters    *[]cluster.NodeID `json:"voters,omitempty"`    // the new voters, or nil to keep them
 	AddTags   []string          `json:"add_tags,omitempty"`
 	DelTags   []string          `json:"del_tags,omitempty"`
 	StaysOut  *bool             `json:"stays_out,omitempty"`
-	Isolate   bool              `json:"isolate,omitempty"` // root confirms master_capable=no
-	Unmark    bool              `json:"unmark,omitempty"`  // root accepts that a marked node becomes master capable
-	Held      *bool             `json:"held,omitempty"`    // GanetiNode.Held; ignored unless the cluster runs beside a Ganeti
-	Job       *JobUpdate        `json:"job,omitempty"`
 
-	// Maintenance limits Held to the hold of a maintenance; see GanetiNode.Maintenance.
+	// Isolate means that the administrator confirms master_capable=no, which a node needs before it can
+	// be in a scope.
+	Isolate bool `json:"isolate,omitempty"`
+
+	// Unmark means that the administrator lets the node become master capable although it has been in a
+	// scope.
+	Unmark bool `json:"unmark,omitempty"`
+
+	// Held sets whether the Ganeti sync is barred from promoting the node; see GanetiNode.Held. It is
+	// ignored unless the cluster runs beside Ganeti.
+	Held *bool      `json:"held,omitempty"`
+	Job  *JobUpdate `json:"job,omitempty"`
+
+	// Maintenance means that Held is set or cleared because the node enters or leaves maintenance
+	// (drained or offline). A hold that has another cause then stays as it is.
 	Maintenance bool `json:"maintenance,omitempty"`
 
-	Premise *Premise `json:"-"` // nil: none
+	Premise *Premise `json:"-"` // precondition of the change; may be nil
 }
 
 // NodeAddress changes the name, the addresses, the ports or the host keys of a node.
@@ -269,20 +288,22 @@ const (
 	CertSigning   = "signing" // the candidate's signing key
 )
 
-// NodeCerts is one phase of a renewal. Pins (SSH for CertSSH) is the new list. It has two
-// entries while old and new key are valid, and one after the old key is retired. It must
-// have an entry in common with the previous list, so that no phase locks a node out. A
-// signing key is replaced in one phase.
+// NodeCerts is one phase in the renewal of a node's key or certificate. Pins is the new list of
+// accepted keys; for the kind CertSSH, that list is SSH. The list has two entries while both the old
+// and the new key are valid, and one after the old key is retired. It must have an entry in common with
+// the previous list, so that no phase locks a node out. A signing key is replaced in one phase.
 type NodeCerts struct {
 	Node    cluster.NodeID     `json:"node"`
 	Kind    string             `json:"kind"`
-	Cert    []byte             `json:"cert,omitempty"` // DER; empty: the certificate stays
+	Cert    []byte             `json:"cert,omitempty"` // new certificate in DER; empty to keep the stored one
 	Pins    []cluster.Digest   `json:"pins,omitempty"`
 	SSH     []cluster.SSHKey   `json:"ssh,omitempty"`
 	Signing candmap.SigningKey `json:"signing,omitempty"`
 	Job     *JobUpdate         `json:"job,omitempty"`
 
-	Was []cluster.Digest `json:"-"` // the previous pins, which Current compares; nil: not compared
+	// Was holds the node's pins at the time when the change was computed. Current refuses the change if
+	// they have changed since. Nil skips this check.
+	Was []cluster.Digest `json:"-"`
 }
 
 // NodeRemove removes a node from the cluster.
@@ -291,44 +312,47 @@ type NodeRemove struct {
 	Voters *[]cluster.NodeID `json:"voters,omitempty"`
 	Job    *JobUpdate        `json:"job,omitempty"`
 
-	Premise *Premise `json:"-"` // nil: none
+	Premise *Premise `json:"-"` // precondition of the removal; may be nil
 }
 
 // JobSubmit queues a job. Result.JobID is its number.
 type JobSubmit struct {
-	Ops     []json.RawMessage `json:"ops"` // objects with OP_ID, as in Ganeti
+	Ops     []json.RawMessage `json:"ops"` // the operations, as JSON objects with an OP_ID like Ganeti's
 	Summary []string          `json:"summary"`
 	Step    string            `json:"step,omitempty"`
 	Data    json.RawMessage   `json:"data,omitempty"`
-	Revokes bool              `json:"revokes,omitempty"` // a full queue accepts the job; set by Propose
-	Person  string            `json:"person,omitempty"`  // set by Propose
+	Revokes bool              `json:"revokes,omitempty"` // the job revokes access, so a full queue accepts it; set by Propose
+	Person  string            `json:"person,omitempty"`  // the person who submits the job; set by Propose
 }
 
-// SubmitOp queues a job of one operation.
+// SubmitOp returns the command body that queues a job with the single operation op.
 func SubmitOp(op opcode.Op) JobSubmit {
 	return JobSubmit{Ops: []json.RawMessage{op.Body}, Summary: []string{op.Summary}}
 }
 
-// JobUpdate changes a job that has not ended. Absent members do not change anything.
+// JobUpdate changes a job that has not ended. Fields that are not set change nothing.
 type JobUpdate struct {
-	ID          int64             `json:"id"`
-	Status      JobStatus         `json:"status,omitempty"`    // also for every opcode that has not ended, unless OpStatus is set
-	OpStatus    []JobStatus       `json:"op_status,omitempty"` // one for each op
-	OpResult    []json.RawMessage `json:"op_result,omitempty"` // one for each op
-	Log         []LogLine         `json:"log,omitempty"`       // appended
-	Progress    []string          `json:"progress,omitempty"`  // appended
+	ID int64 `json:"id"`
+
+	// Status is the job's new status. Unless OpStatus is set, it also applies to every opcode that has
+	// not ended.
+	Status      JobStatus         `json:"status,omitempty"`
+	OpStatus    []JobStatus       `json:"op_status,omitempty"` // new status of each opcode
+	OpResult    []json.RawMessage `json:"op_result,omitempty"` // new result of each opcode
+	Log         []LogLine         `json:"log,omitempty"`       // lines to append to the job's log
+	Progress    []string          `json:"progress,omitempty"`  // messages to append to Job.Progress
 	Unreachable *[]Unreachable    `json:"unreachable,omitempty"`
 	Error       *string           `json:"error,omitempty"`
 	Step        *string           `json:"step,omitempty"`
 	Data        json.RawMessage   `json:"data,omitempty"`
-	Remaining   remaining.List    `json:"remaining,omitempty"` // see SetRemaining
-	Findings    finding.List      `json:"findings,omitzero"`   // replaces those of the job; see SetFindings
+	Remaining   remaining.List    `json:"remaining,omitempty"` // revoked access that may still work; see SetRemaining
+	Findings    finding.List      `json:"findings,omitzero"`   // replaces the job's findings; see SetFindings
 }
 
 // LogLine is a line to append to a job's log.
 type LogLine struct {
 	Op   int    `json:"op"`
-	Type string `json:"type,omitempty"` // "" means "message"
+	Type string `json:"type,omitempty"` // defaults to "message"
 	Text string `json:"text"`
 }
 

@@ -10,11 +10,15 @@ import (
 
 // ChainEntry is one committed version of the candidate map.
 type ChainEntry struct {
-	Version   cluster.Version `json:"version"`
-	Hash      cluster.Digest  `json:"hash"` // of Payload
-	Payload   []byte          `json:"payload"`
-	Authority bool            `json:"authority"` // the map changes the authority, so it is kept for ever
-	Term      uint64          `json:"term"`      // raft term of the entry
+	Version cluster.Version `json:"version"`
+	Hash    cluster.Digest  `json:"hash"` // digest of Payload
+	Payload []byte          `json:"payload"`
+
+	// Authority is set if the map begins an epoch or changes the keys that sign maps. Such an entry is
+	// never dropped from the chain.
+	Authority bool `json:"authority"`
+
+	Term uint64 `json:"term"` // raft term of the entry
 
 	// Recovery holds signatures of the old recovery keys if this map replaces them.
 	Recovery []candmap.Signature `json:"recovery,omitempty"`
@@ -46,9 +50,10 @@ func (s *State) After(v cluster.Version) []ChainEntry {
 	return slices.Clone(s.Chain[i:])
 }
 
-// Replaced reports whether a later map is dated earlier. Then a wrong clock dated this one,
-// the voters may have refused to sign it, and nodes may go on without it. A map with a new
-// epoch or new recovery keys is never replaced: only the recovery keys can sign the step.
+// Replaced reports whether a map that follows e in the chain has an earlier date than e. In that case e
+// was dated by a wrong clock, the voters may have refused to sign it, and nodes may skip it. It returns
+// false for a map that begins an epoch or changes the recovery keys, because only the recovery keys can
+// sign such a change.
 func (s *State) Replaced(e ChainEntry) bool {
 	later := s.After(e.Version)
 	i := len(s.Chain) - len(later) - 1
@@ -62,21 +67,22 @@ func (s *State) Replaced(e ChainEntry) bool {
 func issuedAt(e ChainEntry) time.Time {
 	m, err := candmap.DecodeMap(e.Payload)
 	if err != nil {
-		return time.Time{} // the state was checked when it was loaded
+		return time.Time{} // cannot happen: the chain was validated when it was loaded
 	}
 	return m.Issued
 }
 
-// extend appends a version to the chain and drops old ones. It copies the slice, which
-// older states share.
+// extend returns chain with e appended. Of the entries without the Authority flag, it drops the oldest,
+// so that at most ChainRecent remain. It returns a new slice, because older states share chain.
 func extend(chain []ChainEntry, e ChainEntry) []ChainEntry {
 	out := make([]ChainEntry, 0, len(chain)+1)
-	surplus := 1 - ChainRecent // of versions that do not change the authority
+	surplus := 1 - ChainRecent // becomes the number of old entries to drop
 	for _, c := range chain {
 		if !c.Authority {
 			surplus++
 		}
 	}
+
 	for _, c := range chain {
 		if c.Authority || surplus <= 0 {
 			out = append(out, c)

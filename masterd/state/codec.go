@@ -9,8 +9,8 @@ import (
 
 var errNotCanonical = errors.New("not the canonical encoding")
 
-// marshal returns the canonical encoding. It is that of encoding/json, which depends only
-// on the value: members are in the order of the fields, and maps are sorted by key.
+// marshal returns the canonical encoding of v. That is the output of encoding/json, which depends only
+// on the value: struct fields appear in their declared order, and maps are sorted by key.
 func marshal(v any) ([]byte, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -26,11 +26,13 @@ func unmarshal(b []byte, v any) error {
 	if err := checkDepth(b); err != nil {
 		return err
 	}
+
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
 		return fmt.Errorf("decode %T: %w", v, scrub(err))
 	}
+
 	again, err := marshal(v)
 	if err != nil {
 		return err
@@ -41,8 +43,8 @@ func unmarshal(b []byte, v any) error {
 	return nil
 }
 
-// scrub removes values from an error. A type error quotes the value, which may be a
-// misplaced secret.
+// scrub replaces a JSON type error with one that gives only the field's name. The original error quotes
+// the value, which may be a misplaced secret.
 func scrub(err error) error {
 	var t *json.UnmarshalTypeError
 	if errors.As(err, &t) {
@@ -51,7 +53,7 @@ func scrub(err error) error {
 	return err
 }
 
-// checkDepth limits the nesting before the decoder recurses.
+// checkDepth refuses JSON that is nested deeper than maxDepth, before the recursive decoder sees it.
 func checkDepth(b []byte) error {
 	depth := 0
 	quoted := false

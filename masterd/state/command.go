@@ -20,12 +20,12 @@ var ErrUnknownCommand = errors.New("unknown raft command: it was written by a ne
 type Command struct {
 	V         int
 	Kind      string
-	Time      time.Time // of the leader's clock: UTC, whole milliseconds
-	Actor     string    // who asked
+	Time      time.Time // time by the leader's clock, in UTC and whole milliseconds
+	Actor     string    // who requested the command
 	RequestID string
-	Body      json.RawMessage // canonical; may hold secrets
+	Body      json.RawMessage // canonical JSON; may contain secrets
 	Map       []byte          // payload of the resulting map; empty if the map does not change
-	Running   time.Duration   // see RunningTime.Total
+	Running   time.Duration   // how long the cluster has had a master; see RunningTime.Total
 }
 
 // wireCommand is the encoded form of Command.
@@ -45,7 +45,7 @@ func (c Command) Format(f fmt.State, _ rune) {
 	_, _ = fmt.Fprintf(f, "command %s of %s (%d bytes, map %d bytes)", c.Kind, c.Time.Format(time.RFC3339), len(c.Body), len(c.Map))
 }
 
-// MarshalJSON returns the command without its body, for people.
+// MarshalJSON encodes the command for display. It omits the body, which may contain secrets.
 func (c Command) MarshalJSON() ([]byte, error) {
 	type shown struct {
 		Kind      string    `json:"kind"`
@@ -69,8 +69,8 @@ func EncodeCommand(c Command) ([]byte, error) {
 	return append([]byte{commandFormat}, b...), nil
 }
 
-// DecodeCommand decodes a log entry. It returns ErrUnknownCommand for an unknown format,
-// kind or member.
+// DecodeCommand decodes a log entry. It returns ErrUnknownCommand for an unknown format, kind or JSON
+// field.
 func DecodeCommand(b []byte) (Command, error) {
 	switch {
 	case len(b) == 0:
@@ -80,10 +80,12 @@ func DecodeCommand(b []byte) (Command, error) {
 	case b[0] != commandFormat:
 		return Command{}, fmt.Errorf("decode command: format %d: %w", b[0], ErrUnknownCommand)
 	}
+
 	var w wireCommand
 	if err := unmarshal(b[1:], &w); err != nil {
 		return Command{}, fmt.Errorf("decode command: %w: %w", err, ErrUnknownCommand)
 	}
+
 	c := Command(w)
 	if err := c.checkHead(); err != nil {
 		return Command{}, err
@@ -106,7 +108,8 @@ func (c Command) checkHead() error {
 	return nil
 }
 
-// validTime reports whether a time is unchanged after encoding and decoding.
+// validTime reports whether t can be stored: it must be in UTC and whole milliseconds, so that encoding
+// and decoding leave it unchanged, and lie between minTime and maxTime.
 func validTime(t time.Time) bool {
 	return t.Location() == time.UTC && t.Equal(t.Truncate(time.Millisecond)) && t.After(minTime) && t.Before(maxTime)
 }
@@ -152,7 +155,8 @@ func decodeBody(kind string, b []byte) (body, error) {
 	return v, nil
 }
 
-// reader returns the strict decoder of a body type.
+// reader returns a function that decodes a command body of type T, and accepts only its canonical
+// encoding.
 func reader[T any, P interface {
 	*T
 	body

@@ -12,9 +12,10 @@ import (
 	"rolekey/cluster"
 )
 
-// Derive returns the next map according to the state, and the roster that it names. Every replica
-// derives the map again, and refuses a command that carries another one. So the result must depend on
-// the arguments alone, and be the same in every release that knows the state's feature level.
+// Derive computes the next candidate map from s, and the roster whose hash the map contains. Every
+// replica derives the map again, and refuses a command that carries a different map. So the result must
+// depend on the arguments alone, and be the same in every release that supports the state's feature
+// level.
 func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 	if !s.Founded() {
 		return nil, nil, errors.New("derive map: there is no cluster")
@@ -54,12 +55,13 @@ func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 	return m, roster, nil
 }
 
-// deriveSettings returns the settings for the roster, or nil if some nodes could not read them
-// yet.
+// deriveSettings returns the cluster settings to publish in the roster. It returns nil below feature
+// level LevelSettings, because some nodes could not read them.
 func (s *State) deriveSettings() *candmap.Settings {
 	if s.FeatureLevel < LevelSettings {
 		return nil
 	}
+
 	out := &candmap.Settings{Name: s.Cluster.Name, Address: s.Params.MasterAddress}
 	if s.FeatureLevel >= LevelSSH {
 		out.SSH = new(s.Params.SSH())
@@ -73,7 +75,8 @@ func (s *State) deriveSettings() *candmap.Settings {
 	return out
 }
 
-// encodeContent encodes a map without its position in the chain, for comparison.
+// encodeContent encodes m with fixed values for its epoch, version, predecessor and date, so that the
+// contents of two maps can be compared.
 func encodeContent(m *candmap.Map) ([]byte, error) {
 	c := *m
 	c.Epoch = 1
@@ -83,7 +86,8 @@ func encodeContent(m *candmap.Map) ([]byte, error) {
 	return c.Encode()
 }
 
-// hasSameContent reports whether two maps differ only in their position in the chain.
+// hasSameContent reports whether two maps are equal apart from their epoch, version, predecessor and
+// date.
 func hasSameContent(a, b *candmap.Map) (bool, error) {
 	x, err := encodeContent(a)
 	if err != nil {

@@ -8,41 +8,52 @@ import (
 	"rolekey/cluster"
 )
 
-// LevelGaneti is the level from which a cluster can run beside a Ganeti.
+// LevelGaneti is the feature level from which a cluster can run beside a Ganeti cluster on the same
+// machines.
 const LevelGaneti = 7
 
-// LevelOlderGaneti is the level from which root can accept an older configuration of Ganeti.
+// LevelOlderGaneti is the feature level from which the administrator can accept a Ganeti configuration
+// that is older than the stored one.
 const LevelOlderGaneti = 9
 
-// levelMaintenance is the level from which a hold records that a maintenance caused it.
+// levelMaintenance is the feature level from which the state stores GanetiNode.Maintenance, which
+// records that a node is barred from promotion only because it was drained or set offline.
 const levelMaintenance = 11
 
-// Ganeti is the record of the Ganeti on the same machines. It is immutable. What concerns one node
-// is in Node.Ganeti, so it follows the node through a rename, a readd and a removal.
+// Ganeti describes the adopted Ganeti cluster, which runs on the same machines. It is immutable. Data
+// about a single node is in Node.Ganeti instead, so that it stays with the node when the node is
+// renamed, added again or removed.
 type Ganeti struct {
 	Mode   cluster.GanetiMode `json:"mode"`
 	UUID   string             `json:"uuid"`
-	Serial int64              `json:"serial,omitempty"` // of the configuration whose roles are stored
+	Serial int64              `json:"serial,omitempty"` // serial number of the Ganeti configuration that the stored roles come from
 	Report GanetiReport       `json:"report,omitzero"`
-	// Recovered is set from a recovery until roles are stored: the state may lack holds.
+
+	// Recovered is set by a recovery, and cleared when Ganeti's roles are next stored. Until then,
+	// GanetiNode.Held may be missing on nodes that had been demoted.
 	Recovered bool `json:"recovered,omitempty"`
 }
 
-// GanetiNode is what the record says of a member.
+// GanetiNode holds what the state records about one node's relation to the adopted Ganeti cluster.
 type GanetiNode struct {
-	Role cluster.GanetiRole `json:"role,omitempty"` // empty: Ganeti has never had the node
-	Held bool               `json:"held,omitempty"` // sync must not promote it until root allows that
-	// Maintenance is set if the node is held only because it was drained or set offline.
+	Role cluster.GanetiRole `json:"role,omitempty"` // empty if the node has never been in Ganeti
+
+	// Held keeps "rolekey ganeti sync" from promoting the node until the administrator allows it.
+	Held bool `json:"held,omitempty"`
+
+	// Maintenance is true if Held is set only because the node was drained or set offline.
 	Maintenance bool `json:"maintenance,omitempty"`
 }
 
-// GanetiChange begins an adoption or changes its mode. Without a mode it ends the adoption.
+// GanetiChange adopts a Ganeti cluster, or changes the mode of the adoption. The zero value ends the
+// adoption.
 type GanetiChange struct {
 	Mode cluster.GanetiMode `json:"mode,omitempty"`
 	UUID string             `json:"uuid,omitempty"`
 }
 
-// GanetiMode returns what the cluster has taken over from Ganeti; empty if it is not beside one.
+// GanetiMode returns the mode of the adoption, which determines what this cluster has taken over from
+// Ganeti. It returns "" if no Ganeti cluster is adopted.
 func (s *State) GanetiMode() cluster.GanetiMode {
 	if s.Ganeti == nil {
 		return ""
@@ -50,7 +61,7 @@ func (s *State) GanetiMode() cluster.GanetiMode {
 	return s.Ganeti.Mode
 }
 
-// CheckAdopted returns an error unless the cluster runs beside a Ganeti.
+// CheckAdopted returns an error unless this cluster has adopted a Ganeti cluster.
 func (s *State) CheckAdopted() error {
 	if s.Ganeti != nil {
 		return nil
@@ -63,8 +74,9 @@ func (n *Node) IsInGanetiCluster() bool {
 	return n.Ganeti.Role == cluster.GanetiCandidate || n.Ganeti.Role == cluster.GanetiRegular
 }
 
-// IsHeldFromSync reports whether sync must leave the node without the candidate role. A candidate
-// from before a recovery is promoted by the master, which knows whether that is safe.
+// IsHeldFromSync reports whether "rolekey ganeti sync" must not promote the node to master candidate.
+// That includes a node that was a candidate before a recovery: the master promotes such a node itself,
+// because it can tell whether that is safe.
 func (n *Node) IsHeldFromSync() bool {
 	return n.Ganeti.Held || n.Flags.Drained || n.Flags.Offline || !n.Flags.MasterCapable || n.WasCandidate
 }
@@ -84,8 +96,10 @@ func (c *GanetiChange) apply(d *draft) error {
 	return d.changeGanetiMode(c)
 }
 
-// beginAdoption holds the nodes that an administrator has demoted, so that a release and another
-// adoption lose no hold.
+// beginAdoption records the adoption of a Ganeti cluster, and refuses it if this cluster's
+// configuration conflicts with Ganeti. It sets GanetiNode.Held on the nodes that an administrator has
+// demoted, drained or set offline, so that releasing Ganeti and adopting it again does not let the sync
+// promote them.
 func (d *draft) beginAdoption(c *GanetiChange) error {
 	d.Ganeti = &Ganeti{Mode: c.Mode, UUID: c.UUID}
 	for _, n := range d.SortedNodes() {
@@ -97,7 +111,9 @@ func (d *draft) beginAdoption(c *GanetiChange) error {
 	return refuseAdoption(d.ListGanetiConflicts())
 }
 
-// changeGanetiMode ignores ssh_reach, because no value suits both modes. It is changed afterwards.
+// changeGanetiMode switches the adoption to c.Mode, unless the configuration conflicts with that mode.
+// It does not check the setting ssh_reach, because no value suits both modes. That setting is changed
+// afterwards.
 func (d *draft) changeGanetiMode(c *GanetiChange) error {
 	if err := d.Ganeti.checkUUID(c.UUID); err != nil {
 		return err
@@ -111,7 +127,9 @@ func (d *draft) changeGanetiMode(c *GanetiChange) error {
 	return refuseAdoption(d.listConflictsButReach())
 }
 
-// endAdoption gives a node that Ganeti has removed no grant back before root confirms it.
+// endAdoption deletes all records of the adopted Ganeti cluster. It treats the change as one made over
+// the remote API, so that a node that Ganeti has removed gets no grant back until the administrator
+// confirms it.
 func (d *draft) endAdoption() {
 	d.Ganeti = nil
 	d.remote = true
@@ -128,8 +146,11 @@ func (d *draft) setGanetiNode(n *Node, to GanetiNode) {
 	}
 }
 
-// recoverGanetiRecord drops the report, and has the next roles hold what the state cannot vouch for.
-// The state may lack a demotion during a maintenance, so no hold ends with its maintenance.
+// recoverGanetiRecord adjusts the records of Ganeti during a recovery, because the recovered state may
+// lack recent demotions. It drops the status report, and sets Ganeti.Recovered, so that the next
+// GanetiRoles command bars the nodes that may have been demoted from promotion. It also clears each
+// node's Maintenance flag: the node may have been demoted during its maintenance, so the end of the
+// maintenance must not clear Held.
 func (d *draft) recoverGanetiRecord() {
 	if d.Ganeti != nil {
 		next := *d.Ganeti
@@ -165,7 +186,7 @@ func (g *Ganeti) check() error {
 	return checkGanetiFindings(g.Report.Findings)
 }
 
-// checkGanetiRecord checks the record of a snapshot.
+// checkGanetiRecord validates s.Ganeti and each node's Ganeti field in a decoded snapshot.
 func (s *State) checkGanetiRecord() error {
 	for _, n := range s.Nodes {
 		known := n.Ganeti.Role == "" || n.Ganeti.Role == cluster.GanetiRemoved || n.IsInGanetiCluster()
@@ -176,6 +197,7 @@ func (s *State) checkGanetiRecord() error {
 			return errors.New("a node's maintenance has no hold, or is below its feature level")
 		}
 	}
+
 	switch {
 	case s.Ganeti == nil:
 		return nil

@@ -8,14 +8,16 @@ import (
 	"rolekey/cluster"
 )
 
-// GanetiConflict is a setting or a person that does not suit the adopted Ganeti.
+// GanetiConflict is a setting, or a person's access, that is incompatible with the adopted Ganeti
+// cluster.
 type GanetiConflict struct {
 	Subject, Reason string
-	Remedy          string // the command that ends the conflict
+	Remedy          string // the command that resolves the conflict
 }
 
-// ListGanetiConflicts returns what does not suit the adopted Ganeti. No command adds a conflict,
-// but a change of the mode and a recovery can.
+// ListGanetiConflicts returns the settings and people that are incompatible with the adopted Ganeti
+// cluster. Ordinary commands are refused if they add a conflict, but a change of the adoption's mode or
+// a recovery can add one.
 func (s *State) ListGanetiConflicts() []GanetiConflict {
 	if s.Ganeti == nil {
 		return nil
@@ -34,11 +36,13 @@ func (s *State) listRoleConflicts() (list []GanetiConflict) {
 			"Ganeti chooses the candidates, and the pool would add others", "rolekey cluster modify --candidate-pool-size=1",
 		})
 	}
+
 	if s.Params.MovesMaster() == cluster.FailoverByMaster {
 		list = append(list, GanetiConflict{
 			"--failover-by=master", "sync must move the master role when Ganeti demotes its node", "rolekey cluster modify --failover-by=voters",
 		})
 	}
+
 	if len(s.Recovery.Keys) == 0 {
 		list = append(list, GanetiConflict{
 			"a cluster without a recovery key", "the loss of its majority would end SSH access for good",
@@ -84,7 +88,7 @@ func (s *State) listScopeConflicts() (list []GanetiConflict) {
 	return list
 }
 
-// refuseAdoption returns an error that names all conflicts, or nil if there are none.
+// refuseAdoption returns an error that describes all conflicts in list, or nil if list is empty.
 func refuseAdoption(list []GanetiConflict) error {
 	if len(list) == 0 {
 		return nil
@@ -97,7 +101,9 @@ func refuseAdoption(list []GanetiConflict) error {
 	return conflict("this cluster cannot run beside Ganeti with %s", strings.Join(texts, ", or with ")).WithHint("first: %s", strings.Join(remedies, "; "))
 }
 
-// checkGanetiConflicts refuses a change that adds a conflict.
+// checkGanetiConflicts returns an error if the draft has a conflict with the adopted Ganeti cluster
+// that the state before did not have. It checks nothing if the adoption begins, ends or changes its
+// mode.
 func (d *draft) checkGanetiConflicts(before *State) error {
 	if before.Ganeti == nil || before.GanetiMode() != d.GanetiMode() {
 		return nil
@@ -112,7 +118,8 @@ func (d *draft) checkGanetiConflicts(before *State) error {
 	return nil
 }
 
-// checkGanetiRename refuses to rename a node that Ganeti has: sync would take it for removed.
+// checkGanetiRename refuses to rename a node that is also in the Ganeti cluster, because the sync would
+// then conclude that Ganeti has removed the node.
 func (n *Node) checkGanetiRename(name *cluster.Name) error {
 	if name == nil || *name == n.Name || !n.IsInGanetiCluster() {
 		return nil

@@ -6,7 +6,8 @@ import (
 	"rolekey/cluster"
 )
 
-// Bounds on a stored report. A command holds it even if JSON escapes every byte.
+// Limits on a stored GanetiReport. A report within them fits into one command even if JSON escapes
+// every byte.
 const (
 	MaxGanetiFindings = 100
 	MaxGanetiText     = 600
@@ -16,11 +17,12 @@ const (
 
 // GanetiReport is what "rolekey ganeti status" last found on the machines.
 type GanetiReport struct {
-	Time     time.Time       `json:"time"` // zero: there is no report
+	Time     time.Time       `json:"time"` // zero if there is no report
 	Findings []GanetiFinding `json:"findings,omitempty"`
 }
 
-// GanetiFinding is one fault of the cooperation with Ganeti. Its texts may come from a node.
+// GanetiFinding is one problem that was found in the integration with Ganeti. Its texts may come from a
+// node.
 type GanetiFinding struct {
 	Code    string       `json:"code"`
 	Warning bool         `json:"warning,omitempty"`
@@ -29,7 +31,7 @@ type GanetiFinding struct {
 	Remedy  string       `json:"remedy"`
 }
 
-// GanetiReportChange replaces the report.
+// GanetiReportChange replaces the stored GanetiReport.
 type GanetiReportChange struct {
 	Findings []GanetiFinding `json:"findings,omitempty"`
 }

@@ -7,16 +7,21 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// GanetiSyncActor is the actor of "rolekey ganeti sync". It counts as a user of the remote API.
+// GanetiSyncActor is recorded as the requester of the changes that "rolekey ganeti sync" makes. It is
+// treated as a user of the remote API.
 const GanetiSyncActor = "ganeti sync" + remoteSuffix
 
-// GanetiRoles stores the roles of one configuration of Ganeti. It changes no flag of a node.
+// GanetiRoles stores the roles that the nodes have in one version of Ganeti's configuration. It does
+// not change the nodes' flags.
 type GanetiRoles struct {
 	UUID       string         `json:"uuid"`
 	Serial     int64          `json:"serial"`
 	Candidates []cluster.Name `json:"candidates"`
 	Regular    []cluster.Name `json:"regular,omitempty"`
-	Replaces   int64          `json:"replaces,omitempty"` // the stored serial number, if root accepts a lower one
+
+	// Replaces is set to the currently stored serial number if the administrator accepts a
+	// configuration with a lower Serial. Otherwise it is zero.
+	Replaces int64 `json:"replaces,omitempty"`
 }
 
 func (c *GanetiRoles) level() int {
@@ -33,6 +38,7 @@ func (c *GanetiRoles) apply(d *draft) error {
 	if err := c.checkSource(d.State); err != nil {
 		return err
 	}
+
 	roles, err := c.indexRoles()
 	if err != nil {
 		return err
@@ -40,15 +46,20 @@ func (c *GanetiRoles) apply(d *draft) error {
 	for _, n := range d.SortedNodes() {
 		d.storeGanetiRole(n, roles[n.Name], d.Ganeti.Recovered || c.Replaces != 0)
 	}
+
 	next := *d.Ganeti
 	next.Serial = c.Serial
 	next.Recovered = false
 	d.Ganeti = &next
-	d.remote = true // whoever sends the roles, they are Ganeti's, and confirm no grant
+	// The roles come from Ganeti, whoever sends them. Treat the change as remote, so that it is not
+	// taken as the administrator's confirmation of any grant.
+	d.remote = true
 	return nil
 }
 
-// checkSource accepts an equal serial number, because members may have joined since.
+// checkSource checks that the roles come from the adopted Ganeti cluster, and that their configuration
+// is not older than the stored one, unless c.Replaces allows that. The same serial number is accepted
+// again, because nodes may have joined this cluster since it was stored.
 func (c *GanetiRoles) checkSource(s *State) error {
 	if err := s.CheckAdopted(); err != nil {
 		return err
@@ -65,11 +76,13 @@ func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) 
 	if len(c.Candidates) == 0 {
 		return nil, badFormat("Ganeti's configuration has no master candidate")
 	}
+
 	roles := map[cluster.Name]cluster.GanetiRole{}
 	for i, name := range slices.Concat(c.Candidates, c.Regular) {
 		if roles[name] != "" {
 			return nil, badFormat("node %s is listed twice", name)
 		}
+
 		roles[name] = cluster.GanetiRegular
 		if i < len(c.Candidates) {
 			roles[name] = cluster.GanetiCandidate
@@ -78,8 +91,10 @@ func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) 
 	return roles, nil
 }
 
-// storeGanetiRole stores the role of a member; empty: Ganeti's configuration lacks it. If the
-// state or the configuration may lack a demotion, it holds a candidate of Ganeti's that was none here.
+// storeGanetiRole records the role that n has in Ganeti. An empty role means that Ganeti's
+// configuration does not contain the node. mayLackDemotion says that the state or the configuration is
+// old, and may have missed a demotion. In that case, a node that is a candidate in Ganeti but was not
+// one here is barred from promotion by the sync.
 func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole, mayLackDemotion bool) {
 	if role == "" && n.Ganeti.Role != "" {
 		role = cluster.GanetiRemoved
@@ -95,7 +110,8 @@ func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole, mayLackDemotio
 	}
 }
 
-// CheckSyncRole returns an error unless the record lets sync make a node a candidate, or a regular one.
+// CheckSyncRole returns an error unless the stored Ganeti roles allow "rolekey ganeti sync" to make n a
+// master candidate or, if candidate is false, a regular node.
 func (s *State) CheckSyncRole(n *Node, candidate bool) error {
 	switch err := s.CheckAdopted(); {
 	case err != nil:
@@ -112,7 +128,8 @@ func (s *State) CheckSyncRole(n *Node, candidate bool) error {
 	return nil
 }
 
-// FormatHeldRemedy returns the commands with which root promotes a node and ends its hold.
+// FormatHeldRemedy returns a hint with the commands by which the administrator promotes n, a node that
+// the Ganeti sync is barred from promoting. They also lift that bar.
 func FormatHeldRemedy(n *Node) string {
 	promote := "rolekey node modify --master-candidate=yes " + string(n.Name)
 	if !n.Flags.MasterCapable {
@@ -121,8 +138,9 @@ func FormatHeldRemedy(n *Node) string {
 	return "on Rolekey's master, as root: " + promote
 }
 
-// followGanetiHold applies the hold to n, a copy of the unchanged node. The roles may have changed
-// since sync's job was planned.
+// followGanetiHold applies c.Held to n, a modifiable copy of the node as it was before the change. If
+// the Ganeti sync changes the node's flags, it instead checks that the change is still allowed, because
+// the stored roles may have changed since the sync's job was planned.
 func (c *NodeChange) followGanetiHold(d *draft, n *Node) error {
 	if d.actor == GanetiSyncActor && c.Flags != nil {
 		return d.CheckSyncRole(n, c.Flags.Apply(n.Flags).MasterCandidate)
@@ -133,7 +151,8 @@ func (c *NodeChange) followGanetiHold(d *draft, n *Node) error {
 	return nil
 }
 
-// setHold begins or ends a hold. A maintenance neither replaces nor ends a hold that has another cause.
+// setHold sets or clears g.Held. byMaintenance says that the cause is the start or the end of a
+// maintenance; such a call does nothing if the node is already held for another reason.
 func (g *GanetiNode) setHold(held, byMaintenance bool) {
 	if byMaintenance && g.Held && !g.Maintenance {
 		return
@@ -143,13 +162,14 @@ func (g *GanetiNode) setHold(held, byMaintenance bool) {
 	g.Maintenance = held && byMaintenance
 }
 
-// IsSyncDemotion reports whether these operations are a demotion by sync. Ganeti has made that
-// decision already, so it passes a drained queue, and only root's own changes go before it.
+// IsSyncDemotion reports whether ops, requested by actor, is a demotion by "rolekey ganeti sync".
+// Ganeti has already made that decision, so the job is accepted even if the queue is drained, and only
+// changes by root on the master run before it.
 func IsSyncDemotion(actor string, ops []opcode.Request) bool {
 	return actor == GanetiSyncActor && len(ops) == 1 && ops[0].TakesRole() && !ops[0].DryRun
 }
 
-// IsSyncDemotion reports whether the job is a demotion by sync.
+// IsSyncDemotion reports whether the job is a demotion that "rolekey ganeti sync" requested.
 func (j *Job) IsSyncDemotion() bool {
 	return j.Actor == GanetiSyncActor && IsSyncDemotion(j.Actor, ParseRequests(j.Ops))
 }

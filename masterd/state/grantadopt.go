@@ -9,9 +9,10 @@ import (
 	"rolekey/internal/grants"
 )
 
-// adoptGrants keeps an older state from giving back grants, or from accepting revoked
-// certificates. What each node gets must be what the newest roster says. Otherwise the node
-// keeps what it has until root confirms its grants.
+// adoptGrants keeps a recovery from an outdated state from restoring removed grants or accepting
+// revoked certificates. It compares each node's grants with their digest in newest, the newest roster.
+// If they differ, the node keeps the files that it has until the administrator confirms its grants. If
+// the service CAs or their revocations differ, it sets Grants.Held.
 func (d *draft) adoptGrants(newest *candmap.Roster) {
 	var trust cluster.Digest
 	if set := newest.Settings(); set != nil {
@@ -25,7 +26,7 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	}
 
 	for _, r := range newest.Nodes() {
-		n := d.Nodes[r.UUID] // a copy, made by adoptNode
+		n := d.Nodes[r.UUID] // may be modified, because adoptNode has copied it
 		if d.Grants != nil && (n.Issued == nil || n.Issued.Incarnation != n.Incarnation) {
 			n.Issued = n.skipIssues(until, d.computeKeep(until.Sub(d.now))).Issued
 		}
@@ -34,10 +35,14 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 		n.HeldGrants = cluster.Digest{}
 		n.KeepsRevoked = !r.Grants.IsZero() && (n.KeepsRevoked || r.Flags.Offline)
 		if r.Grants == keepFiles && len(d.GrantsOf(n.UUID).Items) == 0 && d.FeatureLevel >= LevelVerbatim && !wasHeld {
-			continue // this recovery, too, has it keep its files until it is heard
+			// An earlier recovery told the node to keep its files. This recovery does the same, until
+			// the node reports which map it held.
+			continue
 		}
 		if d.rosterGrants(n) == r.Grants && (d.Grants == nil || !r.Flags.Offline) {
-			continue // of an offline node, the roster does not tell what it may get
+			// The grants match the roster. That is not enough for an offline node, because the roster
+			// does not show what it would receive when online.
+			continue
 		}
 
 		n.HeldGrants = r.Grants
@@ -54,7 +59,9 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	d.FeatureLevel = max(d.FeatureLevel, LevelGrants)
 	d.ownGrants()
 	d.Grants.Held = trust
-	if trust.IsZero() { // the authorities were removed, and must not return
+	if trust.IsZero() {
+		// The newest roster has no service CAs, so they were removed. The recovery must not bring them
+		// back.
 		d.Grants.Config.Grants = slices.DeleteFunc(slices.Clone(d.Grants.Config.Grants), func(g grants.Grant) bool { return g.Authority() != "" })
 		d.Grants.Config.Authorities = nil
 		d.Grants.Config.Renew = nil
@@ -63,13 +70,14 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	}
 }
 
-// unknownIssues is how many issues of certificates to a node a recovered state may have
-// missed. They make no new map. The master replaces the authorities soon, because other
-// candidates knew their keys.
+// unknownIssues is the number of certificate batches that a recovery assumes were issued to each node
+// after the recovered state was saved. The real number is unknown, because issuing certificates creates
+// no new map. The master replaces the service CAs soon after a recovery, because the other candidates
+// had their keys.
 const unknownIssues = 8
 
-// skipIssues returns a state that counts unknown issues of certificates, so that they are
-// revoked if their node loses the grant.
+// skipIssues returns s with records for the service certificates that may have been issued after s was
+// saved, so that they are revoked if their node loses the grant. It does not modify s.
 func (s *State) skipIssues(now time.Time) *State {
 	if s.Grants == nil || len(s.Grants.Authorities) == 0 {
 		return s
@@ -84,7 +92,8 @@ func (s *State) skipIssues(now time.Time) *State {
 	return &out
 }
 
-// longestEnd returns when a certificate ends that is issued now.
+// longestEnd returns an upper bound for the expiry of a certificate that any grant issues at the time
+// now.
 func (g *Grants) longestEnd(now time.Time) time.Time {
 	longest := grants.DefaultLifetime
 	for _, g := range g.Config.Grants {

@@ -8,11 +8,11 @@ import (
 	"rolekey/internal/grants"
 )
 
-// checkGrants checks what a decoded state says about grants. Commands keep it right.
+// checkGrants validates the data about grants in a decoded snapshot. Commands keep this data valid.
 func (s *State) checkGrants() error {
 	for _, n := range s.Nodes {
 		if n == nil {
-			continue // reported elsewhere
+			continue // State.check reports a nil node
 		}
 		if n.Issued != nil && !n.Issued.valid() {
 			return fmt.Errorf("node %s: the issues of certificates are not in order", n.Name)
@@ -77,6 +77,7 @@ func (g *Grants) checkValues() error {
 		}
 		sum += v.Size
 	}
+
 	if sum > grants.MaxValues {
 		return fmt.Errorf("all secrets and files have %d bytes, the limit is %d", sum, grants.MaxValues)
 	}

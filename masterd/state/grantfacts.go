@@ -8,9 +8,9 @@ import (
 	"rolekey/internal/grants"
 )
 
-// facts returns what decides which grants a node gets. A node that a recovery demoted keeps
-// the grants of a candidate, because the master promotes it again. A node that Ganeti has
-// removed gets nothing, like an offline one.
+// facts returns the properties of the node that determine which grants it receives. A node that a
+// recovery demoted keeps the grants of a candidate, because the master promotes it again. A node that
+// Ganeti has removed is treated as offline, and receives nothing.
 func (n *Node) facts() grants.Facts {
 	flags := n.Flags
 	flags.MasterCandidate = flags.MasterCandidate || n.WasCandidate
@@ -18,19 +18,22 @@ func (n *Node) facts() grants.Facts {
 	return grants.FactsOf(n.Name, n.Addresses, flags, n.Tags)
 }
 
-// followFacts updates what root has confirmed of the nodes that the command changed.
+// followFacts updates Node.Confirmed, the properties that the administrator has approved for grants, on
+// each node that the command has changed.
 func (d *draft) followFacts(before *State) {
 	if d.FeatureLevel < LevelGrants || !d.ownNodes {
 		return
 	}
 	for id, n := range d.Nodes {
-		if old := before.Nodes[id]; old != n { // so the draft owns n
+		if old := before.Nodes[id]; old != n { // then n is the draft's own copy, and may be modified
 			n.followFacts(old, !d.remote, d.FeatureLevel)
 		}
 	}
 }
 
-// followFacts updates what root has confirmed of a node that was old before; nil: it is new.
+// followFacts updates n.Confirmed, the properties that the administrator has approved for grants, after
+// a change of the node. old is the node before the change, or nil if it is new. byRoot is false if the
+// change came over the remote API.
 func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 	if old == nil {
 		if !byRoot {
@@ -38,12 +41,14 @@ func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 		}
 		return
 	}
+
 	from, now := old.facts(), n.facts()
 	another := old.Incarnation != n.Incarnation
 	if (another && !byRoot) || (!n.HeldGrants.IsZero() && (another || (level < LevelVerbatim && !from.Within(&now)))) {
 		n.distrust()
 		return
 	}
+
 	next := from
 	if n.Confirmed != nil {
 		next = *n.Confirmed
@@ -55,8 +60,9 @@ func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 	}
 }
 
-// confirmTags confirms the tags that root gives a node, also those that it has already. Of a node
-// that others added, root must confirm all at once. Call it after linkJob.
+// confirmTags adds tags to n.Confirmed if root on the master is setting them, even if the node already
+// has them. It does nothing for a node that somebody else added, because such a node must be confirmed
+// as a whole. Call it after linkJob, which finds out whether the request is remote.
 func (d *draft) confirmTags(n *Node, tags []string) {
 	if d.FeatureLevel < LevelScopes || d.isRemote() || n.Confirmed == nil || !slices.Contains(n.Confirmed.Selectors, grants.ToAll) {
 		return
@@ -70,15 +76,16 @@ func (d *draft) confirmTags(n *Node, tags []string) {
 	n.Confirmed = &next
 }
 
-// certifies reports whether a node gets certificates with a former name or address of its own
-// that another node would have. Root has not confirmed the change that took those from the node.
+// certifies reports whether the service certificates of n still contain the name or an address of
+// other. That happens if n had that name or address earlier, and the administrator has not yet
+// confirmed the change.
 func (s *State) certifies(n, other *Node) bool {
 	c := n.Confirmed
 	return c != nil && len(s.GrantsOf(n.UUID).Items) > 0 &&
 		(c.Name == other.Name || slices.ContainsFunc(c.Addresses, func(a netip.Addr) bool { return slices.Contains(other.Addresses, a) }))
 }
 
-// distrust gives the node nothing until root confirms its grants.
+// distrust withholds all grants from the node until the administrator confirms them.
 func (n *Node) distrust() {
 	n.HeldGrants = cluster.Digest{}
 	n.Confirmed = &grants.Facts{Name: n.Name, Addresses: n.Addresses, Selectors: []string{}}

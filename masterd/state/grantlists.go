@@ -7,15 +7,16 @@ import (
 	"rolekey/internal/grants"
 )
 
-// nodeGrants is what one node gets.
+// nodeGrants caches the grants that one node receives, with the inputs from which they were computed.
 type nodeGrants struct {
-	node    *Node // for which it was derived
+	node    *Node // the node as it was when the grants were computed
 	catalog *grants.Catalog
 	gets    *grants.Selection
 	list    *grants.List
 }
 
-// GrantsOf returns what a node gets. The list is empty if it gets nothing.
+// GrantsOf returns the grants that the node id receives. If there are none, the list is empty but not
+// nil.
 func (s *State) GrantsOf(id cluster.NodeID) *grants.List {
 	if g := s.lists[id]; g != nil {
 		return g.list
@@ -23,7 +24,9 @@ func (s *State) GrantsOf(id cluster.NodeID) *grants.List {
 	return new(grants.List)
 }
 
-// rosterGrants returns the digest for the node's entry in the roster.
+// rosterGrants returns the digest of n's grants to publish in the roster. It is zero if the node
+// receives no grants. After a recovery, it may instead be a digest that makes the node keep its current
+// files.
 func (s *State) rosterGrants(n *Node) cluster.Digest {
 	if !n.HeldGrants.IsZero() && n.mayKeepFiles() {
 		return n.HeldGrants
@@ -37,19 +40,21 @@ func (s *State) rosterGrants(n *Node) cluster.Digest {
 	return cluster.Digest{}
 }
 
-// item returns a grant as nodes receive it.
+// item converts the grant definition c to the form in which nodes receive it.
 func (g *Grants) item(c *grants.Grant) *grants.Item {
 	item := &grants.Item{Name: c.Name, Group: c.Group, Reload: c.Reload, Certificate: c.Certificate, Secret: c.Secret, File: c.File, Verbatim: c.Verbatim}
 	item.Restart = c.Restart
 	item.Trust = c.Trust
 	item.ShortName = c.ShortName
 	item.AlsoTrust, item.Check = c.AlsoTrust, c.Check
+
 	if c.Certificate != nil {
 		item.Renewal = g.CountRenewals(c.Name)
 		if a := g.Authority(c.Certificate.Authority); a != nil {
 			item.Issuer = cluster.DigestOf(a.Roots[0].Cert)
 		}
 	}
+
 	if v := g.Value(ValueSecret, c.Secret); v != nil {
 		item.Value = v.Digest
 	}
@@ -59,16 +64,18 @@ func (g *Grants) item(c *grants.Grant) *grants.Item {
 	return item.Sealed()
 }
 
-// deriveGrants computes the list of every node whose list may have changed since before,
-// which may be nil.
+// deriveGrants computes the grants that each node receives, and stores them in s.lists. It reuses the
+// results from the state before for nodes whose grants cannot have changed. before may be nil.
 func (s *State) deriveGrants(before *State) {
 	s.lists = nil
 	if s.Grants == nil {
 		return
 	}
+
 	if s.Grants.catalog == nil {
 		s.Grants.catalog = grants.NewCatalog(&s.Grants.Config, s.Grants.item)
 	}
+
 	s.lists = make(map[cluster.NodeID]*nodeGrants, len(s.Nodes))
 	known := grants.Selections{}
 	for id, n := range s.Nodes {
@@ -82,7 +89,7 @@ func (s *State) deriveGrants(before *State) {
 	}
 }
 
-// getsAs reports whether nothing differs that decides what a node gets.
+// getsAs reports whether n and o agree in all fields that determine which grants a node receives.
 func (n *Node) getsAs(o *Node) bool {
 	return n == o || (n.Incarnation == o.Incarnation && n.Name == o.Name && n.Flags == o.Flags && n.WasCandidate == o.WasCandidate &&
 		n.Ganeti.Role == o.Ganeti.Role && n.Confirmed == o.Confirmed && slices.Equal(n.Addresses, o.Addresses) && slices.Equal(n.Tags, o.Tags))
@@ -98,7 +105,7 @@ func (g *Grants) listFor(n *Node, known grants.Selections) *nodeGrants {
 	return &nodeGrants{n, g.catalog, gets, gets.List(n.UUID, n.Incarnation, sure.Name, sure.Addresses)}
 }
 
-// ownGrants makes Grants a copy that may be changed.
+// ownGrants replaces d.Grants with a copy that may be modified, unless it has already done so.
 func (d *draft) ownGrants() {
 	if d.ownsGrants {
 		return
@@ -112,8 +119,9 @@ func (d *draft) ownGrants() {
 	d.ownsGrants = true
 }
 
-// Withheld returns the grants that a node does not get until root confirms it, and whether
-// root must also confirm its name or addresses.
+// Withheld returns the names of the grants that the node id does not receive until the administrator
+// confirms it. renamed reports whether the node has grants and also a new name or new addresses that
+// await confirmation.
 func (s *State) Withheld(id cluster.NodeID) (names []string, renamed bool) {
 	n := s.Nodes[id]
 	if n == nil || n.Confirmed == nil || s.Grants == nil {

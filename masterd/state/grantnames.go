@@ -8,8 +8,8 @@ import (
 	"rolekey/internal/grants"
 )
 
-// DescribeMissingNodes returns a line for each selector node:NAME that names no node, as after a
-// rename or a removal.
+// DescribeMissingNodes returns a message for each selector "node:NAME" in the grants file that matches
+// no node, as happens after a rename or a removal.
 func (s *State) DescribeMissingNodes() (lines []string) {
 	if s.Grants == nil {
 		return nil

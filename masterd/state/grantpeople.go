@@ -9,48 +9,54 @@ import (
 	"rolekey/internal/grants"
 )
 
-// PersonCertificate is a certificate that a person got by a grant. The state keeps it until it
-// ends, also if it is revoked: programs that read no revocation list accept it that long.
+// PersonCertificate records a certificate that was issued to a person under a grant. The state keeps
+// the record until the certificate expires, even if it is revoked, because programs that read no
+// revocation list accept it that long.
 type PersonCertificate struct {
 	Person    string `json:"person"`
 	Grant     string `json:"grant"`
 	Authority string `json:"authority"`
-	// Serial is zero in a record that stands for the certificates which a recovered state may lack.
-	Serial  grants.Serial  `json:"serial,omitzero"`
-	Root    cluster.Digest `json:"root"`  // of the certificate that signed it
-	Login   cluster.Digest `json:"login"` // of the administrator's certificate that asked for it
-	Terms   cluster.Digest `json:"terms"` // see PersonGrant
+
+	// Serial is the certificate's serial number. It is zero in a placeholder record, which a recovery
+	// adds for certificates that may have been issued after the recovered state was saved.
+	Serial grants.Serial `json:"serial,omitzero"`
+
+	Root    cluster.Digest `json:"root"`  // digest of the CA certificate that signed it
+	Login   cluster.Digest `json:"login"` // digest of the client certificate with which the person requested it
+	Terms   cluster.Digest `json:"terms"` // digest of its CA and subject; see PersonGrant.DigestTerms
 	Issued  time.Time      `json:"issued"`
 	Until   time.Time      `json:"until"`
-	Keep    time.Duration  `json:"keep,omitempty"` // Until, measured in the time for which the cluster has run
+	Keep    time.Duration  `json:"keep,omitempty"` // the expiry as a value of RunningTime.Total, the cluster's running time
 	Revoked time.Time      `json:"revoked,omitzero"`
 }
 
-// IsAssumed reports whether the record stands for certificates whose serial numbers are not known.
+// IsAssumed reports whether c is a placeholder that a recovery added for certificates whose serial
+// numbers are unknown.
 func (c *PersonCertificate) IsAssumed() bool { return c.Serial == grants.Serial{} }
 
-// IsValid reports whether the certificate has neither ended nor been revoked.
+// IsValid reports whether the certificate has neither expired nor been revoked.
 func (c *PersonCertificate) IsValid(now time.Time) bool {
 	return c.Revoked.IsZero() && now.Before(c.Until)
 }
 
-// PersonGrant is a grant for one of the people whom it names.
+// PersonGrant pairs a grant with one of the people to whom it is given.
 type PersonGrant struct {
 	Person string
 	Grant  *grants.Grant
 }
 
-// DigestTerms identifies what the certificates allow: their authority and subject.
+// DigestTerms returns a digest of what the person's certificates under this grant allow. It covers the
+// person, the grant's name, the CA and the subject.
 func (p PersonGrant) DigestTerms() cluster.Digest {
 	c := p.Grant.Certificate
 	subject := c.ResolveSubject(p.Person)
-	text, _ := json.Marshal(slices.Concat( // strings marshal
+	text, _ := json.Marshal(slices.Concat( // encoding strings cannot fail
 		[]string{"rolekey person grant", p.Person, p.Grant.Name, c.Authority, subject.CommonName},
 		slices.Sorted(slices.Values(subject.Organizations))))
 	return cluster.DigestOf(text)
 }
 
-// ListPersonGrants returns each grant for people once for each person whom it names.
+// ListPersonGrants returns an entry for each pair of a grant and a person to whom it is given.
 func (s *State) ListPersonGrants() (list []PersonGrant) {
 	if s.Grants == nil {
 		return nil
@@ -64,8 +70,8 @@ func (s *State) ListPersonGrants() (list []PersonGrant) {
 	return list
 }
 
-// ListPersonCertificates returns the certificates of people, oldest first. Some may have ended.
-// Do not modify the list.
+// ListPersonCertificates returns the records of the certificates issued to people, oldest first. Some
+// may have expired. Do not modify the list.
 func (s *State) ListPersonCertificates() []PersonCertificate {
 	if s.Grants == nil {
 		return nil
@@ -73,15 +79,16 @@ func (s *State) ListPersonCertificates() []PersonCertificate {
 	return s.Grants.People
 }
 
-// Entitlement is what a person may get by a grant.
+// Entitlement is a person's right to obtain certificates under one grant.
 type Entitlement struct {
 	PersonGrant
 	Authority *GrantAuthority
-	Login     cluster.Digest // of the administrator's certificate
-	Ends      time.Time      // of the person's access to the remote API, in whole seconds
+	Login     cluster.Digest // digest of the person's client certificate for the remote API
+	Ends      time.Time      // when the person's access to the remote API expires, in whole seconds
 }
 
-// FindEntitlement returns what a person may get by a grant, or why that is nothing.
+// FindEntitlement returns the right of person to obtain certificates under grant. If the person has no
+// such right at the time now, the error explains why.
 func (s *State) FindEntitlement(person, grant string, now time.Time) (Entitlement, error) {
 	p, named := s.findPersonGrant(person, grant)
 	login := s.RAPI.AdminNamed(person)
@@ -96,6 +103,7 @@ func (s *State) FindEntitlement(person, grant string, now time.Time) (Entitlemen
 		return Entitlement{}, cluster.Errorf(cluster.CodeForbidden, "grant %s is suspended for %s since a recovery", grant, person).
 			WithHint("on the master: gnt-cluster suspended")
 	}
+
 	e := Entitlement{p, s.Grants.Authority(p.Grant.Certificate.Authority), login.Digest, s.findAccessEnd(login)}
 	if !now.Before(e.Ends) {
 		return Entitlement{}, cluster.Errorf(cluster.CodeForbidden, "the access of %s expired at %s", person, e.Ends.Format(time.RFC3339)).
@@ -133,6 +141,7 @@ func (e *Entitlement) PlanCertificate(now time.Time) PersonCertificate {
 	if e.Ends.Before(until) {
 		until = e.Ends
 	}
+
 	return PersonCertificate{
 		Person:    e.Person,
 		Grant:     e.Grant.Name,
@@ -145,12 +154,14 @@ func (e *Entitlement) PlanCertificate(now time.Time) PersonCertificate {
 	}
 }
 
-// allows reports whether the person may hold a certificate.
+// allows reports whether the entitlement covers c. It does if c was requested with the person's current
+// client certificate, has the grant's current CA and subject, and does not outlast the person's access.
 func (e *Entitlement) allows(c *PersonCertificate) bool {
 	return c.Login == e.Login && c.Terms == e.DigestTerms() && !c.Until.After(e.Ends)
 }
 
-// findPeopleEnd returns when the last certificate ends that was issued to a person.
+// findPeopleEnd returns the latest expiry of the certificates issued to people, or zero if there are
+// none.
 func (g *Grants) findPeopleEnd() (last time.Time) {
 	if g == nil {
 		return last

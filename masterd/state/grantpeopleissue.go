@@ -12,12 +12,13 @@ import (
 	"rolekey/internal/grants"
 )
 
-// Limits of the certificates of people. Each one is a commit, a record, and perhaps an entry in a
-// revocation list. The limits follow from the state, so they do not begin anew with a new master.
+// Limits on the certificates issued to people. Each certificate costs a commit, a record, and perhaps
+// an entry in a revocation list. The counts are computed from the replicated state, so a change of
+// master does not reset them.
 const (
-	MaxPersonGrants       = 512 // pairs of a person and a grant; each has a hash in the roster's index
-	MaxPersonCertificates = 64  // valid ones of a person by one grant
-	MaxPersonIssues       = 60  // to a person within personIssueWindow
+	MaxPersonGrants       = 512 // pairs of a person and a grant; each pair adds a hash to the roster's index
+	MaxPersonCertificates = 64  // valid certificates per person and grant
+	MaxPersonIssues       = 60  // certificates issued to one person within personIssueWindow
 	personIssueWindow     = time.Minute
 )
 
@@ -38,29 +39,33 @@ func (c *PersonIssue) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	if err := d.checkPersonIssue(&e, cert); err != nil {
 		return err
 	}
 	if err := d.checkPersonLimits(cert); err != nil {
 		return err
 	}
+
 	d.ownGrants()
 	d.Grants.People = append(d.prunePeople(), d.addKeep(*cert))
 	return nil
 }
 
-// addKeep completes the record of a certificate that is issued now.
+// addKeep returns c, the record of a certificate that is being issued, with Keep set to its expiry in
+// the cluster's running time.
 func (s *State) addKeep(c PersonCertificate) PersonCertificate {
 	c.Keep = s.computeKeep(c.Until.Sub(c.Issued))
 	return c
 }
 
-// prunePeople returns a new list of the certificates that may be valid.
+// prunePeople returns a copy of d.Grants.People without the certificates that have certainly expired.
 func (d *draft) prunePeople() []PersonCertificate {
 	return selectRecords(d.Grants.People, func(c PersonCertificate) bool { return !d.mayPrune(c.Until, c.Keep, d.now) })
 }
 
-// CheckRevocable fails while revocations cannot reach the nodes.
+// CheckRevocable returns an error if a new certificate could not be revoked. That is the case while
+// g.Held is set after a recovery, because new revocation lists do not reach the nodes then.
 func (g *Grants) CheckRevocable() error {
 	if g.Held.IsZero() {
 		return nil
@@ -70,7 +75,8 @@ func (g *Grants) CheckRevocable() error {
 		WithHint("on the master: gnt-cluster grants status")
 }
 
-// checkPersonIssue checks that a certificate is one that the state allows at the commit.
+// checkPersonIssue checks that the record c is well formed, and that e, the person's entitlement at the
+// time of the commit, still allows the certificate.
 func (d *draft) checkPersonIssue(e *Entitlement, c *PersonCertificate) error {
 	planned := e.PlanCertificate(c.Issued)
 	isTaken := slices.ContainsFunc(d.Grants.People, func(o PersonCertificate) bool { return o.Serial == c.Serial })
@@ -85,7 +91,8 @@ func (d *draft) checkPersonIssue(e *Entitlement, c *PersonCertificate) error {
 	return d.Grants.CheckRevocable()
 }
 
-// checkPersonLimits refuses a certificate to a person who has had too many.
+// checkPersonLimits refuses the certificate next if its holder has reached MaxPersonCertificates or
+// MaxPersonIssues.
 func (d *draft) checkPersonLimits(next *PersonCertificate) error {
 	var ends []time.Time
 	recent := 0
@@ -119,8 +126,8 @@ func (d *draft) checkPersonLimits(next *PersonCertificate) error {
 	return nil
 }
 
-// followPeople revokes the certificates that people may not hold any more. It looks at the state
-// and not at the command, so no way to take access can bypass it.
+// followPeople revokes the certificates that people are not entitled to any more. It examines the
+// resulting state and not the command, so it covers every way of removing access.
 func (d *draft) followPeople() error {
 	if n := len(d.ListPersonGrants()); n > MaxPersonGrants {
 		return cluster.Errorf(cluster.CodeTooLarge, "the grants name people %d times, the limit is %d", n, MaxPersonGrants)
@@ -130,7 +137,7 @@ func (d *draft) followPeople() error {
 	}
 
 	people := d.prunePeople()
-	lost := map[string][]Revoked{} // by authority
+	lost := map[string][]Revoked{} // newly revoked certificates, by CA name
 	for i := range people {
 		c := &people[i]
 		if !c.Revoked.IsZero() || d.mayHold(c) {
@@ -150,7 +157,9 @@ func (d *draft) followPeople() error {
 	return nil
 }
 
-// mayHold judges a certificate that has expired by date as of its issue, so a wrong date revokes nothing.
+// mayHold reports whether the holder of c is still entitled to it. If c has expired according to the
+// command's clock, the entitlement is evaluated at the time of issue instead, so that a wrong clock
+// does not cause a revocation.
 func (d *draft) mayHold(c *PersonCertificate) bool {
 	at := d.now
 	if !at.Before(c.Until) {
@@ -160,7 +169,8 @@ func (d *draft) mayHold(c *PersonCertificate) bool {
 	return err == nil && e.allows(c)
 }
 
-// ListRevokedSince returns the certificates of people that were revoked after an earlier state.
+// ListRevokedSince returns the certificates of people that are revoked in s, but were recorded as not
+// revoked in the earlier state before.
 func (s *State) ListRevokedSince(before *State) []PersonCertificate {
 	valid := map[PersonCertificate]bool{}
 	for _, c := range before.ListPersonCertificates() {
@@ -178,7 +188,7 @@ func (c *PersonCertificate) isWellFormed() bool {
 		(c.Revoked.IsZero() || validTime(c.Revoked))
 }
 
-// checkPeople checks what a decoded state says about the certificates of people.
+// checkPeople validates the records of people's certificates in a decoded snapshot.
 func (s *State) checkPeople() error {
 	isBad := func(c PersonCertificate) bool { return !c.isWellFormed() || s.FeatureLevel < LevelServices }
 	if slices.ContainsFunc(s.ListPersonCertificates(), isBad) {

@@ -9,18 +9,20 @@ import (
 	"rolekey/candmap"
 )
 
-// No node gets a grant for people, so the roster has a hash for each person and grant instead. By
-// these an older state finds out which grants were taken away or changed since.
+// Grants for people are not delivered to any node, so the nodes' entries in the roster do not reflect
+// them. Instead, the roster has a hash for each pair of a person and a grant. A recovery from an older
+// state uses these hashes to find the grants that have been removed or changed since.
 
 func (p PersonGrant) computeHash() []byte {
 	terms := p.DigestTerms()
 	return terms[:candmap.MarkSize]
 }
 
-// formatValue returns Returned.Value: the name of the grant, a colon, and the digest of its terms.
+// formatValue returns the string that identifies p in Returned.Value: the grant's name, a colon, and
+// the result of DigestTerms.
 func (p PersonGrant) formatValue() string { return p.Grant.Name + ":" + p.DigestTerms().String() }
 
-// nameGrant returns the name of a grant for people that has returned.
+// nameGrant extracts the grant's name from r, which must be of the kind ReturnedPersonGrant.
 func (r *Returned) nameGrant() string {
 	name, _, _ := strings.Cut(r.Value, ":")
 	return name
@@ -32,7 +34,8 @@ func (s *State) isGrantSuspended(p PersonGrant) bool {
 	})
 }
 
-// joinGrantHashes returns the hashes of the grants for people that are not suspended.
+// joinGrantHashes returns the concatenated hashes of all pairs of a person and a grant, for the roster.
+// It leaves out suspended grants.
 func (s *State) joinGrantHashes() (hashes []byte) {
 	for _, p := range s.ListPersonGrants() {
 		if !s.isGrantSuspended(p) {
@@ -42,7 +45,8 @@ func (s *State) joinGrantHashes() (hashes []byte) {
 	return hashes
 }
 
-// listRestoredGrants returns the grants for people as a recovery restores them.
+// listRestoredGrants returns an entry for each pair of a person and a grant, for the list of the access
+// that a recovery restores.
 func (s *State) listRestoredGrants() (out []Returned) {
 	for _, p := range s.ListPersonGrants() {
 		out = append(out, Returned{Kind: ReturnedPersonGrant, Name: p.Person, Value: p.formatValue(), Marks: p.computeHash()})
@@ -50,7 +54,8 @@ func (s *State) listRestoredGrants() (out []Returned) {
 	return out
 }
 
-// identifyPersonGrant is identify for a grant for people.
+// identifyPersonGrant returns the string that currently identifies the person's grant that r refers to,
+// for comparison with r.Value. It returns "" if the person does not exist or does not have the grant.
 func (s *State) identifyPersonGrant(r *Returned) string {
 	p, named := s.findPersonGrant(r.Name, r.nameGrant())
 	if !named || (s.Admin(r.Name) == nil && s.RAPI.AdminNamed(r.Name) == nil) {
@@ -67,16 +72,19 @@ func (r *Returned) describePersonGrant() string {
 	return fmt.Sprintf("map %s did not give the grant %s, or with another subject or authority; the recovery undid that, and %s", r.Map, r.nameGrant(), status)
 }
 
-// suspendUnconfirmedGrants suspends the grants for people that a newer map does not confirm.
+// suspendUnconfirmedGrants suspends, during a recovery, each grant for a person whose hash is missing
+// from known, the access hashes in the newest map's roster.
 func (d *draft) suspendUnconfirmedGrants(newest *candmap.Map, known hashSet) {
 	open := indexReturned(d.ListReturned())
 	for _, r := range d.listRestoredGrants() {
 		if _, isOpen := open[r.id()]; isOpen || known.hasAny(r.Marks) {
 			continue
 		}
+
 		if d.Recovered == nil {
-			d.Recovered = new(Recovered) // recordRecovery completes it
+			d.Recovered = new(Recovered) // recordRecovery fills in the other fields later
 		}
+
 		r.Map = newest.At()
 		r.Marks = nil
 		next := d.copyRecovered()
@@ -84,8 +92,9 @@ func (d *draft) suspendUnconfirmedGrants(newest *candmap.Map, known hashSet) {
 	}
 }
 
-// assumePersonIssues returns the grants with a record for the certificates that each person may
-// have got since this state. An issue makes no map, so a recovery cannot know of them.
+// assumePersonIssues returns a copy of s.Grants with placeholder records for the certificates that
+// people may have obtained after s was saved. Issuing a certificate creates no new map, so a recovery
+// cannot find out about them.
 func (s *State) assumePersonIssues(now time.Time) *Grants {
 	g := *s.Grants
 	g.People = slices.Clip(g.People)

@@ -6,13 +6,13 @@ import (
 	"rolekey/cluster"
 )
 
-// GrantRenewal orders new certificates for all nodes that have a grant.
+// GrantRenewal makes all nodes that have a grant obtain new certificates for it.
 type GrantRenewal struct {
 	Grant  string `json:"grant"`
-	Number uint64 `json:"number"` // counts these orders
+	Number uint64 `json:"number"` // sequence number of this renewal of the grant, starting at 1
 }
 
-// CountRenewals returns the number of the last order for a grant.
+// CountRenewals returns how many renewals have been requested for the named grant. g may be nil.
 func (g *Grants) CountRenewals(grant string) uint64 {
 	if g != nil {
 		if i := slices.IndexFunc(g.Renewals, func(r GrantRenewal) bool { return r.Grant == grant }); i >= 0 {
@@ -36,6 +36,7 @@ func (c *GrantRenewal) apply(d *draft) error {
 	case c.Number != d.Grants.CountRenewals(g.Name)+1:
 		return conflict("grant %s was renewed meanwhile", g.Name)
 	}
+
 	d.Grants.Renewals = append(selectRecords(d.Grants.Renewals, func(r GrantRenewal) bool { return r.Grant != c.Grant }), *c)
 	d.Grants.catalog = nil
 	d.mapped = true

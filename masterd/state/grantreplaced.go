@@ -9,8 +9,9 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// ReplacedSecret is an earlier value of a secret that a former candidate knows, and with which a unit
-// may still run. The value itself is not kept. The other fields are those that its GrantValue had.
+// ReplacedSecret records that a systemd unit may still be using an old value of a secret, and that a
+// former master candidate knows this value. The value itself is not kept. Changed, Exposed and KnownTo
+// are copied from the old GrantValue.
 type ReplacedSecret struct {
 	remaining.SecretUse
 	Changed time.Time  `json:"changed"`
@@ -18,8 +19,9 @@ type ReplacedSecret struct {
 	KnownTo []LostRole `json:"known_to,omitempty"`
 }
 
-// followReplacedSecrets records the units that a change takes an exposed secret from: the secret has
-// got another value, or no grant gives it to the unit any more. before is nil for the first grants.
+// followReplacedSecrets adds a ReplacedSecret for each systemd unit that stops receiving a secret value
+// known to a former candidate, either because the secret has a new value or because no grant gives it
+// to the unit any more. before holds the grants before the command, and is nil if there were none.
 func (d *draft) followReplacedSecrets(before *Grants) {
 	if before == nil || d.FeatureLevel < remaining.LevelReplacedSecrets {
 		return
@@ -40,15 +42,16 @@ func (d *draft) followReplacedSecrets(before *Grants) {
 	}
 }
 
-// deliversValue reports whether a grant gives this very value of a secret to a unit.
+// deliversValue reports whether v is still the current value of its secret, and some grant delivers
+// that secret to the given systemd unit.
 func (g *Grants) deliversValue(v *GrantValue, unit string) bool {
 	present := g.Value(ValueSecret, v.Name)
 	isForUnit := func(grant grants.Grant) bool { return grant.Secret == v.Name && grant.Unit() == unit }
 	return present != nil && present.Digest == v.Digest && slices.ContainsFunc(g.Config.Grants, isForUnit)
 }
 
-// listSelected returns the nodes that match a selector. It includes offline nodes, whose units may
-// run until the nodes return.
+// listSelected returns the sorted IDs of the nodes that match any of the selectors. It includes offline
+// nodes, whose services may keep running until the nodes return.
 func (s *State) listSelected(selectors []string) (ids []cluster.NodeID) {
 	for id, n := range s.Nodes {
 		online := *n
@@ -61,7 +64,7 @@ func (s *State) listSelected(selectors []string) (ids []cluster.NodeID) {
 	return ids
 }
 
-// addReplaced adds a record, and merges an earlier one for the same secret and unit into it.
+// addReplaced adds next to g.Replaced, merging it with any earlier record for the same secret and unit.
 func (g *Grants) addReplaced(next ReplacedSecret) {
 	if len(next.Nodes) == 0 {
 		return
@@ -79,13 +82,17 @@ func (g *Grants) addReplaced(next ReplacedSecret) {
 		next.Nodes = slices.Compact(next.Nodes)
 		next.Changed = old.Changed
 		if !old.Exposed.Equal(next.Exposed) {
-			next.KnownTo = nil // Other machines may know the older value, so no promotion ends the record.
+			// Other machines may know the older value. Clear KnownTo, so that the record is not dropped
+			// when the nodes listed there become candidates again.
+			next.KnownTo = nil
 		}
 	}
 	g.Replaced = append(kept, next)
 }
 
-// endSecretUses removes nodes from the records of replaced secrets, and drops the records without nodes.
+// endSecretUses records that the nodes in ended have stopped using the old value of a secret. It
+// removes them from the matching records in Grants.Replaced, and drops the records that have no node
+// left.
 func (d *draft) endSecretUses(ended []remaining.SecretUse) {
 	if d.Grants == nil || len(ended) == 0 {
 		return

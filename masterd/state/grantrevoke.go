@@ -11,12 +11,14 @@ import (
 	"rolekey/internal/times"
 )
 
-// followGrants derives what the nodes get, and revokes the certificates for what they lost.
+// followGrants recomputes which grants each node receives, and revokes the certificates of the grants
+// that nodes and people have lost since the state before.
 func (d *draft) followGrants(before *State) error {
 	d.deriveGrants(before)
 	if d.Grants == nil {
 		return nil
 	}
+
 	d.followLostRoles(before)
 	if before.Grants != nil {
 		d.revokeLost(before)
@@ -24,6 +26,7 @@ func (d *draft) followGrants(before *State) error {
 	if err := d.followPeople(); err != nil {
 		return err
 	}
+
 	if d.ownsGrants {
 		d.shareRevocations()
 		d.limitRevoked()
@@ -32,8 +35,9 @@ func (d *draft) followGrants(before *State) error {
 	return d.checkRevoked(before)
 }
 
-// checkRevoked refuses a description that would revoke more certificates than nodes can get
-// in one answer. Nothing else may be refused for this reason.
+// checkRevoked refuses a change of the grants file that would leave more than MaxRevoked revoked
+// certificates, because nodes must get the revocation lists in one reply. No other kind of change may
+// be refused for this reason.
 func (d *draft) checkRevoked(before *State) error {
 	sum := d.Grants.countRevoked()
 	if sum <= MaxRevoked || d.GrantsText() == before.GrantsText() {
@@ -54,7 +58,7 @@ func (g *Grants) countRevoked() (sum int) {
 func (d *draft) revokeLost(before *State) {
 	type step struct{ had, gets *grants.Selection }
 	known := map[step][]*grants.Item{}
-	lost := map[string][]Revoked{} // by authority
+	lost := map[string][]Revoked{} // certificates to revoke, by CA name
 	for id, had := range before.lists {
 		node := before.Nodes[id]
 		now := d.lists[id]
@@ -91,8 +95,8 @@ func (d *draft) revokeLost(before *State) {
 	}
 }
 
-// forgetRequest keeps the master from answering a repeated request with certificates that
-// were revoked in the meantime.
+// forgetRequest clears the digest of the node's last certificate request, so that the master does not
+// answer a repetition of that request with certificates that have since been revoked.
 func (d *draft) forgetRequest(id cluster.NodeID) {
 	n := *d.Nodes[id]
 	issued := *n.Issued
@@ -101,7 +105,8 @@ func (d *draft) forgetRequest(id cluster.NodeID) {
 	d.putNode(&n)
 }
 
-// issuersOf returns the authorities that may have issued certificates for a grant.
+// issuersOf returns the names of the CAs that may have issued certificates for the grant i: its own CA,
+// and the CAs from which it was moved.
 func (g *Grants) issuersOf(i *grants.Item) []string {
 	names := []string{i.Certificate.Authority}
 	for _, m := range g.Moved {
@@ -112,27 +117,32 @@ func (g *Grants) issuersOf(i *grants.Item) []string {
 	return names
 }
 
-// revoke adds certificates to the list of an authority, and drops those that have ended by
-// themselves.
+// revoke adds serials to the revocation list of the named CA, and drops the entries whose certificates
+// have expired.
 func (d *draft) revoke(authority string, serials []Revoked) {
 	if len(serials) == 0 || d.Grants.Authority(authority) == nil {
 		return
 	}
+
 	d.ownGrants()
 	a := d.Grants.Authority(authority)
 	all := slices.DeleteFunc(slices.Concat(a.Revoked, serials), func(r Revoked) bool { return d.mayPrune(r.Until, r.Keep, d.now) })
-	slices.SortFunc(all, func(x, y Revoked) int { // of equal serials, the one that counts longest comes first
+	slices.SortFunc(all, func(x, y Revoked) int {
+		// Among entries with the same serial number, put the one that expires last first, so that
+		// CompactFunc keeps it.
 		return cmp.Or(slices.Compare(x.Serial[:], y.Serial[:]), y.Until.Compare(x.Until), cmp.Compare(resolveKeep(y.Keep), resolveKeep(x.Keep)))
 	})
 	a.Revoked = slices.CompactFunc(all, func(x, y Revoked) bool { return x.Serial == y.Serial })
+
 	if d.FeatureLevel >= remaining.LevelMachines {
 		a.LastRevoked = d.now
 	}
 	d.bumpList(a)
 }
 
-// shareRevocations adds what an authority has revoked to the list of each one whose grants also trust it.
-// crl.der holds a single list, and must not let a revoked certificate of the other authority in.
+// shareRevocations handles grants that trust a second CA (also_trust): it copies the second CA's
+// revocations to the list of the grant's own CA. The grant's file crl.der holds a single list, which
+// must also cover the revoked certificates of the second CA.
 func (d *draft) shareRevocations() {
 	for again := true; again; {
 		again = false
@@ -142,6 +152,7 @@ func (d *draft) shareRevocations() {
 			if own == nil || other == nil {
 				continue
 			}
+
 			missing := selectRecords(other.Revoked, func(r Revoked) bool { return !d.mayPrune(r.Until, r.Keep, d.now) && !own.HasRevoked(r.Serial) })
 			d.revoke(own.Name, missing)
 			again = again || len(missing) > 0
@@ -149,14 +160,15 @@ func (d *draft) shareRevocations() {
 	}
 }
 
-// HasRevoked reports whether the authority's list has a certificate.
+// HasRevoked reports whether serial is in the CA's revocation list.
 func (a *GrantAuthority) HasRevoked(serial grants.Serial) bool {
 	_, ok := slices.BinarySearchFunc(a.Revoked, serial, func(r Revoked, s grants.Serial) int { return slices.Compare(r.Serial[:], s[:]) })
 	return ok
 }
 
-// bumpList marks a new list of revoked certificates. After a jump ahead, it is dated just after the
-// last one, so that services accept it whichever date is right.
+// bumpList gives the CA's revocation list a new number and date. If the clock seems to have jumped
+// ahead, the list is dated just after the previous one instead of now, so that services accept it
+// whether or not the clock is right.
 func (d *draft) bumpList(a *GrantAuthority) {
 	if d.FeatureLevel >= LevelVerbatim {
 		a.Number += dailyLists
@@ -169,7 +181,8 @@ func (d *draft) bumpList(a *GrantAuthority) {
 	a.Updated = date.Truncate(time.Second)
 }
 
-// listSerials lists the certificates of a grant that may be valid.
+// listSerials returns a revocation entry for each certificate that node may have received under grant
+// and that may still be valid.
 func (d *draft) listSerials(node *Node, grant string) (out []Revoked) {
 	for _, span := range node.Issued.Live {
 		for n := span.From; n <= span.To && !d.mayPrune(span.Until, span.Keep, d.now); n++ {
@@ -179,8 +192,8 @@ func (d *draft) listSerials(node *Node, grant string) (out []Revoked) {
 	return out
 }
 
-// FindIssue returns the number of the issue by which the node got the certificate of a grant with this
-// serial number, or 0.
+// FindIssue returns the sequence number of the batch in which the node received the certificate with
+// the given grant and serial number. It returns 0 if none of the last maxLive batches matches.
 func (n *Node) FindIssue(grant, serial string) uint64 {
 	for next, number := n.NextIssue(), n.NextIssue()-1; number > 0 && next-number <= maxLive; number-- {
 		if grants.SerialOf(n.UUID, n.Incarnation, number, grant).String() == serial {

@@ -9,19 +9,28 @@ import (
 	"rolekey/cluster"
 )
 
-// GrantRotation is what the roots of an authority do not tell about their replacement. It is
-// immutable.
+// GrantRotation holds the facts about the rotation of a service CA that cannot be derived from the CA's
+// list of root certificates. It is immutable.
 type GrantRotation struct {
 	Since time.Time `json:"since"`
-	// Exposed is set if somebody who is no candidate may know the key of a root that is replaced.
+
+	// Exposed is set if somebody other than a master candidate may know a CA key that is being
+	// replaced.
 	Exposed bool `json:"exposed,omitempty"`
-	// Requested is set from an order to renew the authority until it has a next root.
+
+	// Requested is set when a renewal of the CA is requested, and cleared when the CA gets its next
+	// root certificate.
 	Requested bool `json:"requested,omitempty"`
-	// Vouched is set if root has confirmed all phases for the services that cannot confirm them.
+
+	// Vouched is set if the administrator has confirmed all phases of the rotation on behalf of the
+	// services that cannot confirm them.
 	Vouched bool `json:"vouched,omitempty"`
-	// Lost has the nodes whose loss of the candidate role is a cause of the rotation.
+
+	// Lost lists the nodes that made the rotation necessary by losing the candidate role.
 	Lost []LostRole `json:"lost,omitempty"`
-	// Losses counts the changes by which others came to know the keys. Lost lacks removed nodes.
+
+	// Losses counts the changes that left the CA's keys known to somebody other than a candidate.
+	// Unlike Lost, it also covers removed nodes.
 	Losses uint64 `json:"losses,omitempty"`
 }
 
@@ -32,7 +41,7 @@ type LostRole struct {
 	Time        time.Time      `json:"time"`
 }
 
-// WithRequest returns the rotation after an order to renew the authority.
+// WithRequest returns r updated for a request to renew the CA. order holds the options of the request.
 func (r GrantRotation) WithRequest(order GrantRotation) GrantRotation {
 	r.Requested = true
 	r.Vouched = order.Vouched
@@ -40,8 +49,9 @@ func (r GrantRotation) WithRequest(order GrantRotation) GrantRotation {
 	return r
 }
 
-// WithLoss returns the rotation after others have come to know all keys. Root has not vouched for
-// the root that this makes necessary.
+// WithLoss returns r updated for the event that all keys of the CA are known to somebody other than a
+// candidate, such as the nodes in lost. It clears Vouched, because the administrator's confirmation
+// does not cover the further root certificate that is then needed.
 func (r GrantRotation) WithLoss(lost []LostRole) GrantRotation {
 	earlier := slices.DeleteFunc(slices.Clone(r.Lost), func(old LostRole) bool {
 		return slices.ContainsFunc(lost, func(l LostRole) bool { return l.Node == old.Node })
@@ -52,27 +62,33 @@ func (r GrantRotation) WithLoss(lost []LostRole) GrantRotation {
 	return r
 }
 
-// OneAuthority limits an AuthoritiesChange to one authority.
+// OneAuthority limits an AuthoritiesChange to a single service CA.
 type OneAuthority struct {
 	Name  string         `json:"name"`
-	Stage cluster.Digest `json:"stage"` // as DigestStage returned it when the step was planned
-	// Rotation is recorded if the authority has none. For AuthoritiesRequest, it is the order.
+	Stage cluster.Digest `json:"stage"` // result of the CA's DigestStage when the step was planned
+
+	// Rotation becomes the CA's rotation record if the CA has none yet. For AuthoritiesRequest, it also
+	// holds the options of the request.
 	Rotation GrantRotation `json:"rotation"`
-	// LeftBehind has the services that the step cuts off. It needs LevelEvidence.
+
+	// LeftBehind lists the services that the step cuts off because they have not confirmed the previous
+	// phase. It needs feature level LevelEvidence.
 	LeftBehind []LeftBehind `json:"left_behind,omitempty"`
 }
 
-// LeftBehind is a service that had not confirmed a phase when the next one began.
+// LeftBehind identifies a service that had not confirmed one phase of a CA rotation when the next phase
+// began.
 type LeftBehind struct {
 	Node  cluster.NodeID `json:"node"`
 	Grant string         `json:"grant"`
 	Time  time.Time      `json:"time"`
 }
 
-// MaxLeftBehind limits the records of one authority.
+// MaxLeftBehind is the maximum number of LeftBehind records for one CA.
 const MaxLeftBehind = 1024
 
-// noteLeftBehind keeps the last record of each service.
+// noteLeftBehind adds list to a.LeftBehind, replacing earlier records for the same services. It keeps
+// the newest MaxLeftBehind records.
 func (a *GrantAuthority) noteLeftBehind(list []LeftBehind) {
 	a.LeftBehind = append(selectRecords(a.LeftBehind, func(old LeftBehind) bool {
 		return !slices.ContainsFunc(list, func(l LeftBehind) bool { return l.Node == old.Node && l.Grant == old.Grant })
@@ -80,18 +96,20 @@ func (a *GrantAuthority) noteLeftBehind(list []LeftBehind) {
 	keepNewest(&a.LeftBehind, MaxLeftBehind)
 }
 
-// DigestStage identifies the roots of the authority, their parts, and who knows their keys. A step
-// that was planned or ordered for one stage is not valid for another.
+// DigestStage returns a digest that identifies the current stage of the CA's rotation. It covers the
+// root certificates, which of them issues and which is next, and whether their keys are exposed. A step
+// that was planned or requested for one stage is not valid for another.
 func (a *GrantAuthority) DigestStage() cluster.Digest {
 	stage := GrantAuthority{Roots: a.Roots, Next: a.Next, Known: a.Known, Rotation: new(GrantRotation)}
 	if a.Rotation != nil {
 		stage.Rotation.Losses = a.Rotation.Losses
 	}
-	text, _ := json.Marshal(stage) // plain values marshal
+	text, _ := json.Marshal(stage) // cannot fail for these plain values
 	return cluster.DigestOf(text)
 }
 
-// NewestRoot returns the next root, or else the one that issues.
+// NewestRoot returns the root certificate that is prepared to issue next or, if there is none, the one
+// that currently issues.
 func (a *GrantAuthority) NewestRoot() *GrantRoot {
 	if a.Next {
 		return &a.Roots[len(a.Roots)-1]
@@ -99,7 +117,7 @@ func (a *GrantAuthority) NewestRoot() *GrantRoot {
 	return &a.Roots[0]
 }
 
-// changeOne takes a step of one authority.
+// changeOne applies the rotation step to the single CA that c.Only specifies.
 func (c *authoritiesWire) changeOne(d *draft) error {
 	a := d.Grants.Authority(c.Only.Name)
 	switch {
@@ -130,7 +148,9 @@ func (c *authoritiesWire) changeOne(d *draft) error {
 	return c.change(d, a, d.lastEnd())
 }
 
-// makeRoom removes a next root, which has issued nothing. Services may use any other one.
+// makeRoom checks that the CA a can take the new root certificate in c. If a already has a next root
+// certificate, that one is removed, since it has issued nothing. The others are never removed here,
+// because services may still use them.
 func (c *authoritiesWire) makeRoom(a *GrantAuthority) error {
 	switch {
 	case len(c.New) != 1 || c.New[0].Authority != a.Name:
@@ -154,7 +174,8 @@ func (d *draft) finishRotation(a *GrantAuthority) error {
 	return nil
 }
 
-// clearRequest notes that the authority has got a new root.
+// clearRequest marks a pending renewal request as fulfilled, after the CA has received a new root
+// certificate.
 func (a *GrantAuthority) clearRequest() {
 	if a.Rotation != nil {
 		next := *a.Rotation
@@ -163,12 +184,13 @@ func (a *GrantAuthority) clearRequest() {
 	}
 }
 
-// followLostRoles marks all authorities if a node has lost the role of a candidate, or its machine
-// was replaced.
+// followLostRoles marks all service CAs and secrets as exposed if a node that was a candidate in the
+// state before has lost that role, or its machine was removed or replaced.
 func (d *draft) followLostRoles(before *State) {
 	if !d.ownNodes {
 		return
 	}
+
 	var lost []LostRole
 	known := false
 	for _, was := range before.Candidates() {
@@ -177,20 +199,24 @@ func (d *draft) followLostRoles(before *State) {
 		case n == nil || n.Incarnation != was.Incarnation:
 			known = true
 		case n.listed():
-		case n.WasCandidate && !n.Flags.Offline: // a recovery takes the role only until the node answers
+		case n.WasCandidate && !n.Flags.Offline:
+			// A recovery has demoted the node, but only until it answers again, so do not add it to
+			// lost.
 			known = true
 		default:
 			known = true
 			lost = append(lost, LostRole{n.UUID, n.Incarnation, d.now})
 		}
 	}
+
 	if known {
 		d.recordExposure(lost...)
 	}
 	d.followReturnedRoles()
 }
 
-// recordExposure marks all authorities and secrets: somebody who is no candidate knows them.
+// recordExposure marks the keys of all service CAs and all secrets as known to somebody who is not a
+// master candidate. lost lists the demoted nodes that cause this, and may be empty.
 func (d *draft) recordExposure(lost ...LostRole) {
 	if d.Grants == nil {
 		return
@@ -221,16 +247,18 @@ func (d *draft) recordExposure(lost ...LostRole) {
 	}
 }
 
-// ListLostRoles returns the last loss of the candidate role of each node, as far as the stored maps
-// tell, and without those by a recovery. Below LevelServices the state has no other record.
+// ListLostRoles returns when each node last lost the candidate role, as far as the stored maps show. It
+// ignores demotions by a recovery. Below feature level LevelServices, the maps are the only record of
+// these losses.
 func (s *State) ListLostRoles() []LostRole {
 	var all GrantRotation
 	prev := new(candmap.Map)
 	for _, e := range s.Chain {
 		m, err := candmap.DecodeMap(e.Payload)
 		if err != nil {
-			continue // the chain was checked
+			continue // cannot happen: the chain has been validated
 		}
+
 		for _, was := range prev.Candidates {
 			kept := slices.ContainsFunc(m.Candidates, func(c candmap.Candidate) bool { return c.UUID == was.UUID })
 			if !kept && m.Epoch == prev.Epoch && s.Nodes[was.UUID] != nil {

@@ -10,75 +10,96 @@ import (
 	"rolekey/internal/grants"
 )
 
-// Grants says what the nodes get for their services. It is immutable.
+// Grants holds the definitions of the certificates, secrets and files that nodes receive for their
+// services, together with the CAs and values behind them. It is immutable.
 type Grants struct {
-	Text        string           `json:"text"` // the file as root wrote it
+	Text        string           `json:"text"` // the grants file as the administrator wrote it
 	Config      grants.Config    `json:"config"`
-	Authorities []GrantAuthority `json:"authorities,omitempty"` // by name
-	Values      []GrantValue     `json:"values,omitempty"`      // by kind and name
-	// People has the certificates that people got, oldest first.
+	Authorities []GrantAuthority `json:"authorities,omitempty"` // service CAs, sorted by name
+	Values      []GrantValue     `json:"values,omitempty"`      // secrets and files, sorted by kind and name
+
+	// People records the certificates that were issued to people, oldest first.
 	People []PersonCertificate `json:"people,omitempty"`
-	// Moved lists grants that got another authority while certificates of the one before are
-	// still valid.
+
+	// Moved lists the grants that were assigned to a different CA while certificates from their
+	// previous CA may still be valid.
 	Moved []MovedGrant `json:"moved,omitempty"`
-	// Renewals has the grants for which root has ordered new certificates.
+
+	// Renewals lists the grants for which the administrator has requested new certificates.
 	Renewals []GrantRenewal `json:"renewals,omitempty"`
-	// Replaced has the exposed secrets that units may still run with, from feature level 12 on.
+
+	// Replaced describes old values of secrets that a former candidate knows and that services may
+	// still be using. It is recorded from feature level 12 on.
 	Replaced []ReplacedSecret `json:"replaced,omitempty"`
-	// Held is set after a recovery that did not know the newest revocations: the nodes keep
-	// what they trust until the master has learned them, or has replaced the authorities.
+
+	// Held is nonzero after a recovery from a state that lacked the newest revocations. It is the
+	// digest of the root certificates and revocations that the nodes have. The nodes keep those until
+	// the master has obtained them, or has replaced the CAs.
 	Held cluster.Digest `json:"held,omitzero"`
 
 	// These are derived from the other fields.
-	catalog *grants.Catalog // nil: Config, Authorities or Values have changed
+	catalog *grants.Catalog // reset to nil when Config, Authorities or Values change
 	trust   cluster.Digest
 }
 
-// GrantAuthority issues certificates for services. Only snapshots contain its keys.
+// GrantAuthority is a CA that issues certificates for services. Its JSON encoding omits the private
+// keys, which snapshots store separately.
 type GrantAuthority struct {
 	Name    string      `json:"name"`
-	Roots   []GrantRoot `json:"roots"`          // the first one issues; all are trusted
-	Next    bool        `json:"next,omitempty"` // the last root is the next one to issue
-	Number  uint64      `json:"number"`         // of the list of revoked certificates
-	Updated time.Time   `json:"updated"`        // when that list last changed
+	Roots   []GrantRoot `json:"roots"`          // trusted root certificates; the first one issues
+	Next    bool        `json:"next,omitempty"` // the last entry of Roots is prepared to issue next
+	Number  uint64      `json:"number"`         // sequence number of the revocation list
+	Updated time.Time   `json:"updated"`        // when the revocation list last changed
 	Revoked []Revoked   `json:"revoked,omitempty"`
+
 	// LastRevoked is when a certificate was last added to Revoked. It is zero if that was below feature
 	// level 10, or is not known after a recovery.
 	LastRevoked time.Time `json:"last_revoked,omitzero"`
-	// Known is set while a node that is no candidate any more knows the keys of all roots. Then
-	// the authority must be renewed.
+
+	// Known is set while a former master candidate knows the keys of all root certificates in Roots.
+	// The CA must then be renewed.
 	Known bool `json:"known,omitempty"`
-	// Rotation is set, from LevelServices on, until no service trusts a root that is being replaced.
+
+	// Rotation describes the rotation in progress. It stays set until no service trusts a root
+	// certificate that is being replaced. It is nil below feature level LevelServices.
 	Rotation *GrantRotation `json:"rotation,omitempty"`
-	// LeftBehind has the services without which the last rotation has gone on.
+
+	// LeftBehind lists the services whose confirmation the last rotation did not wait for.
 	LeftBehind []LeftBehind `json:"left_behind,omitempty"`
 }
 
-// GrantRoot is one certificate of an authority, with its key.
+// GrantRoot is one root certificate of a service CA, with its private key.
 type GrantRoot struct {
-	Cert []byte         `json:"cert"`          // DER
-	Key  cluster.Secret `json:"-"`             // PKCS#8, DER
-	Ends time.Time      `json:"ends,omitzero"` // of a former root: when the last certificate that it issued ends
+	Cert []byte         `json:"cert"` // DER
+	Key  cluster.Secret `json:"-"`    // PKCS#8, DER
+
+	// Ends is set once this root certificate has stopped issuing. It is the time by which all
+	// certificates that it issued have expired.
+	Ends time.Time `json:"ends,omitzero"`
 }
 
-// Revoked is a certificate that must not be accepted, until it ends by itself.
+// Revoked is an entry in a revocation list. It is needed until the certificate expires.
 type Revoked struct {
 	Serial grants.Serial `json:"serial"`
 	Until  time.Time     `json:"until"`
-	Keep   time.Duration `json:"keep,omitempty"` // Until, measured in the time for which the cluster has run
+	Keep   time.Duration `json:"keep,omitempty"` // the expiry as a value of RunningTime.Total, the cluster's running time
 }
 
-// GrantValue is a secret or a file that grants name.
+// GrantValue is a secret or a file that grants can deliver to nodes.
 type GrantValue struct {
-	Kind    string         `json:"kind"` // ValueSecret, ValueFile
+	Kind    string         `json:"kind"` // ValueSecret or ValueFile
 	Name    string         `json:"name"`
 	Size    int            `json:"size"`
 	Changed time.Time      `json:"changed"`
-	Digest  cluster.Digest `json:"digest"` // grants.Commitment
-	Content cluster.Secret `json:"-"`      // the salt, and after it the value
+	Digest  cluster.Digest `json:"digest"` // salted hash of the value; see grants.Commitment
+	Content cluster.Secret `json:"-"`      // the salt followed by the value
+
 	// Exposed is when a node that knows the secret last lost the role of a candidate.
 	Exposed time.Time `json:"exposed,omitzero"`
-	// KnownTo has these losses from feature level 10 on, the oldest first. One without a node cannot be undone.
+
+	// KnownTo lists the nodes that knew the secret when they lost the candidate role, oldest first. It
+	// is recorded from feature level 10 on. An entry is dropped when its node becomes a candidate
+	// again, so an entry without a node is never dropped that way.
 	KnownTo []LostRole `json:"known_to,omitempty"`
 }
 
@@ -88,35 +109,37 @@ const (
 	ValueFile   = "file"
 )
 
-// MovedGrant is a grant that had another authority before.
+// MovedGrant records the CA that a grant used before it was assigned to a different one.
 type MovedGrant struct {
 	Grant     string        `json:"grant"`
 	Authority string        `json:"authority"`
 	Until     time.Time     `json:"until"`
-	Keep      time.Duration `json:"keep,omitempty"` // Until, measured in the time for which the cluster has run
+	Keep      time.Duration `json:"keep,omitempty"` // Until as a value of RunningTime.Total, the cluster's running time
 }
 
-// Issued counts the issues of certificates to a node. One issue covers all certificates that
-// the node asked for at once. It belongs to one incarnation.
+// Issued records the service certificates that were issued to one incarnation of a node. They are
+// counted in numbered batches, also called issues. One batch covers all certificates that the node
+// requested at once.
 type Issued struct {
 	Incarnation uint64         `json:"incarnation"`
-	Number      uint64         `json:"number"`  // of the newest issue
-	Time        time.Time      `json:"time"`    // of the newest issue
-	Request     cluster.Digest `json:"request"` // of the newest issue, to answer a repeated request
-	List        cluster.Digest `json:"list"`    // the node's grants at that time
-	Live        []IssuedSpan   `json:"live"`    // issues with certificates that may be valid
+	Number      uint64         `json:"number"`  // sequence number of the newest batch
+	Time        time.Time      `json:"time"`    // when the newest batch was issued
+	Request     cluster.Digest `json:"request"` // digest of the newest request, to recognize a repetition
+	List        cluster.Digest `json:"list"`    // digest of the node's grants when the newest batch was issued
+	Live        []IssuedSpan   `json:"live"`    // batches whose certificates may still be valid
 }
 
-// IssuedSpan is a row of issues whose last certificate ends at a time.
+// IssuedSpan is a range of certificate batches that were issued to a node, numbered From through To,
+// with the times at which they expire.
 type IssuedSpan struct {
 	From  uint64        `json:"from"`
 	To    uint64        `json:"to"`
-	First time.Time     `json:"first"`          // when the first of its issues ends
-	Until time.Time     `json:"until"`          // when the last one ends
-	Keep  time.Duration `json:"keep,omitempty"` // Until, measured in the time for which the cluster has run
+	First time.Time     `json:"first"`          // earliest expiry of a batch in the range
+	Until time.Time     `json:"until"`          // latest expiry of a batch in the range
+	Keep  time.Duration `json:"keep,omitempty"` // Until as a value of RunningTime.Total, the cluster's running time
 }
 
-// Value returns a secret or file, or nil.
+// Value returns the secret or file with the given kind and name, or nil if there is none.
 func (g *Grants) Value(kind, name string) *GrantValue {
 	if g == nil {
 		return nil
@@ -128,7 +151,7 @@ func (g *Grants) Value(kind, name string) *GrantValue {
 	return &g.Values[i]
 }
 
-// Authority returns the authority with this name, or nil.
+// Authority returns the service CA with the given name, or nil if there is none.
 func (g *Grants) Authority(name string) *GrantAuthority {
 	if g == nil {
 		return nil
@@ -140,7 +163,8 @@ func (g *Grants) Authority(name string) *GrantAuthority {
 	return &g.Authorities[i]
 }
 
-// Trust returns what the nodes know of the authorities.
+// Trust returns the public data of the service CAs that nodes receive: the root certificates and the
+// revocations.
 func (g *Grants) Trust() *grants.Trust {
 	t := new(grants.Trust)
 	if g == nil {
@@ -156,7 +180,8 @@ func (g *Grants) Trust() *grants.Trust {
 	return t
 }
 
-// trustDigest returns what the settings in the roster say.
+// trustDigest returns the digest of the service CAs' root certificates and revocations, as it is
+// published in the roster. While g.Held is set, it returns that digest instead.
 func (g *Grants) trustDigest() cluster.Digest {
 	switch {
 	case g == nil:
@@ -169,8 +194,8 @@ func (g *Grants) trustDigest() cluster.Digest {
 
 // grantSecrets is the part of a snapshot with the secrets of Grants.
 type grantSecrets struct {
-	Keys   [][]byte `json:"keys,omitempty"`   // of all roots, in their order
-	Values [][]byte `json:"values,omitempty"` // in the order of Grants.Values
+	Keys   [][]byte `json:"keys,omitempty"`   // private keys, in the order of the CAs and their root certificates
+	Values [][]byte `json:"values,omitempty"` // contents of Grants.Values, in the same order
 }
 
 func (g *Grants) reveal() (out grantSecrets) {

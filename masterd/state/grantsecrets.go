@@ -10,8 +10,8 @@ import (
 // maxKnownTo limits GrantValue.KnownTo.
 const maxKnownTo = 16
 
-// exposeSecret records that the nodes in lost know a secret. If there are none, it is somebody who cannot
-// become a candidate again, such as a removed machine.
+// exposeSecret records that the secret v is known to the former candidates in lost. An empty lost means
+// that it is known to somebody who cannot become a candidate again, such as a removed machine.
 func (d *draft) exposeSecret(v *GrantValue, lost []LostRole) {
 	switch {
 	case d.FeatureLevel < remaining.LevelMachines:
@@ -25,8 +25,10 @@ func (d *draft) exposeSecret(v *GrantValue, lost []LostRole) {
 	v.Exposed = d.now
 }
 
-// followReturnedRoles undoes exposeSecret for the installations that are candidates again, and so may
-// know all secrets. Exposed gets its earlier value, for which a dismissal still holds.
+// followReturnedRoles undoes exposeSecret for the nodes that are candidates again in the same
+// incarnation, since candidates are allowed to know all secrets. Each secret's Exposed time returns to
+// its earlier value, so that if the administrator had dismissed the earlier exposure, it stays
+// dismissed.
 func (d *draft) followReturnedRoles() {
 	if d.Grants == nil {
 		return
@@ -58,13 +60,15 @@ func (d *draft) followReturnedRoles() {
 	d.Grants.Replaced = kept
 }
 
-// hasRoleAgain reports whether the installation that lost the role is a candidate again.
+// hasRoleAgain reports whether the node in l is a master candidate again, in the same incarnation in
+// which it lost the role.
 func (d *draft) hasRoleAgain(l LostRole) bool {
 	n := d.Nodes[l.Node]
 	return n != nil && n.listed() && n.Incarnation == l.Incarnation
 }
 
-// dropReturnedRoles returns the losses that still hold, and the time of the last one, or zero.
+// dropReturnedRoles returns losses without the nodes that are candidates again. last is the time of the
+// newest remaining entry, or zero if none remains.
 func (d *draft) dropReturnedRoles(losses []LostRole) (kept []LostRole, last time.Time) {
 	kept = dropRecords(losses, d.hasRoleAgain)
 	if len(kept) > 0 {

@@ -8,7 +8,8 @@ import (
 	"rolekey/pki/services"
 )
 
-// revocations returns the content of the authority's lists of revoked certificates.
+// revocations returns the content of the CA's revocation list: its number, its date and the revoked
+// serial numbers.
 func (a *GrantAuthority) revocations() grants.Revocations {
 	r := grants.Revocations{Number: a.Number, Updated: a.Updated, Serials: make([]grants.Serial, len(a.Revoked))}
 	for i, c := range a.Revoked {
@@ -17,14 +18,14 @@ func (a *GrantAuthority) revocations() grants.Revocations {
 	return r
 }
 
-// Issuer returns the root that issues the authority's certificates.
+// Issuer returns the root certificate and key with which the CA currently issues certificates.
 func (a *GrantAuthority) Issuer() (*services.Root, error) {
 	return services.ParseRoot(a.Roots[0].Cert, a.Roots[0].Key)
 }
 
-// SignLists returns the list of revoked certificates as each of the authority's roots signs it,
-// in DER. Equal states give equal bytes. The lists are valid until the given time; if that is
-// zero, as long as the root.
+// SignLists returns the CA's revocation list in DER, signed once with each of its root certificates.
+// Equal states give equal bytes. The lists expire at until or, if until is zero, together with their
+// root certificate.
 func (a *GrantAuthority) SignLists(until time.Time) ([][]byte, error) {
 	rev := a.revocations()
 	lists := make([][]byte, len(a.Roots))
@@ -40,13 +41,15 @@ func (a *GrantAuthority) SignLists(until time.Time) ([][]byte, error) {
 	return lists, nil
 }
 
-// dailyLists is how many numbers lie between two lists for the nodes. That is enough for one on
-// each day that a root is valid.
+// dailyLists is how many sequence numbers are skipped between two consecutive revocation lists for the
+// nodes. DailyList uses these numbers, and they suffice for one list on each day of a root
+// certificate's lifetime.
 const dailyLists = 9999
 
-// DailyList returns a copy of the authority with the number and the date of the list that clients
-// outside the cluster get on the day of now. Programs that hold two lists use the one with the
-// higher number (RFC 5280, 5.2.3), so it lies between those of the nodes' current and next list.
+// DailyList returns a copy of the CA a with the number and the date for today's revocation list, which
+// is served to clients outside the cluster. A program that has two lists uses the one with the higher
+// number (RFC 5280, 5.2.3), so the number is chosen between the numbers of the nodes' current list and
+// their next list.
 func (s *State) DailyList(a GrantAuthority, now time.Time) *GrantAuthority {
 	const day = 24 * time.Hour
 	today := now.UTC().Truncate(day)

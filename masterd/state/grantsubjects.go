@@ -6,18 +6,20 @@ import (
 	"rolekey/internal/grants"
 )
 
-// A node's name can make a subject too long, or the same as another node's. A description that
-// causes this is refused. A change of a node is not, because it may be a revocation: the node then
-// gets no certificate for that grant, and all others as before.
+// A node's name can make the subject of a certificate too long, or equal to another node's subject. A
+// change of the grants file that causes this is refused. A change of a node is not refused, because it
+// may be a revocation. The node then gets no certificate for the affected grant, and its other grants
+// are unaffected.
 
-// Unissuable is a certificate that a node should get and cannot.
+// Unissuable describes a certificate that a grant gives to a node, but that cannot be issued.
 type Unissuable struct {
 	Node   *Node
 	Item   *grants.Item
 	Reason error
 }
 
-// CheckIssuable returns why the node of a list can get no certificate for one of its items, or nil.
+// CheckIssuable returns an error if no certificate can be issued for the grant i to the node that list
+// belongs to, because the subject would be too long or a name would collide with another node's.
 func (s *State) CheckIssuable(list *grants.List, i *grants.Item) error {
 	var others []*Node
 	if i.HasShortIdentity() {
@@ -48,11 +50,13 @@ func (s *State) groupByShortName() map[string][]*Node {
 	return groups
 }
 
-// ListUnissuable returns the certificates that cannot be issued, by node and grant.
+// ListUnissuable returns the certificates that grants give to nodes but that cannot be issued, ordered
+// by node and grant.
 func (s *State) ListUnissuable() (out []Unissuable) {
 	if s.Grants == nil || !s.Grants.Config.IsExtended() {
 		return nil
 	}
+
 	groups := s.groupByShortName()
 	for _, n := range s.SortedNodes() {
 		list := s.GrantsOf(n.UUID)
@@ -65,8 +69,9 @@ func (s *State) ListUnissuable() (out []Unissuable) {
 	return out
 }
 
-// checkSubjects refuses a description that adds a certificate which cannot be issued. One that
-// could not be issued before either must not keep root from taking other grants away.
+// checkSubjects refuses a new grants file if it adds a certificate that cannot be issued. A certificate
+// that could not be issued in the state before either is tolerated, so that it does not keep the
+// administrator from removing other grants.
 func (d *draft) checkSubjects(before *State) error {
 	if !d.Grants.Config.IsExtended() {
 		return nil

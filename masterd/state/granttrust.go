@@ -9,11 +9,14 @@ import (
 	"rolekey/internal/grants"
 )
 
-// A recovered state may lack revocations, and phases of rotations. The roster has the digest of what
-// the nodes trust, so any node can hand that over, and none can forge it.
+// A recovered state may have missed revocations and steps of CA rotations. The functions in this file
+// catch up from the root certificates and revocations that the nodes have. The roster contains a digest
+// of this data, so any node can supply it, and no node can forge it.
 
-// CanAdopt reports whether newest is what the nodes trust, and the state has the keys of the roots
-// that issue in it. Only then can it sign lists of revoked certificates that the services accept.
+// CanAdopt reports whether a recovered state can take over the root certificates and revocations in
+// newest. newest must match g.Held, the digest of what the nodes trust, and the state must have the
+// keys of the issuing root certificates in it. Without those keys, it could not sign revocation lists
+// that the services accept.
 func (g *Grants) CanAdopt(newest *grants.Trust) bool {
 	if newest == nil || g.Held.IsZero() || newest.Digest() != g.Held {
 		return false
@@ -28,17 +31,21 @@ func (a *GrantAuthority) findRoot(cert []byte) int {
 	return slices.IndexFunc(a.Roots, func(r GrantRoot) bool { return bytes.Equal(r.Cert, cert) })
 }
 
-// adoptTrust takes over the roots and revocations that the nodes have. An authority that was removed
-// meanwhile gets a new root, so that none of its certificates is valid again.
+// adoptTrust takes over the root certificates and revocations that the nodes have, after a recovery. A
+// CA that had been removed since the state was saved gets a new root certificate, so that none of its
+// old certificates becomes valid again.
 func (c *authoritiesWire) adoptTrust(d *draft) error {
 	if !d.Grants.CanAdopt(c.Newest) {
 		return conflict("this is not what the nodes trust, or the state lacks its keys")
 	}
+
 	replace := authoritiesWire{Step: AuthoritiesReplace, New: c.New}
 	for i := range d.Grants.Authorities {
 		a := &d.Grants.Authorities[i]
 		if theirs := c.Newest.Authority(a.Name); theirs != nil {
-			until := d.now.Add(grants.MaxLifetime) // the lifetimes of the lost history are not known
+			// Assume the longest lifetime, because the certificates issued after the state was saved
+			// are unknown.
+			until := d.now.Add(grants.MaxLifetime)
 			a.adoptRoots(theirs.Roots, until)
 			a.adoptRevoked(theirs.Revoked, until, d.computeKeep(grants.MaxLifetime))
 			d.bumpList(a)
@@ -46,13 +53,15 @@ func (c *authoritiesWire) adoptTrust(d *draft) error {
 			return err
 		}
 	}
+
 	d.Grants.Held = cluster.Digest{}
 	return nil
 }
 
-// adoptRoots keeps the roots that the nodes trust. It leaves out a next root, which has issued
-// nothing and must be replaced anyway. Roots that the state lacks are next ones, too, because they
-// are newer than the one that issues.
+// adoptRoots sets a.Roots to the root certificates in trusted, of which the first one issues. The
+// others get ends as the expiry of their last certificate. It leaves out a root certificate that is
+// only prepared to issue next, since that has issued nothing and must be replaced anyway. Root
+// certificates that the state lacks are of this kind too, because they are newer than the issuing one.
 func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 	var roots []GrantRoot
 	for i, cert := range trusted {
@@ -60,18 +69,21 @@ func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 		if at < 0 || (i > 0 && a.Next && at == len(a.Roots)-1) {
 			continue
 		}
+
 		root := GrantRoot{Cert: cert, Key: a.Roots[at].Key}
 		if i > 0 {
 			root.Ends = ends
 		}
 		roots = append(roots, root)
 	}
+
 	a.Roots = roots
 	a.Next = false
 	a.Known = true
 }
 
-// adoptRevoked adds the certificates that the nodes know to be revoked.
+// adoptRevoked adds the serial numbers in theirs, the nodes' revocation list, to the CA's own list. The
+// added entries get until and keep as their expiry.
 func (a *GrantAuthority) adoptRevoked(theirs grants.Revocations, until time.Time, keep time.Duration) {
 	bySerial := func(x, y Revoked) int { return slices.Compare(x.Serial[:], y.Serial[:]) }
 	all := slices.Clone(a.Revoked)

@@ -8,8 +8,8 @@ import (
 	"rolekey/pki"
 )
 
-// PendingHostKeys are new host keys that a master candidate reported, until the
-// administrator decides on them. Until then the roster keeps the old ones.
+// PendingHostKeys holds new SSH host keys that a master candidate has reported and that the
+// administrator has not accepted yet. Meanwhile the roster keeps the old keys.
 type PendingHostKeys struct {
 	Keys     []cluster.SSHKey `json:"keys"` // sorted as in pki.Hosts
 	Port     uint16           `json:"port"`
@@ -17,8 +17,8 @@ type PendingHostKeys struct {
 	Rejected bool             `json:"rejected,omitempty"` // the administrator rejected them; the node still reports them
 }
 
-// Digest identifies the pending keys, so that an administrator cannot accept keys that he
-// did not see.
+// Digest returns a hash of the pending keys and port. A decision must quote it, so that administrators
+// cannot accept keys that they have not seen.
 func (p *PendingHostKeys) Digest() (cluster.Digest, error) {
 	b, err := marshal(struct {
 		Keys []cluster.SSHKey `json:"keys"`
@@ -35,9 +35,9 @@ func sameHostKeys(a, b []cluster.SSHKey) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(k cluster.SSHKey) bool { return !slices.ContainsFunc(b, k.Equal) })
 }
 
-// HostKeysClaim is a node's statement about its own sshd, after the master has checked
-// signature and time. For a normal node it takes effect at once. For a candidate, which
-// other nodes trust with more, the administrator must confirm it.
+// HostKeysClaim is a node's report of the host keys and port of its own sshd. The master has already
+// checked the report's signature and time. For a regular node it takes effect at once. For a master
+// candidate, which other nodes trust more, the administrator must confirm it.
 type HostKeysClaim struct {
 	Node        cluster.NodeID   `json:"node"`
 	Incarnation uint64           `json:"incarnation"`
@@ -49,21 +49,21 @@ type HostKeysClaim struct {
 // HostKeysDecision is the administrator's decision on pending host keys.
 type HostKeysDecision struct {
 	Node   cluster.NodeID `json:"node"`
-	Digest cluster.Digest `json:"digest"` // of the keys that he saw
+	Digest cluster.Digest `json:"digest"` // digest of the keys that the administrator saw
 	Accept bool           `json:"accept"`
 	Job    *JobUpdate     `json:"job,omitempty"`
 }
 
-// HostKeysVerdict is the result of a claim.
+// HostKeysVerdict is the outcome of a node's report of its SSH host keys.
 type HostKeysVerdict string
 
-// The verdicts. HostKeysCurrent and HostKeysWaits leave the state unchanged.
+// Values of HostKeysVerdict. The method Commits reports which of them change the state.
 const (
 	HostKeysCurrent  HostKeysVerdict = "current"   // the roster already contains these keys
-	HostKeysAccepted HostKeysVerdict = "accepted"  // the roster will contain them
+	HostKeysAccepted HostKeysVerdict = "accepted"  // the keys go into the roster
 	HostKeysPending  HostKeysVerdict = "pending"   // the administrator must decide
-	HostKeysWaits    HostKeysVerdict = "waits"     // they were already pending
-	HostKeysRejected HostKeysVerdict = "rejected"  // the administrator has rejected them
+	HostKeysWaits    HostKeysVerdict = "waits"     // the keys are already waiting for a decision
+	HostKeysRejected HostKeysVerdict = "rejected"  // the administrator has rejected these keys
 	HostKeysWithdraw HostKeysVerdict = "withdrawn" // the node reports the old keys again
 )
 
@@ -83,15 +83,19 @@ func (s *State) JudgeHostKeys(c *HostKeysClaim) (HostKeysVerdict, error) {
 			"the statement is of incarnation %d of node %s, which is in incarnation %d", c.Incarnation, n.Name, n.Incarnation)
 	case !validTime(c.Issued) || c.Port == 0 || len(c.Keys) == 0 || len(c.Keys) > pki.MaxHostKeys:
 		return "", badFormat("host keys of node %s: want a time, a port and 1 to %d keys", n.Name, pki.MaxHostKeys)
-	case !c.Issued.After(n.HostKeysIssued) && !s.isMisdated(n.HostKeysIssued, c.Issued): // the master has checked c.Issued
+	case !c.Issued.After(n.HostKeysIssued) && !s.isMisdated(n.HostKeysIssued, c.Issued):
+		// The claim is not newer than the stored one. It is only let through if the stored date is so
+		// far ahead that it must be wrong; c.Issued can be trusted, because the master has checked it.
 		return "", conflict("node %s has said something newer of its host keys, at %s", n.Name, n.HostKeysIssued.Format(time.RFC3339Nano)).
 			WithHint("the node's clock was set back, or an old statement was sent again")
 	}
+
 	ports := n.Ports
 	ports.SSH = c.Port
 	if !ports.Valid() {
 		return "", badFormat("host keys of node %s: port %d of its sshd is another daemon's", n.Name, c.Port)
 	}
+
 	if err := s.foreignHostKey(n, c.Keys); err != nil {
 		return "", err
 	}
@@ -124,10 +128,12 @@ func (s *State) foreignHostKey(n *Node, keys []cluster.SSHKey) error {
 		if other.UUID == n.UUID {
 			continue
 		}
+
 		theirs := other.HostKeys
 		if other.PendingHostKeys != nil {
 			theirs = slices.Concat(theirs, other.PendingHostKeys.Keys)
 		}
+
 		for _, k := range keys {
 			if slices.ContainsFunc(theirs, k.Equal) && !slices.ContainsFunc(n.HostKeys, k.Equal) {
 				return cluster.Errorf(cluster.CodeAlreadyExists, "node %s claims a host key of node %s", n.Name, other.Name).
@@ -202,10 +208,12 @@ func (n *Node) checkHostKeys() error {
 	if !n.HostKeysIssued.IsZero() && !validTime(n.HostKeysIssued) {
 		return badFormat("node %s: time of its host keys", n.Name)
 	}
+
 	p := n.PendingHostKeys
 	if p == nil {
 		return nil
 	}
+
 	if p.Port == 0 || len(p.Keys) == 0 || len(p.Keys) > pki.MaxHostKeys || !validTime(p.Since) {
 		return badFormat("node %s: pending host keys", n.Name)
 	}

@@ -6,12 +6,12 @@ import (
 	"rolekey/cluster"
 )
 
-// NodeIsolation records a node's answer, which ends the step of isolation that waits for it. In
-// IsolationConfirmed the node has reported that it has no candidate's state. In IsolationEnding it
-// has acknowledged a map without its mark.
+// NodeIsolation records the answer that a node's Isolation is waiting for, and advances it. In the
+// phase IsolationConfirmed, the node has reported that it holds none of a candidate's keys and data. In
+// IsolationEnding, it has acknowledged a map that does not mark it as a node in a scope.
 type NodeIsolation struct {
 	Node   cluster.NodeID `json:"node"`
-	Serial int            `json:"serial"` // of the node before it was asked
+	Serial int            `json:"serial"` // the node's Serial before the master queried it
 	Job    *JobUpdate     `json:"job,omitempty"`
 }
 
@@ -22,6 +22,7 @@ func (c *NodeIsolation) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	switch {
 	case n.Serial != c.Serial+1 || !n.Isolation.IsPending():
 		return conflict("node %s has changed since it was asked", n.Name)
@@ -30,16 +31,20 @@ func (c *NodeIsolation) apply(d *draft) error {
 	default:
 		n.Isolation = ""
 	}
+
 	return d.linkJob(c.Job)
 }
 
-// IsPending reports whether the step waits for an answer of the node.
+// IsPending reports whether this phase of isolation waits for an answer from the node.
 func (i Isolation) IsPending() bool { return i == IsolationConfirmed || i == IsolationEnding }
 
-// isRemote reports whether the command came over the remote API. Call it after linkJob.
+// isRemote reports whether the command came over the remote API. Call it after linkJob, which takes the
+// origin of the command's job into account.
 func (d *draft) isRemote() bool { return d.remote || IsRemoteActor(d.actor) }
 
-// followIsolation updates the isolation and the mark of a node whose flags are changed already.
+// followIsolation updates n.Isolation and n.WasScoped for the change c, whose flags must already be
+// applied to n. It refuses to make a node that has been in a scope master capable, unless root on the
+// master has set c.Unmark.
 func (c *NodeChange) followIsolation(d *draft, n *Node) error {
 	capable := n.Flags.MasterCapable
 	switch {
@@ -58,13 +63,15 @@ func (c *NodeChange) followIsolation(d *draft, n *Node) error {
 	case n.Isolation != IsolationEnding:
 		n.Isolation = ""
 	}
+
 	if c.Keys != nil && n.Isolation == IsolationEnding {
 		return conflict("node %s has not confirmed that the sessions of scoped people have ended", n.Name)
 	}
 	return nil
 }
 
-// confirmIsolation records that root has set master_capable=no.
+// confirmIsolation records that root on the master has set master_capable=no, which is the first step
+// before the node can be in a scope.
 func (n *Node) confirmIsolation() {
 	n.WasScoped = n.mayHaveScopedPeople()
 	if n.Isolation != IsolationComplete {
@@ -72,7 +79,8 @@ func (n *Node) confirmIsolation() {
 	}
 }
 
-// mayHaveScopedPeople reports whether the node has the mark, or may not know that it lost it.
+// mayHaveScopedPeople reports whether the node is marked as having been in a scope, or has not yet
+// acknowledged the removal of that mark.
 func (n *Node) mayHaveScopedPeople() bool { return n.WasScoped || n.Isolation == IsolationEnding }
 
 func refuseMarked(name cluster.Name) *cluster.Error {
@@ -80,7 +88,8 @@ func refuseMarked(name cluster.Name) *cluster.Error {
 		WithHint("when it is in the cluster, root on the master can change that: gnt-node modify --master-capable=yes %s", name)
 }
 
-// IsMarked reports whether the node with this name is or was in a scope. It may be a removed one.
+// IsMarked reports whether the node with this name has the scope mark, which means that it is or was in
+// a scope. It also considers removed nodes.
 func (s *State) IsMarked(name cluster.Name) bool {
 	if n := s.NodeByName(name); n != nil {
 		return n.WasScoped
@@ -88,7 +97,8 @@ func (s *State) IsMarked(name cluster.Name) bool {
 	return slices.ContainsFunc(s.Removed, func(t Tombstone) bool { return t.WasScoped && t.Name == name })
 }
 
-// checkCapableWish refuses an admission that asks for a marked node to be master capable.
+// checkCapableWish refuses a join token that requests master_capable=yes for a node name that has been
+// in a scope. capable is nil if the token does not specify the flag.
 func (s *State) checkCapableWish(name cluster.Name, capable *bool) error {
 	if capable != nil && *capable && s.IsMarked(name) {
 		return refuseMarked(name)
@@ -96,8 +106,9 @@ func (s *State) checkCapableWish(name cluster.Name, capable *bool) error {
 	return nil
 }
 
-// checkRename refuses to rename a marked node over the remote API. If the node were then removed,
-// root could add the machine under its usual name, without the mark. Call it after linkJob.
+// checkRename refuses a rename over the remote API if n is marked as having been in a scope. The mark
+// is tied to the name, so after a rename and a removal, the administrator could add the machine under
+// its usual name without the mark. former is the node's previous name. Call it after linkJob.
 func (d *draft) checkRename(n *Node, former cluster.Name) error {
 	if n.Name == former || !n.mayHaveScopedPeople() || !d.isRemote() {
 		return nil
@@ -106,13 +117,16 @@ func (d *draft) checkRename(n *Node, former cluster.Name) error {
 		WithHint("on the master, as root: gnt-node rename %s %s", former, n.Name)
 }
 
-// admitIsolation gives an admitted node the mark of its name, and root's confirmation of its flag.
-// The machine must report again that it has no candidate's state. old is nil for a new node.
+// admitIsolation sets WasScoped and Isolation on the joining node n. The node inherits the scope mark
+// of any earlier node with its name. The administrator's confirmation of master_capable=no applies if
+// confirmed is set or if old had it, but the machine must report again that it holds no candidate's
+// data. old is the previous incarnation, or nil for a new node.
 func (d *draft) admitIsolation(n, old *Node, confirmed bool) {
 	n.WasScoped = d.IsMarked(n.Name)
 	if n.WasScoped {
 		n.Flags.MasterCapable = false
 	}
+
 	if old == nil {
 		d.unmarkTombstones(n.Name)
 	} else if old.Isolation == IsolationEnding {
@@ -120,6 +134,7 @@ func (d *draft) admitIsolation(n, old *Node, confirmed bool) {
 	} else if old.Isolation != "" {
 		confirmed = true
 	}
+
 	if confirmed && !n.Flags.MasterCapable {
 		n.confirmIsolation()
 	}
@@ -131,7 +146,8 @@ func (d *draft) addTombstone(n *Node) {
 	d.Removed = d.trimTombstones(append(slices.Clip(d.Removed), t))
 }
 
-// unmarkTombstones removes the mark of a name whose new node has it.
+// unmarkTombstones clears WasScoped on the tombstones with the given name, after a new node of that
+// name has inherited the mark.
 func (d *draft) unmarkTombstones(name cluster.Name) {
 	list := slices.Clone(d.Removed)
 	for i := range list {
@@ -140,12 +156,14 @@ func (d *draft) unmarkTombstones(name cluster.Name) {
 	d.Removed = d.trimTombstones(list)
 }
 
-// trimTombstones drops the oldest tombstones beyond the limits. Marked ones, and those of machines with
-// keys of root, have limits of their own, so that other removals do not displace them.
+// trimTombstones returns list without the oldest tombstones that exceed the limits. Two groups have
+// limits of their own, so that other removals do not displace them: nodes that were in a scope, and
+// machines for which SSH keys of the root account are recorded.
 func (s *State) trimTombstones(list []Tombstone) []Tombstone {
 	marked := MaxNodes
 	withKeys := maxMachines
 	others := MaxRemoved
+
 	kept := make([]Tombstone, 0, len(list))
 	for _, t := range slices.Backward(list) {
 		room := &others
@@ -154,11 +172,13 @@ func (s *State) trimTombstones(list []Tombstone) []Tombstone {
 		} else if len(s.Revocations.RootKeys[t.UUID].Files) > 0 {
 			room = &withKeys
 		}
+
 		*room--
 		if *room >= 0 {
 			kept = append(kept, t)
 		}
 	}
+
 	slices.Reverse(kept)
 	return kept
 }

@@ -13,7 +13,7 @@ import (
 // JobStatus is Ganeti's status of a job or of one of its opcodes.
 type JobStatus string
 
-// The statuses.
+// Values of JobStatus.
 const (
 	JobQueued    JobStatus = "queued"
 	JobWaiting   JobStatus = "waiting"
@@ -24,8 +24,8 @@ const (
 	JobError     JobStatus = "error"
 )
 
-// jobMoves lists the possible next statuses. A job that has ended has none. Any other job
-// may also keep its status.
+// jobMoves maps each job status to the statuses that may follow it. The final statuses have no
+// successors. A job that has not ended may also keep its status.
 var jobMoves = map[JobStatus][]JobStatus{
 	JobQueued:    {JobWaiting, JobRunning, JobCanceling, JobCanceled, JobSuccess, JobError},
 	JobWaiting:   {JobQueued, JobRunning, JobCanceling, JobCanceled, JobSuccess, JobError},
@@ -57,29 +57,36 @@ func (s JobStatus) mayBecome(t JobStatus) bool {
 // Job is a change in progress, with the data that the next master needs to continue it.
 // Zero times mean "not yet".
 type Job struct {
-	ID          int64             `json:"id"`
-	Status      JobStatus         `json:"status"`
-	Ops         []json.RawMessage `json:"ops"`
-	Summary     []string          `json:"summary"` // such as NODE_SET_PARAMS(node2.lab.test)
-	OpStatus    []JobStatus       `json:"op_status"`
-	OpResult    []json.RawMessage `json:"op_result"` // null until the opcode has one
-	Log         [][]LogEntry      `json:"log"`       // one list for each opcode
-	LogSerial   int64             `json:"log_serial"`
-	Received    time.Time         `json:"received"`
-	Start       time.Time         `json:"start,omitzero"`
-	End         time.Time         `json:"end,omitzero"`
-	Actor       string            `json:"actor"`
-	Person      string            `json:"person,omitempty"` // whose session or certificate submitted it; from LevelVerbatim on
-	RequestID   string            `json:"request_id"`
-	Step        string            `json:"step"`
-	Data        json.RawMessage   `json:"data,omitempty"`
-	Progress    []Progress        `json:"progress"`
-	Unreachable []Unreachable     `json:"unreachable"`
-	Error       string            `json:"error"`
-	Remaining   remaining.List    `json:"remaining,omitempty"` // from LevelVerbatim on; read it with ListRemaining
+	ID        int64             `json:"id"`
+	Status    JobStatus         `json:"status"`
+	Ops       []json.RawMessage `json:"ops"`
+	Summary   []string          `json:"summary"` // one text for each opcode, such as NODE_SET_PARAMS(node2.lab.test)
+	OpStatus  []JobStatus       `json:"op_status"`
+	OpResult  []json.RawMessage `json:"op_result"` // JSON null until the opcode has a result
+	Log       [][]LogEntry      `json:"log"`       // one list for each opcode
+	LogSerial int64             `json:"log_serial"`
+	Received  time.Time         `json:"received"`
+	Start     time.Time         `json:"start,omitzero"`
+	End       time.Time         `json:"end,omitzero"`
+	Actor     string            `json:"actor"`
 
-	// Findings has what the job has found so far. It is nil if the job was submitted below
-	// LevelFindings. FindingsFinal says that they were stored with the job's end. See ListFindings.
+	// Person is the person whose session or certificate submitted the job. It is recorded from feature
+	// level LevelVerbatim on.
+	Person      string          `json:"person,omitempty"`
+	RequestID   string          `json:"request_id"`
+	Step        string          `json:"step"`
+	Data        json.RawMessage `json:"data,omitempty"`
+	Progress    []Progress      `json:"progress"`
+	Unreachable []Unreachable   `json:"unreachable"`
+	Error       string          `json:"error"`
+
+	// Remaining lists the access that the job revoked and that may still work. Read it with
+	// ListRemaining, because the field is used only from feature level LevelVerbatim on.
+	Remaining remaining.List `json:"remaining,omitempty"`
+
+	// Findings lists the problems and notices that the job has reported so far. It is nil if the job
+	// was submitted below feature level LevelFindings. FindingsFinal is set if the list was stored by
+	// the update that ended the job. See ListFindings.
 	Findings      finding.List `json:"findings,omitzero"`
 	FindingsFinal bool         `json:"findings_final,omitempty"`
 }
@@ -92,25 +99,27 @@ type LogEntry struct {
 	Text   string    `json:"text"`
 }
 
-// Progress describes how far a job's change has spread.
+// Progress is a message about how far a job's change has propagated to the nodes.
 type Progress struct {
 	Time time.Time `json:"time"`
 	Text string    `json:"text"`
 }
 
-// Unreachable is a node that has not confirmed a change, with the times at which it stops
-// trusting the old map and the old SSH keys. Without a time there is no limit. If the
-// node answers, Answer contains its reason, and Code is set if it refuses.
+// Unreachable describes a node that has not confirmed a change. RPCUntil and SSHUntil are the times at
+// which it stops trusting the old map and the old SSH keys; nil means that there is no limit. If the
+// node answered, Answer holds its reason, and Code is set if it refused the change.
 type Unreachable struct {
 	Node     string     `json:"node"`
 	RPCUntil *time.Time `json:"rpc_until"`
 	SSHUntil *time.Time `json:"ssh_until"`
 	Code     string     `json:"code,omitempty"`
-	Answer   string     `json:"answer,omitempty"` // "": the node does not answer
+	Answer   string     `json:"answer,omitempty"` // empty if the node does not answer
 
-	// GrantsUntil is when the certificates for services end that the node may still have.
+	// GrantsUntil is the expiry of the service certificates that the node may still have.
 	GrantsUntil *time.Time `json:"grants_until,omitempty"`
-	// EndUnknown says why RPCUntil and SSHUntil are not known, if a clock is wrong. It needs clocks.Level.
+
+	// EndUnknown is set if a wrong clock makes RPCUntil and SSHUntil unknown, and explains why. It
+	// needs feature level clocks.Level.
 	EndUnknown string `json:"end_unknown,omitempty"`
 }
 

@@ -7,19 +7,22 @@ import (
 	"rolekey/internal/finding"
 )
 
-// The encoded findings of a job have at most maxFindings bytes. An update may always use minFindings.
+// Bounds on the space for a job's encoded findings, in bytes. An update may always use minFindings, and
+// never more than maxFindings.
 const (
 	minFindings = 2 << 10
 	maxFindings = 128 << 10
 )
 
-// SetFindings adds all findings of a job to its update, in a form that the state accepts whatever
-// they contain. It shortens them to about room bytes. A job that stores no findings gets none.
+// SetFindings puts list, the complete findings of job j, into the update, in a form that the state
+// accepts whatever their content. It shortens them to about room bytes. It does nothing if j was
+// submitted at a feature level that stores no findings.
 func (u *JobUpdate) SetFindings(j *Job, list finding.List, room int) {
 	if j.Findings == nil {
 		return
 	}
-	// Invalid UTF-8 changes when it is first encoded, so only the decoded list is canonical.
+	// Encode and decode the list once. The first encoding replaces invalid UTF-8, so only the decoded
+	// list has the canonical encoding that commands require.
 	var decoded finding.List
 	encoded, err := json.Marshal(list.Shorten(min(max(room, minFindings), maxFindings)))
 	if err == nil && json.Unmarshal(encoded, &decoded) == nil {
@@ -27,9 +30,9 @@ func (u *JobUpdate) SetFindings(j *Job, list finding.List, room int) {
 	}
 }
 
-// ListFindings returns all that a job has found or left open. stored is false, and the list nil, if
-// the job has not ended, was submitted below LevelFindings, or was ended from outside: by a
-// cancellation or a recovery.
+// ListFindings returns a copy of the job's final findings: the problems that it found or left
+// unresolved. It returns nil and false if the job has not ended, was submitted below feature level
+// LevelFindings, or was ended by a cancellation or a recovery.
 func (j *Job) ListFindings() (list finding.List, stored bool) {
 	if !j.FindingsFinal {
 		return nil, false
@@ -42,12 +45,14 @@ func (u *JobUpdate) storeFindings(j *Job, d *draft) error {
 	if u.Findings == nil {
 		return nil
 	}
+
 	if err := d.mayEmit(u); err != nil {
 		return err
 	}
 	if measureJSON(u.Findings) > maxFindings {
 		return cluster.Errorf(cluster.CodeTooLarge, "job %d: findings over %d bytes", j.ID, maxFindings)
 	}
+
 	if j.Findings != nil {
 		j.Findings = u.Findings
 		j.FindingsFinal = u.Status.Ended()

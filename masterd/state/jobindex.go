@@ -12,7 +12,7 @@ type jobIndex struct {
 	active, ended []int64
 }
 
-// put adds a new job, or moves one that has ended.
+// put adds j to the active jobs or, if it has ended, moves it to the ended jobs.
 func (x *jobIndex) put(j *Job) {
 	if !j.Status.Ended() {
 		x.active = withID(x.active, j.ID)
@@ -41,7 +41,6 @@ func withoutID(ids []int64, id int64) []int64 {
 	return slices.Delete(slices.Clone(ids), i, i+1)
 }
 
-// indexJobs builds the index.
 func indexJobs(jobs map[int64]*Job) (x jobIndex) {
 	for id, j := range jobs {
 		if j.Status.Ended() {
@@ -55,7 +54,7 @@ func indexJobs(jobs map[int64]*Job) (x jobIndex) {
 	return x
 }
 
-// ActiveJobs returns the jobs that have not ended, by number.
+// ActiveJobs returns the jobs that have not ended, in the order of their IDs.
 func (s *State) ActiveJobs() iter.Seq[*Job] {
 	return func(yield func(*Job) bool) {
 		for _, id := range s.index.active {

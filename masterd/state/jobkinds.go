@@ -22,12 +22,12 @@ func (j *Job) HasOp(match func(opcode.Request) bool) bool {
 	return slices.ContainsFunc(j.Ops, func(op json.RawMessage) bool { return match(opcode.ParseRequest(op)) })
 }
 
-// HasCommitted reports whether the job has committed a change: its commit notes the steps
-// that are left, or that the operation has succeeded.
+// HasCommitted reports whether the job has committed a change. Such a commit either records the
+// remaining steps in j.Step, or marks the operation as successful.
 func (j *Job) HasCommitted() bool { return j.Step != "" || slices.Contains(j.OpStatus, JobSuccess) }
 
-// IsRootRevocation reports whether these operations of an actor are a revocation by root on the
-// master. The remote API cannot hold up, cancel or undo such a job.
+// IsRootRevocation reports whether actor is root on the master and all of ops revoke access. Users of
+// the remote API cannot delay, cancel or undo such a job.
 func IsRootRevocation(actor string, ops []json.RawMessage) bool {
 	return isRootActor(actor) && len(ops) > 0 && !slices.ContainsFunc(ops, func(raw json.RawMessage) bool {
 		op := opcode.ParseRequest(raw)
@@ -38,9 +38,9 @@ func IsRootRevocation(actor string, ops []json.RawMessage) bool {
 // IsRootRevocation reports whether the job is a revocation by root on the master.
 func (j *Job) IsRootRevocation() bool { return IsRootRevocation(j.Actor, j.Ops) }
 
-// IsRootChange reports whether root on the master asked for the job to change something. Such
-// jobs keep their order. The others come from the remote API, only verify, wait or renew the
-// certificates of nodes, or were submitted by the cluster itself.
+// IsRootChange reports whether the job is a change that root on the master requested. Such jobs run in
+// the order of their submission. It returns false for jobs from the remote API, for jobs that the
+// cluster submitted itself, and for jobs that only verify, wait or renew the certificates of nodes.
 func (j *Job) IsRootChange() bool {
 	return isRootActor(j.Actor) && !j.HasOp(func(op opcode.Request) bool {
 		return op.RAPI || op.AfterRemoval || op.RenewsOnlyNodeCerts() ||
@@ -48,14 +48,15 @@ func (j *Job) IsRootChange() bool {
 	})
 }
 
-// IsProtected reports whether only root on the master may cancel or archive the job: root's
-// revocations, and the renewals that complete them.
+// IsProtected reports whether only root on the master may cancel or archive the job. That applies to
+// revocations by root on the master, and to the key renewals that complete them.
 func (j *Job) IsProtected() bool {
 	return j.IsRootRevocation() || (!IsRemoteActor(j.Actor) && j.HasOp(func(op opcode.Request) bool { return op.AfterRemoval }))
 }
 
-// ListWaitingJobs returns the jobs that an actor submitted over the remote API, and that have
-// changed nothing yet. It leaves out the renewals that follow the actor's jobs.
+// ListWaitingJobs returns the active jobs that actor submitted over the remote API, and that have
+// changed nothing yet. It leaves out the key renewals that were queued as follow-ups to the actor's
+// jobs.
 func (s *State) ListWaitingJobs(actor string) (list []*Job) {
 	for j := range s.ActiveJobs() {
 		if j.Actor == actor && j.remote() && !j.HasCommitted() && j.Status != JobCanceling {
@@ -65,16 +66,18 @@ func (s *State) ListWaitingJobs(actor string) (list []*Job) {
 	return list
 }
 
-// mayUseReserve reports whether a full queue takes these operations: revocations, and the
-// renewals that complete them. Below LevelVerbatim replicas do not keep a part of the reserve
-// for root, so the remote API gets none of it.
+// mayUseReserve reports whether a job with ops may use the reserved slots of a full queue. They are for
+// revocations, and for the key renewals that complete them. Below feature level LevelVerbatim, requests
+// over the remote API may not use these slots, because replicas at those levels do not set any of them
+// aside for root on the master.
 func (s *State) mayUseReserve(ops []json.RawMessage) bool {
 	return s.FeatureLevel >= LevelAnswers && len(ops) > 0 && !slices.ContainsFunc(ParseRequests(ops), func(op opcode.Request) bool {
 		return (!op.IsRevocation() && !op.AfterRemoval) || (op.RAPI && s.FeatureLevel < LevelVerbatim)
 	})
 }
 
-// limitActive returns how many jobs may be active when this one is submitted.
+// limitActive returns the number of active jobs at which the queue refuses the job c. The limit is
+// higher if c revokes access.
 func (c *JobSubmit) limitActive(level int) int {
 	switch {
 	case !c.Revokes:
@@ -85,8 +88,9 @@ func (c *JobSubmit) limitActive(level int) int {
 	return MaxActiveJobs + MaxRevocations
 }
 
-// setDrained sets whether the queue refuses new jobs. A drain by root stays root's until
-// somebody ends it.
+// setDrained sets whether the queue refuses new jobs, or does nothing if drained is nil. Once root on
+// the master has drained the queue, DrainedByRoot stays set until the drain is lifted, even if somebody
+// else repeats the drain.
 func (d *draft) setDrained(drained *bool) {
 	if drained == nil {
 		return
@@ -95,7 +99,9 @@ func (d *draft) setDrained(drained *bool) {
 	d.DrainedByRoot = *drained && d.FeatureLevel >= LevelVerbatim && (d.DrainedByRoot || isRootActor(d.actor))
 }
 
-// CheckRemoteRoom keeps places in the queue for root at the levels at which it has no reserve.
+// CheckRemoteRoom refuses a job from the remote API if the queue is half full, to leave room for root
+// on the master. This applies only below feature level LevelAnswers, where the queue has no reserved
+// slots.
 func (s *State) CheckRemoteRoom(actor string) error {
 	if active := len(s.index.active); s.FeatureLevel < LevelAnswers && IsRemoteActor(actor) && active >= MaxActiveJobs/2 {
 		return queueFull(active)

@@ -13,11 +13,13 @@ import (
 // MaxRemaining is the largest encoded size of a job's list of remaining access, in bytes.
 const MaxRemaining = 128 << 10
 
-// stepRemaining is the step of an ended job whose data is its list of remaining access. Below
-// LevelVerbatim a job has no member for the list, and every release stores data unread.
+// stepRemaining, as the Step of an ended job, means that Job.Data holds the job's list of remaining
+// access. This form is used below feature level LevelVerbatim, where Job.Remaining does not exist,
+// because every release stores Data without interpreting it.
 const stepRemaining = "remaining"
 
-// summaryRoom is reserved for the entry that stands for those that do not fit.
+// summaryRoom is the number of bytes that a shortened list of remaining access reserves for the final
+// entry, which summarizes the omitted entries.
 const summaryRoom = 2 << 10
 
 // SetRemaining adds the list of remaining access to the update that ends a job, in the form
@@ -26,24 +28,27 @@ func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
 	if len(list) == 0 {
 		return nil
 	}
+
 	if level < clocks.Level {
 		list = slices.Clone(list)
 		for i, e := range list {
 			list[i].Detail, list[i].EndUnknown = e.AppendDoubt(e.Detail), ""
 		}
 	}
+
 	if level >= LevelVerbatim {
 		u.Remaining = shortenRemaining(list, MaxRemaining)
 		return nil
 	}
+
 	data, err := marshal(shortenRemaining(list, MaxData))
 	u.Step = new(stepRemaining)
 	u.Data = data
 	return err
 }
 
-// ListRemaining returns what remained of the access that the job took away, when it ended. The
-// result is never nil.
+// ListRemaining returns the access that the job revoked and that might still have worked when the job
+// ended. The result is never nil.
 func (j *Job) ListRemaining() remaining.List {
 	list := append(remaining.List{}, j.Remaining...)
 	if j.Step == stepRemaining && json.Unmarshal(j.Data, &list) != nil {
@@ -70,7 +75,7 @@ func (u *JobUpdate) level() int {
 	return 1
 }
 
-// storeRemaining copies the list of the update, if it has one, to the job.
+// storeRemaining copies the update's list of remaining access, if it has one, to j.
 func (u *JobUpdate) storeRemaining(j *Job, d *draft) error {
 	if len(u.Remaining) == 0 {
 		return nil
@@ -85,13 +90,14 @@ func (u *JobUpdate) storeRemaining(j *Job, d *draft) error {
 	return nil
 }
 
-// shortenRemaining returns a list of at most limit encoded bytes. Every node gets one entry
-// before any node gets a second, so that one node's report cannot displace the others. A last
-// entry counts those that are left out, and has the highest of their severities.
+// shortenRemaining cuts list so that its encoding has at most limit bytes. Every node gets one entry
+// before any node gets a second, so that one node's report cannot displace the others. A final entry
+// gives the number of omitted entries, and has the highest of their severities.
 func shortenRemaining(list remaining.List, limit int) remaining.List {
 	if measureJSON(list) <= limit {
 		return list
 	}
+
 	room := limit - summaryRoom
 	fits := make([]bool, len(list))
 	for _, i := range orderByTurns(list) {
@@ -100,6 +106,7 @@ func shortenRemaining(list remaining.List, limit int) remaining.List {
 			fits[i] = true
 		}
 	}
+
 	var kept, omitted remaining.List
 	for i, e := range list {
 		if fits[i] {
@@ -108,11 +115,13 @@ func shortenRemaining(list remaining.List, limit int) remaining.List {
 			omitted = append(omitted, e)
 		}
 	}
+
 	worst := slices.MaxFunc(omitted, func(a, b remaining.Entry) int { return rankSeverity(a) - rankSeverity(b) })
 	return append(kept, summarizeRemaining(worst, fmt.Sprintf("the job has no room for %d more entries, about this or other nodes", len(omitted))))
 }
 
-// orderByTurns returns the indexes of the first entry of each node, then of the second, and so on.
+// orderByTurns returns the indexes of list in round-robin order: the first entry of each node, then the
+// second entry of each node, and so on.
 func orderByTurns(list remaining.List) []int {
 	order := make([]int, len(list))
 	turn := make([]int, len(list))
@@ -130,7 +139,8 @@ func rankSeverity(e remaining.Entry) int {
 	return slices.Index([]remaining.Severity{remaining.Listed, remaining.Waiting, remaining.Open}, e.Severity)
 }
 
-// summarizeRemaining returns an entry that stands for others, of which worst is the most severe.
+// summarizeRemaining returns a placeholder for entries that are missing from a list of remaining
+// access. worst is the most severe of the missing entries.
 func summarizeRemaining(worst remaining.Entry, detail string) remaining.Entry {
 	return remaining.Entry{
 		ID:         "more",
@@ -144,7 +154,8 @@ func summarizeRemaining(worst remaining.Entry, detail string) remaining.Entry {
 	}
 }
 
-// measureJSON returns the encoded size of a value. A commit refuses what cannot be encoded.
+// measureJSON returns the size of v's JSON encoding. It ignores errors, because a value that cannot be
+// encoded is refused when it is committed.
 func measureJSON[T any](v T) int {
 	b, _ := json.Marshal(v)
 	return len(b)

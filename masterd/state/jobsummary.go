@@ -15,7 +15,8 @@ func (s *State) Summary(text string) string {
 	return text
 }
 
-// maxSummary returns the limit, which is larger once all replicas support that.
+// maxSummary returns the maximum length of a job's summary, in bytes. The limit is higher once the
+// feature level shows that all replicas support long summaries.
 func (s *State) maxSummary() int {
 	if s.FeatureLevel < LevelAnswers {
 		return MaxSummary
@@ -23,8 +24,8 @@ func (s *State) maxSummary() int {
 	return MaxLongSummary
 }
 
-// fitted shortens summaries that are too long, marks jobs that a full queue accepts, and names
-// the person if the cluster can store that.
+// fitted returns c prepared for submission to s. It shortens summaries that are too long, sets Revokes
+// if a full queue may accept the job, and sets Person if the feature level allows it.
 func (c JobSubmit) fitted(s *State, person string) JobSubmit {
 	c.Summary = slices.Clone(c.Summary)
 	for i, text := range c.Summary {

@@ -8,15 +8,18 @@ import (
 	"rolekey/internal/grants"
 )
 
-// A node deletes the files of all grants when its entry in the roster has no digest. After a
-// recovery, they may be the only copy of a secret from a newer map. So a revocation changes the
-// state and the lists of revoked certificates at once, but the files stay until root confirms it.
+// A node deletes the files of all its grants when its entry in the roster has no grants digest. After a
+// recovery, those files may be the only copy of a secret that is newer than the recovered state. So
+// revoking such a node's grants changes the state and the revocation lists at once, but the files stay
+// until the administrator confirms the node's grants.
 
-// keepFiles is the digest of no list. A node with it in the roster keeps the files that it has.
+// keepFiles is a special digest that matches no list of grants. A node that finds it in its roster
+// entry keeps the files that it has.
 var keepFiles = cluster.DigestOf([]byte(ReturnedGrants))
 
-// recordEmptyNodes records the unheard nodes that get nothing in the recovered state, so that they
-// keep their files until the master knows what a newer map gave them.
+// recordEmptyNodes records in next the nodes that have no grants in the recovered state and have not
+// yet reported which map they held. They keep their files until the master has found out what a newer
+// map gave them.
 func (d *draft) recordEmptyNodes(next *Recovered) {
 	next.Empty = map[cluster.NodeID]bool{}
 	for _, n := range d.SortedNodes() {
@@ -29,16 +32,18 @@ func (d *draft) recordEmptyNodes(next *Recovered) {
 	}
 }
 
-// keepsUnknownFiles reports whether a node that gets nothing keeps its files because it is not
-// heard yet.
+// keepsUnknownFiles reports whether n, a node without grants, must keep its files anyway, because it
+// has not yet reported which map it held before the recovery.
 func (s *State) keepsUnknownFiles(n *Node) bool {
 	return s.IsUnheard(n.UUID) && (n.KeepsRevoked || (s.Recovered.Empty[n.UUID] && !n.Flags.Offline))
 }
 
-// mayKeepFiles is false for a node that has deleted its files because it was set offline.
+// mayKeepFiles reports whether the node may still have files of grants. It returns false for a node
+// that deletes its files because it was set offline.
 func (n *Node) mayKeepFiles() bool { return !n.Flags.Offline || n.KeepsRevoked }
 
-// HasUnknownFiles reports whether a node may have files of grants that the state does not know.
+// HasUnknownFiles reports whether n may have files of grants that the state has no record of, which can
+// happen after a recovery.
 func (s *State) HasUnknownFiles(n *Node) bool {
 	return n.mayKeepFiles() && (!n.HeldGrants.IsZero() || (s.Grants != nil && s.IsUnheard(n.UUID)))
 }
@@ -46,7 +51,8 @@ func (s *State) HasUnknownFiles(n *Node) bool {
 // KeepsRevokedFiles reports whether a node may keep files of grants that it has lost.
 func (s *State) KeepsRevokedFiles(n *Node) bool { return n.KeepsRevoked && s.HasUnknownFiles(n) }
 
-// followKeptFiles updates KeepsRevoked of all nodes.
+// followKeptFiles updates Node.KeepsRevoked on all nodes. After a recovery, that flag lets a node keep
+// the files of grants that it has lost.
 func (d *draft) followKeptFiles(before *State) {
 	if d.FeatureLevel < LevelVerbatim || d.Head().Version.Epoch <= 1 {
 		return
@@ -60,8 +66,10 @@ func (d *draft) followKeptFiles(before *State) {
 	}
 }
 
-// decideKeepsRevoked returns KeepsRevoked for a node that was old before. An unheard node to which
-// root has given something cannot be held, because a suspension must not take that.
+// decideKeepsRevoked returns the new value of n.KeepsRevoked. old is the same node in the state before,
+// or nil. The result is false if the administrator gives a new or changed grant to a node that has not
+// reported since the recovery. Such a node's files must not be frozen, because a suspension must not
+// withhold what the administrator has given.
 func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 	switch {
 	case old == nil || old.Incarnation != n.Incarnation:
@@ -76,7 +84,9 @@ func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 	return n.KeepsRevoked || (!old.Flags.Offline && d.mayLoseGrants(before, old, n) && before.hasRestoredGrants(n.UUID))
 }
 
-// mayLoseGrants counts every lost selector, because a grant of a newer map may have it.
+// mayLoseGrants reports whether the change from old to n may take a grant from the node. Any selector
+// that stops matching the node is treated as such a loss, because a grant that the recovered state
+// lacks may use that selector.
 func (d *draft) mayLoseGrants(before *State, old, n *Node) bool {
 	from := old.facts()
 	now := n.facts()
@@ -85,8 +95,8 @@ func (d *draft) mayLoseGrants(before *State, old, n *Node) bool {
 	return !from.Within(&now) || slices.ContainsFunc(before.GrantsOf(n.UUID).Items, isLost)
 }
 
-// hasMore reports whether a list has a grant that was absent or different before. Issuers do not
-// count, because the master replaces them after a recovery.
+// hasMore reports whether list contains a grant that is missing or different in before. It ignores
+// changes of the issuing root certificate, because the master replaces those after a recovery.
 func hasMore(list, before *grants.List) bool {
 	return list != before && slices.ContainsFunc(list.Items, func(i *grants.Item) bool {
 		old := before.Item(i.Name)
@@ -99,15 +109,17 @@ func hasMore(list, before *grants.List) bool {
 	})
 }
 
-// hasRestoredGrants reports whether a node gets what it got at the recovery.
+// hasRestoredGrants reports whether the node id still has exactly the grants that the last recovery
+// restored for it.
 func (s *State) hasRestoredGrants(id cluster.NodeID) bool {
 	return slices.ContainsFunc(s.Recovered.Carried, func(r Returned) bool {
 		return r.Kind == ReturnedGrants && r.Node == id && !r.Regiven && r.Grants == s.digestGrantsAsRecovered(id)
 	})
 }
 
-// ListLosingFiles returns the nodes with unknown files that delete or overwrite them in the next
-// state. It leaves out unheard nodes that are removed: root has given those up.
+// ListLosingFiles returns the nodes that may have files of grants unknown to s, and that would delete
+// or overwrite these files in the state next. A node that next removes is left out unless its grants
+// are on hold: it has not reported since the recovery, and the administrator has given it up.
 func (s *State) ListLosingFiles(next *State) []*Node {
 	return slices.DeleteFunc(s.SortedNodes(), func(n *Node) bool { return !s.HasUnknownFiles(n) || !s.losesFiles(n, next) })
 }

@@ -5,89 +5,93 @@ import (
 	"rolekey/internal/settings"
 )
 
-// LevelSettings is the feature level from which the roster contains settings, and from
-// which commands and members of that level are written. At that level every node can read
-// them.
+// LevelSettings is the feature level from which the roster contains cluster settings. The commands and
+// JSON fields that belong to this level are written only once the cluster has reached it, because then
+// every node can read them.
 const LevelSettings = 2
 
-// LevelSSH is the level from which SSH keys can be shared, stored elsewhere, have another
-// type, and be changed for many nodes at once. Nodes can also change their own host keys.
+// LevelSSH is the feature level from which the nodes' SSH keys can be shared, have a configurable
+// storage location and type, and be changed for many nodes at once. From this level on, nodes can also
+// change their own host keys.
 const LevelSSH = 3
 
-// LevelRenew is the level from which nodes follow the authorities and gossip keys in the
-// roster.
+// LevelRenew is the feature level from which nodes use the cluster CAs and gossip keys that the roster
+// specifies.
 const LevelRenew = 3
 
-// LevelRAPI is the level from which the state contains users of the remote API.
+// LevelRAPI is the feature level from which the state contains users of the remote API.
 const LevelRAPI = 3
 
-// LevelRepair is the level from which nodes repair their own files when the master asks
-// them to.
+// LevelRepair is the feature level from which nodes repair their own files when the master asks them
+// to.
 const LevelRepair = 3
 
-// LevelAnswers is the level from which jobs store the answer of a node that does not
-// follow a change, and from which an administrator can keep nodes out of the candidate
-// pool.
+// LevelAnswers is the feature level from which jobs store the answer of a node that has not applied a
+// change, and from which an administrator can keep nodes out of the candidate pool.
 const LevelAnswers = 4
 
-// LevelPeople is the level from which the map lists the people who log in to the nodes,
-// and from which candidates can lock their data.
+// LevelPeople is the feature level from which the map lists the people who log in to the nodes, and
+// from which candidates can lock their data.
 const LevelPeople = 4
 
-// LevelGrants is the level from which nodes get grants: certificates, secrets and files for
+// LevelGrants is the feature level from which nodes get grants: certificates, secrets and files for
 // their services.
 const LevelGrants = 5
 
-// LevelLeaders is the level from which the map says who may move the master role, and
-// from which voters follow only a leader that a majority supports.
+// LevelLeaders is the feature level from which the map specifies who may move the master role, and from
+// which voters accept only a leader that a majority supports.
 const LevelLeaders = 6
 
-// LevelVerbatim is the level from which the state keeps the comments of people's SSH keys, a grant
-// can deliver a file without replacing its templates, and daily revocation lists have numbers of
-// their own. From this level on, the state also records revocations.
+// LevelVerbatim is the feature level from which a grant can deliver a file verbatim, without expanding
+// its templates. From this level on, the state also records revocations and the comments of people's
+// SSH keys, and daily revocation lists have sequence numbers of their own.
 const LevelVerbatim = 7
 
-// LevelServices is the level from which each authority for services is rotated by itself, the
-// master gives turns for restarts, and grants can have subjects and be for people.
+// LevelServices is the feature level from which each service CA is rotated separately, the master lets
+// nodes take turns in restarting a service, and grants can specify certificate subjects and be given to
+// people.
 const LevelServices = 7
 
-// LevelKeyLimits is the level from which the record of revocations compares limits key by key,
-// whoever had the key.
+// LevelKeyLimits is the feature level from which Revocations tracks new restrictions, such as fewer
+// source networks, for each SSH key instead of each person, regardless of who had the key before.
 const LevelKeyLimits = 8
 
-// LevelFindings is the level from which jobs store findings.
+// LevelFindings is the feature level from which jobs store their findings.
 const LevelFindings = 8
 
-// LevelInventory stores who has made a join token, and when keys end on a removed machine.
+// LevelInventory is the feature level from which the state records who created a join token, and when
+// individual keys expire on a removed machine.
 const LevelInventory = 8
 
-// LevelEvidence is the level from which grants can have check and also_trust, and be renewed on request.
-// The state then also stores the secrets that others know, and the services that a rotation left behind.
+// LevelEvidence is the feature level from which grants can have the options "check" and "also_trust",
+// and can be renewed on request. The state then also records which secrets former candidates know, and
+// which services a CA rotation did not wait for.
 const LevelEvidence = 8
 
-// LevelReadiness is the level from which the state records who can open the recovery key.
+// LevelReadiness is the feature level from which the state records who can decrypt the recovery key.
 const LevelReadiness = 9
 
-// levelMachineReach is the level from which the record of a removed machine omits the keys of
-// candidates under ssh_reach=none.
+// levelMachineReach is the feature level from which RemovedMachine.Keys omits the candidates' SSH keys
+// if the setting ssh_reach is "none", since these keys then give no access.
 const levelMachineReach = 9
 
-// LevelHookTags is the level from which hooks receive the tags.
+// LevelHookTags is the feature level from which tags are passed to hooks.
 const LevelHookTags = 4
 
-// leveled is a body that older releases may not understand; level returns the feature
-// level that it needs.
+// leveled is a command body that older releases may not understand. Its method level returns the
+// feature level that it needs.
 type leveled interface {
 	level() int
 }
 
-// raiser is a body that raises the feature level. A replica that does not know the new
-// level must stop.
+// raiser is a command body that raises the feature level. A replica that does not support the new level
+// must stop.
 type raiser interface {
 	raises() int
 }
 
-// mayEmit refuses a command that some nodes could not read yet.
+// mayEmit returns an error if b needs a higher feature level than the cluster has, because some nodes
+// could not read the command.
 func (s *State) mayEmit(b body) error {
 	l, ok := b.(leveled)
 	if !ok || l.level() <= s.FeatureLevel {
@@ -97,7 +101,8 @@ func (s *State) mayEmit(b body) error {
 		WithHint("%s", s.LevelHint())
 }
 
-// MaxTags returns the current limit of tags for an object.
+// MaxTags returns the maximum number of tags on one object, such as a node, at the cluster's feature
+// level.
 func (s *State) MaxTags() int {
 	if s.FeatureLevel < LevelSettings {
 		return MaxTagsLevel1

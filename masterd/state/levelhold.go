@@ -7,8 +7,9 @@ import (
 	"rolekey/cluster"
 )
 
-// HoldTag marks a node that had the file hold-feature-level when it last answered the master, so
-// that the next master knows it, too. It is a tag because all releases can replicate those.
+// HoldTag is the tag of a node that had the file hold-feature-level when it last answered the master.
+// That file keeps the feature level from rising. The fact is replicated so that the next master has it
+// too, and it is stored as a tag because all releases can replicate tags.
 const HoldTag = "rolekey:hold-feature-level"
 
 // HoldsLevel reports whether the node keeps the feature level from rising.
@@ -25,7 +26,7 @@ func (s *State) LevelHolders() []cluster.Name {
 	return names
 }
 
-// LevelHint says how to get a higher feature level.
+// LevelHint returns a hint that tells the user how to raise the cluster's feature level.
 func (s *State) LevelHint() string {
 	if holders := s.LevelHolders(); len(holders) > 0 {
 		return fmt.Sprintf("upgrade rolekey on all nodes, "+

@@ -9,43 +9,45 @@ import (
 	"rolekey/internal/settings"
 )
 
-// Bounds on what the state holds and on what is decoded. What comes from an
-// administrator is refused at the bound; history is forgotten at it.
+// Limits on what the state holds and on what is decoded. Input from an administrator is refused if it
+// exceeds its limit. History, such as logs and ended jobs, loses its oldest entries instead.
 const (
 	MaxCommand  = 1 << 20   // bytes of an encoded command
 	MaxSnapshot = 512 << 20 // bytes of an encoded snapshot
-	maxDepth    = 32        // nesting of JSON
+	maxDepth    = 32        // nesting depth of JSON
 
 	MaxNodes       = 4096
-	MaxTags        = 4096 // of one object, as in Ganeti
-	MaxTagsLevel1  = 64   // of a node, while the cluster is at feature level 1
+	MaxTags        = 4096 // tags on one object, as in Ganeti
+	MaxTagsLevel1  = 64   // tags on a node while the cluster is at feature level 1
 	MaxTag         = cluster.MaxTag
-	MaxRemoved     = 256 // tombstones
+	MaxRemoved     = 256 // tombstones of removed nodes
 	MaxCertificate = 8 << 10
-	MaxSSHPrivate  = 16 << 10 // of a shared SSH key's private half
+	MaxSSHPrivate  = 16 << 10 // bytes of a shared SSH private key
 	maxHostKeyBlob = candmap.MaxSSHBlob
 	MaxPool        = settings.MaxPool
-	MaxRAPIUsers   = rapiusers.MaxUsers // also of administrators
+	MaxRAPIUsers   = rapiusers.MaxUsers // users of the remote API; also limits its client certificates
 	MaxRAPIName    = rapiusers.MaxName
 	MaxRAPIHash    = 256
-	MaxRAPICert    = 64 << 10 // bytes of a chain, or of a key
+	MaxRAPICert    = 64 << 10 // bytes of the remote API's certificate chain, or of its key
 	MaxRecipient   = 16 << 10 // bytes of a public key
 	MaxPeopleKeys  = 64 << 10 // bytes of all SSH keys of people; leaves room for candidates in the map
-	MaxRevoked     = 200000   // certificates for services, after a change of the grants
-	ChainRecent    = 64       // maps kept that do not change the authority
+	MaxRevoked     = 200000   // revoked service certificates after a change of the grants file
+	ChainRecent    = 64       // recent maps to keep, besides those that change the signing keys
 
 	MaxActiveJobs  = 256
-	MaxRevocations = 64 // additional jobs that take a role away
+	MaxRevocations = 64 // extra slots in a full queue for jobs that revoke access
 	MaxEndedJobs   = 1000
 	MaxOps         = 16
 	MaxOp          = 64 << 10 // bytes of one opcode, or of its result
-	MaxLongSummary = 512      // bytes; holds the longest names
+	MaxLongSummary = 512      // bytes of a job's summary; enough for the longest names
 
-	MaxSummary = 256 // up to feature level 3; also of the name of an unreachable node
+	// MaxSummary is the maximum size of a job's summary up to feature level 3, in bytes. It also limits
+	// the node name in Unreachable.
+	MaxSummary = 256
 
-	MaxLogEntries  = 2000 // of one job; the oldest are dropped
+	MaxLogEntries  = 2000 // log entries of one job; the oldest are dropped
 	MaxLogText     = 4 << 10
-	MaxLogBytes    = 256 << 10 // of one job
+	MaxLogBytes    = 256 << 10 // bytes of log text of one job
 	MaxProgress    = 200
 	MaxUnreachable = MaxNodes
 	MaxAnswer      = 400 // bytes of a node's answer
@@ -56,7 +58,7 @@ const (
 	MaxRequestID   = 128
 )
 
-// Eras outside these years are a broken clock, not a time.
+// The range of valid times. A time outside it is taken to come from a broken clock.
 var (
 	minTime = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	maxTime = time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -6,22 +6,27 @@ import (
 	"rolekey/cluster"
 )
 
-// Lock says whether the candidates lock their data keys, so that a disk alone reveals
-// nothing. Each candidate has a lock key of its own, which is encrypted to Recipients.
+// Lock is the status of autolock, with which the candidates encrypt their data keys so that a disk
+// alone reveals nothing. Each candidate has a lock key of its own, which is encrypted to the public
+// keys that State.Recipients returns.
 type Lock struct {
 	On bool `json:"on,omitempty"`
-	// Generation grows whenever somebody lost access to the lock keys. A candidate whose
-	// keyring is of an earlier generation makes new keys.
+
+	// Generation increases whenever somebody must lose access to the lock keys, and when autolock is
+	// switched. A candidate whose keyring is of an earlier generation creates new keys.
 	Generation uint64 `json:"generation,omitempty"`
-	// Shared is the public half of the unlock key that the cluster made for a safe.
+
+	// Shared is the public half of the cluster's unlock key, a spare key that is meant to be kept in a
+	// safe.
 	Shared string `json:"shared,omitempty"`
+
 	// Exposed lists candidates whose disks may hold keys of the cluster that anybody can
 	// read, because they had not locked their data when these keys were made.
 	Exposed []cluster.NodeID `json:"exposed,omitempty"`
 }
 
-// LockChange changes the fields that are set. When the cluster begins to lock, all
-// candidates are exposed.
+// LockChange changes the status of autolock. Nil fields change nothing. Turning autolock on puts all
+// candidates into Lock.Exposed.
 type LockChange struct {
 	On      *bool             `json:"on,omitempty"`
 	Shared  *string           `json:"shared,omitempty"`
@@ -31,7 +36,7 @@ type LockChange struct {
 
 // Recipient is a public key to which the lock keys are encrypted.
 type Recipient struct {
-	Name string // of the person; SharedRecipient for the key in a safe
+	Name string // the key's owner, or SharedRecipient for the cluster's unlock key
 	Key  string
 }
 
@@ -53,7 +58,7 @@ func (s *State) Recipients() []Recipient {
 	return out
 }
 
-// renew makes the candidates lock their data with new keys.
+// renew makes the candidates create new lock keys if autolock is on.
 func (l *Lock) renew() {
 	if l.On {
 		l.Generation++
@@ -91,7 +96,7 @@ func (c *LockChange) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-// expose lists all candidates as exposed if the cluster locks.
+// expose sets Lock.Exposed to all candidates if autolock is on, and clears it otherwise.
 func (d *draft) expose() {
 	d.Lock.Exposed = nil
 	for _, n := range d.Candidates() {
@@ -101,7 +106,8 @@ func (d *draft) expose() {
 	}
 }
 
-// checkLock refuses a cluster that nobody could unlock.
+// checkLock returns an error if autolock is on but there is no recipient key with which somebody could
+// unlock the candidates.
 func (s *State) checkLock() error {
 	if s.Lock.On && len(s.Recipients()) == 0 {
 		return conflict("nobody has a recipient key, so nobody could unlock the candidates").

@@ -12,20 +12,25 @@ import (
 	"rolekey/cluster"
 )
 
-// roomForNarrowing is the part of the map that no added access can take. It serves the limits that
-// are too large to reserve for every person: a further scope, origins and options of keys.
+// roomForNarrowing is the number of bytes in the candidate map that changes which add access must leave
+// free. Restricting access can also enlarge the map, by a further scope, source networks or key
+// options, and these are too large to reserve space for with every person.
 const roomForNarrowing = 8 << 10
 
-// What measureFullMap adds to a map that has neither scopes nor dates.
+// Bytes that measureFullMap adds to the size of a map from which it has stripped all scopes and expiry
+// dates.
 const (
 	roomForPerson = len(`,"scope":255`) + len(`"2006-01-02T15:04:05.000Z"`) - len("null")
-	roomForOthers = 2 << 10 // the names of the members for scopes, recovery keys and longer numbers
+	roomForOthers = 2 << 10 // covers the JSON field names for scopes, recovery keys, and longer numbers
 )
 
-// CheckRoomForAccess refuses a change of people or scopes that goes beyond a limit: the number of
-// different scopes, or the size of the map with all that measureFullMap reserves. So it never refuses
-// a removal, a demotion, a promotion, an expiry, or a narrowing to no node or to an existing scope.
-// The numbers of people and of the bytes of their keys are limited in every state; see checkAdmins.
+// CheckRoomForAccess refuses a change of people or scopes that would exceed the number of distinct
+// scopes or the size limit of the candidate map. The size includes the space that measureFullMap
+// reserves for later changes. As a result, it never refuses a removal, a demotion, a promotion, an
+// expiry date, or the restriction of a person to no node or to an existing scope.
+//
+// The number of people and the total size of their keys are checked separately, in every state; see
+// checkAdmins.
 func CheckRoomForAccess(before, after *State) error {
 	if after.FeatureLevel < LevelScopes || !before.Founded() {
 		return nil
@@ -55,7 +60,8 @@ func refuseFullMap() *cluster.Error {
 		candmap.MaxMapPayload>>10, candmap.MaxCandidates)
 }
 
-// outgrowsMap reports whether a change needs more room, and more than the limit.
+// outgrowsMap reports whether the candidate map of after, including its reserved space, is larger than
+// both limit and the map of before.
 func outgrowsMap(before, after *State, limit int) bool {
 	size := after.measureFullMap()
 	return size > limit && size > before.measureFullMap()
@@ -69,7 +75,8 @@ func changesPeople(before, after *State) bool {
 	return slices.ContainsFunc(after.Admins, func(a Admin) bool { return !reflect.DeepEqual(before.Admin(a.Name), &a) })
 }
 
-// addsAccess reports whether a change of records gives a person more.
+// addsAccess reports whether after has a person's SSH key that before lacks, or lets an existing key
+// log in to more nodes or from more sources.
 func addsAccess(before, after *State) bool {
 	owners := map[string]*Admin{}
 	for i, a := range before.Admins {
@@ -85,7 +92,9 @@ func addsAccess(before, after *State) bool {
 	})
 }
 
-// marksNode reports whether a node joins the scopes. A mark from an overruled map gives no access.
+// marksNode reports whether the change from before to after puts a node into a scope for the first
+// time. It ignores a scope mark that was taken over from a map that a recovery missed, because such a
+// mark gives nobody access.
 func marksNode(before, after *State) bool {
 	for id, n := range after.Nodes {
 		if n.WasScoped && n.Isolation == IsolationComplete && before.Nodes[id] != nil && !before.Nodes[id].WasScoped && !after.hasReturnedMark(id) {
@@ -95,7 +104,8 @@ func marksNode(before, after *State) bool {
 	return false
 }
 
-// widensScope reports whether a scope gives access to a node to which the old one gives none.
+// widensScope reports whether the scope next gives access to a node that the scope old does not. A nil
+// scope means all nodes.
 func (s *State) widensScope(old, next *Scope) bool {
 	if old == nil || old.Equal(next) {
 		return false
@@ -103,7 +113,8 @@ func (s *State) widensScope(old, next *Scope) bool {
 	return next == nil || slices.ContainsFunc(s.ResolveScope(next), func(id cluster.NodeID) bool { return !old.covers(s.Nodes[id]) })
 }
 
-// widensOrigins reports whether a person may come from more places.
+// widensOrigins reports whether old is restricted to certain login sources, and next lists a source
+// network or node that old does not allow.
 func widensOrigins(old, next *Admin) bool {
 	isNew := func(p netip.Prefix) bool {
 		return !slices.ContainsFunc(old.From, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) })
@@ -115,12 +126,13 @@ func isSubset[T comparable](part, whole []T) bool {
 	return !slices.ContainsFunc(part, func(v T) bool { return !slices.Contains(whole, v) })
 }
 
-// measureFullMap returns the size that the map can reach without a further scope, key, origin or
-// option: with all candidates, a scope and an expiry for every person, and all bitmaps.
+// measureFullMap returns the size in bytes to which the candidate map can grow without a further scope,
+// key, source network or key option. It assumes the maximum number of candidates, a scope and an expiry
+// date for every person, and all node bitmaps that the scopes may need.
 func (s *State) measureFullMap() int {
 	m, _, err := Derive(s, minTime.AddDate(1, 0, 0))
 	if err != nil {
-		return 0 // deriveMap reports it
+		return 0 // deriveMap reports the same error
 	}
 	dropScopesAndDates(m)
 	payload, err := m.Encode()
@@ -132,8 +144,8 @@ func (s *State) measureFullMap() int {
 	return len(payload) + bitmaps + candidates + len(m.People)*roomForPerson + roomForOthers
 }
 
-// dropScopesAndDates gives a map a size that does not depend on who has a scope or an expiry. The
-// result serves only to be measured.
+// dropScopesAndDates strips the scopes and expiry dates from m, so that its size does not depend on who
+// has them. Afterwards m is good only for measuring.
 func dropScopesAndDates(m *candmap.Map) {
 	m.People = m.ListAllPeople()
 	m.ScopedPeople = nil
@@ -145,8 +157,10 @@ func dropScopesAndDates(m *candmap.Map) {
 	}
 }
 
-// countBitmaps returns how many bitmaps the map may need: one for each scope, because removing a tag
-// may make two equal ones differ, one for no node, and one for each suspended scope.
+// countBitmaps returns how many node bitmaps the candidate map may need for scopes. It counts one for
+// the empty scope, one for each scope that a suspension limits, and one for each distinct scope. Scopes
+// that currently select the same nodes are counted separately, because removing a tag may make them
+// differ.
 func (s *State) countBitmaps() int {
 	scopes := s.indexScopes()
 	none := new(Scope)
@@ -154,8 +168,8 @@ func (s *State) countBitmaps() int {
 	return len(scopes) + len(selectRecords(s.ListReturned(), func(r Returned) bool { return r.Kind == ReturnedScope }))
 }
 
-// measureLargestCandidate returns the largest entry that a master capable node would have during a
-// renewal.
+// measureLargestCandidate returns the size of the largest candidate entry that any master capable node
+// would have in the map during a renewal, when it has both old and new keys.
 func (s *State) measureLargestCandidate() (size int) {
 	key := makeSampleKey(s.Params.SSH())
 	keys := &CandidateKeys{Client: make([]cluster.Digest, 2), Signing: s.Nodes[s.Master].Keys.Signing, SSH: []cluster.SSHKey{key, key}}
@@ -168,7 +182,8 @@ func (s *State) measureLargestCandidate() (size int) {
 	return size
 }
 
-// makeSampleKey returns a value with the size of a public key of the cluster's type.
+// makeSampleKey returns a dummy SSH key that is as large as a public key of the type that set
+// specifies.
 func makeSampleKey(set cluster.SSHSettings) cluster.SSHKey {
 	switch set.KeyType {
 	case "rsa":

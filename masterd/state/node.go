@@ -13,51 +13,69 @@ import (
 // Node is the intended state of a node. Its slices are replaced, never modified.
 type Node struct {
 	UUID        cluster.NodeID   `json:"uuid"`
-	Incarnation uint64           `json:"incarnation"` // counts admissions of this node
+	Incarnation uint64           `json:"incarnation"` // how many times this node has been added to the cluster
 	Name        cluster.Name     `json:"name"`
 	Addresses   []netip.Addr     `json:"addresses"`
 	Ports       cluster.Ports    `json:"ports"`
 	Flags       cluster.Flags    `json:"flags"`
 	HostKeys    []cluster.SSHKey `json:"host_keys"`
-	Server      []cluster.Digest `json:"server"`   // pins: one, or two while a renewal overlaps
-	Identity    []cluster.Digest `json:"identity"` // same
+	Server      []cluster.Digest `json:"server"`   // pins of the server key: one, or two during a renewal
+	Identity    []cluster.Digest `json:"identity"` // pins of the identity key: one, or two during a renewal
 	Certs       Certs            `json:"certs"`
 	Keys        *CandidateKeys   `json:"keys"` // set exactly while the node is a candidate
 	Voter       bool             `json:"voter"`
-	Joined      bool             `json:"joined"` // it has used its identity certificate
+	Joined      bool             `json:"joined"` // the node has used its identity certificate at least once
 	CTime       time.Time        `json:"ctime"`
 	MTime       time.Time        `json:"mtime"`
 	Serial      int              `json:"serial"`
 	Tags        []string         `json:"tags"`
-	// WasCandidate is set while the node is offline if it was a candidate before. It
-	// becomes a candidate again when it is set online.
+
+	// WasCandidate is set if the node lost the candidate role by being set offline or through a
+	// recovery. It becomes a candidate again when it is set online, or answers after the recovery.
 	WasCandidate bool `json:"was_candidate,omitempty"`
+
 	// StaysOut is set after an administrator has demoted the node. Only an administrator
 	// can promote it again.
 	StaysOut bool `json:"stays_out,omitempty"`
-	// RenewBefore is set while a renewal has not reached the node. Certificates issued
-	// before this time must be replaced.
+
+	// RenewBefore is set if the node has missed a certificate renewal. Its certificates issued before
+	// this time must still be replaced.
 	RenewBefore time.Time `json:"renew_before,omitzero"`
-	// HostKeysIssued is the time of the newest statement about HostKeys.
+
+	// HostKeysIssued is the date of the newest stored report in which the node announced its SSH host
+	// keys.
 	HostKeysIssued  time.Time        `json:"host_keys_issued,omitzero"`
 	PendingHostKeys *PendingHostKeys `json:"pending_host_keys,omitempty"`
-	// Issued counts the certificates for services that the node got.
+
+	// Issued records the service certificates that were issued to the node.
 	Issued *Issued `json:"issued,omitempty"`
-	// Confirmed is set while the node was changed over the remote API and root has not
-	// confirmed that: the node gets no grant that it would not get with these facts.
+
+	// Confirmed holds the node's properties as the administrator last approved them. It is nil unless
+	// the node has a change, such as one over the remote API, that awaits confirmation. The node
+	// receives no grant that it would not receive with these properties.
 	Confirmed *grants.Facts `json:"confirmed,omitempty"`
-	// HeldGrants is set after a recovery that did not know what the node gets: the node keeps
-	// what it has until root confirms its grants.
+
+	// HeldGrants is nonzero if a recovery could not determine the node's grants. The roster then
+	// publishes this digest, so that the node keeps the files that it has until the administrator
+	// confirms its grants.
 	HeldGrants cluster.Digest `json:"held_grants,omitzero"`
-	// KeepsRevoked is set if the node lost grants while it was held, or unheard since a recovery.
-	// It keeps their files until root confirms its grants, or it is heard and not held.
+
+	// KeepsRevoked is set if the node lost grants after a recovery, while HeldGrants was set or before
+	// it had reported which map it held. The node keeps the files of these grants until the
+	// administrator confirms its grants, or until it has reported and HeldGrants is zero.
 	KeepsRevoked bool `json:"keeps_revoked,omitempty"`
-	// Isolation is empty or IsolationEnding while the node is master capable.
+
+	// Isolation tracks the steps that the node must complete before it can be in a scope. It is empty
+	// or IsolationEnding while the node is master capable.
 	Isolation Isolation `json:"isolation,omitempty"`
-	// WasScoped is set from the time when the node is first in a scope until root makes it master
-	// capable. A scoped person may have left anything on it.
+
+	// WasScoped is the scope mark. It is set when the node first enters a scope, and stays until the
+	// administrator makes the node master capable, because a person with that scope may have left
+	// anything on the node.
 	WasScoped bool `json:"was_scoped,omitempty"`
-	// Ganeti is zero unless the cluster runs beside a Ganeti.
+
+	// Ganeti holds the node's role in the adopted Ganeti cluster. It is zero if no Ganeti cluster is
+	// adopted.
 	Ganeti GanetiNode `json:"ganeti,omitzero"`
 }
 
@@ -71,15 +89,16 @@ type Certs struct {
 
 // CandidateKeys holds the public halves of a candidate's keys.
 type CandidateKeys struct {
-	Client  []cluster.Digest   `json:"client"` // 1..2 SHA-256 of the DER client certificate
+	Client  []cluster.Digest   `json:"client"` // SHA-256 digests of one or two client certificates in DER
 	Signing candmap.SigningKey `json:"signing"`
-	SSH     []cluster.SSHKey   `json:"ssh"` // 0..2
-	// RenewSigning is set while a renewal has not reached the node. Its signing key must
-	// be replaced.
+	SSH     []cluster.SSHKey   `json:"ssh"` // up to two keys
+
+	// RenewSigning is set if the node has missed a renewal, so that its signing key must still be
+	// replaced.
 	RenewSigning bool `json:"renew_signing,omitempty"`
 }
 
-// listed reports whether the map lists the node.
+// listed reports whether the candidate map lists the node as a master candidate.
 func (n *Node) listed() bool {
 	return n.Flags.MasterCandidate && !n.Flags.Offline && !n.Flags.Drained && n.Keys != nil
 }
@@ -140,6 +159,7 @@ func (n *Node) check() error {
 	case n.Keys == nil && len(n.Certs.Candidate) > 0:
 		return fmt.Errorf("node %s: a candidate certificate without candidate keys", n.Name)
 	}
+
 	if err := n.checkHostKeys(); err != nil {
 		return err
 	}

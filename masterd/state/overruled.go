@@ -10,25 +10,28 @@ import (
 	"rolekey/cluster"
 )
 
-// Overruled is a map that a recovery did not know, with verified signatures. Its voters may
-// have been hostile.
+// Overruled is a candidate map that a recovery missed and replaced, so that the revocations in it may
+// have been undone. Its signatures are verified, but the voters who signed it may have been hostile.
 type Overruled struct {
 	Map    *candmap.Verified
-	Roster *candmap.Roster // nil: the node did not have all of it
+	Roster *candmap.Roster // nil if the reporting node did not have the complete roster
 }
 
-// FindRecovery returns the first map of the epoch after this one, or nil.
+// FindRecovery returns the map created by the recovery that ended the given epoch, which is the first
+// map of the next epoch. It returns nil if there is none.
 func (s *State) FindRecovery(epoch uint64) *candmap.Map {
 	i := slices.IndexFunc(s.Chain, func(e ChainEntry) bool { return e.Version.Epoch == epoch+1 })
 	if i < 0 {
 		return nil
 	}
-	m, _ := candmap.DecodeMap(s.Chain[i].Payload) // the state was checked when it was loaded
+	m, _ := candmap.DecodeMap(s.Chain[i].Payload) // cannot fail: the chain was validated when it was loaded
 	return m
 }
 
-// findBasis returns the map from which a recovery continued. If the chain has dropped it, it
-// returns the last one that changed the authority: the same keys must sign what follows.
+// findBasis returns the map from which a recovery continued; first is the map that the recovery
+// created. If the chain has dropped that basis, exact is false, and the result is the old epoch's last
+// map that changed the signing keys. That map can stand in for the basis, because the same keys must
+// sign the maps that follow either.
 func (s *State) findBasis(first *candmap.Map) (basis ChainEntry, exact bool) {
 	for _, e := range s.Chain {
 		if e.Hash == first.Previous {
@@ -41,9 +44,10 @@ func (s *State) findBasis(first *candmap.Map) (basis ChainEntry, exact bool) {
 	return basis, false
 }
 
-// VerifyOverruled verifies that the maps of a node lead from the one on which a recovery was
-// based to the one that the node claims. Former voters can sign maps that follow from older
-// ones, so those prove nothing.
+// VerifyOverruled verifies a node's claim that it held a map that a recovery missed; at and hash
+// identify that map. The signed maps in envs must lead to it from the map on which the recovery was
+// based. A chain from an older map proves nothing, because former voters could sign one. docs holds the
+// parts of the map's roster.
 func (s *State) VerifyOverruled(at cluster.Version, hash cluster.Digest, envs []candmap.Envelope, docs [][]byte) (*Overruled, error) {
 	first := s.FindRecovery(at.Epoch)
 	if first == nil {
@@ -67,12 +71,13 @@ func (s *State) VerifyOverruled(at cluster.Version, hash cluster.Digest, envs []
 	}
 	roster, err := candmap.AssembleRoster(m.Roster, func(d cluster.Digest) []byte { return byHash[d] })
 	if err != nil {
-		return &Overruled{Map: m}, nil // the map alone proves who may log in
+		return &Overruled{Map: m}, nil // even without its roster, the map proves who may log in
 	}
 	return &Overruled{m, roster}, nil
 }
 
-// Why access that has returned is not suspended.
+// Values of Returned.Spared. They explain why access is not suspended although a recovery has undone
+// its revocation.
 const (
 	exemptLastKey  = "no other SSH key is certain to work"
 	exemptRegiven  = "root gave or changed it after the recovery"
@@ -83,8 +88,8 @@ const (
 	exemptEarlier  = "there has been another recovery since"
 )
 
-// FindReturned returns the access that a recovery restored, and that an overruled map had
-// revoked. That of people comes first.
+// FindReturned returns the access that a recovery restored although o, a map that the recovery missed,
+// had revoked it. The access of people comes first.
 func (s *State) FindReturned(o *Overruled) (found []Returned) {
 	c := newComparison(o, s.indexRecoveredNodes())
 	restored, exemption := s.listComparable(o)
@@ -93,6 +98,7 @@ func (s *State) FindReturned(o *Overruled) (found []Returned) {
 		if !c.findRevoked(&r) || s.isSettled(&r) {
 			continue
 		}
+
 		r.Map = o.Map.At()
 		r.Marks = nil
 		r.Listed = r.Kind.Holder() == HolderPerson && findPerson(o.Map.Map, r.Name) != nil
@@ -101,11 +107,14 @@ func (s *State) FindReturned(o *Overruled) (found []Returned) {
 		}
 		found = append(found, r)
 	}
+
 	return append(found, s.findLostMarks(o)...)
 }
 
-// listComparable returns the access to compare with a map, and why none of it can be suspended.
-// Without a record that is all access which root has not changed since the recovery.
+// listComparable returns the access restored by a recovery that must be compared with o, a map that the
+// recovery missed. If none of it can be suspended, exemption gives the reason. If the state has no
+// record of the recovery, restored is all access that the administrator has not changed since the
+// recovery.
 func (s *State) listComparable(o *Overruled) (restored []Returned, exemption string) {
 	first := s.FindRecovery(o.Map.Epoch)
 	isLater := func(r Returned) bool { return s.findChanged(&r).After(first.Issued) }
@@ -115,16 +124,20 @@ func (s *State) listComparable(o *Overruled) (restored []Returned, exemption str
 	case first.Epoch != s.Recovered.Epoch:
 		return slices.Clone(s.Recovered.Carried), exemptEarlier
 	}
+
 	restored = slices.Clone(s.Recovered.Carried)
 	for _, r := range s.Recovered.Returned {
-		if r.isLimit() && r.IsSuspended() { // this map may have narrower ones
+		if r.isLimit() && r.IsSuspended() {
+			// Also compare the restrictions that another missed map has already imposed, because o may
+			// have stricter ones.
 			restored = slices.Insert(restored, 0, r)
 		}
 	}
 	return restored, ""
 }
 
-// comparison compares access with an overruled map.
+// comparison holds a map that a recovery missed, together with the data derived from it that is needed
+// to check restored access against it.
 type comparison struct {
 	*Overruled
 	hashes   hashSet
@@ -140,7 +153,8 @@ func newComparison(o *Overruled, places NodePlaces) comparison {
 	return comparison{o, readHashes(set), readSafeguards(o.Map.Map, set), places.readReach(o.Map.Map)}
 }
 
-// findRevoked reports whether the map does not give r, and sets the limits of r to the map's.
+// findRevoked reports whether c.Map had revoked or restricted the restored access r. It also overwrites
+// the restrictions in r, such as From and Until, with those of the map.
 func (c comparison) findRevoked(r *Returned) bool {
 	switch r.Kind {
 	case ReturnedSSHKey, ReturnedFrom, ReturnedUntil, ReturnedOptions:
@@ -166,7 +180,8 @@ func (c comparison) findRevoked(r *Returned) bool {
 	if r.Kind.Holder() == HolderNode {
 		return findRevokedOfNode(r, c.Roster.Node(r.Node))
 	}
-	return c.Map.People != nil && !c.hashes.hasAny(r.Marks) // a map without people has no hashes
+	// A map in a format without people has no access hashes, so a missing hash proves nothing there.
+	return c.Map.People != nil && !c.hashes.hasAny(r.Marks)
 }
 
 func findRevokedOfNode(r *Returned, n *candmap.RosterNode) bool {
@@ -194,19 +209,21 @@ func findRevokedLogin(r *Returned, p *candmap.Person) bool {
 		r.Until = p.Until
 		return earlier
 	}
+
 	narrower := len(p.From) > 0 && (len(r.From) == 0 || slices.ContainsFunc(r.From, func(n netip.Prefix) bool { return !coversNetwork(p.From, n) }))
 	r.From = p.From
 	return narrower
 }
 
-// isEarlierEnd compares two ends of access; zero means that there is none.
+// isEarlierEnd reports whether the expiry a is earlier than the expiry b. A zero time means no expiry.
 func isEarlierEnd(a, b time.Time) bool { return !a.IsZero() && (b.IsZero() || a.Before(b)) }
 
 func coversNetwork(list []netip.Prefix, n netip.Prefix) bool {
 	return slices.ContainsFunc(list, func(p netip.Prefix) bool { return p.Bits() <= n.Bits() && p.Contains(n.Addr()) })
 }
 
-// intersectNetworks returns the networks that both lists allow. An empty a allows all.
+// intersectNetworks returns the networks that both a and b allow. If a is empty, it allows all
+// networks.
 func intersectNetworks(a, b []netip.Prefix) []netip.Prefix {
 	if len(a) == 0 {
 		return b

@@ -17,25 +17,25 @@ type Params struct {
 	Policy            cluster.Policy     `json:"policy"`
 	SSHReach          cluster.SSHReach   `json:"ssh_reach"`
 	SSHKeyMode        cluster.SSHKeyMode `json:"ssh_key_mode"`
-	SSHSetup          bool               `json:"ssh_setup"` // Ganeti's modify_ssh_setup
+	SSHSetup          bool               `json:"ssh_setup"` // whether the cluster manages SSH keys, like Ganeti's modify_ssh_setup
 
-	// Empty fields mean the values in cluster.DefaultSSHSettings, so that replicas of an
-	// earlier feature level can read them.
+	// The following SSH fields default to cluster.DefaultSSHSettings. They are omitted when empty, so
+	// that replicas of an earlier feature level can decode the parameters.
 	SSHKeyType    string                `json:"ssh_key_type,omitempty"`
 	SSHKeyBits    int                   `json:"ssh_key_bits,omitempty"`
 	SSHKeyStorage cluster.SSHKeyStorage `json:"ssh_key_storage,omitempty"`
 	SSHAuthorize  cluster.SSHAuthorize  `json:"ssh_authorize,omitempty"`
 
-	PeopleLeaseSeconds uint32 `json:"people_lease_seconds,omitempty"` // 0: DefaultPeopleLease
+	PeopleLeaseSeconds uint32 `json:"people_lease_seconds,omitempty"` // 0 means DefaultPeopleLease
 
-	FailoverBy cluster.FailoverBy `json:"failover_by,omitempty"` // empty: FailoverByVoters
+	FailoverBy cluster.FailoverBy `json:"failover_by,omitempty"` // empty means FailoverByVoters
 
-	MinRSABits int `json:"min_rsa_bits,omitempty"` // of people's SSH keys; 0: cluster.DefaultMinRSABits
+	MinRSABits int `json:"min_rsa_bits,omitempty"` // minimum size of people's RSA keys; 0 means cluster.DefaultMinRSABits
 
-	MasterAddress *cluster.MasterAddress `json:"master_address,omitempty"` // nil: the cluster has none
+	MasterAddress *cluster.MasterAddress `json:"master_address,omitempty"` // nil if the cluster has no such address
 
-	// These two protect privileges from RAPI users, so they can only be changed on the
-	// local socket.
+	// The next two settings limit what users of the remote API may do, so they can only be changed
+	// through the master's local socket.
 	RAPIMayPromote                 bool `json:"rapi_may_promote"`
 	MasterCapabilityRAPIModifiable bool `json:"master_capability_rapi_modifiable"`
 }
@@ -62,7 +62,8 @@ func (p Params) check() error {
 	return p.MasterAddress.Check()
 }
 
-// writeToMap gives a map the settings that nodes of a feature level can read.
+// writeToMap copies to m the settings that belong in the candidate map, except those that need a higher
+// feature level than level.
 func (p Params) writeToMap(m *candmap.Map, level int) {
 	for _, s := range settings.ListIn(settings.InMap) {
 		if s.Level <= max(level, 1) {
@@ -71,9 +72,10 @@ func (p Params) writeToMap(m *candmap.Map, level int) {
 	}
 }
 
-// adoptParams takes the settings that a map has, and the feature level that they prove.
+// adoptParams takes over the settings in m during a recovery. It raises the feature level to what these
+// settings need, since the cluster must have reached that level.
 func (d *draft) adoptParams(m *candmap.Map) {
-	d.Params.MinRSABits = 0 // a map without it means the default
+	d.Params.MinRSABits = 0 // use the default unless the map has this setting
 	for _, s := range settings.ListIn(settings.InMap) {
 		if v, ok := settings.Read(s, m); ok {
 			settings.Write(s, &d.Params, v)
@@ -82,8 +84,8 @@ func (d *draft) adoptParams(m *candmap.Map) {
 	}
 }
 
-// DefaultPeopleLease is how long people can log in to a node that hears nothing of the
-// cluster.
+// DefaultPeopleLease is the default for how long people can still log in to a node that has lost
+// contact with the cluster.
 const DefaultPeopleLease = settings.DefaultPeopleLease
 
 // PeopleLease returns how far ahead the expiry-time of people's SSH keys is set.
@@ -91,10 +93,11 @@ func (p Params) PeopleLease() time.Duration {
 	return cmp.Or(time.Duration(p.PeopleLeaseSeconds)*time.Second, DefaultPeopleLease)
 }
 
-// LeastRSABits returns the least size of people's RSA keys.
+// LeastRSABits returns the minimum size of people's RSA keys.
 func (p Params) LeastRSABits() int { return cmp.Or(p.MinRSABits, cluster.DefaultMinRSABits) }
 
-// MovesMaster returns who may move the master role while the master works.
+// MovesMaster returns the setting FailoverBy or its default. It determines who may move the master role
+// away from a working master.
 func (p Params) MovesMaster() cluster.FailoverBy {
 	return cmp.Or(p.FailoverBy, cluster.FailoverBy(settings.FailoverBy.Default.Word))
 }
@@ -109,7 +112,7 @@ func (p Params) SSH() cluster.SSHSettings {
 	return s
 }
 
-// ParamsPatch changes the fields that are set.
+// ParamsPatch is a partial update of Params. Nil fields change nothing.
 type ParamsPatch struct {
 	CandidatePoolSize  *int              `json:"candidate_pool_size,omitempty"`
 	LeaseSeconds       *uint32           `json:"lease_seconds,omitempty"`
@@ -131,7 +134,7 @@ type ParamsPatch struct {
 	MasterCapabilityRAPIModifiable *bool `json:"master_capability_rapi_modifiable,omitempty"`
 
 	MasterAddress   *cluster.MasterAddress `json:"master_address,omitempty"`
-	NoMasterAddress bool                   `json:"no_master_address,omitempty"` // removes the address
+	NoMasterAddress bool                   `json:"no_master_address,omitempty"` // if true, the master address is removed
 }
 
 // Patch returns the parameters with the patch applied.
@@ -145,12 +148,14 @@ func (p Params) Patch(c ParamsPatch) Params {
 	set(&p.SSHSetup, c.SSHSetup)
 	set(&p.FailoverBy, c.FailoverBy)
 	set(&p.MinRSABits, c.MinRSABits)
+
 	set(&p.SSHKeyMode, c.SSHKeyMode)
 	if c.SSHKey != nil {
 		p.SSHKeyType, p.SSHKeyBits = c.SSHKey.Type, c.SSHKey.Bits
 	}
 	set(&p.SSHKeyStorage, c.SSHKeyStorage)
 	set(&p.SSHAuthorize, c.SSHAuthorize)
+
 	set(&p.RAPIMayPromote, c.RAPIMayPromote)
 	set(&p.MasterCapabilityRAPIModifiable, c.MasterCapabilityRAPIModifiable)
 	if c.MasterAddress != nil || c.NoMasterAddress {
@@ -159,7 +164,7 @@ func (p Params) Patch(c ParamsPatch) Params {
 	return p
 }
 
-// FlagPatch changes the flags that are set.
+// FlagPatch is a partial update of a node's flags. Nil fields change nothing.
 type FlagPatch struct {
 	MasterCandidate *bool `json:"master_candidate,omitempty"`
 	Drained         *bool `json:"drained,omitempty"`
@@ -178,7 +183,7 @@ func (c FlagPatch) Apply(f cluster.Flags) cluster.Flags {
 	return f
 }
 
-// PatchTo returns the patch that sets every flag.
+// PatchTo returns a patch that sets every flag to its value in f.
 func PatchTo(f cluster.Flags) *FlagPatch {
 	return &FlagPatch{&f.MasterCandidate, &f.Drained, &f.Offline, &f.MasterCapable, &f.VMCapable}
 }

@@ -6,8 +6,8 @@ import (
 	"rolekey/cluster"
 )
 
-// Pins returns the pins of a node's certificates of this kind: that of the current one,
-// and during a renewal also that of the next one.
+// Pins returns the pinned digests of the node's certificates of the given kind: one for the current
+// certificate and, during a renewal, one for the next.
 func (n *Node) Pins(kind string) []cluster.Digest {
 	switch {
 	case kind == CertServer:
@@ -20,20 +20,21 @@ func (n *Node) Pins(kind string) []cluster.Digest {
 	return nil
 }
 
-// ErrOvertaken says that the pins have changed since a renewal was computed.
+// ErrOvertaken is returned if a node's pinned keys have changed since a renewal was computed.
 var ErrOvertaken = cluster.Errorf(cluster.CodeConflict, "another renewal has changed the node's keys in the meantime").
 	WithHint("no action is needed: the renewal is repeated automatically")
 
-// overtaken reports whether the pins have changed since this change was computed.
+// overtaken reports whether the node's pinned keys in s differ from c.Was, their value when c was
+// computed.
 func (c *NodeCerts) overtaken(s *State) bool {
 	n := s.Node(c.Node)
 	return c.Was != nil && n != nil && !slices.Equal(c.Was, n.Pins(c.Kind))
 }
 
-// Current refuses an outdated change. A node renews its own keys, and so do jobs of the
-// master. If both happen at the same time, the second change would remove the key that
-// the first one put in use, and lock the node out. The proposer must call Current with
-// the newest state, and prevent other such changes until the commit.
+// Current returns c, with ErrOvertaken if the node's pinned keys have changed since c was computed.
+// Both the node itself and jobs of the master renew the node's keys. If they do so at the same time,
+// the second change would remove the key that the first one put in use, and lock the node out. The
+// proposer must call Current with the newest state, and prevent other such changes until the commit.
 func (c NodeCerts) Current(s *State) (any, error) {
 	if c.overtaken(s) {
 		return c, ErrOvertaken
@@ -41,8 +42,8 @@ func (c NodeCerts) Current(s *State) (any, error) {
 	return c, nil
 }
 
-// Current removes outdated changes from the list. The caller must then compute the
-// remaining renewals again.
+// Current returns c without the changes for nodes whose pinned keys have changed since c was computed,
+// and ErrOvertaken if nothing is left. The caller must then compute the outstanding renewals again.
 func (c NodesCerts) Current(s *State) (any, error) {
 	c.Certs = slices.DeleteFunc(slices.Clone(c.Certs), func(one NodeCerts) bool { return one.overtaken(s) })
 	if len(c.Certs)+len(c.Stale) == 0 {

@@ -10,18 +10,21 @@ import (
 var ErrOutdated = cluster.Errorf(cluster.CodeConflict, "the node, the voters or the feature level have changed since the change was planned").
 	WithHint("nothing was changed; repeat the command")
 
-// Premise is what the plan of a role change relies on, and what may change beside the running job.
-// Propose refuses the command if it does not hold. It is not part of the log.
+// Premise is the precondition of a role change: the facts that its plan relies on, and that other
+// commands may change while the job runs. Propose refuses the command if they have changed. The
+// precondition is not written to the raft log.
 type Premise struct {
 	Node         cluster.NodeID
 	Incarnation  uint64
 	FeatureLevel int
 
-	// The voters, in any order, if the node loses its role. The leader compares those of raft.
+	// MapVoters and RaftVoters are the voters in the candidate map and in raft, in any order. They are
+	// set if the node loses its role. The leader checks RaftVoters, with CheckRaftVoters.
 	MapVoters, RaftVoters []cluster.NodeID
 }
 
-// MakePremise returns the precondition of a plan for a node, without the voters.
+// MakePremise returns the precondition for a role change of node: its current incarnation and the
+// feature level. It leaves the lists of voters empty.
 func (s *State) MakePremise(node cluster.NodeID) *Premise {
 	p := &Premise{Node: node, FeatureLevel: s.FeatureLevel}
 	if n := s.Node(node); n != nil {
@@ -41,12 +44,14 @@ func FindPremise(body any) *Premise {
 	return nil
 }
 
-// CheckRaftVoters returns ErrOutdated if the plan relies on other voters in raft.
+// CheckRaftVoters returns ErrOutdated if p.RaftVoters is set and differs from present, raft's current
+// voters.
 func (p *Premise) CheckRaftVoters(present []cluster.NodeID) error {
 	return checkSameVoters(p.RaftVoters, present)
 }
 
-// checkState returns ErrOutdated if the plan relies on something that the state does not say.
+// checkState returns ErrOutdated if the node's incarnation, the feature level or the map's voters in s
+// are not what p expects. A nil p always passes.
 func (p *Premise) checkState(s *State) error {
 	if p == nil {
 		return nil

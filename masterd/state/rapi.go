@@ -12,14 +12,16 @@ import (
 
 // RAPI holds the users of the remote API and its certificate.
 type RAPI struct {
-	Users  []RAPIUser  `json:"users,omitempty"`  // by name
-	Admins []RAPIAdmin `json:"admins,omitempty"` // by name
-	// Cert is the administrator's own certificate chain, PEM. If it is empty, every
-	// candidate issues its own certificate. Key is the private key.
+	Users  []RAPIUser  `json:"users,omitempty"`  // users with a password, sorted by name
+	Admins []RAPIAdmin `json:"admins,omitempty"` // people with a client certificate, sorted by name
+
+	// Cert is a server certificate chain that the administrator has supplied, in PEM. If it is empty,
+	// every candidate issues its own certificate. Key is the private key for Cert.
 	Cert []byte         `json:"cert,omitempty"`
 	Key  cluster.Secret `json:"-"`
-	// Since is a time limit: certificates that candidates issued for themselves before it
-	// must be replaced.
+
+	// Since is the time of the last RAPICertChange. Certificates that candidates issued for themselves
+	// before then must be replaced.
 	Since time.Time `json:"since,omitzero"`
 }
 
@@ -28,7 +30,7 @@ type RAPIUser struct {
 	Name       string             `json:"name"`
 	Permission cluster.Permission `json:"permission"`
 	Changed    time.Time          `json:"changed"`
-	Hash       cluster.Secret     `json:"-"` // bcrypt
+	Hash       cluster.Secret     `json:"-"` // bcrypt hash of the password
 }
 
 // RAPIAdmin is an administrator who uses the remote API with a client certificate. Only
@@ -65,8 +67,8 @@ type RAPIAdminChange struct {
 	NotAfter   time.Time          `json:"not_after,omitzero"`
 }
 
-// RAPICertChange installs the administrator's own certificate. Without one, every
-// candidate issues a new certificate for itself.
+// RAPICertChange installs a server certificate for the remote API that the administrator has supplied.
+// If Cert is empty, every candidate issues a new certificate for itself.
 type RAPICertChange struct {
 	Cert []byte
 	Key  cluster.Secret
@@ -81,13 +83,12 @@ type rapiCertWire struct {
 
 func (c RAPICertChange) wire() any { return rapiCertWire{c.Cert, c.Key.Reveal(), c.Job} }
 
-// IsZero reports whether nothing was ever set. Snapshots then omit it, as in earlier
-// releases.
+// IsZero reports whether r is empty. Snapshots then omit the field, as those of earlier releases do.
 func (r RAPI) IsZero() bool {
 	return len(r.Users)+len(r.Admins)+len(r.Cert) == 0 && r.Since.IsZero()
 }
 
-// User returns the user of a name, or nil.
+// User returns the user with the given name, or nil if there is none.
 func (r *RAPI) User(name string) *RAPIUser {
 	i := slices.IndexFunc(r.Users, func(u RAPIUser) bool { return u.Name == name })
 	if i < 0 {
@@ -105,7 +106,8 @@ func (r *RAPI) Admin(cert cluster.Digest) *RAPIAdmin {
 	return &r.Admins[i]
 }
 
-// AdminNamed returns the administrator of a name, or nil if there is no certificate.
+// AdminNamed returns the certificate record of the named administrator, or nil if that person has no
+// certificate.
 func (r *RAPI) AdminNamed(name string) *RAPIAdmin {
 	i := slices.IndexFunc(r.Admins, func(a RAPIAdmin) bool { return a.Name == name })
 	if i < 0 {
@@ -122,15 +124,18 @@ func (c *rapiUserWire) apply(d *draft) error {
 	if err := CheckRAPIName(c.Name); err != nil {
 		return badFormat("%v", err)
 	}
+
 	old := d.RAPI.User(c.Name)
 	if len(c.Hash) == 0 && old == nil {
 		return cluster.Errorf(cluster.CodeNotFound, "there is no user %s of the remote API", c.Name)
 	}
+
 	users := slices.DeleteFunc(slices.Clone(d.RAPI.Users), func(u RAPIUser) bool { return u.Name == c.Name })
 	if len(c.Hash) > 0 {
 		users = append(users, RAPIUser{c.Name, c.Permission, d.now, cluster.NewSecret(c.Hash)})
 		slices.SortFunc(users, func(a, b RAPIUser) int { return strings.Compare(a.Name, b.Name) })
 	}
+
 	d.RAPI.Users = notEmpty(users)
 	d.mapped = true
 	return d.RAPI.check()
@@ -140,6 +145,7 @@ func (c *RAPIAdminChange) apply(d *draft) error {
 	if err := CheckRAPIName(c.Name); err != nil {
 		return badFormat("%v", err)
 	}
+
 	admins := slices.DeleteFunc(slices.Clone(d.RAPI.Admins), func(a RAPIAdmin) bool { return a.Name == c.Name })
 	if c.Digest.IsZero() && len(admins) == len(d.RAPI.Admins) {
 		return cluster.Errorf(cluster.CodeNotFound, "there is no administrator %s", c.Name)
@@ -148,6 +154,7 @@ func (c *RAPIAdminChange) apply(d *draft) error {
 		admins = append(admins, RAPIAdmin{c.Name, c.Permission, c.Digest, c.NotAfter, d.now})
 		slices.SortFunc(admins, func(a, b RAPIAdmin) int { return strings.Compare(a.Name, b.Name) })
 	}
+
 	d.RAPI.Admins = notEmpty(admins)
 	d.mapped = true
 	return d.RAPI.check()
@@ -209,7 +216,7 @@ func checkPermission(p cluster.Permission) error {
 
 // rapiSecrets is the part of a snapshot with the secrets of RAPI.
 type rapiSecrets struct {
-	Hashes [][]byte `json:"hashes,omitempty"` // in the order of the users
+	Hashes [][]byte `json:"hashes,omitempty"` // password hashes, in the order of RAPI.Users
 	Key    []byte   `json:"key,omitempty"`
 }
 

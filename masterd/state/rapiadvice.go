@@ -9,27 +9,31 @@ import (
 	"rolekey/internal/caupdate"
 )
 
-// namesInAdvice is the number of names in one line, which must fit into a job's log.
+// namesInAdvice is the maximum number of names in one line of AdviseCAUpdate, so that the line fits
+// into an entry of a job's log.
 const namesInAdvice = 40
 
-// AdviseCAUpdate returns lines that name each client of the remote API, with what it must do when
-// the cluster has another CA. node serves the CA certificate. There are none if the remote API has a
-// certificate of the administrator's own.
+// AdviseCAUpdate returns lines of text that list the clients of the remote API, and what each must do
+// after the cluster's CA has changed. node is the node from which they should fetch the CA certificate.
+// It returns nil if the remote API uses a certificate that the administrator has supplied.
 func (s *State) AdviseCAUpdate(node cluster.Name, now time.Time) (lines []string) {
 	if len(s.RAPI.Cert) > 0 {
 		return nil
 	}
+
 	advise := func(names []string, advice string) {
 		for some := range slices.Chunk(names, namesInAdvice) {
 			lines = append(lines, strings.Join(some, ", ")+": "+advice)
 		}
 	}
+
 	const file = "NAME.pem"
 	const where = "on the workstation, with the file of --cert as " + file + ": "
 	withLogin, without := s.splitCertHolders(now)
 	advise(withLogin, where+caupdate.FormatCertUpdate(file, caupdate.FormatFetch("root", string(node))))
 	advise(withLogin, caupdate.SharedAccountNote)
 	advise(without, "get "+caupdate.Source()+" of "+string(node)+" from an administrator; then "+where+caupdate.FormatCertUpdate(file, "cat ca.pem"))
+
 	var users []string
 	for _, u := range s.RAPI.Users {
 		users = append(users, "user "+u.Name)
@@ -38,8 +42,8 @@ func (s *State) AdviseCAUpdate(node cluster.Name, now time.Time) (lines []string
 	return lines
 }
 
-// splitCertHolders returns the people with a valid certificate: those who can log in to every node,
-// and the others.
+// splitCertHolders returns the names of the people with a valid certificate for the remote API, split
+// by whether they can also log in to every node with SSH.
 func (s *State) splitCertHolders(now time.Time) (withLogin, without []string) {
 	for _, c := range s.RAPI.Admins {
 		i := slices.IndexFunc(s.Admins, func(a Admin) bool { return a.Name == c.Name })

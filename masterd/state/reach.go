@@ -7,17 +7,21 @@ import (
 	"rolekey/cluster"
 )
 
-// Reach is the set of nodes that a record concerns. The zero value is all nodes, also future ones.
+// Reach is the set of nodes to which a record, such as a key's revocation, applies. The zero value
+// means all nodes, including those that join later.
 type Reach struct {
 	Scoped bool `json:"scoped,omitempty"`
-	// Bits is a bitmap over the NodeTable of the records, without zero bytes at its end.
+
+	// Bits holds the nodes if Scoped is set. Bit i represents node i of the NodeTable that is stored
+	// with the records. The bitmap has no trailing zero bytes.
 	Bits candmap.NodeSet `json:"bits,omitempty"`
 }
 
 // nowhere is the empty Reach.
 var nowhere = Reach{Scoped: true}
 
-// Has reports whether the set contains the node at a place of the table; -1: it has no place.
+// Has reports whether the set contains the node at index place of the NodeTable. Pass -1 for a node
+// that is not in the table.
 func (r Reach) Has(place int) bool { return !r.Scoped || r.Bits.Has(place) }
 
 func (r Reach) isEmpty() bool { return r.Scoped && len(r.Bits) == 0 }
@@ -39,7 +43,7 @@ func (r Reach) intersect(o Reach) Reach {
 	return combineBits(r, o, func(a, b byte) byte { return a & b })
 }
 
-// subtract returns the nodes that o lacks. r must be scoped, unless o is not.
+// subtract returns the nodes of r that are not in o. r may be the set of all nodes only if o is too.
 func (r Reach) subtract(o Reach) Reach {
 	if !o.Scoped {
 		return nowhere
@@ -60,13 +64,15 @@ func combineBits(a, b Reach, combine func(a, b byte) byte) Reach {
 		}
 		bits[i] = combine(bits[i], other)
 	}
+
 	for len(bits) > 0 && bits[len(bits)-1] == 0 {
 		bits = bits[:len(bits)-1]
 	}
 	return Reach{true, notEmpty(bits)}
 }
 
-// addPlace adds a node to a set that nothing shares yet.
+// addPlace adds the node at index place to the set. It modifies r.Bits in place, so no other value may
+// share the bitmap.
 func (r *Reach) addPlace(place int) {
 	for len(r.Bits) <= place/8 {
 		r.Bits = append(r.Bits, 0)
@@ -74,13 +80,14 @@ func (r *Reach) addPlace(place int) {
 	r.Bits[place/8] |= 0x80 >> (place % 8)
 }
 
-// NodeTable gives nodes their places in the bitmaps of records. It is replaced, never modified.
+// NodeTable assigns nodes to the bits of a Reach: bit i represents the node at index i. A table is
+// replaced, never modified.
 type NodeTable []cluster.NodeID
 
-// NodePlaces is the index of a NodeTable.
+// NodePlaces maps each node of a NodeTable to its index in that table.
 type NodePlaces map[cluster.NodeID]int
 
-// IndexPlaces returns the index of the table.
+// IndexPlaces returns a map from each node in t to its index.
 func (t NodeTable) IndexPlaces() NodePlaces {
 	places := make(NodePlaces, len(t))
 	for i, id := range t {
@@ -89,7 +96,7 @@ func (t NodeTable) IndexPlaces() NodePlaces {
 	return places
 }
 
-// Find returns the place of a node, or -1.
+// Find returns the index of the node id, or -1 if the node is not in the table.
 func (p NodePlaces) Find(id cluster.NodeID) int {
 	if i, ok := p[id]; ok {
 		return i
@@ -97,7 +104,7 @@ func (p NodePlaces) Find(id cluster.NodeID) int {
 	return -1
 }
 
-// makeReach returns the set of those of the nodes that have a place.
+// makeReach returns the given nodes as a set. It skips nodes that are not in p.
 func (p NodePlaces) makeReach(nodes []cluster.NodeID) Reach {
 	r := nowhere
 	for _, id := range nodes {
@@ -108,8 +115,9 @@ func (p NodePlaces) makeReach(nodes []cluster.NodeID) Reach {
 	return r
 }
 
-// addNodes returns a table in which these nodes have a place. They first take the places of
-// unused nodes, which no bitmap may contain.
+// addNodes returns a table that also contains the given nodes, without modifying t. Before it appends,
+// it reuses the indexes of nodes for which isUsed returns false. No bitmap may still contain such a
+// node.
 func (t NodeTable) addNodes(nodes []cluster.NodeID, isUsed func(cluster.NodeID) bool) NodeTable {
 	places := t.IndexPlaces()
 	missing := selectRecords(nodes, func(id cluster.NodeID) bool { return places.Find(id) < 0 })
@@ -125,11 +133,12 @@ func (t NodeTable) addNodes(nodes []cluster.NodeID, isUsed func(cluster.NodeID) 
 	return append(next, missing...)
 }
 
-// mapReach says where the people of a map log in.
+// mapReach maps the name of each person with a scope to the nodes on which a candidate map lets that
+// person log in.
 type mapReach map[string]Reach
 
-// readReach returns the nodes of the scoped people. The others are not in the result, and so
-// have all nodes.
+// readReach returns the nodes on which each scoped person in m can log in. People without a scope are
+// not in the result, so looking them up yields the zero Reach, which means all nodes.
 func (p NodePlaces) readReach(m *candmap.Map) mapReach {
 	byName := mapReach{}
 	byScope := map[int]Reach{}
@@ -142,7 +151,8 @@ func (p NodePlaces) readReach(m *candmap.Map) mapReach {
 	return byName
 }
 
-// findPerson returns a map's entry of a person of either kind, or nil.
+// findPerson returns the entry in m for the named person, with or without a scope. It returns nil if m
+// does not list the person.
 func findPerson(m *candmap.Map, name string) *candmap.Person {
 	if p := m.FindScopedPerson(name); p != nil {
 		return &p.Person

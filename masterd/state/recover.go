@@ -15,41 +15,49 @@ import (
 // ErrorInterrupted is the error of jobs that a recovery ended.
 const ErrorInterrupted = "interrupted by recovery"
 
-// Revival describes how to continue from a state whose voters are lost.
+// Revival holds the parameters of Recover, which continues a cluster from a saved state after its
+// voters have been lost.
 type Revival struct {
 	// Self will be the only candidate, the only voter and the master.
 	Self cluster.NodeID
-	// Maps are payloads of verified maps, oldest first. The last one is the newest known
-	// map. If the state does not contain it, this map overrides the state, and Roster must
-	// be the roster that it names.
+
+	// Maps holds the payloads of verified candidate maps, oldest first. The last one is the newest
+	// known map. If the state does not contain that map, the map overrides the state, and Roster must
+	// be the map's roster.
 	Maps   [][]byte
 	Roster *candmap.Roster
 
-	Gossip  cluster.Secret // a new key
-	Issued  time.Time      // of the new map
-	Version uint64         // smallest version for the new map; 0: the next one
+	Gossip  cluster.Secret // the new gossip key
+	Issued  time.Time      // date of the new map
+	Version uint64         // minimum version of the new map; 0 simply selects the next version
 	Term    uint64         // the raft term to record for the new map
 
-	// CA is a new CA, for a state whose own one was replaced; see State.IsCAReplaced.
+	// CA is a new cluster CA. It is used if the state's CA was replaced after the state was saved; see
+	// State.IsCAReplaced.
 	CA *NextCA
-	// Replace is the entry of Self if it is on a new machine; nil: the existing entry.
+
+	// Replace is the new node entry for Self if the cluster is restored on a new machine. If it is nil,
+	// the existing entry is used.
 	Replace *Node
-	// Old revokes the open join tokens even if the state contains the newest map,
-	// because the state is an old copy.
+
+	// Old says that the state is an old copy. Unused join tokens are then revoked even if the state
+	// contains the newest map.
 	Old bool
-	// UnconfirmedSince is the date of that copy if no node has confirmed the newest map.
+
+	// UnconfirmedSince is the date of the backup that is being restored, if no node has confirmed the
+	// newest map. Otherwise it is zero.
 	UnconfirmedSince time.Time
 }
 
-// Recover returns a state that continues from s in the next epoch, with Self as the only
-// candidate. The new map is its head. It needs signatures of the recovery keys in the
-// newest map, and of Self.
+// Recover returns a state that continues from s in the next epoch, with r.Self as the only candidate.
+// The head of its chain is a new map, which must be signed by r.Self and by the recovery keys that the
+// newest map in r.Maps lists.
 //
-// If s does not contain the newest map, it is outdated, or comes from the losing side of
-// an election. Then nodes that are not in the roster are removed, and roster and map
-// override the nodes and parameters of s. Data that they do not contain, such as tags of
-// new nodes or newer jobs, is lost. In no case does a node become a candidate that the
-// newest map does not list, or somebody get access back that was taken away by then.
+// If s does not contain that newest map, s is outdated, or comes from the losing side of an election.
+// Then nodes that are not in the roster are removed, and the roster and the map override the nodes and
+// parameters of s. Data that they do not contain, such as tags of new nodes or newer jobs, is lost.
+// Apart from the new machine in r.Replace, no node becomes a candidate unless the newest map lists it.
+// Nobody regains access that had been revoked as of that map.
 func Recover(s *State, r Revival) (*State, error) {
 	s = s.skipIssues(candmap.Stamp(r.Issued))
 	d, newest, err := revive(s, r)
@@ -63,7 +71,9 @@ func Recover(s *State, r Revival) (*State, error) {
 		return nil, fmt.Errorf("recover state: %w", err)
 	}
 
-	d.recordExposure() // the other candidates lose their role, and copies of the state may be anywhere
+	// Treat the service CAs and secrets as exposed: the other candidates lose their role, and copies of
+	// the state may be anywhere.
+	d.recordExposure()
 	d.recordRecovery(r, newest)
 
 	m, roster, err := Derive(d.State, r.Issued)
@@ -92,7 +102,8 @@ func Recover(s *State, r Revival) (*State, error) {
 	return d.State, nil
 }
 
-// revive builds the new state without its map, and returns the newest map.
+// revive builds the recovered state, except for its new map. It also returns the newest map in r.Maps,
+// decoded.
 func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	if !s.Founded() || len(r.Maps) == 0 {
 		return nil, nil, errors.New("a state and a map are needed")
@@ -139,14 +150,16 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	err = d.install(r, newest)
 	d.followLostMarks()
 	if err == nil && r.Replace != nil {
-		d.expose() // the new machine wrote the state to its disk before it could lock that
+		// The new machine wrote the state to its disk before autolock could protect it, so list the
+		// machine in Lock.Exposed.
+		d.expose()
 	}
 	return d, newest, err
 }
 
-// joinChain appends the verified maps to the chain after the last map that both have in
-// common. If the chain contains the newest of these maps, it stays as it is, including
-// later maps that were committed here.
+// joinChain appends r.Maps to chain after the last map that both have in common. If chain already
+// contains the newest of r.Maps, contained is true, and chain is returned unchanged, including any
+// later maps that this replica has committed.
 func joinChain(chain []ChainEntry, r Revival) (joined []ChainEntry, contained bool, err error) {
 	links := make([]ChainEntry, len(r.Maps))
 	var prev *candmap.Map
@@ -158,12 +171,15 @@ func joinChain(chain []ChainEntry, r Revival) (joined []ChainEntry, contained bo
 		if prev != nil && !m.At().Newer(prev.At()) {
 			return nil, false, errors.New("the maps are not in order")
 		}
+
 		links[i] = newEntry(m, payload, prev, r.Term)
 		prev = m
 	}
+
 	if slices.ContainsFunc(chain, links[len(links)-1].same) {
 		return chain, true, nil
 	}
+
 	for i, l := range slices.Backward(links) {
 		if at := slices.IndexFunc(chain, l.same); at >= 0 {
 			return slices.Concat(chain[:at+1], links[i+1:]), false, nil
@@ -174,7 +190,8 @@ func joinChain(chain []ChainEntry, r Revival) (joined []ChainEntry, contained bo
 
 func (e ChainEntry) same(o ChainEntry) bool { return e.Version == o.Version && e.Hash == o.Hash }
 
-// adopt replaces nodes and parameters with those of a map and its roster.
+// adopt overrides the nodes, parameters and access of an outdated state with those of m, the newest
+// map, and its roster.
 func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	old := maps.Clone(d.Nodes)
 	later := d.listLaterMaps()
@@ -206,12 +223,14 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	d.adoptDemotions(old)
 }
 
-// adoptDemotions keeps the nodes out of the pool that have lost the candidate role since the old state.
-// A roster does not say why, so each may be distrusted. Beside Ganeti, storeGanetiRole holds them instead.
+// adoptDemotions keeps nodes from being promoted automatically if they were candidates in old, the
+// outdated state's nodes, but are not in the newest roster. A roster does not show why a node was
+// demoted, so the administrator may have distrusted any of them. If a Ganeti cluster is adopted,
+// storeGanetiRole bars them from promotion instead.
 func (d *draft) adoptDemotions(old map[cluster.NodeID]*Node) {
 	recordsDemotions := d.FeatureLevel >= LevelAnswers && d.Ganeti == nil
 
-	for id, n := range d.Nodes { // copies, made by adoptNode
+	for id, n := range d.Nodes { // the nodes may be modified, because adoptNode has copied them
 		switch was := old[id]; {
 		case n.Flags.MasterCandidate:
 			n.StaysOut = false
@@ -221,8 +240,8 @@ func (d *draft) adoptDemotions(old map[cluster.NodeID]*Node) {
 	}
 }
 
-// adoptSSH takes the SSH settings from the roster. SSHSetup is not part of it, but
-// follows from whether the map lists any SSH keys.
+// adoptSSH takes over the SSH settings of the newest roster during a recovery. The roster does not
+// contain SSHSetup, which is instead inferred from whether m lists any SSH keys.
 func (d *draft) adoptSSH(m *candmap.Map, set *cluster.SSHSettings) {
 	d.Params.SSHSetup = m.ManagesSSH()
 	if set == nil {
@@ -244,8 +263,9 @@ func (d *draft) removeNode(n *Node) {
 	d.revokeAdmissions(n)
 }
 
-// adoptNode updates a node from the roster. It drops the stored certificates of keys that
-// were replaced; they are only copies for lost replies.
+// adoptNode creates or updates a node from its roster entry r and the map m during a recovery. It drops
+// the stored certificates of keys that have been replaced. They are only copies, kept so that a lost
+// reply can be sent again.
 func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 	n := &Node{CTime: d.now, Tags: []string{}, Joined: true}
 	if old := d.Nodes[r.UUID]; old != nil {
@@ -288,9 +308,9 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 	d.Nodes[n.UUID] = n
 }
 
-// revokeOpen revokes all join tokens that are not known to be used, because they
-// may have been used or revoked since. A string that is bound to a key remains valid for
-// that node only.
+// revokeOpen revokes all join tokens that the recovered state records as unused, because they may have
+// been used or revoked after the state was saved. A token that is already bound to a key remains valid
+// for that node only.
 func (d *draft) revokeOpen() {
 	table := maps.Clone(d.Admissions)
 	for id, r := range table {
@@ -301,26 +321,28 @@ func (d *draft) revokeOpen() {
 	d.Admissions = table
 }
 
-// endJobs ends the jobs of the lost master.
+// endJobs marks all unfinished jobs as failed with ErrorInterrupted.
 func (d *draft) endJobs() {
 	for old := range d.ActiveJobs() {
 		j := *old
 		j.Status = JobError
 		j.Error = ErrorInterrupted
 		j.End = d.now
+
 		j.OpStatus = slices.Clone(j.OpStatus)
 		for i, s := range j.OpStatus {
 			if !s.Ended() {
 				j.OpStatus[i] = JobError
 			}
 		}
+
 		j.dropPeople()
 		d.putJob(&j)
 	}
 }
 
-// install makes Self the only candidate. The others lose their keys, but are marked, so
-// that the new master promotes them again when they answer.
+// install makes r.Self the master and the only candidate. The other candidates lose their keys, but get
+// WasCandidate set, so that the new master promotes them again when they answer.
 func (d *draft) install(r Revival, newest *candmap.Map) error {
 	if r.Replace != nil {
 		if err := d.replace(*r.Replace); err != nil {
@@ -341,7 +363,8 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 	}
 
 	d.Master = r.Self
-	d.Shared = nil // the demoted nodes know the key, so the new master makes another one
+	// Drop the shared SSH key, because the demoted nodes know it. The new master creates another one.
+	d.Shared = nil
 
 	for id, old := range d.Nodes {
 		if (id != r.Self && old.Keys == nil && !old.Flags.MasterCandidate) || (id == r.Self && old.Voter) {
@@ -365,7 +388,8 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 	return nil
 }
 
-// replace replaces a node with a new machine, or adds the machine as a new node.
+// replace stores n, the new machine on which the cluster is restored, as a voting candidate. It
+// replaces the node with the same UUID if there is one.
 func (d *draft) replace(n Node) error {
 	if old := d.Nodes[n.UUID]; d.IsMarked(n.Name) || (old != nil && old.WasScoped) {
 		return conflict("node %s is or was in a scope, so it cannot become the master", n.Name).
@@ -408,8 +432,8 @@ func (d *draft) replace(n Node) error {
 	return n.checkCandidateCert()
 }
 
-// Again returns the regular nodes that were candidates before a recovery and must be
-// promoted again when they answer, by UUID. An offline node is promoted when it is set
+// Again returns the regular nodes that were candidates before a recovery and must be promoted again
+// when they answer, sorted by UUID. It leaves out offline nodes, which are promoted when they are set
 // online.
 func (s *State) Again() []*Node {
 	return s.sortedIDs(func(n *Node) bool {

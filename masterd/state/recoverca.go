@@ -21,8 +21,9 @@ func hasCert(list [][]byte, der []byte) bool {
 	return slices.ContainsFunc(list, func(c []byte) bool { return bytes.Equal(c, der) })
 }
 
-// IsCAReplaced reports whether a map that the state does not contain has another CA. The key of the
-// state's CA may then have leaked, and that of the other one is lost. roster is that of the map.
+// IsCAReplaced reports whether the cluster's CA was replaced after s was saved: s does not contain the
+// map newest, and that map's roster has a different issuing CA. The key of the state's CA may then have
+// leaked, and the key of the newer CA is lost.
 func (s *State) IsCAReplaced(newest *candmap.Verified, roster *candmap.Roster) bool {
 	e, ok := s.Entry(newest.At())
 	contained := ok && e.Hash == newest.Hash
@@ -30,8 +31,9 @@ func (s *State) IsCAReplaced(newest *candmap.Verified, roster *candmap.Roster) b
 	return !contained && len(trusted) > 0 && !bytes.Equal(trusted[0], s.CA.Cert)
 }
 
-// adoptCAs trusts the CAs of the newest roster until their certificates are renewed, and no CA that was
-// retired. That gives nobody access, because map and roster pin every key.
+// adoptCAs chooses the cluster CAs that a recovered state trusts. The CAs of the newest roster stay
+// trusted until the certificates that they issued are renewed, and CAs that had been retired are
+// dropped. Trusting a CA gives nobody access, because the map and the roster pin every key.
 func (d *draft) adoptCAs(r Revival) {
 	trusted := listRosterCAs(r.Roster)
 	own := d.CA.Cert
@@ -40,7 +42,9 @@ func (d *draft) adoptCAs(r Revival) {
 	}
 
 	replaced := !bytes.Equal(trusted[0], own)
-	needsOwn := r.Replace == nil // Self keeps its certificates
+	// Unless r.Self is on a new machine, it keeps its certificates, so the state's own CA must stay
+	// trusted.
+	needsOwn := r.Replace == nil
 	switch {
 	case !replaced:
 		d.CA.Old = notEmpty(slices.DeleteFunc(slices.Clone(d.CA.Old), func(der []byte) bool { return !hasCert(trusted, der) }))
@@ -53,8 +57,9 @@ func (d *draft) adoptCAs(r Revival) {
 		d.CA = CA{Cert: r.CA.Cert, Key: r.CA.Key, Old: slices.Clone(trusted[:min(len(trusted), d.limitFormerCAs())])}
 	}
 
-	for _, n := range d.Nodes { // copies, made by adoptNode
-		// Without a node's certificates, the master can finish a renewal only by repeating it.
+	for _, n := range d.Nodes { // the nodes may be modified, because adoptNode has copied them
+		// If a renewal was in progress and the state lacks the node's certificates, the master can
+		// finish the renewal only by repeating it for this node.
 		inRenewal := len(d.CA.Old) > 0 || len(n.Server) > 1 || len(n.Identity) > 1
 		if replaced || (inRenewal && n.Certs.Server == nil) {
 			n.RenewBefore = d.now
@@ -62,8 +67,8 @@ func (d *draft) adoptCAs(r Revival) {
 	}
 }
 
-// ListCAWarnings says what root must know about the CA of next, the result of a recovery from s with
-// the newest map and its roster.
+// ListCAWarnings returns warnings for the administrator about the cluster CA after a recovery. next is
+// the state that was recovered from s, using the map newest and its roster.
 func (s *State) ListCAWarnings(next *State, newest *candmap.Verified, roster *candmap.Roster) (lines []string) {
 	if !s.IsCAReplaced(newest, roster) {
 		return nil

@@ -11,64 +11,83 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Recovered is what the state knows about the last recovery. It is immutable.
+// Recovered is the record of the last recovery. It is used to detect revocations that the recovery has
+// undone. It is immutable.
 type Recovered struct {
-	Epoch uint64    `json:"epoch"` // that the recovery began
+	Epoch uint64    `json:"epoch"` // the epoch that the recovery began
 	Time  time.Time `json:"time"`
-	// Unheard has the incarnations of the nodes that have not said yet which map they held.
+
+	// Unheard holds the nodes that have not yet reported which map they held at the time of the
+	// recovery. The values are their incarnations.
 	Unheard map[cluster.NodeID]uint64 `json:"unheard,omitempty"`
-	// Empty has the nodes that got no grants at the recovery. It is dropped with Carried.
+
+	// Empty holds the nodes that had no grants in the recovered state. It is dropped when Unheard
+	// becomes empty.
 	Empty map[cluster.NodeID]bool `json:"empty,omitempty"`
-	// Carried is the access that no overruled map has put in doubt. It is dropped when all
-	// nodes are heard.
+
+	// Carried lists the access that the recovery restored, except what has since been found to be
+	// revoked in a map that the recovery missed. It is dropped when Unheard becomes empty.
 	Carried []Returned `json:"carried,omitempty"`
-	// Returned is the access that an overruled map had revoked, until root confirms or removes it.
+
+	// Returned lists the access that the recovery restored although a map that it missed had revoked
+	// it. An entry stays until the administrator confirms or removes the access.
 	Returned []Returned `json:"returned,omitempty"`
-	// Examined has the hashes of the overruled maps that were compared.
+
+	// Examined holds the hashes of the maps that the recovery missed and that have already been
+	// compared with the restored access.
 	Examined []cluster.Digest `json:"examined,omitempty"`
-	// Issuers has the certificates that issued for services then, by authority. The master
-	// replaces them after a recovery, which changes the digests of the nodes' grants.
+
+	// Issuers maps the name of each service CA to the digest of its issuing root certificate at the
+	// time of the recovery. It is needed to compare grants later, because the master replaces these
+	// certificates after a recovery, which changes the digests of the nodes' grants.
 	Issuers map[string]cluster.Digest `json:"issuers,omitempty"`
-	// Nodes has the nodes of that time, for the bitmaps of scopes.
+
+	// Nodes lists the nodes at the time of the recovery. The node bitmaps in Carried and Returned refer
+	// to this table.
 	Nodes NodeTable `json:"nodes,omitempty"`
-	// Unconfirmed outlasts later recoveries. It exists from levelUnconfirmed on.
+
+	// Unconfirmed describes the last restore from a backup whose map no node confirmed. It is kept
+	// across later recoveries, and is recorded from feature level levelUnconfirmed on.
 	Unconfirmed unconfirmedRestore `json:"unconfirmed,omitzero"`
 }
 
-// levelUnconfirmed is the feature level from which the state records an unconfirmed restore.
+// levelUnconfirmed is the feature level from which the state records that a backup was restored without
+// any node confirming its map.
 const levelUnconfirmed = 9
 
-// unconfirmedRestore is the last restore whose map no node confirmed.
+// unconfirmedRestore describes a restore from a backup whose map no node confirmed. Revocations made
+// after the date Backup may have been undone.
 type unconfirmedRestore struct {
-	Epoch  uint64    `json:"epoch"` // that it began; 0: there was none
+	Epoch  uint64    `json:"epoch"` // the epoch that the restore began; 0 if there was no such restore
 	Backup time.Time `json:"backup"`
 }
 
-// ReturnedKind says what a recovery may have given back.
+// ReturnedKind is a kind of access that a recovery may restore although it had been revoked.
 type ReturnedKind string
 
-// The kinds of access.
+// The kinds of access that a recovery may restore.
 const (
 	ReturnedSSHKey      ReturnedKind = "ssh-key"
-	ReturnedFrom        ReturnedKind = "from"        // logins from more places
-	ReturnedUntil       ReturnedKind = "until"       // access for a longer time
+	ReturnedFrom        ReturnedKind = "from"        // logins from more source networks
+	ReturnedUntil       ReturnedKind = "until"       // access with a later expiry, or none
 	ReturnedScope       ReturnedKind = "scope"       // logins to more nodes
-	ReturnedOptions     ReturnedKind = "key-options" // logins without touch or verification
-	ReturnedMark        ReturnedKind = "scope-mark"  // a node on which a scoped person was root is not marked
+	ReturnedOptions     ReturnedKind = "key-options" // logins with a security key without touch or verification
+	ReturnedMark        ReturnedKind = "scope-mark"  // the recovery lost the record that a node was in a scope
 	ReturnedRecipient   ReturnedKind = "recipient-key"
 	ReturnedCertificate ReturnedKind = "certificate"
-	ReturnedPersonGrant ReturnedKind = "grant" // a grant for people
+	ReturnedPersonGrant ReturnedKind = "grant" // a grant that gives certificates to a person
 	ReturnedPassword    ReturnedKind = "password"
 	ReturnedGrants      ReturnedKind = "grants"
 	ReturnedMember      ReturnedKind = "member"
 	ReturnedCandidate   ReturnedKind = "candidate"
-	ReturnedClaim       ReturnedKind = "claim" // a node cannot prove the map that it held
+	ReturnedClaim       ReturnedKind = "claim" // a node claims a map that the recovery missed, but cannot prove it
 	ReturnedUnlockKey   ReturnedKind = "unlock-key"
 	ReturnedRecoveryKey ReturnedKind = "recovery-key"
 	ReturnedSetting     ReturnedKind = "setting"
 )
 
-// HolderKind says what the name in a Returned is the name of.
+// HolderKind is the kind of entity, such as a person or a node, that has the access described by a
+// Returned.
 type HolderKind string
 
 // The kinds of holders.
@@ -100,18 +119,23 @@ func (k ReturnedKind) IsPersonal() bool {
 // Returned is one piece of access that a recovery restored.
 type Returned struct {
 	Kind ReturnedKind   `json:"kind"`
-	Name string         `json:"name,omitempty"` // of a person, user, key or setting
+	Name string         `json:"name,omitempty"` // name of the person, user, key or setting
 	Node cluster.NodeID `json:"node,omitzero"`
-	// Value identifies the credential, as identify returns it.
+
+	// Value identifies the credential, for example by its fingerprint. State.identify computes it.
 	Value string `json:"value,omitempty"`
-	// Marks has the access hashes by which a roster confirms it; one is enough.
+
+	// Marks holds the concatenated hashes under which a roster may list this access. If a roster
+	// contains any of them, the access was valid in that roster's map.
 	Marks []byte `json:"marks,omitempty"`
-	// Regiven is set if root has removed or changed it since the recovery. If it exists
-	// nevertheless, root gave it.
+
+	// Regiven is set if the administrator has removed or changed this access since the recovery. If the
+	// access exists nevertheless, the administrator has granted it again.
 	Regiven bool `json:"regiven,omitempty"`
 
-	// In Carried, these are its limits at the recovery. When it has returned, they are
-	// those of the overruled map.
+	// The following fields hold the restrictions on the access. In Recovered.Carried, they have the
+	// values at the time of the recovery. In Recovered.Returned, they have the values from the map that
+	// the recovery missed.
 	From    []netip.Prefix     `json:"from,omitempty"`
 	Until   time.Time          `json:"until,omitzero"`
 	Grants  cluster.Digest     `json:"grants,omitzero"`
@@ -120,16 +144,21 @@ type Returned struct {
 	Options cluster.KeyOptions `json:"options,omitzero"`
 	Reach
 
-	Map cluster.Version `json:"map,omitzero"` // the overruled map
-	// Listed is set if that map still lists the person.
+	Map cluster.Version `json:"map,omitzero"` // the map that had revoked the access, and that the recovery missed
+
+	// Listed is set if the map with version Map still lists the person.
 	Listed bool `json:"listed,omitempty"`
-	// OtherSelectors is set if the roster of that map proves that the person's scope was another one.
+
+	// OtherSelectors is set if the roster of Map proves that the person's scope had different selectors
+	// than the restored scope.
 	OtherSelectors bool `json:"other_selectors,omitempty"`
-	// Spared says why it is not suspended; empty: it is.
+
+	// Spared is the reason why the access is exempt from suspension. If it is empty, the access is
+	// suspended.
 	Spared string `json:"spared,omitempty"`
 }
 
-// returnedID tells pieces of access apart.
+// returnedID is a comparable key that identifies the access that a Returned describes.
 type returnedID struct {
 	kind        ReturnedKind
 	name, value string
@@ -138,7 +167,8 @@ type returnedID struct {
 
 func (r *Returned) id() returnedID { return returnedID{r.Kind, r.Name, r.Value, r.Node} }
 
-// IsSuspended reports whether access that has returned is out of force.
+// IsSuspended reports whether r, an entry of Recovered.Returned, is suspended rather than exempt from
+// suspension.
 func (r *Returned) IsSuspended() bool { return r.Spared == "" }
 
 // NameHolder returns the name of whoever has the access.
@@ -149,8 +179,8 @@ func (s *State) NameHolder(r *Returned) string {
 	return r.Name
 }
 
-// ListReturned returns the access that overruled maps had revoked, and on which root has not
-// decided. Do not modify it.
+// ListReturned returns the access that a recovery restored although it had been revoked, and that the
+// administrator has not yet confirmed or removed. Do not modify the list.
 func (s *State) ListReturned() []Returned {
 	if s.Recovered == nil {
 		return nil
@@ -158,7 +188,7 @@ func (s *State) ListReturned() []Returned {
 	return s.Recovered.Returned
 }
 
-// ListSuspended returns what is suspended of one person, user or node.
+// ListSuspended returns the suspended access of the named person, user or node.
 func (s *State) ListSuspended(holder HolderKind, name string) (out []Returned) {
 	for _, r := range s.ListReturned() {
 		if r.IsSuspended() && r.Kind.Holder() == holder && s.NameHolder(&r) == name {
@@ -173,7 +203,8 @@ func (s *State) IsSuspended(kind ReturnedKind, name string) bool {
 	return slices.ContainsFunc(s.ListSuspended(kind.Holder(), name), func(r Returned) bool { return r.Kind == kind })
 }
 
-// IsCertificateSuspended reports whether a suspension refuses the certificate of a person.
+// IsCertificateSuspended reports whether the named person's certificate for the remote API must be
+// refused, either because it is suspended or because an expiry imposed by a suspension has passed.
 func (s *State) IsCertificateSuspended(name string, now time.Time) bool {
 	return slices.ContainsFunc(s.ListSuspended(HolderPerson, name), func(r Returned) bool {
 		return r.Kind == ReturnedCertificate || (r.Kind == ReturnedUntil && !now.Before(r.Until))
@@ -185,7 +216,8 @@ func (s *State) IsUnheard(id cluster.NodeID) bool {
 	return s.Recovered != nil && s.Recovered.Unheard[id] != 0
 }
 
-// ListUnheard returns the sorted names of the unheard nodes.
+// ListUnheard returns the sorted names of the nodes that have not yet reported which map they held at
+// the last recovery.
 func (s *State) ListUnheard() []string {
 	names := []string{}
 	if s.Recovered != nil {
@@ -203,7 +235,8 @@ func (s *State) HasRecoveryRecord() bool {
 	return s.Recovered != nil && s.Recovered.Epoch == s.Head().Version.Epoch
 }
 
-// DescribeReturned says in one sentence what came back, and whether it is suspended.
+// DescribeReturned returns a sentence for the user that explains which revocation the recovery undid,
+// and whether the access r is suspended.
 func (s *State) DescribeReturned(r *Returned) string {
 	if r.Kind == ReturnedClaim {
 		return fmt.Sprintf("it claims that it held map %s, which the recovery did not know; nothing is suspended, because %s", r.Map, r.Spared)
@@ -214,6 +247,7 @@ func (s *State) DescribeReturned(r *Returned) string {
 	if r.Kind == ReturnedMark {
 		return r.describeMark()
 	}
+
 	status := "this is suspended"
 	switch {
 	case !r.IsSuspended():
@@ -255,7 +289,8 @@ func (r *Returned) describeDecision() string {
 	return "had removed or changed the " + string(r.Kind)
 }
 
-// AdviseOnReturned returns the command that revokes the access again, and the one that confirms it.
+// AdviseOnReturned returns two instructions for the administrator about r, access that a recovery
+// restored: how to revoke it again, and how to confirm it.
 func (s *State) AdviseOnReturned(r *Returned) (revoke, confirm string) {
 	name := safetext.QuoteWord(s.NameHolder(r))
 	confirm = fmt.Sprintf("gnt-cluster suspended confirm %s:%s", r.Kind.Holder(), name)

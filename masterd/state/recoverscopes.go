@@ -10,11 +10,14 @@ import (
 	"rolekey/cluster"
 )
 
-// A map has the nodes of each scope, but neither selectors nor tags. Those of an older state
-// count only if they select exactly the nodes of the newest map.
+// This file restores people's scopes during a recovery. A map lists the nodes of each scope, but
+// contains neither the scope's selectors nor the nodes' tags. So the selectors from an older state are
+// kept only if they select exactly the nodes that the newest map lists.
 
-// adoptMarks takes from the newest map which nodes are marked. An older state does not prove
-// that a node is still isolated, unless the map marks the same machine.
+// adoptMarks sets each node's WasScoped and Isolation from m, the newest map, during a recovery. old
+// holds the nodes of the outdated state. That state does not prove that a node is still isolated, so a
+// node is treated as isolated only if m has it in a scope, or marks the same incarnation as having been
+// in one.
 func (d *draft) adoptMarks(m *candmap.Map, old map[cluster.NodeID]*Node) {
 	inScope := map[cluster.NodeID]bool{}
 	for i := range m.ScopedPeople {
@@ -22,12 +25,14 @@ func (d *draft) adoptMarks(m *candmap.Map, old map[cluster.NodeID]*Node) {
 			inScope[id] = true
 		}
 	}
-	for id, n := range d.Nodes { // copies, made by adoptNode
+
+	for id, n := range d.Nodes { // the nodes may be modified, because adoptNode has copied them
 		marked := m.IsScopeNode(id)
 		same := old[id] != nil && old[id].Incarnation == n.Incarnation
 		hadPeople := n.mayHaveScopedPeople()
 		n.WasScoped = marked || (n.WasScoped && !n.Flags.MasterCapable)
 		n.WasCandidate = n.WasCandidate && !n.WasScoped
+
 		n.Isolation = ""
 		switch {
 		case inScope[id] || (marked && same):
@@ -38,8 +43,9 @@ func (d *draft) adoptMarks(m *candmap.Map, old map[cluster.NodeID]*Node) {
 	}
 }
 
-// dropPendingIsolation makes root confirm again the nodes that have yet to report. No map shows
-// whether root has since taken away the tags by which they would enter a scope.
+// dropPendingIsolation resets, during a recovery, the nodes that were about to become eligible for
+// scopes (IsolationConfirmed), so that the administrator must confirm them again. No map shows whether
+// the administrator has since removed the tags by which they would enter a scope.
 func (d *draft) dropPendingIsolation() {
 	for _, old := range d.sortedIDs(func(n *Node) bool { return n.Isolation == IsolationConfirmed }) {
 		n := *old
@@ -48,25 +54,29 @@ func (d *draft) dropPendingIsolation() {
 	}
 }
 
-// markRemoved returns a node that is about to be removed, with the mark if a later map has it.
+// markRemoved returns a copy of n, a node that a recovery is about to remove. The copy has WasScoped
+// set if n has, or if any map in later marks the node as having been in a scope.
 func markRemoved(n *Node, later []*candmap.Map) *Node {
 	c := *n
 	c.WasScoped = n.WasScoped || slices.ContainsFunc(later, func(m *candmap.Map) bool { return m.IsScopeNode(n.UUID) })
 	return &c
 }
 
-// listLaterMaps returns the maps of the chain that follow the newest one of the older state.
+// listLaterMaps returns, during a recovery, the maps in the chain that are newer than the last map of
+// the outdated state.
 func (d *draft) listLaterMaps() (list []*candmap.Map) {
 	for _, e := range d.After(d.headMap.At()) {
-		if m, err := candmap.DecodeMap(e.Payload); err == nil { // the chain was checked
+		if m, err := candmap.DecodeMap(e.Payload); err == nil { // cannot fail: the chain has been validated
 			list = append(list, m)
 		}
 	}
 	return list
 }
 
-// adoptScope returns the scope of a person whose record has changed since an older state, which
-// may lack the person. It is nil only if the newest map gives the person all nodes.
+// adoptScope returns the scope that a recovery gives to the named person, whose record has changed
+// since the state was saved. old is the saved record, or nil. The saved scope is kept if its hash is in
+// known; otherwise the scope lists the nodes from m, the newest map. The result is nil only if m gives
+// the person access to all nodes.
 func adoptScope(m *candmap.Map, name string, old *Admin, known hashSet) *Scope {
 	p := m.FindScopedPerson(name)
 	switch {
@@ -78,8 +88,9 @@ func adoptScope(m *candmap.Map, name string, old *Admin, known hashSet) *Scope {
 	return &Scope{Nodes: m.ListNodesOf(p)}
 }
 
-// adoptUnlistedScope is adoptScope for a person whom the newest map does not list. The scope limits
-// the keys that root adds later, so one that has changed becomes the scope without nodes.
+// adoptUnlistedScope returns the scope that a recovery gives to a person whom the newest map does not
+// list. If the hashes in known show that old.Scope has changed, it returns an empty scope rather than
+// nil, because the scope also limits any keys that the administrator adds later.
 func adoptUnlistedScope(old *Admin, known hashSet) *Scope {
 	if old.Scope == nil || known.has(describeScopeAccess(old)) {
 		return old.Scope
@@ -87,8 +98,9 @@ func adoptUnlistedScope(old *Admin, known hashSet) *Scope {
 	return new(Scope)
 }
 
-// dropScopedPowers takes from scoped people what they cannot have. The newest map confirms it if
-// only a suspension gave them their scope. The lists must be copies.
+// dropScopedPowers removes what people with a scope must not have: recipient keys, and certificates
+// with more than read permission. The newest map can confirm such access for a person whose scope came
+// only from a suspension. d.Admins and d.RAPI.Admins are modified in place, so they must be copies.
 func (d *draft) dropScopedPowers() {
 	for i := range d.Admins {
 		if a := &d.Admins[i]; a.Scope != nil {
@@ -100,7 +112,9 @@ func (d *draft) dropScopedPowers() {
 	}
 }
 
-// pinScopes replaces selectors with the nodes of the newest map, if they select other ones.
+// pinScopes compares each person's scope with m, the newest map, during a recovery. If the scope
+// selects different nodes than m lists for the person, it is replaced by an explicit list of the nodes
+// from m.
 func (d *draft) pinScopes(m *candmap.Map) {
 	d.Admins = slices.Clone(d.Admins)
 	for i, a := range d.Admins {
@@ -112,8 +126,8 @@ func (d *draft) pinScopes(m *candmap.Map) {
 	}
 }
 
-// ListScopeWarnings says what root must know about the scopes of next, the result of a recovery
-// from s with the newest map.
+// ListScopeWarnings returns warnings for the administrator about people's scopes after a recovery. next
+// is the state that was recovered from s, using the map newest.
 func (s *State) ListScopeWarnings(next *State, newest *candmap.Map) (lines []string) {
 	if name, ok := s.findMarkedMachine(next, newest); ok {
 		lines = append(lines, fmt.Sprintf("This machine may be the former %s, on which a scoped person was root. If it is, "+
@@ -127,20 +141,24 @@ func (s *State) ListScopeWarnings(next *State, newest *candmap.Map) (lines []str
 	return append(lines, next.listExcludedSince(s, newest)...)
 }
 
-// findMarkedMachine returns the marked node whose host key the master of a recovery has, or
-// the removed one whose address it has. A recovery refuses the name of a marked node.
+// findMarkedMachine checks whether the master of the recovered state next may be a machine that has
+// been in a scope under another name, and returns that name. It compares the master's host keys with
+// those of such nodes, and its addresses with those of such removed nodes. Names need no comparison,
+// because a recovery refuses the name of a node that has been in a scope.
 func (s *State) findMarkedMachine(next *State, newest *candmap.Map) (_ cluster.Name, ok bool) {
 	master := next.Nodes[next.Master]
 	isMaster := func(c candmap.Candidate) bool { return c.UUID == master.UUID && c.Incarnation == master.Incarnation }
 	if slices.ContainsFunc(newest.Candidates, isMaster) { // the machine is a candidate already
 		return "", false
 	}
+
 	for _, n := range s.SortedNodes() {
 		sharesKey := slices.ContainsFunc(n.HostKeys, func(k cluster.SSHKey) bool { return slices.ContainsFunc(master.HostKeys, k.Equal) })
 		if (n.WasScoped || newest.IsScopeNode(n.UUID)) && sharesKey {
 			return n.Name, true
 		}
 	}
+
 	for _, m := range next.Revocations.Machines {
 		if next.IsMarked(m.Name) && slices.ContainsFunc(m.Addresses, func(a netip.Addr) bool { return slices.Contains(master.Addresses, a) }) {
 			return m.Name, true
@@ -149,7 +167,9 @@ func (s *State) findMarkedMachine(next *State, newest *candmap.Map) (_ cluster.N
 	return "", false
 }
 
-// describePinned tells root how to give a person selectors again. old may be nil.
+// describePinned returns a warning that a recovery has replaced the scope of a with an explicit list of
+// nodes, and explains how to set selectors again. old is the person's record before the recovery, or
+// nil.
 func (s *State) describePinned(a, old *Admin, newest *candmap.Map) string {
 	why := "the older state does not have the selectors"
 	selectors := []string{"SELECTOR"}
@@ -165,8 +185,8 @@ func (s *State) describePinned(a, old *Admin, newest *candmap.Map) string {
 		a.Name, len(a.Scope.Nodes), newest.At(), why, strings.Join(selectors, " --on "))
 }
 
-// listExcludedSince names the nodes that a recovery from an older state keeps out of scopes until
-// root confirms them.
+// listExcludedSince returns warnings that list the nodes which stay out of scopes until the
+// administrator confirms them, because s was recovered from the outdated state older.
 func (s *State) listExcludedSince(older *State, newest *candmap.Map) (lines []string) {
 	var unconfirmed, notIsolated []string
 	for _, n := range s.SortedNodes() {
@@ -178,6 +198,7 @@ func (s *State) listExcludedSince(older *State, newest *candmap.Map) (lines []st
 			unconfirmed = append(unconfirmed, string(n.Name))
 		}
 	}
+
 	add := func(e Exclusion, names []string) {
 		if len(names) > 0 {
 			lines = append(lines, fmt.Sprintf("Scopes leave out these nodes until you run %s: %s", e.FormatRemedy("NODE"), strings.Join(names, ", ")))

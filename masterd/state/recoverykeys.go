@@ -8,13 +8,15 @@ import (
 // LevelRecovery is the feature level from which the recovery keys can be replaced.
 const LevelRecovery = 4
 
-// RecoveryChange replaces the recovery keys. Nodes accept the resulting map only with
-// signatures of the old keys. So the command must contain them, every replica checks
-// them, and a master that publishes the map later finds them in the state.
+// RecoveryChange replaces the recovery keys. Nodes accept the resulting map only if the old recovery
+// keys have signed it. So the command must contain these signatures. Every replica checks and stores
+// them, so that a master that publishes the map later finds them in the state.
 type RecoveryChange struct {
 	Recovery   candmap.Recovery    `json:"recovery"`
 	Signatures []candmap.Signature `json:"signatures"`
-	// Recipients has the fingerprints of the keys to which the new key is encrypted; none: unknown.
+
+	// Recipients holds the fingerprints of the public keys to which the new recovery key is encrypted.
+	// It is empty if they are unknown.
 	Recipients []string `json:"recipients,omitempty"`
 }
 
@@ -31,7 +33,8 @@ func (c *RecoveryChange) apply(d *draft) error {
 	return d.setRecoveryRecipients(c.Recipients)
 }
 
-// proof returns the signatures if they are sufficient for the map.
+// proof checks that enough of the recovery keys in before have signed payload, the new map, and returns
+// the signatures.
 func (c *RecoveryChange) proof(before *State, payload []byte) ([]candmap.Signature, *cluster.Error) {
 	if payload == nil {
 		return nil, conflict("these are the cluster's recovery keys already")
@@ -53,12 +56,14 @@ func OfferRecovery(s *State, r candmap.Recovery, meta Meta) ([]byte, error) {
 	if err := s.mayEmit(c); err != nil {
 		return nil, err
 	}
+
 	if err := c.apply(d); err != nil {
 		return nil, err
 	}
 	if err := d.deriveMap(s); err != nil {
 		return nil, asError(err)
 	}
+
 	if d.payload == nil {
 		return nil, conflict("these are the cluster's recovery keys already")
 	}

@@ -11,17 +11,20 @@ const maxRecipientFingerprint = 256
 
 // RecoveryRecipients records the keys to which a recovery key was encrypted.
 type RecoveryRecipients struct {
-	Of   string              `json:"of"` // identifies the recovery key, which a recovery may replace
+	// Of identifies the recovery key that this record is about. A recovery may replace the cluster's
+	// recovery key without updating the record.
+	Of   string              `json:"of"`
 	Keys []RecoveryRecipient `json:"keys"`
 }
 
-// RecoveryRecipient is a key that opens the recovery key.
+// RecoveryRecipient is a key that can decrypt the recovery key.
 type RecoveryRecipient struct {
 	Fingerprint string `json:"fingerprint"`
-	Person      string `json:"person,omitempty"` // the last administrator who had it
+	Person      string `json:"person,omitempty"` // the last administrator who had this key
 }
 
-// ListRecoveryRecipients returns the keys that open the present recovery key; none if they are unknown.
+// ListRecoveryRecipients returns the keys that can decrypt the current recovery key, or nil if they are
+// unknown.
 func (s *State) ListRecoveryRecipients() []RecoveryRecipient {
 	if s.RecoveryRecipients.Of != identifyRecovery(s.Recovery) {
 		return nil
@@ -45,10 +48,12 @@ func (d *draft) setRecoveryRecipients(fingerprints []string) error {
 	if len(fingerprints) == 0 {
 		return nil
 	}
+
 	isBad := func(text string) bool { return text == "" || len(text) > maxRecipientFingerprint }
 	if len(fingerprints) > recipients.MaxKeys || slices.ContainsFunc(fingerprints, isBad) {
 		return badFormat("a recovery key has at most %d recipients, with fingerprints of 1 to %d bytes", recipients.MaxKeys, maxRecipientFingerprint)
 	}
+
 	d.RecoveryRecipients.Of = identifyRecovery(d.Recovery)
 	for _, text := range fingerprints {
 		d.RecoveryRecipients.Keys = append(d.RecoveryRecipients.Keys, RecoveryRecipient{Fingerprint: text})
@@ -59,8 +64,9 @@ func (d *draft) setRecoveryRecipients(fingerprints []string) error {
 	return nil
 }
 
-// recordRecipientOwner notes which recipients are keys of a person, who may be nil. The note outlasts
-// the person's removal, and the record of revocations.
+// recordRecipientOwner records a as the owner of those keys in d.RecoveryRecipients that belong to a.
+// It does nothing if a is nil. The name stays even after the person is removed and the record of that
+// revocation is dropped.
 func (d *draft) recordRecipientOwner(a *Admin) {
 	if a == nil || len(d.RecoveryRecipients.Keys) == 0 {
 		return

@@ -13,20 +13,19 @@ import (
 
 // Steps of CAChange.
 const (
-	CAPrepare = "prepare" // all nodes also trust the next authority
-	CASwitch  = "switch"  // the next authority issues certificates; the old one is still trusted
-	CARetire  = "retire"  // only the issuing authority is trusted
-	CAAbort   = "abort"   // the next authority is dropped
+	CAPrepare = "prepare" // all nodes start to trust the next CA, too
+	CASwitch  = "switch"  // the next CA issues certificates; the old one is still trusted
+	CARetire  = "retire"  // only the issuing CA is trusted
+	CAAbort   = "abort"   // the next CA is dropped
 )
 
-// NextCA is the next certificate authority.
+// NextCA is the certificate and key of a CA that is to replace the cluster's current CA.
 type NextCA struct {
 	Cert []byte         `json:"cert"` // DER
 	Key  cluster.Secret `json:"-"`    // PKCS#8, DER
 }
 
-// Roots returns the certificates of all authorities that nodes must trust. The issuing
-// one comes first.
+// Roots returns the certificates of all cluster CAs that nodes must trust. The issuing CA comes first.
 func (c *CA) Roots() [][]byte {
 	out := [][]byte{c.Cert}
 	if c.Next != nil {
@@ -38,7 +37,7 @@ func (c *CA) Roots() [][]byte {
 // CAChange is one phase of a change to another certificate authority.
 type CAChange struct {
 	Step string
-	Next *NextCA // for CAPrepare
+	Next *NextCA // the new CA; set only for CAPrepare
 	Job  *JobUpdate
 }
 
@@ -99,10 +98,11 @@ func (c *caWire) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-// levelFormerCAs is the level from which the state can have as many authorities as a roster.
+// levelFormerCAs is the feature level from which the state can trust as many cluster CAs as a roster
+// can list. Below it, the limit is two.
 const levelFormerCAs = 9
 
-// limitFormerCAs returns how many authorities can be trusted beside the issuing one.
+// limitFormerCAs returns how many cluster CAs can be trusted in addition to the issuing one.
 func (s *State) limitFormerCAs() int {
 	if s.FeatureLevel < levelFormerCAs {
 		return 1
@@ -110,7 +110,8 @@ func (s *State) limitFormerCAs() int {
 	return candmap.MaxAuthorities - 1
 }
 
-// HasRoomForCA reports whether a next authority can be trusted beside the present ones.
+// HasRoomForCA reports whether a next cluster CA can be prepared: none is prepared yet, and the limit
+// on trusted CAs has not been reached.
 func (s *State) HasRoomForCA() bool { return s.CA.Next == nil && len(s.CA.Old) < s.limitFormerCAs() }
 
 func (s *State) checkCA() error {
@@ -124,17 +125,17 @@ func (s *State) checkCA() error {
 	return nil
 }
 
-// NodesCerts is one phase of a renewal for many nodes in one map version. It applies
-// Certs first, and then marks the nodes in Stale.
+// NodesCerts applies one phase of a key renewal to many nodes in a single map version. It applies Certs
+// first, and then records which nodes have missed the renewal, from Stale.
 type NodesCerts struct {
-	Certs []NodeCerts `json:"certs,omitempty"` // their Job must be nil
+	Certs []NodeCerts `json:"certs,omitempty"` // the Job field of each entry must be nil
 	Stale []StaleNode `json:"stale,omitempty"`
 	Job   *JobUpdate  `json:"job,omitempty"`
 }
 
-// StaleNode is a node that a renewal has not reached. If Signing is set, its signing key
-// must be replaced. Otherwise its certificates issued before Since must be replaced; zero
-// means that none is left.
+// StaleNode identifies a node that has missed a renewal. If Signing is set, its signing key must be
+// replaced. Otherwise its certificates issued before Since must be replaced, and a zero Since means
+// that the node has caught up.
 type StaleNode struct {
 	Node    cluster.NodeID `json:"node"`
 	Since   time.Time      `json:"since,omitzero"`
@@ -188,8 +189,9 @@ func (c *NodesCerts) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-// GossipKeys replaces the gossip keys. There is one key, or two during a change. Nodes
-// send with the first and accept both. So a new key must first be the second one.
+// GossipKeys replaces the gossip keys. There is one key, or two during a rotation. Nodes send with the
+// first key and accept both. So a new key must be distributed in second position before it can move to
+// the first.
 type GossipKeys struct {
 	Keys []cluster.Secret
 	Job  *JobUpdate
@@ -217,10 +219,12 @@ func (c *gossipKeysWire) apply(d *draft) error {
 			return err
 		}
 	}
+
 	known := slices.ContainsFunc(d.GossipKeys(), func(k cluster.Secret) bool { return bytes.Equal(k.Reveal(), c.Keys[0]) })
 	if !known {
 		return conflict("the first gossip key is one that no node has yet")
 	}
+
 	d.Gossip = cluster.NewSecret(c.Keys[0])
 	d.GossipToo = cluster.Secret{}
 	if len(c.Keys) == 2 {
@@ -229,6 +233,7 @@ func (c *gossipKeysWire) apply(d *draft) error {
 		}
 		d.GossipToo = cluster.NewSecret(c.Keys[1])
 	}
+
 	d.mapped = true
 	return d.linkJob(c.Job)
 }

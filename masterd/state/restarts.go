@@ -10,12 +10,13 @@ import (
 	"rolekey/internal/grants"
 )
 
-// UnitRestarts orders the restarts of one systemd unit on all of its nodes. No command ends a
-// turn: the master concludes that from the holder's report when the next node asks. So a record
-// from a backup, or one that names a removed node, does no harm.
+// UnitRestarts makes the nodes take turns in restarting one systemd unit. There is no command that ends
+// a turn. Instead, when the next node asks for a turn, the master decides from the current holder's
+// report whether the last one is over. So a record from a backup, or one that refers to a removed node,
+// does no harm.
 type UnitRestarts struct {
 	Unit     string          `json:"unit"`
-	Turn     RestartTurn     `json:"turn,omitzero"` // the last one
+	Turn     RestartTurn     `json:"turn,omitzero"` // the most recently granted turn
 	Override RestartOverride `json:"override,omitzero"`
 }
 
@@ -24,26 +25,29 @@ type RestartTurn struct {
 	Number uint64         `json:"number"`
 	Node   cluster.NodeID `json:"node"`
 	Since  time.Time      `json:"since"`
-	Due    int64          `json:"due"` // DueRestart.Since of the restart; 0: not known
+	Due    int64          `json:"due"` // when the restart became due, as in DueRestart.Since; 0 if unknown
 }
 
-// RestartOverride is root's consent to certain restarts although the unit is down or unknown on
-// certain nodes.
+// RestartOverride is the administrator's permission to carry out the restarts in Due, even though the
+// unit is down or its status is unknown on the nodes in Ignored.
 type RestartOverride struct {
 	Due     []DueRestart     `json:"due"`
 	Ignored []cluster.NodeID `json:"ignored"`
-	// Offline has those of Ignored that are offline. All later restarts ignore them, too, until
-	// they are online again.
+
+	// Offline lists the nodes in Ignored that are offline. All later restarts ignore these nodes too,
+	// until they are online again.
 	Offline []cluster.NodeID `json:"offline,omitempty"`
 }
 
-// DueRestart identifies one restart. A later one on the same node has another Since.
+// DueRestart identifies a pending restart by its node and the time at which it became due. A later
+// restart on the same node has a different Since.
 type DueRestart struct {
 	Node  cluster.NodeID `json:"node"`
 	Since int64          `json:"since"` // Unix milliseconds, by the node's clock
 }
 
-// FindRestarts returns the record of a unit. It is empty if there is none.
+// FindRestarts returns the restart record of the given systemd unit. If there is none, it returns a
+// record with only Unit set.
 func (s *State) FindRestarts(unit string) UnitRestarts {
 	if i, ok := slices.BinarySearchFunc(s.Restarts, unit, compareUnit); ok {
 		return s.Restarts[i]
@@ -53,12 +57,12 @@ func (s *State) FindRestarts(unit string) UnitRestarts {
 
 func compareUnit(r UnitRestarts, unit string) int { return strings.Compare(r.Unit, unit) }
 
-// RestartsUnit reports whether a grant of the description restarts a unit.
+// RestartsUnit reports whether any grant is configured to restart the given systemd unit.
 func (s *State) RestartsUnit(unit string) bool {
 	return unit != "" && s.Grants != nil && slices.ContainsFunc(s.Grants.Config.Grants, func(g grants.Grant) bool { return g.Restart == unit })
 }
 
-// CheckRestart refuses a unit that the grants of a node do not restart.
+// CheckRestart returns an error unless one of the grants of node is configured to restart unit.
 func (s *State) CheckRestart(node cluster.NodeID, unit string) error {
 	if unit != "" && slices.ContainsFunc(s.GrantsOf(node).Items, func(i *grants.Item) bool { return i.Restart == unit }) {
 		return nil
@@ -66,8 +70,8 @@ func (s *State) CheckRestart(node cluster.NodeID, unit string) error {
 	return cluster.Errorf(cluster.CodeForbidden, "no grant of node %s restarts unit %.80q", s.NameOf(node), unit)
 }
 
-// IsOfflineMember reports whether a node is offline, and would otherwise get a grant that names a
-// unit. The service on the other nodes still counts it as a member.
+// IsOfflineMember reports whether the node id is offline, and would otherwise receive a grant for the
+// given systemd unit. The service on the other nodes still regards such a node as one of its members.
 func (s *State) IsOfflineMember(id cluster.NodeID, unit string) bool {
 	n := s.Nodes[id]
 	if n == nil || !n.Flags.Offline || s.Grants == nil {
@@ -79,7 +83,8 @@ func (s *State) IsOfflineMember(id cluster.NodeID, unit string) bool {
 	return slices.ContainsFunc(s.Grants.Config.Grants, func(g grants.Grant) bool { return g.Unit() == unit && facts.Selects(g.To) })
 }
 
-// followOverrides ends root's consent for the nodes that are no longer offline.
+// followOverrides removes the nodes that are online again, or gone, from each RestartOverride.Offline,
+// so that later restarts stop ignoring them.
 func (d *draft) followOverrides() {
 	isOffline := func(id cluster.NodeID) bool { return d.Nodes[id] != nil && d.Nodes[id].Flags.Offline }
 	for i, r := range d.Restarts {
@@ -95,7 +100,7 @@ type RestartTurnChange struct {
 	Unit  string         `json:"unit"`
 	Node  cluster.NodeID `json:"node"`
 	Due   int64          `json:"due"`
-	After uint64         `json:"after"` // number of the turn that the master has found to be over
+	After uint64         `json:"after"` // number of the previous turn, which the master has found to be over
 }
 
 func (c *RestartTurnChange) level() int { return LevelServices }
@@ -113,7 +118,7 @@ func (c *RestartTurnChange) apply(d *draft) error {
 	return nil
 }
 
-// RestartOverrideChange replaces root's override for a unit.
+// RestartOverrideChange replaces the administrator's RestartOverride for a systemd unit.
 type RestartOverrideChange struct {
 	Unit     string          `json:"unit"`
 	Override RestartOverride `json:"override"`
@@ -138,14 +143,15 @@ func (o *RestartOverride) isValid() bool {
 	return max(len(o.Due), len(o.Ignored), len(o.Offline)) <= MaxNodes
 }
 
-// putRestarts stores a record, and drops those of units that no grant restarts.
+// putRestarts stores r in d.Restarts, and drops the records of other units that no grant restarts any
+// more.
 func (d *draft) putRestarts(r UnitRestarts) {
 	list := selectRecords(d.Restarts, func(o UnitRestarts) bool { return o.Unit != r.Unit && d.RestartsUnit(o.Unit) })
 	at, _ := slices.BinarySearchFunc(list, r.Unit, compareUnit)
 	d.Restarts = slices.Insert(list, at, r)
 }
 
-// checkRestarts checks what a decoded state says about restarts.
+// checkRestarts validates s.Restarts in a decoded snapshot.
 func (s *State) checkRestarts() error {
 	for i, r := range s.Restarts {
 		sorted := i == 0 || s.Restarts[i-1].Unit < r.Unit

@@ -13,7 +13,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// recordRecovery records what a recovery restores. What an earlier one has suspended stays so.
+// recordRecovery creates d.Recovered, which lists the access that the recovery restores. Access that
+// was suspended after an earlier recovery stays suspended.
 func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	if d.FeatureLevel < LevelVerbatim {
 		return
@@ -50,8 +51,10 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	d.settleReturned()
 }
 
-// requireListing drops the hashes of the nodes that were candidates until this recovery. They only
-// wait because of it, so a map in which they wait has taken their role.
+// requireListing clears Marks in the restored candidate roles of the nodes that were candidates until
+// this recovery, so that only a map that lists such a node confirms its role. Marks would also accept a
+// map in which the node waits to be promoted again. But these nodes wait only because of the recovery,
+// so an earlier map in which they wait had revoked their role.
 func (d *draft) requireListing(restored []Returned, newest *candmap.Map) {
 	for i, c := range restored {
 		listed := slices.ContainsFunc(newest.Candidates, func(e candmap.Candidate) bool { return e.UUID == c.Node })
@@ -69,7 +72,8 @@ func indexReturned(list []Returned) map[returnedID]int {
 	return index
 }
 
-// listRestored returns all access that the state gives. That of people comes first.
+// listRestored returns an entry for each piece of access in s, which is what a recovery to s restores.
+// The access of people comes first.
 func (s *State) listRestored(places NodePlaces) (out []Returned) {
 	for _, name := range s.AdminNames() {
 		out = append(out, s.listRestoredOf(name, places)...)
@@ -101,8 +105,9 @@ func (s *State) listRestored(places NodePlaces) (out []Returned) {
 	return slices.DeleteFunc(out, func(r Returned) bool { return r.Value == "" })
 }
 
-// describeRole returns the candidate role of a node. No map lists a node that waits to get the role
-// again, so a hash confirms that.
+// describeRole returns the entry for n's candidate role in the list of access that a recovery restores.
+// If the node waits to be promoted again, no map lists it, so the entry gets the hash by which a roster
+// confirms that the node is waiting.
 func describeRole(n *Node) Returned {
 	r := Returned{Kind: ReturnedCandidate, Node: n.UUID}
 	if n.WasCandidate {
@@ -121,6 +126,7 @@ func (s *State) listRestoredOf(name string, places NodePlaces) (out []Returned) 
 			out = append(out, s.listRestoredLimits(a, &p, places)...)
 		}
 	}
+
 	listed, unlisted := s.describeAccess(name, true), s.describeAccess(name, false)
 	if !s.isListed(name) {
 		listed = unlisted
@@ -130,13 +136,14 @@ func (s *State) listRestoredOf(name string, places NodePlaces) (out []Returned) 
 		Returned{Kind: ReturnedCertificate, Name: name, Marks: joinHashes(listed.whole, listed.cert, unlisted.cert)})
 }
 
-// identify returns what identifies the credential that the holder has in the place of r, or ""
-// if there is none.
+// identify looks up the current credential of the kind and holder that r specifies, and returns a
+// string that identifies it, for use as r.Value or for comparison with it. It returns "" if there is no
+// such credential.
 func (s *State) identify(r *Returned) string {
 	switch r.Kind {
 	case ReturnedPassword:
 		if u := s.RAPI.User(r.Name); u != nil {
-			return digestText(u.Hash.Reveal()) // it is salted
+			return digestText(u.Hash.Reveal()) // the password hash is salted, so its digest does not reveal the password
 		}
 		return ""
 	case ReturnedCertificate:
@@ -164,7 +171,9 @@ func identifyOfNode(n *Node, kind ReturnedKind) string {
 	if n == nil || (kind == ReturnedCandidate && !n.Flags.MasterCandidate && !n.WasCandidate) {
 		return ""
 	}
-	if kind == ReturnedMark { // it lasts when the node is added again
+	if kind == ReturnedMark {
+		// Identify the node by UUID and not by incarnation, because the scope mark stays when the node
+		// is added again.
 		return n.UUID.String()
 	}
 	return strconv.FormatUint(n.Incarnation, 10)
@@ -230,8 +239,9 @@ func (s *State) listIssuers() map[string]cluster.Digest {
 	return issuers
 }
 
-// digestGrantsAsRecovered returns the digest that the present grants of a node would have had at
-// the recovery.
+// digestGrantsAsRecovered returns the digest of the node's current grants, computed with the root
+// certificates that were issuing at the time of the recovery. The result can be compared with digests
+// from that time even after the CAs have been rotated.
 func (s *State) digestGrantsAsRecovered(id cluster.NodeID) cluster.Digest {
 	now := s.GrantsOf(id)
 	then := grants.List{Node: now.Node, Incarnation: now.Incarnation, Name: now.Name, Addresses: now.Addresses}

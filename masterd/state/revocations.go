@@ -10,7 +10,8 @@ import (
 	"rolekey/internal/times"
 )
 
-// Limits of Revocations. A revocation is never refused: at a limit, the oldest record goes.
+// Maximum lengths of the lists in Revocations. A full list never causes a revocation to be refused; its
+// oldest record is dropped instead.
 const (
 	maxPersonKeys    = 50000
 	maxNodeKeys      = 4096
@@ -22,72 +23,91 @@ const (
 	maxEarlierLeases = 16
 )
 
-// Revocations records which credentials the cluster has taken away, and what the nodes have
-// confirmed. It is derived from the difference between two states, so no command can bypass it.
-// All lists have the oldest record first, and are replaced, never modified.
+// Revocations records which credentials the cluster has revoked, and which revocations the nodes have
+// confirmed. The revocations are derived by comparing the states before and after each command, so no
+// command can bypass them. All lists have the oldest record first, and are replaced, never modified.
 type Revocations struct {
 	Keys       []RevokedKey       `json:"keys,omitempty"`
-	Partial    []RevokedKey       `json:"partial,omitempty"`  // keys that were taken from some nodes only
-	Nodes      NodeTable          `json:"nodes,omitempty"`    // for the bitmaps; empty until a map has a scope
-	Narrowed   []NarrowedPerson   `json:"narrowed,omitempty"` // in the order of the map
+	Partial    []RevokedKey       `json:"partial,omitempty"`  // keys that were revoked on some nodes only
+	Nodes      NodeTable          `json:"nodes,omitempty"`    // nodes that the records' bitmaps refer to; empty until a map has a scope
+	Narrowed   []NarrowedPerson   `json:"narrowed,omitempty"` // people whose keys were restricted, in the order of the map
 	Recipients []RevokedRecipient `json:"recipients,omitempty"`
 	Grants     []LostGrant        `json:"grants,omitempty"`
 	Machines   []RemovedMachine   `json:"machines,omitempty"`
 	Disks      []Disk             `json:"disks,omitempty"`
 	Leases     []EarlierLease     `json:"leases,omitempty"`
 	Cleared    []ClearedNodes     `json:"cleared,omitempty"`
-	Dismissed  []string           `json:"dismissed,omitempty"` // IDs of entries of the remaining access
-	// Forgotten counts the records that were dropped at a limit although they could still matter.
+	Dismissed  []string           `json:"dismissed,omitempty"` // IDs of remaining-access entries that the administrator has dismissed
+
+	// Forgotten counts the records that were dropped from a full list although they could still matter.
 	Forgotten int `json:"forgotten,omitempty"`
-	// RootKeys has the default SSH keys of members and of removed nodes, from feature level 10 on.
+
+	// RootKeys holds the SSH keys that each current or removed node has in the default key files of its
+	// root account. It is recorded from feature level 10 on.
 	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
-	// Sightings has the access that members and removed machines have reported, from feature level 11 on.
+
+	// Sightings holds the revoked access that each current or removed node has reported as still
+	// present. It is recorded from feature level 11 on.
 	Sightings map[cluster.NodeID][]remaining.Sighting `json:"sightings,omitempty"`
 }
 
-// RevokedKey is an SSH key or a candidate's client certificate that a map has taken away, or an
-// SSH key whose end a map has scheduled.
+// RevokedKey records an SSH key or a candidate's client certificate that a map has revoked, or an SSH
+// key for which a map has set an expiry date.
 type RevokedKey struct {
 	Holder      remaining.Holder     `json:"holder"`
 	Node        cluster.NodeID       `json:"node,omitzero"` // the holder, if that is a node
 	Credential  remaining.Credential `json:"credential"`
 	Fingerprint string               `json:"fingerprint"`
-	Version     cluster.Version      `json:"version"` // of that map
-	Time        time.Time            `json:"time"`    // of that map
-	// Ends is set while the map still lists the key. The key is revoked from then on.
+	Version     cluster.Version      `json:"version"` // version of the map that revoked the key or set its expiry
+	Time        time.Time            `json:"time"`    // issue time of the map with that Version
+
+	// Ends is the scheduled expiry of a key that the map still lists. The key is treated as revoked
+	// from that time on. Ends is zero if the key has been removed from the map.
 	Ends time.Time `json:"ends,omitzero"`
-	// Expires is when a node that lacks the map stops accepting the key. Zero: never.
+
+	// Expires is when a node that never receives the revoking map stops accepting the key anyway. Zero
+	// means never.
 	Expires time.Time `json:"expires,omitzero"`
-	// Renewed says that the holder has kept the role, with another key.
+
+	// Renewed is set if the key was only replaced by a new one, and its holder has kept the candidate
+	// role.
 	Renewed bool `json:"renewed,omitempty"`
-	// Options are those that the key had last; from LevelKeyLimits on, the laxest that a node may apply.
+
+	// Options holds the key's last touch and verification options. From feature level LevelKeyLimits
+	// on, it holds the most permissive options that any node may still apply.
 	Options cluster.KeyOptions `json:"options,omitzero"`
-	// Incarnation is that of Node, from feature level 10 on.
+
+	// Incarnation is the incarnation of Node that had the key. It is recorded from feature level 10 on.
 	Incarnation uint64 `json:"incarnation,omitempty"`
-	// Reach has the nodes that lose the key by this record.
+
+	// Reach is the set of nodes on which this record revokes the key.
 	Reach
 }
 
 // IsRevoked reports whether the key must be refused at that time.
 func (k *RevokedKey) IsRevoked(now time.Time) bool { return k.Ends.IsZero() || !now.Before(k.Ends) }
 
-// RevokedRecipient is a recipient key that opens the disks locked before a generation.
+// RevokedRecipient records a recipient key that has been removed. The key still decrypts the disks of
+// candidates whose lock keys are older than Generation.
 type RevokedRecipient struct {
 	Holder     remaining.Holder `json:"holder"`
-	Key        cluster.Digest   `json:"key,omitzero"` // of its text; zero: not known
-	Generation uint64           `json:"generation"`   // see Lock
+	Key        cluster.Digest   `json:"key,omitzero"` // digest of the public key's text; zero if unknown
+	Generation uint64           `json:"generation"`   // value of Lock.Generation after the key was removed
 	Version    cluster.Version  `json:"version"`
 	Time       time.Time        `json:"time"`
 }
 
-// LostGrant stands for the revoked certificates of services that a holder had.
+// LostGrant summarizes the revoked service certificates of one holder.
 type LostGrant struct {
 	Holder  remaining.Holder `json:"holder"`
-	Grants  []string         `json:"grants,omitempty"` // sorted names; empty: not known
+	Grants  []string         `json:"grants,omitempty"` // sorted names of the grants; empty if unknown
 	Version cluster.Version  `json:"version"`
 	Expires time.Time        `json:"expires"`
-	Keep    time.Duration    `json:"keep,omitempty"`  // Until, measured in the time for which the cluster has run
-	Roots   []IssuingRoot    `json:"roots,omitempty"` // that services may trust; empty: not known
+	Keep    time.Duration    `json:"keep,omitempty"` // Expires as a value of RunningTime.Total, the cluster's running time
+
+	// Roots lists the root certificates that may have issued the revoked certificates, and that
+	// services may still trust. It is empty if they are unknown.
+	Roots []IssuingRoot `json:"roots,omitempty"`
 }
 
 // RemovedMachine is a former node, or the former machine of a node that was added again on other hardware.
@@ -96,11 +116,13 @@ type RemovedMachine struct {
 	Node      cluster.NodeID  `json:"node"`
 	Name      cluster.Name    `json:"name"`
 	Addresses []netip.Addr    `json:"addresses,omitempty"`
-	Version   cluster.Version `json:"version"`          // of the first map without it
-	People    []string        `json:"people,omitempty"` // who could log in to it
-	Keys      []string        `json:"keys,omitempty"`   // fingerprints of all SSH keys that it may accept
+	Version   cluster.Version `json:"version"`          // version of the first map without the machine
+	People    []string        `json:"people,omitempty"` // people who could log in to the machine
+	Keys      []string        `json:"keys,omitempty"`   // fingerprints of all SSH keys that the machine may accept
 	Expiry    Expiry          `json:"expiry"`
-	// Ends has the keys that end there before Expiry, by their owner's until. From LevelInventory on.
+
+	// Ends holds, by fingerprint, the expiry of the keys that stop working on the machine before Expiry
+	// because their owner's access expires. It is recorded from feature level LevelInventory on.
 	Ends map[string]time.Time `json:"ends,omitempty"`
 }
 
@@ -109,23 +131,24 @@ func (m *RemovedMachine) FindExpiry(k *RevokedKey) time.Time {
 	return times.PickEarlierExpiry(m.Expiry.SelectTime(k), m.Ends[k.Fingerprint])
 }
 
-// Disk is the disk of a candidate in a cluster that locks, or of a former candidate that has not
-// confirmed that it destroyed its keys.
+// Disk tracks a disk that holds the cluster's secrets, in a cluster that uses autolock. It belongs to a
+// candidate, or to a former candidate that has not confirmed that it has destroyed its keys.
 type Disk struct {
 	Node       cluster.NodeID  `json:"node"`
 	Name       cluster.Name    `json:"name"`
-	Generation uint64          `json:"generation"`    // the newest that it is known to be locked with
-	Left       cluster.Version `json:"left,omitzero"` // of the map that took the role; zero: it has the role
+	Generation uint64          `json:"generation"`    // newest Lock.Generation that the disk is known to be locked with
+	Left       cluster.Version `json:"left,omitzero"` // version of the map that demoted the node; zero while it is a candidate
 }
 
-// EarlierLease applies to the nodes that lack the map that changed the leases.
+// EarlierLease records that a map has shortened a lease. Nodes that have not received that map still
+// apply the longer lease, and may accept revoked credentials until Expiry.
 type EarlierLease struct {
-	Version cluster.Version `json:"version"` // of that map
+	Version cluster.Version `json:"version"` // version of the map that shortened the lease
 	Expiry  Expiry          `json:"expiry"`
 }
 
-// ListRevocations returns the record of revocations. Below LevelVerbatim the state stores none,
-// and the result is derived from maps, jobs and tombstones, which takes some milliseconds.
+// ListRevocations returns the record of revocations. Below feature level LevelVerbatim the state does
+// not store it, so it is derived from maps, jobs and tombstones, which takes some milliseconds.
 func (s *State) ListRevocations() Revocations {
 	if s.FeatureLevel >= LevelVerbatim || !s.Founded() {
 		return s.Revocations
@@ -133,14 +156,15 @@ func (s *State) ListRevocations() Revocations {
 	return s.deriveRevocations()
 }
 
-// FindPersonKeys returns the SSH keys that were taken from a person on all nodes, or have ended by
-// that time.
+// FindPersonKeys returns the named person's SSH keys that have been revoked on all nodes, or have
+// expired by the time now.
 func (r *Revocations) FindPersonKeys(name string, now time.Time) []RevokedKey {
 	holder := describePerson(name)
 	return selectRecords(r.Keys, func(k RevokedKey) bool { return k.Holder == holder && k.IsRevoked(now) })
 }
 
-// FindLastRevocation returns when a key was last taken from a person.
+// FindLastRevocation returns when an SSH key or recipient key of the named person was last revoked. ok
+// is false if there is no such record.
 func (r *Revocations) FindLastRevocation(name string) (at time.Time, ok bool) {
 	holder := describePerson(name)
 	for _, k := range r.Keys {
@@ -164,7 +188,8 @@ func describeNode(name cluster.Name) remaining.Holder {
 	return remaining.Holder{Kind: remaining.Node, Name: string(name)}
 }
 
-// selectRecords returns the records to keep in a new list; nil if there are none.
+// selectRecords returns a new slice with the elements of list for which keep returns true, or nil if
+// there are none.
 func selectRecords[T any](list []T, keep func(T) bool) (out []T) {
 	for _, v := range list {
 		if keep(v) {
@@ -174,7 +199,8 @@ func selectRecords[T any](list []T, keep func(T) bool) (out []T) {
 	return out
 }
 
-// dropRecords returns the list without some records. It copies the list only if there are any.
+// dropRecords returns list without the elements for which drop returns true. It never modifies list,
+// and copies it only if there is something to drop.
 func dropRecords[T any](list []T, drop func(T) bool) []T {
 	if !slices.ContainsFunc(list, drop) {
 		return list
@@ -182,7 +208,7 @@ func dropRecords[T any](list []T, drop func(T) bool) []T {
 	return selectRecords(list, func(v T) bool { return !drop(v) })
 }
 
-// keepNewest cuts a list to its limit, and returns how many records that drops.
+// keepNewest cuts *list to its last limit elements, and returns how many elements it has dropped.
 func keepNewest[T any](list *[]T, limit int) (dropped int) {
 	dropped = max(len(*list)-limit, 0)
 	*list = (*list)[dropped:]

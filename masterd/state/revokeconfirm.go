@@ -12,29 +12,30 @@ import (
 // MaxExceptions is the largest number of keys in Clearance.Except.
 const MaxExceptions = 64
 
-// maxEntryID is the longest ID of an entry of the remaining access.
+// maxEntryID is the maximum length of the ID of an entry in the list of remaining access.
 const maxEntryID = 64
 
-// Clearance says which revocations a node has completed: it refuses the keys, and has reported
-// no other line, connection or process of theirs.
+// Clearance records which revocations a node has completed. A revocation is complete if the node
+// refuses the key, and has reported no other authorized_keys line, connection or process that belongs
+// to the key.
 type Clearance struct {
-	Version cluster.Version `json:"version,omitzero"` // those of this map and of earlier ones
-	Time    time.Time       `json:"time,omitzero"`    // of the scheduled ones, those that ended by this time
-	Except  []string        `json:"except,omitempty"` // fingerprints
+	Version cluster.Version `json:"version,omitzero"` // covers the revocations in this map and in earlier ones
+	Time    time.Time       `json:"time,omitzero"`    // covers keys with an expiry date only if they expired by this time
+	Except  []string        `json:"except,omitempty"` // fingerprints of keys whose revocation is not complete
 }
 
-// Covers reports whether the revocation of a key is among those that are complete.
+// Covers reports whether c records the revocation of k as complete.
 func (c Clearance) Covers(k *RevokedKey) bool {
 	return !k.Version.Newer(c.Version) && !k.Ends.After(c.Time) && !slices.Contains(c.Except, k.Fingerprint)
 }
 
-// ClearedNodes are nodes with the same Clearance.
+// ClearedNodes is a group of nodes that have completed the same revocations.
 type ClearedNodes struct {
 	Clearance
-	Nodes []cluster.NodeID `json:"nodes,omitempty"` // empty: all others, also those that join later
+	Nodes []cluster.NodeID `json:"nodes,omitempty"` // empty means all nodes in no other group, including future ones
 }
 
-// FindClearance returns what a node is known to have completed.
+// FindClearance returns the record of which revocations node is known to have completed.
 func (r *Revocations) FindClearance(node cluster.NodeID) (others Clearance) {
 	for _, g := range r.Cleared {
 		if slices.Contains(g.Nodes, node) {
@@ -51,8 +52,9 @@ func (r *Revocations) isClearedEverywhere(k *RevokedKey) bool {
 	return len(r.Cleared) > 0 && !slices.ContainsFunc(r.Cleared, func(g ClearedNodes) bool { return !g.Covers(k) })
 }
 
-// limitClearances withdraws what nodes have confirmed about ends that only a wrong clock had reached.
-// They accept those keys again.
+// limitClearances resets Clearance.Time to the current time if it lies so far in the future that a
+// wrong clock must have set it. This withdraws the nodes' confirmations for keys that had expired only
+// by that clock, since the nodes accept those keys again.
 func (d *draft) limitClearances() {
 	r := &d.Revocations
 	for i, g := range r.Cleared {
@@ -63,17 +65,21 @@ func (d *draft) limitClearances() {
 	}
 }
 
-// RevocationsConfirm stores what the nodes have confirmed to the master, so that the next master
-// need not doubt old revocations on a node that does not answer.
+// RevocationsConfirm stores which revocations the nodes have confirmed to the master, so that the next
+// master can treat them as complete even on a node that does not answer.
 type RevocationsConfirm struct {
-	Cleared []ClearedNodes `json:"cleared,omitempty"` // replaces the list, unless it is empty
-	Locked  []Disk         `json:"locked,omitempty"`  // disks with the generation that they have reached
+	Cleared []ClearedNodes `json:"cleared,omitempty"` // replaces Revocations.Cleared, unless empty
+	Locked  []Disk         `json:"locked,omitempty"`  // disks, each with the lock generation that it has reached
 	Erased  []Disk         `json:"erased,omitempty"`  // disks of former candidates that hold no keys
-	// RootKeys replaces the records of these machines.
+
+	// RootKeys replaces the recorded SSH keys of the root account for each machine that it contains.
 	RootKeys map[cluster.NodeID]remaining.RootKeys `json:"root_keys,omitempty"`
-	// Sightings replaces the records of these machines. An empty list deletes one.
+
+	// Sightings replaces the recorded reports of remaining access for each machine that it contains. An
+	// empty list deletes the machine's record.
 	Sightings map[cluster.NodeID][]remaining.Sighting `json:"sightings,omitempty"`
-	// Secrets has the nodes whose units have stopped using a replaced secret.
+
+	// Secrets lists the nodes on which a systemd unit has stopped using the old value of a secret.
 	Secrets []remaining.SecretUse `json:"secrets,omitempty"`
 }
 
@@ -94,10 +100,12 @@ func (c *RevocationsConfirm) apply(d *draft) error {
 	if slices.ContainsFunc(c.Cleared, func(g ClearedNodes) bool { return len(g.Except) > MaxExceptions }) {
 		return badFormat("confirm revocations: more than %d exceptions", MaxExceptions)
 	}
+
 	r := &d.Revocations
 	if len(c.Cleared) > 0 {
 		r.Cleared = c.Cleared
 	}
+
 	r.Disks = selectRecords(r.Disks, func(k Disk) bool {
 		return k.Left.IsZero() || !slices.ContainsFunc(c.Erased, func(e Disk) bool { return e.Node == k.Node && e.Left == k.Left })
 	})
@@ -106,12 +114,15 @@ func (c *RevocationsConfirm) apply(d *draft) error {
 			r.Disks[i].Generation = max(r.Disks[i].Generation, min(l.Generation, d.Lock.Generation))
 		}
 	}
+
 	r.replaceSightings(c.Sightings)
 	d.endSecretUses(c.Secrets)
 	return d.storeRootKeys(c.RootKeys)
 }
 
-// storeRootKeys replaces records, and drops those of machines that are neither members nor have a tombstone.
+// storeRootKeys merges proved, the SSH keys of the root account on some machines, into
+// Revocations.RootKeys. It also drops the entries of machines that are neither in the cluster nor have
+// a tombstone.
 func (d *draft) storeRootKeys(proved map[cluster.NodeID]remaining.RootKeys) error {
 	if len(proved) == 0 {
 		return nil
@@ -135,17 +146,18 @@ func (d *draft) storeRootKeys(proved map[cluster.NodeID]remaining.RootKeys) erro
 
 	d.Revocations.RootKeys = all
 	if len(all) == 0 {
-		d.Revocations.RootKeys = nil // as after decoding
+		d.Revocations.RootKeys = nil // use nil, which is what decoding a snapshot yields
 	}
 	d.Removed = d.trimTombstones(d.Removed)
 	return nil
 }
 
-// RemainingDismiss takes entries off the list of remaining access. An entry's ID depends on its
-// revocation, so a later revocation is listed again.
+// RemainingDismiss takes entries off the list of remaining access. An entry's ID is specific to one
+// revocation, so if the same access is revoked again later, it is listed again.
 type RemainingDismiss struct {
 	IDs []string `json:"ids"`
-	// Entries describe them for the audit log. They are not replicated.
+
+	// Entries describes the dismissed entries for the audit log. It is not replicated.
 	Entries []string `json:"-"`
 }
 
@@ -161,6 +173,6 @@ func (c *RemainingDismiss) apply(d *draft) error {
 		return !again
 	})
 	d.Revocations.Dismissed = append(earlier, ids...)
-	keepNewest(&d.Revocations.Dismissed, maxDismissals) // such an entry is listed again
+	keepNewest(&d.Revocations.Dismissed, maxDismissals) // an entry whose ID is dropped here reappears in the list
 	return nil
 }

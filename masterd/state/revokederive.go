@@ -11,12 +11,13 @@ import (
 	"rolekey/masterd/opcode"
 )
 
-// deriveRevocations reconstructs the record from what a state below LevelVerbatim keeps. Where
-// the time of a revocation is not known, it assumes the latest possible one.
+// deriveRevocations reconstructs the record of revocations from maps, jobs and tombstones, for a state
+// below feature level LevelVerbatim, which does not store it. Where the time of a revocation is
+// unknown, it assumes the latest possible time.
 func (s *State) deriveRevocations() (r Revocations) {
 	var chain []*candmap.Map
 	for _, e := range s.Chain {
-		if m, err := candmap.DecodeMap(e.Payload); err == nil { // the chain was checked
+		if m, err := candmap.DecodeMap(e.Payload); err == nil { // cannot fail: the chain has been validated
 			chain = append(chain, m)
 		}
 	}
@@ -25,7 +26,8 @@ func (s *State) deriveRevocations() (r Revocations) {
 	}
 
 	prev := *chain[0]
-	prev.People = nil // so that the ends of the first map's people are scheduled
+	// Make the people of the first map look newly added, so that followMap records their expiry dates.
+	prev.People = nil
 	for _, m := range chain {
 		r.followMap(&prev, m, s.Params.SSH().Authorize, s.Params.SSH().Authorize, memberPlaces{}, s.FeatureLevel)
 		prev = *m
@@ -36,7 +38,9 @@ func (s *State) deriveRevocations() (r Revocations) {
 	r.deriveMachines(s, chain)
 	r.deriveGrants(s)
 
-	if s.Lock.Generation > 1 { // the first generation replaces none
+	if s.Lock.Generation > 1 {
+		// Generation 1 only means that autolock was turned on. Later generations may result from a
+		// removed recipient key.
 		r.deriveRecipients(s, changes)
 	}
 	if s.Lock.Generation > 0 {
@@ -56,7 +60,8 @@ type adminJob struct {
 	results [][2]string
 }
 
-// listAdminJobs returns the operations on people that have committed their change.
+// listAdminJobs returns the operations in the stored jobs that have committed a change to a person's
+// access.
 func (s *State) listAdminJobs() (list []adminJob) {
 	for _, id := range slices.Sorted(maps.Keys(s.Jobs)) {
 		j := s.Jobs[id]
@@ -65,6 +70,7 @@ func (s *State) listAdminJobs() (list []adminJob) {
 			if opcode.ID(raw) != opcode.ClusterAdmin || json.Unmarshal(raw, &op) != nil || op.DryRun {
 				continue
 			}
+
 			op.results = readResults(j, i)
 			if len(op.results) > 0 {
 				list = append(list, op)
@@ -74,15 +80,16 @@ func (s *State) listAdminJobs() (list []adminJob) {
 	return list
 }
 
-// readResults returns what an operation has changed. A running job has that in its data.
+// readResults returns the changes made by the operation at index op of j, as pairs of a name and a
+// value. While the operation is running, they are in j.Data instead of j.OpResult.
 func readResults(j *Job, op int) [][2]string {
 	var data struct {
 		Results [][2]string `json:"results"`
 	}
 	if j.OpStatus[op] == JobRunning {
-		_ = json.Unmarshal(j.Data, &data) // other data has no results
+		_ = json.Unmarshal(j.Data, &data) // data in any other format contains no results
 	} else {
-		_ = json.Unmarshal(j.OpResult[op], &data.Results) // nor has an error
+		_ = json.Unmarshal(j.OpResult[op], &data.Results) // fails for an error result, which lists no changes
 	}
 	return data.Results
 }
@@ -96,17 +103,20 @@ func (j *adminJob) listResults(name string) (values []string) {
 	return values
 }
 
-// deriveJobKeys adds the keys that jobs name and that no map of the chain lists. The map
-// that revoked them is at the latest the first of those that the chain has without a gap.
+// deriveJobKeys adds revocation records for the SSH keys that appear in the results of changes, but in
+// none of the stored maps in chain. The map that revoked such a key is unknown, so it assumes the
+// latest possible one: the first map of the unbroken run of versions at the end of chain.
 func (r *Revocations) deriveJobKeys(s *State, changes []adminJob, chain []*candmap.Map) {
 	first := len(chain) - 1
 	for first > 0 && chain[first-1].Version+1 == chain[first].Version {
 		first--
 	}
+
 	_, known := listKeys(s.headMap, nil)
 	for i := range r.Keys {
 		known[r.Keys[i].Fingerprint] = &r.Keys[i]
 	}
+
 	expiry := computeExpiry(chain[first], chain[first].Issued, s.Params.SSH().Authorize)
 	for _, j := range slices.Backward(changes) {
 		for _, f := range slices.Concat(j.listResults("ssh_key_removed"), j.listResults("ssh_key_added")) {
@@ -132,8 +142,8 @@ func (r *Revocations) deriveMachines(s *State, chain []*candmap.Map) {
 	}
 }
 
-// deriveGrants adds one record for each authority with revoked certificates. Their serial numbers
-// do not tell whose they were.
+// deriveGrants adds one LostGrant for each service CA that has revoked certificates. The CA is recorded
+// as the holder, because the serial numbers do not show which node had the certificates.
 func (r *Revocations) deriveGrants(s *State) {
 	if s.Grants == nil {
 		return
@@ -147,8 +157,9 @@ func (r *Revocations) deriveGrants(s *State) {
 	}
 }
 
-// deriveRecipients adds the people who may have lost a recipient key: those of whom a job says
-// so, and removed ones without a job. If there is nobody, the key was the cluster's.
+// deriveRecipients adds a record for each person whose recipient key may have been revoked: people for
+// whom a job in changes reports a change of that key, and removed people for whose removal no job is
+// stored. If there is no such person, it assumes that the cluster's unlock key was replaced.
 func (r *Revocations) deriveRecipients(s *State, changes []adminJob) {
 	found, removed := map[string]RevokedRecipient{}, map[string]bool{}
 	for _, j := range changes {
@@ -157,14 +168,17 @@ func (r *Revocations) deriveRecipients(s *State, changes []adminJob) {
 			found[j.Name] = RevokedRecipient{Holder: describePerson(j.Name), Time: j.job.Received}
 		}
 	}
+
 	for _, k := range r.Keys {
 		if k.Holder.Kind == remaining.Person && !removed[k.Holder.Name] && s.Admin(k.Holder.Name) == nil {
 			found[k.Holder.Name] = RevokedRecipient{Holder: k.Holder, Version: k.Version, Time: k.Time}
 		}
 	}
+
 	if len(found) == 0 {
 		found[SharedRecipient] = RevokedRecipient{Holder: remaining.UnlockKey, Time: s.Cluster.Created}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		k := found[name]
 		k.Generation = s.Lock.Generation
@@ -172,7 +186,8 @@ func (r *Revocations) deriveRecipients(s *State, changes []adminJob) {
 	}
 }
 
-// deriveDisks adds the members that are or were candidates. None has confirmed anything.
+// deriveDisks adds a Disk for each node that is or was a candidate. It assumes that no node has
+// confirmed locking or erasing its disk.
 func (r *Revocations) deriveDisks(s *State, chain []*candmap.Map) {
 	left := map[cluster.NodeID]cluster.Version{}
 	for i, m := range chain[:len(chain)-1] {
@@ -180,6 +195,7 @@ func (r *Revocations) deriveDisks(s *State, chain []*candmap.Map) {
 			left[c.UUID] = chain[i+1].At()
 		}
 	}
+
 	for _, n := range s.SortedNodes() {
 		version, was := left[n.UUID]
 		switch {

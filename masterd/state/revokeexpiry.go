@@ -10,16 +10,17 @@ import (
 	"rolekey/internal/times"
 )
 
-// Expiry says when a node that hears nothing more stops accepting the credentials of its map.
-// A zero time means never.
+// Expiry holds the times at which a node that receives no further updates stops accepting the
+// credentials in its last map. A zero time means never.
 type Expiry struct {
 	People time.Time `json:"people,omitzero"` // SSH keys of people
 	Nodes  time.Time `json:"nodes,omitzero"`  // SSH keys of candidates
 	Calls  time.Time `json:"calls,omitzero"`  // client certificates of candidates
 }
 
-// computeExpiry returns the Expiry of a map that was replaced at that time. The last beacon is
-// valid for one lease, and until then the node may extend the expiry of the SSH keys.
+// computeExpiry returns when a node that stays on map m stops accepting its credentials, given that the
+// cluster replaced m at the time replaced. The last beacon for m keeps the map valid for one more
+// lease, and until then the node may keep extending the expiry of the SSH keys.
 func computeExpiry(m *candmap.Map, replaced time.Time, authorize cluster.SSHAuthorize) Expiry {
 	calls := replaced.Add(m.Lease())
 	e := Expiry{People: calls.Add(m.PeopleLease()), Nodes: calls.Add(m.SSHLease()), Calls: calls}
@@ -32,7 +33,7 @@ func computeExpiry(m *candmap.Map, replaced time.Time, authorize cluster.SSHAuth
 	return e
 }
 
-// SelectTime returns the time that applies to a key.
+// SelectTime returns the expiry in e that applies to the kind of credential that k is.
 func (e Expiry) SelectTime(k *RevokedKey) time.Time {
 	switch {
 	case k.Credential == remaining.Certificate:
@@ -47,8 +48,8 @@ func (e Expiry) extend(o Expiry) Expiry {
 	return Expiry{times.PickLaterExpiry(e.People, o.People), times.PickLaterExpiry(e.Nodes, o.Nodes), times.PickLaterExpiry(e.Calls, o.Calls)}
 }
 
-// FindExpiry returns when a node stops accepting a key, if all that is known of the node is that
-// it has had a map of this version. Zero means never.
+// FindExpiry returns when a node stops accepting the revoked key k, assuming that held is the newest
+// map version that the node is known to have received. Zero means never.
 func (r *Revocations) FindExpiry(k *RevokedKey, held cluster.Version) time.Time {
 	end := k.Expires
 	for _, l := range r.Leases {
@@ -59,8 +60,8 @@ func (r *Revocations) FindExpiry(k *RevokedKey, held cluster.Version) time.Time 
 	return end
 }
 
-// ListLongerLeases returns the expiry under each longer lease that a node may still apply, if it has
-// confirmed no map after held.
+// ListLongerLeases returns an Expiry for each time that a lease was shortened after map version held. A
+// node that has confirmed no newer map may still apply the longer leases.
 func (r *Revocations) ListLongerLeases(held cluster.Version) (list []Expiry) {
 	for _, l := range r.Leases {
 		if l.Version.Newer(held) {
@@ -70,7 +71,8 @@ func (r *Revocations) ListLongerLeases(held cluster.Version) (list []Expiry) {
 	return list
 }
 
-// noteLeases records the earlier leases if a map has shortened one.
+// noteLeases adds an EarlierLease if the map with the given version has shortened a lease. earlier and
+// present are the expiry times under the old and the new leases.
 func (r *Revocations) noteLeases(version cluster.Version, earlier, present Expiry) {
 	if present.extend(earlier) == present {
 		return

@@ -12,8 +12,8 @@ import (
 	"rolekey/internal/times"
 )
 
-// recordRevocations records what the draft has taken away since an earlier state. The draft's
-// chain must be complete.
+// recordRevocations records in d.Revocations the credentials that have been revoked since the state
+// before. The new map must already be in the draft's chain.
 func (d *draft) recordRevocations(before *State) {
 	if d.FeatureLevel < LevelVerbatim || !before.Founded() {
 		return
@@ -43,20 +43,22 @@ func (d *draft) recordRevocations(before *State) {
 	r.followGrants(d.lostGrants, d.State)
 }
 
-// listNewMaps returns the maps that an earlier state lacks. Only a recovery adds several.
+// listNewMaps returns the maps in the draft's chain that the state before lacks. There is more than one
+// only after a recovery.
 func (d *draft) listNewMaps(before *State) (list []*candmap.Map) {
 	for _, e := range d.Chain[:len(d.Chain)-1] {
 		if old, ok := before.Entry(e.Version); ok && old.same(e) {
 			continue
 		}
-		if m, err := candmap.DecodeMap(e.Payload); err == nil { // the chain was checked
+		if m, err := candmap.DecodeMap(e.Payload); err == nil { // cannot fail: the chain has been validated
 			list = append(list, m)
 		}
 	}
 	return append(list, d.headMap)
 }
 
-// followMachines records the nodes that were removed, and forgets those that have joined again.
+// followMachines adds the nodes that were removed between the two states to r.Machines, and drops the
+// records of machines that have joined again.
 func (r *Revocations) followMachines(before, after *State) {
 	for _, n := range after.sortedIDs(func(n *Node) bool { return before.Nodes[n.UUID] == nil }) {
 		r.takeBackMachine(n)
@@ -66,8 +68,8 @@ func (r *Revocations) followMachines(before, after *State) {
 	}
 }
 
-// recordMachine records the machine of a node of the earlier state as removed. It returns the new record,
-// or nil if the machine accepts no key and needs none.
+// recordMachine adds the machine of n, a node of the state before, to the removed machines. It returns
+// the new record, or nil if no record is needed because the machine accepts no key.
 func (r *Revocations) recordMachine(n *Node, before, after *State) *RemovedMachine {
 	m := RemovedMachine{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Version: after.headMap.At()}
 	m.Expiry = computeExpiry(before.headMap, after.headMap.Issued, before.Params.SSH().Authorize)
@@ -85,19 +87,24 @@ func (r *Revocations) recordMachine(n *Node, before, after *State) *RemovedMachi
 	return &r.Machines[last]
 }
 
-// noteEnds completes a new record with the ends that the machine's last map gives to keys. It drops a
-// key that has ended if the machine has confirmed that nothing of it is left.
+// noteEnds fills in m.Ends for a newly removed machine, with the expiry dates that the machine's last
+// map sets for individual keys. It removes a key from m.Keys if the key has expired and the machine has
+// confirmed that no access by it remains.
 func (r *Revocations) noteEnds(m *RemovedMachine) {
 	cleared := r.FindClearance(m.Node)
 	for i := range r.Keys {
 		k := &r.Keys[i]
 		at, accepts := slices.BinarySearch(m.Keys, k.Fingerprint)
-		if !accepts || k.Ends.IsZero() || slices.Contains(cleared.Except, k.Fingerprint) { // another line may have it
+		if !accepts || k.Ends.IsZero() || slices.Contains(cleared.Except, k.Fingerprint) {
+			// A key in cleared.Except is skipped because another authorized_keys line may accept it
+			// beyond its expiry.
 			continue
 		}
 
 		end := k.Ends
-		if k.Version.Newer(cleared.Version) { // its last map may be one without this end
+		if k.Version.Newer(cleared.Version) {
+			// The machine has not confirmed the map that set this expiry, so it may accept the key for
+			// longer.
 			end = times.PickLaterExpiry(end, r.FindExpiry(k, cleared.Version))
 		}
 
@@ -118,13 +125,14 @@ func (r *Revocations) noteEnds(m *RemovedMachine) {
 	}
 }
 
-// listScopedOn returns the scoped people who log in to a node.
+// listScopedOn returns the people in m who have a scope that lets them log in to node.
 func listScopedOn(m *candmap.Map, node cluster.NodeID) []candmap.Person {
 	return m.ListPeopleOn(node)[len(m.People):]
 }
 
-// takeBackMachine replaces the record of a removed machine that has joined as node n. The revoked
-// keys that the machine may have accepted stay open until the node has reported on them.
+// takeBackMachine handles a removed machine that has joined again as node n: it drops the machine from
+// r.Machines, and transfers its records to n. The revocations of keys that the machine may have
+// accepted are treated as incomplete until the node has reported on them.
 func (r *Revocations) takeBackMachine(n *Node) {
 	isSame := func(m RemovedMachine) bool { return m.isSame(n) }
 	former := selectRecords(r.Machines, isSame)
@@ -132,10 +140,12 @@ func (r *Revocations) takeBackMachine(n *Node) {
 	r.inheritPlaces(n.UUID, former)
 	r.inheritSightings(n.UUID, former)
 	r.Machines = dropRecords(r.Machines, isSame)
+
 	isNamed := slices.ContainsFunc(r.Cleared, func(g ClearedNodes) bool { return slices.Contains(g.Nodes, n.UUID) })
 	if len(open) == 0 || len(r.Cleared) == 0 || isNamed {
 		return
 	}
+
 	c := r.FindClearance(n.UUID)
 	c.Except = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Except, open))))
 	if len(c.Except) > MaxExceptions {
@@ -144,7 +154,8 @@ func (r *Revocations) takeBackMachine(n *Node) {
 	r.Cleared = append(slices.Clip(r.Cleared), ClearedNodes{c, []cluster.NodeID{n.UUID}})
 }
 
-// inheritPlaces adds a node to the records that concern the machines that it was.
+// inheritPlaces makes each key revocation that applies to one of the machines in former apply to node
+// as well. former holds the earlier identities of the same machine.
 func (r *Revocations) inheritPlaces(node cluster.NodeID, former []RemovedMachine) {
 	places := r.Nodes.IndexPlaces()
 	for _, m := range former {
@@ -161,7 +172,8 @@ func (r *Revocations) inheritPlaces(node cluster.NodeID, former []RemovedMachine
 	}
 }
 
-// listRevokedOn returns the fingerprints of the recorded keys of people that machines may accept.
+// listRevokedOn returns the fingerprints of people's keys that have a revocation record, and that any
+// of the removed machines may still accept.
 func (r *Revocations) listRevokedOn(machines []RemovedMachine) (list []string) {
 	for _, m := range machines {
 		for _, k := range slices.Concat(r.Keys, r.Partial) {
@@ -173,7 +185,8 @@ func (r *Revocations) listRevokedOn(machines []RemovedMachine) (list []string) {
 	return list
 }
 
-// isSame reports whether a node that joins is this machine.
+// isSame reports whether the joining node n is the removed machine m: it has the same UUID, or the same
+// name and an address in common.
 func (m *RemovedMachine) isSame(n *Node) bool {
 	return m.Node == n.UUID || (m.Name == n.Name && sharesAddress(m.Addresses, n.Addresses))
 }
@@ -182,9 +195,10 @@ func sharesAddress(some, others []netip.Addr) bool {
 	return slices.ContainsFunc(some, func(a netip.Addr) bool { return slices.Contains(others, a) })
 }
 
-// addMachine records a removed machine with the keys that it may accept: those of its last map,
-// those of the people whose scope contained it, and revoked ones of which it has not confirmed
-// that it refuses them.
+// addMachine adds m to r.Machines, with the SSH keys that the machine may still accept. These are the
+// keys that last, the map at the time of the removal, lists for all nodes; the keys of the people in
+// scoped, whose scope contained the machine; and the revoked keys whose revocation the machine has not
+// confirmed.
 func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []candmap.Person, removed time.Time, level int) {
 	cleared := r.FindClearance(m.Node)
 	for _, l := range r.Leases {
@@ -220,7 +234,8 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 	}
 	slices.Sort(m.Keys)
 
-	// Under ssh_reach=none the machine may accept no key, but findMarkedMachine needs its addresses.
+	// With ssh_reach=none, record the machine even if it accepts no key, because findMarkedMachine
+	// needs its addresses.
 	m.Keys = slices.Compact(m.Keys)
 	if len(m.Keys) > 0 || held.SSHReach == cluster.ReachNone {
 		r.Machines = append(slices.Clip(r.Machines), m)
@@ -228,17 +243,21 @@ func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []c
 	}
 }
 
-// mayStillWork reports whether a key whose revocation a node has not completed matters at a time.
-// The connections of a person outlast the key. That counts only if confirmations are stored,
-// because without them every old key would seem open.
+// mayStillWork reports whether k may still give access at the given time, on a node that has not
+// completed its revocation. cleared records the revocations that the node has completed.
+//
+// A person's open connections outlast the key's expiry. They are considered only if the state stores
+// any confirmations, because otherwise every old key would seem to still work.
 func (r *Revocations) mayStillWork(k *RevokedKey, cleared Clearance, at time.Time) bool {
 	end := r.FindExpiry(k, cleared.Version)
 	mayBeConnected := k.Holder.Kind == remaining.Person && len(r.Cleared) > 0
 	return end.IsZero() || end.After(at) || mayBeConnected || slices.Contains(cleared.Except, k.Fingerprint)
 }
 
-// limitMachines drops the oldest machines beyond the limit. One matters until its keys expire, and
-// after that if a person who may be connected to it was removed earlier.
+// limitMachines drops the oldest removed machines beyond maxMachines, and counts in r.Forgotten those
+// that could still matter. A machine matters until its keys expire. It matters after that if it has
+// reported remaining access, or if a person whose key was revoked before the expiry may still be
+// connected to it.
 func (r *Revocations) limitMachines(now time.Time) {
 	all := r.Machines
 	for _, m := range all[:keepNewest(&r.Machines, maxMachines)] {
@@ -256,6 +275,7 @@ func (r *Revocations) followDisks(before, after *State) {
 	if after.Lock.Generation == 0 {
 		return
 	}
+
 	disks := slices.Clone(r.Disks)
 	for _, s := range []*State{before, after} {
 		for _, n := range s.Candidates() {
@@ -264,6 +284,7 @@ func (r *Revocations) followDisks(before, after *State) {
 			}
 		}
 	}
+
 	for i, d := range disks {
 		if n := after.Nodes[d.Node]; n != nil && n.listed() {
 			disks[i].Name, disks[i].Left = n.Name, cluster.Version{}
@@ -271,17 +292,20 @@ func (r *Revocations) followDisks(before, after *State) {
 			disks[i].Left = after.headMap.At()
 		}
 	}
+
 	r.Disks = disks
 	r.Forgotten += keepNewest(&r.Disks, maxDisks)
 }
 
-// followRecipients records the recipient keys that were removed, and forgets those given back.
+// followRecipients records the recipient keys that were removed between the two states, and drops the
+// records of keys that have been added again.
 func (r *Revocations) followRecipients(before, after *State) {
 	listed := map[cluster.Digest]bool{}
 	for _, p := range after.Recipients() {
 		listed[cluster.DigestOf([]byte(p.Key))] = true
 	}
 	r.Recipients = dropRecords(r.Recipients, func(k RevokedRecipient) bool { return listed[k.Key] })
+
 	for _, p := range before.Recipients() {
 		k := RevokedRecipient{describePerson(p.Name), cluster.DigestOf([]byte(p.Key)), after.Lock.Generation, after.headMap.At(), after.headMap.Issued}
 		if p.Name == SharedRecipient {
@@ -304,18 +328,22 @@ func (r *Revocations) limitRecipients() {
 	}
 }
 
-// noteLostGrant notes the certificates that a node loses with a grant, for recordRevocations.
+// noteLostGrant collects in d.lostGrants the certificates that are revoked because node has lost grant.
+// recordRevocations stores them later.
 func (d *draft) noteLostGrant(node cluster.Name, grant string, serials []Revoked, roots []IssuingRoot) {
 	if len(serials) == 0 {
 		return
 	}
+
 	if d.lostGrants == nil {
 		d.lostGrants = map[cluster.Name]LostGrant{}
 	}
+
 	last := slices.MaxFunc(serials, func(a, b Revoked) int { return a.Until.Compare(b.Until) })
 	for _, r := range serials {
 		last.Keep = joinKeeps(last.Keep, r.Keep)
 	}
+
 	d.lostGrants[node] = LostGrant{
 		Holder:  describeNode(node),
 		Grants:  []string{grant},
@@ -325,7 +353,7 @@ func (d *draft) noteLostGrant(node cluster.Name, grant string, serials []Revoked
 	}.merge(d.lostGrants[node])
 }
 
-// merge adds the certificates of an earlier record.
+// merge returns g extended to also cover the certificates of the record earlier.
 func (g LostGrant) merge(earlier LostGrant) LostGrant {
 	g.Grants = slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.Grants, earlier.Grants))))
 	g.Roots = joinRoots(g.Roots, earlier.Roots)
@@ -338,11 +366,13 @@ func (g LostGrant) merge(earlier LostGrant) LostGrant {
 	return g
 }
 
-// followGrants records lost certificates, one record for each node, and forgets expired ones.
+// followGrants adds the newly revoked service certificates in lost to r.Grants, keeping one record for
+// each node. In doing so, it drops the records whose certificates have expired.
 func (r *Revocations) followGrants(lost map[cluster.Name]LostGrant, s *State) {
 	if len(lost) == 0 {
 		return
 	}
+
 	r.Grants = selectRecords(r.Grants, func(g LostGrant) bool {
 		matters := !s.mayPrune(g.Expires, g.Keep, s.headMap.Issued)
 		again, ok := lost[cluster.Name(g.Holder.Name)]
@@ -351,6 +381,7 @@ func (r *Revocations) followGrants(lost map[cluster.Name]LostGrant, s *State) {
 		}
 		return !ok && matters
 	})
+
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		g := lost[name]
 		g.Version = s.headMap.At()

@@ -10,9 +10,10 @@ import (
 	"rolekey/internal/times"
 )
 
-// followKeyLimits records the keys that a map allows less than a node may still do, whoever had
-// them. It forgets those whose limits are lifted, or that are not listed. It must run before the
-// records of keys that are given back are dropped.
+// followKeyLimits rebuilds r.Narrowed for a new map. It records the SSH keys that the map restricts
+// more than a node with an older map may do, regardless of who had the key before. It drops the keys
+// whose restrictions are lifted, or that the map does not list. It must run before followKeys, which
+// drops the records of revoked keys that are listed again.
 func (r *Revocations) followKeyLimits(step *mapStep) {
 	earlier := r.indexEarlierAccess(step)
 	lost := map[string]Reach{}
@@ -43,8 +44,8 @@ func (r *Revocations) followKeyLimits(step *mapStep) {
 	}
 }
 
-// indexEarlierAccess returns, by fingerprint, what earlier maps allowed a key. The Version of each
-// record is that of the map that ends this access.
+// indexEarlierAccess returns what earlier maps allowed each SSH key, by fingerprint. The Version of
+// each entry identifies the map that ends this access.
 func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPerson {
 	index := map[string][]NarrowedPerson{}
 	narrowed := map[string]NarrowedPerson{}
@@ -65,7 +66,8 @@ func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPer
 	}
 
 	for _, k := range r.Keys {
-		// The record of a revoked key has no places, so a node may accept the key from anywhere.
+		// Handle a revoked key that is listed again. Its record does not store source networks, so
+		// assume that a node may accept the key from anywhere.
 		if key := k.Fingerprint; k.Holder.Kind == remaining.Person && step.hadIndex[key] == nil && step.hasIndex[key] != nil {
 			index[key] = append(index[key], NarrowedPerson{
 				Version:    k.Version,
@@ -79,7 +81,8 @@ func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPer
 	return index
 }
 
-// describeListedAccess returns what the previous map allows a key of a person.
+// describeListedAccess returns the source networks, options, expiry and nodes that the previous map
+// allows for the key k of person p.
 func (step *mapStep) describeListedAccess(p *candmap.Person, k cluster.SSHKey) NarrowedPerson {
 	return NarrowedPerson{
 		Version: step.next.At(),
@@ -90,8 +93,9 @@ func (step *mapStep) describeListedAccess(p *candmap.Person, k cluster.SSHKey) N
 	}
 }
 
-// keepLaxestOptions gives the keys that a map revokes the laxest options that a node may apply, so
-// that their records have them if the keys return.
+// keepLaxestOptions sets the options of each key that the new map revokes to the most permissive ones
+// that a node may still apply. The key's revocation record then preserves these options in case the key
+// is added again.
 func (r *Revocations) keepLaxestOptions(step *mapStep) {
 	for _, p := range r.Narrowed {
 		for key, options := range p.Options {
@@ -102,23 +106,27 @@ func (r *Revocations) keepLaxestOptions(step *mapStep) {
 	}
 }
 
-// addKey returns the record with the earlier access of one more key. It modifies p.Options.
+// addKey returns p extended by the key with the given fingerprint; was describes what earlier maps
+// allowed that key. It modifies the map p.Options in place.
 func (p NarrowedPerson) addKey(key string, was NarrowedPerson) NarrowedPerson {
 	if len(p.Keys) == 0 {
 		p = NarrowedPerson{Was: was.Was, Options: map[string]cluster.KeyOptions{}, Expires: was.Expires, Reach: nowhere}
 	}
+
 	if !slices.Contains(p.Keys, key) {
 		p.Keys = append(p.Keys, key)
 	}
 	if was.Version.Newer(p.Version) {
 		p.Version = was.Version
 	}
+
 	if options, ok := was.Options[key]; ok {
 		if other, ok := p.Options[key]; ok {
 			options = chooseLaxest(options, other)
 		}
 		p.Options[key] = options
 	}
+
 	p.Readmitted = p.Readmitted || was.Readmitted
 	was.Options = nil
 	return p.merge(was)

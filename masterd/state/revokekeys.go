@@ -10,11 +10,13 @@ import (
 	"rolekey/internal/times"
 )
 
-// listedKey is a credential that a map lists. Its Ends is the end of the person's access.
+// listedKey is a credential that a map lists as valid. Its field Ends holds the expiry of the person's
+// access.
 type listedKey = RevokedKey
 
-// listKeys returns the credentials of a map in its order, and indexed by fingerprint. If reach is
-// nil, all keys count as listed for all nodes.
+// listKeys returns the credentials in m, both in the map's order and indexed by fingerprint. reach
+// gives the nodes of each person with a scope. If it is nil, all keys are treated as valid on all
+// nodes.
 func listKeys(m *candmap.Map, reach mapReach) (list []*listedKey, index map[string]*listedKey) {
 	index = map[string]*listedKey{}
 	add := func(k listedKey) {
@@ -42,7 +44,7 @@ func listKeys(m *candmap.Map, reach mapReach) (list []*listedKey, index map[stri
 
 	for _, c := range m.Candidates {
 		for _, k := range c.SSH {
-			if m.SSHReach != cluster.ReachNone { // otherwise it opens nothing
+			if m.SSHReach != cluster.ReachNone { // with ReachNone, a candidate's SSH key gives no access
 				add(listedKey{Holder: describeNode(c.Name), Node: c.UUID, Credential: remaining.SSHKey, Fingerprint: k.Fingerprint()})
 			}
 		}
@@ -53,10 +55,11 @@ func listKeys(m *candmap.Map, reach mapReach) (list []*listedKey, index map[stri
 	return list, index
 }
 
-// mapStep is the step from one map to the next.
+// mapStep holds two consecutive candidate maps for comparison. The fields that begin with "had"
+// describe the keys of prev, and those that begin with "has" the keys of next.
 type mapStep struct {
 	prev, next         *candmap.Map
-	expiry             Expiry // of prev
+	expiry             Expiry // when a node that stays on prev stops accepting its keys
 	places             memberPlaces
 	hadReach, hasReach mapReach
 	had, has           []*listedKey
@@ -70,8 +73,9 @@ func newMapStep(prev, next *candmap.Map, expiry Expiry, places memberPlaces) *ma
 	return step
 }
 
-// followMap records the keys that a map takes away or schedules to end, and forgets those that
-// it gives back. was and is say how sshd learns the keys under the two maps.
+// followMap updates r for the change from map prev to map next. It records the keys that next revokes,
+// restricts or sets an expiry for, and drops the records of keys that next lists again. The parameters
+// was and is specify how sshd obtains the authorized keys under prev and next.
 func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuthorize, places memberPlaces, level int) {
 	expiry := computeExpiry(prev, next.Issued, was)
 	r.noteLeases(next.At(), expiry, computeExpiry(next, next.Issued, is))
@@ -86,7 +90,8 @@ func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuth
 	r.followSchedules(step)
 }
 
-// followKeys keeps the records of keys that end on all their nodes.
+// followKeys updates r.Keys for a new map. That list covers the keys that are revoked, or scheduled to
+// expire, on all nodes where they were valid.
 func (r *Revocations) followKeys(step *mapStep, level int) {
 	next := step.next
 	expiry := step.expiry
@@ -118,7 +123,8 @@ func (r *Revocations) followKeys(step *mapStep, level int) {
 	r.replaceKeys(given, changed)
 }
 
-// revokeKey makes the record of a key that a map does not list any more.
+// revokeKey returns the revocation record for k, a key that the map next revokes. e gives the expiry on
+// nodes that do not receive next.
 func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version = next.At()
 	k.Time = next.Issued
@@ -131,7 +137,8 @@ func revokeKey(k listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	return k
 }
 
-// scheduleEnd makes the record of a key to which a map gives an end. old is nil for a new key.
+// scheduleEnd returns the record for k, a key for which the map next sets an expiry date. old is the
+// key's entry in the previous map, or nil if the key is new.
 func scheduleEnd(k listedKey, old *listedKey, next *candmap.Map, e Expiry) RevokedKey {
 	k.Version = next.At()
 	k.Time = next.Issued
@@ -142,14 +149,17 @@ func scheduleEnd(k listedKey, old *listedKey, next *candmap.Map, e Expiry) Revok
 	return k
 }
 
-// replaceKeys drops the records of keys that were given, and appends the changed ones. A node
-// may have missed the earlier record of a key as well, so its expiry restores.
+// replaceKeys drops from r.Keys the records whose fingerprints are in given, and adds the records in
+// changed. If a new record replaces an older one for the same key, it gets the later of the two Expires
+// times, because a node may have missed both changes.
 func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
-	// A renewed certificate expires within a lease, and the renewal's job reports the nodes that lag.
+	// Do not record certificates that were only replaced by a renewal. They stop working within one
+	// lease, and the renewal's job reports the nodes that lag behind.
 	changed = dropRecords(changed, func(k RevokedKey) bool { return k.Renewed && k.Credential == remaining.Certificate })
 	if len(given)+len(changed) == 0 {
 		return
 	}
+
 	index := map[string]*RevokedKey{}
 	for i := range changed {
 		index[changed[i].Fingerprint] = &changed[i]
@@ -161,12 +171,13 @@ func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
 		}
 		return k == nil && !given[old.Fingerprint]
 	})
+
 	r.Keys = append(kept, changed...)
 	r.limitKeys()
 }
 
-// limitKeys drops the oldest records beyond the limits. Nodes have a limit of their own, so that
-// renewals never displace a person.
+// limitKeys drops the oldest records in r.Keys beyond the limits. The keys of nodes and of people have
+// separate limits, so that renewals of node keys never displace a person's record.
 func (r *Revocations) limitKeys() {
 	isPerson := func(k RevokedKey) bool { return k.Holder.Kind == remaining.Person }
 	surplus := map[bool]int{true: -maxPersonKeys, false: -maxNodeKeys}
@@ -176,11 +187,13 @@ func (r *Revocations) limitKeys() {
 	if surplus[true] <= 0 && surplus[false] <= 0 {
 		return
 	}
+
 	r.Keys = selectRecords(r.Keys, func(k RevokedKey) bool {
 		surplus[isPerson(k)]--
 		if surplus[isPerson(k)] < 0 {
 			return true
 		}
+
 		if isPerson(k) || (!k.Renewed && !r.isClearedEverywhere(&k)) {
 			r.Forgotten++
 		}

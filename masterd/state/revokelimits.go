@@ -11,41 +11,51 @@ import (
 	"rolekey/internal/times"
 )
 
-// NarrowedPerson is a listed person whose SSH keys earlier maps accepted from more places, with
-// options that demand less, or, if the keys were revoked in between, for longer.
+// NarrowedPerson records that a person who still has access has been restricted. Earlier maps accepted
+// the person's SSH keys from more source networks, with more permissive options or, if the keys were
+// revoked and added again, for a longer time.
 type NarrowedPerson struct {
 	Name    string          `json:"name"`
-	Version cluster.Version `json:"version"`       // of the last map that added a limit
-	Was     []netip.Prefix  `json:"was,omitempty"` // all earlier places; none: anywhere
-	// Keys are the fingerprints of the keys that the record is about. Below LevelKeyLimits it is
+	Version cluster.Version `json:"version"`       // version of the last map that added a restriction
+	Was     []netip.Prefix  `json:"was,omitempty"` // all source networks that were allowed earlier; empty means anywhere
+
+	// Keys holds the fingerprints of the restricted keys. Below feature level LevelKeyLimits it is
 	// empty, which means all keys of the person.
 	Keys []string `json:"keys,omitempty"`
-	// Options has the laxest earlier options of the keys whose present ones demand more.
+
+	// Options holds, by fingerprint, the most permissive earlier options of each key whose current
+	// options are stricter.
 	Options map[string]cluster.KeyOptions `json:"options,omitempty"`
-	// Readmitted says that one of the keys was revoked, and is listed again.
+
+	// Readmitted is set if one of the keys was revoked and has been added again.
 	Readmitted bool `json:"readmitted,omitempty"`
-	// Expires is when a node that lacks the map stops accepting the keys.
+
+	// Expires is when a node that never receives the restricting map stops accepting the keys.
 	Expires time.Time `json:"expires,omitzero"`
-	Reach             // the nodes that had the keys without the limit, and still have them
+
+	Reach // nodes that accepted the keys before the restriction, and still accept them
 }
 
-// DescribeAsKey returns the limit as the revocation of a key without a fingerprint.
+// DescribeAsKey converts p to a RevokedKey without a fingerprint, so that the restriction can be
+// handled like a revocation.
 func (p *NarrowedPerson) DescribeAsKey() *RevokedKey {
 	return &RevokedKey{Holder: describePerson(p.Name), Credential: remaining.SSHKey, Version: p.Version, Expires: p.Expires, Reach: p.Reach}
 }
 
-// LimitsKey reports whether the record is about a key of the person.
+// LimitsKey reports whether the restriction applies to the person's key with the given fingerprint.
 func (p *NarrowedPerson) LimitsKey(fingerprint string) bool {
 	return len(p.Keys) == 0 || slices.Contains(p.Keys, fingerprint)
 }
 
-// LosesPlaces reports whether earlier maps allowed a place that is not among the present ones.
+// LosesPlaces reports whether earlier maps allowed logins from a network that present, the current list
+// of source networks, does not allow.
 func (p *NarrowedPerson) LosesPlaces(present []netip.Prefix) bool {
 	return !coversPlaces(present, p.Was)
 }
 
-// followLimits is followKeyLimits below LevelKeyLimits. It compares people by name, so it misses
-// keys that change their holder. Replicas of 0.3.0 compute the same, so its result must not change.
+// followLimits rebuilds r.Narrowed for a new map, in place of followKeyLimits below feature level
+// LevelKeyLimits. It compares people by name, so it misses keys that change their holder. Replicas of
+// release 0.3.0 run the same computation, so its result must not change.
 func (r *Revocations) followLimits(step *mapStep) {
 	earlier := map[string]NarrowedPerson{}
 	had := map[string]*candmap.Person{}
@@ -79,8 +89,8 @@ func (r *Revocations) followLimits(step *mapStep) {
 	}
 }
 
-// findFormerName returns the name under which the previous map lists a person's keys. One map can
-// rename a person.
+// findFormerName returns the name under which the previous map lists the keys of p. It can differ from
+// p.Name, because a single map can rename a person. had holds the previous map's people by name.
 func (step *mapStep) findFormerName(p *candmap.Person, had map[string]*candmap.Person) string {
 	if had[p.Name] != nil {
 		return p.Name
@@ -93,9 +103,10 @@ func (step *mapStep) findFormerName(p *candmap.Person, had map[string]*candmap.P
 	return p.Name
 }
 
-// describeEarlierAccess returns what a node without the new map may allow a person. old is the
-// entry in the previous map, or nil. Nodes may accept a revoked key from anywhere, so it counts as
-// a limit if the key returns with one.
+// describeEarlierAccess returns the access that a node without the new map may still give to the person
+// p. old is the person's entry in the previous map, or nil. Nodes are assumed to accept a revoked key
+// from anywhere, so if such a key is added again with a restriction, that restriction is treated as
+// new.
 func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapStep) NarrowedPerson {
 	was := NarrowedPerson{Version: step.next.At(), Was: p.From, Expires: step.expiry.People, Options: map[string]cluster.KeyOptions{}, Reach: nowhere}
 	if old != nil {
@@ -107,6 +118,7 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 		}
 		return was
 	}
+
 	for _, k := range r.Keys {
 		if k.Holder == describePerson(p.Name) && hasKey(p.SSH, k.Fingerprint) {
 			was.Was = nil
@@ -117,13 +129,15 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 	return was
 }
 
-// isLimitedBy reports whether an entry allows less than the earlier maps did.
+// isLimitedBy reports whether now, the person's current map entry, allows less than the earlier access
+// that p records.
 func (p *NarrowedPerson) isLimitedBy(now *candmap.Person) bool {
 	endsEarlier := p.Readmitted && !times.PickEarlierExpiry(now.Until, p.Expires).Equal(p.Expires)
 	return p.LosesPlaces(now.From) || len(selectLaxer(p.Options, now)) > 0 || endsEarlier
 }
 
-// selectLaxer returns those earlier options of a person's keys that demand less than the present ones.
+// selectLaxer returns the entries of earlier that are more permissive than the options which the same
+// key has in now.
 func selectLaxer(earlier map[string]cluster.KeyOptions, now *candmap.Person) (laxer map[string]cluster.KeyOptions) {
 	for _, k := range now.SSH {
 		if was, ok := earlier[k.Fingerprint()]; ok && demandsMore(now.Options.Find(k), was) {
@@ -146,7 +160,8 @@ func chooseLaxest(a, b cluster.KeyOptions) cluster.KeyOptions {
 	return cluster.KeyOptions{NoTouchRequired: a.NoTouchRequired || b.NoTouchRequired, VerifyRequired: a.VerifyRequired && b.VerifyRequired}
 }
 
-// merge adds an earlier record, which a node may have missed as well. It modifies p.Options.
+// merge returns p widened by the access in the record earlier, because a node may have missed both
+// restrictions. It modifies the map p.Options in place.
 func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 	all := slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(p.Was, earlier.Was)), netip.Prefix.Compare))
 	if len(p.Was) == 0 || len(earlier.Was) == 0 || len(all) > candmap.MaxFrom {
@@ -161,7 +176,8 @@ func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 	return p
 }
 
-// coversPlaces reports whether a allows all logins that b does. An empty list allows all.
+// coversPlaces reports whether the source networks in a include all those in b. An empty list means any
+// network.
 func coversPlaces(a, b []netip.Prefix) bool {
 	return len(a) == 0 || (len(b) > 0 && !slices.ContainsFunc(b, func(n netip.Prefix) bool { return !coversNetwork(a, n) }))
 }

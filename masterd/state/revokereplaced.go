@@ -9,11 +9,12 @@ import (
 )
 
 // A node keeps its UUID when it is added again. If it joins without any of its recorded addresses, it
-// is taken to be on other hardware. The former machine may still run, and gets no more maps, so it is
-// recorded as a removed machine. Its records get an ID of their own, because those with the UUID go on
-// to describe the node.
+// is assumed to be on different hardware. The former machine may still be running, and receives no more
+// maps, so it is recorded as a removed machine. The former machine's records get an ID of their own,
+// because the records under the UUID continue to describe the node.
 
-// listReplaced returns the nodes of an earlier state whose machines the draft has replaced.
+// listReplaced returns the nodes of the state before that have been added again on a different machine,
+// which means with a higher incarnation and none of their old addresses.
 func (d *draft) listReplaced(before *State) []*Node {
 	if d.FeatureLevel < remaining.LevelReplaced {
 		return nil
@@ -25,8 +26,9 @@ func (d *draft) listReplaced(before *State) []*Node {
 	})
 }
 
-// recordReplaced records the former machine of a node, and moves to it all that the state knows about that
-// machine. old is the node in the earlier state.
+// recordReplaced records the former machine of a node that was added again on different hardware. The
+// machine gets an ID of its own, and the records about it move from the node's UUID to that ID. old is
+// the node in the state before.
 func (d *draft) recordReplaced(old *Node, before *State) {
 	r := &d.Revocations
 	id := remaining.DeriveMachineID(old.UUID, old.Incarnation)
@@ -46,11 +48,12 @@ func (d *draft) recordReplaced(old *Node, before *State) {
 		r.Disks[i].Node = id
 	}
 
-	// The tombstone has no scope mark, because the node keeps that.
+	// Do not copy WasScoped to the tombstone, because the node that was added again keeps that flag.
 	d.addTombstone(&Node{UUID: id, Incarnation: old.Incarnation, Name: old.Name, Identity: old.Identity})
 }
 
-// moveRecord returns the records with that of one machine under another ID. It does not modify the map.
+// moveRecord returns records with the entry for the ID from, if any, moved to the ID to. It does not
+// modify the original map.
 func moveRecord[T any](records map[cluster.NodeID]T, from, to cluster.NodeID) map[cluster.NodeID]T {
 	record, ok := records[from]
 	if !ok {

@@ -6,13 +6,14 @@ import (
 	"rolekey/cluster"
 )
 
-// IssuingRoot is a root of an authority that may have issued a revoked certificate.
+// IssuingRoot identifies a root certificate of a service CA that may have issued a revoked certificate.
 type IssuingRoot struct {
 	Authority string         `json:"authority"`
-	Root      cluster.Digest `json:"root"` // of its certificate
+	Root      cluster.Digest `json:"root"` // digest of the root certificate
 }
 
-// listIssuingRoots returns the roots of these authorities, except next ones, which have issued nothing.
+// listIssuingRoots returns the root certificates of the named CAs. It leaves out any that is only
+// prepared to issue next, since that has issued nothing.
 func (g *Grants) listIssuingRoots(authorities ...string) (list []IssuingRoot) {
 	for _, name := range authorities {
 		a := g.Authority(name)
@@ -28,16 +29,18 @@ func (g *Grants) listIssuingRoots(authorities ...string) (list []IssuingRoot) {
 	return list
 }
 
-// joinRoots returns the roots of both lists, each once.
+// joinRoots returns a followed by the elements of b that are not in a.
 func joinRoots(a, b []IssuingRoot) []IssuingRoot {
 	return slices.Concat(a, selectRecords(b, func(r IssuingRoot) bool { return !slices.Contains(a, r) }))
 }
 
-// forgetFormerRoots drops the records of revoked certificates that only former roots of an authority
-// can have issued. Its rotation must have ended: until then, services may trust these roots.
+// forgetFormerRoots drops the records of revoked certificates that can only have been issued by retired
+// root certificates of the CA a. Call it only when the CA's rotation has finished, because until then
+// services may still trust those root certificates.
 func (d *draft) forgetFormerRoots(a *GrantAuthority) {
 	present := cluster.DigestOf(a.Roots[0].Cert)
 	isFormer := func(r IssuingRoot) bool { return r.Authority == a.Name && r.Root != present }
+
 	var kept []LostGrant
 	for _, g := range d.Revocations.Grants {
 		isUnknown := len(g.Roots) == 0
@@ -47,6 +50,7 @@ func (d *draft) forgetFormerRoots(a *GrantAuthority) {
 		}
 	}
 	d.Revocations.Grants = kept
+
 	d.Grants.People = dropRecords(d.Grants.People, func(c PersonCertificate) bool {
 		return !c.Revoked.IsZero() && !c.IsAssumed() && isFormer(IssuingRoot{c.Authority, c.Root})
 	})

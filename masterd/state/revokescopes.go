@@ -20,7 +20,7 @@ import (
 // Limits of Revocations.Partial.
 const (
 	maxPartial      = 16384
-	maxPartialOfKey = 8 // more are merged
+	maxPartialOfKey = 8 // records for one key; beyond this, records are merged
 )
 
 // memberPlaces has each node's index in the bitmaps, and the bitmap of all members and removed
@@ -30,7 +30,8 @@ type memberPlaces struct {
 	members Reach
 }
 
-// findLost returns the nodes that had a key, and do not have it any more.
+// findLost returns the nodes that are in had but not in has. If had is the set of all nodes, p.members
+// is used in its place.
 func (p memberPlaces) findLost(had, has Reach) Reach {
 	if !had.Scoped {
 		had = p.members
@@ -38,13 +39,15 @@ func (p memberPlaces) findLost(had, has Reach) Reach {
 	return had.subtract(has)
 }
 
-// placeNodes assigns an index in the bitmaps to the members of two states and to the removed
-// machines, if a record may need it.
+// placeNodes updates r.Nodes so that every node of the two states and every removed machine has an
+// index in the records' bitmaps, and returns these indexes. It does nothing as long as no map has had a
+// scope, because no record needs a bitmap then.
 func (r *Revocations) placeNodes(before, after *State, newMaps []*candmap.Map) memberPlaces {
 	hasScopes := func(m *candmap.Map) bool { return len(m.ScopedPeople) > 0 }
 	if !hasScopes(before.headMap) && !slices.ContainsFunc(newMaps, hasScopes) && len(r.Nodes) == 0 {
 		return memberPlaces{}
 	}
+
 	members := slices.AppendSeq(slices.AppendSeq(r.listMachines(), maps.Keys(before.Nodes)), maps.Keys(after.Nodes))
 	slices.SortFunc(members, CompareID)
 	members = slices.Compact(members)
@@ -52,6 +55,7 @@ func (r *Revocations) placeNodes(before, after *State, newMaps []*candmap.Map) m
 	for _, id := range members {
 		used[id] = true
 	}
+
 	r.keepNodes(r.Nodes.IndexPlaces().makeReach(members))
 	r.Nodes = r.Nodes.addNodes(members, func(id cluster.NodeID) bool { return used[id] })
 	places := r.Nodes.IndexPlaces()
@@ -74,8 +78,8 @@ func (r *Revocations) keepNodes(used Reach) {
 	r.Partial = dropRecords(r.Partial, func(k RevokedKey) bool { return k.isEmpty() })
 }
 
-// limitReach returns the list with only these nodes in its bitmaps. It copies the list only if
-// that changes it.
+// limitReach returns list with the bitmap of each element, which reachOf locates, reduced to the given
+// nodes. It never modifies list, and copies it only if a bitmap changes.
 func limitReach[T any](list []T, nodes Reach, reachOf func(*T) *Reach) []T {
 	isCopy := false
 	for i := range list {
@@ -90,13 +94,14 @@ func limitReach[T any](list []T, nodes Reach, reachOf func(*T) *Reach) []T {
 	return list
 }
 
-// followScopes records the nodes from which a map takes keys that it still lists, and forgets
-// those to which it gives them back. It must run before the records of keys that are given back
-// are dropped.
+// followScopes updates r.Partial for a new map. For each key that the map still lists, it records the
+// nodes on which the key stops being valid, and removes the nodes on which it is valid again. It must
+// run before followKeys, which drops the records of revoked keys that are listed again.
 func (r *Revocations) followScopes(step *mapStep) {
 	if len(r.Nodes) == 0 {
 		return
 	}
+
 	var all []RevokedKey
 	for _, k := range slices.Concat(r.Partial, r.listReadmitted(step), step.listNarrowedKeys()) {
 		if now := step.hasIndex[k.Fingerprint]; now != nil {
@@ -106,19 +111,21 @@ func (r *Revocations) followScopes(step *mapStep) {
 			all = append(all, k)
 		}
 	}
+
 	r.Partial = all
 	r.limitPartial()
 }
 
-// listReadmitted returns the records of removed keys that a map lists again. They stay in force
-// for the nodes that the key does not get back.
+// listReadmitted returns the records of people's revoked keys that the new map lists again. These
+// revocations stay in force on the nodes outside the key's new scope.
 func (r *Revocations) listReadmitted(step *mapStep) []RevokedKey {
 	return selectRecords(r.Keys, func(k RevokedKey) bool {
 		return k.Holder.Kind == remaining.Person && k.Ends.IsZero() && step.hasIndex[k.Fingerprint] != nil
 	})
 }
 
-// listNarrowedKeys returns a record with the earlier nodes for each key that now has a scope.
+// listNarrowedKeys returns a revocation record for each key that the new map still lists, but not for
+// all of its previous nodes. The record's Reach is the key's previous set of nodes.
 func (step *mapStep) listNarrowedKeys() (list []RevokedKey) {
 	for _, k := range step.had {
 		if now := step.hasIndex[k.Fingerprint]; now != nil && !now.covers(k.Reach) {
@@ -128,8 +135,8 @@ func (step *mapStep) listNarrowedKeys() (list []RevokedKey) {
 	return list
 }
 
-// followSchedules updates the records of keys with an expiry date, so that they have the nodes of
-// the present scope.
+// followSchedules updates the records of keys with an expiry date, so that their Reach matches the
+// owner's scope in the new map.
 func (r *Revocations) followSchedules(step *mapStep) {
 	isOutdated := func(k RevokedKey) bool {
 		now := step.hasIndex[k.Fingerprint]
@@ -138,6 +145,7 @@ func (r *Revocations) followSchedules(step *mapStep) {
 	if len(r.Nodes) == 0 || !slices.ContainsFunc(r.Keys, isOutdated) {
 		return
 	}
+
 	r.Keys = slices.Clone(r.Keys)
 	for i, k := range r.Keys {
 		if isOutdated(k) {
@@ -146,8 +154,9 @@ func (r *Revocations) followSchedules(step *mapStep) {
 	}
 }
 
-// limitPartial merges the records of keys that have too many, and then drops the oldest ones
-// beyond the limit. The list must be a copy.
+// limitPartial merges records in r.Partial so that no key has more than maxPartialOfKey, and then drops
+// the oldest records beyond maxPartial. It modifies r.Partial in place, so the slice must not be
+// shared.
 func (r *Revocations) limitPartial() {
 	byKey := map[string][]*RevokedKey{}
 	waiting := r.indexUncleared()
@@ -159,6 +168,7 @@ func (r *Revocations) limitPartial() {
 		}
 	}
 	r.Partial = dropRecords(r.Partial, func(k RevokedKey) bool { return k.isEmpty() })
+
 	all := r.Partial
 	for _, k := range all[:keepNewest(&r.Partial, maxPartial)] {
 		if !waiting.isCleared(&k) {
@@ -167,9 +177,10 @@ func (r *Revocations) limitPartial() {
 	}
 }
 
-// mergeTwoRecords moves the nodes of one record of a key into another, and returns the remaining
-// records. That must never make a revocation seem complete. So only nodes that have completed it
-// may move to an earlier map. All others move to a later one, which they must then confirm.
+// mergeTwoRecords merges two of the revocation records of one key, and returns the remaining records.
+// Merging must never make a revocation seem complete. So a record is merged into one with an earlier
+// map version only if its nodes have completed the revocation. Otherwise the nodes move to a record
+// with a later version, which they must then confirm.
 func mergeTwoRecords(records []*RevokedKey, waiting unclearedNodes) []*RevokedKey {
 	slices.SortStableFunc(records, func(a, b *RevokedKey) int { return a.Version.Compare(b.Version) })
 	from, into := 0, 1
@@ -183,7 +194,8 @@ func mergeTwoRecords(records []*RevokedKey, waiting unclearedNodes) []*RevokedKe
 	return slices.Delete(records, from, from+1)
 }
 
-// unclearedNodes has the nodes of each group in Revocations.Cleared as a set.
+// unclearedNodes holds the groups of Revocations.Cleared, with the nodes of each group converted to a
+// bitmap.
 type unclearedNodes []clearedReach
 
 type clearedReach struct {
@@ -200,6 +212,7 @@ func (r *Revocations) indexUncleared() unclearedNodes {
 			others.Clearance = g.Clearance
 			continue
 		}
+
 		named := places.makeReach(g.Nodes)
 		list = append(list, clearedReach{g.Clearance, named})
 		others.nodes = others.nodes.subtract(named)
@@ -212,13 +225,15 @@ func (u unclearedNodes) isCleared(k *RevokedKey) bool {
 	return !slices.ContainsFunc(u, func(g clearedReach) bool { return !g.Covers(k) && !g.nodes.intersect(k.Reach).isEmpty() })
 }
 
-// ListPartialOn returns the keys that a node has lost by leaving a scope.
+// ListPartialOn returns the keys that were revoked on node because it is not in their owner's scope any
+// more.
 func (r *Revocations) ListPartialOn(node cluster.NodeID) []RevokedKey {
 	place := slices.Index(r.Nodes, node)
 	return selectRecords(r.Partial, func(k RevokedKey) bool { return k.Has(place) })
 }
 
-// GivesKey reports whether the newest map lists a person's key for a node.
+// GivesKey reports whether the newest map lets a person log in to node with the key that has the given
+// fingerprint.
 func (s *State) GivesKey(node cluster.NodeID, fingerprint string) bool {
 	return slices.ContainsFunc(s.headMap.ListPeopleOn(node), func(p candmap.Person) bool { return hasKey(p.SSH, fingerprint) })
 }

@@ -8,7 +8,8 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// replaceSightings replaces the records of some machines. An empty list deletes a record.
+// replaceSightings replaces the recorded reports of remaining access for the machines in changed. An
+// empty list deletes the machine's record.
 func (r *Revocations) replaceSightings(changed map[cluster.NodeID][]remaining.Sighting) {
 	if len(changed) == 0 {
 		return
@@ -25,12 +26,13 @@ func (r *Revocations) replaceSightings(changed map[cluster.NodeID][]remaining.Si
 
 	r.Sightings = all
 	if len(all) == 0 {
-		r.Sightings = nil // as after decoding
+		r.Sightings = nil // use nil, which is what decoding a snapshot yields
 	}
 }
 
-// inheritSightings gives a node that joins the sightings of the removed machines that it was, unless
-// root has dismissed them.
+// inheritSightings transfers the reports of remaining access from the removed machines in former to
+// node, as which they have joined again. If the administrator has dismissed a machine, its reports are
+// deleted instead.
 func (r *Revocations) inheritSightings(node cluster.NodeID, former []RemovedMachine) {
 	for _, m := range former {
 		if slices.Contains(r.Dismissed, remaining.IdentifyMachine(m.Node)) {

@@ -10,18 +10,22 @@ import (
 	"rolekey/internal/times"
 )
 
-// RunningTime measures time without a wall clock, so that a wrong date makes the state forget
-// nothing. It is zero below clocks.Level. cluster/README.rst has the rules.
+// RunningTime measures elapsed time independently of the wall clock, so that a wrong date cannot make
+// the state drop records too early. It is zero below feature level clocks.Level. The rules are in
+// cluster/README.rst.
 type RunningTime struct {
-	// Total is how long masters have led, by their monotonic clocks. It is a lower bound.
+	// Total is how long the cluster has had a master, measured by the masters' monotonic clocks. It is
+	// a lower bound.
 	Total time.Duration `json:"total"`
-	// Date follows the dates of the commands, but at most twice as fast as Total, and never back.
-	// So it reaches a clock that has jumped ahead by a day only after a day. It is zero without
-	// authorities.
+
+	// Date tracks the timestamps of the commands, but advances at most twice as fast as Total, and
+	// never goes back. So if the clock jumps ahead by a day, Date takes a day to catch up. It is zero
+	// if there are no service CAs.
 	Date time.Time `json:"date,omitzero"`
 }
 
-// advanceRunningTime takes over the running time of a command.
+// advanceRunningTime raises d.Running.Total to total, the running time that a command carries, and
+// advances d.Running.Date accordingly.
 func (d *draft) advanceRunningTime(total time.Duration) {
 	r := &d.Running
 	if d.FeatureLevel < clocks.Level || total <= r.Total {
@@ -33,7 +37,8 @@ func (d *draft) advanceRunningTime(total time.Duration) {
 	r.Total = total
 }
 
-// startRunningDate sets RunningTime.Date for the first authority, and clears it after the last.
+// startRunningDate initializes RunningTime.Date once there is a service CA, and clears it when there is
+// none.
 func (d *draft) startRunningDate() {
 	if d.Grants == nil || len(d.Grants.Authorities) == 0 {
 		d.Running.Date = time.Time{}
@@ -42,7 +47,8 @@ func (d *draft) startRunningDate() {
 	}
 }
 
-// LimitDate returns now, or the latest date that the running time supports if that is earlier.
+// LimitDate returns now, capped at the latest date that is plausible given how long the cluster has
+// been running. The cap guards against a clock that has jumped ahead.
 func (s *State) LimitDate(now time.Time) time.Time {
 	if s.Running.Date.IsZero() {
 		return now
@@ -50,18 +56,20 @@ func (s *State) LimitDate(now time.Time) time.Time {
 	return times.PickEarlierExpiry(now, s.Running.Date.Add(maxDateLead))
 }
 
-// maxDateLead is more than a stored date can be ahead of a later command while the clocks are right.
-// Nodes date their statements about host keys, and may be five minutes off either way. It is also
-// more than the time between two Ticks.
+// maxDateLead is how far a stored date may be ahead of a later command before it is attributed to a
+// wrong clock. It exceeds what correct clocks can cause: nodes date their own reports of host keys, and
+// may be five minutes off either way. It is also longer than the interval between two Tick commands.
 const maxDateLead = 15 * time.Minute
 
-// isMisdated reports whether a wrong clock has given a stored date. Below clocks.Level, every date counts.
+// isMisdated reports whether stored is so far ahead of now that it must come from a wrong clock. It
+// always returns false below feature level clocks.Level.
 func (s *State) isMisdated(stored, now time.Time) bool {
 	return s.FeatureLevel >= clocks.Level && stored.Sub(now) > maxDateLead
 }
 
-// computeKeep returns the running time at which a lifetime ends that begins now. Records store it
-// as Keep. It is zero below clocks.Level.
+// computeKeep returns the value that RunningTime.Total will have when the duration life has passed.
+// Records store it in their Keep field, as an expiry that does not depend on the wall clock. It returns
+// zero below feature level clocks.Level.
 func (s *State) computeKeep(life time.Duration) time.Duration {
 	if s.FeatureLevel < clocks.Level {
 		return 0
@@ -69,10 +77,11 @@ func (s *State) computeKeep(life time.Duration) time.Duration {
 	return s.Running.Total + life
 }
 
-// resolveKeep gives a record from below clocks.Level the longest lifetime, because its own is not stored.
+// resolveKeep returns keep, a record's expiry in running time. Records from below feature level
+// clocks.Level store none, so for zero it assumes the longest certificate lifetime.
 func resolveKeep(keep time.Duration) time.Duration { return cmp.Or(keep, grants.MaxLifetime) }
 
-// joinKeeps returns the Keep of a record that stands for two.
+// joinKeeps returns the later of two expiries in running time, for the Keep field of a merged record.
 func joinKeeps(a, b time.Duration) time.Duration {
 	if resolveKeep(a) < resolveKeep(b) {
 		return b
@@ -80,15 +89,18 @@ func joinKeeps(a, b time.Duration) time.Duration {
 	return a
 }
 
-// hasRunOut reports whether the lifetime of a record has passed in running time.
+// hasRunOut reports whether the cluster's running time has reached keep, the expiry of a record.
 func (s *State) hasRunOut(keep time.Duration) bool { return s.Running.Total >= resolveKeep(keep) }
 
-// mayPrune reports whether the certificates of a record have expired, by date and in running time.
+// mayPrune reports whether a record can be dropped because its certificates have expired. The date
+// until must have passed and, from feature level clocks.Level on, the cluster's running time must also
+// have reached keep.
 func (s *State) mayPrune(until time.Time, keep time.Duration, now time.Time) bool {
 	return !now.Before(until) && (s.FeatureLevel < clocks.Level || s.hasRunOut(keep))
 }
 
-// findLastKeep returns the Keep that covers the certificates of all nodes.
+// findLastKeep returns the running time by which the service certificates issued to all nodes will have
+// expired. It returns zero below feature level clocks.Level.
 func (s *State) findLastKeep() time.Duration {
 	if s.FeatureLevel < clocks.Level {
 		return 0
@@ -104,7 +116,8 @@ func (s *State) findLastKeep() time.Duration {
 	return last
 }
 
-// limitIssues makes room in a full table. It drops the oldest issues that have expired by one measure.
+// limitIssues makes room if i has more than maxLive certificate batches. It drops the oldest batches
+// that have expired either by date or in running time, whereas normal pruning requires both.
 func (d *draft) limitIssues(i *Issued) {
 	for d.FeatureLevel >= clocks.Level && i.live() > maxLive {
 		at := slices.IndexFunc(i.Live, func(s IssuedSpan) bool { return !d.now.Before(s.Until) || d.hasRunOut(s.Keep) })
@@ -115,12 +128,14 @@ func (d *draft) limitIssues(i *Issued) {
 	}
 }
 
-// limitRevoked makes room in full revocation lists. It drops the entries that have expired first by date.
+// limitRevoked makes room if the revocation lists have more than MaxRevoked entries in total. It drops
+// entries whose expiry date has passed, earliest first, without waiting for the running time to agree.
 func (d *draft) limitRevoked() {
 	excess := d.Grants.countRevoked() - MaxRevoked
 	if d.FeatureLevel < clocks.Level || excess <= 0 {
 		return
 	}
+
 	var ends []time.Time
 	for _, a := range d.Grants.Authorities {
 		for _, r := range a.Revoked {
@@ -129,6 +144,7 @@ func (d *draft) limitRevoked() {
 	}
 	slices.SortFunc(ends, time.Time.Compare)
 	last := times.PickEarlierExpiry(ends[excess-1], d.now)
+
 	for i := range d.Grants.Authorities {
 		a := &d.Grants.Authorities[i]
 		if kept := dropRecords(a.Revoked, func(r Revoked) bool { return !r.Until.After(last) }); len(kept) < len(a.Revoked) {
@@ -138,14 +154,15 @@ func (d *draft) limitRevoked() {
 	}
 }
 
-// HasMisdatedList reports whether a Tick would date a revocation list anew.
+// HasMisdatedList reports whether a revocation list is dated in the future, so that a Tick command
+// would replace it.
 func (s *State) HasMisdatedList(now time.Time) bool {
 	return s.Grants != nil && s.Grants.Held.IsZero() &&
 		slices.ContainsFunc(s.Grants.Authorities, func(a GrantAuthority) bool { return grants.IsDatedAhead(a.Updated, now) })
 }
 
-// Tick stores the running time while no other command does. It also replaces the revocation lists
-// that are dated ahead.
+// Tick is an empty command that stores the cluster's running time when there are no other commands to
+// carry it. It also replaces revocation lists that are dated in the future.
 type Tick struct{}
 
 func (c *Tick) level() int { return clocks.Level }

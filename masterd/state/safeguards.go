@@ -11,21 +11,22 @@ import (
 
 // safeguard is the value of a setting that concerns security.
 type safeguard struct {
-	text   string // as gnt-cluster modify takes it
-	laxity int64  // a higher one allows more
+	text   string // the value in the syntax of "gnt-cluster modify"
+	laxity int64  // how permissive the value is; higher allows more
 }
 
-// safeguards holds the known settings, by their options in gnt-cluster modify.
+// safeguards holds the values of security settings, keyed by the name of their option in "gnt-cluster
+// modify". Settings whose value is unknown are absent.
 type safeguards map[string]safeguard
 
-// add records the value of a setting, if that concerns security.
+// add records v as the value of s, if s is a setting that concerns security.
 func (g safeguards) add(s *settings.Setting, v settings.Value) {
 	if s.IsSafeguard() {
 		g[s.Flag] = safeguard{s.Format(v), s.RateLaxity(v)}
 	}
 }
 
-// addMembers records the settings that a struct has.
+// addMembers adds to g the security settings for which the struct doc has a value.
 func addMembers[T any](g safeguards, doc *T) {
 	for _, s := range settings.List() {
 		if v, ok := settings.Read(s, doc); ok {
@@ -38,7 +39,8 @@ func describeSwitch(s *settings.Setting, v settings.Value) accessItem {
 	return accessItem{Setting: s.Flag + "=" + v.Word}
 }
 
-// listSwitchItems returns the settings that only a hash proves.
+// listSwitchItems returns an item to hash for each on/off setting that the roster publishes only as a
+// hash.
 func (p Params) listSwitchItems() (items []accessItem) {
 	for _, s := range settings.ListIn(settings.InMarks) {
 		items = append(items, describeSwitch(s, settings.ReadOrDefault(s, &p)))
@@ -46,14 +48,14 @@ func (p Params) listSwitchItems() (items []accessItem) {
 	return items
 }
 
-// strictValue returns the value of a switch that allows less.
+// strictValue returns the more restrictive of the two values of the on/off setting s.
 func strictValue(s *settings.Setting) settings.Value { return settings.FromBool(s.Lax == settings.No) }
 
-// readSafeguards returns the settings that a map and the settings of its roster prove. set may
-// be nil.
+// readSafeguards returns the values of the security settings that can be read from the map m and from
+// set, the settings in its roster. set may be nil.
 func readSafeguards(m *candmap.Map, set *candmap.Settings) safeguards {
 	out := safeguards{}
-	out.add(settings.MinRSABits, settings.MinRSABits.Default) // unless the map has it
+	out.add(settings.MinRSABits, settings.MinRSABits.Default) // overwritten below if the map has a value
 	addMembers(out, m)
 	if set != nil {
 		out.addRoster(set)
@@ -76,7 +78,7 @@ func (g safeguards) addRoster(set *candmap.Settings) {
 	}
 }
 
-// readSafeguards returns the settings of the state.
+// readSafeguards returns the current values of the settings that concern security.
 func (s *State) readSafeguards() safeguards {
 	out := safeguards{}
 	for _, setting := range settings.ListIn(settings.InParams) {
@@ -86,7 +88,8 @@ func (s *State) readSafeguards() safeguards {
 	return out
 }
 
-// adoptSwitches takes the values of the newest roster's switches, if they allow less.
+// adoptSwitches sets an on/off setting to its more restrictive value during a recovery if known, the
+// hashes in the newest roster, contains that value. It never relaxes a setting.
 func (d *draft) adoptSwitches(known hashSet) {
 	for _, s := range settings.ListIn(settings.InMarks) {
 		if v := strictValue(s); known.has(describeSwitch(s, v)) {
@@ -95,15 +98,17 @@ func (d *draft) adoptSwitches(known hashSet) {
 	}
 }
 
-// ListWeakened returns one line for each setting that allows more in next, the result of a
-// recovery from s, than in s or in the newest map. It also names those that may do so, because s
-// is older than that map, and the roster does not prove them. roster is nil if s has that map.
+// ListWeakened returns a message for each security setting that a recovery has relaxed: its value in
+// the recovered state next is more permissive than in s or in the map newest. It also lists the
+// settings that may have been relaxed, because s is older than newest and the roster does not show
+// their value. roster is nil if s contains newest.
 func (s *State) ListWeakened(next *State, newest *candmap.Map, roster *candmap.Roster) (lines []string) {
 	own, now := s.readSafeguards(), next.readSafeguards()
 	proven := own
 	if e, ok := s.Entry(newest.At()); roster != nil && (!ok || !namesRoster(e, roster)) {
 		proven = readSafeguards(newest, roster.Settings())
 	}
+
 	for _, option := range slices.Sorted(maps.Keys(now)) {
 		is, was := now[option], own[option]
 		last, known := proven[option]

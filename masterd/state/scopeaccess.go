@@ -12,8 +12,8 @@ type ScopedAccess struct {
 	ScopeMatch
 }
 
-// ListScopedAccess returns the people with SSH keys whose scope selects a node, by name. The node
-// need not be the one of this state.
+// ListScopedAccess returns the people with SSH keys whose scope selects n, sorted by name. n may differ
+// from the node that s stores.
 func (s *State) ListScopedAccess(n *Node) (list []ScopedAccess) {
 	for i := range s.Admins {
 		if a := &s.Admins[i]; a.Scope != nil && len(a.SSH) > 0 {
@@ -25,7 +25,8 @@ func (s *State) ListScopedAccess(n *Node) (list []ScopedAccess) {
 	return list
 }
 
-// listWithheld returns the access that a node gives when root confirms it.
+// listWithheld returns the people whose scope selects n, but who get access only when the administrator
+// confirms the node.
 func (s *State) listWithheld(n *Node) []ScopedAccess {
 	if n.Confirmed == nil {
 		return nil
@@ -33,7 +34,8 @@ func (s *State) listWithheld(n *Node) []ScopedAccess {
 	return slices.DeleteFunc(s.ListScopedAccess(n), func(a ScopedAccess) bool { return a.Excluded != ExcludedUnconfirmed })
 }
 
-// ListWithheldPeople returns the scoped people who become root on a node when root confirms it.
+// ListWithheldPeople returns the names of the people with a scope who gain root access to n when the
+// administrator confirms the node.
 func (s *State) ListWithheldPeople(n *Node) (names []string) {
 	for _, a := range s.listWithheld(n) {
 		names = append(names, a.Admin.Name)
@@ -41,7 +43,8 @@ func (s *State) ListWithheldPeople(n *Node) (names []string) {
 	return names
 }
 
-// ListWithheldSelectors returns the sorted selectors by which these people do.
+// ListWithheldSelectors returns the sorted scope selectors through which people gain root access to n
+// when the administrator confirms the node.
 func (s *State) ListWithheldSelectors(n *Node) (selectors []string) {
 	for _, a := range s.listWithheld(n) {
 		selectors = append(selectors, a.Selector)
@@ -50,8 +53,9 @@ func (s *State) ListWithheldSelectors(n *Node) (selectors []string) {
 	return slices.Compact(selectors)
 }
 
-// checkNamedNodes refuses to add a node to a scope while it has a name that root has not confirmed.
-// Otherwise a rename over the remote API would decide which node root's node:NAME selects.
+// checkNamedNodes refuses to add a node to a scope while the node has a name that the administrator has
+// not confirmed. Otherwise a user of the remote API could, by renaming nodes, decide which node the
+// administrator's selector "node:NAME" refers to.
 func (d *draft) checkNamedNodes(before *State) error {
 	for _, a := range d.Admins {
 		if a.Scope == nil {
@@ -67,7 +71,7 @@ func (d *draft) checkNamedNodes(before *State) error {
 	return nil
 }
 
-// namesNode reports whether the scope of a person names a node.
+// namesNode reports whether the scope of person lists the node id explicitly, rather than by a tag.
 func (s *State) namesNode(person string, id cluster.NodeID) bool {
 	a := s.Admin(person)
 	return a != nil && a.Scope != nil && slices.Contains(a.Scope.Nodes, id)

@@ -10,45 +10,51 @@ import (
 	"rolekey/internal/grants"
 )
 
-// LevelScopes is the level from which a map can have format 4.
+// LevelScopes is the feature level from which people can be limited to a scope, which needs format 4 of
+// the candidate map.
 const LevelScopes = 7
 
 // MaxScopes is how many different scopes people can be given.
 const MaxScopes = 32
 
-// Scope selects the nodes on which a person is root. A node is selected by any of the entries.
+// Scope selects the nodes on which a person is root. A node is selected if it has any of Tags or is in
+// Nodes.
 type Scope struct {
 	Tags  []string         `json:"tags,omitempty"`  // sorted
-	Nodes []cluster.NodeID `json:"nodes,omitempty"` // sorted; they stay selected under a new name
+	Nodes []cluster.NodeID `json:"nodes,omitempty"` // sorted; a node stays selected when it is renamed
 }
 
-// Isolation says how far a node with master_capable=no is known to lack a candidate's powers.
+// Isolation tracks how far a node with master_capable=no has been verified to have none of a master
+// candidate's powers. Only a completely isolated node can be in a scope.
 type Isolation string
 
-// The steps of isolation. The zero value: root has not confirmed master_capable=no.
+// The phases of isolation. The zero value means that the administrator has not confirmed
+// master_capable=no.
 const (
-	IsolationConfirmed Isolation = "confirmed" // the node has yet to report that it has no candidate's state
+	IsolationConfirmed Isolation = "confirmed" // the node has yet to report that it holds no candidate's keys or data
 	IsolationComplete  Isolation = "complete"  // the node can be in a scope
-	// IsolationEnding follows when root makes a marked node master capable. The node cannot be a
-	// candidate until it has acknowledged a map without its mark, and so ended all scoped sessions.
+
+	// IsolationEnding begins when the administrator makes a node master capable that has been in a
+	// scope. The node cannot become a candidate until it has acknowledged a map without its scope mark,
+	// which shows that it has ended all sessions of scoped people.
 	IsolationEnding Isolation = "ending"
 )
 
 // Exclusion says why a scope gives no access to a node that it selects.
 type Exclusion string
 
-// The reasons. The zero value: the node is in the scope.
+// The reasons for an exclusion. The zero value means that the node is not excluded.
 const (
 	ExcludedCapable         Exclusion = "master-capable"
-	ExcludedUnconfirmedFlag Exclusion = "flag-unconfirmed" // root has not confirmed master_capable=no
-	ExcludedCandidateState  Exclusion = "candidate-state"  // the node may still have a candidate's state
-	ExcludedUnconfirmed     Exclusion = "unconfirmed"      // root has not confirmed the tag, or the machine
+	ExcludedUnconfirmedFlag Exclusion = "flag-unconfirmed" // the administrator has not confirmed master_capable=no
+	ExcludedCandidateState  Exclusion = "candidate-state"  // the node may still hold a candidate's keys or data
+	ExcludedUnconfirmed     Exclusion = "unconfirmed"      // the administrator has not confirmed the tag or the machine
 )
 
 // ScopeMatch is a node that a scope selects.
 type ScopeMatch struct {
 	Node     *Node
-	Selector string // the one that selects it, as ListSelectors writes it
+	Selector string // the selector that matches Node, in the format of ListSelectors
 	Excluded Exclusion
 }
 
@@ -60,7 +66,8 @@ func (c *Scope) Equal(o *Scope) bool {
 	return slices.Equal(c.Tags, o.Tags) && slices.Equal(c.Nodes, o.Nodes)
 }
 
-// ListSelectors returns a scope as tag:TAG, node:NAME and removed-node:NAME, or as ScopeNone. c may be nil.
+// ListSelectors returns the selectors of scope c as strings of the forms "tag:TAG", "node:NAME" and
+// "removed-node:NAME". It returns just ScopeNone for an empty scope, and nil if c is nil.
 func (s *State) ListSelectors(c *Scope) (list []string) {
 	if c == nil {
 		return nil
@@ -68,6 +75,7 @@ func (s *State) ListSelectors(c *Scope) (list []string) {
 	if len(c.Tags)+len(c.Nodes) == 0 {
 		return []string{ScopeNone}
 	}
+
 	for _, t := range c.Tags {
 		list = append(list, grants.ToTag+t)
 	}
@@ -77,7 +85,7 @@ func (s *State) ListSelectors(c *Scope) (list []string) {
 	return list
 }
 
-// MatchScope returns the nodes that a scope selects, by UUID. Offline nodes are among them.
+// MatchScope returns the nodes that scope c selects, sorted by UUID. It includes offline nodes.
 func (s *State) MatchScope(c *Scope) (matches []ScopeMatch) {
 	for _, n := range s.Nodes {
 		if m, ok := c.MatchNode(n); ok {
@@ -88,7 +96,8 @@ func (s *State) MatchScope(c *Scope) (matches []ScopeMatch) {
 	return matches
 }
 
-// MatchNode reports whether the scope selects a node, and how.
+// MatchNode reports whether the scope selects n. If so, the ScopeMatch holds the matching selector and
+// any reason why the scope still gives no access to the node.
 func (c *Scope) MatchNode(n *Node) (_ ScopeMatch, ok bool) {
 	selector, confirmed := c.findSelector(n)
 	m := ScopeMatch{Node: n, Selector: selector}
@@ -105,7 +114,9 @@ func (c *Scope) MatchNode(n *Node) (_ ScopeMatch, ok bool) {
 	return m, selector != ""
 }
 
-// findSelector returns a selector that selects a node, or "". It prefers one that root has confirmed.
+// findSelector returns a selector of the scope that matches n, or "" if none does. confirmed reports
+// whether the administrator has confirmed the tag or machine that it matches; such a selector is
+// preferred.
 func (c *Scope) findSelector(n *Node) (selector string, confirmed bool) {
 	isConfirmed := func(fact string) bool { return n.Confirmed == nil || slices.Contains(n.Confirmed.Selectors, fact) }
 	if _, ok := slices.BinarySearchFunc(c.Nodes, n.UUID, CompareID); ok {
@@ -129,7 +140,8 @@ func (s *State) ResolveScope(c *Scope) (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// makeKey returns a text that only equal scopes share. Tags contain no spaces.
+// makeKey returns a string that is the same for two scopes exactly if they are equal. Spaces are safe
+// as separators, because tags contain none.
 func (c *Scope) makeKey() string {
 	key := []byte(strings.Join(c.Tags, " ") + "\n")
 	for _, id := range c.Nodes {
@@ -138,7 +150,7 @@ func (c *Scope) makeKey() string {
 	return string(key)
 }
 
-// indexScopes returns the different scopes of all people, by their keys.
+// indexScopes returns the distinct scopes of all people, keyed by the result of makeKey.
 func (s *State) indexScopes() map[string]*Scope {
 	scopes := map[string]*Scope{}
 	for i := range s.Admins {
@@ -155,7 +167,8 @@ func (c *Scope) covers(n *Node) bool {
 	return ok && m.Excluded == ""
 }
 
-// markScopeNodes marks the nodes that are in a scope. It must run before Derive.
+// markScopeNodes sets WasScoped on the nodes that are in a scope. It must run before Derive, which
+// builds the map's scopes from the nodes with that flag.
 func (d *draft) markScopeNodes() {
 	scopes := slices.Collect(maps.Values(d.indexScopes()))
 	for _, old := range d.sortedIDs(func(n *Node) bool { return n.Isolation == IsolationComplete && !n.WasScoped }) {
@@ -167,7 +180,8 @@ func (d *draft) markScopeNodes() {
 	}
 }
 
-// addScopes gives a map the marked nodes and the scoped people. It resolves equal scopes once.
+// addScopes adds to m the nodes that are or were in a scope, and the people who have a scope. If
+// several people have equal scopes, their nodes are computed only once.
 func (s *State) addScopes(m *candmap.Map) {
 	marked := s.sortedIDs(func(n *Node) bool { return n.WasScoped })
 	for _, n := range marked {
@@ -199,7 +213,7 @@ func (s *State) addScopes(m *candmap.Map) {
 	}
 }
 
-// selectNodes returns those of the nodes to which the scope gives access.
+// selectNodes returns the IDs of the nodes in among to which the scope gives access.
 func (c *Scope) selectNodes(among []*Node) (ids []cluster.NodeID) {
 	for _, n := range among {
 		if c.covers(n) {

@@ -12,8 +12,8 @@ import (
 	"rolekey/internal/newer"
 )
 
-// The first byte of a snapshot. A release of level 1 reads none of a cluster
-// that is past that level, and says so.
+// Values of a snapshot's first byte. The value depends on the feature level, so that a release that
+// supports only level 1 refuses a snapshot from a higher level with a clear error.
 const (
 	snapshotFormat  = 1
 	snapshotFormat2 = 2 // from feature level 2 on
@@ -79,20 +79,25 @@ func EncodeSnapshot(s *State) ([]byte, error) {
 	return append([]byte{s.snapshotFormat()}, b...), nil
 }
 
-// decodeSnapshotWire decodes the members of a snapshot, unless a newer release wrote it.
+// decodeSnapshotWire decodes the snapshot b, without checking the state's consistency. It returns an
+// error if b needs a newer release.
 func decodeSnapshotWire(b []byte) (w snapshotWire, err error) {
 	if b[0] < snapshotFormat || b[0] > snapshotFormat6 {
 		return w, newer.Errorf("format %d", b[0])
 	}
+
 	if err := unmarshal(b[1:], &w); err != nil {
-		var head struct { // a higher level may add members without a new format
+		var head struct {
+			// Read just the feature level, to tell a newer snapshot from a corrupt one: a higher level
+			// may add fields without changing the format byte.
 			State struct {
 				FeatureLevel int `json:"feature_level"`
 			} `json:"state"`
 		}
-		_ = json.Unmarshal(b[1:], &head) // what it cannot read stays zero
+		_ = json.Unmarshal(b[1:], &head) // if the level cannot be read, it stays zero
 		return w, cmp.Or[error](newer.CheckFormat(b[1:], Format), newer.CheckLevel(head.State.FeatureLevel), cluster.Errorf(cluster.CodeBadFormat, "%v", err))
 	}
+
 	if w.Format != Format {
 		return w, newer.Errorf("state format %d", w.Format)
 	}
@@ -185,6 +190,7 @@ func (s *State) checkChain() (*candmap.Map, error) {
 		if err != nil {
 			return nil, fmt.Errorf("map %s: %w", e.Version, err)
 		}
+
 		if e.Hash != cluster.DigestOf(e.Payload) || m.At() != e.Version || m.Cluster != s.Cluster.UUID {
 			return nil, fmt.Errorf("map %s is filed wrongly", e.Version)
 		}
@@ -193,6 +199,7 @@ func (s *State) checkChain() (*candmap.Map, error) {
 		}
 		head = m
 	}
+
 	if head == nil {
 		return nil, errors.New("the chain is empty")
 	}

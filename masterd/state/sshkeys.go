@@ -8,31 +8,32 @@ import (
 	"rolekey/cluster"
 )
 
-// SharedKey is an SSH key that the whole cluster shares. Only snapshots contain its
-// private half.
+// SharedKey is an SSH key that the whole cluster shares. Its JSON encoding omits the private key, which
+// snapshots store separately.
 type SharedKey struct {
 	Public  cluster.SSHKey `json:"public"`
 	Private cluster.Secret `json:"-"` // encoded by package sshkeys
 }
 
-// SSHKeysChange is one phase of a change of SSH keys for many candidates in one map
-// version. Either it adds the new keys to the lists, or it removes the old ones.
+// SSHKeysChange applies one phase of an SSH key rotation to many candidates in a single map version. A
+// phase either adds the new keys to the candidates' lists, or removes the old keys.
 type SSHKeysChange struct {
 	Lists []NodeSSHKeys `json:"lists"`
 	Job   *JobUpdate    `json:"job,omitempty"`
 }
 
-// NodeSSHKeys is the new list of a candidate, with at most two keys. It must have a key
-// in common with the old list, so that no phase locks the node out. This does not apply
-// if one of the lists is empty, or if the node has lost its keys.
+// NodeSSHKeys is the new list of a candidate's SSH keys, with at most two entries. It must have a key
+// in common with the old list, so that no phase of a rotation locks the node out. This does not apply
+// if one of the lists is empty, or if Lost is set.
 type NodeSSHKeys struct {
 	Node cluster.NodeID   `json:"node"`
 	SSH  []cluster.SSHKey `json:"ssh"`
 	Lost bool             `json:"lost,omitempty"` // the old keys are lost, or must not be used any more
 }
 
-// SharedKeysChange replaces the cluster's shared SSH keys. SSHKeysChange changes the keys
-// in the map: before this command for a key that is removed, and after it for a new key.
+// SharedKeysChange replaces the cluster's shared SSH keys. It does not change the keys in the candidate
+// map. That takes an SSHKeysChange, which comes before this command when a key is removed, and after it
+// when a key is added.
 type SharedKeysChange struct {
 	Keys []SharedKey
 	Job  *JobUpdate
@@ -54,12 +55,13 @@ func revealShared(keys []SharedKey) [][]byte {
 	return out
 }
 
-// joinShared combines public and private halves.
+// joinShared pairs each public key in keys with the private key at the same index, and validates the
+// result.
 func joinShared(keys []SharedKey, private [][]byte) ([]SharedKey, error) {
 	if len(keys) != len(private) {
 		return nil, errors.New("shared SSH keys: not every one has a private half")
 	}
-	var out []SharedKey // nil when empty
+	var out []SharedKey // stays nil if there are no keys
 	for i, k := range keys {
 		out = append(out, SharedKey{k.Public, cluster.NewSecret(private[i])})
 	}
@@ -99,6 +101,7 @@ func (c *SSHKeysChange) apply(d *draft) error {
 	if len(c.Lists) == 0 {
 		return badFormat("SSH keys: no node is named")
 	}
+
 	seen := map[cluster.NodeID]bool{}
 	for _, l := range c.Lists {
 		if seen[l.Node] {
@@ -109,6 +112,7 @@ func (c *SSHKeysChange) apply(d *draft) error {
 			return err
 		}
 	}
+
 	return d.linkJob(c.Job)
 }
 
@@ -117,12 +121,14 @@ func (l NodeSSHKeys) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+
 	if n.Keys == nil {
 		return conflict("node %s is not a master candidate, so it has no SSH key of the cluster", n.Name)
 	}
 	if err := keepsOne(n, l.SSH); err != nil && !l.Lost {
 		return err
 	}
+
 	keys := *n.Keys
 	keys.SSH = l.SSH
 	n.Keys = &keys

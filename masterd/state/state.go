@@ -21,78 +21,89 @@ type State struct {
 	Params       Params                   `json:"params"`
 	CA           CA                       `json:"ca"`
 	Gossip       cluster.Secret           `json:"-"`
-	GossipToo    cluster.Secret           `json:"-"` // the second key during a change
+	GossipToo    cluster.Secret           `json:"-"` // the second gossip key during a rotation
 	Recovery     candmap.Recovery         `json:"recovery"`
 	FeatureLevel int                      `json:"feature_level"`
 	Master       cluster.NodeID           `json:"master"`
-	MasterTerm   uint64                   `json:"master_term"` // raft term in which Master took office
+	MasterTerm   uint64                   `json:"master_term"` // raft term in which Master became the master
 	Nodes        map[cluster.NodeID]*Node `json:"nodes"`
-	Removed      []Tombstone              `json:"removed"` // oldest first
-	Chain        []ChainEntry             `json:"chain"`   // oldest first; the last one is the head
+	Removed      []Tombstone              `json:"removed"` // removed nodes, oldest first
+	Chain        []ChainEntry             `json:"chain"`   // committed candidate maps, oldest first
 	Jobs         map[int64]*Job           `json:"jobs"`
 	NextJob      int64                    `json:"next_job"`
 	Admissions   pki.Table                `json:"admissions"`
-	QueueDrained bool                     `json:"queue_drained,omitempty"` // new jobs are refused
-	// DrainedByRoot is set, from LevelVerbatim on, if root on the master has drained the queue.
-	// Then it refuses root's revocations, too.
+	QueueDrained bool                     `json:"queue_drained,omitempty"` // if true, new jobs are refused
+
+	// DrainedByRoot is set if root on the master has drained the job queue. The queue then refuses even
+	// the revocations that root on the master requests. It is recorded from feature level LevelVerbatim
+	// on.
 	DrainedByRoot bool `json:"drained_by_root,omitempty"`
+
 	// Shared holds the shared SSH keys of the cluster: none, one, or during a change the
 	// old and the new one.
 	Shared []SharedKey `json:"shared_ssh,omitempty"`
 	RAPI   RAPI        `json:"rapi,omitzero"`
-	Admins []Admin     `json:"admins,omitempty"` // by name
+	Admins []Admin     `json:"admins,omitempty"` // sorted by name
 	Lock   Lock        `json:"lock,omitzero"`
-	Grants *Grants     `json:"grants,omitempty"` // nil until root describes some
-	// Revocations is empty below LevelVerbatim; see ListRevocations.
+	Grants *Grants     `json:"grants,omitempty"` // nil until the administrator defines grants
+
+	// Revocations records the revoked credentials. Read it with ListRevocations, because the field is
+	// empty below feature level LevelVerbatim.
 	Revocations Revocations `json:"revocations,omitzero"`
 
-	// Restarts is sorted by unit, and empty below LevelServices.
+	// Restarts records whose turn it is to restart each systemd unit. It is sorted by unit, and empty
+	// below feature level LevelServices.
 	Restarts []UnitRestarts `json:"restarts,omitempty"`
 
 	Running RunningTime `json:"running,omitzero"`
 
-	// RecoveryRecipients is zero below LevelReadiness; see ListRecoveryRecipients.
+	// RecoveryRecipients records which keys can decrypt the recovery key; read it with
+	// ListRecoveryRecipients. It is zero below feature level LevelReadiness.
 	RecoveryRecipients RecoveryRecipients `json:"recovery_recipients,omitzero"`
 
 	// Recovered is nil unless a recovery took place at feature level 7 or later.
 	Recovered *Recovered `json:"recovered,omitempty"`
 
-	// Ganeti is nil unless the cluster runs beside a Ganeti.
+	// Ganeti describes the adopted Ganeti cluster, or is nil if there is none.
 	Ganeti *Ganeti `json:"ganeti,omitempty"`
 
 	// These are derived from the other fields.
 	headMap *candmap.Map
 	roster  *candmap.Roster
 	index   jobIndex
-	lists   map[cluster.NodeID]*nodeGrants // nil without Grants
+	lists   map[cluster.NodeID]*nodeGrants // the grants of each node; nil if Grants is nil
 }
 
-// Cluster names the cluster.
+// Cluster holds the identity and the tags of the cluster.
 type Cluster struct {
 	UUID    cluster.UUID `json:"uuid"`
 	Name    cluster.Name `json:"name"`
 	Created time.Time    `json:"created"`
 	Tags    []string     `json:"tags,omitempty"`
-	// FirstLevel is the feature level at which it was created; zero: one below LevelReadiness.
+
+	// FirstLevel is the feature level at which the cluster was created. It is zero if that level was
+	// lower than LevelReadiness.
 	FirstLevel int `json:"first_level,omitempty"`
 }
 
-// CA is the cluster's certificate authority. Only snapshots contain its key.
+// CA is the cluster's certificate authority. Its JSON encoding omits the private key, which snapshots
+// store separately.
 type CA struct {
 	Cert []byte         `json:"cert"`           // DER
 	Key  cluster.Secret `json:"-"`              // PKCS#8, DER
-	Next *NextCA        `json:"next,omitempty"` // the next authority during a change; also trusted
-	Old  [][]byte       `json:"old,omitempty"`  // old authorities that are still trusted during a change
+	Next *NextCA        `json:"next,omitempty"` // the next CA during a rotation; already trusted
+	Old  [][]byte       `json:"old,omitempty"`  // certificates of previous CAs that are still trusted during a rotation
 }
 
-// Tombstone records a removed node, so that the cluster can inform it when it returns.
+// Tombstone records a removed node, so that the cluster can tell the node about its removal if it comes
+// back.
 type Tombstone struct {
 	UUID        cluster.NodeID   `json:"uuid"`
 	Incarnation uint64           `json:"incarnation"`
 	Name        cluster.Name     `json:"name"`
 	Identity    []cluster.Digest `json:"identity"` // pins of its identity certificates
 	Removed     time.Time        `json:"removed"`
-	WasScoped   bool             `json:"was_scoped,omitempty"` // the next node with this name gets the mark
+	WasScoped   bool             `json:"was_scoped,omitempty"` // the node was in a scope; the next node with this name inherits the flag
 }
 
 // New returns the state before the first command, without a cluster.
@@ -110,7 +121,7 @@ func New() *State {
 // Founded reports whether a cluster exists.
 func (s *State) Founded() bool { return !s.Cluster.UUID.IsZero() }
 
-// Node returns a node, or nil.
+// Node returns the node with the given ID, or nil if there is none.
 func (s *State) Node(id cluster.NodeID) *Node { return s.Nodes[id] }
 
 // NameOf returns a node's name; "" if there is no such node.
@@ -131,13 +142,14 @@ func (s *State) NodeByName(name cluster.Name) *Node {
 	return nil
 }
 
-// Find returns the node that a user names: by UUID, by name in any form that
-// cluster.ParseName accepts, or by the first labels of a name if only one node has them.
-// Otherwise it returns nil.
+// Find returns the node that the user input ref refers to. ref may be a UUID, a name in any form that
+// cluster.ParseName accepts, or the leading DNS labels of exactly one node's name. Otherwise Find
+// returns nil.
 func (s *State) Find(ref string) *Node {
 	if id, err := cluster.ParseUUID(ref); err == nil && s.Node(id) != nil {
 		return s.Node(id)
 	}
+
 	name, err := cluster.ParseName(ref)
 	if err != nil {
 		return nil
@@ -145,6 +157,7 @@ func (s *State) Find(ref string) *Node {
 	if n := s.NodeByName(name); n != nil {
 		return n
 	}
+
 	var found *Node
 	for _, n := range s.Nodes {
 		if !strings.HasPrefix(string(n.Name), string(name)+".") {
@@ -158,19 +171,19 @@ func (s *State) Find(ref string) *Node {
 	return found
 }
 
-// SortedNodes returns all nodes by name.
+// SortedNodes returns all nodes, sorted by name.
 func (s *State) SortedNodes() []*Node {
 	return slices.SortedFunc(maps.Values(s.Nodes), func(a, b *Node) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), CompareID(a.UUID, b.UUID))
 	})
 }
 
-// Candidates returns the nodes that the map lists, by UUID.
+// Candidates returns the master candidates that the map lists, sorted by UUID.
 func (s *State) Candidates() []*Node {
 	return s.sortedIDs((*Node).listed)
 }
 
-// Voters returns the map's voters, by UUID.
+// Voters returns the sorted IDs of the candidate map's voters.
 func (s *State) Voters() []cluster.NodeID {
 	voters := s.sortedIDs(func(n *Node) bool { return n.Voter })
 	ids := make([]cluster.NodeID, len(voters))
@@ -200,7 +213,7 @@ func (s *State) Role(id cluster.NodeID) cluster.Role {
 	return n.Flags.Role(id == s.Master)
 }
 
-// WasRemoved returns the newest tombstone of a node by its UUID.
+// WasRemoved returns the newest tombstone of the node id, and whether there is one.
 func (s *State) WasRemoved(id cluster.NodeID) (Tombstone, bool) {
 	for _, t := range slices.Backward(s.Removed) {
 		if t.UUID == id {
@@ -210,12 +223,11 @@ func (s *State) WasRemoved(id cluster.NodeID) (Tombstone, bool) {
 	return Tombstone{}, false
 }
 
-// Roster returns the roster that the head of the chain names; nil before the
-// cluster exists.
+// Roster returns the roster of the newest map, or nil before the cluster exists.
 func (s *State) Roster() *candmap.Roster { return s.roster }
 
 // HeadMap returns the newest map; nil before the cluster exists. Do not modify it.
 func (s *State) HeadMap() *candmap.Map { return s.headMap }
 
-// CompareID orders UUIDs by their bytes, the order of lists in the map.
+// CompareID compares UUIDs by their bytes. Lists in the candidate map are sorted in this order.
 func CompareID(a, b cluster.UUID) int { return slices.Compare(a[:], b[:]) }

@@ -11,16 +11,19 @@ import (
 	"rolekey/sshkeys"
 )
 
-// MaxReturnedAtOnce is how many entries one OverruledReport may have. The rule for the last SSH
-// key applies to each report.
+// MaxReturnedAtOnce is the maximum length of OverruledReport.Found. The rule that a suspension must
+// leave somebody able to log in is applied to each report separately.
 const MaxReturnedAtOnce = 1000
 
-// OverruledReport records what the master has learned from nodes since a recovery. It suspends
-// what it may of Found.
+// OverruledReport records what the master has learned from the nodes about maps that a recovery missed.
+// Applying it suspends the access in Found, except what is exempt from suspension.
 type OverruledReport struct {
-	Epoch    uint64           `json:"epoch"`             // that the recovery began
-	Found    []Returned       `json:"found,omitempty"`   // by FindReturned, or claims
-	Examined cluster.Digest   `json:"examined,omitzero"` // the map of which Found is the last part
+	Epoch uint64     `json:"epoch"`           // the epoch that the recovery began
+	Found []Returned `json:"found,omitempty"` // results of FindReturned, or entries of the kind ReturnedClaim
+
+	// Examined is the hash of the missed map that Found comes from. If the results for that map take
+	// several reports, it is set only in the last one.
+	Examined cluster.Digest   `json:"examined,omitzero"`
 	Heard    []cluster.NodeID `json:"heard,omitempty"`
 }
 
@@ -38,8 +41,10 @@ func (c *OverruledReport) apply(d *draft) error {
 	case len(c.Found) > MaxReturnedAtOnce:
 		return badFormat("%d entries of returned access, the limit is %d", len(c.Found), MaxReturnedAtOnce)
 	}
+
 	next := d.copyRecovered()
 	d.suspendLogins(d.suspendOthers(c.Found))
+
 	if !c.Examined.IsZero() {
 		next.Examined = append(slices.Clone(next.Examined[max(0, len(next.Examined)-MaxNodes):]), c.Examined)
 	}
@@ -50,7 +55,7 @@ func (c *OverruledReport) apply(d *draft) error {
 	return nil
 }
 
-// copyRecovered makes Recovered a copy that may be changed.
+// copyRecovered replaces d.Recovered with a copy that may be modified, and returns the copy.
 func (d *draft) copyRecovered() *Recovered {
 	r := *d.Recovered
 	r.Carried = slices.Clone(r.Carried)
@@ -60,8 +65,8 @@ func (d *draft) copyRecovered() *Recovered {
 	return &r
 }
 
-// suspendOthers records all that was found, except what decides on SSH logins and may be
-// suspended. It returns that.
+// suspendOthers adds the entries of found to Recovered.Returned, as suspended or exempt. SSH keys and
+// login restrictions that are not exempt are instead returned, for suspendLogins to decide on.
 func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 	rec := d.Recovered
 	restored := indexReturned(rec.Carried)
@@ -77,7 +82,7 @@ func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 			r.Spared = cmp.Or(r.Spared, d.findExemption(&rec.Carried[at]))
 		case (r.Kind == ReturnedClaim || r.Kind == ReturnedMark) && !isOpen, r.isLimit() && isOpen:
 		default:
-			continue // it is known, or root has decided on it
+			continue // already recorded, or the administrator has decided on it
 		}
 
 		taken[r.id()] = true
@@ -96,7 +101,8 @@ func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 	return logins
 }
 
-// findExemption says why restored access must not be suspended, or returns "".
+// findExemption returns the reason why r, access that a recovery restored, must not be suspended. It
+// returns "" if r may be suspended.
 func (d *draft) findExemption(r *Returned) string {
 	switch r.Kind {
 	case ReturnedRecipient, ReturnedUnlockKey:
@@ -110,8 +116,8 @@ func (d *draft) findExemption(r *Returned) string {
 	return ""
 }
 
-// isChangedByRoot reports whether a suspension would take something that root gave after the
-// recovery, although the credential is still the same.
+// isChangedByRoot reports whether suspending r would take away something that the administrator granted
+// after the recovery, even though the credential itself is unchanged.
 func (d *draft) isChangedByRoot(r *Returned) bool {
 	isLater := func(changed time.Time) bool { return changed.After(d.Recovered.Time) && !d.isMisdated(changed, d.now) }
 	switch r.Kind {
@@ -134,8 +140,9 @@ func (d *draft) isRestoredKey(name string, k cluster.SSHKey) bool {
 	return slices.ContainsFunc(d.Recovered.Carried, isKey) || slices.ContainsFunc(d.Recovered.Returned, isKey)
 }
 
-// holdGrants has a node keep what it has. An unheard node has what the overruled map gave it,
-// because the master has sent it nothing since.
+// holdGrants suspends the grants of the node r.Node by setting HeldGrants, so that the node keeps the
+// files that it has. If the node has not reported since the recovery, these are the files from the map
+// that the recovery missed, because the master has sent it nothing since.
 func (d *draft) holdGrants(r *Returned) {
 	n := *d.Nodes[r.Node]
 	if !n.HeldGrants.IsZero() {
@@ -148,20 +155,23 @@ func (d *draft) holdGrants(r *Returned) {
 	d.putNode(&n)
 }
 
-// digestKept returns the digest with which a node keeps what the overruled map gave it. It is not
-// zero, because a node deletes its files if it gets nothing.
+// digestKept returns the grants digest for the roster that makes a node keep the files from the map
+// that the recovery missed. It is never zero, because a zero digest makes a node delete its files.
 func (r *Returned) digestKept() cluster.Digest {
 	return cmp.Or(r.Grants, keepFiles)
 }
 
-// IsInForce reports whether access that has returned works. Suspended grants do if the node has
-// other files than the overruled map gave it.
+// IsInForce reports whether r, revoked access that a recovery restored, currently works. It does if it
+// is not suspended. Suspended grants also work if the node has other files than those from the map that
+// the recovery missed.
 func (s *State) IsInForce(r *Returned) bool {
 	return !r.IsSuspended() || (r.Kind == ReturnedGrants && s.Nodes[r.Node].HeldGrants != r.digestKept())
 }
 
-// suspendLogins suspends SSH keys and applies limits, but leaves somebody who is certain to be
-// able to log in. It exempts first the people whom the overruled map still lists.
+// suspendLogins suspends the SSH keys in found and imposes the login restrictions in it, but makes sure
+// that somebody who is certain to be able to log in is left. To that end it tries these exemptions in
+// turn: none, the restrictions, the people whom the map that the recovery missed still lists, and
+// everything.
 func (d *draft) suspendLogins(found []Returned) {
 	before := d.Recovered.Returned
 	hadLogin := slices.ContainsFunc(d.Admins, func(a Admin) bool { return d.LogsIn(&a, d.now) })
@@ -173,25 +183,28 @@ func (d *draft) suspendLogins(found []Returned) {
 	} {
 		d.Recovered.Returned = slices.Clone(before)
 		for _, r := range found {
-			if isExempt(&r) && d.Admin(r.Name).Scope == nil { // a scoped person is never the last one
+			if isExempt(&r) && d.Admin(r.Name).Scope == nil {
+				// Only people without a scope are exempted, because a person with a scope cannot be the
+				// last one with access to all nodes.
 				r.Spared = exemptLastKey
 			}
 			d.Recovered.Returned = append(d.Recovered.Returned, r)
 		}
+
 		if !hadLogin || slices.ContainsFunc(d.Admins, d.logsInUnlimited) {
 			return
 		}
 	}
 }
 
-// logsInUnlimited reports whether a person logs in without limits from an overruled map. Those
-// may leave no place or no time to log in.
+// logsInUnlimited reports whether a can log in to all nodes, and no suspension has imposed a
+// restriction on a. Such a restriction may leave no usable source network or no time to log in.
 func (d *draft) logsInUnlimited(a Admin) bool {
 	return d.LogsIn(&a, d.now) && !slices.ContainsFunc(d.ListSuspended(HolderPerson, a.Name), func(r Returned) bool { return r.isLimit() })
 }
 
-// applySuspensions returns the entry of a person without what is suspended; ok is false if no
-// key or no place is left.
+// applySuspensions returns the map entry p without its suspended keys, and with the restrictions that
+// suspensions impose. ok is false if no key or no source network is left.
 func (s *State) applySuspensions(p candmap.Person) (_ candmap.Person, ok bool) {
 	for _, r := range s.ListSuspended(HolderPerson, p.Name) {
 		switch {

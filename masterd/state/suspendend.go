@@ -7,8 +7,9 @@ import (
 	"rolekey/cluster"
 )
 
-// ReturnedConfirm says that root wants a holder to keep what a recovery gave back. Suspended
-// grants need GrantsConfirm, whose plan names the files that change.
+// ReturnedConfirm records that the administrator wants a holder to keep the revoked access that a
+// recovery restored. It does not apply to a node's suspended grants. Those are confirmed with
+// GrantsConfirm, whose plan lists the files that change.
 type ReturnedConfirm struct {
 	Holder HolderKind `json:"holder"`
 	Name   string     `json:"name"`
@@ -16,7 +17,7 @@ type ReturnedConfirm struct {
 
 func (c *ReturnedConfirm) level() int { return LevelVerbatim }
 
-// Covers reports whether the confirmation is about r.
+// Covers reports whether the confirmation applies to the access r.
 func (c *ReturnedConfirm) Covers(s *State, r *Returned) bool {
 	return r.Kind.Holder() == c.Holder && s.NameHolder(r) == c.Name && (r.Kind != ReturnedGrants || !r.IsSuspended())
 }
@@ -33,16 +34,19 @@ func (c *ReturnedConfirm) apply(d *draft) error {
 	return nil
 }
 
-// confirmGrants records that root has confirmed what these nodes get.
+// confirmGrants updates the record of the last recovery after the administrator has confirmed the
+// grants of the given nodes. It ends any suspension of these grants, and exempts them from later ones.
 func (d *draft) confirmGrants(nodes []cluster.NodeID) {
 	if d.Recovered == nil {
 		return
 	}
+
 	confirmed := map[cluster.NodeID]bool{}
 	for _, id := range nodes {
 		confirmed[id] = true
 	}
 	covers := func(r Returned) bool { return r.Kind == ReturnedGrants && confirmed[r.Node] }
+
 	next := d.copyRecovered()
 	next.Returned = slices.DeleteFunc(next.Returned, covers)
 	for i, r := range next.Carried {
@@ -50,13 +54,14 @@ func (d *draft) confirmGrants(nodes []cluster.NodeID) {
 	}
 }
 
-// HasReturnedGrants reports whether root has yet to decide on the grants of a node.
+// HasReturnedGrants reports whether a recovery has undone a change to the grants of the node id, and
+// the administrator has yet to decide on that.
 func (s *State) HasReturnedGrants(id cluster.NodeID) bool {
 	return slices.ContainsFunc(s.ListReturned(), func(r Returned) bool { return r.Node == id && r.Kind == ReturnedGrants })
 }
 
-// releaseGrants ends the suspension of a node's grants if root has repeated what the overruled
-// map had decided.
+// releaseGrants ends the suspension of a node's grants once the administrator has repeated the changes
+// that a recovery undid, so that the grants match those of the map that the recovery missed.
 func (d *draft) releaseGrants(before *State) {
 	isHeld := func(r Returned) bool { return r.Kind == ReturnedGrants && r.IsSuspended() }
 	if d.remote || !slices.ContainsFunc(d.ListReturned(), isHeld) {
@@ -72,14 +77,17 @@ func (d *draft) releaseGrants(before *State) {
 	}
 }
 
-// isSettled reports whether access that has returned does not exist any more.
+// isSettled reports whether r, revoked access that a recovery restored, needs no decision any more
+// because it has since been removed or changed.
 func (s *State) isSettled(r *Returned) bool {
 	switch {
 	case s.identify(r) != r.Value:
 		return true
 	case r.Kind == ReturnedScope:
 		return s.isScopeRepeated(r)
-	case r.Kind == ReturnedMark: // root has made the node master capable, or it is marked otherwise
+	case r.Kind == ReturnedMark:
+		// The entry is settled if the scope mark was restored and the administrator has since made the
+		// node master capable, or if it was not restored and the node has been marked in another way.
 		return r.IsSuspended() != s.Nodes[r.Node].WasScoped
 	case r.Kind == ReturnedSetting:
 		return s.readSafeguards()[r.Name].laxity <= r.Laxity
@@ -90,15 +98,18 @@ func (s *State) isSettled(r *Returned) bool {
 	return false
 }
 
-// settleReturned drops what root has removed, and the nodes that cannot be heard any more.
+// settleReturned cleans up d.Recovered. It drops the entries for access that the administrator has
+// removed or changed, and stops waiting for reports from nodes that have been removed or added again.
 func (d *draft) settleReturned() {
 	if r := d.Recovered; r == nil || len(r.Unheard)+len(r.Carried)+len(r.Returned) == 0 {
 		return
 	}
+
 	next := d.copyRecovered()
 	next.Returned = notEmpty(slices.DeleteFunc(next.Returned, func(r Returned) bool {
 		return d.isSettled(&r) || (r.Kind == ReturnedGrants && r.IsSuspended() && d.Nodes[r.Node].HeldGrants.IsZero())
 	}))
+
 	maps.DeleteFunc(next.Unheard, func(id cluster.NodeID, incarnation uint64) bool {
 		return d.Nodes[id] == nil || d.Nodes[id].Incarnation != incarnation
 	})
@@ -107,6 +118,7 @@ func (d *draft) settleReturned() {
 		next.Empty = nil
 		next.Carried = nil
 	}
+
 	for i := range next.Carried {
 		r := &next.Carried[i]
 		r.Regiven = r.Regiven || d.identify(r) != r.Value

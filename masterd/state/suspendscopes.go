@@ -9,10 +9,12 @@ import (
 	"rolekey/cluster"
 )
 
-// exemptCandidate says why the mark of an overruled map is not taken over yet.
+// exemptCandidate is the value of Returned.Spared for a scope mark (Node.WasScoped) that a recovery
+// lost, and that cannot be restored while the node is a master candidate.
 const exemptCandidate = "the node is a master candidate"
 
-// listRestoredLimits returns the scope of a listed person, and the options of the security keys.
+// listRestoredLimits returns entries for the list of access that a recovery restores: one for the scope
+// of a, and one for the options of each security key in p, the person's map entry.
 func (s *State) listRestoredLimits(a *Admin, p *candmap.Person, places NodePlaces) []Returned {
 	out := []Returned{{Kind: ReturnedScope, Name: a.Name}}
 	if nodes, scoped := s.ResolveNodes(a); scoped {
@@ -26,8 +28,8 @@ func (s *State) listRestoredLimits(a *Admin, p *candmap.Person, places NodePlace
 	return out
 }
 
-// listNodeTable returns the table for the record of a recovery. It begins with the last one if
-// a scope is still suspended by that.
+// listNodeTable returns the table of all nodes for Recovered.Nodes. If scopes from the previous
+// recovery still await a decision, it extends that recovery's table, so that their bitmaps stay valid.
 func (s *State) listNodeTable() (table NodeTable) {
 	if slices.ContainsFunc(s.ListReturned(), func(r Returned) bool { return r.Kind == ReturnedScope }) {
 		table = s.Recovered.Nodes
@@ -39,7 +41,7 @@ func (s *State) listNodeTable() (table NodeTable) {
 	return table.addNodes(ids, func(cluster.NodeID) bool { return true })
 }
 
-// identifyScope returns what identifies the selectors of a person. c may be nil.
+// identifyScope returns a digest of the selectors of scope c, or ScopeAll if c is nil.
 func identifyScope(c *Scope) string {
 	if c == nil {
 		return ScopeAll
@@ -47,8 +49,9 @@ func identifyScope(c *Scope) string {
 	return digestText(fmt.Append(nil, c.Tags, c.Nodes))
 }
 
-// identifyOptions returns the fingerprint of a key and its options, or "" if the person lacks the
-// key. value begins with the fingerprint.
+// identifyOptions returns the fingerprint of one of a's SSH keys, followed by the key's current
+// options. The first word of value is the fingerprint that selects the key. It returns "" if a does not
+// have that key.
 func identifyOptions(a *Admin, value string) string {
 	key, _, _ := strings.Cut(value, " ")
 	if !hasKey(a.SSH, key) {
@@ -63,29 +66,32 @@ func (r *Returned) nameKey() string {
 	return key
 }
 
-// findNarrowerScope reports whether the map may give a person fewer nodes, and sets those of r to the map's.
+// findNarrowerScope reports whether c.Map may have given the person access to fewer nodes than the
+// restored scope r does. It sets r.Reach to the person's nodes in that map.
 func (c comparison) findNarrowerScope(r *Returned) bool {
 	restored := r.Reach
 	r.Reach = c.reach[r.Name]
 	return !r.covers(restored) || r.OtherSelectors
 }
 
-// hadOtherSelectors reports whether root had changed the scope of a person. Even if the nodes are the
-// same, a selector that root had taken away may open one later.
+// hadOtherSelectors reports whether the named person's scope had different selectors in c.Map, a map
+// that the recovery missed, than it has in s. That matters even if both select the same nodes, because
+// a selector that the administrator had removed may give access to another node later.
 func (s *State) hadOtherSelectors(c comparison, name string) bool {
 	a := s.Admin(name)
 	return s.FeatureLevel >= LevelInventory && a != nil && a.Scope != nil && c.Roster != nil && c.reach[name].Scoped && !c.hashes.has(describeScopeAccess(a))
 }
 
-// findStricterOptions reports whether a person's entry demands more of a key, and sets the options
-// of r to the entry's.
+// findStricterOptions reports whether the map entry p has stricter options for the key of r than the
+// restored r.Options. It sets r.Options to the options in p.
 func findStricterOptions(r *Returned, p *candmap.Person) bool {
 	restored := r.Options
 	r.Options = p.Options[r.nameKey()]
 	return hasKey(p.SSH, r.nameKey()) && demandsMore(r.Options, restored)
 }
 
-// restrictOptions returns the options of a person with all that r demands of its key.
+// restrictOptions returns p.Options with the options of r's key tightened, so that they are at least as
+// strict as r.Options.
 func (r *Returned) restrictOptions(p *candmap.Person) cluster.OptionsByKey {
 	i := slices.IndexFunc(p.SSH, func(k cluster.SSHKey) bool { return k.Fingerprint() == r.nameKey() })
 	if i < 0 {
@@ -97,22 +103,25 @@ func (r *Returned) restrictOptions(p *candmap.Person) cluster.OptionsByKey {
 	return p.Options.With(p.SSH[i], o)
 }
 
-// isScoped reports whether a person has a scope, or is limited to that of an overruled map.
+// isScoped reports whether a is limited to certain nodes, either by a scope or by a suspension after a
+// recovery.
 func (s *State) isScoped(a *Admin) bool {
 	return a.Scope != nil || s.IsSuspended(ReturnedScope, a.Name)
 }
 
-// ResolveNodes returns the sorted nodes that the SSH keys of a person open, without those that a
-// suspension takes away. If scoped is false, they open all nodes.
+// ResolveNodes returns the sorted IDs of the nodes to which the SSH keys of a give access, taking
+// suspensions into account. If scoped is false, the keys give access to all nodes, and nodes is nil.
 func (s *State) ResolveNodes(a *Admin) (nodes []cluster.NodeID, scoped bool) {
 	scoped = a.Scope != nil
 	if scoped {
 		nodes = s.ResolveScope(a.Scope)
 	}
+
 	for _, r := range s.ListSuspended(HolderPerson, a.Name) {
 		if r.Kind != ReturnedScope {
 			continue
 		}
+
 		allowed := s.listReached(r.Reach)
 		if !scoped {
 			nodes = s.ResolveScope(&Scope{Nodes: allowed})
@@ -126,7 +135,7 @@ func (s *State) ResolveNodes(a *Admin) (nodes []cluster.NodeID, scoped bool) {
 	return nodes, scoped
 }
 
-// listReached returns the sorted nodes of a set in the record of the last recovery.
+// listReached converts r, a bitmap over s.Recovered.Nodes, to a sorted list of node IDs.
 func (s *State) listReached(r Reach) (nodes []cluster.NodeID) {
 	for i, id := range s.Recovered.Nodes {
 		if r.Has(i) {
@@ -137,7 +146,9 @@ func (s *State) listReached(r Reach) (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// isScopeRepeated reports whether a person's own scope has no node that the overruled map did not give.
+// isScopeRepeated reports whether the administrator has repeated the restriction of a scope that a
+// recovery undid: the person's current scope has no node outside r.Reach, the scope in the map that the
+// recovery missed.
 func (s *State) isScopeRepeated(r *Returned) bool {
 	a := s.Admin(r.Name)
 	if a.Scope == nil || r.OtherSelectors {
@@ -149,7 +160,8 @@ func (s *State) isScopeRepeated(r *Returned) bool {
 	})
 }
 
-// indexRecoveredNodes returns the places of the nodes in the sets of returned access.
+// indexRecoveredNodes returns the index of each node in the bitmaps (Returned.Reach) of the access that
+// a recovery restored.
 func (s *State) indexRecoveredNodes() NodePlaces {
 	if s.HasRecoveryRecord() {
 		return s.Recovered.Nodes.IndexPlaces()
@@ -157,18 +169,22 @@ func (s *State) indexRecoveredNodes() NodePlaces {
 	return s.listNodeTable().IndexPlaces()
 }
 
-// findLostMarks returns the nodes that an overruled map marks, and that the recovery did not know as marked.
+// findLostMarks returns an entry for each node whose scope mark a recovery has lost. The map o, which
+// the recovery missed, marks such a node as having been in a scope, but the state and the maps that the
+// recovery used do not.
 func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 	first := s.FindRecovery(o.Map.Epoch)
 	entry, _ := s.findBasis(first)
 	basis, err := candmap.DecodeMap(entry.Payload)
-	if err != nil { // the chain has dropped it
+	if err != nil { // the map on which the recovery was based is not in the chain any more
 		basis = first
 	}
-	exemption := exemptCandidate // until takeOverMarks finds that it is none
+
+	exemption := exemptCandidate // takeOverMarks clears this once the node is not a candidate
 	if !s.HasRecoveryRecord() {
 		exemption = exemptNoRecord
 	}
+
 	for _, id := range o.Map.ScopeNodes {
 		if n := s.Nodes[id]; n != nil && !n.WasScoped && !first.IsScopeNode(id) && !basis.IsScopeNode(id) {
 			found = append(found, Returned{Kind: ReturnedMark, Node: id, Value: identifyOfNode(n, ReturnedMark), Map: o.Map.At(), Spared: exemption})
@@ -177,14 +193,16 @@ func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 	return found
 }
 
-// takeOverMarks marks the nodes that an overruled map had marked. A candidate is marked when it
-// has lost its role.
+// takeOverMarks restores the scope marks in found, which a recovery had lost: it sets WasScoped on each
+// node, and makes the node not master capable. It skips master candidates, which are marked once they
+// have lost that role.
 func (d *draft) takeOverMarks(found []Returned) {
 	for i, r := range found {
 		old := d.Nodes[r.Node]
 		if r.Kind != ReturnedMark || r.Spared != exemptCandidate || old == nil || old.Flags.MasterCandidate {
 			continue
 		}
+
 		n := *old
 		n.WasScoped = true
 		n.WasCandidate = false
@@ -195,12 +213,13 @@ func (d *draft) takeOverMarks(found []Returned) {
 		n.MTime = d.now
 		n.Serial++
 		d.putNode(&n)
+
 		found[i].Spared = ""
 	}
 }
 
-// followLostMarks takes over the marks that are due. That changes roles, so it must run before
-// the grants follow the nodes.
+// followLostMarks restores the scope marks that a recovery had lost, on the nodes that are not
+// candidates. That changes the nodes' roles, so it must run before their grants are recomputed.
 func (d *draft) followLostMarks() {
 	if slices.ContainsFunc(d.ListReturned(), func(r Returned) bool { return r.Spared == exemptCandidate }) {
 		d.takeOverMarks(d.copyRecovered().Returned)
