@@ -2,8 +2,9 @@ package statetest
 
 import "rolekey/masterd/state"
 
-// Isolate gives node i master_capable=no and these tags as root does, and records the node's
-// report, so that it can be in a scope. It raises the feature level if that is necessary.
+// Isolate prepares node i for being in a scope. It sets master_capable=no and adds tags, as root on the
+// master would, and records the node's report that it holds no candidate's data. It raises the feature
+// level if necessary.
 func (l *Lab) Isolate(i int, tags ...string) {
 	l.TB.Helper()
 	if l.S.FeatureLevel < state.LevelScopes {
@@ -14,7 +15,8 @@ func (l *Lab) Isolate(i int, tags ...string) {
 	l.ReportIsolation(i)
 }
 
-// ReportIsolation records the answer of node i if its isolation waits for one.
+// ReportIsolation simulates the answer of node i that its Isolation is waiting for. It does nothing if
+// no answer is pending.
 func (l *Lab) ReportIsolation(i int) {
 	l.TB.Helper()
 	if n := l.S.Node(ID(i)); n.Isolation.IsPending() {

@@ -25,21 +25,22 @@ type TB interface {
 // Epoch is the time of the first command.
 var Epoch = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 
-// Secrets of every Lab, to be searched for in what must not hold them.
+// The secret keys of every Lab's cluster. Tests search for them in output that must not contain
+// secrets.
 var (
 	CAKey     = []byte("SECRET-of-the-certificate-authority")
 	GossipKey = []byte("SECRET-of-gossip-SECRET-of-gossi")
 )
 
-// Lab applies commands to one replica.
+// Lab is a test fixture that applies commands to a single replica of the state.
 type Lab struct {
 	TB      TB
 	S       *state.State
 	Now     time.Time
-	Running time.Duration // of the next commands
+	Running time.Duration // the cluster's running time, as put into the following commands
 	Index   uint64
 	Term    uint64
-	Log     [][]byte // every command applied, encoded
+	Log     [][]byte // the encodings of all applied commands
 }
 
 // New creates a cluster with node 1 as its only node.
@@ -50,7 +51,7 @@ func New(tb TB) *Lab {
 	return l
 }
 
-// Genesis is the first command of every Lab.
+// Genesis returns the command body that creates the cluster of every Lab.
 func Genesis() state.Genesis {
 	n := Node(1)
 	keys := Keys(1, 0)
@@ -88,7 +89,7 @@ func (l *Lab) Try(kind string, body any) (state.Result, error) {
 	return l.Apply(b), nil
 }
 
-// Apply applies an encoded command, which must be accepted.
+// Apply applies the encoded command b, and fails the test if it is refused.
 func (l *Lab) Apply(b []byte) state.Result {
 	l.TB.Helper()
 	c, err := state.DecodeCommand(b)
@@ -104,7 +105,7 @@ func (l *Lab) Apply(b []byte) state.Result {
 	return res
 }
 
-// Do is Try for a command that must be accepted.
+// Do proposes and applies a command like Try, but fails the test if the command is refused.
 func (l *Lab) Do(kind string, body any) state.Result {
 	l.TB.Helper()
 	res, err := l.Try(kind, body)
@@ -114,7 +115,7 @@ func (l *Lab) Do(kind string, body any) state.Result {
 	return res
 }
 
-// Add admits node i as a regular node that has joined.
+// Add takes node i through a complete join as a regular node, and returns its ID.
 func (l *Lab) Add(i int) cluster.NodeID {
 	l.TB.Helper()
 	r := l.Record(i)
@@ -126,7 +127,7 @@ func (l *Lab) Add(i int) cluster.NodeID {
 	return n.Node
 }
 
-// Record returns an open admission record for node i.
+// Record returns the record of an unused join token for node i.
 func (l *Lab) Record(i int) pki.Record {
 	pub := ed25519.NewKeyFromSeed(seed(0x10000 + i)).Public().(ed25519.PublicKey)
 	return pki.Record{
@@ -145,7 +146,8 @@ func (l *Lab) Promote(i int) {
 	})
 }
 
-// Node returns the admission of node i, without the record.
+// Node returns the command body that admits node i. The caller must set its Record field to the ID of a
+// join token.
 func Node(i int) state.NodeAdmit {
 	return state.NodeAdmit{
 		Remote: Addr(i), Node: ID(i), Incarnation: 1, Name: Name(i), Addresses: []netip.Addr{Addr(i)}, Ports: cluster.DefaultPorts,
@@ -156,7 +158,7 @@ func Node(i int) state.NodeAdmit {
 	}
 }
 
-// Keys returns candidate keys of node i; each gen gives other keys.
+// Keys returns candidate keys for node i. Different values of gen give different keys.
 func Keys(i, gen int) state.CandidateKeys {
 	return state.CandidateKeys{
 		Client:  []cluster.Digest{cluster.DigestOf(Cert(i, gen))},
@@ -165,10 +167,10 @@ func Keys(i, gen int) state.CandidateKeys {
 	}
 }
 
-// Cert returns the candidate certificate for Keys.
+// Cert returns a fake candidate certificate whose digest is listed in Keys(i, gen).
 func Cert(i, gen int) []byte { return []byte(fmt.Sprintf("candidate certificate %d of %d", gen, i)) }
 
-// ID returns the UUID of node i. UUIDs are in the order of i.
+// ID returns the UUID of node i. The UUIDs sort in the same order as the node numbers.
 func ID(i int) cluster.UUID {
 	var u cluster.UUID
 	binary.BigEndian.PutUint64(u[:8], uint64(i))
