@@ -11,10 +11,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-// mostSelectors is how many selectors of a scope the page shows.
+// mostSelectors is the maximum number of node selectors that the page shows for one person's scope.
 const mostSelectors = 8
 
-// people lists everybody with access, by name.
+// people returns an entry for each administrator and each user of the remote API, sorted by name.
 func people(s *state.State, now time.Time) []Person {
 	all := map[string]*Person{}
 	of := func(name string) *Person {
@@ -52,7 +52,9 @@ func people(s *state.State, now time.Time) []Person {
 		p.Access = append(p.Access, describeSuspended(s, state.HolderPerson, p.Name)...)
 		out = append(out, *p)
 	}
-	for _, u := range s.RAPI.Users { // a user may have the name of an administrator
+	for _, u := range s.RAPI.Users {
+		// Users get entries of their own, because a user may have the same name as an unrelated
+		// administrator.
 		access := append([]string{"remote API: " + string(u.Permission) + " (password)"}, describeSuspended(s, state.HolderUser, u.Name)...)
 		out = append(out, Person{Name: u.Name, Access: access, From: []string{}})
 	}
@@ -63,7 +65,7 @@ func people(s *state.State, now time.Time) []Person {
 	return out
 }
 
-// describeRoot says on which nodes a person is root.
+// describeRoot returns the text that tells on which nodes a has root access.
 func describeRoot(s *state.State, a *state.Admin, count state.NodeCount) string {
 	if a.Scope == nil {
 		return "root on all nodes"
@@ -83,12 +85,13 @@ func describeSuspended(s *state.State, holder state.HolderKind, name string) (li
 	return slices.Compact(lines)
 }
 
-// logins returns a text that changes whenever somebody may have lost the access to the page.
+// logins returns a string that changes whenever somebody may have lost access to the page.
 func logins(s *state.State, now time.Time) string {
 	var b strings.Builder
 	add := func(name string, changed time.Time, ended bool) {
 		b.WriteString(name + " " + strconv.FormatInt(changed.UnixNano(), 36) + " " + strconv.FormatBool(ended) + "\n")
 	}
+
 	for _, u := range s.RAPI.Users {
 		add("user "+u.Name, u.Changed, false)
 	}
@@ -100,5 +103,6 @@ func logins(s *state.State, now time.Time) string {
 		a := &s.Admins[i]
 		add("person "+a.Name, a.Changed, a.Expired(now))
 	}
+
 	return b.String()
 }

@@ -16,9 +16,9 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Contact is what a node last confirmed to the master.
+// Contact is the status of a node according to its last exchange with the master.
 type Contact struct {
-	Version    cluster.Version // zero: it has confirmed nothing
+	Version    cluster.Version // map version that the node has confirmed; zero if none
 	Fresh      bool
 	Reachable  bool
 	Locked     bool
@@ -26,21 +26,21 @@ type Contact struct {
 	LeaseUntil time.Time
 }
 
-// Facts is what a Status is made from.
+// Facts is the input from which Build computes a Status.
 type Facts struct {
 	State    *state.State
 	Self     cluster.Name
-	Leads    bool                       // this node is the master in office
-	Master   cluster.Name               // who is in office; empty: nobody
-	Contacts map[cluster.NodeID]Contact // only the master has them
-	Audit    []json.RawMessage          // the newest last
+	Leads    bool                       // whether this node is the current master
+	Master   cluster.Name               // the current master; empty if there is none
+	Contacts map[cluster.NodeID]Contact // last status of each node; set only on the master
+	Audit    []json.RawMessage          // lines of the audit log, oldest first
 	Now      time.Time
 
-	Health      *health.Assessment // nil: Build assesses the facts above
-	Connections *Connections       // nil: not known
+	Health      *health.Assessment // if nil, Build computes it from the other fields
+	Connections *Connections       // SSH connections to the root accounts; nil if unknown
 }
 
-// Build makes the data of the page for callers with the permission admin.
+// Build computes the complete data of the status page, as callers with the permission "admin" see it.
 func Build(f *Facts) *Status {
 	s := f.State
 	h := f.assessHealth()
@@ -91,11 +91,13 @@ func Build(f *Facts) *Status {
 	return out
 }
 
-// assessHealth returns Health, or else the assessment of the other facts.
+// assessHealth returns f.Health if it is set. Otherwise it assesses the cluster's health from the other
+// fields of f.
 func (f *Facts) assessHealth() *health.Assessment {
 	if f.Health != nil {
 		return f.Health
 	}
+
 	contacts := map[cluster.NodeID]health.Contact{}
 	for id, c := range f.Contacts {
 		contacts[id] = health.Contact{
@@ -108,10 +110,12 @@ func (f *Facts) assessHealth() *health.Assessment {
 			Masterd:  health.MasterdWorks,
 		}
 	}
+
 	return health.Assess(health.Facts{State: f.State, Now: f.Now, Master: f.Master, Leads: f.Leads, Contacts: contacts})
 }
 
-// describeNode describes a node, and counts it in the spread of the map.
+// describeNode returns the page's entry for n. It also adds n to the counters in m, which show how many
+// nodes enforce the newest map.
 func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Node {
 	node := h.FindNode(n.UUID)
 	c := h.Contacts[n.UUID]
@@ -120,12 +124,14 @@ func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Nod
 	if !h.Leads && node.Condition() == health.Unknown {
 		out.State = "only the master knows"
 	}
+
 	if !c.Version.IsZero() {
 		out.Map = c.Version.String()
 	}
 	if until := f.Contacts[n.UUID].LeaseUntil.UTC(); !until.IsZero() {
 		out.Lease = &until
 	}
+
 	if !n.Flags.Offline {
 		m.Of++
 		if !f.State.Head().Version.Newer(c.Enforced) {
@@ -144,15 +150,18 @@ func describeFindings(list finding.List) (state, problem string) {
 	return strings.Join(states, "; "), strings.Join(details, "; ")
 }
 
-// listRemaining returns the worst entries of the list of remaining access, and the number of the
-// others. Only the master has that list.
+// listRemaining returns the most severe entries in the list of revoked access that may still work, and
+// the number of omitted entries. It returns nil unless this node is the master, because only the master
+// has that list.
 func listRemaining(h *health.Assessment) (out []Remaining, more int) {
 	if !h.Leads {
 		return nil, 0
 	}
+
 	out = []Remaining{}
 	entries := slices.Clone(h.Remaining)
 	slices.SortStableFunc(entries, func(a, b remaining.Entry) int { return health.RateRemaining(b).Rank() - health.RateRemaining(a).Rank() })
+
 	for _, e := range entries {
 		out = append(out, Remaining{
 			Level:      levels[health.RateRemaining(e)],
@@ -165,5 +174,6 @@ func listRemaining(h *health.Assessment) (out []Remaining, more int) {
 			Remedy:     safetext.Line(e.Remedy),
 		})
 	}
+
 	return out[:min(len(out), mostRemaining)], max(0, len(out)-mostRemaining)
 }

@@ -1,7 +1,7 @@
-// Package ui is the status page: who may be root where, whether all nodes follow the newest
-// map, and what to do if something is wrong.
+// Package ui implements the web status page. The page shows who may be root on which nodes, whether all
+// nodes enforce the newest candidate map, and what to do if something is wrong.
 //
-// Build makes the data, a Status, from the replicated state and from the assessment of
-// its health. A Feed keeps the newest data encoded once for all browsers, and is safe for
-// concurrent use. Package rapi mounts the page and checks the logins.
+// Build computes the page's data, a Status, from the replicated state and from the assessment of the
+// cluster's health. A Feed caches the newest data, encoded once for all browsers, and is safe for
+// concurrent use. Package rapi mounts the page and authenticates its users.
 package ui

@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// auditLine is what the page reads of a line of the audit log.
+// auditLine holds the fields of an audit log line that the status page uses.
 type auditLine struct {
 	Event
 	Act       audit.Act         `json:"act"`
@@ -22,8 +22,8 @@ type auditLine struct {
 	After     map[string]string `json:"after"`
 }
 
-// listEvents reads lines of the audit log of the node self, and returns the newest first. It leaves
-// out routine work.
+// listEvents converts lines, the audit log of the node self, to events for the page, newest first. It
+// leaves out routine work.
 func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Event {
 	out := []Event{}
 	for _, text := range slices.Backward(lines) {
@@ -31,16 +31,19 @@ func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Ev
 		if len(out) == mostEvents || json.Unmarshal(text, &line) != nil {
 			continue
 		}
+
 		line.Change = line.describeChange()
 		e := line.Event
 		e.Text = line.composeSentence(s, self)
 		if e.Text == "" {
 			continue
 		}
+
 		e.Act = string(line.Act)
 		for _, text := range []*string{&e.Act, &e.Outcome, &e.Actor, &e.Person, &e.Op, &e.Target, &e.Change, &e.Text} {
 			*text = safetext.Line(*text)
 		}
+
 		if len(out) == 0 || out[len(out)-1].Text != e.Text {
 			out = append(out, e)
 		}
@@ -48,7 +51,8 @@ func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Ev
 	return out
 }
 
-// describeChange says whether a person or a user was added, changed or removed.
+// describeChange returns "added", "changed" or "removed" if the line is about a person or a user of the
+// remote API, and "" otherwise.
 func (l *auditLine) describeChange() string {
 	switch {
 	case l.Op == state.KindAdmin:

@@ -6,14 +6,16 @@ import (
 	"rolekey/masterd/state"
 )
 
-// The tables below have the words of events. A sentence is complete but for its period. An action
-// begins with an infinitive from pastTenses, and becomes "alice removed bob" or "alice could not
-// remove bob". composeSentence fills in the names in braces.
+// The tables in this file hold the wording for the audit events on the status page. Their values are
+// sentences or actions. A sentence is complete except for its period. An action begins with an
+// infinitive that pastTenses lists: "remove {target}" becomes "alice removed bob" or "alice could not
+// remove bob". composeSentence fills in the placeholders in braces.
 
-// routine is the sentence of an event that the page leaves out.
+// routine is used in place of a sentence for routine events, which the page does not show.
 const routine = ""
 
-// actSentences has the acts whose sentence does not depend on the outcome.
+// actSentences holds the sentence for each type of audit event whose wording does not depend on its
+// outcome.
 var actSentences = map[audit.Act]string{
 	audit.DaemonStarted:    "masterd started on {self}",
 	audit.DaemonStopped:    "masterd stopped on {self}",
@@ -29,14 +31,15 @@ var actSentences = map[audit.Act]string{
 	audit.HostKeysRefused:  "{self} refused the host keys that {target} reported",
 	audit.GrantsRefused:    "{self} refused a request of {target} for its grants",
 
-	// Every change of roles, and every verify, causes refusals between the daemons.
+	// Refusals between the daemons are not shown, because every role change and every run of verify
+	// causes some.
 	audit.RPCRefused: routine, audit.SignRefused: routine, audit.LinesLeftOut: routine,
 
 	audit.RPCServed: routine, audit.AdmissionSpent: routine,
 	audit.GrantsIssued: routine, audit.CertificateRenewed: routine,
 }
 
-// actActions has the acts that may succeed or fail.
+// actActions holds the verb phrase for each type of audit event that can either succeed or fail.
 var actActions = map[audit.Act]string{
 	audit.Failover:         "move the master role",
 	audit.Backup:           "make a backup",
@@ -49,8 +52,8 @@ var actActions = map[audit.Act]string{
 	audit.AdmissionUsed:    "join the cluster",
 }
 
-// changeActions has the action of each kind of command. The action of a command that is one phase
-// of a renewal must not claim that a key is replaced.
+// changeActions holds the verb phrase that describes each kind of state command. If a command is only
+// one phase of a renewal, its phrase must not claim that a key has been replaced.
 var changeActions = map[string]string{
 	state.KindGenesis:          "create the cluster",
 	state.KindSetVoters:        "change the voters",
@@ -86,7 +89,8 @@ var changeActions = map[string]string{
 	state.KindGanetiRoles:      "copy the roles from Ganeti",
 }
 
-// routineActions has the kinds of commands that the page shows only if they fail.
+// routineActions holds the verb phrases for the kinds of state commands that the page shows only if
+// they fail.
 var routineActions = map[string]string{
 	state.KindSetMaster:          "record the new master",
 	state.KindNodeCerts:          "update the certificates of {target}",
@@ -101,8 +105,8 @@ var routineActions = map[string]string{
 	state.KindJobArchive:         "archive jobs",
 }
 
-// showsSuccess says whether the successful end of an operation is an event. It is not if the
-// operation is routine, or if the events of its commands say what it did.
+// showsSuccess lists the job operations whose success the page shows as an event. The other operations
+// are routine, or the events for their state commands already describe what they did.
 var showsSuccess = map[string]bool{
 	opcode.ClusterVerify:      true,
 	opcode.ClusterRename:      true,
@@ -113,7 +117,7 @@ var showsSuccess = map[string]bool{
 	opcode.NodeRekey:          true,
 }
 
-// pastTenses has the verbs that begin actions and the titles of jobs.
+// pastTenses maps the first verb of each event's phrase and each job's title to its past tense.
 var pastTenses = map[string]string{
 	"act": "acted", "add": "added", "allow": "allowed", "apply": "applied", "archive": "archived",
 	"change": "changed", "confirm": "confirmed", "copy": "copied", "create": "created",

@@ -10,34 +10,35 @@ import (
 	"rolekey/cluster"
 )
 
-// Times of the feed. The page shows how long leases run, and nodes renew them all the time. So
-// a change of leases alone is sent only every leasesEvery.
+// Intervals of the Feed. It rebuilds the data at most every buildEvery. The page shows when the nodes'
+// leases expire, and nodes renew them constantly, so data in which only the leases have changed is sent
+// only every leasesEvery.
 const (
 	buildEvery  = 400 * time.Millisecond
 	leasesEvery = 5 * time.Second
 )
 
-// Feed makes the data when somebody wants it, at most every buildEvery, and encodes it once for
-// all. Its methods may be called concurrently.
+// Feed builds the data of the status page on demand, at most every buildEvery, and encodes it once for
+// all browsers. Its methods may be called concurrently.
 type Feed struct {
 	facts func() (*Facts, error)
-	now   func() time.Time // real time, to limit the work
+	now   func() time.Time // real clock, used to limit how often the data is rebuilt
 
 	mu     sync.Mutex
 	built  time.Time
-	sent   time.Time // when the data was encoded last
-	steady string    // the data without what changes all the time
+	sent   time.Time // when news was last updated with data
+	steady string    // the last data without its constantly changing times, to detect changes
 	news   News
 }
 
-// NewFeed makes a feed from a function that collects the facts.
+// NewFeed returns a Feed that calls facts to collect the input each time it rebuilds the data.
 func NewFeed(facts func() (*Facts, error)) *Feed { return &Feed{facts: facts, now: time.Now} }
 
-// News is the newest data, encoded. It must not be changed.
+// News holds one version of the status page's data, encoded as JSON. It must not be modified.
 type News struct {
-	Serial  uint64 // counts the changes
-	Logins  string // changes whenever somebody may have lost the access
-	Trouble bool   // the data cannot be known now; the JSON says why
+	Serial  uint64 // increases with each new version
+	Logins  string // changes whenever somebody may have lost access to the page
+	Trouble bool   // the data is unavailable, and the JSON gives the reason instead
 	admin   []byte
 	reader  []byte
 }
@@ -50,13 +51,14 @@ func (n *News) For(p cluster.Permission) []byte {
 	return n.reader
 }
 
-// Trouble says why there is no data.
+// Trouble explains why the data of the status page is unavailable.
 type Trouble struct {
 	Message string `json:"message"`
 	Hint    string `json:"hint,omitempty"`
 }
 
-// News returns the newest data.
+// News returns the newest data of the status page. It first rebuilds the data if the last build was at
+// least buildEvery ago.
 func (f *Feed) News() News {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -110,7 +112,8 @@ func (f *Feed) publish(trouble bool, admin, reader any) {
 	f.news = News{Serial: f.news.Serial + 1, Logins: f.news.Logins, Trouble: trouble, admin: a, reader: r}
 }
 
-// steady returns the data without times that change all the time.
+// steady returns a copy of s without the timestamps that change constantly, so that two copies can be
+// compared for relevant changes.
 func (s *Status) steady() *Status {
 	out := *s
 	out.Now = time.Time{}

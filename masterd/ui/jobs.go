@@ -12,8 +12,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// listJobs returns the jobs that have not ended, and those after which a node may still trust
-// what was changed.
+// listJobs returns the jobs to show on the page: unfinished jobs, and finished jobs whose change has
+// not reached a node that may still trust the old map or keys.
 func listJobs(h *health.Assessment) []Job {
 	out := []Job{}
 	progress := confirmations{h, map[string]time.Time{}}
@@ -37,10 +37,11 @@ func describeJob(j *state.Job, waiting []Waiting) Job {
 	return out
 }
 
-// confirmations tells which jobs a node has confirmed after they ended.
+// confirmations determines whether the nodes that a job could not reach have received its change since
+// the job ended.
 type confirmations struct {
 	*health.Assessment
-	lacksFrom map[string]time.Time // results of findFirstLack, by node
+	lacksFrom map[string]time.Time // cached results of findFirstLack, by node name
 }
 
 func (c confirmations) listWaiting(j *state.Job) []Waiting {
@@ -49,16 +50,19 @@ func (c confirmations) listWaiting(j *state.Job) []Waiting {
 		if len(out) == mostWaiting {
 			break
 		}
+
 		w := Waiting{Node: safetext.Line(u.Node), Until: lastOf(u.RPCUntil, u.SSHUntil, u.GrantsUntil), Why: safetext.Line(health.ExplainSilence(u.Answer))}
 		mayTrust := w.Until != nil && w.Until.After(c.Now)
 		if !mayTrust {
 			w.Until = nil
 		}
+
 		if u.EndUnknown != "" {
 			w.Until = nil
 			mayTrust = true
 			w.Why = cmp.Or(w.Why, "it does not answer") + "; the end of its trust is not known, because " + safetext.Line(u.EndUnknown)
 		}
+
 		if !j.Status.Ended() || (mayTrust && c.isUnconfirmed(j, u.Node)) {
 			out = append(out, w)
 		}
@@ -66,8 +70,8 @@ func (c confirmations) listWaiting(j *state.Job) []Waiting {
 	return out
 }
 
-// isUnconfirmed reports whether the master knows that a node lacks a map which was issued
-// before the job ended.
+// isUnconfirmed reports whether the named node still lacks a map that was issued by the time j ended.
+// It returns false unless this node is the master, because only the master has that information.
 func (c confirmations) isUnconfirmed(j *state.Job, node string) bool {
 	if _, ok := c.lacksFrom[node]; !ok {
 		c.lacksFrom[node] = c.findFirstLack(node)
@@ -75,28 +79,34 @@ func (c confirmations) isUnconfirmed(j *state.Job, node string) bool {
 	return c.Leads && !j.End.Before(c.lacksFrom[node])
 }
 
-// findFirstLack returns when the first map was issued that a node does not enforce.
+// findFirstLack returns the issue time of the oldest map that the named node has not yet enforced. If
+// the node is up to date, it returns never, a time in the far future.
 func (c confirmations) findFirstLack(node string) time.Time {
 	n := c.State.NodeByName(cluster.Name(node))
-	if n == nil { // the list of remaining access has removed machines
+	if n == nil {
+		// The node was removed. Such machines are shown in the list of remaining access instead.
 		return never
 	}
+
 	has := c.Contacts[n.UUID].Enforced
 	switch {
-	case has.IsZero(): // what it confirmed to an earlier master is not known
+	case has.IsZero():
+		// The node has confirmed nothing to this master, and what it confirmed to an earlier master is
+		// unknown.
 		return c.Since
 	case !c.State.Head().Version.Newer(has):
 		return never
 	}
+
 	has.Version++
 	entry, _ := c.State.Entry(has)
 	if m, err := candmap.DecodeMap(entry.Payload); err == nil {
 		return m.Issued
 	}
-	return time.Time{} // that map is too old to be kept
+	return time.Time{} // the missing map is so old that the state has dropped it
 }
 
-// never is after the end of every job.
+// never is a time in the far future, later than the end of any job.
 var never = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func lastOf(times ...*time.Time) (last *time.Time) {

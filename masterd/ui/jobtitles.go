@@ -9,7 +9,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// jobTitles says what each operation does. {} stands for its node or person.
+// jobTitles holds the title of each job operation. "{}" is replaced with the name of the affected node
+// or person.
 var jobTitles = map[string]string{
 	opcode.NodeSetParams:      "change {}",
 	opcode.NodeAdd:            "add {}",
@@ -33,7 +34,8 @@ var jobTitles = map[string]string{
 	opcode.ClusterGrants:      "deliver the grants",
 }
 
-// composeTitle says what a job does, such as "remove bob".
+// composeTitle returns a short description of what j does, such as "remove bob". If withPeople is
+// false, it hides which person is changed, and how.
 func composeTitle(j *state.Job, withPeople bool) string {
 	var titles []string
 	for _, op := range state.ParseRequests(j.Ops) {
@@ -44,6 +46,7 @@ func composeTitle(j *state.Job, withPeople bool) string {
 			}
 			object = cmp.Or(op.Name, "a person")
 		}
+
 		title := strings.Replace(chooseTitle(&op), "{}", object, 1)
 		if op.DryRun {
 			title += " (dry run)"

@@ -7,8 +7,8 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// ForReaders returns what callers without the permission admin may see. It leaves out every
-// text that can name a person, their keys or their dates.
+// ForReaders returns a copy of s for callers without the permission "admin". It leaves out every text
+// that could reveal a person's name, keys or dates.
 func (s *Status) ForReaders() *Status {
 	out := *s
 	out.People = nil
@@ -23,7 +23,7 @@ func (s *Status) ForReaders() *Status {
 	return &out
 }
 
-// censorEach returns a copy of a list, with each element changed.
+// censorEach returns a copy of list with censor applied to each element.
 func censorEach[T any](list []T, censor func(*T)) []T {
 	list = slices.Clone(list)
 	for i := range list {
@@ -32,7 +32,8 @@ func censorEach[T any](list []T, censor func(*T)) []T {
 	return list
 }
 
-// censorJob keeps what an operation is about only if that is a node.
+// censorJob removes the texts from j that could reveal a person. In the summary, which has the form
+// "OPERATION(subject)", it keeps the subject only if that is the name of a node.
 func (s *Status) censorJob(j *Job) {
 	op, about, _ := strings.Cut(j.What, "(")
 	if !slices.ContainsFunc(s.Nodes, func(n Node) bool { return about == string(n.Name)+")" }) {

@@ -12,35 +12,40 @@ import (
 	"rolekey/masterd/state"
 )
 
-// What the page says of acts and commands that another release has logged.
+// Fallback wording for unknown audit events and commands, which another release may have logged.
 const (
 	unknownAct    = "{who} caused the event {act}, with the outcome {outcome}"
 	unknownChange = "change the cluster"
 )
 
-// composeSentence says who did what, such as "alice demoted node3.". It is empty for routine work.
-// Foreign text enters in a single pass, so braces in a name are not expanded.
+// composeSentence describes the audit line in a sentence such as "alice demoted node3." It returns ""
+// for routine work. All placeholders are replaced in a single pass, so braces in a name are not
+// expanded.
 func (l *auditLine) composeSentence(s *state.State, self cluster.Name) string {
 	j := l.findJob(s)
 	sentence := l.chooseSentence(j)
 	if sentence == routine {
 		return routine
 	}
+
 	title := ""
 	if j != nil {
 		title = composeTitle(j, true)
 	}
+
 	return strings.NewReplacer(
 		"{who}", l.nameSubject(), "{self}", string(self), "{target}", l.Target, "{name}", l.After["name"],
 		"{do}", title, "{did}", putInPast(title), "{act}", string(l.Act), "{outcome}", l.Outcome,
 	).Replace(sentence) + "."
 }
 
-// nameSubject returns who acted, for the start of a sentence. Names keep their case.
+// nameSubject returns who caused the event, worded for the start of a sentence. Names are not
+// capitalized.
 func (l *auditLine) nameSubject() string {
-	actor, _, _ := strings.Cut(l.Actor, " (") // the way by which the request came
+	actor, _, _ := strings.Cut(l.Actor, " (") // drop a suffix such as " (RAPI)", which shows how the request came
 	_, name, _ := strings.Cut(actor, " ")
 	isAPIUser := l.Actor == state.FormatUserActor(name)
+
 	switch {
 	case l.Act == audit.AdmissionUsed || l.Act == audit.ExpiredRenewed:
 		return cmp.Or(l.Target, "A machine")
@@ -61,9 +66,10 @@ func (l *auditLine) nameSubject() string {
 // findJob returns the job that the line is about. It returns nil if the job is archived, or if its
 // number belongs to another job, as it may after a restore.
 func (l *auditLine) findJob(s *state.State) *state.Job {
-	id, _ := strconv.ParseInt(strings.TrimPrefix(l.Target, "job "), 10, 64) // no job has the number 0
+	id, _ := strconv.ParseInt(strings.TrimPrefix(l.Target, "job "), 10, 64) // an error yields 0, which is no job's ID
 	j := s.Jobs[id]
-	if j == nil || !strings.HasPrefix(strings.Join(j.Summary, ","), l.Op) { // the log cuts long texts
+	// Compare only a prefix of the job's summary, because the audit log truncates long texts.
+	if j == nil || !strings.HasPrefix(strings.Join(j.Summary, ","), l.Op) {
 		return nil
 	}
 	if l.Act != audit.JobCanceled && l.RequestID != j.RequestID {
@@ -92,7 +98,8 @@ func (l *auditLine) chooseSentence(j *state.Job) string {
 		return l.chooseSubmissionSentence(j)
 	case l.Act == audit.JobEnded || l.Act == audit.JobCanceled:
 		return l.chooseEndSentence(j)
-	case l.Act == audit.RAPICalled && l.hasSucceeded(): // the change has a line of its own
+	case l.Act == audit.RAPICalled && l.hasSucceeded():
+		// Hide the successful call, because the change that it made has its own line in the audit log.
 		return routine
 	case l.Act == audit.RAPICalled && l.Outcome == string(audit.Refused):
 		return "{who} sent a request for {target}, which was refused"
@@ -102,7 +109,8 @@ func (l *auditLine) chooseSentence(j *state.Job) string {
 	return unknownAct
 }
 
-// reportOutcome makes a sentence of an action.
+// reportOutcome turns the verb phrase action into a sentence template that says that the actor did it,
+// or could not do it.
 func (l *auditLine) reportOutcome(action string) string {
 	if !l.hasSucceeded() {
 		return "{who} could not " + action
@@ -110,7 +118,8 @@ func (l *auditLine) reportOutcome(action string) string {
 	return l.addSubject(putInPast(action))
 }
 
-// addSubject begins a sentence, and marks what the master did by itself.
+// addSubject puts the placeholder for the actor before rest. It adds "automatically" if the master
+// acted on its own initiative.
 func (l *auditLine) addSubject(rest string) string {
 	if l.Actor == state.SelfActor {
 		return "{who} automatically " + rest
@@ -124,10 +133,12 @@ func putInPast(action string) string {
 }
 
 func (l *auditLine) chooseChangeSentence() string {
-	kind, _, _ := strings.Cut(l.Op, " ") // a step may follow
+	kind, _, _ := strings.Cut(l.Op, " ") // the command's kind may be followed by the name of a step
 	action := cmp.Or(changeActions[kind], routineActions[kind], unknownChange)
 	switch {
-	case !l.hasSucceeded(): // the line does not say what would have changed
+	case !l.hasSucceeded():
+		// Use the general phrase, because the line for a failed command does not show what would have
+		// changed.
 		return l.reportOutcome(action)
 	case routineActions[kind] != "":
 		return routine
@@ -135,7 +146,8 @@ func (l *auditLine) chooseChangeSentence() string {
 	return l.reportOutcome(cmp.Or(l.refineAction(kind), action))
 }
 
-// refineAction returns a more exact action than that of the kind, if the line's values show one.
+// refineAction returns a more specific verb phrase than the default for this kind of command, such as
+// "demote {target}", based on the line's old and new values. It returns "" if there is none.
 func (l *auditLine) refineAction(kind string) string {
 	verb := map[string]string{"added": "add", "removed": "remove"}[l.Change]
 	switch {
@@ -145,7 +157,8 @@ func (l *auditLine) refineAction(kind string) string {
 		return verb + " the API user {target}"
 	case kind == state.KindRAPIAdmin && verb == "remove":
 		return "remove the API certificate of {target}"
-	case kind == state.KindRAPIAdmin: // the line does not say whether there was one
+	case kind == state.KindRAPIAdmin:
+		// Say "set", because the line does not show whether the person had a certificate before.
 		return "set the API certificate of {target}"
 	case kind == state.KindNodeAddress && l.After["name"] != "":
 		return "rename {target} to {name}"
@@ -177,7 +190,8 @@ func (l *auditLine) refineNodeAction() string {
 	return ""
 }
 
-// chooseSubmissionSentence shows a job until it ends.
+// chooseSubmissionSentence returns the sentence template for the submission of job j, which may be nil.
+// A successful submission is shown only until the job ends.
 func (l *auditLine) chooseSubmissionSentence(j *state.Job) string {
 	switch {
 	case !l.hasSucceeded():
@@ -188,13 +202,15 @@ func (l *auditLine) chooseSubmissionSentence(j *state.Job) string {
 	return l.addSubject("submitted a job to {do}, which has not finished")
 }
 
-// chooseEndSentence says how a job ended. A job that failed may have committed its change, so the
-// sentence does not deny that. The actor of a cancellation is the job's own, unless a revocation
-// canceled the job.
+// chooseEndSentence returns the sentence template for the end of job j, which may be nil. A failed job
+// may still have committed its change, so the sentence does not claim that nothing happened. For a
+// canceled job, the logged actor is the job's submitter, unless a revocation canceled the job.
 func (l *auditLine) chooseEndSentence(j *state.Job) string {
 	isCanceled := l.Act == audit.JobCanceled
 	switch {
-	case l.Code != "": // recording the end has failed, which says nothing about the job
+	case l.Code != "":
+		// An error code means that storing the job's end has failed. It says nothing about the job's
+		// own outcome.
 		return routine
 	case isCanceled && j == nil:
 		return "The master stopped {target}, which was canceled"
@@ -206,7 +222,8 @@ func (l *auditLine) chooseEndSentence(j *state.Job) string {
 		return l.addSubject("submitted {target}, which failed")
 	case !l.hasSucceeded():
 		return l.addSubject("submitted a job to {do}, which failed")
-	case j == nil: // it may have been a dry run
+	case j == nil:
+		// Without the job, do not report a success, because it may have been a dry run.
 		return routine
 	}
 	return l.chooseSuccessSentence(j)
@@ -218,11 +235,13 @@ func (l *auditLine) chooseSuccessSentence(j *state.Job) string {
 	switch {
 	case !slices.ContainsFunc(ops, isShown):
 		return routine
-	case len(ops) > 1: // the title marks each dry run
+	case len(ops) > 1:
+		// Some of the operations may be dry runs. The job's title marks each of them.
 		return l.addSubject("ran a job to {do}")
 	case len(j.Unreachable) > 0:
 		return l.addSubject("ran a job to {do}, which did not reach every node")
-	case ops[0].ID == opcode.ClusterRenewCrypto: // the rotation of an authority may outlast the job
+	case ops[0].ID == opcode.ClusterRenewCrypto:
+		// Do not claim that the renewal is done, because the rotation of a CA may outlast the job.
 		return l.addSubject("ran a job to {do}")
 	}
 	return l.addSubject("{did}")

@@ -12,14 +12,15 @@ import (
 //go:embed page
 var files embed.FS
 
-// Prefix is where the page is, and where all that it loads is.
+// Prefix is the URL path of the status page, and the prefix of everything that the page loads.
 const Prefix = "/ui/"
 
-// policy lets the page load its own script, style and data, and nothing else.
+// policy is the Content-Security-Policy. It lets the page load its own script, style, images and data,
+// and nothing else.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
 	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// Protect sets the headers that all answers below Prefix have.
+// Protect sets the security and caching headers for responses to paths below Prefix.
 func Protect(h http.Header) {
 	h.Set("Content-Security-Policy", policy)
 	h.Set("X-Frame-Options", "DENY")
@@ -30,27 +31,30 @@ func Protect(h http.Header) {
 	h.Set("Cache-Control", "no-store")
 }
 
-// Wanted reports whether the person at the browser wants the request, and not the page of
-// another site. A link from elsewhere may open the page in a window.
+// Wanted reports whether r comes from the user or from the status page itself, rather than from a page
+// of another site. The one cross-site request that it allows is following a link to the page in a
+// top-level window.
 func Wanted(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {
-	case "", "none", "same-origin": // a program sends none
+	case "", "none", "same-origin": // clients other than browsers do not send this header
 		return true
 	}
 	return r.URL.Path == Prefix && r.Header.Get("Sec-Fetch-Mode") == "navigate" && r.Header.Get("Sec-Fetch-Dest") == "document"
 }
 
-// mostListeners bounds the browsers that one candidate keeps up to date.
+// mostListeners is the maximum number of browsers to which one candidate streams updates.
 const mostListeners = 64
 
-// Page serves the files and the data. It does not check who asks.
+// Page is the HTTP handler for the files and the data of the status page. It does not authenticate its
+// callers.
 type Page struct {
 	feed  *Feed
 	slots chan struct{}
 	allow func(*http.Request) cluster.Permission
 }
 
-// New makes the page. allow returns the permission of a caller who may read.
+// New returns a Page that serves the data from feed. allow returns the permission of a request's
+// caller, who must already be known to have at least read access.
 func New(feed *Feed, allow func(*http.Request) cluster.Permission) *Page {
 	return &Page{feed: feed, slots: make(chan struct{}, mostListeners), allow: allow}
 }
@@ -80,7 +84,7 @@ func file(w http.ResponseWriter, name, kind string) {
 		return
 	}
 	w.Header().Set("Content-Type", kind)
-	_, _ = w.Write(text) // the peer may have closed the connection
+	_, _ = w.Write(text) // ignore the error: the client may have closed the connection
 }
 
 func (p *Page) status(w http.ResponseWriter, r *http.Request) {
@@ -92,16 +96,16 @@ func (p *Page) status(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprintf(w, "%s\n", news.For(p.allow(r)))
 }
 
-// Times of a stream. It ends after streamLife, and the browser opens another, which checks the
-// login again. It also ends as soon as anybody may have lost the access.
+// Timing of an event stream. A stream ends after streamLife, and also as soon as anybody may have lost
+// access to the page. The browser then opens a new stream, for which its login is checked again.
 const (
 	look       = 500 * time.Millisecond
 	streamLife = 10 * time.Minute
 	heartbeat  = 5 * time.Second
-	patience   = 20 * time.Second // with a browser that does not read
+	patience   = 20 * time.Second // write timeout, in case a browser stops reading
 )
 
-// events sends the data as server-sent events whenever it changed.
+// events streams the page's data as server-sent events, sending it again whenever it changes.
 func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 	select {
 	case p.slots <- struct{}{}:
@@ -112,9 +116,11 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 	}
 
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // or nginx as a proxy holds events back
+	w.Header().Set("X-Accel-Buffering", "no") // keeps an nginx proxy from buffering the events
 	s := stream{w: w, conn: http.NewResponseController(w), may: p.allow(r)}
-	_ = s.conn.SetReadDeadline(time.Time{}) // not supported: the server ends the stream, and the browser comes again
+	// Clear the read deadline. If that is not supported, the server's timeout ends the stream, and the
+	// browser reconnects.
+	_ = s.conn.SetReadDeadline(time.Time{})
 
 	ticks := time.NewTicker(look)
 	end := time.NewTimer(streamLife)
@@ -136,22 +142,25 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// stream is one browser.
+// stream is the connection over which one browser receives server-sent events.
 type stream struct {
 	w     http.ResponseWriter
 	conn  *http.ResponseController
 	may   cluster.Permission
-	seen  uint64 // the serial number of the data that it has
+	seen  uint64 // Serial of the last News that was sent
 	wrote time.Time
 }
 
-// tell sends news, or from time to time a sign of life.
+// tell sends news to the browser unless it has already been sent. In that case it sends a keep-alive
+// event once per heartbeat interval.
 func (s *stream) tell(news *News) error {
 	if news.Serial == s.seen && time.Since(s.wrote) < heartbeat {
 		return nil
 	}
+
 	s.wrote = time.Now()
-	_ = s.conn.SetWriteDeadline(s.wrote.Add(patience)) // not supported: the server's own limit counts
+	_ = s.conn.SetWriteDeadline(s.wrote.Add(patience)) // if unsupported, the server's own timeout applies
+
 	event := "status"
 	text := news.For(s.may)
 	switch {
@@ -161,6 +170,7 @@ func (s *stream) tell(news *News) error {
 	case news.Trouble:
 		event = "trouble"
 	}
+
 	s.seen = news.Serial
 	if _, err := fmt.Fprintf(s.w, "retry: 1000\nevent: %s\ndata: %s\n\n", event, text); err != nil {
 		return fmt.Errorf("send to a browser: %w", err)

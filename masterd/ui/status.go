@@ -8,27 +8,27 @@ import (
 	"rolekey/masterd/internal/verdict"
 )
 
-// Level says how urgent something is.
+// Level is the severity with which the status page shows the cluster, a node or a problem.
 type Level string
 
-// The levels.
+// Values of Level.
 const (
 	LevelOK      Level = "ok"
-	LevelBusy    Level = "busy"    // a change is on its way
-	LevelPartial Level = "partial" // the state of some nodes is not known here
+	LevelBusy    Level = "busy"    // a change is in progress
+	LevelPartial Level = "partial" // this candidate does not know the state of some nodes
 	LevelWarning Level = "warning"
 	LevelError   Level = "error"
 )
 
-// Status is all that the page shows. ForReaders says what callers without the permission admin
-// get of it.
+// Status holds all data that the status page shows. Callers without the permission "admin" get only the
+// part that ForReaders returns.
 type Status struct {
 	Now      time.Time    `json:"now"`
 	Cluster  cluster.Name `json:"cluster"`
 	Self     cluster.Name `json:"self"`
-	Master   *Place       `json:"master"` // null: none is in office
+	Master   *Place       `json:"master"` // nil if there is currently no master
 	Leads    bool         `json:"leads"`  // this node is the master
-	Others   []Place      `json:"others"` // candidates that have this page, too
+	Others   []Place      `json:"others"` // the other candidates, which also serve this page
 	Level    Level        `json:"level"`
 	Headline string       `json:"headline"`
 	Problems []Problem    `json:"problems"`
@@ -36,19 +36,20 @@ type Status struct {
 	Nodes    []Node       `json:"nodes"`
 	People   []Person     `json:"people"`
 	Grants   []Grant      `json:"grants"`
-	Expiry   *Expiry      `json:"expiry"` // the next one of certificates for services
+	Expiry   *Expiry      `json:"expiry"` // the next expiry of service certificates
 	Jobs     []Job        `json:"jobs"`
-	Verify   *Verify      `json:"verify"` // null: nobody has verified the cluster
+	Verify   *Verify      `json:"verify"` // result of the last verify job; nil if there is none
 	Audit    []Event      `json:"audit"`
 
-	// Findings is what the page shows below the headline. Problems and Remaining are derived forms.
+	// Findings lists the problems and notices that the page shows below the headline. Problems and
+	// Remaining present parts of the same information in other forms.
 	Findings []shownFinding `json:"findings"`
 
-	Remaining     []Remaining  `json:"remaining"`                // null: only the master knows
-	MoreRemaining int          `json:"more_remaining,omitempty"` // entries that are left out
-	Connections   *Connections `json:"connections"`              // null: not known here
+	Remaining     []Remaining  `json:"remaining"`                // revoked access that may still work; nil except on the master
+	MoreRemaining int          `json:"more_remaining,omitempty"` // number of entries omitted from Remaining
+	Connections   *Connections `json:"connections"`              // nil if this candidate has no data on SSH connections
 
-	public verdict.Verdict // what ForReaders shows
+	public verdict.Verdict // the headline and findings for callers without the permission "admin"
 }
 
 // Remaining is a revoked credential that may still work.
@@ -56,19 +57,19 @@ type Remaining struct {
 	Level      Level                `json:"level"`
 	Holder     remaining.Holder     `json:"holder"`
 	Credential remaining.Credential `json:"credential"`
-	Node       cluster.Name         `json:"node,omitempty"` // empty: outside the cluster
+	Node       cluster.Name         `json:"node,omitempty"` // where it may work; empty means outside the cluster
 	Reason     remaining.Reason     `json:"reason"`
 	Detail     string               `json:"detail,omitempty"`
 	Until      *time.Time           `json:"until"`
 	Remedy     string               `json:"remedy,omitempty"`
 }
 
-// Connections lists root's SSH connections.
+// Connections lists the SSH connections to the root accounts of the nodes.
 type Connections struct {
 	List    []Connection   `json:"list"`
-	More    int            `json:"more,omitempty"` // connections that are left out
+	More    int            `json:"more,omitempty"` // number of connections omitted from List
 	Unknown []cluster.Name `json:"unknown"`        // nodes whose connections are not all known
-	AsOf    time.Time      `json:"as_of,omitzero"` // of the oldest report
+	AsOf    time.Time      `json:"as_of,omitzero"` // time of the oldest node report that was used
 }
 
 // Connection is an SSH connection to root's account.
@@ -79,13 +80,13 @@ type Connection struct {
 	Since time.Time    `json:"since"`
 }
 
-// Place is a candidate with the address of its page.
+// Place is a master candidate with the URL of its status page.
 type Place struct {
 	Name cluster.Name `json:"name"`
 	URL  string       `json:"url"`
 }
 
-// Problem is something that does not get well by itself, and what to do.
+// Problem is an error or a warning that needs the administrator's attention, with its remedy.
 type Problem struct {
 	Level  Level  `json:"level"`
 	Text   string `json:"text"`
@@ -93,24 +94,25 @@ type Problem struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Spread says how far the newest map has come.
+// Spread shows how far the newest candidate map has propagated: Have is the number of nodes that
+// enforce it.
 type Spread struct {
 	Version string    `json:"version"`
 	Issued  time.Time `json:"issued"`
 	Have    int       `json:"have"`
-	Of      int       `json:"of"` // nodes that are not offline
+	Of      int       `json:"of"` // total number of nodes that are not offline
 }
 
-// Node is a machine of the cluster. State is its health, as the page shows it.
+// Node is the page's entry for one node. State describes the node's health in words.
 type Node struct {
 	Name    cluster.Name `json:"name"`
 	Role    cluster.Role `json:"role"`
 	Voter   bool         `json:"voter,omitempty"`
-	Health  string       `json:"health"` // as in the list of nodes
+	Health  string       `json:"health"` // health keyword, as in "gnt-node list"
 	State   string       `json:"state"`
 	Level   Level        `json:"level"`
 	Map     string       `json:"map,omitempty"`
-	Lease   *time.Time   `json:"lease,omitempty"` // the node trusts its map until then
+	Lease   *time.Time   `json:"lease,omitempty"` // the time until which the node trusts its map
 	Problem string       `json:"problem,omitempty"`
 }
 
@@ -118,54 +120,54 @@ type Node struct {
 type Person struct {
 	Name   string     `json:"name"`
 	Access []string   `json:"access"`
-	From   []string   `json:"from"` // empty: anywhere
+	From   []string   `json:"from"` // allowed sources of SSH logins; empty means anywhere
 	Until  *time.Time `json:"until"`
 	Ended  bool       `json:"ended,omitempty"`
 }
 
-// Grant is what nodes get for a service.
+// Grant is the page's entry for one grant, with the number of nodes that receive it.
 type Grant struct {
 	Name  string `json:"name"`
 	Kind  string `json:"kind"`
 	Nodes int    `json:"nodes"`
 }
 
-// Expiry says whose certificates end next.
+// Expiry identifies the node whose service certificates expire next, and when.
 type Expiry struct {
 	Node cluster.Name `json:"node"`
 	At   time.Time    `json:"at"`
 }
 
-// Job is a change that has not ended, or that some node has not confirmed.
+// Job is the page's entry for a job that is unfinished, or whose change some node has not confirmed.
 type Job struct {
 	ID      int64     `json:"id"`
 	What    string    `json:"what"`
-	Title   string    `json:"title"` // what it does, in words
+	Title   string    `json:"title"` // human-readable description, such as "remove bob"
 	Status  string    `json:"status"`
 	Since   time.Time `json:"since"`
-	Text    string    `json:"text,omitempty"` // how far it is
+	Text    string    `json:"text,omitempty"` // the job's latest progress message
 	Waiting []Waiting `json:"waiting"`
 
-	publicTitle string // without people
+	publicTitle string // Title without the names of people
 }
 
-// Waiting is a node that has not confirmed a job.
+// Waiting is a node that has not confirmed the change that a job has made.
 type Waiting struct {
 	Node  string     `json:"node"`
-	Until *time.Time `json:"until"` // then it stops trusting the old map and keys by itself
+	Until *time.Time `json:"until"` // when the node stops trusting the old map and keys by itself
 	Why   string     `json:"why,omitempty"`
 }
 
-// Verify is the result of the last verification.
+// Verify is the result of the last run of "gnt-cluster verify".
 type Verify struct {
 	Job      int64     `json:"job"`
 	Time     time.Time `json:"time"`
 	OK       bool      `json:"ok"`
 	Summary  string    `json:"summary"`
-	Worst    string    `json:"worst,omitempty"`  // finding
-	Remedy   string    `json:"remedy,omitempty"` // of the worst finding
+	Worst    string    `json:"worst,omitempty"`  // text of the most severe finding
+	Remedy   string    `json:"remedy,omitempty"` // remedy for the most severe finding
 	Findings []Problem `json:"findings"`
-	More     int       `json:"more,omitempty"` // findings that are left out
+	More     int       `json:"more,omitempty"` // number of findings omitted from Findings
 }
 
 // Event is a line of this node's audit log.
@@ -176,7 +178,7 @@ type Event struct {
 	Actor   string    `json:"actor,omitempty"`
 	Op      string    `json:"op,omitempty"`
 	Target  string    `json:"target,omitempty"`
-	Person  string    `json:"person,omitempty"` // whose session did it
-	Change  string    `json:"change,omitempty"` // of a person or user: added, changed or removed
-	Text    string    `json:"text"`             // all of this as a sentence
+	Person  string    `json:"person,omitempty"` // the person whose session caused the event
+	Change  string    `json:"change,omitempty"` // "added", "changed" or "removed", if Target is a person or user
+	Text    string    `json:"text"`             // the whole event as a sentence
 }

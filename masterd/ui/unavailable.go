@@ -8,13 +8,14 @@ import (
 	"strings"
 )
 
-// unavailablePage has a place for one problem. It is not a template of html/template, because that
-// package makes the linker keep every exported method of the program.
+// unavailablePage is the HTML of the error page, with a placeholder for one problem. It does not use
+// html/template, because that package makes the linker keep every exported method of the program.
 //
 //go:embed page/unavailable.html
 var unavailablePage string
 
-// renderUnavailable returns the page. The texts stand only in the content of elements.
+// renderUnavailable returns the error page with why filled in. HTML escaping is sufficient, because the
+// texts appear only as the content of elements.
 func renderUnavailable(why Trouble) string {
 	problem := html.EscapeString(why.Message)
 	if why.Hint != "" {
@@ -23,16 +24,16 @@ func renderUnavailable(why Trouble) string {
 	return strings.Replace(unavailablePage, "<!-- problem -->", problem, 1)
 }
 
-// ServeUnavailable answers a browser while this candidate cannot check logins, because it does
-// not know the cluster's state. The page says why, and loads itself again. It returns false,
-// without an answer, if the request is for data.
+// ServeUnavailable responds to a browser while this candidate cannot check logins because it does not
+// have the cluster's state. It serves an error page that shows why and reloads itself. For a request
+// for data, it writes no response and returns false.
 func ServeUnavailable(w http.ResponseWriter, r *http.Request, why Trouble) bool {
 	switch name := strings.TrimPrefix(r.URL.Path, Prefix); name {
 	case "":
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(http.StatusServiceUnavailable)
-		_, _ = io.WriteString(w, renderUnavailable(why)) // the peer may have closed the connection
-	case "ui.css", "icon.svg": // these tell nothing about the cluster
+		_, _ = io.WriteString(w, renderUnavailable(why)) // ignore the error: the client may have closed the connection
+	case "ui.css", "icon.svg": // safe without a login: these files reveal nothing about the cluster
 		file(w, name, fileTypes[name])
 	default:
 		return false

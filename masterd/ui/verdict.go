@@ -12,12 +12,12 @@ import (
 	"rolekey/masterd/internal/verdict"
 )
 
-// levels has the page's name for each severity.
+// levels maps the severity of a finding to the Level that the page shows.
 var levels = map[finding.Severity]Level{
 	finding.OK: LevelOK, finding.Busy: LevelBusy, finding.Unknown: LevelPartial, finding.Warning: LevelWarning, finding.Error: LevelError,
 }
 
-// shownFinding is a finding in the words that the commands print.
+// shownFinding is a finding as the page shows it, in the same wording as on the command line.
 type shownFinding struct {
 	Level    Level         `json:"level"`
 	Text     string        `json:"text"`
@@ -26,10 +26,12 @@ type shownFinding struct {
 	Remedies []shownRemedy `json:"remedies,omitempty"`
 }
 
-// shownRemedy is a finding.Step. The released Status leads to it, so it stays a type of this package.
+// shownRemedy is one step of a finding's remedy. It is a type of this package, rather than finding.Step
+// itself, because it is reachable from Status, which is part of the released API.
 type shownRemedy finding.Step
 
-// showVerdict replaces all members that follow from the verdict.
+// showVerdict sets the fields of s that come from v, the overall assessment of the cluster: the level,
+// the headline, the findings, the last verify and the next expiry.
 func (s *Status) showVerdict(v verdict.Verdict) {
 	s.Level = cmp.Or(levels[v.Level], s.Level)
 	s.Headline = cmp.Or(v.Headline, s.Headline)
@@ -37,9 +39,11 @@ func (s *Status) showVerdict(v verdict.Verdict) {
 	s.Problems = listProblems(v.Findings)
 	s.Verify = describeVerify(v.Verify)
 	s.Expiry = (*Expiry)(v.Expiry)
+
 	for _, f := range v.Findings[:min(len(v.Findings), mostFindings)].OmitRepeatedRemedies() {
 		s.Findings = append(s.Findings, showFinding(f))
 	}
+
 	if rest := v.Findings[len(s.Findings):]; len(rest) > 0 {
 		s.Findings = append(s.Findings, showFinding(finding.Finding{
 			Severity: rest.FindWorst(),
@@ -57,7 +61,8 @@ func showFinding(f finding.Finding) shownFinding {
 	return out
 }
 
-// listProblems returns the first errors and warnings.
+// listProblems converts the errors and warnings in list to Problems. It returns at most the first
+// mostFindings of them.
 func listProblems(list finding.List) []Problem {
 	out := []Problem{}
 	for _, f := range list {
