@@ -11,27 +11,31 @@ import (
 	"rolekey/seal"
 )
 
-// maxUnfinished is the number of data keys from which on Follow first finishes earlier changes.
-// A keyring holds a limited number.
+// maxUnfinished is the number of data keys at which Follow first completes earlier, interrupted key
+// changes before it starts another. A keyring can hold only a limited number of keys.
 const maxUnfinished = 8
 
-// Follow locks or unlocks the keyring as ordered. After a change it seals everything with the
-// new data key, and drops the old ones; reseal does that with raft's data. After an error or
-// a crash, the keys open as before, and the next call completes the change.
+// Follow locks or unlocks the keyring, as the autolock settings returned by newest require. After a
+// change, it encrypts everything again with the new data key, and drops the old data keys. The callback
+// reseal must re-encrypt raft's data. After an error or a crash, the keys can be decrypted as before,
+// and the next call completes the change.
 //
-// It asks for the newest order when its turn has come. Otherwise it could encrypt the next
-// lock key to somebody who was removed while it waited.
+// Calls run one at a time, and each calls newest only when it has stopped waiting. Otherwise it could
+// encrypt the next lock key to somebody who was removed in the meantime.
 func (v *Vault) Follow(newest func() (rpc.LockOrder, error), reseal func() error) error {
 	v.following.Lock()
 	defer v.following.Unlock()
+
 	o, err := newest()
 	if err != nil {
 		return err
 	}
+
 	ring := v.Keyring()
 	if ring == nil {
 		return errGone
 	}
+
 	if len(ring.Keys()) >= maxUnfinished {
 		err = v.resealAndDropOldKeys(ring, reseal)
 	}
@@ -41,10 +45,12 @@ func (v *Vault) Follow(newest func() (rpc.LockOrder, error), reseal func() error
 	if err != nil || len(ring.Keys()) == 1 {
 		return err
 	}
+
 	return v.resealAndDropOldKeys(ring, reseal)
 }
 
-// resealAndDropOldKeys seals everything with the active data key, and drops the others.
+// resealAndDropOldKeys encrypts the key files again with the active data key, calls reseal to do the
+// same for raft's data, and then drops the other data keys.
 func (v *Vault) resealAndDropOldKeys(ring *seal.Keyring, reseal func() error) error {
 	if err := v.with(ring, func() error { return v.reseal(ring) }); err != nil {
 		return err
@@ -62,7 +68,8 @@ func (v *Vault) resealAndDropOldKeys(ring *seal.Keyring, reseal func() error) er
 
 var errGone = errors.New("this node has no candidate keys any more")
 
-// with calls f while nobody else uses the files, if the keyring is still that of this node.
+// with calls f while holding v.files. It returns errGone instead if ring is not the vault's keyring any
+// more.
 func (v *Vault) with(ring *seal.Keyring, f func() error) error {
 	v.files.Lock()
 	defer v.files.Unlock()
@@ -72,7 +79,7 @@ func (v *Vault) with(ring *seal.Keyring, f func() error) error {
 	return f()
 }
 
-// reseal seals the keys of this candidate with the active data key.
+// reseal encrypts this candidate's private key files again with the active data key of ring.
 func (v *Vault) reseal(ring *seal.Keyring) error {
 	for _, f := range [][2]string{
 		{v.at.SigningKey(), purpose.SigningKey},
@@ -84,6 +91,7 @@ func (v *Vault) reseal(ring *seal.Keyring) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
+
 		if err == nil {
 			err = v.step("seal key again")
 		}
@@ -94,19 +102,22 @@ func (v *Vault) reseal(ring *seal.Keyring) error {
 			return fmt.Errorf("seal candidate keys again: %w", err)
 		}
 	}
-	// An interrupted recovery may have left a state there.
+
+	// Remove the temporary directory in which an interrupted recovery may have left a copy of the
+	// state.
 	return os.RemoveAll(v.at.RecoveryDir() + ".tmp")
 }
 
-// Unlock takes the lock key that a person brings. Open then succeeds.
+// Unlock unlocks the keyring with key, the lock key that a person has supplied. Afterwards, Open
+// succeeds.
 func (v *Vault) Unlock(ctx seal.Context, key []byte) error {
 	v.files.Lock()
 	defer v.files.Unlock()
 	return v.lock.Unlock(ctx, key)
 }
 
-// SealedLockKeys returns the encrypted copy of the lock key for a person, or those of all
-// people if the name is "*".
+// SealedLockKeys returns the lock key encrypted to the named person, or the encrypted copies for all
+// people if name is "*".
 func (v *Vault) SealedLockKeys(name string) ([][]byte, error) {
 	v.files.Lock()
 	defer v.files.Unlock()

@@ -12,7 +12,8 @@ import (
 	"rolekey/seal"
 )
 
-// errUnfit means that the certificate on disk does not belong to the key.
+// errUnfit means that a candidate certificate cannot be parsed, or does not match the private key on
+// disk.
 var errUnfit = errors.New("read candidate certificate")
 
 // installLocked checks that the certificate is a candidate certificate for this
@@ -62,9 +63,9 @@ func candidateCert(node cluster.NodeID, der []byte) (*x509.Certificate, error) {
 	return cert, nil
 }
 
-// findLocked opens the keys that a certificate was issued for. If they are missing
-// it reports that they are lost. It makes no new ones: they would match neither
-// the certificate nor the map, and would hide the loss.
+// findLocked loads the existing keys, for which a certificate has been issued. If they are missing, it
+// returns an error with CodeKeysLost. It does not create new keys, because they would match neither the
+// certificate nor the map, and would hide the loss.
 func (v *Vault) findLocked(ctx seal.Context) error {
 	for _, p := range []string{v.at.Keyring(), v.at.SigningKey(), v.at.CandidateKey()} {
 		if atomicfile.Missing(p) {
@@ -72,7 +73,8 @@ func (v *Vault) findLocked(ctx seal.Context) error {
 		}
 	}
 	err := v.openLocked(ctx)
-	if errors.Is(err, errUnfit) { // a better one is about to be written
+	if errors.Is(err, errUnfit) {
+		// The certificate on disk is unusable. Remove it and retry, since it is about to be replaced.
 		if err = atomicfile.Remove(v.at.CandidateCert()); err == nil {
 			err = v.openLocked(ctx)
 		}
@@ -80,13 +82,14 @@ func (v *Vault) findLocked(ctx seal.Context) error {
 	return orLost(err)
 }
 
-// lostKeys are errors that remain however often the call is repeated.
+// lostKeys lists the errors that mean that the keys are permanently unreadable, so that retrying cannot
+// help.
 var lostKeys = []error{
 	seal.ErrKeyringMissing, seal.ErrKeyringDamaged, seal.ErrKeyringForeign, seal.ErrWrongKey, seal.ErrTruncated, seal.ErrTampered,
 }
 
-// orLost reports damaged or missing files as lost keys. Other errors, such as a
-// disk that does not answer, may be temporary and are returned as they are.
+// orLost converts err to an error with CodeKeysLost if it indicates damaged or missing files. Other
+// errors, such as those from an unresponsive disk, may be temporary and are returned unchanged.
 func orLost(err error) error {
 	if slices.ContainsFunc(lostKeys, func(lost error) bool { return errors.Is(err, lost) }) {
 		return keysLost(err.Error())

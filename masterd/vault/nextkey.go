@@ -16,12 +16,12 @@ import (
 	"rolekey/seal"
 )
 
-// The client key is replaced in the same way as package pki's Files replaces keys,
-// but the files are sealed. The next key lies beside the key in use. Writing the
-// new certificate commits the replacement. If a crash follows, the next reader
-// gives the next key its final name.
+// The client key is replaced in the same way as pki.Files replaces keys, except that the files are
+// encrypted. The next key is first stored in a second file beside the current key. Writing the new
+// certificate commits the replacement. If the process crashes after that, whoever reads the keys next
+// renames the new key file to its final name.
 
-// readKey opens a sealed client key.
+// readKey reads the client key at path, and decrypts it with ring.
 func readKey(ring *seal.Keyring, path string) (crypto.Signer, error) {
 	secret, err := ring.OpenFile(path, purpose.ClientKey)
 	if err != nil {
@@ -34,7 +34,8 @@ func readKey(ring *seal.Keyring, path string) (crypto.Signer, error) {
 	return key, nil
 }
 
-// pairFor joins a certificate with the key in use, or with the next one.
+// pairFor pairs cert with the matching private key, which is either the current client key or the one
+// prepared for a renewal. next is true in the second case.
 func (v *Vault) pairFor(ring *seal.Keyring, cert *x509.Certificate) (pair pki.Pair, next bool, err error) {
 	key, err := readKey(ring, v.at.CandidateKey())
 	if err == nil {
@@ -43,6 +44,7 @@ func (v *Vault) pairFor(ring *seal.Keyring, cert *x509.Certificate) (pair pki.Pa
 		}
 		err = fmt.Errorf("%w: %w", errUnfit, err)
 	}
+
 	if key, nextErr := readKey(ring, v.at.NextCandidateKey()); nextErr == nil {
 		if pair, nextErr := pki.NewPair(cert, key); nextErr == nil {
 			return pair, true, nil
@@ -51,7 +53,7 @@ func (v *Vault) pairFor(ring *seal.Keyring, cert *x509.Certificate) (pair pki.Pa
 	return pki.Pair{}, false, err
 }
 
-// promoteNext makes the next key the key in use, which destroys the one before.
+// promoteNext renames the next client key over the current one, which destroys the current key.
 func (v *Vault) promoteNext() error {
 	if err := os.Rename(v.at.NextCandidateKey(), v.at.CandidateKey()); err != nil {
 		return fmt.Errorf("replace candidate key: %w", err)
@@ -59,12 +61,12 @@ func (v *Vault) promoteNext() error {
 	return atomicfile.SyncDir(v.at.MasterdDir())
 }
 
-// nextLocked returns the certificate request for the next key. The first call
-// makes the key. Later calls use the same key until its certificate is installed,
-// or until the key is too old.
+// nextLocked returns the public keys with a certificate request for the next client key. The first call
+// creates that key. Later calls use the same key until its certificate is installed, or until the key
+// is too old.
 func (v *Vault) nextLocked(r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) {
 	ctx := seal.Context{Cluster: r.Cluster, Node: r.Node, Incarnation: r.Incarnation}
-	if err := v.findLocked(ctx); err != nil { // this completes an interrupted replacement
+	if err := v.findLocked(ctx); err != nil { // loading the keys also completes an interrupted replacement
 		return rpc.CandidateKeys{}, fmt.Errorf("prepare candidate key: %w", err)
 	}
 

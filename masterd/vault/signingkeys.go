@@ -19,14 +19,14 @@ import (
 	"rolekey/seal"
 )
 
-// During a renewal a candidate has two signing keys: the one in use and the next
-// one, which is on disk before the master hears of it. A map or beacon counts as
-// signed by this node if the signature is of the key that the map lists. The map
-// that introduces the next key is signed with both keys. The old key is destroyed
-// when the master orders it and this node holds that map. Destroying it earlier
-// would leave the voter unable to help publish the map.
+// During a renewal, a candidate has two signing keys: the current one and the next one, which is
+// written to disk before it is reported to the master. A map or beacon is accepted as signed by this
+// node if the signature was made with the key that the map lists. The map that introduces the next key
+// is signed with both keys. The old key is destroyed once the master requests that and this node holds
+// that map. Destroying it earlier would leave the voter unable to help publish the map.
 
-// readNextSigning returns nil if there is no second key.
+// readNextSigning reads the signing key that was prepared for a renewal. It returns nil and no error if
+// there is none.
 func readNextSigning(ring *seal.Keyring, at paths.Layout) (ed25519.PrivateKey, error) {
 	key, err := readSigning(ring, at.NextSigningKey())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -35,7 +35,8 @@ func readNextSigning(ring *seal.Keyring, at paths.Layout) (ed25519.PrivateKey, e
 	return key, err
 }
 
-// Settle tells the vault which signing key the map lists for this node.
+// Settle tells the vault which signing key the map lists for this node. If that is the vault's second
+// key during a renewal, it becomes the current one.
 func (v *Vault) Settle(listed candmap.SigningKey) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -61,7 +62,8 @@ func (v *Vault) Signers() []ed25519.PrivateKey {
 	return keys
 }
 
-// newestLocked returns the key that was made last. The next map is to list it.
+// newestLocked returns the most recently created signing key, which is the one that the next map should
+// list.
 func (v *Vault) newestLocked() ed25519.PrivateKey {
 	if v.other == nil {
 		return v.signing
@@ -72,7 +74,9 @@ func (v *Vault) newestLocked() ed25519.PrivateKey {
 	return v.signing
 }
 
-// orderLocked carries out the master's order about signing keys.
+// orderLocked carries out o, the master's request about signing keys. It destroys the previous key if
+// o.Keep equals listed, the key in this node's map. It creates a new key if the newest one is in
+// o.Avoid.
 func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) error {
 	v.settleLocked(listed)
 	if len(listed) > 0 && bytes.Equal(o.Keep, listed) {
@@ -92,7 +96,8 @@ func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) erro
 		return v.refreshLocked(o, listed)
 	}
 
-	// The map lists the key of an earlier renewal that was not completed here.
+	// A new key is needed. If the map lists the key from an earlier renewal that this node has not
+	// completed, first complete that renewal.
 	if err := v.retireLocked(); err != nil {
 		return err
 	}
@@ -108,9 +113,9 @@ func (v *Vault) orderLocked(o *rpc.SigningOrder, listed candmap.SigningKey) erro
 	return err
 }
 
-// refreshLocked replaces a next key that was prepared long ago for a renewal that
-// was given up. No committed map lists that key: otherwise the master's order
-// would say to avoid it.
+// refreshLocked replaces the next signing key if it was prepared long ago, for a renewal that was
+// abandoned. No committed map lists that key, because otherwise the master would have put it in
+// o.Avoid.
 func (v *Vault) refreshLocked(o *rpc.SigningOrder, listed candmap.SigningKey) error {
 	if len(o.Avoid) == 0 || v.other == nil || !bytes.Equal(candmap.PublicHalf(v.signing), listed) || !pki.LiesLong(v.at.NextSigningKey(), time.Now()) {
 		return nil
@@ -126,23 +131,28 @@ func (v *Vault) refreshLocked(o *rpc.SigningOrder, listed candmap.SigningKey) er
 	return err
 }
 
-// retireLocked destroys the key before the one that the map lists. It keeps a next
-// key, which the map does not list yet.
+// retireLocked completes a renewal once the map lists the new signing key: it destroys the previous
+// key, and stores the new key in its place. It does nothing while the map does not list the new key
+// yet.
 func (v *Vault) retireLocked() error {
 	if v.other == nil {
 		return nil
 	}
+
 	next, err := readNextSigning(v.ring, v.at)
 	if err != nil || next == nil || !next.Equal(v.signing) {
 		return err
 	}
-	// A crash in between leaves the key under both names.
+
+	// A crash between the next two steps leaves the new key under both file names. openLocked cleans
+	// that up.
 	if err := v.ring.SealFile(v.at.SigningKey(), purpose.SigningKey, secretOf(next)); err != nil {
 		return fmt.Errorf("retire signing key: %w", err)
 	}
 	if err := atomicfile.Remove(v.at.NextSigningKey()); err != nil {
 		return fmt.Errorf("retire signing key: %w", err)
 	}
+
 	clear(v.other)
 	v.other = nil
 	return nil

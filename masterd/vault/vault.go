@@ -1,10 +1,9 @@
 // Package vault holds the keys that make a node a master candidate.
 //
-// A candidate has a client key with a certificate, by which other nodes
-// recognise its calls, and a signing key, by which it votes on maps. Both keys
-// are sealed on disk; the certificate is not secret. A renewal prepares the next
-// key beside the key in use. After a crash at any moment the next call of Open or
-// Ensure completes what was begun.
+// A candidate has a client key with a certificate, by which other nodes recognize its calls, and a
+// signing key, with which it signs candidate maps. Both keys are sealed (encrypted and authenticated)
+// on disk; the certificate is not secret. A renewal stores the next key beside the current one. After a
+// crash at any moment, the next call of Open or Ensure completes the interrupted change.
 package vault
 
 import (
@@ -35,26 +34,27 @@ import (
 // concurrently.
 type Vault struct {
 	at   paths.Layout
-	step func(string) error // before each write of Follow
+	step func(string) error // hook that is called before each write that Follow makes
 
-	following sync.Mutex // held by Follow
+	following sync.Mutex // serializes calls of Follow
 
-	// files is held while files are opened or written, and locked before mu. Follow does not
-	// hold mu, because this node signs maps meanwhile.
+	// files is held while key files are read or written, and must be locked before mu. Follow does its
+	// I/O without holding mu, so that this node can keep signing maps.
 	files sync.Mutex
 	lock  *lock.Lock
 
 	mu      sync.Mutex
-	ring    *seal.Keyring      // nil: there are no keys, or Open was not called
+	ring    *seal.Keyring      // nil if there are no keys, or before Open
 	signing ed25519.PrivateKey // the key that the newest known map lists
-	other   ed25519.PrivateKey // during a renewal: the key before or after signing
-	client  *tls.Certificate   // nil: no certificate is installed
+	other   ed25519.PrivateKey // the previous or next signing key during a renewal
+	client  *tls.Certificate   // nil if no certificate is installed
 }
 
-// New returns the vault of a machine. It reads no file; Open does.
+// New returns a vault for the key files in the given layout. It reads no files; call Open to load the
+// keys.
 func New(at paths.Layout) *Vault { return NewWith(lock.Config{Paths: at}) }
 
-// NewWith is New with a configuration of the keyring's lock.
+// NewWith is like New, but also takes the configuration for locking the keyring.
 func NewWith(cfg lock.Config) *Vault {
 	if cfg.Step == nil {
 		cfg.Step = func(string) error { return nil }
@@ -62,7 +62,7 @@ func NewWith(cfg lock.Config) *Vault {
 	return &Vault{at: cfg.Paths, step: cfg.Step, lock: lock.New(cfg)}
 }
 
-// Present reports whether any file of a candidate is on disk.
+// Present reports whether any of the files that only a master candidate has exists on disk.
 func (v *Vault) Present() bool {
 	for _, p := range v.at.CandidateFiles() {
 		if _, err := os.Lstat(p); err == nil {
@@ -99,7 +99,7 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 
 	signing, err := readSigning(ring, v.at.SigningKey())
 	if errors.Is(err, fs.ErrNotExist) && atomicfile.Missing(v.at.CandidateCert()) {
-		return nil // their creation was interrupted; ensure completes it
+		return nil // creating the keys was interrupted; Ensure completes it
 	}
 	if err != nil {
 		return err
@@ -114,7 +114,8 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 		return err
 	}
 
-	if next != nil && next.Equal(signing) { // its retirement was interrupted
+	if next != nil && next.Equal(signing) {
+		// Both files hold the same key, so retireLocked was interrupted. Finish its work.
 		next = nil
 		err = atomicfile.Remove(v.at.NextSigningKey())
 		if err != nil {
@@ -129,23 +130,25 @@ func (v *Vault) openLocked(ctx seal.Context) error {
 	return nil
 }
 
-// Ensure returns the public halves of the keys, and does what the request asks:
-//   - with a certificate, it installs that one if it fits the keys;
-//   - with Next, it prepares the next client key;
-//   - otherwise it makes the keys that are missing;
-//   - with a signing order, it also prepares or retires a signing key.
+// Ensure carries out the request r, and returns the node's public keys:
+//   - if r.Next is set, it only prepares the next client key;
+//   - if r.Certificate is set, it installs that certificate, which must match the keys;
+//   - otherwise it creates the keys that are missing;
+//   - if r.Signing is set, it also prepares or retires a signing key.
 //
-// Repeating a request changes nothing. listed is the signing key that the map
-// lists for this node, or nil.
+// Repeating a request changes nothing. listed is the signing key that the map lists for this node, or
+// nil.
 func (v *Vault) Ensure(r rpc.LocalKeysRequest, listed candmap.SigningKey) (rpc.CandidateKeys, error) {
 	v.files.Lock()
 	defer v.files.Unlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	ctx := seal.Context{Cluster: r.Cluster, Node: r.Node, Incarnation: r.Incarnation}
 	if r.Next {
 		return v.nextLocked(r)
 	}
+
 	if len(r.Certificate) > 0 {
 		if err := v.installLocked(ctx, r.Certificate); err != nil {
 			return rpc.CandidateKeys{}, err
@@ -153,29 +156,34 @@ func (v *Vault) Ensure(r rpc.LocalKeysRequest, listed candmap.SigningKey) (rpc.C
 	} else if err := v.createLocked(ctx, r.Lock); err != nil {
 		return rpc.CandidateKeys{}, err
 	}
+
 	if r.Signing != nil {
 		if err := v.orderLocked(r.Signing, listed); err != nil {
 			return rpc.CandidateKeys{}, err
 		}
 	}
+
 	return v.publicLocked(r)
 }
 
-// createLocked makes the missing files. After a crash between two of them the
-// next call makes the rest.
+// createLocked creates the keyring, the signing key and the client key, as far as they are missing. If
+// it is interrupted by a crash, the next call creates the rest.
 func (v *Vault) createLocked(ctx seal.Context, o *rpc.LockOrder) error {
 	ring, err := v.ringLocked(ctx, o)
 	if err != nil {
 		return err
 	}
+
 	if atomicfile.Missing(v.at.SigningKey()) {
 		if err := createSigning(ring, v.at.SigningKey()); err != nil {
 			return err
 		}
 	}
-	// Look even if the ring is open: a crash may have come between the two keys.
+
+	// Check for the client key even if the keyring is already open, because a crash may have happened
+	// between the creation of the two keys.
 	if atomicfile.Missing(v.at.CandidateKey()) {
-		// The certificate was for a key that is gone.
+		// Remove any existing certificate, because it belongs to a key that is gone.
 		if err := atomicfile.Remove(v.at.CandidateCert()); err != nil {
 			return fmt.Errorf("create candidate keys: %w", err)
 		}
@@ -183,6 +191,7 @@ func (v *Vault) createLocked(ctx seal.Context, o *rpc.LockOrder) error {
 			return err
 		}
 	}
+
 	return v.openLocked(ctx)
 }
 
@@ -217,7 +226,8 @@ func readSigning(ring *seal.Keyring, path string) (ed25519.PrivateKey, error) {
 	return ed25519.NewKeyFromSeed(seed.Reveal()), nil
 }
 
-// readClient returns nil when no certificate is installed yet.
+// readClient loads the candidate certificate with its private key, and completes an interrupted
+// replacement of that key. It returns nil if no certificate is installed yet.
 func (v *Vault) readClient(ring *seal.Keyring) (*tls.Certificate, error) {
 	text, err := os.ReadFile(v.at.CandidateCert())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -226,10 +236,12 @@ func (v *Vault) readClient(ring *seal.Keyring) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read candidate certificate: %w", err)
 	}
+
 	cert, err := pki.ParseCert(text)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnfit, err)
 	}
+
 	pair, next, err := v.pairFor(ring, cert)
 	if err == nil && next {
 		err = v.promoteNext()
@@ -237,6 +249,7 @@ func (v *Vault) readClient(ring *seal.Keyring) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t := pair.TLS()
 	return &t, nil
 }
@@ -250,11 +263,13 @@ func (v *Vault) publicLocked(r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) 
 	if err != nil {
 		return rpc.CandidateKeys{}, err
 	}
+
 	newest := v.newestLocked()
 	proof, err := pki.ProvePossession(newest, r.Cluster, r.Node, r.Incarnation)
 	if err != nil {
 		return rpc.CandidateKeys{}, err
 	}
+
 	keys := rpc.CandidateKeys{CSR: csr, Signing: candmap.PublicHalf(newest), Possession: proof, Features: cluster.FeatureLevel}
 	if v.client != nil {
 		keys.Installed = cluster.DigestOf(v.client.Certificate[0])
@@ -262,8 +277,9 @@ func (v *Vault) publicLocked(r rpc.LocalKeysRequest) (rpc.CandidateKeys, error) 
 	return keys, nil
 }
 
-// Destroy removes all keys and all sealed state, and lists what it could not
-// remove. Other nodes trust none of it any more: the map no longer lists the keys.
+// Destroy removes all keys and all encrypted state of this candidate. The reply lists anything that
+// could not be removed. Other nodes do not trust such leftovers, because the map has stopped listing
+// the keys.
 func (v *Vault) Destroy() rpc.KeyDestroyReply {
 	v.files.Lock()
 	defer v.files.Unlock()
@@ -280,9 +296,10 @@ func (v *Vault) destroyLocked() rpc.KeyDestroyReply {
 	v.other = nil
 	v.client = nil
 	forgotten := v.lock.Forget()
+
 	var names []string
 	for _, p := range v.at.CandidateFiles() {
-		names = append(names, filepath.Base(p)) // all are in masterd's folder
+		names = append(names, filepath.Base(p)) // all these files are directly in masterd's directory
 	}
 	removed, remains := atomicfile.Erase(v.at.MasterdDir(), names...)
 	if forgotten != nil {
@@ -312,10 +329,9 @@ func (v *Vault) Keyring() *seal.Keyring {
 	return v.ring
 }
 
-// GossipAfter derives the gossip key of a cluster that continues from these maps
-// after a recovery. The roster contains the key's hash, and may be computed
-// again after a crash, so the key must be the same each time. Only the holder of
-// the signing key can compute it.
+// GossipAfter derives the new gossip key for a recovery that continues from the given map payloads. The
+// key is deterministic, because the roster contains its hash and may be computed again after a crash.
+// Only the holder of this node's signing key can compute it.
 func (v *Vault) GossipAfter(maps [][]byte) cluster.Secret {
 	m := hmac.New(sha256.New, v.Signer().Seed())
 	m.Write([]byte("rolekey gossip key after a recovery\x00"))
