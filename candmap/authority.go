@@ -5,15 +5,16 @@ import (
 	"slices"
 )
 
-// Authority lists the keys that must sign the next map. A node judges a map by the authority of the
-// one that it holds, so no map can authorize itself. Voters can replace the authority within an
-// epoch. Only the recovery keys can begin a new epoch.
+// Authority lists the keys that must sign the next map. A node verifies a new map against the authority
+// of the map that it already holds, so no map can authorize itself. Voters can replace the authority
+// within an epoch. Only the recovery keys can begin a new epoch.
 type Authority struct {
-	Voters   []SigningKey // sorted
+	Voters   []SigningKey // the voters' public keys, sorted by their bytes
 	Recovery Recovery
 }
 
-// Authority returns the authority that the map establishes.
+// Authority returns the keys that may sign the map after m: the signing keys of m's voters, and its
+// recovery keys.
 func (m *Map) Authority() Authority {
 	a := Authority{Recovery: m.Recovery}
 	for i := range m.Candidates {
@@ -28,7 +29,7 @@ func (m *Map) Authority() Authority {
 // Majority returns how many voters must sign.
 func (a Authority) Majority() int { return len(a.Voters)/2 + 1 }
 
-// Equal reports whether a and b trust the same keys in the same way.
+// Equal reports whether a and b have the same voter keys, recovery keys and recovery threshold.
 func (a Authority) Equal(b Authority) bool {
 	return slices.EqualFunc(a.Voters, b.Voters, equalKeys) && a.Recovery.equal(b.Recovery)
 }
@@ -39,33 +40,37 @@ func (r Recovery) equal(o Recovery) bool {
 
 func equalKeys(a, b SigningKey) bool { return bytes.Equal(a, b) }
 
-// signedByVoters reports whether a majority of the voters signed.
+// signedByVoters reports whether a majority of the voters signed the envelope e.
 func (a Authority) signedByVoters(e *proof) bool {
 	return len(a.Voters) > 0 && e.countSigners(a.Voters) >= a.Majority()
 }
 
-// signedByRecovery reports whether the recovery threshold signed.
+// signedByRecovery reports whether at least Recovery.Threshold of the recovery keys signed the envelope
+// e. It reports false if there are no recovery keys.
 func (a Authority) signedByRecovery(e *proof) bool {
 	return a.Recovery.Threshold > 0 && e.countSigners(a.Recovery.Keys) >= int(a.Recovery.Threshold)
 }
 
-// basis is an authority and its epoch: the keys that may permit a map.
+// basis is what the signatures of a new map are checked against: the keys that may sign it, and the
+// epoch to which those keys belong.
 type basis struct {
 	Authority
 	epoch uint64
 }
 
-// hasEnoughSignatures reports whether the envelope has enough valid signatures to permit some map.
-// Only then is it worth parsing.
+// hasEnoughSignatures reports whether the envelope e is signed by a majority of b's voters or by enough
+// of its recovery keys. An envelope that fails this check cannot hold an acceptable map, so it need not
+// be parsed. It reports false if b is nil.
 func (b *basis) hasEnoughSignatures(e *proof) bool {
 	return b != nil && (b.signedByVoters(e) || b.signedByRecovery(e))
 }
 
-// checkSignatures decides whether m, the payload of e, is valid under b.
+// checkSignatures reports whether the envelope e has all the signatures that b requires for the map m,
+// which is the payload of e.
 //
-// Within an epoch a majority of the voters must sign. A change of the recovery keys also
-// needs the recovery threshold. Only the recovery threshold can raise the epoch, and only
-// by one. The voters of the new map must sign every change of authority, too.
+// Within an epoch, a majority of b's voters must sign. A change of existing recovery keys also needs
+// the threshold number of those keys. Only the recovery keys can raise the epoch, and only by one. If m
+// changes the voters, the recovery keys or the epoch, a majority of m's own voters must sign, too.
 func (b *basis) checkSignatures(m *Map, e *proof) bool {
 	next := m.Authority()
 	switch {

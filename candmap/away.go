@@ -8,29 +8,39 @@ import (
 	"rolekey/cluster"
 )
 
-// Doubt says which documents a node must not accept yet, because it has been without contact.
-// Voters may have lost their role meanwhile, and their signatures would still verify against its
-// old map.
+// Doubt specifies which maps and beacons a node must not accept yet, because it has been out of contact
+// with the cluster. Voters may have lost their role in the meantime, and their signatures would still
+// verify against the node's old map.
 type Doubt uint8
 
-// The doubts. A node with DoubtAll heard nothing for longer than a lease. Until the nodes
-// of its roster confirm a branch, it accepts no map of its epoch, and no beacon makes it
-// fresh. With DoubtChanges too few of them answered: it goes on, but accepts no change of
-// the authority.
+// The values of Doubt. Sure means that there is no restriction.
+//
+// DoubtAll means that the node has received nothing for longer than a lease. Until other nodes of its
+// roster confirm which map is valid, it accepts no map of its current epoch, and no beacon renews its
+// lease.
+//
+// DoubtChanges means that the node has polled other nodes, but too few answered. It accepts maps and
+// beacons again, except for maps that change the signing authority.
 const (
 	Sure Doubt = iota
 	DoubtChanges
 	DoubtAll
 )
 
-// contact records the last result of asking other nodes which map they hold. The lease records how
-// long this node has received nothing.
+// contact records the result of the last poll, in which this node asked other nodes which map they
+// hold. How long this node has been out of contact is not stored here, but in its Lease.
 type contact struct {
-	until atomic.Int64 // by the boot clock: until then news count although the lease has ended
-	few   atomic.Bool  // too few nodes answered
+	// until is the boot-clock time up to which the node accepts maps and beacons without another poll,
+	// even though its lease has expired.
+	until atomic.Int64
+
+	// few is true if too few nodes answered the poll.
+	few atomic.Bool
 }
 
-// Doubt returns which documents this node must not accept at this moment.
+// Doubt returns the current restriction on the maps and beacons that this node may accept after having
+// been out of contact. It returns Sure, which means no restriction, if KeeperConfig.Polls is false or
+// the node has no map.
 func (k *Keeper) Doubt() Doubt {
 	v := k.View()
 	if !k.cfg.Polls || v.Map == nil {
@@ -46,12 +56,13 @@ func (k *Keeper) Doubt() Doubt {
 	return Sure
 }
 
-// Vouch ends every doubt for one lease. It is for a map that local root or a join token has
-// authenticated.
+// Vouch makes the node accept maps and beacons for the length of one lease without confirmation from
+// other nodes. Call it when the local administrator or a join token has authenticated the current map.
 func (k *Keeper) Vouch() { k.acceptNews(Sure) }
 
-// Resolve puts the maps of a verdict in force, and reduces the doubt accordingly. seen is the view
-// for which Weigh has returned the verdict.
+// Resolve applies v, the result of polling other nodes for their maps. It puts the maps of v in force,
+// and relaxes the restriction on new maps and beacons to v.Doubt. It returns an error if the polled
+// nodes disagree. seen is the view whose map was passed to Poll.Weigh.
 func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error) {
 	left := v.Doubt()
 	if left == DoubtAll {
@@ -60,6 +71,7 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 				"of %d that hold a newer one, at most %d hold the same", v.Newer+v.Strange, v.Largest).
 			WithHint(howToConfirm)
 	}
+
 	if len(v.Maps) > 0 {
 		if ack, err := k.deliver(ctx, &delivery{maps: v.Maps, doubt: func() Doubt { return left }}); err != nil {
 			return ack, err
@@ -67,6 +79,7 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 	} else if k.View().Map != seen.Map {
 		return k.Ack(), nil
 	}
+
 	k.acceptNews(left)
 	return k.Ack(), nil
 }
@@ -74,8 +87,9 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 const howToConfirm = "the node asks again automatically; if that does not help, " +
 	"compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"
 
-// acceptNews makes the node accept maps and beacons for one lease, and applies the beacon that it has
-// held back.
+// acceptNews makes the node accept maps and beacons for the length of one lease; left is the
+// restriction that remains. If the newest beacon is for the current map, acceptNews also renews the
+// lease from it, which was not allowed under DoubtAll.
 func (k *Keeper) acceptNews(left Doubt) {
 	k.news.Lock()
 	defer k.news.Unlock()
@@ -90,8 +104,9 @@ func (k *Keeper) acceptNews(left Doubt) {
 	}
 }
 
-// cutAtDoubt returns the maps before the first one that the node may not accept yet. Recovery
-// keys sign a higher epoch, so that one is always accepted.
+// cutAtDoubt truncates taken, the verified successors of held, before the first map that doubt forbids
+// the node to accept yet. It returns an error if it removed any maps. A map that raises the epoch is
+// never forbidden, because the recovery keys signed it.
 func cutAtDoubt(held *Verified, taken []*Verified, doubt Doubt) ([]*Verified, error) {
 	if doubt == Sure {
 		return taken, nil
@@ -108,7 +123,8 @@ func cutAtDoubt(held *Verified, taken []*Verified, doubt Doubt) ([]*Verified, er
 }
 
 // Away reports whether no map or beacon has arrived for longer than d. It also reports true if the
-// clock is so far behind the newest verified time that this cannot be decided.
+// clock is more than d behind the timestamp of the newest map or beacon, because the length of the gap
+// is then unknown.
 func (l Lease) Away(d time.Duration, c Clocks) bool {
 	silence := l.now(c).Sub(l.last)
 	return silence > d || silence < -d

@@ -19,5 +19,5 @@ type Beacon struct {
 	Time    time.Time      `json:"time"` // UTC, whole milliseconds
 }
 
-// At returns the version that the beacon speaks for.
+// At returns the version of the map that the beacon confirms.
 func (b *Beacon) At() cluster.Version { return cluster.Version{Epoch: b.Epoch, Version: b.Version} }

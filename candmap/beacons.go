@@ -6,16 +6,17 @@ import (
 	"rolekey/cluster"
 )
 
-// DeliverBeacon accepts a beacon. news reports whether it is newer than every beacon
-// before it, and belongs to the map in force or a later one; only then should it be
-// passed on. A beacon for a later map does not renew the lease of the map in force: it
-// shows that the map was replaced.
+// DeliverBeacon verifies and records a beacon. The result news reports whether the beacon is newer than
+// all earlier ones and is for the current map or a later one; only then should the caller pass it on to
+// other nodes. A beacon for a later map does not renew the lease of the current map, because it shows
+// that the current map has been replaced.
 func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 	for {
 		view := k.View()
 		if view.Map == nil {
 			return false, k.newNoMapError()
 		}
+
 		b, err := VerifyBeacon(view.Map, env)
 		if err != nil {
 			var fork *ForkError
@@ -24,23 +25,27 @@ func (k *Keeper) DeliverBeacon(env Envelope) (news bool, err error) {
 			}
 			return false, err
 		}
+
 		if news, ok := k.recordBeacon(view, &heard{b, env}); ok {
 			return news, nil
 		}
 	}
 }
 
-// recordBeacon records a beacon that was verified against view. ok is false if another map
-// came into force in the meantime.
+// recordBeacon records the beacon b, which was verified against view, if it is the newest so far; news
+// reports whether it is. ok is false if another map has come into force since the verification. The
+// caller must then verify b again.
 func (k *Keeper) recordBeacon(view *View, b *heard) (news, ok bool) {
 	k.news.Lock()
 	defer k.news.Unlock()
+
 	if k.View().Map != view.Map {
 		return false, false
 	}
 	if !b.newerThan(k.newest) {
 		return false, true
 	}
+
 	k.newest = b
 	if b.At() == view.At() && k.Doubt() != DoubtAll {
 		k.noteVerifiedTime(b.Time)
@@ -55,7 +60,8 @@ func (b *heard) newerThan(o *heard) bool {
 	return b.Time.After(o.Time)
 }
 
-// Beacon returns the newest beacon, for other nodes.
+// Beacon returns the newest verified beacon, so that it can be passed on to other nodes. The second
+// result is false if there is none.
 func (k *Keeper) Beacon() (Envelope, bool) {
 	k.news.Lock()
 	defer k.news.Unlock()
@@ -65,8 +71,8 @@ func (k *Keeper) Beacon() (Envelope, bool) {
 	return k.newest.env, true
 }
 
-// Behind returns the version of a newer map that a beacon proves to exist. This node
-// should then pull it.
+// Behind reports whether a beacon has proved that a newer map than this node's exists, and returns the
+// version of that map. The caller should then fetch the map.
 func (k *Keeper) Behind() (cluster.Version, bool) {
 	k.news.Lock()
 	defer k.news.Unlock()

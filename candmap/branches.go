@@ -6,29 +6,43 @@ import "slices"
 // contact.
 const PollSize = 10
 
-// PollQuorum returns how many nodes must answer, so that their answers show the cluster:
-// half of those that are asked.
+// PollQuorum returns how many nodes must answer a poll for the answers to be representative of the
+// cluster. others is the number of nodes that could be asked. The quorum is half of others or of
+// PollSize, whichever is smaller, rounded up.
 func PollQuorum(others int) int { return (min(others, PollSize) + 1) / 2 }
 
-// Poll holds what nodes of the roster answered to a node that was away.
+// Poll holds the answers that a node collects after it has been out of contact, when it asks other
+// nodes of the roster for their maps.
 type Poll struct {
-	Others  int          // nodes that could be asked
-	Answers [][]Envelope // of each that answered, the maps after the one held, as Keeper.Since returns them
-	Offered []Envelope   // maps that somebody delivers; they have no vote, but may lead to a branch
+	// Others is the number of other nodes that could be asked.
+	Others int
+
+	// Answers has one element for each node that answered: that node's maps that are newer than the
+	// asking node's, as Keeper.Since returns them.
+	Answers [][]Envelope
+
+	// Offered holds maps that were delivered to this node outside the poll. They do not count as a
+	// vote, but they may provide the path to a map that the polled nodes hold.
+	Offered []Envelope
 }
 
-// Verdict says which branch of the maps a node follows after it has been without contact.
+// Verdict is the result of evaluating a Poll. It specifies which branch of the map history a node
+// adopts after it has been out of contact.
 type Verdict struct {
-	Answers int  // valid ones
-	Enough  bool // so many that they show the cluster
-	Newer   int  // nodes that hold a map which follows from the one held
-	Largest int  // the most of them that hold maps of one branch
-	Strange int  // nodes that hold a newer map to which nothing leads
+	Answers int  // number of valid answers
+	Enough  bool // whether Answers reaches PollQuorum
+	Newer   int  // number of nodes with a newer map that can be reached from this node's map
+	Largest int  // size of the largest group of nodes whose newer maps are on the same branch
+	Strange int  // number of nodes with a newer map that cannot be reached from this node's map
 
-	Maps []Envelope // the branch to follow; nil if there is no majority, or nobody holds a newer map
+	// Maps holds the maps that this node should adopt. It is nil if no branch of the map history has a
+	// majority, or if no polled node holds a newer map.
+	Maps []Envelope
 }
 
-// Doubt returns what stays doubtful after the verdict.
+// Doubt returns the restriction on new maps and beacons that remains after the poll: DoubtAll if the
+// polled nodes agree on no map that this node can verify, DoubtChanges if too few answered, and
+// otherwise Sure.
 func (v *Verdict) Doubt() Doubt {
 	switch {
 	case (v.Newer > 0 && v.Maps == nil) || v.isContradicted():
@@ -39,15 +53,17 @@ func (v *Verdict) Doubt() Doubt {
 	return Sure
 }
 
-// isContradicted reports whether most nodes hold something else than any map that this node
-// could follow. Fewer do not count: anybody can invent such a map.
+// isContradicted reports whether more than half of the answering nodes hold a newer map that cannot be
+// reached from this node's map. A minority is ignored, because anybody can forge such a map.
 func (v *Verdict) isContradicted() bool { return 2*v.Strange > v.Answers }
 
-// Weigh decides which branch this node follows: that of most nodes which hold a newer map.
-// Nodes that hold nothing newer do not vote. They were away, too, or there is nothing.
+// Weigh decides which branch of the map history this node adopts: the branch held by a majority of the
+// polled nodes that have a newer map than held. Nodes without a newer map do not vote, because either
+// they were out of contact too, or no newer map exists.
 //
-// Former voters can still sign maps that follow from the one held. But they cannot sign
-// what follows from the map that removed them. So these are different branches.
+// There can be several branches because removed voters can still sign successors of held. They cannot
+// sign a successor of the map that removed them, so their maps and the genuine ones form different
+// branches.
 func (p *Poll) Weigh(held *Verified) Verdict {
 	var v Verdict
 	var holders []*branch
@@ -88,7 +104,9 @@ func (p *Poll) Weigh(held *Verified) Verdict {
 	return v
 }
 
-// listBranches returns the newest maps that this node could follow by their signatures alone.
+// listBranches returns the branches of the map history that this node could adopt if only signatures
+// mattered. For each answer, and for p.Offered, it finds the newest map that can be verified starting
+// from held. It omits duplicates.
 func (p *Poll) listBranches(held *Verified) (ways []*branch) {
 	for _, maps := range append(slices.Clip(p.Answers), p.Offered) {
 		head, taken, _ := FollowChain(held, maps)
@@ -100,14 +118,15 @@ func (p *Poll) listBranches(held *Verified) (ways []*branch) {
 	return ways
 }
 
-// branch is a map, and the maps before it that changed the authority.
+// branch is one line of the map history. head is its newest map. maps holds the envelopes that lead to
+// head: the earlier maps that changed the signing authority, and head itself.
 type branch struct {
 	head *Verified
 	maps []Envelope
 }
 
-// branchOf returns what a node holds that gave this answer, or nil if the answer is not
-// valid. No maps mean that it holds nothing newer.
+// branchOf returns the branch of the map history held by a node that answered a poll with maps, or nil
+// if the answer is invalid. An empty answer means that the node has nothing newer than held.
 func branchOf(held *Verified, maps []Envelope) *branch {
 	if len(maps) == 0 {
 		return &branch{head: held}
@@ -120,8 +139,8 @@ func branchOf(held *Verified, maps []Envelope) *branch {
 	return &branch{head, maps}
 }
 
-// isCompatible reports whether one of the two continues the other: whoever holds the older map
-// accepts the newer one.
+// isCompatible reports whether b and o belong to the same line of history: their heads are equal, or a
+// node that holds the older head would accept the newer one.
 func (b *branch) isCompatible(o *branch) bool {
 	older, newer := b, o
 	if b.head.At().Newer(o.head.At()) {

@@ -9,12 +9,12 @@ import (
 	"rolekey/cluster"
 )
 
-// chain lists the earlier maps as links. Their envelopes are in the store, or in memory
-// until they are saved.
+// chain is this node's history of maps, with one Link for each map. The envelopes of the maps are in
+// the store, or in unsaved until they have been written.
 type chain struct {
 	store Store
 
-	mu      sync.Mutex // never held during I/O
+	mu      sync.Mutex // guards links and unsaved; never held during I/O
 	links   []Link     // sorted by version
 	unsaved map[cluster.Version]Envelope
 }
@@ -28,7 +28,8 @@ func (c *chain) load(links []Link) {
 	c.unsaved = map[cluster.Version]Envelope{}
 }
 
-// add records a link; save stores it later. A link that exists already stays as it is.
+// add adds a map to the chain in memory; save writes it to the store later. If the chain already has a
+// link with the same version and hash, add does nothing.
 func (c *chain) add(l Link, env Envelope) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,12 +45,14 @@ func (c *chain) add(l Link, env Envelope) {
 	c.unsaved[l.At] = env
 }
 
-// insert stores a link at once. It replaces one of the same version: a node that skipped maps may
-// not have seen that this one changed the authority.
+// insert adds a map to the chain and writes it to the store immediately. It replaces an existing link
+// of the same version, because a node that skipped maps may have recorded that link without knowing
+// that its map changed the signing authority.
 func (c *chain) insert(l Link, env Envelope) error {
 	if err := c.store.SaveLink(l, env); err != nil {
 		return fmt.Errorf("save map %s: %w", l.At, err)
 	}
+
 	old, known := c.find(l.At)
 	c.mu.Lock()
 	if i, ok := slices.BinarySearchFunc(c.links, l.At, byVersion); ok {
@@ -59,15 +62,16 @@ func (c *chain) insert(l Link, env Envelope) error {
 	}
 	delete(c.unsaved, l.At)
 	c.mu.Unlock()
+
 	if known && old != l {
 		return c.store.DropLink(old)
 	}
 	return nil
 }
 
-// dropKnownMaps removes the maps that this node held before, except for the last map of the
-// list. A sender may push its whole chain, and comparing hashes is cheaper than verifying
-// signatures.
+// dropKnownMaps returns maps without those that are already in the chain and older than held. It always
+// keeps the last element. This saves work when a sender pushes its whole chain, because comparing
+// hashes is cheaper than verifying signatures.
 func (c *chain) dropKnownMaps(maps []Envelope, held cluster.Version) []Envelope {
 	if len(maps) < 2 || len(maps) > MaxChain {
 		return maps
@@ -114,8 +118,8 @@ func (c *chain) save() error {
 	return errors.Join(errs...)
 }
 
-// hasUnsavedAuthority reports whether a map that changed the authority is not stored yet. Later
-// maps cannot be verified without it.
+// hasUnsavedAuthority reports whether a map that changed the signing authority has not been stored yet.
+// Later maps cannot be verified without such a map.
 func (c *chain) hasUnsavedAuthority() bool {
 	return slices.ContainsFunc(c.listUnsaved(), func(l Link) bool { return l.Authority })
 }
@@ -131,8 +135,8 @@ func (c *chain) listUnsaved() (links []Link) {
 	return links
 }
 
-// listSurplus returns the oldest stored links beyond MaxRecent. It leaves out those that
-// changed the authority.
+// listSurplus returns the stored links that can be deleted. Of the maps that did not change the signing
+// authority, only the newest MaxRecent are kept. Maps that did change it are never deleted.
 func (c *chain) listSurplus() (links []Link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,14 +149,14 @@ func (c *chain) listSurplus() (links []Link) {
 	return slices.DeleteFunc(links, func(l Link) bool { _, ok := c.unsaved[l.At]; return ok })
 }
 
-// copyLinks returns a copy of the links.
 func (c *chain) copyLinks() []Link {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.links)
 }
 
-// read returns the envelope of a link; ok is false if it is missing or damaged.
+// read returns the envelope of the map that l refers to. The second result is false if the envelope is
+// missing or damaged.
 func (c *chain) read(l Link) (Envelope, bool) {
 	c.mu.Lock()
 	env, ok := c.unsaved[l.At]
@@ -164,7 +168,7 @@ func (c *chain) read(l Link) (Envelope, bool) {
 	return env, err == nil && env.Hash() == l.Hash
 }
 
-// find returns the link of a version.
+// find returns the link for the map version at, and whether the chain has one.
 func (c *chain) find(at cluster.Version) (Link, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -185,14 +189,16 @@ func (c *chain) findNewestVersion() cluster.Version {
 	return c.links[len(c.links)-1].At
 }
 
-// basisOf returns the authority that permitted the map of a version, or nil if the chain
-// does not contain it. It serves only to recognise forks.
+// basisOf returns the keys that had to sign the map of version at. It takes them from the last earlier
+// map that changed the signing authority, and returns nil if the chain lacks that map. The result is
+// used only to detect forks.
 func (c *chain) basisOf(at cluster.Version) *basis {
 	links := c.copyLinks()
 	for _, l := range slices.Backward(links) {
 		if !l.Authority || !at.Newer(l.At) {
 			continue
 		}
+
 		if env, ok := c.read(l); ok {
 			if v, err := Genesis(env, l.Hash); err == nil {
 				return &v.own
@@ -200,5 +206,6 @@ func (c *chain) basisOf(at cluster.Version) *basis {
 		}
 		return nil
 	}
+
 	return nil
 }

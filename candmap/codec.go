@@ -14,8 +14,8 @@ import (
 // milliseconds.
 const timeLayout = "2006-01-02T15:04:05.000Z"
 
-// maxMapItems bounds the values in a map's JSON, so that an array of empty
-// values cannot make the decoder allocate many times the payload.
+// maxMapItems limits the number of values in a map's JSON, so that an array of empty values cannot make
+// the decoder allocate many times the size of the payload.
 const maxMapItems = 48 + 3*MaxRecoveryKeys + MaxCandidates*(48+MaxAddresses+MaxFrom) + MaxAllPeople*(16+8*MaxPersonKeys+MaxFrom)
 
 const maxBeaconItems = 16
@@ -78,6 +78,7 @@ func (m *Map) Encode() ([]byte, error) {
 	if err := m.validate(); err != nil {
 		return nil, wrapCode("encode map", err)
 	}
+
 	w := wireMap{
 		m.Cluster, m.Epoch, m.Version, m.Previous, stamp(m.Issued), m.LeaseSeconds, m.SSHLeaseSeconds,
 		m.Policy, m.SSHReach, m.Master, slices.Clone(notNil(m.Candidates)), m.Roster, m.Recovery,
@@ -90,11 +91,12 @@ func (m *Map) Encode() ([]byte, error) {
 		c.SSH, c.From = notNil(c.SSH), notNil(c.From)
 	}
 	w.Recovery.Keys = notNil(w.Recovery.Keys)
+
 	return marshalWithin(w, MaxMapPayload)
 }
 
-// DecodeMap decodes a valid map, and accepts only its canonical form. Verify the
-// signatures first.
+// DecodeMap decodes and validates a map, and accepts only its canonical form. The caller must verify
+// the signatures first.
 func DecodeMap(payload []byte) (*Map, error) {
 	var m *Map
 	_, err := decodeCanonical(payload, MaxMapPayload, maxMapItems, func(w *wireMap) ([]byte, error) {
@@ -106,6 +108,7 @@ func DecodeMap(payload []byte) (*Map, error) {
 		}
 		return m.Encode()
 	})
+
 	if err != nil {
 		return nil, wrapCode("decode map", err)
 	}
@@ -155,12 +158,15 @@ func decodeCanonical[T any](b []byte, maxBytes, maxItems int, encode func(*T) ([
 	if err := checkJSONLimits(b, maxItems); err != nil {
 		return nil, err
 	}
+
 	v := new(T)
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return nil, newFormatError("%.120s", err.Error()) // it may quote what the sender wrote
+		// Truncate the message, because it may quote the sender's input.
+		return nil, newFormatError("%.120s", err.Error())
 	}
+
 	again, err := encode(v)
 	if err != nil {
 		return nil, err
@@ -226,12 +232,15 @@ func newFormatError(format string, args ...any) *cluster.Error {
 	return cluster.Errorf(cluster.CodeBadFormat, format, args...)
 }
 
-// wrapCode prefixes the message of an error with "what: " and keeps its code.
+// wrapCode prefixes the message of err with "what: " and keeps its cluster error code. It returns nil
+// if err is nil.
 func wrapCode(what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	e, ok := err.(*cluster.Error) // a wrapped one keeps its wrapping, such as ForkError
+	// Use a type assertion rather than errors.As, so that an error that wraps a cluster.Error, such as
+	// ForkError, keeps its outer type.
+	e, ok := err.(*cluster.Error)
 	if !ok {
 		return fmt.Errorf("%s: %w", what, err)
 	}

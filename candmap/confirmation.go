@@ -6,13 +6,21 @@ import (
 	"rolekey/internal/times"
 )
 
-// confirmation is the last arrival of a map or beacon that left the node fresh. The expiry of
-// SSH keys and the trust period count from it. It is dated by the node's own clocks, so that a
-// wrong date of the voters shortens neither.
+// confirmation records when a map or beacon last arrived that was recent enough to leave the node with
+// a valid lease. The expiry of SSH keys and the TrustPeriod are measured from that moment. It is taken
+// from the node's own clocks, so that voters with a wrong date cannot shorten either period.
 type confirmation struct {
-	signed time.Time     // the voters' time; zero if it arrived in an earlier process
-	wall   time.Time     // zero if the node was never fresh
-	boot   time.Duration // of the start of this process, if it arrived in an earlier one
+	// signed is the timestamp that the voters signed. It is zero if the map or beacon arrived before
+	// this process started.
+	signed time.Time
+
+	// wall is the time of the confirmation by this node's wall clock. It is zero if the node never had
+	// a valid lease.
+	wall time.Time
+
+	// boot is the boot-clock time at which the map or beacon arrived. If that was before this process
+	// started, it is the start time of the process.
+	boot time.Duration
 }
 
 // measureAge returns how long ago the confirmation was. If the wall clock and the boot clock
@@ -21,21 +29,25 @@ func (f confirmation) measureAge(c Clocks) time.Duration {
 	return max(c.Wall.Round(0).Sub(f.wall), c.Boot-f.boot)
 }
 
-// noteConfirmed returns a fresh lease with its newest verified time as the last confirmation.
+// noteConfirmed returns a copy of l that records the arrival of the newest map or beacon as the last
+// confirmation (see ConfirmedAt). The caller must have checked that the lease has not expired.
 func (l Lease) noteConfirmed(c Clocks) Lease {
 	if l.confirmed.signed.Equal(l.last) {
 		return l
 	}
 	l.confirmed = confirmation{signed: l.last, wall: l.last, boot: l.arrived}
-	if l.Skew(c).Abs() > MaxSkew { // while the clocks agree, there is only one time to save
+	// Use this node's wall clock only if it disagrees with the voters' clocks. Otherwise keep the
+	// signed timestamp, so that only one time has to be saved.
+	if l.Skew(c).Abs() > MaxSkew {
 		l.confirmed.wall = c.Wall.Round(0).Add(l.arrived - c.Boot)
 	}
 	return l
 }
 
-// ConfirmedAt returns when a map or beacon last left the node fresh, by its own wall clock. If
-// that clock was behind the voters' and has been set forward since, the result moves with it, up
-// to the voters' time. For a node that was never fresh it is Last.
+// ConfirmedAt returns when a map or beacon last left the node with a valid lease, according to the
+// node's own wall clock. If that clock was behind the voters' clocks and has since been set forward,
+// the result moves forward too, but not past the timestamp that the voters signed. If the node never
+// had a valid lease, ConfirmedAt returns l.Last().
 func (l Lease) ConfirmedAt(c Clocks) time.Time {
 	f := l.confirmed
 	if f.wall.IsZero() {
@@ -45,14 +57,16 @@ func (l Lease) ConfirmedAt(c Clocks) time.Time {
 	return times.PickLater(f.wall, times.PickEarlier(f.signed, byPresentClock))
 }
 
-// savedTimes are the times of a lease that outlast a restart.
+// savedTimes holds the two times that are kept across a restart: Lease.Last and Lease.ConfirmedAt.
 type savedTimes struct{ last, confirmed time.Time }
 
-// timeStore is a Store that also keeps the time of the last confirmation. Store itself is
-// released, and cannot get more methods.
+// timeStore is an optional interface for a Store that can also save Lease.ConfirmedAt. It is separate
+// because Store is a released API and cannot get more methods.
 type timeStore interface {
 	saveTimes(savedTimes) error
-	// loadConfirmed returns the time that was saved with last. ok is false if it equals last.
+
+	// loadConfirmed returns the confirmation time that saveTimes stored together with last. ok is false
+	// if no separate time is stored, as when the two were equal.
 	loadConfirmed(last time.Time) (confirmed time.Time, ok bool)
 }
 
@@ -65,7 +79,8 @@ func (k *Keeper) saveTimes(t savedTimes) error {
 	return k.cfg.Store.SaveLast(t.last)
 }
 
-// restoreLease sets the lease of a keeper that starts, from the saved time and that of its map.
+// restoreLease initializes the lease at startup. last is the newest verified timestamp according to the
+// store, and issued is the issue time of the saved map, or zero.
 func (k *Keeper) restoreLease(last, issued time.Time) {
 	l := Restored(times.PickLater(last, issued))
 	l.confirmed = confirmation{wall: l.last, boot: k.cfg.Clocks().Boot}

@@ -13,39 +13,43 @@ import (
 	"rolekey/internal/newer"
 )
 
-// Deliver accepts maps, oldest first, and documents of their roster. It enforces every
-// map that is valid and newer before it returns, even if later maps of the same call
-// fail. The acknowledgement always describes what this node holds, also when there is an
-// error. Delivering a known map is not an error.
+// Deliver accepts maps, oldest first, and documents of their roster. Before it returns, it enforces the
+// maps that are valid and newer than the current one, even if later maps of the same call are rejected.
+// The acknowledgement always describes what this node holds, even if there is an error. Delivering the
+// current map again is not an error.
 //
-// Once a map is accepted, ctx limits only the wait for a busy disk. So a sender that
-// hangs up does not leave a revocation half done.
+// Once a map is accepted, ctx limits only the wait for a busy disk. So a sender that disconnects does
+// not leave a revocation half done.
 func (k *Keeper) Deliver(ctx context.Context, maps []Envelope, docs [][]byte) (Ack, error) {
 	return k.deliver(ctx, &delivery{maps, docs, k.Doubt})
 }
 
-// delivery holds the arguments of Deliver. doubt is a function because its result may change while the
-// delivery waits for k.turn.
+// delivery holds the arguments of Deliver. doubt returns the restriction on the maps that the node may
+// accept. It is a function because the restriction may change while the delivery waits for the lock
+// Keeper.turn.
 type delivery struct {
 	maps  []Envelope
 	docs  [][]byte
 	doubt func() Doubt
 }
 
-// deliver works in three stages. It verifies the maps without a lock, so that a flood of invalid maps
-// delays no valid one. Under k.turn it puts the newest valid map in force (Effects.Revoke). Under k.disk
-// it applies that map (Effects.Apply) and stores it. The locks are separate so that storing one map does
-// not keep the next from coming into force.
+// deliver implements Deliver in three stages. First it verifies the maps without a lock, so that a
+// flood of invalid maps cannot delay a valid one. Then, holding the lock k.turn, it puts the newest
+// valid map in force (Effects.Revoke). Finally, holding the lock k.disk, it applies that map
+// (Effects.Apply) and stores it. The locks are separate so that storing one map does not keep the next
+// from coming into force.
 func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 	seen := k.View()
 	if seen.Map == nil {
 		return Ack{}, k.newNoMapError()
 	}
+
 	taken, err := k.follow(seen.Map, d)
 	isUnauthentic := len(taken) == 0 && cluster.CodeOf(err) == cluster.CodeBadSignature
 	if isUnauthentic {
 		return k.Ack(), err
 	}
+
 	if err := k.acquireLock(ctx, k.turn); err != nil {
 		return k.Ack(), fmt.Errorf("deliver map: %w", err)
 	}
@@ -63,29 +67,35 @@ func (k *Keeper) settleAndAcknowledge(ctx context.Context) Ack {
 		if !a.Faults.HasCode(fault.Unfinished) || ctx.Err() != nil {
 			return a
 		}
-		if k.acquireLock(ctx, k.turn) == nil { // waits for the newer map's Effects.Revoke
+		// Take and release the delivery lock to wait until Effects.Revoke has returned for the newer
+		// map.
+		if k.acquireLock(ctx, k.turn) == nil {
 			k.giveBack(k.turn)
 		}
 	}
 }
 
-// enforceNewer puts the newest valid map of d in force, and returns the map that was in force until then.
-// taken and err are the result of verifying d against seen; if another delivery has replaced that map, d
-// is verified again. The caller holds k.turn, which enforceNewer releases.
+// enforceNewer puts the newest valid map of d in force, and returns the map that was in force before.
+// taken (the accepted maps) and err are the result of verifying d against the view seen. If another
+// delivery has replaced the map since then, d is verified again. The caller must hold the lock k.turn,
+// and enforceNewer releases it.
 func (k *Keeper) enforceNewer(
 	ctx context.Context, seen *View, taken []*Verified, err error, d *delivery,
 ) (*Verified, error) {
 	defer k.giveBack(k.turn)
+
 	old := k.View()
 	if old.Map != seen.Map {
 		taken, err = k.follow(old.Map, d)
 	}
+
 	next := &View{Map: old.Map, Roster: old.Roster}
 	if len(taken) > 0 {
 		next.Map = taken[len(taken)-1]
 	}
 	k.completeRoster(next, d.docs)
 	k.enforce(ctx, old, next, taken)
+
 	if newer.Is(err) {
 		k.noteNewerMaps(next.Map, d.maps)
 	}
@@ -99,9 +109,9 @@ func (k *Keeper) DeliverDocs(ctx context.Context, docs [][]byte) ([]cluster.Dige
 	return ack.Missing, err
 }
 
-// follow verifies the maps one after another. Each accepted map renews the lease from its
-// own time, so expired trust returns as soon as the current authority signs something
-// new.
+// follow verifies the maps of d in order, starting from held, and returns those that the node may
+// accept. The check for an expired TrustPeriod takes the issue time of each accepted map into account.
+// So a recent map from the unchanged signing authority restores trust for the maps after it.
 func (k *Keeper) follow(held *Verified, d *delivery) ([]*Verified, error) {
 	lease := k.Lease()
 	now := k.cfg.Clocks()
@@ -117,8 +127,9 @@ func (k *Keeper) follow(held *Verified, d *delivery) ([]*Verified, error) {
 	return taken, err
 }
 
-// classifyRefusal turns the error of the verification into that of Deliver, which is nil if the map was known
-// already. It also detects forks of earlier versions, and keeps the evidence of every fork.
+// classifyRefusal converts err, the error from verifying maps, into the error that Deliver returns. The
+// result is nil if the delivered map is already in force. It also checks whether an outdated map
+// conflicts with the one stored for its version (a fork), and saves the evidence of any fork.
 func (k *Keeper) classifyRefusal(held *Verified, maps []Envelope, err error) error {
 	if errors.Is(err, ErrKnown) {
 		k.news.Lock()
@@ -126,11 +137,13 @@ func (k *Keeper) classifyRefusal(held *Verified, maps []Envelope, err error) err
 		k.news.Unlock()
 		return nil
 	}
+
 	if cluster.CodeOf(err) == cluster.CodeMapOlder {
 		if fork := k.findPastFork(held, maps); fork != nil {
 			err = fork
 		}
 	}
+
 	var fork *ForkError
 	if errors.As(err, &fork) {
 		k.keepEvidence(fork)
@@ -138,34 +151,41 @@ func (k *Keeper) classifyRefusal(held *Verified, maps []Envelope, err error) err
 	return err
 }
 
-// findPastFork looks for a fork among old maps: a map that the voters signed for a version
-// for which the chain has another map.
+// findPastFork checks whether one of maps is older than held, is signed by the voters, and differs from
+// the map that this node has stored for the same version. It returns a ForkError if so, and nil
+// otherwise.
 func (k *Keeper) findPastFork(held *Verified, maps []Envelope) error {
 	for _, env := range maps {
 		if _, err := Follow(held, env); cluster.CodeOf(err) != cluster.CodeMapOlder {
 			continue
 		}
+
 		m, err := DecodeMap(env.Payload)
 		if err != nil {
 			continue
 		}
+
 		if l, ok := k.chain.find(m.At()); ok && l.Hash != env.Hash() {
 			if known, ok := k.chain.read(l); ok {
 				return newFork(known, env, m.At())
 			}
 		}
 	}
+
 	return nil
 }
 
-// keepEvidence stores and reports each fork once, however often it is delivered.
+// keepEvidence logs a fork, stores its two conflicting documents and calls OnFork. It does so once per
+// fork, however often the documents are delivered.
 func (k *Keeper) keepEvidence(f *ForkError) {
 	pair := [2]cluster.Digest{f.Held.Hash(), f.Other.Hash()}
 	if !k.reported.addIfNew(pair) {
 		return
 	}
+
 	k.cfg.Log.Error("two signed documents for one map version", zap.Error(f),
 		zap.Stringer("held", pair[0]), zap.Stringer("other", pair[1]))
+
 	kept, err := k.cfg.Store.SaveEvidence(f.Held, f.Other)
 	if err != nil {
 		k.cfg.Log.Error("cannot keep evidence", zap.Error(err))
@@ -173,12 +193,13 @@ func (k *Keeper) keepEvidence(f *ForkError) {
 	if kept || err != nil {
 		k.forks.Add(1)
 	}
+
 	if k.cfg.OnFork != nil {
 		k.cfg.OnFork(f)
 	}
 }
 
-// pairs remembers up to MaxForks pairs of documents.
+// pairs is a set of up to MaxForks pairs of document hashes. It keeps a fork from being reported twice.
 type pairs struct {
 	mu   sync.Mutex
 	seen map[[2]cluster.Digest]struct{}

@@ -13,8 +13,8 @@ import (
 	"rolekey/internal/newer"
 )
 
-// Signature is one signature of an envelope. KeyID is the SHA-256 of the 32-byte public
-// key, so it reveals nothing else.
+// Signature is one signature of an envelope. KeyID is the SHA-256 of the signer's 32-byte public key,
+// so it identifies the key and reveals nothing else about the signer.
 type Signature struct {
 	KeyID cluster.Digest `json:"keyid"`
 	Sig   []byte         `json:"sig"`
@@ -28,11 +28,11 @@ type Envelope struct {
 	Signatures  []Signature `json:"signatures"`
 }
 
-// typePrefix begins the payloadType of all documents of Rolekey.
+// typePrefix is the common prefix of the payloadType of all Rolekey documents.
 const typePrefix = "application/vnd.rolekey."
 
-// maxEnvelopeItems limits the values in the JSON of an envelope: three members, and for
-// each signature an object with two.
+// maxEnvelopeItems limits the number of names and values in the JSON of an envelope. It allows for the
+// three top-level members, plus an object with two members for each signature.
 const maxEnvelopeItems = 8 + 4*MaxSignatures
 
 // Encode returns the canonical JSON form.
@@ -43,7 +43,8 @@ func (e Envelope) Encode() []byte {
 		e.Signatures[i].Sig = notNil(e.Signatures[i].Sig)
 	}
 	b, err := json.Marshal(e)
-	if err != nil { // strings, bytes and digests always marshal
+	if err != nil {
+		// Unreachable: marshaling strings, bytes and digests cannot fail.
 		panic(fmt.Sprintf("encode envelope: %v", err))
 	}
 	return b
@@ -61,7 +62,8 @@ func ParseEnvelope(b []byte) (Envelope, error) {
 	return *e, nil
 }
 
-// checkShape checks everything that does not depend on the type of the document.
+// checkShape runs the checks that are common to all document types: the type prefix, the size limits,
+// and that signatures have the right length and distinct keys. It does not verify the signatures.
 func (e Envelope) checkShape() error {
 	switch {
 	case len(e.PayloadType) > 128 || !strings.HasPrefix(e.PayloadType, typePrefix):
@@ -71,6 +73,7 @@ func (e Envelope) checkShape() error {
 	case len(e.Signatures) > MaxSignatures:
 		return cluster.Errorf(cluster.CodeTooLarge, "%d signatures, the limit is %d", len(e.Signatures), MaxSignatures)
 	}
+
 	for i, s := range e.Signatures {
 		if len(s.Sig) != ed25519.SignatureSize {
 			return newFormatError("signature %d has %d bytes, want %d", i, len(s.Sig), ed25519.SignatureSize)
@@ -82,8 +85,8 @@ func (e Envelope) checkShape() error {
 	return nil
 }
 
-// check is the first step of every verification: the type, then the limits. Only after it
-// may signatures be verified.
+// check returns an error if the envelope does not have the given payloadType or exceeds a limit. It is
+// the first step of every verification, and must succeed before any signature is verified.
 func (e Envelope) check(payloadType string, maxPayload int) error {
 	if e.PayloadType != payloadType {
 		return wrongType(e.PayloadType, payloadType)
@@ -94,7 +97,8 @@ func (e Envelope) check(payloadType string, maxPayload int) error {
 	return e.checkShape()
 }
 
-// checkMap is check for a map of any format.
+// checkMap checks that the envelope has the type of a map, in any supported format, and is within the
+// size limits.
 func (e Envelope) checkMap() error {
 	if IsMapType(e.PayloadType) {
 		return e.check(e.PayloadType, MaxMapPayload)
@@ -102,8 +106,8 @@ func (e Envelope) checkMap() error {
 	return e.check(MapType, MaxMapPayload)
 }
 
-// decodeMap reads the map of an envelope whose signatures or hash were checked. The format of the
-// payload must be the one that the envelope's type names.
+// decodeMap decodes the payload as a map, and checks that the map's format matches the envelope's
+// PayloadType. The caller must have checked the signatures or the hash.
 func (e Envelope) decodeMap() (*Map, error) {
 	m, err := DecodeMap(e.Payload)
 	if err == nil && m.Type() != e.PayloadType {
@@ -112,8 +116,8 @@ func (e Envelope) decodeMap() (*Map, error) {
 	return m, err
 }
 
-// wrongType returns the error for an unexpected type. A format of a later release has an
-// error code of its own.
+// wrongType returns the error for an envelope with the payload type got instead of want. An unknown
+// Rolekey type is assumed to come from a later release, and gets a separate error code.
 func wrongType(got, want string) error {
 	if strings.HasPrefix(got, typePrefix) && !IsMapType(got) && got != BeaconType {
 		return newer.Errorf("the format %.64q", got)
@@ -125,17 +129,18 @@ func wrongType(got, want string) error {
 // with other signatures is the same document.
 func (e Envelope) Hash() cluster.Digest { return cluster.DigestOf(e.Payload) }
 
-// MapEnvelope puts signatures on an encoded map that this program made.
+// MapEnvelope wraps an encoded map and the given signatures in an envelope. payload is not validated,
+// so it must come from Map.Encode.
 func MapEnvelope(payload []byte, by ...Signature) Envelope {
 	return Envelope{PayloadType: TypeOfMap(payload), Payload: payload, Signatures: by}
 }
 
-// SignMap signs an encoded map that this program made.
+// SignMap signs an encoded map with k. payload is not validated, so it must come from Map.Encode.
 func SignMap(k crypto.Signer, payload []byte) (Signature, error) {
 	return Sign(k, TypeOfMap(payload), payload)
 }
 
-// KeyIDOf returns the KeyID of a key's signatures.
+// KeyIDOf returns the value of Signature.KeyID that identifies the public key pub.
 func KeyIDOf(pub ed25519.PublicKey) cluster.Digest { return cluster.DigestOf(pub) }
 
 // pae is the pre-authentication encoding of DSSE, the bytes that are signed. It contains
@@ -163,8 +168,8 @@ func Sign(priv crypto.Signer, payloadType string, payload []byte) (Signature, er
 	return Signature{KeyID: KeyIDOf(pub), Sig: sig}, nil
 }
 
-// Signers counts the distinct keys among keys with a valid signature. It ignores
-// signatures of other keys. It returns 0 for an envelope that exceeds the limits.
+// Signers returns how many of the given keys have validly signed the envelope. It counts a repeated key
+// once, and ignores signatures of other keys. It returns 0 for an envelope that exceeds the limits.
 func (e Envelope) Signers(keys []SigningKey) int { return newProof(e).countSigners(keys) }
 
 func (e Envelope) signatureOf(id cluster.Digest) []byte {
@@ -176,8 +181,8 @@ func (e Envelope) signatureOf(id cluster.Digest) []byte {
 	return nil
 }
 
-// Merge returns the envelope with more signatures, one for each key, up to the limit.
-// Verify a signature before you merge it, or invalid ones may use up the limit.
+// Merge returns a copy of e with sigs added. It skips keys that have already signed, and stops at
+// MaxSignatures. Verify a signature before you merge it, or invalid ones may use up the limit.
 func Merge(e Envelope, sigs ...Signature) Envelope {
 	e.Signatures = slices.Clone(e.Signatures)
 	for _, s := range sigs {

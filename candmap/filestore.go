@@ -19,23 +19,26 @@ import (
 	"rolekey/internal/task"
 )
 
-// FileStore stores the data of a Keeper in a folder:
+// FileStore stores the data of a Keeper in a directory:
 //
 //	current.json                     the map in force
-//	last                             the newest verified time
-//	confirmed                        when the map was last confirmed, if that is another time
+//	last                             the timestamp of the newest verified map or beacon
+//	confirmed                        when the map was last confirmed, if that differs from "last"
 //	chain/EPOCH.VERSION-HASH-KIND.json
-//	roster/HASH.json, roster/index   documents, and the hash of the index
+//	roster/HASH.json, roster/index   the roster's documents, and the hash of its index
 //	evidence/HASH-HASH.json          pairs of contradicting documents
 //
-// The current map, the newest time, the evidence, and maps that changed the authority are
-// synced to disk, and so is the roster of a candidate. Other rosters and maps are not: their hashes
-// prove them, and other nodes send them again if a power failure destroyed them.
+// The current map, the timestamps, the evidence, and maps that changed the signing authority are synced
+// to disk. On a candidate, so is the roster. Other rosters and maps are not synced: their hashes reveal
+// damage, and other nodes send them again if a power failure destroyed them.
 type FileStore struct {
 	dir string
 
-	mu   sync.Mutex
-	docs map[cluster.Digest]bool // documents that this process has written or verified; true: and synced
+	mu sync.Mutex
+
+	// docs has the hashes of the roster documents that this process has written or found intact on
+	// disk. The value is true if the file has also been synced.
+	docs map[cluster.Digest]bool
 }
 
 const (
@@ -43,7 +46,8 @@ const (
 	kindRecent    = "recent"
 )
 
-// NewFileStore opens or creates the folder, and removes what interrupted writes left.
+// NewFileStore opens the store in dir, creates missing directories, and removes the temporary files
+// that interrupted writes left behind.
 func NewFileStore(dir string) (*FileStore, error) {
 	for _, d := range []string{dir, filepath.Join(dir, "chain"), filepath.Join(dir, "roster"), filepath.Join(dir, "evidence")} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
@@ -56,12 +60,13 @@ func NewFileStore(dir string) (*FileStore, error) {
 	return &FileStore{dir: dir, docs: map[cluster.Digest]bool{}}, nil
 }
 
-// OpenFileStore returns the store in an existing folder without changing it. A daemon may be using the folder.
+// OpenFileStore returns the store in the existing directory dir. Unlike NewFileStore it changes nothing
+// on disk, so it can be called while a daemon is using the directory.
 func OpenFileStore(dir string) *FileStore {
 	return &FileStore{dir: dir, docs: map[cluster.Digest]bool{}}
 }
 
-// readDir treats a missing folder as empty.
+// readDir lists a subdirectory of the store. It treats a missing directory as empty.
 func (s *FileStore) readDir(name string) ([]os.DirEntry, error) {
 	entries, err := os.ReadDir(s.joinPath(name))
 	if os.IsNotExist(err) {
@@ -74,7 +79,8 @@ func (s *FileStore) joinPath(parts ...string) string {
 	return filepath.Join(append([]string{s.dir}, parts...)...)
 }
 
-// writeFile writes a file of the store. If its folder was deleted, it creates the folder again.
+// writeFile atomically writes a file of the store. If the file's directory was deleted, it creates the
+// directory again.
 func (s *FileStore) writeFile(path string, data []byte, opts atomicfile.Options) error {
 	err := atomicfile.Write(path, data, opts)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -95,13 +101,16 @@ func (s *FileStore) Load() (saved Saved, err error) {
 	if saved.Links, err = s.readLinks(); err != nil {
 		return Saved{}, err
 	}
-	// Errors in these two files are ignored, because other nodes supply their content again.
+
+	// Ignore errors in the files "last" and "roster/index", because other nodes supply their content
+	// again.
 	if b, err := readMax(s.joinPath("last"), 64); err == nil {
 		saved.Last, _ = time.Parse(timeLayout, strings.TrimSpace(string(b)))
 	}
 	if b, err := readMax(s.joinPath("roster", "index"), 128); err == nil {
 		saved.Roster, _ = cluster.ParseDigest(strings.TrimSpace(string(b)))
 	}
+
 	names, err := s.readDir("evidence")
 	if err != nil {
 		return Saved{}, fmt.Errorf("count evidence: %w", err)
@@ -176,8 +185,9 @@ func (s *FileStore) SaveLast(t time.Time) error {
 	return s.writeFile(s.joinPath("last"), []byte(t.UTC().Format(timeLayout)+"\n"), atomicfile.Durable(0o600))
 }
 
-// saveTimes implements timeStore. The file confirmed exists only while the two times differ. It
-// repeats the newest time, so that loadConfirmed notices if an older release has run since.
+// saveTimes implements timeStore. The file "confirmed" exists only while t.confirmed differs from
+// t.last. It also contains t.last, so that loadConfirmed can detect that an older release has since
+// updated only the file "last".
 func (s *FileStore) saveTimes(t savedTimes) error {
 	if t.confirmed.Equal(t.last) {
 		if err := s.SaveLast(t.last); err != nil {
@@ -194,25 +204,29 @@ func (s *FileStore) saveTimes(t savedTimes) error {
 
 // loadConfirmed implements timeStore.
 func (s *FileStore) loadConfirmed(last time.Time) (time.Time, bool) {
-	b, _ := readMax(s.joinPath("confirmed"), 128) // after an error nothing parses
+	// A read error needs no check, because it makes the parsing below fail.
+	b, _ := readMax(s.joinPath("confirmed"), 128)
 	first, second, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
 	confirmed, err1 := time.Parse(timeLayout, first)
 	lastThen, err2 := time.Parse(timeLayout, second)
 	return confirmed, err1 == nil && err2 == nil && !last.After(lastThen)
 }
 
-// SaveRoster implements Store. It writes the documents before the index that names them,
-// and removes old ones last, so one roster is complete at any moment.
+// SaveRoster implements Store. It writes the documents first, then the file that points to their index,
+// and removes old documents last. So the directory holds a complete roster at any moment.
 func (s *FileStore) SaveRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error {
 	return s.writeRoster(index, docs, false)
 }
 
-// writeRoster implements rosterSyncer. With sync, that also holds after a power failure.
+// writeRoster saves a roster as described for SaveRoster, and implements rosterSyncer. If sync is true,
+// it also syncs the files, so that a complete roster survives a power failure.
 func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]byte, sync bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if atomicfile.Missing(s.joinPath("roster", "index")) { // the documents may be lost, too
+	if atomicfile.Missing(s.joinPath("roster", "index")) {
+		// The documents may have been deleted together with the index file, so check them on disk
+		// again.
 		clear(s.docs)
 	}
 	for d, b := range docs {
@@ -233,9 +247,11 @@ func (s *FileStore) writeRoster(index cluster.Digest, docs map[cluster.Digest][]
 	return s.pruneDocs(docs)
 }
 
-// syncDocs syncs the content of documents, including those that this node wrote before it was a candidate.
+// syncDocs syncs the files of those docs that have not been synced yet. That includes files that this
+// node wrote without syncing before it became a candidate.
 func (s *FileStore) syncDocs(docs map[cluster.Digest][]byte) error {
-	const atOnce = 16 // the file system then commits them together
+	// Sync several files concurrently, so that the file system commits them together.
+	const atOnce = 16
 	unsynced := slices.DeleteFunc(slices.Collect(maps.Keys(docs)), func(d cluster.Digest) bool { return s.docs[d] })
 	errs := task.Map(unsynced, atOnce, func(d cluster.Digest) error { return atomicfile.SyncFile(s.docPath(d)) })
 	for i, d := range unsynced {
@@ -247,8 +263,8 @@ func (s *FileStore) syncDocs(docs map[cluster.Digest][]byte) error {
 	return cmp.Or(errs...)
 }
 
-// saveDoc writes a document unless it is on disk already, as nearly all documents of a
-// large roster are.
+// saveDoc writes the roster document b, whose hash is d, unless it is already on disk. In a large
+// roster, an update leaves nearly all documents unchanged.
 func (s *FileStore) saveDoc(d cluster.Digest, b []byte) error {
 	if _, isWritten := s.docs[d]; isWritten {
 		return nil
@@ -267,6 +283,7 @@ func (s *FileStore) pruneDocs(keep map[cluster.Digest][]byte) error {
 	if err != nil {
 		return fmt.Errorf("list roster: %w", err)
 	}
+
 	var errs []error
 	for _, e := range entries {
 		d, err := cluster.ParseDigest(strings.TrimSuffix(e.Name(), ".json"))
@@ -298,11 +315,13 @@ func (s *FileStore) SaveEvidence(held, other Envelope) (kept bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("list evidence: %w", err)
 	}
+
 	name := held.Hash().String() + "-" + other.Hash().String() + ".json"
 	known := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name })
 	if known || len(entries) >= MaxForks {
 		return false, nil
 	}
+
 	b, err := json.Marshal(struct {
 		Held  Envelope `json:"held"`
 		Other Envelope `json:"other"`
@@ -320,6 +339,6 @@ func removeFile(path string) error {
 	return nil
 }
 
-// readMax reads a file of at most limit bytes; nil if it does not exist. It returns
-// limit+1 bytes of a longer file, which then fails as damaged.
+// readMax reads a file that should have at most limit bytes. It returns nil if the file does not exist.
+// If the file is longer, it returns the first limit+1 bytes, which the caller then rejects as damaged.
 func readMax(path string, limit int64) ([]byte, error) { return atomicfile.ReadUpTo(path, limit+1) }

@@ -11,12 +11,13 @@ import (
 	"rolekey/cluster"
 )
 
-// maxAnswer limits the payload bytes in one answer of Since.
+// maxAnswer limits the total payload size, in bytes, of the earlier maps that one call of Since or
+// Chain returns.
 const maxAnswer = 4 << 20
 
-// Since returns the maps that a node with version from needs: those that changed the
-// authority since then, oldest first, and the current map. If they do not fit into one
-// answer, it returns the first of them; call it again with the last version received.
+// Since returns the maps that a node needs to catch up if it holds the version from: the later maps
+// that changed the signing authority, oldest first, and then the current map. If they do not fit into
+// one response, it returns the oldest ones; call it again with the last version received.
 func (k *Keeper) Since(from cluster.Version) []Envelope {
 	view := k.View()
 	if !view.At().Newer(from) {
@@ -30,7 +31,8 @@ func (k *Keeper) Since(from cluster.Version) []Envelope {
 	return append(page, view.Map.Envelope)
 }
 
-// FindMap returns the current map or an earlier one that this node keeps, by the hash of its payload.
+// FindMap returns the map whose payload has the given hash, if that is the current map or an earlier
+// one that this node still stores.
 func (k *Keeper) FindMap(hash cluster.Digest) (Envelope, bool) {
 	if m := k.View().Map; m != nil && m.Hash == hash {
 		return m.Envelope, true
@@ -43,9 +45,9 @@ func (k *Keeper) FindMap(hash cluster.Digest) (Envelope, bool) {
 	return Envelope{}, false
 }
 
-// Chain returns the newest maps before the current one that changed the authority, oldest
-// first, for Fill. One answer is enough: a node that missed more changes has lost its
-// trust long before.
+// Chain returns the earlier maps that changed the signing authority, oldest first, for another node to
+// pass to Fill. If they do not fit into one response, it returns the newest ones. That is enough,
+// because the TrustPeriod of a node that missed more changes has long expired.
 func (k *Keeper) Chain() []Envelope {
 	links := k.listAuthorityChanges(cluster.Version{}, k.View().At())
 	slices.Reverse(links)
@@ -54,16 +56,17 @@ func (k *Keeper) Chain() []Envelope {
 	return newest
 }
 
-// listAuthorityChanges returns the links between two versions that changed the authority.
+// listAuthorityChanges returns the links of the maps that changed the signing authority and whose
+// versions lie strictly between after and before.
 func (k *Keeper) listAuthorityChanges(after, before cluster.Version) []Link {
 	return slices.DeleteFunc(k.chain.copyLinks(), func(l Link) bool {
 		return !l.Authority || !l.At.Newer(after) || !before.Newer(l.At)
 	})
 }
 
-// read returns the envelopes of links, as many as fit into one answer together with the
-// current map. whole reports whether all did. It skips a map that cannot be read, which
-// the receiver then fetches from another node.
+// read returns the envelopes for links, as many as fit into one response together with the current map.
+// whole is false if the result had to be truncated. A map that cannot be read is skipped; the receiver
+// then fetches it from another node.
 func (k *Keeper) read(links []Link) (envs []Envelope, whole bool) {
 	size := 0
 	for _, l := range links {
@@ -72,18 +75,21 @@ func (k *Keeper) read(links []Link) (envs []Envelope, whole bool) {
 			k.cfg.Log.Warn("map of the chain cannot be read", zap.Stringer("version", l.At))
 			continue
 		}
+
 		size += len(env.Payload)
 		if len(envs) == MaxChain-1 || (len(envs) > 0 && size > maxAnswer) {
 			return envs, false
 		}
 		envs = append(envs, env)
 	}
+
 	return envs, true
 }
 
-// Fill adds earlier maps, as Since returned them, to the chain of a node that has not seen
-// them. The maps are oldest first. Each must follow from the one before, and the
-// last must lead to a map of this node's own chain. Invented maps cannot do that.
+// Fill adds earlier maps that this node has not seen to its chain, the stored history of maps. envs is
+// ordered oldest first, as another node's Since returns it. Each map must verify against the one before
+// it, and a map that this node already has must verify against the last. Forged maps cannot meet that
+// condition.
 func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	if len(envs) > MaxChain {
 		return cluster.Errorf(cluster.CodeTooLarge, "fill chain: %d maps at once, the limit is %d", len(envs), MaxChain)
@@ -113,7 +119,8 @@ func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	}
 
 	walk = append(walk, anchor)
-	for i, v := range slices.Backward(walk) { // so that an interruption leaves no gap
+	// Store the newest map first, so that an interruption leaves no gap in the chain.
+	for i, v := range slices.Backward(walk) {
 		link := Link{At: v.At(), Hash: v.Hash, Authority: i == 0 || v.ChangesAuthority(walk[i-1])}
 		if err := k.fillLink(ctx, link, v.Envelope); err != nil {
 			return fmt.Errorf("fill chain: %w", err)
@@ -122,8 +129,8 @@ func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	return nil
 }
 
-// fillLink stores one earlier map. It takes the disk for this map only, so that a revocation does
-// not wait for a whole chain.
+// fillLink stores one earlier map in the chain. It holds the disk lock for this one map only, so that a
+// revocation does not have to wait until a whole chain is written.
 func (k *Keeper) fillLink(ctx context.Context, l Link, env Envelope) error {
 	if known, ok := k.chain.find(l.At); ok && (known.Authority || !l.Authority) {
 		return nil
@@ -135,7 +142,8 @@ func (k *Keeper) fillLink(ctx context.Context, l Link, env Envelope) error {
 	return k.chain.insert(l, env)
 }
 
-// verifyOlderMaps verifies maps that are older than held, each by the one before it.
+// verifyOlderMaps verifies each map of envs against the one before it, and the first against its own
+// voters. It returns the verified maps, and stops before the first one that is not older than held.
 func verifyOlderMaps(held *Verified, envs []Envelope) (walk []*Verified, err error) {
 	for i, env := range envs {
 		var v *Verified
@@ -147,19 +155,23 @@ func verifyOlderMaps(held *Verified, envs []Envelope) (walk []*Verified, err err
 		if err != nil {
 			return nil, err
 		}
+
 		if v.Cluster != held.Cluster {
 			return nil, cluster.Errorf(cluster.CodeBadSignature, "the map belongs to another cluster, %s", v.Cluster)
 		}
 		if !held.At().Newer(v.At()) {
 			return walk, nil
 		}
+
 		walk = append(walk, v)
 	}
+
 	return walk, nil
 }
 
-// findAnchor returns the oldest map of this node's own chain that is not older than last.
-// It must be last itself or follow from it.
+// findAnchor returns the map at which a received history that ends with last connects to this node's
+// own chain. That is the oldest stored map that is not older than last. It returns an error unless that
+// map is last itself or verifies as a successor of last.
 func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 	anchor := held.Envelope
 	for _, l := range k.chain.copyLinks() {
@@ -171,6 +183,7 @@ func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 			break
 		}
 	}
+
 	next, err := Follow(last, anchor)
 	if errors.Is(err, ErrKnown) {
 		return last, nil
@@ -178,11 +191,13 @@ func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 	return next, err
 }
 
-// maxSkips is the number of skips that can be checked afterwards.
+// maxSkips is how many of its most recent jumps over map versions a node records, so that it can check
+// the skipped maps for forks later.
 const maxSkips = 8
 
-// noteSkip remembers a map that this node leaves for one that is not its successor. The chain may lack it
-// after a power failure. The caller holds turn.
+// noteSkip records old if the node skips versions in going from old to next, so that checkSkips can
+// later check the skipped maps against it. old is kept in memory because the stored chain may lack it
+// after a power failure. The caller must hold the lock k.turn.
 func (k *Keeper) noteSkip(old, next *Verified) {
 	if old != nil && next.Epoch == old.Epoch && next.Version > old.Version+1 {
 		k.skippedFrom[k.skips%maxSkips].Store(old)
@@ -190,7 +205,8 @@ func (k *Keeper) noteSkip(old, next *Verified) {
 	}
 }
 
-// checkSkips keeps the evidence of a fork if a map that this node has skipped contradicts the one that it held.
+// checkSkips checks whether env, a map that this node may have skipped, contradicts a map that the node
+// held just before it skipped versions. If so, it saves both as evidence of a fork.
 func (k *Keeper) checkSkips(env Envelope) {
 	for i := range k.skippedFrom {
 		if held := k.skippedFrom[i].Load(); held != nil {

@@ -2,9 +2,9 @@ package candmap
 
 import "rolekey/cluster"
 
-// FollowPayload is FollowChain from a map of which the caller has only the payload, from a
-// trusted source. It returns the newest map that the envelopes lead to, or an error if they
-// lead to none.
+// FollowPayload is like FollowChain, but starts from a map payload without signatures, which the caller
+// must have from a trusted source. It returns the newest map of envs that can be verified from there,
+// or an error if there is no such newer map.
 func FollowPayload(trusted []byte, envs []Envelope) (*Verified, error) {
 	m, err := DecodeMap(trusted)
 	if err != nil {

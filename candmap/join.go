@@ -9,20 +9,21 @@ import (
 	"rolekey/cluster"
 )
 
-// Join accepts the first map of a node that is admitted: the map whose hash is in the
-// join token, and the maps that follow from it. The string proves that the map is
-// trusted today, so its age does not matter. Check Durable in the acknowledgement before
-// you rely on it.
+// Join installs the first maps of a node that joins a cluster: pinned, whose hash pin comes from the
+// join token, and its successors in chain. The token proves that the pinned map is trusted today, so
+// the age of the map does not matter. Check Ack.Durable before you rely on the map being on disk.
 func (k *Keeper) Join(ctx context.Context, pinned Envelope, pin cluster.Digest, chain []Envelope, docs [][]byte) (Ack, error) {
 	return k.installTrustedMaps(ctx, docs, func() ([]*Verified, error) {
 		if held := k.View().Map; held != nil {
 			return nil, cluster.Errorf(cluster.CodeConflict, "join: this node already holds map %s of cluster %s", held.At(), held.Cluster).
 				WithHint("noded status shows its cluster; if this machine is to leave it, run noded leave --yes first")
 		}
+
 		first, err := k.verifyPinned(pinned, pin)
 		if err != nil {
 			return nil, wrapCode("join", err)
 		}
+
 		more, err := followChain(first, chain, func(*Verified) bool { return false })
 		if err != nil && !errors.Is(err, ErrKnown) {
 			return nil, wrapCode("join", err)
@@ -36,16 +37,17 @@ func (k *Keeper) Create(ctx context.Context, first Envelope, docs [][]byte) (Ack
 	return k.Join(ctx, first, first.Hash(), nil, docs)
 }
 
-// Trust accepts a map whose hash local root has confirmed. This is needed after the trust
-// period, after damage to the disk, or when the chain was lost. The map still must belong
-// to this cluster, be signed by its own voters, and be newer than every map that this
-// node ever held.
+// Trust installs a map whose hash, pin, the local administrator has confirmed. This is needed after the
+// TrustPeriod has expired, after damage to the disk, or when the intermediate maps are lost. The map
+// must still belong to this cluster, be signed by its own voters, and not be older than any map that
+// this node has held.
 func (k *Keeper) Trust(ctx context.Context, env Envelope, pin cluster.Digest, docs [][]byte) (Ack, error) {
 	return k.installTrustedMaps(ctx, docs, func() ([]*Verified, error) {
 		next, err := k.verifyPinned(env, pin)
 		if err != nil {
 			return nil, wrapCode("trust map", err)
 		}
+
 		if held := k.View().Map; held != nil {
 			switch {
 			case next.Cluster != held.Cluster:
@@ -58,14 +60,15 @@ func (k *Keeper) Trust(ctx context.Context, env Envelope, pin cluster.Digest, do
 		} else if newest := k.chain.findNewestVersion(); newest.Newer(next.At()) {
 			return nil, newOlderError("map", next.At(), newest)
 		}
+
 		k.cfg.Log.Warn("map trusted by order of local root", zap.Stringer("version", next.At()), zap.Stringer("hash", next.Hash))
 		return []*Verified{next}, nil
 	})
 }
 
 // DeliverCommitted accepts a map that the caller has derived from its own replicated log. It verifies
-// the signatures as Deliver does, but does not apply the long-range rule. So it is not for maps that
-// another node has sent.
+// the signatures as Deliver does, but accepts a change of the signing authority even after the
+// TrustPeriod has expired. So it must not be used for maps that another node has sent.
 func (k *Keeper) DeliverCommitted(ctx context.Context, env Envelope, docs [][]byte) (Ack, error) {
 	return k.installTrustedMaps(ctx, docs, func() ([]*Verified, error) {
 		held := k.View().Map
@@ -88,8 +91,9 @@ func (k *Keeper) verifyPinned(env Envelope, pin cluster.Digest) (*Verified, erro
 	return v, k.checkCluster(v)
 }
 
-// installTrustedMaps puts the maps that choose returns in force. choose runs while it holds the
-// turn. The first of these maps is trusted by its hash.
+// installTrustedMaps calls choose while holding the delivery lock k.turn, then enforces and stores the
+// maps that choose returns. It does not verify them. That is the job of choose, which may trust the
+// first map because of its hash.
 func (k *Keeper) installTrustedMaps(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) (Ack, error) {
 	if err := k.NeedsUpgrade(); err != nil && k.View().Map == nil {
 		return k.Ack(), err

@@ -18,63 +18,71 @@ import (
 // Keeper holds the current map and roster of one node. Every access check reads them, so reading is
 // atomic and never waits.
 //
-// The version in force never decreases, because an older map would give revoked keys their access
-// back. Deliveries are handled one at a time, in this order: verify, swap, revoke, apply, persist,
-// acknowledge. So a full or hanging disk cannot delay a revocation, and the sender can take the
-// acknowledgement as evidence.
+// The version in force never decreases, because an older map would give revoked keys their access back.
+// Deliveries are handled one at a time, in this order: verify the map, make it current, close revoked
+// connections, update derived files, store the map, acknowledge it. So a full or hanging disk cannot
+// delay a revocation, and the sender can take the acknowledgement as evidence of enforcement.
 type Keeper struct {
 	cfg   KeeperConfig
 	view  atomic.Pointer[View]
 	lease atomic.Pointer[Lease]
-	wake  chan struct{} // the lease changed
+	wake  chan struct{} // notifies watchLease that the lease has changed
 	chain chain
 	forks atomic.Int64
 
-	reported pairs // forks that this process reported
+	reported pairs // forks that this process has already reported
 
 	damage error // why the saved map could not be loaded; set once
 
-	unreadable atomic.Pointer[unreadable] // see NeedsUpgrade
+	// unreadable records a map or roster in a format that is too new for this release. See
+	// NeedsUpgrade.
+	unreadable atomic.Pointer[unreadable]
 
-	// turn is a lock for deliveries. It is a channel, not a mutex, so that a caller can
-	// stop waiting, and so that the wait counts as idle in virtual time.
+	// turn is the lock that serializes deliveries of maps. It is a channel, not a mutex, so that a
+	// caller can stop waiting, and so that tests in virtual time treat a waiting goroutine as idle.
 	turn chan struct{}
-	// staged holds documents of a roster that is not complete. It is guarded by turn.
+
+	// staged holds the documents received so far for a roster that is still incomplete, by hash. It is
+	// guarded by the lock turn.
 	staged map[cluster.Digest][]byte
-	// revoked is the newest view for which Effects.Revoke has returned, or the one that was loaded.
-	// Only this view is applied, because Apply completes what Revoke has begun. It is written under turn.
+
+	// revoked is the newest view for which Effects.Revoke has returned, or initially the view loaded
+	// from the store. Only this view is passed to Effects.Apply, because Apply completes what Revoke
+	// has begun. Writers hold the lock turn.
 	revoked atomic.Pointer[View]
 
-	// disk is a lock for the work that makes files match the view. It is separate from
-	// turn, so that a hanging disk does not delay the next revocation.
+	// disk is the lock held while files are updated to match the view. It is separate from the delivery
+	// lock turn, so that a hanging disk does not delay the next revocation.
 	disk      chan struct{}
 	done      done
-	announced *View // the last view passed to OnChange; guarded by disk
+	announced *View // the last view passed to OnChange; guarded by the disk lock
 
-	running atomic.Bool   // Run is active, and saves what settle postponed
-	later   chan struct{} // wakes Run
+	running atomic.Bool   // true while Run is active, so that non-urgent writes can be left to it
+	later   chan struct{} // notifies Run that non-urgent writes are waiting
 
-	// news guards the newest beacon, and keeps a swap of the view and a new beacon apart.
-	// It is never held during I/O.
+	// news guards newest, the newest verified beacon. It also keeps the view from being replaced while
+	// a beacon is being recorded. It is never held during I/O.
 	news   sync.Mutex
 	newest *heard
 
 	contact contact
 
-	skippedFrom [maxSkips]atomic.Pointer[Verified] // see noteSkip
+	// skippedFrom is a ring buffer of the maps that this node held just before it skipped versions.
+	// checkSkips uses them to detect forks.
+	skippedFrom [maxSkips]atomic.Pointer[Verified]
 	skips       int
 }
 
-// heard is a verified beacon.
+// heard is a received and verified beacon, together with its signed envelope.
 type heard struct {
 	*Beacon
 	env Envelope
 }
 
-// NewKeeper loads the stored data. If the saved map is damaged, the node starts without a
-// map, never with an older one. Damage then returns the reason, and deliveries are
-// refused until local root provides a map with Trust. Nothing replaces a saved map of a newer
-// release; see NeedsUpgrade.
+// NewKeeper returns a Keeper with the data loaded from cfg.Store. If the saved map is damaged, the node
+// starts without a map, never with an older one. Damage then returns the reason, and deliveries are
+// refused until the local administrator provides a map with Trust. A saved map in the format of a newer
+// release is never replaced; see NeedsUpgrade.
 func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	if cfg.Store == nil || cfg.Clocks == nil {
 		return nil, errors.New("make keeper: a store and clocks are required")
@@ -136,18 +144,19 @@ func (k *Keeper) load() error {
 	if view.Roster == nil && saved.Roster != m.Roster && !saved.Roster.IsZero() {
 		view.Roster = k.loadRoster(m, saved.Roster)
 	}
-	k.completeRoster(view, nil) // records the missing documents
+	// Record which roster documents are missing, so that Ack can list them.
+	k.completeRoster(view, nil)
 	k.view.Store(view)
 
-	// done.applied stays nil: derived files are rebuilt at every start.
+	// Leave done.applied nil, so that the files derived from the map are rebuilt at every start.
 	k.done.current = m
 	k.done.roster = view.Roster
 	k.announced = view
 	return nil
 }
 
-// reverify reads the saved map. Because it was verified before it was saved, only damage
-// must be found, and that breaks the signatures of the map's own voters.
+// reverify parses the saved map b and checks it for damage. The map was fully verified before it was
+// saved, so it is enough to check the signatures of its own voters, which damage would break.
 func (k *Keeper) reverify(b []byte) (*Verified, error) {
 	env, err := ParseEnvelope(b)
 	if err != nil {
@@ -176,9 +185,11 @@ func (k *Keeper) loadRoster(held *Verified, index cluster.Digest) *Roster {
 		}
 		return b
 	})
+
 	if err == nil {
 		return r
 	}
+
 	if !k.noteNewer(held, err) {
 		k.cfg.Log.Warn("roster on disk is not complete", zap.Error(err))
 	}
@@ -197,13 +208,15 @@ func (k *Keeper) Damage() error {
 	return k.damage
 }
 
-// Forks returns how many forks are kept as evidence of an attack.
+// Forks returns the number of recorded forks. A fork is a pair of conflicting signed documents for one
+// map version, and is kept as evidence of an attack.
 func (k *Keeper) Forks() int { return int(k.forks.Load()) }
 
 // Lease returns the current lease.
 func (k *Keeper) Lease() Lease { return *k.lease.Load() }
 
-// Left returns how long the map stays fresh without a new beacon.
+// Left returns how long the map's lease will last without a new beacon. It returns 0 if there is no
+// map.
 func (k *Keeper) Left() time.Duration {
 	v := k.View()
 	if v.Map == nil {
@@ -212,11 +225,12 @@ func (k *Keeper) Left() time.Duration {
 	return k.lease.Load().Left(v.Map.Lease(), k.cfg.Clocks())
 }
 
-// Fresh reports whether the map is fresh at this moment. It works without Run and does
-// not allocate.
+// Fresh reports whether the node has a map whose lease has not expired. It does not depend on Run being
+// active, and does not allocate.
 func (k *Keeper) Fresh() bool { return k.Left() > 0 }
 
-// acquireLock locks turn, which is k.turn or k.disk. A free lock is taken even if ctx has ended.
+// acquireLock acquires the given channel lock, k.turn or k.disk. It returns an error if ctx is done
+// while it waits. A free lock is acquired even if ctx is already done.
 func (k *Keeper) acquireLock(ctx context.Context, turn chan struct{}) error {
 	select {
 	case turn <- struct{}{}:
@@ -233,12 +247,14 @@ func (k *Keeper) acquireLock(ctx context.Context, turn chan struct{}) error {
 
 func (k *Keeper) giveBack(turn chan struct{}) { <-turn }
 
-// noteVerifiedTime renews the lease from a verified time. The caller holds news.
+// noteVerifiedTime renews the lease from t, the timestamp of a verified map or beacon. The caller must
+// hold the lock k.news.
 func (k *Keeper) noteVerifiedTime(t time.Time) { k.setLease(k.lease.Load().Heard(t, k.cfg.Clocks())) }
 
-// LowerOrigin lowers the learned time, so that Lease.Origin is no later than origin. The caller
-// must have that time from live answers of a majority of the voters of held, because a beacon
-// may have been delayed. It does nothing if another map is in force.
+// LowerOrigin corrects the node's estimate of the voters' time when that estimate has run ahead. It
+// moves Lease.Origin, the estimated time of boot, back towards origin. The caller must compute origin
+// from live answers of a majority of held's voters, not from a beacon, which may have been delayed.
+// LowerOrigin does nothing if held is not the current map.
 func (k *Keeper) LowerOrigin(held *Verified, origin time.Time) {
 	k.news.Lock()
 	defer k.news.Unlock()
@@ -247,7 +263,7 @@ func (k *Keeper) LowerOrigin(held *Verified, origin time.Time) {
 	}
 }
 
-// setLease puts a lease in force. The caller holds news.
+// setLease makes l the current lease and wakes watchLease. The caller must hold the lock k.news.
 func (k *Keeper) setLease(l Lease) {
 	if m, now := k.View().Map, k.cfg.Clocks(); m != nil && l.Fresh(m.Lease(), now) {
 		l = l.noteConfirmed(now)
@@ -259,7 +275,7 @@ func (k *Keeper) setLease(l Lease) {
 	}
 }
 
-// newNoMapError returns the error of a node that holds no map.
+// newNoMapError returns the error that explains why this node holds no map.
 func (k *Keeper) newNoMapError() error {
 	if err := k.NeedsUpgrade(); err != nil {
 		return err

@@ -13,38 +13,52 @@ type Clocks struct {
 	Boot time.Duration // CLOCK_BOOTTIME
 }
 
-// Lease tells how long a map stays fresh after the newest verified time. It is a value.
+// Lease tracks how long a map remains trusted, counted from the timestamp of the newest verified map or
+// beacon. It is an immutable value. The zero Lease is expired.
 //
-// Its current time is the later of two: the wall clock, and the learned time, which is the
-// boot clock adjusted to the signers' time. So neither setting the wall clock back nor
-// delaying messages makes a lease longer. The zero Lease is stale.
+// As the current time, a Lease uses the later of the wall clock and the learned time, which is the boot
+// clock plus an offset learned from the signed timestamps. So neither setting the wall clock back nor
+// delaying messages makes a lease longer.
 type Lease struct {
-	last    time.Time     // newest verified time, of this process or an earlier one
-	heard   bool          // this process has verified a time
-	arrived time.Duration // when last arrived, by the boot clock; valid if heard
-	origin  time.Time     // the time of boot, computed from the signers' time; valid if heard
+	// last is the timestamp of the newest verified map or beacon. It may have been restored from before
+	// a restart.
+	last time.Time
+
+	// heard is true once this process has accepted the timestamp of a map or beacon.
+	heard bool
+
+	// arrived is the boot-clock time at which the timestamp in last was received. It is valid only if
+	// heard is true.
+	arrived time.Duration
+
+	// origin is when this machine booted according to the signers' clocks. It is valid only if heard is
+	// true.
+	origin time.Time
 
 	confirmed confirmation
 }
 
-// Restored returns the lease of a program that starts. It is stale, and ignores times
-// before last.
+// Restored returns the lease with which a process starts, given last, the saved value of Lease.Last.
+// The lease is expired until it is renewed, and ignores timestamps before last.
 func Restored(last time.Time) Lease { return Lease{last: last.Round(0)} }
 
-// Heard returns the lease after a verified time, which is the time of a map or of a
-// beacon. Times before the newest one are replays and change nothing.
+// Heard returns the lease renewed by t, the timestamp of a verified map or beacon. A timestamp that is
+// older than the newest one is treated as a replay and changes nothing.
 //
-// A time ahead of the wall clock is accepted: a majority of the voters signed it, and a
-// node whose clock is slow must still become fresh. Skew reports the difference.
+// A timestamp ahead of the wall clock is accepted, because a majority of the voters signed it, and a
+// node with a slow clock must still be able to renew its lease. Skew reports the difference.
 func (l Lease) Heard(t time.Time, c Clocks) Lease {
 	t = t.Round(0)
 	if t.Before(l.last) {
 		return l
 	}
-	// Messages can arrive late but not early, so the latest origin is the most exact.
+
+	// Estimate the time of boot from t. A delayed message makes the estimate too early, and no message
+	// arrives before it was sent, so keep the latest estimate.
 	if origin := t.Add(-c.Boot); !l.heard || origin.After(l.origin) {
 		l.origin = origin
 	}
+
 	if !l.heard || t.After(l.last) {
 		l.last = t
 		l.heard = true
@@ -59,13 +73,13 @@ func (l Lease) Heard(t time.Time, c Clocks) Lease {
 // Deprecated: Rolekey does not use it. A Keeper takes the allowance from the map's lease.
 func (l Lease) Followed(issued time.Time, c Clocks) Lease { return l.followMap(issued, MaxSkew, c) }
 
-// followMap returns the lease after a newer map came into force. No voter that signed it
-// confirms an older map any more, so its time counts even if it is earlier than the newest
-// verified time.
+// followMap returns the lease after a newer map with the timestamp issued has come into force. No voter
+// that signed this map confirms an older one afterwards, so issued is not a replay even if it is
+// earlier than l.last.
 //
-// If it is earlier by more than two masters' clocks may differ, the voters' clocks have been
-// set back. The learned time then goes back by the same amount and no further, because the
-// map may have been delayed.
+// The clocks of two masters may differ by up to 2*allowance. If issued is earlier than l.last by more
+// than that, the voters' clocks have been set back. The node's estimate of their time then moves back
+// by the same amount. It moves no further, because the map may have been delayed.
 func (l Lease) followMap(issued time.Time, allowance time.Duration, c Clocks) Lease {
 	back := l.last.Sub(issued)
 	if back > 2*allowance {
@@ -77,15 +91,16 @@ func (l Lease) followMap(issued time.Time, allowance time.Duration, c Clocks) Le
 	return l.Heard(issued, c)
 }
 
-// lowerOrigin returns the lease after the voters have proved that this machine booted no later
-// than origin. It never makes the newest verified time seem to have arrived before it was signed.
+// lowerOrigin returns the lease with its estimated time of boot moved back to origin, after the voters
+// have proved that this machine booted no later than that. The correction is limited, so that the
+// newest map or beacon never appears to have arrived before it was signed.
 func (l Lease) lowerOrigin(origin time.Time) Lease {
 	l.origin = times.PickEarlier(l.origin, times.PickLater(origin.Round(0), l.last.Add(-l.arrived)))
 	return l
 }
 
-// Origin returns when this machine booted, by the learned time. It is zero if this process has
-// verified no time.
+// Origin returns when this machine booted according to the voters' clocks, as estimated from signed
+// timestamps. It returns the zero time if this process has not accepted such a timestamp yet.
 func (l Lease) Origin() time.Time {
 	if !l.heard {
 		return time.Time{}
@@ -93,8 +108,8 @@ func (l Lease) Origin() time.Time {
 	return l.origin
 }
 
-// SinceHeard returns how long ago the newest verified time arrived, by the boot clock. ok is
-// false if it did not arrive in this process.
+// SinceHeard returns how long ago the newest verified map or beacon arrived, measured by the boot
+// clock. ok is false if none has arrived since this process started.
 func (l Lease) SinceHeard(c Clocks) (since time.Duration, ok bool) {
 	if !l.heard {
 		return 0, false
@@ -102,7 +117,8 @@ func (l Lease) SinceHeard(c Clocks) (since time.Duration, ok bool) {
 	return c.Boot - l.arrived, true
 }
 
-// now returns the latest time that it can be, as far as the node knows.
+// now returns the current time for lease calculations: the wall clock, or the node's estimate of the
+// voters' time if that is later.
 func (l Lease) now(c Clocks) time.Time {
 	wall := c.Wall.Round(0)
 	if learned := l.origin.Add(c.Boot); l.heard && learned.After(wall) {
@@ -111,10 +127,10 @@ func (l Lease) now(c Clocks) time.Time {
 	return wall
 }
 
-// Last returns the newest verified time, which the caller should persist.
+// Last returns the timestamp of the newest verified map or beacon. The caller should persist it.
 func (l Lease) Last() time.Time { return l.last }
 
-// Until returns when the lease ends if no newer time arrives.
+// Until returns when a lease of length d expires unless a newer map or beacon arrives.
 func (l Lease) Until(d time.Duration) time.Time { return l.last.Add(d) }
 
 // Left returns how much of a lease of length d is left, never less than zero.
@@ -125,15 +141,15 @@ func (l Lease) Left(d time.Duration, c Clocks) time.Duration {
 	return max(0, l.Until(d).Sub(l.now(c)))
 }
 
-// Fresh reports whether the lease has not ended.
+// Fresh reports whether a lease of length d is still valid at the time c.
 func (l Lease) Fresh(d time.Duration, c Clocks) bool { return l.Left(d, c) > 0 }
 
-// Age returns how old the newest verified time is.
+// Age returns how much time has passed since the timestamp of the newest verified map or beacon.
 func (l Lease) Age(c Clocks) time.Duration { return max(0, l.now(c).Sub(l.last)) }
 
-// Skew returns how far the wall clock is ahead of the signers' time, judged by the newest
-// verified time alone, so that it shows drift. It is negative if the clock is behind, and
-// zero if no time was verified.
+// Skew returns how far the wall clock is ahead of the signers' clocks. It uses only the newest verified
+// timestamp, so that the result reflects clock drift. It is negative if the wall clock is behind, and
+// zero if this process has not accepted a timestamp yet.
 func (l Lease) Skew(c Clocks) time.Duration {
 	since, ok := l.SinceHeard(c)
 	if !ok {
@@ -142,9 +158,10 @@ func (l Lease) Skew(c Clocks) time.Duration {
 	return c.Wall.Round(0).Sub(l.last.Add(since))
 }
 
-// TrustExpired reports whether the node must not accept a change of authority: the newest
-// verified time is older than the trust period, and by the node's own clocks the map has not
-// been fresh within that period. It is also true if the node never verified a time.
+// TrustExpired reports whether the node has been out of contact for so long that it must not accept a
+// change of the signing authority. That is the case if the newest verified timestamp is older than
+// TrustPeriod and, by the node's own clocks, the lease was last renewed more than TrustPeriod ago. It
+// is also true if the node has never verified a timestamp.
 func (l Lease) TrustExpired(c Clocks) bool {
 	isOld := l.last.IsZero() || l.now(c).Sub(l.last) > TrustPeriod
 	return isOld && l.confirmed.measureAge(c) > TrustPeriod

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Limits of the documents. They are checked before any cryptography and before any
-// allocation whose size the sender chooses.
+// Limits for maps, beacons, rosters and their envelopes. They are checked before any cryptography and
+// before any allocation whose size the sender chooses.
 const (
-	MaxSignatures    = 16        // on one envelope
+	MaxSignatures    = 16        // signatures on one envelope
 	MaxMapPayload    = 256 << 10 // bytes of a decoded map payload
 	MaxBeaconPayload = 512
 	MaxEnvelope      = 400 << 10 // bytes of a JSON envelope
@@ -17,29 +17,30 @@ const (
 	MaxAddresses     = 8
 	MaxFrom          = 16
 	MaxSSHBlob       = 2048 // bytes of one public key blob
-	MaxPeople        = 64   // in formats 2 and 3
-	MaxAllPeople     = 256  // in format 4, with the scoped ones
+	MaxPeople        = 64   // people in a map of format 2 or 3
+	MaxAllPeople     = 256  // people in a map of format 4, including Map.ScopedPeople
 	MaxScopeNodes    = 4096
 	MaxPersonKeys    = 8
 	MaxPersonName    = 64
 	MaxRecoveryKeys  = 16
-	MaxDepth         = 8       // nesting of JSON
-	MaxNumber        = 1 << 53 // every number in a document is exact in any JSON reader
+	MaxDepth         = 8       // nesting depth of JSON
+	MaxNumber        = 1 << 53 // numbers stay below this, so that any JSON reader represents them exactly
 
-	// MaxRecoveryThreshold leaves room on one envelope for the signatures of a majority of
-	// seven old and of seven new voters, beside the recovery signatures.
+	// MaxRecoveryThreshold is the largest number of recovery signatures that a map may require. It
+	// leaves room on one envelope for the signatures of a majority of seven old voters and a majority
+	// of seven new voters.
 	MaxRecoveryThreshold = MaxSignatures - 2*(MaxVoters/2+1)
 
-	MaxChain  = 128 // envelopes in one delivery or answer
-	MaxRecent = 64  // versions kept that do not change the authority
-	MaxForks  = 32  // pairs of envelopes kept as evidence
+	MaxChain  = 128 // map envelopes in one delivery or response
+	MaxRecent = 64  // recent maps kept in addition to those that changed the signing authority
+	MaxForks  = 32  // pairs of conflicting envelopes kept as evidence
 
 	RosterBuckets  = 64
 	MaxRosterIndex = 64 << 10
 	MaxBucket      = 1 << 20
 	MaxHostKeys    = 8
 	MaxAuthorities = 3
-	MaxAuthority   = 2048 // bytes of a certificate
+	MaxAuthority   = 2048 // bytes of one CA certificate
 	MaxGossipKeys  = 2
 
 	MinLease    = 1 * time.Second
@@ -50,21 +51,23 @@ const (
 	MinPeopleLease = 24 * time.Hour
 	MaxPeopleLease = 366 * 24 * time.Hour
 
-	// TrustPeriod is how long after the last verified time a node still accepts a change
-	// of authority. After it, keys of the old authority may have been stolen.
+	// TrustPeriod is how long after the last verified map or beacon a node still accepts a change of
+	// the keys that sign maps. After a longer gap, the old keys that the node knows may have been
+	// stolen.
 	TrustPeriod = 30 * 24 * time.Hour
 
-	// MaxSkew is how far a signer's clock may be from the time it signs, below feature level 9.
-	// The state machine uses it, so it never changes.
+	// MaxSkew is how far a signer's clock may differ from the timestamp that it signs, in clusters
+	// below feature level 9. The replicated state machine depends on this value, so it must never
+	// change.
 	MaxSkew = 2 * time.Second
 
 	// LeastLease is the shortest map lease that a cluster may be given.
 	LeastLease = MaxSkew
 )
 
-// CheckLeases returns why a cluster should not be given these leases, or nil. A map may
-// contain a lease shorter than LeastLease, but then the master loses its office again and
-// again if the voters' clocks differ by as much as MaxSkew.
+// CheckLeases returns an error if lease or sshLease is outside the range that a cluster should use. A
+// map may contain a lease shorter than LeastLease, but the master then repeatedly loses its leadership
+// if the voters' clocks differ by as much as MaxSkew.
 //
 // Deprecated: Rolekey does not use it.
 func CheckLeases(lease, sshLease time.Duration) error {

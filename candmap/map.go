@@ -10,9 +10,9 @@ import (
 	"rolekey/cluster"
 )
 
-// The payloadTypes of a candidate map: format 1; format 2, which lists people as well;
-// format 3, which also says who may move the master role; and format 4, which adds scopes and
-// options of keys. See Map.Type.
+// The payloadType values for the four formats of the candidate map. Format 2 adds the people who may
+// log in. Format 3 adds who may move the master role. Format 4 adds scopes and SSH key options. See
+// Map.Type.
 const (
 	MapType  = "application/vnd.rolekey.map.v1+json"
 	MapType2 = "application/vnd.rolekey.map.v2+json"
@@ -20,68 +20,78 @@ const (
 	MapType4 = "application/vnd.rolekey.map.v4+json"
 )
 
-// Map is one version of the candidate map. It lists every certificate and key that has power over
+// Map is one version of the candidate map. It lists every certificate and key that gives access to
 // other nodes, so leaving one out revokes it.
 //
-// Each version is complete in itself, so a node that has missed some needs only the newest and
-// those that changed the voters. Signatures cover the encoding, and the fields are in its order;
-// see candmap/README.rst.
+// Each version is complete in itself, so a node that has missed some versions needs only the newest one
+// and those that changed the voters. Signatures cover the JSON encoding, whose members are in the same
+// order as these fields; see candmap/README.rst.
 type Map struct {
 	Cluster         cluster.UUID     `json:"cluster"`
 	Epoch           uint64           `json:"epoch"`
 	Version         uint64           `json:"version"`
-	Previous        cluster.Digest   `json:"previous"` // of the previous payload; zero in version 1
+	Previous        cluster.Digest   `json:"previous"` // hash of the previous map's payload; zero in the first map
 	Issued          time.Time        `json:"issued"`   // UTC, whole milliseconds
 	LeaseSeconds    uint32           `json:"lease_seconds"`
 	SSHLeaseSeconds uint32           `json:"ssh_lease_seconds"`
 	Policy          cluster.Policy   `json:"policy"`
 	SSHReach        cluster.SSHReach `json:"ssh_reach"`
-	Master          cluster.NodeID   `json:"master"` // zero: none
+	Master          cluster.NodeID   `json:"master"` // zero if there is no master
 	Candidates      []Candidate      `json:"candidates"`
-	Roster          cluster.Digest   `json:"roster"` // of the roster's index
+	Roster          cluster.Digest   `json:"roster"` // hash of the roster's index document
 	Recovery        Recovery         `json:"recovery"`
-	// The next two members exist from format 2 on.
+
+	// PeopleLeaseSeconds and People exist in map format 2 and later.
 	PeopleLeaseSeconds uint32   `json:"people_lease_seconds,omitzero"`
-	People             []Person `json:"people,omitzero"` // by name; nil: format 1
-	// FailoverBy is empty below format 3. Then every voter may take the master role.
+	People             []Person `json:"people,omitzero"` // sorted by name; nil in map format 1
+
+	// FailoverBy specifies who may move the master role. It is empty in map formats 1 and 2, where
+	// every voter may take over as master.
 	FailoverBy cluster.FailoverBy `json:"failover_by,omitzero"`
-	// MinRSABits is the least size of people's RSA keys. It is zero below format 4, which means
-	// cluster.DefaultMinRSABits. Only format 4 has the members that follow.
+
+	// MinRSABits is the minimum size of people's RSA keys. In map formats before 4 it is zero, which
+	// means cluster.DefaultMinRSABits. The fields below also exist only in format 4.
 	MinRSABits int `json:"min_rsa_bits,omitzero"`
-	// ScopeNodes are the sorted nodes that are, or have been, in a scope.
+
+	// ScopeNodes lists, sorted by UUID, the nodes that are or have been in a scope. A scope is the set
+	// of nodes to which a ScopedPerson may log in.
 	ScopeNodes   []cluster.NodeID `json:"scope_nodes,omitempty"`
 	Scopes       []NodeSet        `json:"scopes,omitempty"`
-	ScopedPeople []ScopedPerson   `json:"scoped_people,omitempty"` // by name
+	ScopedPeople []ScopedPerson   `json:"scoped_people,omitempty"` // sorted by name
 }
 
-// Candidate is one node that may act, sorted by UUID in the map.
+// Candidate is the map's entry for one master candidate, a node that may act as root on the cluster.
+// Map.Candidates is sorted by UUID.
 type Candidate struct {
 	UUID        cluster.NodeID   `json:"uuid"`
 	Incarnation uint64           `json:"incarnation"`
 	Name        cluster.Name     `json:"name"`
-	Addresses   []netip.Addr     `json:"addresses"`    // 1..MaxAddresses, the first is the primary one
-	MasterdPort uint16           `json:"masterd_port"` // where its masterd serves RPC
+	Addresses   []netip.Addr     `json:"addresses"`    // 1 to MaxAddresses addresses, the primary one first
+	MasterdPort uint16           `json:"masterd_port"` // port on which the node's masterd serves RPC
 	Voter       bool             `json:"voter"`
-	Client      []cluster.Digest `json:"client"`  // 1..2 SHA-256 of the DER client certificate
+	Client      []cluster.Digest `json:"client"`  // SHA-256 hashes of 1 or 2 DER client certificates
 	Signing     SigningKey       `json:"signing"` // Ed25519 public key
-	SSH         []cluster.SSHKey `json:"ssh"`     // 0..2
-	From        []netip.Prefix   `json:"from"`    // where its SSH keys may come from; 1..MaxFrom if there is one
+	SSH         []cluster.SSHKey `json:"ssh"`     // up to 2 SSH public keys
+	From        []netip.Prefix   `json:"from"`    // up to MaxFrom source networks for the SSH keys; required if there are keys
 }
 
-// Recovery lists the keys that may replace the authority when the majority of its voters
-// is lost.
+// Recovery lists the keys that may sign a map with new voters when a majority of the current voters is
+// lost.
 type Recovery struct {
-	Threshold uint8        `json:"threshold"` // 0 with no keys: no recovery
+	Threshold uint8        `json:"threshold"` // how many of Keys must sign; 0 with no keys disables recovery
 	Keys      []SigningKey `json:"keys"`
 }
 
-// Person is an administrator who logs in as root: to every node, or as a ScopedPerson to some.
+// Person is an administrator who may log in as root. An entry of Map.People has access to every node,
+// and a ScopedPerson only to some nodes.
 type Person struct {
 	Name  string           `json:"name"`
-	Until time.Time        `json:"until"` // when the access ends; zero: it does not end by itself
-	SSH   []cluster.SSHKey `json:"ssh"`   // 1..MaxPersonKeys
-	From  []netip.Prefix   `json:"from"`  // where the keys may come from; none: anywhere
-	// Options are those of the keys that are security keys. Only format 4 has any.
+	Until time.Time        `json:"until"` // when the access expires; zero means never
+	SSH   []cluster.SSHKey `json:"ssh"`   // 1 to MaxPersonKeys public keys
+	From  []netip.Prefix   `json:"from"`  // source networks allowed for the keys; empty means anywhere
+
+	// Options holds the authorized_keys options for the person's hardware security keys. It is empty in
+	// map formats before 4.
 	Options cluster.OptionsByKey `json:"options,omitempty"`
 }
 
@@ -97,16 +107,18 @@ func (m *Map) At() cluster.Version { return cluster.Version{Epoch: m.Epoch, Vers
 // Lease returns how long a node trusts the map without a new beacon.
 func (m *Map) Lease() time.Duration { return time.Duration(m.LeaseSeconds) * time.Second }
 
-// SSHLease returns how far ahead the expiry-time of authorized keys is set.
+// SSHLease returns how far in the future nodes set the expiry-time option of candidates' keys in
+// authorized_keys.
 func (m *Map) SSHLease() time.Duration { return time.Duration(m.SSHLeaseSeconds) * time.Second }
 
-// ManagesSSH reports whether the cluster manages SSH. Then the map has a key of at least
-// one candidate or person.
+// ManagesSSH reports whether the cluster manages SSH access, which is the case if the map has an SSH
+// key of at least one candidate or person.
 func (m *Map) ManagesSSH() bool {
 	return len(m.People)+len(m.ScopedPeople) > 0 || slices.ContainsFunc(m.Candidates, func(c Candidate) bool { return len(c.SSH) > 0 })
 }
 
-// PeopleLease returns how far ahead the expiry-time of people's keys is set.
+// PeopleLease returns how far in the future nodes set the expiry-time option of people's keys in
+// authorized_keys.
 func (m *Map) PeopleLease() time.Duration { return time.Duration(m.PeopleLeaseSeconds) * time.Second }
 
 // Type returns the payloadType of the map.
@@ -122,9 +134,11 @@ func (m *Map) Type() string {
 	return MapType
 }
 
-// TypeOfMap returns the payloadType of the encoded map that this program made.
+// TypeOfMap returns the payloadType of an encoded map. payload is not parsed or validated, so it must
+// come from Map.Encode.
 func TypeOfMap(payload []byte) string {
-	// No text in a map has a quotation mark, so these are the members themselves.
+	// A substring search is enough: no string value in a map contains a quotation mark, so these
+	// patterns can only match JSON member names.
 	switch {
 	case bytes.Contains(payload, []byte(`,"min_rsa_bits":`)):
 		return MapType4

@@ -10,8 +10,8 @@ import (
 	"rolekey/cluster"
 )
 
-// MemStore is a Store in memory. masterd uses it, because it gets the map from the node's
-// noded at every start.
+// MemStore is an in-memory Store. masterd uses it and needs no copy on disk, because it gets the map
+// from the local noded at every start.
 type MemStore struct {
 	mu    sync.Mutex
 	links map[Link]Envelope
@@ -93,7 +93,8 @@ func (s *MemStore) Doc(d cluster.Digest) ([]byte, error) {
 	return s.docs[d], nil
 }
 
-// SaveEvidence implements Store; noded keeps the evidence on disk.
+// SaveEvidence implements Store. It records only the hashes of the two documents; keeping the documents
+// on disk is left to noded.
 func (s *MemStore) SaveEvidence(held, other Envelope) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

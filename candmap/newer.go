@@ -11,14 +11,15 @@ import (
 	"rolekey/internal/newer"
 )
 
-// unreadable is a map or a roster of a newer release that a keeper has met.
+// unreadable records that a Keeper has encountered a map or roster that it cannot decode, because the
+// format is from a newer release.
 type unreadable struct {
-	held *Verified // the map in force at that time; nil: none
+	held *Verified // the map in force when the unreadable document was seen; nil if there was none
 	err  error
 }
 
-// NeedsUpgrade returns an error if this node cannot follow its cluster, because the map on its
-// disk, the next map or the roster is from a newer release.
+// NeedsUpgrade returns an error if this node cannot stay up to date with its cluster, because the saved
+// map, the next map or the roster has the format of a newer release.
 func (k *Keeper) NeedsUpgrade() error {
 	if u := k.unreadable.Load(); u != nil && u.held == k.View().Map {
 		return u.err
@@ -26,8 +27,8 @@ func (k *Keeper) NeedsUpgrade() error {
 	return nil
 }
 
-// noteNewer records err, if it is about a format of a newer release, for as long as held is in
-// force. It reports whether it is.
+// noteNewer reports whether err was caused by a document in the format of a newer release. If so, it
+// records err, which NeedsUpgrade then returns for as long as the map held is in force.
 func (k *Keeper) noteNewer(held *Verified, err error) bool {
 	if !newer.Is(err) {
 		return false
@@ -38,8 +39,9 @@ func (k *Keeper) noteNewer(held *Verified, err error) bool {
 	return true
 }
 
-// noteNewerMaps records a delivered map that the voters of held signed, and that this release
-// cannot read. Anybody may deliver maps, so those of others mean nothing.
+// noteNewerMaps records that this node needs an upgrade if maps contains a map in the format of a newer
+// release. That map must be signed by the voters or recovery keys of held. Otherwise it is ignored,
+// because anybody may deliver maps.
 func (k *Keeper) noteNewerMaps(held *Verified, maps []Envelope) {
 	i := slices.IndexFunc(maps, func(e Envelope) bool { return isLaterMapType(e.PayloadType) })
 	if i >= 0 && maps[i].checkShape() == nil && held.own.hasEnoughSignatures(newProof(maps[i])) {
@@ -55,11 +57,13 @@ func isLaterMapType(payloadType string) bool {
 	return !IsMapType(payloadType) && mapTypeForm().MatchString(payloadType)
 }
 
-// isFromNewerRelease tells a saved map of a newer release from a damaged one. It has a later
-// type, or it cannot be decoded although the signatures of its voters are intact.
+// isFromNewerRelease reports whether a saved map that failed to load was written by a newer release, as
+// opposed to being damaged. That is the case if it has a later payload type, or if it cannot be decoded
+// although the signatures of its voters are intact.
 func isFromNewerRelease(saved []byte) bool {
 	var env Envelope
-	_ = json.Unmarshal(saved, &env) // it keeps the members that it understands
+	// Ignore the error: Unmarshal still fills in the fields that it can decode.
+	_ = json.Unmarshal(saved, &env)
 	if isLaterMapType(env.PayloadType) {
 		return true
 	}

@@ -9,15 +9,15 @@ import (
 	"rolekey/cluster"
 )
 
-// personTypes are the key types with which people may log in: those of nodes, and
-// keys on a security token.
+// personTypes are the SSH key types with which people may log in: the types allowed for nodes, plus the
+// types of hardware security keys.
 var personTypes = append(slices.Clone(sshTypes), "sk-ssh-ed25519@openssh.com", "sk-ecdsa-sha2-nistp256@openssh.com")
 
-// personName keeps names free of what has a meaning in authorized_keys, a terminal
-// or JSON.
+// personName matches a valid name of a person. It excludes characters that have a special meaning in
+// authorized_keys, in a terminal or in JSON.
 var personName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@+-]*$`) })
 
-// CheckPersonName returns why the map cannot list somebody by this name, or nil.
+// CheckPersonName returns an error if name is not a valid name for a person in the map.
 func CheckPersonName(name string) error {
 	if len(name) > MaxPersonName || !personName().MatchString(name) {
 		return fmt.Errorf("name %.80q: want 1 to %d letters, digits and . _ @ + -, beginning with a letter or digit", name, MaxPersonName)
@@ -25,7 +25,7 @@ func CheckPersonName(name string) error {
 	return nil
 }
 
-// Person returns the entry of that name, or nil.
+// Person returns the entry of m.People with the given name, or nil if there is none.
 func (m *Map) Person(name string) *Person {
 	i := slices.IndexFunc(m.People, func(p Person) bool { return p.Name == name })
 	if i < 0 {
@@ -68,11 +68,12 @@ func (m *Map) validatePeople() error {
 	return nil
 }
 
-// Check returns why the map cannot list the person, or nil.
+// Check returns an error if p is not a valid entry for the map.
 func (p *Person) Check() error { return p.validate(newSeen()) }
 
-// validate refuses a key that somebody else has, or a node: its sessions could not
-// be told apart, and taking it from one would leave it with the other.
+// validate checks the person's entry, and adds its SSH keys to keys, the set of keys seen so far. It
+// rejects a key that another person or a node also has: the owners' sessions could not be told apart,
+// and the key would keep working after it was revoked for one owner.
 func (p *Person) validate(keys seen) error {
 	if err := CheckPersonName(p.Name); err != nil {
 		return newFormatError("%v", err)

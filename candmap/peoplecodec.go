@@ -8,7 +8,7 @@ import (
 	"rolekey/cluster"
 )
 
-// wirePerson is Person in the form that is encoded.
+// wirePerson is the JSON form of Person.
 type wirePerson struct {
 	Name  string         `json:"name"`
 	Until *stamp         `json:"until"`
@@ -58,7 +58,8 @@ func decodeScopedPerson(w wireScopedPerson) ScopedPerson {
 	return ScopedPerson{decodePerson(w.wirePerson), w.Scope}
 }
 
-// convertList converts each element. The result is nil only if the list is.
+// convertList returns the result of applying convert to each element of list. The result is nil only if
+// list is nil.
 func convertList[A, B any](list []A, convert func(A) B) []B {
 	if list == nil {
 		return nil
@@ -70,7 +71,8 @@ func convertList[A, B any](list []A, convert func(A) B) []B {
 	return out
 }
 
-// joinNodeIDs packs UUIDs, which takes little more than half the room of a JSON list.
+// joinNodeIDs concatenates the raw bytes of ids. In base64, the result takes little more than half the
+// space of a JSON list of UUIDs.
 func joinNodeIDs(ids []cluster.NodeID) (packed []byte) {
 	for _, id := range ids {
 		packed = append(packed, id[:]...)
@@ -78,7 +80,8 @@ func joinNodeIDs(ids []cluster.NodeID) (packed []byte) {
 	return packed
 }
 
-// splitNodeIDs drops an incomplete UUID, so that the map fails the test for its canonical form.
+// splitNodeIDs reverses joinNodeIDs. It drops an incomplete UUID at the end. The map then re-encodes to
+// different bytes, and is rejected as not canonical.
 func splitNodeIDs(packed []byte) (ids []cluster.NodeID) {
 	for c := range slices.Chunk(packed, len(cluster.NodeID{})) {
 		if len(c) == len(cluster.NodeID{}) {

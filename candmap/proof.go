@@ -6,17 +6,19 @@ import (
 	"rolekey/cluster"
 )
 
-// proof is an envelope while it is being verified. A map is checked against several lists of
-// keys, which mostly overlap, so each signature is verified only once.
+// proof wraps an envelope during verification, and caches the result for each signature. A map is
+// checked against several lists of keys that mostly overlap, and the cache avoids verifying a signature
+// twice.
 type proof struct {
 	Envelope
-	message []byte                  // what was signed; nil until it is needed
-	valid   map[cluster.Digest]bool // the results so far, by KeyID
+	message []byte                  // the signed bytes; computed on first use
+	valid   map[cluster.Digest]bool // cached verification results, by KeyID
 }
 
 func newProof(e Envelope) *proof { return &proof{Envelope: e, valid: map[cluster.Digest]bool{}} }
 
-// countSigners implements Envelope.Signers.
+// countSigners returns how many distinct keys among keys have validly signed the envelope. It
+// implements Envelope.Signers.
 func (p *proof) countSigners(keys []SigningKey) (n int) {
 	if p.checkShape() != nil {
 		return 0

@@ -6,23 +6,25 @@ import (
 	"rolekey/cluster"
 )
 
-// ReadStoredMaps returns the current map in the folder of a FileStore, after at most limit of the
-// newest maps of its chain, oldest first. It leaves out what cannot be read. It changes nothing,
-// so a Keeper may use the folder meanwhile.
+// ReadStoredMaps reads maps from the FileStore in dir. It returns up to limit of the newest maps of the
+// stored history, oldest first, followed by the current map. It skips maps that cannot be read. It
+// writes nothing, so a Keeper may use the directory at the same time.
 func ReadStoredMaps(dir string, limit int) (maps []*Map) {
 	s := &FileStore{dir: dir}
-	saved, _ := s.Load() // after an error it is empty
+	saved, _ := s.Load() // on error, saved is empty and no maps are returned
 	add := func(env Envelope, hash cluster.Digest) {
 		if m, err := env.decodeMap(); err == nil && env.Hash() == hash {
 			maps = append(maps, m)
 		}
 	}
+
 	slices.SortFunc(saved.Links, func(a, b Link) int { return a.At.Compare(b.At) })
 	for _, l := range saved.Links[max(0, len(saved.Links)-limit):] {
 		if env, err := s.Link(l); err == nil {
 			add(env, l.Hash)
 		}
 	}
+
 	if env, err := ParseEnvelope(saved.Current); err == nil {
 		add(env, env.Hash())
 	}
@@ -38,14 +40,16 @@ func ReadStoredRoster(dir string) (*Roster, error) {
 		return nil, err
 	}
 
-	// A power failure can leave the index empty. The current map names its roster, too.
+	// A power failure can leave the file "roster/index" empty. In that case, take the roster's hash
+	// from the current map.
 	if saved.Roster.IsZero() {
 		for _, m := range ReadStoredMaps(dir, 0) {
 			saved.Roster = m.Roster
 		}
 	}
 	return AssembleRoster(saved.Roster, func(d cluster.Digest) []byte {
-		doc, _ := s.Doc(d) // AssembleRoster reports a missing document
+		// On error doc is nil, which AssembleRoster reports as a missing document.
+		doc, _ := s.Doc(d)
 		return doc
 	})
 }

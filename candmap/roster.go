@@ -6,33 +6,39 @@ import (
 	"rolekey/cluster"
 )
 
-// Settings are the properties of the whole cluster that every node needs. The roster's
-// index contains them from format 2 on.
+// Settings are the cluster-wide properties that every node needs. They are stored in the roster's index
+// document, in format 2 and later.
 type Settings struct {
-	Name    cluster.Name           `json:"name"`           // of the cluster
-	Address *cluster.MasterAddress `json:"master_address"` // null: there is none
-	// These exist from feature level 3 on.
-	SSH    *cluster.SSHSettings `json:"ssh,omitempty"`    // nil: the defaults
-	CA     [][]byte             `json:"ca,omitempty"`     // DER certificates of the trusted authorities; the first one issues certificates
-	Gossip []cluster.Digest     `json:"gossip,omitempty"` // SHA-256 of the gossip keys; nodes send with the first one
-	// These exist from feature level 4 on. Only a recovery reads them.
-	Access []byte `json:"access,omitempty"` // a hash of MarkSize bytes for each person or user with access
-	Lock   *Lock  `json:"lock,omitempty"`   // nil: the candidates never locked their data
-	// Grants exists from feature level 5 on: the hash of what nodes know of the authorities
-	// for services; zero if there are none.
+	Name    cluster.Name           `json:"name"`           // name of the cluster
+	Address *cluster.MasterAddress `json:"master_address"` // IP address that the master holds; nil if there is none
+
+	// SSH, CA and Gossip are set in clusters at feature level 3 or higher.
+	SSH    *cluster.SSHSettings `json:"ssh,omitempty"`    // nil means cluster.DefaultSSHSettings
+	CA     [][]byte             `json:"ca,omitempty"`     // DER certificates of the trusted CAs, the issuing CA first
+	Gossip []cluster.Digest     `json:"gossip,omitempty"` // SHA-256 hashes of the gossip keys; nodes send with the first key
+
+	// Access and Lock can be set at feature level 4 or higher. They are read only when the cluster is
+	// recovered.
+	Access []byte `json:"access,omitempty"` // concatenated hashes of MarkSize bytes, for the people and API users with access
+	Lock   *Lock  `json:"lock,omitempty"`   // nil if autolock was never turned on
+
+	// Grants is the hash of the data that nodes receive about the service CAs. It is zero if there are
+	// no service CAs, and below feature level 5.
 	Grants cluster.Digest `json:"grants,omitzero"`
 }
 
 // MarkSize is the size of one hash in Settings.Access.
 const MarkSize = 16
 
-// Lock says whether the candidates lock their data, and how often that has changed.
+// Lock records the state of autolock, which keeps the candidates' secrets unreadable after a reboot.
+// Generation counts how often that state has changed.
 type Lock struct {
 	On         bool   `json:"on"`
 	Generation uint64 `json:"generation"`
 }
 
-// RosterNode is what every node knows of another node.
+// RosterNode is the roster's entry for one node: the identity, addresses and public keys that all other
+// nodes know.
 type RosterNode struct {
 	UUID        cluster.NodeID   `json:"uuid"`
 	Incarnation uint64           `json:"incarnation"`
@@ -40,10 +46,11 @@ type RosterNode struct {
 	Addresses   []netip.Addr     `json:"addresses"`
 	Ports       cluster.Ports    `json:"ports"`
 	Flags       cluster.Flags    `json:"flags"`
-	HostKeys    []cluster.SSHKey `json:"host_keys"` // of its sshd
-	Server      []cluster.Digest `json:"server"`    // 1..2 SHA-256 of the SubjectPublicKeyInfo of its server certificate
-	Identity    []cluster.Digest `json:"identity"`  // 1..2, the same for its identity certificate
-	// Grants exists from feature level 5 on: the hash of what the node gets for its services;
-	// zero if it gets nothing.
+	HostKeys    []cluster.SSHKey `json:"host_keys"` // public host keys of the node's sshd
+	Server      []cluster.Digest `json:"server"`    // 1 or 2 SHA-256 hashes of the server certificate's SubjectPublicKeyInfo
+	Identity    []cluster.Digest `json:"identity"`  // 1 or 2 SHA-256 hashes of the identity certificate's SubjectPublicKeyInfo
+
+	// Grants is the hash of the list of credentials that the node receives for its services. It is zero
+	// if the node receives none, and below feature level 5.
 	Grants cluster.Digest `json:"grants,omitzero"`
 }

@@ -7,15 +7,15 @@ import (
 	"rolekey/cluster"
 )
 
-// NewRoster checks the nodes and encodes the documents, in format 1 if settings is nil.
-// The nodes may be in any order. The slice is copied, but the data that its elements
-// point to is shared.
+// NewRoster validates nodes and builds a roster with its encoded documents. If settings is nil, the
+// index has format 1. The nodes may be in any order. The slice is copied, but the data that its
+// elements point to is shared.
 func NewRoster(nodes []RosterNode, settings *Settings) (*Roster, error) {
 	return (*Roster)(nil).Next(nodes, settings)
 }
 
-// Next is NewRoster for a roster that follows r, which may be nil. It takes over the buckets
-// whose nodes are the same. After a change of one node these are all but one.
+// Next is like NewRoster, but reuses the encoded buckets of the previous roster r whose nodes are
+// unchanged. If one node has changed, only one bucket is encoded again. r may be nil.
 func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 	nodes = sortedNodes(nodes)
 	var buckets [RosterBuckets][]RosterNode
@@ -49,8 +49,8 @@ func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 	return next, wrapCode("make roster", err)
 }
 
-// sortedNodes returns a copy in the order of UUIDs. It sorts pointers, because a node is
-// large.
+// sortedNodes returns a copy of nodes, sorted by UUID. It sorts pointers, because a RosterNode is
+// expensive to move.
 func sortedNodes(nodes []RosterNode) []RosterNode {
 	order := make([]*RosterNode, len(nodes))
 	for i := range nodes {
@@ -64,7 +64,8 @@ func sortedNodes(nodes []RosterNode) []RosterNode {
 	return sorted
 }
 
-// encodeBucket returns the document of bucket i, that of r if the nodes are the same.
+// encodeBucket returns the hash and the document for bucket i with the given nodes. It reuses r's
+// document if that has the same nodes. r may be nil.
 func (r *Roster) encodeBucket(i int, nodes []RosterNode) (cluster.Digest, []byte, error) {
 	if r != nil {
 		if d := r.buckets[i]; slices.EqualFunc(nodes, r.parts[d], sameNode) {
@@ -84,14 +85,15 @@ func sameNode(a, b RosterNode) bool {
 		slices.EqualFunc(a.HostKeys, b.HostKeys, func(a, b cluster.SSHKey) bool { return a.Type == b.Type && bytes.Equal(a.Blob, b.Blob) })
 }
 
-// AssembleRoster decodes a roster from its documents and checks all hashes. doc returns
-// nil for a missing document.
+// AssembleRoster decodes the roster whose index has the hash want, and checks the hashes of all its
+// documents. doc looks up a document by hash, and must return nil if it is missing.
 func AssembleRoster(want cluster.Digest, doc func(cluster.Digest) []byte) (*Roster, error) {
 	return assembleRoster(nil, want, doc)
 }
 
-// NextRoster makes the roster that follows before, by the change that leads to it if there is
-// one, otherwise from its documents.
+// NextRoster builds the roster with the hash want. If change is not nil, it first tries to apply that
+// delta to the previous roster, before. Otherwise, or if that fails, it decodes the documents that doc
+// returns.
 func NextRoster(before *Roster, want cluster.Digest, change []byte, doc func(cluster.Digest) []byte) (*Roster, error) {
 	if change != nil {
 		if r, err := before.applyChange(change, want); err == nil {
@@ -101,8 +103,8 @@ func NextRoster(before *Roster, want cluster.Digest, change []byte, doc func(clu
 	return assembleRoster(before, want, doc)
 }
 
-// assembleRoster reuses the buckets that a roster assembled before has in common with the
-// new one. After a change of one node these are all but one. before may be nil.
+// assembleRoster is like AssembleRoster, but reuses the unchanged buckets of the previous roster,
+// before, which may be nil. If one node has changed, only one bucket is decoded.
 func assembleRoster(before *Roster, want cluster.Digest, doc func(cluster.Digest) []byte) (*Roster, error) {
 	index := doc(want)
 	if index == nil {
@@ -140,7 +142,8 @@ func assembleRoster(before *Roster, want cluster.Digest, doc func(cluster.Digest
 	return r, wrapCode("assemble roster", err)
 }
 
-// loadBucket returns the nodes of a bucket and its document.
+// loadBucket returns the nodes and the document of the bucket with the hash d. It takes them from r if
+// r has that bucket, and otherwise decodes doc(d). r may be nil.
 func (r *Roster) loadBucket(d cluster.Digest, doc func(cluster.Digest) []byte) ([]RosterNode, []byte, error) {
 	if r != nil && r.parts[d] != nil {
 		return r.parts[d], r.docs[d], nil

@@ -9,26 +9,29 @@ import (
 	"rolekey/cluster"
 )
 
-// RosterChangeType is the type of a document that says how one roster differs from another.
-// Like the others it is not signed: the map names the roster that must result.
+// RosterChangeType is the type of a document that describes how one roster differs from another. Like
+// the other roster documents it is not signed, because the signed map contains the hash of the roster
+// that must result.
 const RosterChangeType = "application/vnd.rolekey.roster-change.v1+json"
 
-// rosterChangeType2 is the type of a change with pins. Earlier releases ignore it, and ask for buckets.
+// rosterChangeType2 is the type of a roster delta that uses wireChange.Pins. Earlier releases ignore
+// such a document, and request the full buckets instead.
 const rosterChangeType2 = "application/vnd.rolekey.roster-change.v2+json"
 
-// wireChange lists what differs. A bucket of a large cluster has dozens of nodes, of which
-// usually one changed.
+// wireChange is the JSON form of a delta between two rosters. It avoids sending a whole bucket, which
+// in a large cluster has dozens of nodes, when usually only one has changed.
 type wireChange struct {
 	Type     string           `json:"type"`
 	From     cluster.Digest   `json:"from"`
 	To       cluster.Digest   `json:"to"`
-	Settings *Settings        `json:"settings"` // null: the same
+	Settings *Settings        `json:"settings"` // nil if the settings are unchanged
 	Gone     []cluster.NodeID `json:"gone"`
-	Nodes    []RosterNode     `json:"nodes"` // new and changed ones
+	Nodes    []RosterNode     `json:"nodes"` // nodes that were added or changed
 	Pins     []wirePins       `json:"pins,omitempty"`
 }
 
-// wirePins stands for a node of which only the pins differ, as in a renewal. It has a third of the size.
+// wirePins is the short form, in a roster delta, of a node that has changed only its pinned key hashes,
+// as in a certificate renewal. It is a third of the size of a full RosterNode.
 type wirePins struct {
 	UUID     cluster.NodeID   `json:"uuid"`
 	Server   []cluster.Digest `json:"server"`
@@ -40,16 +43,18 @@ func (p wirePins) applyTo(n RosterNode) RosterNode {
 	return n
 }
 
-// ChangeTo returns the document with which a node that has r makes next. It returns nil if
-// that document would not be smaller than those of next that r lacks. r may be nil.
+// ChangeTo returns a delta document from which a node that has the roster r can build next. It returns
+// nil if r is nil, or if the delta would not be smaller than the documents of next that r lacks.
 func (r *Roster) ChangeTo(next *Roster) []byte {
 	if r == nil || r.hash == next.hash || next.settings == nil {
 		return nil
 	}
+
 	w := wireChange{Type: RosterChangeType, From: r.hash, To: next.hash, Gone: []cluster.NodeID{}, Nodes: []RosterNode{}}
 	if !reflect.DeepEqual(r.settings, next.settings) {
 		w.Settings = next.settings
 	}
+
 	lacking := len(next.index)
 	for i, d := range next.buckets {
 		if was := r.buckets[i]; was != d {
@@ -57,6 +62,7 @@ func (r *Roster) ChangeTo(next *Roster) []byte {
 			w.compare(r.parts[was], next.parts[d])
 		}
 	}
+
 	for i := range w.Nodes {
 		w.Nodes[i] = w.Nodes[i].convertForEncoding()
 	}
@@ -67,11 +73,13 @@ func (r *Roster) ChangeTo(next *Roster) []byte {
 	return doc
 }
 
-// compare adds how the nodes of one bucket differ.
+// compare adds to w the differences between old and next, which are the nodes of one bucket before and
+// after the change.
 func (w *wireChange) compare(old, next []RosterNode) {
 	find := func(in []RosterNode, id cluster.NodeID) int {
 		return slices.IndexFunc(in, func(n RosterNode) bool { return n.UUID == id })
 	}
+
 	for _, n := range next {
 		switch i, pins := find(old, n.UUID), (wirePins{n.UUID, n.Server, n.Identity}); {
 		case i < 0 || !sameNode(pins.applyTo(old[i]), n):
@@ -81,6 +89,7 @@ func (w *wireChange) compare(old, next []RosterNode) {
 			w.Pins = append(w.Pins, pins)
 		}
 	}
+
 	for _, n := range old {
 		if find(next, n.UUID) < 0 {
 			w.Gone = append(w.Gone, n.UUID)
@@ -88,15 +97,17 @@ func (w *wireChange) compare(old, next []RosterNode) {
 	}
 }
 
-// isChangeTo reports whether a document says how to make the roster want from r.
+// isChangeTo reports whether doc is a delta from r to the roster with the hash want. It checks only the
+// beginning of doc.
 func (r *Roster) isChangeTo(doc []byte, want cluster.Digest) bool {
 	return r != nil && slices.ContainsFunc([]string{RosterChangeType, rosterChangeType2}, func(kind string) bool {
-		head, _ := json.Marshal(wireChange{Type: kind, From: r.hash, To: want}) // constants and digests marshal
+		head, _ := json.Marshal(wireChange{Type: kind, From: r.hash, To: want}) // cannot fail for strings and digests
 		return bytes.HasPrefix(doc, head[:bytes.Index(head, []byte(`,"settings"`))])
 	})
 }
 
-// applyChange makes the roster want from r and a document for which leads is true.
+// applyChange applies the delta doc to r, and checks that the resulting roster has the hash want. doc
+// must be a document for which isChangeTo is true.
 func (r *Roster) applyChange(doc []byte, want cluster.Digest) (*Roster, error) {
 	w, err := decodeCanonical(doc, MaxBucket, maxBucketItems, func(w *wireChange) ([]byte, error) { return json.Marshal(w) })
 	if err != nil {

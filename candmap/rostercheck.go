@@ -8,8 +8,8 @@ import (
 	"rolekey/cluster"
 )
 
-// newRoster makes a roster of sorted nodes, each of which is valid, and checks that they do
-// not conflict.
+// newRoster builds a Roster and checks that its nodes do not conflict with each other. nodes must be
+// sorted by UUID, and each node must already have been validated.
 func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[cluster.Digest][]byte, parts map[cluster.Digest][]RosterNode) (*Roster, error) {
 	r := &Roster{
 		nodes:      nodes,
@@ -29,7 +29,7 @@ func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[clust
 
 	taken := make(map[netip.Addr]struct{}, len(nodes))
 	if s := ri.Settings; s != nil && s.Address != nil {
-		taken[s.Address.Address.Addr()] = struct{}{} // no node may have this address
+		taken[s.Address.Address.Addr()] = struct{}{} // reserve the master address, so that no node can have it
 	}
 
 	for i := range nodes {
@@ -43,8 +43,9 @@ func newRoster(nodes []RosterNode, ri *RosterIndex, index []byte, docs map[clust
 	return r, nil
 }
 
-// add files a node by its name and its pins, and refuses it if another node has one of them
-// or an address. Two machines made from one image may share host keys.
+// add indexes n by its name and its pinned key hashes, and adds its addresses to taken. It returns an
+// error if any of these is already in use. SSH host keys are not checked, because two machines made
+// from one image may share them.
 func (r *Roster) add(n *RosterNode, taken map[netip.Addr]struct{}) error {
 	if r.byName[n.Name] != nil {
 		return newFormatError("name %s is listed twice", n.Name)
@@ -74,7 +75,7 @@ func (r *Roster) add(n *RosterNode, taken map[netip.Addr]struct{}) error {
 	return nil
 }
 
-// checkNodes checks each node by itself.
+// checkNodes validates each node individually. It does not look for conflicts between nodes.
 func checkNodes(nodes []RosterNode) error {
 	for i := range nodes {
 		if err := nodes[i].check(); err != nil {

@@ -11,21 +11,26 @@ import (
 	"rolekey/internal/newer"
 )
 
-// The types of the roster's documents. They are not signed: the map names the
-// index by hash, and the index the buckets.
+// The types of the roster's documents. These documents are not signed: the signed map contains the hash
+// of the index, and the index contains the hashes of the buckets.
 const (
 	RosterIndexType  = "application/vnd.rolekey.roster-index.v1+json"
-	RosterIndexType2 = "application/vnd.rolekey.roster-index.v2+json" // with settings
+	RosterIndexType2 = "application/vnd.rolekey.roster-index.v2+json" // an index that also contains Settings
 	RosterBucketType = "application/vnd.rolekey.roster-bucket.v1+json"
 )
 
 const (
-	maxIndexItems  = 64 + RosterBuckets // the settings have up to 50 names and values
-	maxBucketItems = MaxBucket / 16     // the leanest node needs more than 16 bytes for each of its values
+	// maxIndexItems limits the number of JSON names and values in a roster index. The settings account
+	// for up to 50 of them.
+	maxIndexItems = 64 + RosterBuckets
+
+	// maxBucketItems limits the number of JSON names and values in a bucket. Even the smallest node
+	// entry averages more than 16 bytes for each, so no valid bucket exceeds the limit.
+	maxBucketItems = MaxBucket / 16
 )
 
-// Roster is the checked list of all nodes of the cluster. It never changes; do not modify
-// what its methods return.
+// Roster is the validated list of all nodes of the cluster. It is immutable; do not modify what its
+// methods return.
 type Roster struct {
 	nodes      []RosterNode // sorted by UUID
 	hash       cluster.Digest
@@ -33,22 +38,23 @@ type Roster struct {
 	settings   *Settings
 	docs       map[cluster.Digest][]byte
 	buckets    [RosterBuckets]cluster.Digest
-	parts      map[cluster.Digest][]RosterNode // the nodes of each bucket
+	parts      map[cluster.Digest][]RosterNode // the nodes of each bucket, by the bucket's hash
 	byName     map[cluster.Name]*RosterNode
 	byIdentity map[cluster.Digest]*RosterNode
 	byServer   map[cluster.Digest]*RosterNode
 }
 
-// Hash returns the SHA-256 of the index, which the map contains.
+// Hash returns the SHA-256 of the roster's index document. A map refers to its roster by this hash.
 func (r *Roster) Hash() cluster.Digest { return r.hash }
 
 // Index returns the index document.
 func (r *Roster) Index() []byte { return r.index }
 
-// Settings returns the properties of the whole cluster; nil in format 1.
+// Settings returns the cluster-wide settings, or nil if the roster's index has format 1.
 func (r *Roster) Settings() *Settings { return r.settings }
 
-// SSH returns how the nodes handle root's SSH keys.
+// SSH returns the cluster's settings for the SSH keys of the root account, or the defaults if the
+// roster has none.
 func (r *Roster) SSH() cluster.SSHSettings {
 	if r.settings == nil || r.settings.SSH == nil {
 		return cluster.DefaultSSHSettings
@@ -93,17 +99,18 @@ func (r *Roster) Node(id cluster.NodeID) *RosterNode {
 // ByName returns a node by its name, or nil.
 func (r *Roster) ByName(name cluster.Name) *RosterNode { return r.byName[name] }
 
-// Find returns the node that a user names: by UUID, by name in any form that
-// cluster.ParseName accepts, or by the first labels of a name if only one node has them.
-// Otherwise it returns nil.
+// Find returns the node that the user input ref refers to, or nil. ref may be a UUID, a name in any
+// form that cluster.ParseName accepts, or the leading labels of a name if they match only one node.
 func (r *Roster) Find(ref string) *RosterNode {
-	name, err := cluster.ParseName(ref) // a UUID reads as a name too
+	name, err := cluster.ParseName(ref) // a UUID is also a syntactically valid name
 	if err != nil {
 		return nil
 	}
+
 	if n := r.ByName(name); n != nil {
 		return n
 	}
+
 	var short []*RosterNode
 	for i := range r.nodes {
 		switch n := &r.nodes[i]; {
@@ -119,19 +126,19 @@ func (r *Roster) Find(ref string) *RosterNode {
 	return short[0]
 }
 
-// ByIdentity returns the node whose identity key has this pin, or nil. It does
-// not allocate.
+// ByIdentity returns the node whose identity public key has the hash pin, or nil. It does not allocate.
 func (r *Roster) ByIdentity(pin cluster.Digest) *RosterNode { return r.byIdentity[pin] }
 
-// ByServer returns the node whose server key has this pin, or nil. It does not
-// allocate.
+// ByServer returns the node whose server public key has the hash pin, or nil. It does not allocate.
 func (r *Roster) ByServer(pin cluster.Digest) *RosterNode { return r.byServer[pin] }
 
-// lacksPinOf reports whether old pins a key that r does not contain. old may be nil.
+// lacksPinOf reports whether the roster old lists an identity key or server key that r does not. old
+// may be nil.
 func (r *Roster) lacksPinOf(old *Roster) bool {
 	if old == nil || old == r {
 		return false
 	}
+
 	for pin := range old.byIdentity {
 		if r.byIdentity[pin] == nil {
 			return true
@@ -149,7 +156,7 @@ func (r *Roster) lacksPinOf(old *Roster) bool {
 type RosterIndex struct {
 	Count    int
 	Buckets  [RosterBuckets]cluster.Digest
-	Settings *Settings // nil: format 1
+	Settings *Settings // nil if the index has format 1
 }
 
 type wireIndex struct {
@@ -245,7 +252,7 @@ func ParseRosterIndex(b []byte, want cluster.Digest) (*RosterIndex, error) {
 	return ri, nil
 }
 
-// Missing returns the buckets for which have returns false, each once.
+// Missing returns the hashes of the non-empty buckets for which the function have returns false.
 func (ri *RosterIndex) Missing(have func(cluster.Digest) bool) []cluster.Digest {
 	var missing []cluster.Digest
 	for _, d := range ri.Buckets {
@@ -264,7 +271,8 @@ func encodeBucket(nodes []RosterNode) ([]byte, error) {
 	return marshalWithin(w, MaxBucket)
 }
 
-// convertForEncoding returns the node in the form that is encoded.
+// convertForEncoding returns a copy of n with nil slices replaced by empty ones, so that they encode as
+// [] and not as null.
 func (n RosterNode) convertForEncoding() RosterNode {
 	n.Addresses, n.HostKeys = notNil(n.Addresses), notNil(n.HostKeys)
 	n.Server, n.Identity = notNil(n.Server), notNil(n.Identity)
@@ -283,7 +291,9 @@ func parseBucket(b []byte, want cluster.Digest) ([]RosterNode, error) {
 	return nodes, nil
 }
 
-// parseHashed first checks the hash, then the type, then the canonical encoding.
+// parseHashed decodes the roster document b and passes the result to encode. It first checks that b has
+// the hash want, then that it has the type docType, and then that encode reproduces exactly the same
+// bytes.
 func parseHashed[T any](b []byte, want cluster.Digest, docType string, maxBytes, maxItems int, encode func(*T) ([]byte, error)) error {
 	if len(b) > maxBytes {
 		return cluster.Errorf(cluster.CodeTooLarge, "%d bytes, the limit is %d", len(b), maxBytes)
@@ -298,10 +308,10 @@ func parseHashed[T any](b []byte, want cluster.Digest, docType string, maxBytes,
 	return err
 }
 
-// isDocType reports whether b has a document type. A canonical document begins with its
-// type.
+// isDocType reports whether the document b has the type docType. Comparing a prefix is enough, because
+// a canonical document begins with its type.
 func isDocType(b []byte, docType string) bool {
-	head, _ := json.Marshal(docType) // a constant marshals
+	head, _ := json.Marshal(docType) // marshaling a string cannot fail
 	return bytes.HasPrefix(b, append([]byte(`{"type":`), head...))
 }
 

@@ -12,17 +12,22 @@ import (
 )
 
 const (
-	// maxNap limits how late Run notices that a clock was set or that the machine slept,
-	// because timers do not notice either. Fresh is always exact.
+	// maxNap is the longest interval between Run's checks of the lease. Timers do not notice that a
+	// clock was set or that the machine slept, so this limits how late Run reacts to either.
+	// Keeper.Fresh reads the clocks itself and is always exact.
 	maxNap = time.Second
-	// maxRepair limits how long failed work waits for the next attempt.
+
+	// maxRepair is the longest interval between retries after applying or saving a map has failed.
 	maxRepair = 5 * time.Second
-	// restPause is how long Run waits for more work before it saves what settle postponed.
+
+	// restPause is how long Run delays non-urgent writes, so that it can combine them with further
+	// ones.
 	restPause = 250 * time.Millisecond
 )
 
-// Run reports when the map becomes stale or fresh, repeats work that failed, and records
-// the newest verified time, at most once in a third of a lease. It returns when ctx ends.
+// Run does the keeper's background work until ctx is done. It calls OnStale when the lease expires or
+// becomes valid again, and retries work that failed. It also saves the newest verified timestamp, at
+// most once per third of a lease.
 func (k *Keeper) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	k.running.Store(true)
@@ -30,16 +35,20 @@ func (k *Keeper) Run(ctx context.Context) error {
 	saved := k.repair(ctx)
 	k.running.Store(false)
 	wg.Wait()
+
 	select {
 	case k.disk <- struct{}{}:
 		k.saveRest()
 		k.giveBack(k.disk)
-	default: // the current holder hangs, or saves the rest itself
+	default:
+		// The holder of the disk lock is either stuck or will save the remaining data itself, so do not
+		// wait for it.
 	}
 	return k.saveLast(&saved, time.Nanosecond)
 }
 
-// watchLease does no I/O, so a hanging disk cannot delay it.
+// watchLease calls OnStale at the start, and whenever the lease expires or becomes valid again, until
+// ctx is done. It does not use the store, so a hanging disk cannot delay it.
 func (k *Keeper) watchLease(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -71,11 +80,15 @@ func (k *Keeper) watchLease(ctx context.Context) {
 	}
 }
 
-// repair repeats failed work until ctx ends. It returns the times that it recorded last.
+// repair periodically retries failed work, does postponed writes and saves the lease's timestamps,
+// until ctx is done. It returns the timestamps that it saved last.
 func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	soon := true // the timer is due soon; more work does not postpone it
+
+	// soon is true while the timer is about to fire. Further requests on k.later then do not reset it,
+	// so they cannot postpone the work.
+	soon := true
 	for {
 		select {
 		case <-ctx.Done():
@@ -89,6 +102,7 @@ func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 		case <-timer.C:
 			soon = false
 		}
+
 		k.settle(ctx, true)
 		if err := k.saveLast(&saved, k.computeThirdOfLease()); err != nil {
 			k.cfg.Log.Warn("cannot record the newest time heard", zap.Error(err))
@@ -104,9 +118,10 @@ func (k *Keeper) computeThirdOfLease() time.Duration {
 	return maxRepair
 }
 
-// saveLast records the newest verified time and the time of the last confirmation. Once in a third
-// of a lease is enough: a beacon that is replayed after a restart still expires one lease after its
-// own time. An earlier time than the recorded one is recorded, too: see Lease.followMap.
+// saveLast stores Lease.Last and Lease.ConfirmedAt, and updates *saved, if either differs from *saved
+// by at least the duration every. Saving once per third of a lease is enough, because a beacon that is
+// replayed after a restart still expires one lease after its own timestamp. A time that has moved
+// backwards is saved, too; see Lease.followMap.
 func (k *Keeper) saveLast(saved *savedTimes, every time.Duration) error {
 	l := k.Lease()
 	next := savedTimes{last: l.last, confirmed: l.ConfirmedAt(k.cfg.Clocks())}

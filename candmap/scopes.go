@@ -29,11 +29,12 @@ func (m *Map) findScopeNode(node cluster.NodeID) int {
 	return -1
 }
 
-// IsScopeNode reports whether a node is, or has been, in a scope. It cannot be a candidate.
+// IsScopeNode reports whether node is, or has been, among the nodes to which a ScopedPerson may log in.
+// Such a node cannot be a master candidate.
 func (m *Map) IsScopeNode(node cluster.NodeID) bool { return m.findScopeNode(node) >= 0 }
 
-// AddScopedPerson appends a person who logs in to these nodes. Set ScopeNodes first, and add
-// people in the order of their names. Nodes that ScopeNodes lacks are left out.
+// AddScopedPerson appends p to m.ScopedPeople, with access to the given nodes. Set m.ScopeNodes first,
+// because nodes that are not in it are ignored. Add people in the order of their names.
 func (m *Map) AddScopedPerson(p Person, nodes []cluster.NodeID) {
 	set := make(NodeSet, (len(m.ScopeNodes)+7)/8)
 	for _, id := range nodes {
@@ -49,7 +50,7 @@ func (m *Map) AddScopedPerson(p Person, nodes []cluster.NodeID) {
 	m.ScopedPeople = append(m.ScopedPeople, ScopedPerson{p, scope})
 }
 
-// FindScopedPerson returns the entry of that name, or nil.
+// FindScopedPerson returns the entry of m.ScopedPeople with the given name, or nil if there is none.
 func (m *Map) FindScopedPerson(name string) *ScopedPerson {
 	i := slices.IndexFunc(m.ScopedPeople, func(p ScopedPerson) bool { return p.Name == name })
 	if i < 0 {
@@ -58,7 +59,8 @@ func (m *Map) FindScopedPerson(name string) *ScopedPerson {
 	return &m.ScopedPeople[i]
 }
 
-// ListNodesOf returns the sorted nodes to which a scoped person of this map logs in.
+// ListNodesOf returns the nodes to which p may log in, sorted by UUID. p must be an entry of
+// m.ScopedPeople.
 func (m *Map) ListNodesOf(p *ScopedPerson) (nodes []cluster.NodeID) {
 	for i, id := range m.ScopeNodes {
 		if m.Scopes[p.Scope].Has(i) {
@@ -68,8 +70,8 @@ func (m *Map) ListNodesOf(p *ScopedPerson) (nodes []cluster.NodeID) {
 	return nodes
 }
 
-// ListPeopleOn returns who logs in to a node: People, and then the scoped people whose scope
-// contains it.
+// ListPeopleOn returns the people who may log in to node: all of m.People, followed by the scoped
+// people whose scope contains node.
 func (m *Map) ListPeopleOn(node cluster.NodeID) []Person {
 	list := slices.Clone(m.People)
 	i := m.findScopeNode(node)
@@ -81,8 +83,8 @@ func (m *Map) ListPeopleOn(node cluster.NodeID) []Person {
 	return list
 }
 
-// ListAllPeople returns People, and then all scoped people. It serves to name the owner of a key.
-// Only ListPeopleOn says who may log in.
+// ListAllPeople returns m.People followed by all of m.ScopedPeople. Use it to find the owner of a key.
+// To decide who may log in to a node, use ListPeopleOn instead.
 func (m *Map) ListAllPeople() []Person {
 	list := slices.Clone(m.People)
 	for _, p := range m.ScopedPeople {
@@ -91,15 +93,16 @@ func (m *Map) ListAllPeople() []Person {
 	return list
 }
 
-// NeedsFormat4 reports whether the map says anything that format 3 cannot.
+// NeedsFormat4 reports whether the map contains anything that map format 3 cannot express.
 func (m *Map) NeedsFormat4() bool {
 	hasOptions := func(p Person) bool { return len(p.Options) > 0 }
 	return (m.MinRSABits != 0 && m.MinRSABits != cluster.DefaultMinRSABits) || m.SSHReach == cluster.ReachNone ||
 		len(m.ScopeNodes)+len(m.Scopes)+len(m.ScopedPeople) > 0 || len(m.People) > MaxPeople || slices.ContainsFunc(m.People, hasOptions)
 }
 
-// ChooseFormat makes a map of format 3 or 4 one of format 4 only if it needs that. A node of
-// release 0.2.0 that was offline can then still follow its cluster.
+// ChooseFormat selects format 4 if the map's content needs it, and format 3 otherwise, by setting or
+// clearing MinRSABits. m must already have one of these formats. Format 3 is preferred so that a node
+// that was offline and still runs release 0.2.0 can read the map.
 func (m *Map) ChooseFormat() {
 	if !m.NeedsFormat4() {
 		m.MinRSABits = 0
@@ -108,7 +111,8 @@ func (m *Map) ChooseFormat() {
 	}
 }
 
-// validateFormat4 checks the members of format 4, and that other formats lack them.
+// validateFormat4 checks the fields that were added in map format 4, and that a map of an older format
+// does not use them.
 func (m *Map) validateFormat4() error {
 	switch {
 	case m.MinRSABits == 0 && m.NeedsFormat4():
@@ -120,22 +124,27 @@ func (m *Map) validateFormat4() error {
 	case m.MinRSABits < cluster.LeastRSABits || m.MinRSABits > cluster.MostRSABits:
 		return newFormatError("min_rsa_bits of %d, want %d to %d", m.MinRSABits, cluster.LeastRSABits, cluster.MostRSABits)
 	}
+
 	if err := m.validateScopeNodes(); err != nil {
 		return err
 	}
 	return m.validateScopes()
 }
 
-// validateScopeNodes refuses a candidate, because root on a candidate is root everywhere.
+// validateScopeNodes checks that ScopeNodes is a sorted list of valid, distinct UUIDs within the size
+// limit. It also rejects a master candidate in the list, because root access to a candidate gives root
+// access to every node.
 func (m *Map) validateScopeNodes() error {
 	if len(m.ScopeNodes) > MaxScopeNodes {
 		return newFormatError("%d scope nodes, the limit is %d", len(m.ScopeNodes), MaxScopeNodes)
 	}
+
 	for i, id := range m.ScopeNodes {
 		if id.IsZero() || (i > 0 && compareNodeIDs(m.ScopeNodes[i-1], id) >= 0) {
 			return newFormatError("scope nodes must be set and sorted, without duplicates")
 		}
 	}
+
 	for _, c := range m.Candidates {
 		if m.IsScopeNode(c.UUID) {
 			return newFormatError("candidate %s is a scope node", c.UUID)
@@ -144,7 +153,8 @@ func (m *Map) validateScopeNodes() error {
 	return nil
 }
 
-// validateScopes demands the one form that AddScopedPerson makes.
+// validateScopes checks that Scopes has the canonical form that AddScopedPerson produces: distinct
+// bitmaps of the right length, all in use, and numbered in the order of their first use.
 func (m *Map) validateScopes() error {
 	used := 0
 	for _, p := range m.ScopedPeople {
@@ -156,6 +166,7 @@ func (m *Map) validateScopes() error {
 	if used != len(m.Scopes) {
 		return newFormatError("%d scopes, but people use %d", len(m.Scopes), used)
 	}
+
 	sets := newSeen()
 	n := len(m.ScopeNodes)
 	for _, s := range m.Scopes {

@@ -13,26 +13,27 @@ import (
 	"rolekey/internal/finding/textform"
 )
 
-// Unfinished is the problem in an acknowledgement that was sent before the view was
-// applied.
+// Unfinished is the entry of Ack.Problems which reports that the node had not finished applying the
+// view when it sent the acknowledgement.
 //
 // Deprecated: Use the codes in Ack.Faults.
 const Unfinished = textform.NodeUnfinished
 
-// done records which parts of the view have reached the files. Whatever differs from the
-// view in force is still to be done, so nothing else must be remembered when an effect
-// fails, panics or is overtaken.
+// done records the view that was last applied, and the map and roster that were last saved. Any
+// difference from the view in force is work still to be done. So no other state is needed for a retry
+// when a step fails, panics or is superseded by a newer view.
 type done struct {
 	mu       sync.Mutex
 	applied  *View
 	current  *Verified
 	roster   *Roster
-	synced   *Roster // the last one that was also synced
+	synced   *Roster // the last roster that was both saved and synced to disk
 	missing  []cluster.Digest
-	problems map[fault.Code]string // by kind of work
+	problems map[fault.Code]string // error text for each step whose last attempt failed
 }
 
-// enforce puts next in force, without touching the disk. The caller holds turn.
+// enforce replaces the view old with next and calls Effects.Revoke, without touching the disk. It adds
+// taken, the newly accepted maps, to the chain. The caller must hold the lock k.turn.
 func (k *Keeper) enforce(ctx context.Context, old, next *View, taken []*Verified) {
 	if next.Map == old.Map && next.Roster == old.Roster {
 		return
@@ -44,38 +45,44 @@ func (k *Keeper) enforce(ctx context.Context, old, next *View, taken []*Verified
 	}
 	k.noteSkip(old.Map, next.Map)
 	k.swap(next)
-	defer k.revoked.Store(next) // also after a panic, so that the files still follow the view
+	// Store the view in a defer, so that the files are updated to match it even if Revoke panics.
+	defer k.revoked.Store(next)
 	k.cfg.Effects.Revoke(context.WithoutCancel(ctx), old, next)
 }
 
-// swap makes next the view. From this moment every check uses it.
+// swap makes next the current view and updates the lease. From this moment every access check uses
+// next.
 func (k *Keeper) swap(next *View) {
 	k.news.Lock()
 	defer k.news.Unlock()
+
 	if old := k.view.Swap(next); old.Map != nil && next.At().Newer(old.At()) {
 		allowance := clocks.FindAllowance(clocks.Level, next.Map.Lease())
 		k.setLease(k.lease.Load().followMap(next.Map.Issued, allowance, k.cfg.Clocks()))
 	} else {
 		k.noteVerifiedTime(next.Map.Issued)
 	}
+
 	if k.newest == nil || k.newest.At().Newer(next.At()) {
 		return
 	}
 	if k.newest.Map != next.Map.Hash {
-		k.newest = nil // of an older map
+		k.newest = nil // discard the beacon, which is for an older map
 		return
 	}
 	k.noteVerifiedTime(k.newest.Time)
 }
 
-// settle applies and persists the view in k.revoked, and every view that replaces it
-// meanwhile. If another call is doing that and ctx ends first, that call or Run does the
-// work. Data that may be lost in a crash is left to Run, unless all is set.
+// settle applies and stores the view in k.revoked, and repeats that if a newer view replaces it in the
+// meantime. If ctx is done while another call holds the disk lock, settle returns and leaves the work
+// to that call or to Run. Unless all is true, it may also leave it to Run to write data that can be
+// fetched again after a crash.
 func (k *Keeper) settle(ctx context.Context, all bool) {
 	if err := k.acquireLock(ctx, k.disk); err != nil {
 		return
 	}
 	defer k.giveBack(k.disk)
+
 	ctx = context.WithoutCancel(ctx)
 	for {
 		view := k.revoked.Load()
@@ -84,6 +91,7 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 			break
 		}
 	}
+
 	if all || !k.running.Load() || k.cfg.Provides(k.View()) {
 		k.saveRest()
 		return
@@ -94,9 +102,10 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 	}
 }
 
-// saveRest saves data for which only the acknowledgement of a candidate waits: maps that
-// changed no authority, and a roster that only adds to the one on disk. If lost, both are
-// fetched again. The caller holds disk.
+// saveRest does the writes that settle may postpone: it retries saving the chain if a change of the
+// signing authority is still unsaved, and it saves the roster. Only a candidate waits for these writes
+// before it acknowledges a map, since lost data can be fetched again. The caller must hold the lock
+// k.disk.
 func (k *Keeper) saveRest() {
 	if k.chain.hasUnsavedAuthority() {
 		k.recordOutcome(fault.ChainUnsaved, k.chain.save())
@@ -109,12 +118,14 @@ type rosterSyncer interface {
 	writeRoster(index cluster.Digest, docs map[cluster.Digest][]byte, sync bool) error
 }
 
-// saveRoster saves the roster of a view. A candidate syncs it: after a power failure the voters need it to
-// find and recognize each other, and before an election nobody could send it.
+// saveRoster saves the roster of v. On a candidate it also syncs the files. After a power failure, the
+// voters need the roster to find and authenticate each other, and nobody could send it to them before
+// they have elected a master.
 func (k *Keeper) saveRoster(v *View) {
 	d := &k.done
 	r := v.Roster
 	syncer, canSync := k.cfg.Store.(rosterSyncer)
+
 	switch {
 	case r == nil:
 	case canSync && k.cfg.Provides(v):
@@ -122,7 +133,9 @@ func (k *Keeper) saveRoster(v *View) {
 			k.updateDone(func() { d.roster, d.synced = r, r })
 		}
 	case d.roster == r:
-		k.recordOutcome(fault.RosterUnsaved, nil) // a former candidate need not sync it
+		// The roster is saved. Clear any error from a failed sync, which does not matter once the node
+		// has stopped being a candidate.
+		k.recordOutcome(fault.RosterUnsaved, nil)
 	case k.recordOutcome(fault.RosterUnsaved, k.cfg.Store.SaveRoster(r.Hash(), r.Docs())):
 		k.updateDone(func() { d.roster = r })
 	}
@@ -132,32 +145,39 @@ func (k *Keeper) settleOnce(ctx context.Context, view *View) {
 	if view.Map == nil {
 		return
 	}
+
 	d := &k.done
 	if d.applied != view && k.recordOutcome(fault.NotApplied, k.cfg.Effects.Apply(ctx, view)) {
 		k.updateDone(func() { d.applied = view })
 		k.cfg.Log.Info("view in force", zap.Stringer("version", view.At()), zap.Bool("roster_complete", view.Complete()))
 	}
+
 	k.recordOutcome(fault.ChainUnsaved, k.chain.save())
 	if d.current != view.Map && k.recordOutcome(fault.MapUnsaved, k.cfg.Store.SaveCurrent(view.Map.Envelope)) {
 		k.updateDone(func() { d.current = view.Map })
 	}
 	if view.Roster.lacksPinOf(d.roster) {
-		k.saveRoster(view) // so that a restart does not admit the removed nodes again
+		// Keys were removed from the roster. Save it immediately, so that a restart does not admit the
+		// removed nodes again.
+		k.saveRoster(view)
 	}
+
 	if k.cfg.OnChange != nil && k.announced != view {
 		k.announced = view
 		k.cfg.OnChange(view)
 	}
 }
 
-// updateDone changes done. Only settle writes it; ack reads it.
+// updateDone calls change, which modifies k.done, while holding k.done.mu. The lock is needed because
+// Ack reads k.done concurrently.
 func (k *Keeper) updateDone(change func()) {
 	k.done.mu.Lock()
 	defer k.done.mu.Unlock()
 	change()
 }
 
-// recordOutcome records the outcome of one kind of work and reports whether it is done.
+// recordOutcome records err as the result of the step whose fault code is what, so that Ack can report
+// it. A nil err clears an earlier failure. It returns true if err is nil.
 func (k *Keeper) recordOutcome(what fault.Code, err error) bool {
 	k.done.mu.Lock()
 	defer k.done.mu.Unlock()
@@ -170,7 +190,7 @@ func (k *Keeper) recordOutcome(what fault.Code, err error) bool {
 	return false
 }
 
-// Unsaved describes, for people, the data that could not be written to disk.
+// Unsaved returns human-readable error messages for the data that could not be written to disk.
 func (k *Keeper) Unsaved() (list []string) {
 	k.done.mu.Lock()
 	defer k.done.mu.Unlock()
@@ -183,7 +203,8 @@ func (k *Keeper) Unsaved() (list []string) {
 	return slices.Compact(list)
 }
 
-// Ack describes what this node holds, without waiting for unfinished work.
+// Ack returns an acknowledgement that describes this node's current map and how far it has been applied
+// and saved. It does not wait for unfinished work.
 func (k *Keeper) Ack() Ack {
 	v := k.View()
 	a := Ack{Version: v.At(), Fresh: k.Fresh(), Age: k.lease.Load().Age(k.cfg.Clocks())}
@@ -191,9 +212,11 @@ func (k *Keeper) Ack() Ack {
 		return a
 	}
 	a.Hash = v.Map.Hash
+
 	d := &k.done
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	a.Durable = d.current == v.Map
 	a.Missing = d.missing
 	for _, code := range []fault.Code{fault.NotApplied, fault.ChainUnsaved, fault.MapUnsaved, fault.RosterUnsaved} {
@@ -203,6 +226,7 @@ func (k *Keeper) Ack() Ack {
 			a.Faults = append(a.Faults, fault.Fault{Code: fault.Unfinished, Text: "it has not finished applying the map"})
 		}
 	}
+
 	a.Enforced = !a.Faults.WeakensMap()
 	a.Problems = textform.FormatAckProblems(a.Faults)
 	return a

@@ -23,8 +23,8 @@ var lowOrder = [][]byte{
 	append(append([]byte{0xec}, bytes.Repeat([]byte{0xff}, 30)...), 0x7f),
 }
 
-// PublicHalf returns the public key that a map lists for a candidate with this signing
-// key; nil for no key.
+// PublicHalf returns the public key of the given private signing key, in the form in which a map lists
+// it. It returns nil if key is nil or has the wrong length.
 func PublicHalf(key ed25519.PrivateKey) SigningKey {
 	if len(key) != ed25519.PrivateKeySize {
 		return nil

@@ -6,9 +6,9 @@ import (
 	"rolekey/cluster"
 )
 
-// completeRoster adds the map's roster to the view if all its documents are in memory. It
-// must not wait for a disk. Documents that the map does not name are dropped; the others
-// are staged until the missing ones arrive.
+// completeRoster sets next.Roster to the roster that next.Map refers to, if all of its documents are in
+// docs or already in memory. Otherwise it keeps the documents that belong to that roster until the
+// missing ones arrive, and drops the rest. It must not wait for the disk.
 func (k *Keeper) completeRoster(next *View, docs [][]byte) {
 	missing := k.assemble(next, docs)
 	k.updateDone(func() { k.done.missing = missing })
@@ -54,16 +54,18 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 	return missing
 }
 
-// stageDocs keeps the documents that belong to the wanted roster, and returns the hashes of
-// the missing ones.
+// stageDocs stores in k.staged the available documents of the roster with the hash want, and returns
+// the hashes of the missing ones. find looks up a document by hash.
 func (k *Keeper) stageDocs(want cluster.Digest, find func(cluster.Digest) []byte) (missing []cluster.Digest) {
 	staged := map[cluster.Digest][]byte{}
 	defer func() { k.staged = staged }()
+
 	index := find(want)
 	ri, err := ParseRosterIndex(index, want)
 	if err != nil {
 		return []cluster.Digest{want}
 	}
+
 	staged[want] = index
 	for _, d := range ri.Buckets {
 		if b := find(d); b != nil {

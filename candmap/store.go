@@ -12,36 +12,43 @@ type Store interface {
 	// Load returns the saved data. A damaged current map is not an error here: its bytes
 	// are returned as they are.
 	Load() (Saved, error)
+
 	// SaveCurrent replaces the current map.
 	SaveCurrent(Envelope) error
-	// SaveLink adds a map to the chain, Link reads one, DropLink removes one.
+
+	// SaveLink adds a map to the stored history of maps. Link reads such a map, and DropLink removes
+	// it.
 	SaveLink(Link, Envelope) error
 	Link(Link) (Envelope, error)
 	DropLink(Link) error
-	// SaveLast records the newest verified time.
+
+	// SaveLast stores the timestamp of the newest verified map or beacon.
 	SaveLast(time.Time) error
-	// SaveRoster keeps these documents and the hash of their index, and removes all
-	// others. Doc reads one document; nil if it is missing.
+
+	// SaveRoster stores the roster documents docs and the hash of their index, and removes all other
+	// roster documents. Doc reads one document by hash, and returns nil if it is missing.
 	SaveRoster(index cluster.Digest, docs map[cluster.Digest][]byte) error
 	Doc(cluster.Digest) ([]byte, error)
-	// SaveEvidence keeps two signed documents that contradict each other. It reports false
-	// if the pair is already kept, or if MaxForks pairs are.
+
+	// SaveEvidence stores two signed documents that contradict each other. kept is false if this pair
+	// is already stored, or if the store already holds MaxForks pairs.
 	SaveEvidence(held, other Envelope) (kept bool, err error)
 }
 
 // Saved is the data that a Store loads at start.
 type Saved struct {
-	Current []byte         // the encoded envelope; nil if none was ever saved
-	Links   []Link         // the chain, in any order
-	Last    time.Time      // zero if unknown
-	Roster  cluster.Digest // index of the roster saved last
-	Forks   int            // pairs of evidence
+	Current []byte         // encoded envelope of the current map; nil if none was ever saved
+	Links   []Link         // the stored history of maps, in any order
+	Last    time.Time      // timestamp of the newest verified map or beacon; zero if unknown
+	Roster  cluster.Digest // hash of the index of the most recently saved roster
+	Forks   int            // number of stored pairs of contradicting documents
 }
 
-// Link names one map of the chain. Maps that changed the authority are kept for ever,
-// because a node that was offline must follow each of these changes.
+// Link identifies one map in the chain, a node's stored history of maps. Maps that changed the signing
+// authority are kept for ever, because a node that was offline must verify each of these changes to
+// catch up.
 type Link struct {
 	At        cluster.Version
 	Hash      cluster.Digest
-	Authority bool // it changed the authority
+	Authority bool // whether this map changed the keys that may sign maps
 }

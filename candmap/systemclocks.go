@@ -11,7 +11,8 @@ import (
 func SystemClocks() Clocks {
 	var boot unix.Timespec
 	if err := unix.ClockGettime(bootClock, &boot); err != nil {
-		return Clocks{Wall: time.Now()} // Linux has had it since 2.6.39
+		// This is not expected to happen: Linux has supported CLOCK_BOOTTIME since 2.6.39.
+		return Clocks{Wall: time.Now()}
 	}
 	return Clocks{Wall: time.Now(), Boot: time.Duration(boot.Nano())}
 }

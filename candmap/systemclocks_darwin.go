@@ -2,5 +2,6 @@ package candmap
 
 import "golang.org/x/sys/unix"
 
-// On macOS, this clock also counts while the machine sleeps.
+// bootClock is a clock that keeps running while the machine sleeps. On macOS, CLOCK_MONOTONIC does
+// that.
 const bootClock = unix.CLOCK_MONOTONIC

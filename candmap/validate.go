@@ -12,7 +12,8 @@ import (
 // sshTypes are the key types that may be authorized (RFC 8709, 5656, 4253).
 var sshTypes = []string{"ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa"}
 
-// validate checks everything that does not depend on another map. Follow checks the rest.
+// validate checks that the map is well-formed in itself. Follow makes the checks that depend on the
+// previous map.
 func (m *Map) validate() error {
 	if err := m.validateHead(); err != nil {
 		return err
@@ -25,7 +26,9 @@ func (m *Map) validate() error {
 	}
 
 	seen := newSeen()
-	for _, k := range m.Recovery.Keys { // a key of both kinds would count twice
+	// Record the recovery keys, so that no candidate can use one as its signing key. One signature
+	// would otherwise count for both a voter and a recovery key.
+	for _, k := range m.Recovery.Keys {
 		if !seen.add("key", string(k)) {
 			return newFormatError("a recovery key is listed twice")
 		}
@@ -112,6 +115,7 @@ func (r Recovery) validate() error {
 	if t := int(r.Threshold); (n == 0) != (t == 0) || t > n || t > MaxRecoveryThreshold {
 		return newFormatError("recovery threshold %d with %d keys: want 1 to %d, or 0 if there are no keys", t, n, min(n, MaxRecoveryThreshold))
 	}
+
 	for i, k := range r.Keys {
 		if err := k.validate(); err != nil {
 			return wrapCode("recovery", err)
@@ -158,9 +162,9 @@ func (c *Candidate) validate(seen seen) error {
 	return validFrom(c.From)
 }
 
-// validateShared accepts an SSH key in several entries only if it is the cluster's shared
-// key, which every entry with keys has. One node's own key in the entry of another is a
-// mistake or an attack.
+// validateShared checks that an SSH key appears in several candidates' entries only if it is the
+// cluster's shared key, which means that every candidate with SSH keys has it. One node's own key in
+// the entry of another node is a mistake or an attack.
 func (m *Map) validateShared() error {
 	count := map[string]int{}
 	holders := 0
@@ -172,6 +176,7 @@ func (m *Map) validateShared() error {
 			holders++
 		}
 	}
+
 	for _, n := range count {
 		if n > 1 && n != holders {
 			return newFormatError("an SSH key is listed for several candidates, but not for all")
@@ -219,7 +224,8 @@ func (s seen) add(kind, value string) bool {
 	return !twice
 }
 
-// checkMember checks name and addresses, which the entries of maps and rosters have in common.
+// checkMember checks that a node's name and addresses are valid and have not been seen before, and adds
+// them to s. It is used for the entries of both maps and rosters.
 func (s seen) checkMember(name cluster.Name, addrs []netip.Addr) error {
 	if err := name.Check(); err != nil {
 		return newFormatError("%v", err)
@@ -227,6 +233,7 @@ func (s seen) checkMember(name cluster.Name, addrs []netip.Addr) error {
 	if !s.add("name", string(name)) {
 		return newFormatError("name %s is listed twice", name)
 	}
+
 	if len(addrs) < 1 || len(addrs) > MaxAddresses {
 		return newFormatError("%d addresses, want 1 to %d", len(addrs), MaxAddresses)
 	}

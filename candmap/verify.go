@@ -9,18 +9,18 @@ import (
 	"rolekey/cluster"
 )
 
-// ErrKnown says that a map is the one in force, so there is nothing to do.
+// ErrKnown is returned when the map to verify is the one already in force, so there is nothing to do.
 var ErrKnown = errors.New("map is already known")
 
-// Verified is a map with verified signatures. Only Genesis and Follow return one; it
-// never changes.
+// Verified is a map whose signatures have been verified. It is created by Genesis or Follow, and is
+// immutable.
 type Verified struct {
 	*Map
 	Envelope Envelope
 	Hash     cluster.Digest
 
-	own      basis  // the authority that must sign the next map
-	by       *basis // the authority that permitted this map; nil if it was pinned or loaded
+	own      basis  // the keys that must sign the next map
+	by       *basis // the keys that this map was verified against; may be nil if it was trusted by hash or loaded
 	byClient map[cluster.Digest]*Candidate
 }
 
@@ -36,7 +36,7 @@ func newVerified(m *Map, env Envelope, by *basis) *Verified {
 	return v
 }
 
-// Candidate returns the entry of a node, or nil.
+// Candidate returns the map's entry for the node id, or nil if that node is not a candidate.
 func (v *Verified) Candidate(id cluster.NodeID) *Candidate {
 	i, ok := slices.BinarySearchFunc(v.Candidates, id, func(c Candidate, id cluster.NodeID) int {
 		return bytes.Compare(c.UUID[:], id[:])
@@ -47,18 +47,18 @@ func (v *Verified) Candidate(id cluster.NodeID) *Candidate {
 	return &v.Candidates[i]
 }
 
-// ByClient returns the entry with this client certificate, or nil. It does not
+// ByClient returns the candidate whose client certificate has the digest d, or nil. It does not
 // allocate.
 func (v *Verified) ByClient(d cluster.Digest) *Candidate { return v.byClient[d] }
 
-// ChangesAuthority reports whether v has another authority than prev. Such versions stay
-// in the chain for ever.
+// ChangesAuthority reports whether v differs from prev in its epoch, voter keys or recovery settings.
+// It is true if prev is nil. Nodes keep such maps for ever.
 func (v *Verified) ChangesAuthority(prev *Verified) bool {
 	return prev == nil || v.Epoch != prev.Epoch || !v.own.Equal(prev.own.Authority)
 }
 
-// ForkError proves that voters signed two documents for one version: an attack, or a
-// voter whose disk was copied. Both envelopes are kept as evidence.
+// ForkError reports that voters signed two conflicting documents for one map version. The cause is an
+// attack, or a voter whose disk was copied. Both envelopes are kept as evidence.
 type ForkError struct {
 	Held, Other Envelope
 	err         *cluster.Error
@@ -76,9 +76,9 @@ func (f *ForkError) Error() string { return f.err.Error() }
 // Unwrap returns the *cluster.Error with code map_fork.
 func (f *ForkError) Unwrap() error { return f.err }
 
-// Genesis verifies a first map. Its hash must be pin, which comes from a trusted source
-// (a join token or local root), and a majority of its own voters must have signed
-// it.
+// Genesis verifies a map without an earlier map to check it against. The map's hash must equal pin,
+// which comes from a trusted source (a join token or the local administrator), and a majority of the
+// map's own voters must have signed it.
 func Genesis(env Envelope, pin cluster.Digest) (*Verified, error) {
 	if err := env.checkMap(); err != nil {
 		return nil, wrapCode("verify map", err)
@@ -86,24 +86,27 @@ func Genesis(env Envelope, pin cluster.Digest) (*Verified, error) {
 	if env.Hash() != pin {
 		return nil, cluster.Errorf(cluster.CodeBadSignature, "verify map: its hash is %s, but the trusted hash is %s", env.Hash().Short(), pin.Short())
 	}
-	// The pin proves the payload, so it may be parsed.
+
+	// The payload matches the trusted hash, so it may be parsed before its signatures are verified.
 	m, err := env.decodeMap()
 	if err != nil {
 		return nil, err
 	}
+
 	if !m.Authority().signedByVoters(newProof(env)) {
 		return nil, cluster.Errorf(cluster.CodeBadSignature, "verify map %s: no majority of its voters signed it", m.At())
 	}
 	return newVerified(m, env, nil), nil
 }
 
-// Follow verifies a map against the one in force and returns it if it is strictly newer.
-// Errors carry a code. ErrKnown is not a failure.
+// Follow verifies the map in env against held, the map in force, and returns the new map if it is
+// strictly newer. If env contains held itself, it returns ErrKnown, which is not a failure. Other
+// errors carry a cluster error code.
 func Follow(held *Verified, env Envelope) (*Verified, error) { return FollowAged(held, env, false) }
 
-// FollowAged is Follow for a node that may have been offline for long. If its trust has
-// expired, keys of its authority may have been stolen, so it refuses every change of
-// authority.
+// FollowAged is like Follow, for a node that may have been offline for a long time. If trustExpired is
+// true, it rejects every map that changes the signing authority, because the keys listed in held may
+// have been stolen in the meantime.
 func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, error) {
 	if err := env.checkMap(); err != nil {
 		return nil, wrapCode("verify map", err)
@@ -134,7 +137,8 @@ func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, err
 	return held.follow(m, signed, trustExpired)
 }
 
-// explainSameVersion returns the error for another payload of the version in force.
+// explainSameVersion returns the error for a map m that has the same version as v but different
+// content: a ForkError if m is validly signed, and otherwise an error about missing signatures.
 func (v *Verified) explainSameVersion(m *Map, signed *proof) error {
 	if v.own.checkSignatures(m, signed) || (v.by != nil && v.by.checkSignatures(m, signed)) {
 		return newFork(v.Envelope, signed.Envelope, v.At())
@@ -142,7 +146,7 @@ func (v *Verified) explainSameVersion(m *Map, signed *proof) error {
 	return newUnsignedError(v)
 }
 
-// follow verifies a newer map.
+// follow verifies that m, which has a higher version than v, is a valid successor of v.
 func (v *Verified) follow(m *Map, signed *proof, trustExpired bool) (*Verified, error) {
 	if !v.own.checkSignatures(m, signed) {
 		return nil, newUnsignedError(v)
@@ -150,7 +154,9 @@ func (v *Verified) follow(m *Map, signed *proof, trustExpired bool) (*Verified, 
 	if m.Epoch == v.Epoch && m.Version == v.Version+1 && m.Previous != v.Hash {
 		return nil, newFork(v.Envelope, signed.Envelope, v.At())
 	}
-	by := v.own // a copy: a pointer into v would keep every older map alive
+
+	// Copy v.own, because a pointer into v would keep every older map from being garbage collected.
+	by := v.own
 	next := newVerified(m, signed.Envelope, &by)
 	if trustExpired && next.ChangesAuthority(v) {
 		return nil, cluster.Errorf(cluster.CodeTrustExpired,
@@ -161,9 +167,9 @@ func (v *Verified) follow(m *Map, signed *proof, trustExpired bool) (*Verified, 
 	return next, nil
 }
 
-// FollowChain follows the envelopes in the given order, and skips those that do not lead
-// to a newer map. It returns the newest map reached, the envelopes that led to it, and an
-// error if a later one did not verify. If none is newer, it returns held.
+// FollowChain verifies envs in order, each against the newest map accepted so far, starting with held.
+// It skips envelopes that do not yield a newer map. It returns the newest map reached (held if none is
+// newer), the accepted envelopes, and an error if an envelope after those failed to verify.
 func FollowChain(held *Verified, envs []Envelope) (*Verified, []Envelope, error) {
 	vs, err := followChain(held, envs, func(*Verified) bool { return false })
 	taken := make([]Envelope, len(vs))
@@ -173,8 +179,8 @@ func FollowChain(held *Verified, envs []Envelope) (*Verified, []Envelope, error)
 	return held, taken, err
 }
 
-// followChain calls expired before each step, to learn whether trust in the newest map
-// reached so far has expired.
+// followChain implements FollowChain, and returns the accepted maps. Before each envelope it calls
+// expired with the newest map reached so far, to learn whether the trust period has expired.
 func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) (taken []*Verified, err error) {
 	if len(envs) > MaxChain {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "%d maps at once, the limit is %d", len(envs), MaxChain)
@@ -190,11 +196,13 @@ func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) 
 			err = nil
 		case errors.As(ferr, &fork):
 			return taken, ferr
-		case errors.Is(ferr, ErrKnown): // errors of the maps before it do not matter
+		case errors.Is(ferr, ErrKnown):
+			// This map is already held, so errors from the envelopes before it do not matter.
 			if len(taken) == 0 {
 				err = ferr
 			}
-		case cluster.CodeOf(err) == cluster.CodeTrustExpired: // it explains the later failures
+		case cluster.CodeOf(err) == cluster.CodeTrustExpired:
+			// Keep the earlier error about expired trust, because it explains the later failures.
 		case cluster.CodeOf(ferr) != cluster.CodeMapOlder || (len(taken) == 0 && err == nil):
 			err = ferr
 		}
@@ -203,8 +211,8 @@ func followChain(held *Verified, envs []Envelope, expired func(*Verified) bool) 
 	return taken, err
 }
 
-// VerifyBeacon verifies that a majority of held's voters signed a beacon for held or a
-// later version.
+// VerifyBeacon verifies and decodes the beacon in env. A majority of the voters of the map held must
+// have signed it, and it must be for that map or a later version.
 func VerifyBeacon(held *Verified, env Envelope) (*Beacon, error) {
 	if err := env.check(BeaconType, MaxBeaconPayload); err != nil {
 		return nil, wrapCode("verify beacon", err)
@@ -212,10 +220,12 @@ func VerifyBeacon(held *Verified, env Envelope) (*Beacon, error) {
 	if !held.own.signedByVoters(newProof(env)) {
 		return nil, cluster.Errorf(cluster.CodeBadSignature, "verify beacon: no majority of the voters of map %s signed it", held.At())
 	}
+
 	b, err := DecodeBeacon(env.Payload)
 	if err != nil {
 		return nil, err
 	}
+
 	switch order := b.At().Compare(held.At()); {
 	case b.Cluster != held.Cluster:
 		return nil, cluster.Errorf(cluster.CodeBadSignature, "verify beacon: it belongs to another cluster, %s", b.Cluster)

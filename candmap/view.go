@@ -13,8 +13,8 @@ import (
 // View is the map and the roster that a node uses at one moment. It never changes; a
 // newer View replaces it.
 type View struct {
-	Map    *Verified // nil: there is no map, so no peer is authorized
-	Roster *Roster   // the newest complete one; may be older than the map names, or nil
+	Map    *Verified // nil if the node has no map, in which case no peer is authorized
+	Roster *Roster   // newest complete roster, or nil; may be older than the one that Map refers to
 }
 
 // At returns the version of the map, or zero without a map.
@@ -25,58 +25,74 @@ func (v *View) At() cluster.Version {
 	return v.Map.At()
 }
 
-// Complete reports whether the roster is the one that the map names.
+// Complete reports whether the view has a map and exactly the roster that this map refers to.
 func (v *View) Complete() bool {
 	return v.Map != nil && v.Roster != nil && v.Roster.Hash() == v.Map.Roster
 }
 
-// Effects apply a new view to this node, when the view is already in force. Calls of the same
-// method never overlap. Apply gets a view only after Revoke has returned for it, but may still run
-// when Revoke gets the next one.
+// Effects is the interface through which a Keeper applies a new view to this node, after the view has
+// come into force. Calls of the same method never overlap. Apply is called for a view only after Revoke
+// has returned for it, but may still be running when Revoke is called for the next view.
 type Effects interface {
-	// Revoke closes the connections of every peer whose tier differs between the views,
-	// and waits for the handlers that still run. It cannot fail. Its context has the
-	// values of the delivery's context and never ends.
+	// Revoke closes the connections of every peer whose RPC access tier differs between old and next,
+	// and waits for those peers' running handlers. It cannot fail. ctx has the values of the delivery's
+	// context, but is never cancelled.
 	Revoke(ctx context.Context, old, next *View)
-	// Apply makes files match the view, such as authorized_keys. An error becomes part of
-	// the acknowledgement; the view stays in force, and Run tries again.
+
+	// Apply updates files such as authorized_keys to match the view next. An error is reported in the
+	// acknowledgement; the view stays in force, and Keeper.Run tries again.
 	Apply(ctx context.Context, next *View) error
 }
 
-// Ack tells a sender what this node holds after a delivery.
+// Ack is the acknowledgement of a delivery. It tells the sender which map this node holds, and whether
+// that map has been applied and saved.
 type Ack struct {
 	Version  cluster.Version  `json:"version"`
 	Hash     cluster.Digest   `json:"hash"`
-	Durable  bool             `json:"durable"`  // the map is synced to disk
+	Durable  bool             `json:"durable"`  // whether the map has been synced to disk
 	Problems []string         `json:"problems"` // work that failed or is unfinished, although the map is in force
-	Missing  []cluster.Digest `json:"missing"`  // documents of the roster that are missing
+	Missing  []cluster.Digest `json:"missing"`  // hashes of the roster documents that the node lacks
 	Fresh    bool             `json:"fresh"`
-	Age      time.Duration    `json:"age_ns"` // of the newest verified time
+	Age      time.Duration    `json:"age_ns"` // age of the newest verified map or beacon
 
-	Enforced bool       `json:"enforced"` // Effects.Apply has succeeded for this view
-	Faults   fault.List `json:"faults"`   // Problems with codes
+	Enforced bool       `json:"enforced"` // whether Effects.Apply has succeeded for this view
+	Faults   fault.List `json:"faults"`   // the failures in Problems, with machine-readable codes
 }
 
 // KeeperConfig configures a Keeper.
 type KeeperConfig struct {
-	Cluster cluster.UUID  // maps of other clusters are refused; zero: the first map decides
+	Cluster cluster.UUID  // maps of other clusters are refused; if zero, the first map sets the cluster
 	Store   Store         // required
 	Clocks  func() Clocks // required
-	Effects Effects       // nil: none
-	Log     *zap.Logger   // nil: none
-	// Assemble, if it is not nil, returns the roster with the hash want. Simulations use it so that
-	// thousands of keepers share one roster. change is the difference from the previous roster, or
-	// nil.
+	Effects Effects       // applies new views to the node; may be nil
+	Log     *zap.Logger   // nil disables logging
+
+	// Assemble builds the roster with the hash want; nil means NextRoster. change is the delta from the
+	// previous roster, or nil. Simulations set Assemble so that thousands of keepers can share one
+	// roster.
 	Assemble func(before *Roster, want cluster.Digest, change []byte, doc func(cluster.Digest) []byte) (*Roster, error)
-	// Provides reports whether other nodes fetch documents from this node. If so, or if it
-	// is nil, everything is saved before the acknowledgement. Otherwise data that can be
-	// fetched again may be saved soon after it.
+
+	// Provides reports whether other nodes fetch maps and rosters from this node. If it returns true or
+	// is nil, everything is saved before a delivery is acknowledged. Otherwise, data that can be
+	// fetched again may be saved shortly after the acknowledgement.
 	Provides func(*View) bool
-	// Polls says that the owner asks other nodes while there is a Doubt, and calls Resolve.
-	Polls    bool
-	OnChange func(*View)        // called with each new view after its effects; may be nil, must not block
-	OnStale  func(stale bool)   // called by Run at its start and at each change; may be nil, must not block
-	OnFork   func(f *ForkError) // called for each fork; may be nil, must not block
+
+	// Polls makes the Keeper require confirmation from other nodes after it has been out of contact.
+	// The Keeper's owner must then poll other nodes while Keeper.Doubt is not Sure, and pass the result
+	// to Resolve.
+	Polls bool
+
+	// OnChange is called with each new view, after the Effects have run for it. It may be nil, and must
+	// not block.
+	OnChange func(*View)
+
+	// OnStale is called when Run starts, and whenever the lease expires or becomes valid again. It may
+	// be nil, and must not block.
+	OnStale func(stale bool)
+
+	// OnFork is called for each newly detected pair of conflicting signed documents. It may be nil, and
+	// must not block.
+	OnFork func(f *ForkError)
 }
 
 type noEffects struct{}
