@@ -34,7 +34,7 @@ func uuid(kind byte, n int) cluster.UUID {
 	return u
 }
 
-// NodeID is the UUID of node n; it grows with n.
+// NodeID returns the UUID of test node n. The UUIDs sort in the order of n.
 func NodeID(n int) cluster.NodeID { return uuid(0xaa, n) }
 
 // Name is the host name of node n.
@@ -43,17 +43,18 @@ func Name(n int) cluster.Name { return cluster.Name(fmt.Sprintf("node%d.example.
 // Addr is the address of node n.
 func Addr(n int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, byte(n >> 8), byte(n)}) }
 
-// Key is the signing key of node n: its seed is the byte n, 32 times.
+// Key returns the signing key of node n. Its seed is the byte n, repeated 32 times.
 func Key(n int) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(n)}, ed25519.SeedSize))
 }
 
-// Public is the public half of Key.
+// Public returns the public key of Key(n).
 func Public(n int) candmap.SigningKey {
 	return candmap.SigningKey(Key(n).Public().(ed25519.PublicKey))
 }
 
-// Pin is a digest that belongs to node n, of a kind such as "client".
+// Pin returns a deterministic fake digest for node n. kind, such as "client", distinguishes the digests
+// of one node.
 func Pin(kind string, n int) cluster.Digest {
 	return cluster.DigestOf(fmt.Appendf(nil, "%s %d", kind, n))
 }
@@ -67,7 +68,7 @@ func SSHKey(kind string, n int) cluster.SSHKey {
 	return cluster.SSHKey{Type: "ssh-ed25519", Blob: append(blob, pub[:]...)}
 }
 
-// Candidate is the entry of node n.
+// Candidate returns the candidate map's entry for node n.
 func Candidate(n int, voter bool) candmap.Candidate {
 	return candmap.Candidate{
 		UUID: NodeID(n), Incarnation: 1, Name: Name(n), Addresses: []netip.Addr{Addr(n)}, MasterdPort: 1812,
@@ -76,8 +77,8 @@ func Candidate(n int, voter bool) candmap.Candidate {
 	}
 }
 
-// Map returns version 1.1 with these nodes as voters and the first of them as master. The
-// caller may change it.
+// Map returns a map of epoch 1, version 1, with the given nodes as voters and the first of them as
+// master. The caller may modify it.
 func Map(voters ...int) *candmap.Map {
 	m := &candmap.Map{
 		Cluster: Cluster, Epoch: 1, Version: 1, Issued: Epoch0, LeaseSeconds: 120, SSHLeaseSeconds: 86400,
@@ -100,7 +101,8 @@ func SetVoters(m *candmap.Map, voters ...int) {
 	}
 }
 
-// SetRecovery sets the recovery keys to the keys of these numbers.
+// SetRecovery sets the recovery threshold of m, and sets its recovery keys to Public(n) for each n in
+// keys.
 func SetRecovery(m *candmap.Map, threshold int, keys ...int) {
 	m.Recovery = candmap.Recovery{Threshold: uint8(threshold)}
 	for _, n := range keys {
@@ -109,17 +111,18 @@ func SetRecovery(m *candmap.Map, threshold int, keys ...int) {
 	slices.SortFunc(m.Recovery.Keys, func(a, b candmap.SigningKey) int { return bytes.Compare(a, b) })
 }
 
-// Person is an administrator with the SSH key of number n.
+// Person returns an administrator with the given name and one SSH key, which is derived from n.
 func Person(name string, n int) candmap.Person {
 	return candmap.Person{Name: name, SSH: []cluster.SSHKey{SSHKey("person", n)}}
 }
 
-// SetPeople makes the map one of format 2, with these people sorted by name.
+// SetPeople sets the people of m and their lease, which raises the map to at least format 2. people
+// must be sorted by name.
 func SetPeople(m *candmap.Map, people ...candmap.Person) {
 	m.PeopleLeaseSeconds, m.People = 30*86400, append([]candmap.Person{}, people...)
 }
 
-// SetFailoverBy makes the map one of format 3.
+// SetFailoverBy sets m.FailoverBy, which raises the map to at least format 3.
 func SetFailoverBy(m *candmap.Map, by cluster.FailoverBy) {
 	if m.People == nil {
 		SetPeople(m)
@@ -127,8 +130,8 @@ func SetFailoverBy(m *candmap.Map, by cluster.FailoverBy) {
 	m.FailoverBy = by
 }
 
-// SetScopeNodes makes the map one of format 4 without scoped people, in which these nodes are or
-// have been in a scope.
+// SetScopeNodes raises m to format 4, sets m.ScopeNodes to the given nodes, and removes all scopes and
+// scoped people.
 func SetScopeNodes(m *candmap.Map, nodes ...cluster.NodeID) {
 	SetFailoverBy(m, cmp.Or(m.FailoverBy, cluster.FailoverByVoters))
 	m.MinRSABits, m.Scopes, m.ScopedPeople = cmp.Or(m.MinRSABits, cluster.DefaultMinRSABits), nil, nil
@@ -145,14 +148,15 @@ func Next(prev *candmap.Map) *candmap.Map {
 	return m
 }
 
-// Seal encodes the map and signs it with the keys of these numbers.
+// Seal encodes m and signs it with Key(n) for each n in signers.
 func Seal(m *candmap.Map, signers ...int) candmap.Envelope {
 	b, err := m.Encode()
 	must(err)
 	return SealBytes(m.Type(), b, signers...)
 }
 
-// Verified returns a map with the signatures of these nodes, as its receiver holds it.
+// Verified signs m with the keys of the nodes in signers, and returns it in the verified form in which
+// a receiver holds it.
 func Verified(m *candmap.Map, signers ...int) *candmap.Verified {
 	env := Seal(m, signers...)
 	v, err := candmap.Genesis(env, env.Hash())
@@ -160,7 +164,7 @@ func Verified(m *candmap.Map, signers ...int) *candmap.Verified {
 	return v
 }
 
-// SealBytes signs any payload.
+// SealBytes returns an envelope with an arbitrary payload, signed with Key(n) for each n in signers.
 func SealBytes(payloadType string, payload []byte, signers ...int) candmap.Envelope {
 	env := candmap.Envelope{PayloadType: payloadType, Payload: payload}
 	for _, n := range signers {
@@ -190,7 +194,7 @@ func RosterNode(n int) candmap.RosterNode {
 	}
 }
 
-// Roster is the roster of these nodes.
+// Roster returns a roster that contains RosterNode(n) for each n in nodes.
 func Roster(nodes ...int) *candmap.Roster {
 	var list []candmap.RosterNode
 	for _, n := range nodes {
@@ -201,7 +205,7 @@ func Roster(nodes ...int) *candmap.Roster {
 	return r
 }
 
-// Docs returns the documents of a roster in the form of a delivery.
+// Docs returns the documents of r as a list, as Keeper.Deliver takes them.
 func Docs(r *candmap.Roster) (docs [][]byte) {
 	for _, b := range r.Docs() {
 		docs = append(docs, b)

@@ -7,13 +7,14 @@ import (
 	"rolekey/candmap"
 )
 
-// Clock is a pair of clocks that move only on request. Create it with NewClock.
+// Clock is a fake wall clock and boot clock that move only when the test moves them. Create it with
+// NewClock.
 type Clock struct {
 	mu sync.Mutex
 	c  candmap.Clocks
 }
 
-// NewClock returns clocks that show Epoch0, one hour after boot.
+// NewClock returns a Clock whose wall clock shows Epoch0 and whose boot clock shows one hour.
 func NewClock() *Clock {
 	return &Clock{c: candmap.Clocks{Wall: Epoch0, Boot: time.Hour}}
 }
@@ -25,7 +26,7 @@ func (c *Clock) Now() candmap.Clocks {
 	return c.c
 }
 
-// Advance lets time pass.
+// Advance moves both clocks forward by d.
 func (c *Clock) Advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -39,7 +40,7 @@ func (c *Clock) SetWall(t time.Time) {
 	c.c.Wall = t
 }
 
-// Reboot starts the boot clock again.
+// Reboot resets the boot clock to zero.
 func (c *Clock) Reboot() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

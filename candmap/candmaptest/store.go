@@ -15,9 +15,8 @@ import (
 // Store is a candmap.Store in memory. Its data survives the Keeper, so a test restarts a
 // node by creating a second Keeper with the same Store. The zero Store is empty.
 type Store struct {
-	// Fail is called before each operation with the name of its method. An error that it
-	// returns becomes the error of the operation. Set it before you use the Store; nil
-	// never fails.
+	// Fail, if not nil, is called before each operation with the name of the method. If it returns an
+	// error, the operation fails with that error. Set it before you use the Store.
 	Fail func(op string) error
 
 	mu       sync.Mutex
@@ -44,7 +43,8 @@ func (s *Store) do(op string, f func()) error {
 	return nil
 }
 
-// Copy returns a store with the current contents, as a crash leaves them.
+// Copy returns a new store with the current contents of s, to simulate what a crash at this moment
+// would leave.
 func (s *Store) Copy() *Store {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +75,7 @@ func (s *Store) Corrupt(b []byte) {
 	s.current = b
 }
 
-// Last returns the newest time saved.
+// Last returns the time most recently stored by SaveLast.
 func (s *Store) Last() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
