@@ -24,7 +24,7 @@ type announcer struct {
 // all others.
 type announcement struct {
 	beacon candmap.Beacon
-	hash   cluster.Digest // of the payload
+	hash   cluster.Digest // hash of the beacon's payload
 	msg    []byte
 }
 
@@ -35,12 +35,14 @@ func (a *announcement) newerThan(o *announcement) bool {
 	return a.beacon.Time.After(o.beacon.Time)
 }
 
-// prepare checks a beacon and turns it into an announcement. From a beacon of m it removes
-// all signatures that m does not need as proof. It refuses a beacon that is still too large.
+// prepare checks the beacon in env against the map m, and encodes it as an announcement. If the beacon
+// is for m, only the signatures of a bare majority of the voters are kept. prepare returns an error if
+// the message is still larger than MaxMessage.
 func prepare(env candmap.Envelope, m *candmap.Verified) (announcement, error) {
 	if m == nil {
 		return announcement{}, errors.New("prepare announcement: this node holds no candidate map")
 	}
+
 	bare, err := trim(env, m)
 	if err != nil {
 		return announcement{}, err
@@ -49,26 +51,29 @@ func prepare(env candmap.Envelope, m *candmap.Verified) (announcement, error) {
 	if len(msg) > MaxMessage {
 		return announcement{}, fmt.Errorf("prepare announcement: %d bytes, the limit is %d", len(msg), MaxMessage)
 	}
+
 	b, err := candmap.DecodeBeacon(bare.Payload)
 	if err != nil {
 		return announcement{}, fmt.Errorf("prepare announcement: %w", err)
 	}
-	if b.At() != m.At() { // its own map may have other voters
+	if b.At() != m.At() {
+		// The beacon is for another map, which may have different voters, so keep as many of the other
+		// signatures as fit.
 		msg = addSignatures(bare, env.Signatures).Encode()
 	}
 	return announcement{*b, bare.Hash(), msg}, nil
 }
 
-// isOutdated reports whether env is a beacon of a map before m.
+// isOutdated reports whether env is a beacon for a map that is older than m.
 func isOutdated(env candmap.Envelope, m *candmap.Verified) bool {
 	b, err := candmap.DecodeBeacon(env.Payload)
 	return err == nil && m != nil && m.At().Newer(b.At())
 }
 
-// Announce spreads a beacon that this node did not learn by gossip, for example from a
-// push by the master. It ignores a beacon that is not newer than the last one. It
-// refuses, logs and counts a beacon that proves nothing or is too large, unless a newer
-// map has come into force since the caller verified it.
+// Announce spreads a beacon that this node did not learn by gossip, for example from a push by the
+// master. It ignores a beacon that is not newer than the last one. A beacon that lacks enough valid
+// signatures or is too large is rejected, logged and counted. If a newer map has come into force since
+// the caller verified such a beacon, it is dropped silently.
 func (g *Gossip) Announce(env candmap.Envelope) {
 	m := g.cfg.Holder.View().Map
 	switch a, err := prepare(env, m); {
@@ -81,8 +86,8 @@ func (g *Gossip) Announce(env candmap.Envelope) {
 	}
 }
 
-// offer queues the announcement if it is the newest. All announcements have the same
-// name, so it replaces the older one in the queue.
+// offer queues a if it is the newest announcement so far, and reports whether it did. All announcements
+// have the same broadcast name, so a replaces the older one in memberlist's queue.
 func (o *announcer) offer(a announcement) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -94,19 +99,22 @@ func (o *announcer) offer(a announcement) bool {
 	return true
 }
 
-// current returns the newest beacon of the holder as a message, or nil.
+// current returns this node's newest beacon, encoded as a gossip message, or nil if there is none to
+// send.
 func (g *Gossip) current() []byte {
 	env, ok := g.cfg.Holder.Beacon()
 	if !ok {
 		return nil
 	}
+
 	g.out.mu.Lock()
 	newest := g.out.newest
 	g.out.mu.Unlock()
 	if newest.msg != nil && newest.hash == env.Hash() {
 		return newest.msg
 	}
-	// The beacon was not announced, or a newer one was.
+
+	// The cached announcement is for a different beacon, or there is none, so encode this beacon.
 	a, err := prepare(env, g.cfg.Holder.View().Map)
 	if err != nil {
 		g.log.Debug("no announcement to exchange", zap.Error(err))
@@ -120,7 +128,8 @@ type broadcast []byte
 
 var _ memberlist.NamedBroadcast = broadcast(nil)
 
-// Name implements memberlist.NamedBroadcast: a newer beacon replaces the older.
+// Name implements memberlist.NamedBroadcast. The name is constant, so that a newer beacon replaces the
+// older one in the queue.
 func (broadcast) Name() string { return "beacon" }
 
 // Invalidates implements memberlist.Broadcast.

@@ -13,14 +13,14 @@ import (
 	"rolekey/cluster"
 )
 
-// KeySize is the size of a gossip key: AES-256.
+// KeySize is the size in bytes of a gossip key, which is an AES-256 key.
 const KeySize = 32
 
 // maxKeys limits the keys that a node accepts at the same time. A rotation needs two, and
 // a third if the next rotation begins before every node has finished the last.
 const maxKeys = 3
 
-// Holder holds the map and the newest beacon, and verifies new ones. *candmap.Keeper
+// Holder provides this node's map and newest beacon, and verifies received beacons. *candmap.Keeper
 // implements it.
 type Holder interface {
 	View() *candmap.View
@@ -37,36 +37,35 @@ type Network interface {
 
 // Config configures a Gossip.
 type Config struct {
-	Self     cluster.NodeID // required
-	BindAddr netip.Addr     // required; may be unspecified
-	Port     uint16         // required; the roster's gossip port, both TCP and UDP
+	Self     cluster.NodeID // UUID of this node; required
+	BindAddr netip.Addr     // address to listen on; required, but may be 0.0.0.0 or ::
+	Port     uint16         // TCP and UDP port for gossip, as listed in the roster; required
 
 	// AdvertiseAddr is the address at which other nodes reach this one. It must be among
 	// its addresses in the roster, or other nodes refuse it. The default is BindAddr; it
 	// is required if BindAddr is unspecified.
 	AdvertiseAddr netip.Addr
 
-	Key    cluster.Secret // required, KeySize bytes; Rekey changes it
+	Key    cluster.Secret // initial encryption key of KeySize bytes (see Rekey); required
 	Holder Holder         // required
 
-	// OnNews is called for each verified beacon that is newer than all before it, one at a
-	// time. If its version is newer than the map in force, the caller should pull that
-	// map. No other message is processed during the call, so it should return at once. It
-	// may be nil.
+	// OnNews is called for each verified beacon that is newer than all earlier ones. If the beacon is
+	// for a newer map than the one in force, the caller should fetch that map. Calls do not overlap,
+	// and no other message is processed during a call, so OnNews should return quickly. It may be nil.
 	OnNews func(env candmap.Envelope)
 
-	// OnRumour is called for each announcement of a newer map that the voters of the map in
-	// force did not sign. Either the voters have changed since, and the caller lacks the maps
-	// in between, or somebody with the gossip key has invented it. So the caller must limit
-	// what it does then. The rules of OnNews apply. It may be nil.
+	// OnRumour is called for each announcement of a newer map that cannot be verified, because the
+	// voters of the map in force did not sign it. Either the voters have changed and this node lacks
+	// the maps in between, or somebody with the gossip key has forged the announcement. So the caller
+	// must rate-limit its reaction. Like OnNews, it should return quickly and may be nil.
 	OnRumour func(at cluster.Version)
 
-	// OnUnknownKey is called for each message that no key of this node decrypts. Anybody can send
-	// one, from any address. Calls may be concurrent, and must return at once. It may be nil.
+	// OnUnknownKey is called for each message that none of this node's keys can decrypt. Anybody can
+	// send such a message, from any address. Calls may be concurrent and must not block. It may be nil.
 	OnUnknownKey func(from netip.Addr)
 
-	Log     *zap.Logger // nil: none
-	Network Network     // nil: the system's sockets
+	Log     *zap.Logger // nil disables logging
+	Network Network     // nil means the operating system's sockets
 }
 
 func (c *Config) check() error {
@@ -83,12 +82,13 @@ func (c *Config) check() error {
 	return nil
 }
 
-// fill sets the defaults.
+// fill sets the defaults for optional fields that are unset.
 func (c *Config) fill() {
 	if !c.AdvertiseAddr.IsValid() {
 		c.AdvertiseAddr = c.BindAddr
 	}
 	c.AdvertiseAddr = c.AdvertiseAddr.Unmap().WithZone("")
+
 	if c.OnNews == nil {
 		c.OnNews = func(candmap.Envelope) {}
 	}
@@ -103,7 +103,8 @@ func (c *Config) fill() {
 	}
 }
 
-// checkKeys checks the keys and copies their bytes. The node sends with the first one.
+// checkKeys checks the number and the size of the gossip keys, and returns copies of their bytes. It
+// keeps their order, because the node sends with the first key.
 func checkKeys(secrets []cluster.Secret) ([][]byte, error) {
 	if len(secrets) > maxKeys {
 		return nil, fmt.Errorf("%d keys, the limit is %d", len(secrets), maxKeys)

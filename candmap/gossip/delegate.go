@@ -54,9 +54,9 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) { d.members.set(n, StateAlive
 // NotifyLeave implements memberlist.EventDelegate.
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.members.set(n, StateGone) }
 
-// NotifyAlive implements memberlist.AliveDelegate. Everybody with the gossip key can
-// announce members. This check refuses those that would fill the memory or direct packets
-// at machines outside of the cluster.
+// NotifyAlive implements memberlist.AliveDelegate. It rejects a member that the roster does not list at
+// its address. Anybody with the gossip key can announce members, and could otherwise fill this node's
+// memory or direct its packets at machines outside the cluster.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	v := d.g.cfg.Holder.View()
 	err := d.admit(n, v.Roster)
@@ -71,11 +71,13 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	return err
 }
 
-// errRosterBehind ends the reason for a refusal that needs no warning.
+// errRosterBehind is appended to the error for a rejected member if this node's roster may just be
+// outdated. logWriter recognizes the suffix, and logs the line at debug level instead of as a warning.
 var errRosterBehind = errors.New("a newer roster may list it")
 
-// mayBeListedLater reports whether a member shows a map whose roster this node lacks. A node
-// that has just joined or moved does.
+// mayBeListedLater reports whether a roster that this node has not received yet may list the member n:
+// n claims to hold a newer map, or this node lacks the roster of its own map. That happens when n has
+// just joined or changed its address.
 func mayBeListedLater(n *memberlist.Node, v *candmap.View) bool {
 	id, err := cluster.ParseUUID(n.Name)
 	if err != nil || v.Roster == nil {
@@ -90,16 +92,20 @@ func (d delegate) admit(n *memberlist.Node, roster *candmap.Roster) error {
 	if err != nil {
 		return fmt.Errorf("admit member: %w", err)
 	}
-	if id == d.g.cfg.Self { // memberlist itself compares addresses
+
+	if id == d.g.cfg.Self {
+		// Accept this node's own entry; memberlist itself detects a conflicting address.
 		return nil
 	}
 	if roster == nil {
 		return d.members.room(id)
 	}
+
 	node := roster.Node(id)
 	if node == nil {
 		return fmt.Errorf("admit member: %s is not in the roster", id)
 	}
+
 	at := addrOf(n)
 	for _, a := range node.Addresses {
 		if netip.AddrPortFrom(a.Unmap(), node.Ports.Gossip) == at {
@@ -110,6 +116,6 @@ func (d delegate) admit(n *memberlist.Node, roster *candmap.Roster) error {
 }
 
 func addrOf(n *memberlist.Node) netip.AddrPort {
-	a, _ := netip.AddrFromSlice(n.Addr) // zero if it is none
+	a, _ := netip.AddrFromSlice(n.Addr) // a is the zero Addr if n.Addr is not a valid IP address
 	return netip.AddrPortFrom(a.Unmap(), n.Port)
 }

@@ -23,15 +23,15 @@ type Gossip struct {
 	in    *mailbox
 	out   announcer
 	count counters
-	now   atomic.Pointer[instance] // nil while no sockets are open
-	told  atomic.Uint64            // the sum that reportSuspicious logged last
+	now   atomic.Pointer[instance] // the running memberlist instance; nil while no sockets are open
+	told  atomic.Uint64            // count of suspicious messages when reportSuspicious last logged
 
 	mu      sync.Mutex
-	keys    [][]byte // the node sends with the first and accepts all
+	keys    [][]byte // gossip keys; the node sends with the first and accepts all of them
 	rekeyed chan struct{}
 }
 
-// New checks the configuration. Run opens the sockets.
+// New validates cfg and returns a Gossip. No sockets are opened until Run is called.
 func New(cfg Config) (*Gossip, error) {
 	cfg.fill()
 	if err := cfg.check(); err != nil {
@@ -47,9 +47,9 @@ func New(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// Run gossips until ctx ends, and then tells the other nodes that this node leaves. If it
-// cannot open the sockets, or loses them, it tries again, because gossip must not stop
-// the daemon. Call it once.
+// Run gossips until ctx is done, and then tells the other nodes that this node is leaving. If it cannot
+// open the sockets, or loses them, it tries again, because a gossip failure must not stop the daemon.
+// Call it only once.
 func (g *Gossip) Run(ctx context.Context) error {
 	group := task.New(ctx)
 	group.Go("judge announcements", g.judgeAll)
@@ -57,10 +57,12 @@ func (g *Gossip) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// Rekey sets the key to send with; the node accepts it and the others. To rotate keys
-// without losing messages, call these on all nodes, one after another: Rekey(old, next),
-// Rekey(next, old), Rekey(next). The change takes effect soon after the call. To drop a
-// key, the sockets are opened again, because memberlist's RemoveKey has a data race.
+// Rekey changes the gossip keys. The node encrypts with use, and decrypts with use or any key in
+// accept. To rotate keys without losing messages, complete each of these calls on all nodes before
+// starting the next: Rekey(old, next), Rekey(next, old), Rekey(next).
+//
+// The change takes effect soon after the call. Dropping a key restarts memberlist and reopens the
+// sockets, because memberlist's RemoveKey has a data race.
 func (g *Gossip) Rekey(use cluster.Secret, accept ...cluster.Secret) error {
 	keys, err := checkKeys(append([]cluster.Secret{use}, accept...))
 	if err != nil {
@@ -96,6 +98,7 @@ func (g *Gossip) keepMember(ctx context.Context) error {
 		if errors.Is(err, errReopen) {
 			continue
 		}
+
 		g.log.Error("gossip is down; trying again", zap.Duration("in", wait), zap.Error(err))
 		if !sleep(ctx, wait) {
 			return nil
@@ -104,7 +107,8 @@ func (g *Gossip) keepMember(ctx context.Context) error {
 	}
 }
 
-// errReopen ends a session because the next one needs other keys or another address.
+// errReopen is returned by session when memberlist must be restarted with different keys or a different
+// advertised address.
 var errReopen = errors.New("reopen with other keys or another address")
 
 // session runs one instance of memberlist. It calls opened when the sockets are open. It

@@ -15,8 +15,8 @@ import (
 	"rolekey/internal/wake"
 )
 
-// instance is one run of memberlist, from opening the sockets to closing them. Only the
-// goroutine of its session changes the fields.
+// instance is one run of memberlist, from opening the sockets to closing them. Only the goroutine that
+// runs Gossip.session modifies its fields.
 type instance struct {
 	g         *Gossip
 	list      *memberlist.Memberlist
@@ -24,41 +24,47 @@ type instance struct {
 	transport *transport
 	at        netip.AddrPort // the advertised address
 	members   members
-	work      sync.WaitGroup // running joins and updates
+	work      sync.WaitGroup // goroutines that are joining a node or updating the metadata
 
 	joins   joins
 	shown   cluster.Version // the map version in this node's metadata
-	showing atomic.Bool     // an update of the metadata is running
+	showing atomic.Bool     // true while an update of the metadata is in progress
 	nextRun schedule
 	alone   aloneness
 }
 
-// schedule holds the times of the next metadata update and the next report.
+// schedule holds when this node next updates its memberlist metadata, and when it next logs the counts
+// of suspicious messages.
 type schedule struct{ meta, report time.Time }
 
-// open starts memberlist with these keys.
+// open opens the sockets and starts memberlist with the given encryption keys.
 func open(g *Gossip, keys [][]byte) (*instance, error) {
 	ring, err := memberlist.NewKeyring(keys, keys[0])
 	if err != nil {
 		return nil, fmt.Errorf("open gossip: %w", err)
 	}
+
 	at := g.advertised()
 	t, err := listen(g, at, ring)
 	if err != nil {
 		return nil, fmt.Errorf("open gossip: %w", err)
 	}
+
 	inst := &instance{g: g, ring: ring, transport: t, at: at, joins: joins{}, shown: g.cfg.Holder.View().At()}
 	inst.nextRun = schedule{meta: time.Now().Add(metaEvery), report: time.Now().Add(reportEvery)}
 	inst.alone.since = time.Now()
 	inst.members.init()
+
 	list, err := memberlist.Create(inst.config())
 	if err != nil {
-		_ = t.Shutdown() // it never fails
+		_ = t.Shutdown() // Shutdown always returns nil
 		return nil, fmt.Errorf("open gossip: %w", err)
 	}
 	inst.list = list
+
 	t.start()
-	wake.ShiftTicks() // memberlist has just started its tickers
+	// Align the process's periodic wake-ups with the tickers that memberlist has just started.
+	wake.ShiftTicks()
 	return inst, nil
 }
 
@@ -73,20 +79,22 @@ func (i *instance) config() *memberlist.Config {
 	c.AdvertiseAddr, c.AdvertisePort = i.at.Addr().String(), int(i.at.Port())
 	c.TCPTimeout = streamTimeout
 	c.ProbeInterval, c.GossipInterval = probeEvery, gossipEvery
+
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
 	// Nothing here is worth compressing, and the decompressor is attack surface.
 	c.EnableCompression = false
+
 	c.Keyring = i.ring
 	c.Delegate = d
 	c.Events = d
 	c.Alive = d
-	c.DNSConfigPath = "" // never read: only addresses are joined
+	c.DNSConfigPath = "" // not needed, because peers are joined by IP address
 	c.Logger = i.transport.log
 	return c
 }
 
-// adopt switches to other keys. It returns false if it cannot, for example because a key
-// must be dropped.
+// adopt switches the running memberlist to the given keys, and sends with the first. It returns false
+// if that is not possible without a restart, for example because a key must be dropped.
 func (i *instance) adopt(keys [][]byte) bool {
 	for _, have := range i.ring.GetKeys() {
 		if !containsBytes(keys, have) {
@@ -108,7 +116,8 @@ func (i *instance) leave() {
 	}
 }
 
-// close closes the sockets, which ends all running work, and waits for it.
+// close shuts memberlist down and waits for the running joins and metadata updates, which end when the
+// sockets are closed.
 func (i *instance) close() {
 	if err := i.list.Shutdown(); err != nil {
 		i.g.log.Warn("cannot shut gossip down", zap.Error(err))
@@ -116,7 +125,8 @@ func (i *instance) close() {
 	i.work.Wait()
 }
 
-// tick maintains the membership. It does not wait for the network.
+// tick does the periodic work: it joins missing nodes and, when due, updates this node's metadata and
+// logs suspicious traffic. It does not wait for the network.
 func (i *instance) tick() {
 	now := time.Now()
 	others := i.joinMissing(now)
@@ -132,16 +142,16 @@ func (i *instance) tick() {
 	}
 }
 
-// metaPause returns the least time between two updates of a node's metadata. After each new
-// map all nodes make one, and each of them passes it on several times. If these filled the
-// packets, announcements would have to wait.
+// metaPause returns the minimum interval between two updates of a node's metadata, which grows with the
+// number of members. After each new map, every node updates its metadata, and every update is
+// retransmitted several times. If the updates filled the packets, announcements would be delayed.
 func metaPause(members int) time.Duration {
 	return max(metaEvery, time.Duration(members)*metaShare)
 }
 
-// showVersion publishes the version of this node's map in its metadata. This is slow on
-// purpose: all nodes get a new map at about the same time, and metadata takes space from
-// announcements in packets.
+// showVersion publishes the version of this node's map in its memberlist metadata, if the version has
+// changed. It is deliberately called only at long intervals: all nodes get a new map at about the same
+// time, and their metadata competes with announcements for space in packets.
 func (i *instance) showVersion() {
 	at := i.g.cfg.Holder.View().At()
 	if at == i.shown || !i.showing.CompareAndSwap(false, true) {
@@ -156,8 +166,9 @@ func (i *instance) showVersion() {
 	})
 }
 
-// advertised returns the address to publish: the configured one, unless the roster lists
-// other addresses, because other nodes then refuse this one.
+// advertised returns the address that this node advertises to its peers. That is normally
+// Config.AdvertiseAddr. If this node's roster entry lacks that address, peers would refuse it, so the
+// entry's first address is used instead.
 func (g *Gossip) advertised() netip.AddrPort {
 	at := netip.AddrPortFrom(g.cfg.AdvertiseAddr, g.cfg.Port)
 	v := g.cfg.Holder.View()

@@ -14,8 +14,9 @@ import (
 	"rolekey/internal/task"
 )
 
-// joins records when each missing node may be tried again. memberlist forgets a dead node
-// within a minute, so these attempts are what reconnects the parts after a partition.
+// joins records, for each node that is missing from the gossip membership, when this node may next try
+// to join it. memberlist forgets a dead node within a minute, so these attempts are what reconnects the
+// cluster after a partition.
 type joins map[cluster.NodeID]attempt
 
 type attempt struct {
@@ -23,7 +24,8 @@ type attempt struct {
 	wait time.Duration
 }
 
-// due reports whether a node may be tried, and records the attempt.
+// due reports whether it is time for another attempt to join the node id. If so, it schedules the
+// following attempt with a longer backoff.
 func (j joins) due(id cluster.NodeID, now time.Time) bool {
 	a, tried := j[id]
 	if tried && now.Before(a.next) {
@@ -35,21 +37,23 @@ func (j joins) due(id cluster.NodeID, now time.Time) bool {
 	return true
 }
 
-// spreadFirst delays the first attempt by a time that grows with the living members. All of them miss a new
-// node at the same moment, and each attempt exchanges the whole list of members. Few need to try.
+// spreadFirst schedules the first attempt to join the node id after a random delay that grows with
+// alive, the number of live members. All members notice a new node at the same moment, and each attempt
+// exchanges the whole member list. The delay means that only a few of them have to try.
 func (j joins) spreadFirst(id cluster.NodeID, now time.Time, alive int) {
 	if _, known := j[id]; !known {
 		j[id] = attempt{next: now.Add(jitter(min(maxBackoff, time.Duration(alive)*joinShare)) - tickEvery)}
 	}
 }
 
-// joinMissing tries to join a few nodes of the roster that are not members. It returns
-// how many other nodes are expected.
+// joinMissing tries to join up to joinsAtOnce nodes that are in the roster but are not live gossip
+// members. It returns the number of other nodes that should be members.
 func (i *instance) joinMissing(now time.Time) (others int) {
 	roster := i.g.cfg.Holder.View().Roster
 	if roster == nil {
 		return 0
 	}
+
 	missing := i.missing(roster, &others)
 	tries := 0
 	for _, node := range missing {
@@ -65,8 +69,9 @@ func (i *instance) joinMissing(now time.Time) (others int) {
 	return others
 }
 
-// missing returns the nodes to join, in random order, and forgets the attempts for all
-// others. An offline node is not expected; it joins by itself when it returns.
+// missing returns, in random order, the nodes of the roster that are not live gossip members, and
+// clears the backoff state of all other nodes. It adds the number of expected peers to *others. Nodes
+// that are set offline are not expected, because they join by themselves when they return.
 func (i *instance) missing(roster *candmap.Roster, others *int) []candmap.RosterNode {
 	var missing []candmap.RosterNode
 	for _, node := range roster.Nodes() {
@@ -78,11 +83,13 @@ func (i *instance) missing(roster *candmap.Roster, others *int) []candmap.Roster
 			missing = append(missing, node)
 		}
 	}
+
 	for id := range i.joins {
 		if !slices.ContainsFunc(missing, func(n candmap.RosterNode) bool { return n.UUID == id }) {
 			delete(i.joins, id)
 		}
 	}
+
 	rand.Shuffle(len(missing), func(a, b int) { missing[a], missing[b] = missing[b], missing[a] })
 	return missing
 }
@@ -91,7 +98,8 @@ func (i *instance) missing(roster *candmap.Roster, others *int) []candmap.Roster
 func (i *instance) join(node candmap.RosterNode) {
 	for _, a := range node.Addresses {
 		if a.Zone() != "" {
-			continue // memberlist would look it up as a name
+			// Skip an address with an IPv6 zone, which memberlist would try to resolve as a host name.
+			continue
 		}
 		at := netip.AddrPortFrom(a.Unmap(), node.Ports.Gossip)
 		if _, err := i.list.Join([]string{at.String()}); err == nil {
@@ -101,14 +109,15 @@ func (i *instance) join(node candmap.RosterNode) {
 	i.g.log.Debug("node does not answer gossip", zap.String("node", string(node.Name)))
 }
 
-// aloneness records since when this node has had no contact.
+// aloneness tracks how long this node has had no gossip contact with any other node.
 type aloneness struct {
-	since time.Time // zero: it has contact
-	told  bool      // logged
+	since time.Time // when contact was lost; zero while there is contact
+	told  bool      // whether the loss of contact has been logged
 }
 
-// noteAlone logs when this node has had no contact for a while, and when it has contact
-// again. The usual causes are a firewall or a wrong key.
+// noteAlone logs a warning when this node has had no contact with other nodes for aloneAfter, and logs
+// again when contact returns. The usual causes are a firewall or a wrong key. others is the number of
+// expected peers.
 func (i *instance) noteAlone(now time.Time, others int) {
 	a := &i.alone
 	if others == 0 || i.members.countAlive() > 1 {
@@ -118,6 +127,7 @@ func (i *instance) noteAlone(now time.Time, others int) {
 		*a = aloneness{}
 		return
 	}
+
 	if a.since.IsZero() {
 		a.since = now
 	}
@@ -127,7 +137,7 @@ func (i *instance) noteAlone(now time.Time, others int) {
 	}
 }
 
-// jitter returns a random part of d, so that nodes do not act in step.
+// jitter returns a random duration shorter than d, so that nodes do not all act at the same moment.
 func jitter(d time.Duration) time.Duration { return rand.N(max(d, 1)) }
 
 func containsBytes(list [][]byte, b []byte) bool {

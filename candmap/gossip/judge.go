@@ -12,7 +12,7 @@ import (
 	"rolekey/cluster"
 )
 
-// receive accepts a message from memberlist, which reuses the buffer. It must not block.
+// receive queues a copy of a message from memberlist, which reuses the buffer msg. It must not block.
 func (g *Gossip) receive(msg []byte) {
 	g.count.received.Add(1)
 	if len(msg) > MaxMessage {
@@ -27,10 +27,10 @@ func (g *Gossip) receive(msg []byte) {
 	}
 }
 
-// judgeAll processes messages, the newest first. It waits for a permit to check
-// signatures before it picks a message, so a newer message that arrives during the wait
-// comes first. A message that needs no signature check leaves the permit for the next
-// one.
+// judgeAll processes received messages, the newest first, until ctx is done. Signature checks are
+// rate-limited. It waits for the limiter's permit before it picks a message, so that a newer message
+// that arrives during the wait goes first. If a message needs no signature check, the permit is kept
+// for the next one.
 func (g *Gossip) judgeAll(ctx context.Context) error {
 	permits := rate.NewLimiter(checksPerSec, checksAtOnce)
 	permit := false
@@ -40,11 +40,13 @@ func (g *Gossip) judgeAll(ctx context.Context) error {
 			return nil
 		case <-g.in.ready:
 		}
+
 		for {
 			if !permit && permits.Wait(ctx) != nil {
 				return nil
 			}
 			permit = true
+
 			msg := g.in.pop()
 			if msg == nil {
 				break
@@ -54,14 +56,15 @@ func (g *Gossip) judgeAll(ctx context.Context) error {
 	}
 }
 
-// judge processes one message, and reports whether it checked signatures. An unproven
-// message has no effect.
+// judge processes one received message, and reports whether it had to verify signatures. A message that
+// a majority of the voters has not signed does not change the map or the lease.
 func (g *Gossip) judge(msg []byte) (checked bool) {
 	env, err := candmap.ParseEnvelope(msg)
 	if err != nil || env.PayloadType != candmap.BeaconType {
 		g.count.malformed.Add(1)
 		return false
 	}
+
 	held, ok := g.cfg.Holder.Beacon()
 	m := g.cfg.Holder.View().Map
 	switch {
@@ -78,9 +81,10 @@ func (g *Gossip) judge(msg []byte) (checked bool) {
 	return false
 }
 
-// wonder handles an announcement without the signatures of a majority of the voters. It
-// changes nothing and is not passed on. Other voters may have signed it if it is of another
-// map, so it is suspicious only if it names the version of m.
+// wonder handles an announcement that lacks the signatures of a majority of m's voters, and is
+// therefore neither accepted nor passed on. An announcement for another version of this cluster's map
+// may have been signed by different voters, so it is not counted as suspicious. If that version is
+// newer than m, OnRumour is called.
 func (g *Gossip) wonder(env candmap.Envelope, m *candmap.Verified) {
 	b, err := candmap.DecodeBeacon(env.Payload)
 	switch {
@@ -94,8 +98,9 @@ func (g *Gossip) wonder(env candmap.Envelope, m *candmap.Verified) {
 	}
 }
 
-// deliver passes a beacon to the holder for verification, and spreads it if it is new. It
-// names enough voters of m, which the holder may have replaced since.
+// deliver passes a beacon to the Holder for verification, and spreads the beacon if it is new. The
+// caller has checked that env carries the key IDs of enough voters of m, but the Holder may have
+// replaced that map since.
 func (g *Gossip) deliver(env candmap.Envelope, m *candmap.Verified) {
 	news, err := g.cfg.Holder.DeliverBeacon(env)
 	switch now := g.cfg.Holder.View().Map; {
@@ -107,7 +112,7 @@ func (g *Gossip) deliver(env candmap.Envelope, m *candmap.Verified) {
 		g.count.old.Add(1)
 	default:
 		g.count.news.Add(1)
-		g.Announce(env) // receivers do not pass messages on by themselves
+		g.Announce(env) // memberlist does not forward received messages by itself
 		g.cfg.OnNews(env)
 	}
 }
@@ -126,5 +131,6 @@ func (g *Gossip) refused(err error) {
 	default:
 		g.count.malformed.Add(1)
 	}
+
 	g.log.Debug("received announcement refused", zap.Error(err))
 }

@@ -2,66 +2,82 @@ package gossip
 
 import "time"
 
-// label is the first part of every packet and stream. It is not encrypted but
-// authenticated. It holds the version of the gossip format. Clusters differ by their
-// keys.
+// label is the memberlist label that precedes every packet and stream. It is authenticated but not
+// encrypted, and holds the version of the gossip format. It does not identify the cluster, because
+// clusters are kept apart by their keys.
 const label = "1"
 
-// What memberlist v0.7.0 puts around a queued message in a packet of its
-// configured size. A larger message stays in its queue for ever.
+// The packet size, and the overhead in bytes that memberlist v0.7.0 adds to a queued message. A message
+// that does not fit into a packet stays in memberlist's queue for ever.
 const (
-	packetSize       = 1400 // memberlist's UDPBufferSize, its default
+	packetSize       = 1400 // the default of memberlist's UDPBufferSize
 	compoundOverhead = 2
 	labelOverhead    = 2 + len(label)
-	cryptoOverhead   = 1 + 12 + 16 // version, nonce, tag
-	messageOverhead  = 2 + 1       // length in the compound, type
+	cryptoOverhead   = 1 + 12 + 16 // encryption version, nonce and authentication tag
+	messageOverhead  = 2 + 1       // length field in the compound message, and message type
 
-	// MaxMessage is the size of the largest announcement that arrives: 1363.
-	// A beacon with the signatures of four of seven voters has at most 1060.
+	// MaxMessage is the size of the largest announcement that fits into a packet, 1363 bytes. A beacon
+	// with the signatures of four of seven voters needs at most 1060 bytes.
 	MaxMessage = packetSize - compoundOverhead - labelOverhead - cryptoOverhead - messageOverhead
 )
 
-// Limits of what is received.
+// Limits on incoming traffic.
 const (
-	maxPacket     = 1536    // bytes; memberlist adds a checksum of 5 to its 1400
-	maxStream     = 1 << 20 // bytes of the message of one stream: the states of thousands of nodes
-	allStreams    = 3 << 19 // bytes of all streams that are being read or processed
+	maxPacket     = 1536    // bytes in a packet; memberlist sends up to 1400 plus a 5-byte checksum
+	maxStream     = 1 << 20 // bytes in one stream's message; enough for the state of thousands of nodes
+	allStreams    = 3 << 19 // total bytes of all streams that are being read or processed
 	streamPiece   = 64 << 10
-	maxStreams    = 64   // opened by peers
-	maxPerPeer    = 4    // opened by one address
-	maxMembers    = 4096 // admitted while this node has no roster
-	maxWaiting    = 16   // messages in the queue; a new one replaces the oldest
-	checksPerSec  = 50   // envelopes verified, each up to seven signatures
+	maxStreams    = 64   // concurrent incoming streams
+	maxPerPeer    = 4    // concurrent incoming streams from one address
+	maxMembers    = 4096 // members admitted while this node has no roster
+	maxWaiting    = 16   // queued received messages; when full, the oldest is dropped
+	checksPerSec  = 50   // envelopes verified per second, each with up to seven signatures
 	checksAtOnce  = 20
-	linesPerSec   = 2 // of memberlist's log
+	linesPerSec   = 2 // memberlist log lines written per second
 	linesAtOnce   = 20
-	streamTimeout = 5 * time.Second // for dialling, and for a whole exchange
+	streamTimeout = 5 * time.Second // timeout for dialling, and for a whole exchange on a stream
 	leaveTimeout  = 2 * time.Second
 )
 
-// Limits of the suspicions and indirect pings that memberlist sees. It starts a timer for each,
-// and keeps that of a suspicion for minutes, even if the node refutes it.
+// Rate limit and burst size for the "suspect" and indirect ping messages that are passed to memberlist.
+// memberlist starts a timer for each of them, and keeps a suspicion's timer for minutes, even if the
+// suspected node refutes it.
 const (
 	timersPerSec = 200
 	timersAtOnce = maxMembers
 )
 
-// retransmits, multiplied by the decimal logarithm of the number of members, is how often
-// each node sends an announcement. With memberlist's default of 4, one in sixty
-// announcements would miss a node of fifty until the next push/pull.
+// retransmits, multiplied by the decimal logarithm of the number of members, is how many times each
+// node sends an announcement. With memberlist's default of 4 and 50 nodes, one announcement in sixty
+// would fail to reach some node until the next push/pull exchange.
 const retransmits = 8
 
-// Pace of the upkeep of the membership.
+// Timing of the periodic work that maintains the gossip membership.
 const (
 	tickEvery   = time.Second
-	minBackoff  = time.Second // of joining one node, and of opening the sockets
+	minBackoff  = time.Second // first retry delay for joining a node or opening the sockets
 	maxBackoff  = 30 * time.Second
 	joinsAtOnce = 3
-	joinShare   = tickEvery / 8          // so eight members try a missing node in the first tick
-	metaEvery   = 10 * time.Second       // at most, plus as much by chance
-	metaShare   = 700 * time.Millisecond // of each member, if that is longer
+
+	// joinShare, times the number of live members, is the period over which their first attempts to
+	// join a missing node are spread. So about eight members try in the first tick.
+	joinShare = tickEvery / 8
+
+	// metaEvery is the minimum interval between updates of this node's metadata. A random delay of up
+	// to the same length is added.
+	metaEvery = 10 * time.Second
+
+	// metaShare, times the number of members, is the interval between metadata updates if that product
+	// exceeds metaEvery.
+	metaShare   = 700 * time.Millisecond
 	reportEvery = time.Minute
 	aloneAfter  = 30 * time.Second
-	gossipEvery = time.Second / 2 // the master's own deliveries do not wait for it
-	probeEvery  = 3 * time.Second // of one other node; announcements do not wait for it
+
+	// gossipEvery is the interval between rounds of gossip. It does not delay the maps and beacons that
+	// the master delivers directly.
+	gossipEvery = time.Second / 2
+
+	// probeEvery is the interval at which memberlist probes one other node for liveness. It does not
+	// delay announcements.
+	probeEvery = 3 * time.Second
 )

@@ -10,7 +10,8 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// maxLine limits a line of memberlist's log, which may quote data of peers.
+// maxLine is the length in bytes at which memberlist's log lines are truncated, because they may quote
+// data from peers.
 const maxLine = 300
 
 // logWriter turns the lines of memberlist's log into entries of this daemon's log. It
@@ -24,8 +25,8 @@ func newLogWriter(g *Gossip) *logWriter {
 	return &logWriter{g: g, limit: rate.NewLimiter(linesPerSec, linesAtOnce)}
 }
 
-// logLevels maps the levels of memberlist. Its errors describe what peers sent or did not
-// answer, so they are warnings here.
+// logLevels maps memberlist's log levels to zap's. memberlist's errors are about bad or missing
+// messages from peers, so they are logged only as warnings.
 var logLevels = map[string]zapcore.Level{
 	"DEBUG": zapcore.DebugLevel, "INFO": zapcore.InfoLevel, "WARN": zapcore.WarnLevel,
 	"ERR": zapcore.WarnLevel, "ERROR": zapcore.WarnLevel,
@@ -37,6 +38,7 @@ func (w *logWriter) Write(p []byte) (int, error) {
 	if strings.HasSuffix(text, errRosterBehind.Error()) {
 		level = zapcore.DebugLevel
 	}
+
 	entry := w.g.log.Check(level, text)
 	if entry == nil {
 		return len(p), nil
@@ -45,6 +47,7 @@ func (w *logWriter) Write(p []byte) (int, error) {
 		w.g.count.lines.Add(1)
 		return len(p), nil
 	}
+
 	entry.Write(zap.String("from", "memberlist"))
 	return len(p), nil
 }
@@ -59,6 +62,7 @@ func splitLine(line string) (zapcore.Level, string) {
 			line = strings.TrimSpace(rest)
 		}
 	}
+
 	line = strings.TrimPrefix(line, "memberlist: ")
 	if len(line) > maxLine {
 		line = safetext.CutToValidUTF8(line, maxLine) + "…"

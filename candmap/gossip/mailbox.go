@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// mailbox queues messages without ever blocking memberlist. It is small and returns the
-// newest message first. When it is full, it drops the oldest one, because each message is
-// complete and a newer one is worth more.
+// mailbox queues received messages without ever blocking memberlist. It is small and returns the newest
+// message first. When it is full, it drops the oldest one, because messages do not depend on each other
+// and a newer one is more useful.
 type mailbox struct {
-	ready chan struct{} // holds a token while there may be messages
+	ready chan struct{} // signals the reader that msgs may be non-empty
 
 	mu   sync.Mutex
 	msgs [][]byte // oldest first
@@ -30,17 +30,20 @@ const (
 func (m *mailbox) put(msg []byte) putResult {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for _, waiting := range m.msgs {
 		if bytes.Equal(waiting, msg) {
 			return putAgain
 		}
 	}
+
 	result := putTaken
 	if len(m.msgs) == maxWaiting {
 		m.msgs = append(m.msgs[:0], m.msgs[1:]...)
 		result = putEvicted
 	}
 	m.msgs = append(m.msgs, bytes.Clone(msg))
+
 	select {
 	case m.ready <- struct{}{}:
 	default:

@@ -18,21 +18,22 @@ type State string
 
 // The states of a member.
 const (
-	StateAlive State = "alive" // or suspected to be dead
-	StateGone  State = "gone"  // it left or stopped answering
+	StateAlive State = "alive" // the member is alive, or only suspected to be dead
+	StateGone  State = "gone"  // the member left or stopped answering
 )
 
-// Member is a node as it describes itself, for display only.
+// Member describes a gossip member as it reports itself. The data is not verified, so use it for
+// display only.
 type Member struct {
 	Node    cluster.NodeID
-	Name    cluster.Name // from the roster; empty if the roster does not contain it
+	Name    cluster.Name // the node's name in the roster; empty if the roster lacks the node
 	Addr    netip.AddrPort
-	Version cluster.Version // of the map that it claims to hold
+	Version cluster.Version // version of the map that the node claims to hold
 	State   State
 }
 
-// members is this package's own table, because memberlist's lists share memory with its
-// live state.
+// members is this package's own table of gossip members. memberlist's member list is not used, because
+// its entries share memory with state that memberlist keeps modifying.
 type members struct {
 	mu    sync.Mutex
 	table map[cluster.NodeID]Member
@@ -45,11 +46,13 @@ func (m *members) init() { m.table = map[cluster.NodeID]Member{} }
 func (m *members) set(n *memberlist.Node, s State) {
 	id, err := cluster.ParseUUID(n.Name)
 	if err != nil {
-		return // such a member was refused
+		return // NotifyAlive has already rejected members whose name is not a UUID
 	}
-	version, _ := decodeMeta(id, n.Meta) // zero for an unknown format
+	version, _ := decodeMeta(id, n.Meta) // version is zero if the metadata cannot be decoded
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.table[id].State == StateAlive {
 		m.alive--
 	}
@@ -59,8 +62,9 @@ func (m *members) set(n *memberlist.Node, s State) {
 	m.table[id] = Member{Node: id, Addr: addrOf(n), Version: version, State: s}
 }
 
-// room reserves a place in the table, or returns an error if the table is full. memberlist also
-// keeps members that it never reports as alive.
+// room reserves an entry in the table for the member id, or returns an error if the table is full. The
+// entry is reserved on admission, because memberlist also stores members that it never reports as
+// alive.
 func (m *members) room(id cluster.NodeID) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -110,6 +114,7 @@ func (g *Gossip) Members() []Member {
 	if inst == nil {
 		return nil
 	}
+
 	roster := g.cfg.Holder.View().Roster
 	all := inst.members.list(func(id cluster.NodeID) bool { return roster == nil || roster.Node(id) != nil })
 	for i := range all {

@@ -7,7 +7,8 @@ import (
 	"rolekey/cluster"
 )
 
-// A member's metadata: format, UUID, epoch, version, big-endian.
+// A member's metadata consists of a format byte, the node's UUID, and the epoch and version of its map
+// as big-endian numbers.
 const (
 	metaFormat = 1
 	metaSize   = 1 + 16 + 8 + 8
@@ -21,7 +22,7 @@ func encodeMeta(self cluster.NodeID, at cluster.Version) []byte {
 	return binary.BigEndian.AppendUint64(b, at.Version)
 }
 
-// decodeMeta decodes the metadata of the member with this UUID.
+// decodeMeta returns the map version in the metadata b, and checks that b belongs to the member id.
 func decodeMeta(id cluster.NodeID, b []byte) (cluster.Version, error) {
 	if len(b) != metaSize || b[0] != metaFormat {
 		return cluster.Version{}, errors.New("decode metadata: not of format 1")

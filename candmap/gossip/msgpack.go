@@ -6,8 +6,8 @@ import "github.com/hashicorp/memberlist"
 // names to numbers and strings. This file accepts that form and no other, because memberlist
 // allocates memory for the claimed size of a value, and keeps values of any size.
 
-// fieldSizes lists the fields of all messages, with the most bytes that a string may have in
-// each. memberlist checks their types.
+// fieldSizes maps each field name of memberlist's messages to the maximum length in bytes of a string
+// in that field. Checking the fields' types is left to memberlist.
 var fieldSizes = map[string]uint64{
 	"SeqNo": 0, "Incarnation": 0, "State": 0, "Port": 0, "SourcePort": 0, "Nack": 0,
 	"Nodes": 0, "UserStateLen": 0, "Join": 0, "Payload": 0,
@@ -17,14 +17,15 @@ var fieldSizes = map[string]uint64{
 }
 
 const (
-	maxName = 36 // a UUID
+	maxName = 36 // length of a member name, which is a UUID in text form
 	maxAddr = 16
 )
 
-// record holds the numbers of a map that the filter needs.
+// record holds the numeric fields of a MessagePack map that are needed to validate a push/pull message.
 type record struct{ nodes, userStateLen, state uint64 }
 
-// readRecord checks the map at the start of b, and returns the data after it.
+// readRecord parses the MessagePack map at the start of b, and returns the data after it in rest. ok is
+// false if the map is malformed, or has an unknown or oversized field.
 func readRecord(b []byte) (r record, rest []byte, ok bool) {
 	if len(b) == 0 || b[0]&0xf0 != 0x80 {
 		return r, nil, false
@@ -54,7 +55,7 @@ func readRecord(b []byte) (r record, rest []byte, ok bool) {
 	return r, rest, true
 }
 
-// value is a string or a number. It is zero for nil and for booleans.
+// value is a decoded MessagePack string or number. Nil and booleans decode to the zero value.
 type value struct {
 	text   []byte
 	number uint64
@@ -72,7 +73,7 @@ func readValue(b []byte) (v value, rest []byte, ok bool) {
 		return value{number: uint64(c)}, b, true
 	case c == 0xc0, c == 0xc2, c == 0xc3: // nil, false, true
 		return v, b, true
-	case c >= 0xcc && c <= 0xd3: // unsigned, and from 0xd0 on signed
+	case c >= 0xcc && c <= 0xd3: // integers: unsigned up to 0xcf, signed from 0xd0
 		v.number, rest, ok = readNumber(b, 1<<(c&3))
 		return v, rest, ok && (c < 0xd0 || b[0] < 0x80)
 	case c >= 0xa0 && c < 0xc0:
@@ -89,7 +90,7 @@ func readValue(b []byte) (v value, rest []byte, ok bool) {
 	return value{text: rest[:size]}, rest[size:], true
 }
 
-// readNumber reads a big-endian number of so many bytes.
+// readNumber reads a big-endian number with the given number of bytes from the start of b.
 func readNumber(b []byte, bytes int) (n uint64, rest []byte, ok bool) {
 	if len(b) < bytes {
 		return 0, nil, false

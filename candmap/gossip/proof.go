@@ -24,8 +24,8 @@ func couldProve(env candmap.Envelope, m *candmap.Verified) bool {
 	return len(auth.Voters) > 0 && n >= auth.Majority()
 }
 
-// trim returns the envelope with valid signatures of a bare majority of the map's voters
-// and no others, which is the smallest proof.
+// trim returns a copy of env that has only the valid signatures of a bare majority of m's voters, the
+// fewest that a receiver accepts. It returns an error if env has too few.
 func trim(env candmap.Envelope, m *candmap.Verified) (candmap.Envelope, error) {
 	if env.PayloadType != candmap.BeaconType {
 		return candmap.Envelope{}, fmt.Errorf("trim announcement: it is not a beacon")
@@ -55,8 +55,8 @@ func trim(env candmap.Envelope, m *candmap.Verified) (candmap.Envelope, error) {
 	return bare, nil
 }
 
-// addSignatures adds the signatures of further keys, as many as fit into a message. It does
-// not verify them.
+// addSignatures returns env with as many of the signatures in more as fit into MaxMessage bytes. It
+// does not verify them.
 func addSignatures(env candmap.Envelope, more []candmap.Signature) candmap.Envelope {
 	for _, s := range more {
 		larger := candmap.Merge(env, s)

@@ -2,26 +2,26 @@ package gossip
 
 import "sync/atomic"
 
-// Stats counts what happened since New.
+// Stats holds the counters of a Gossip since it was created.
 type Stats struct {
-	Received   uint64 // messages, by packet or by push/pull
-	News       uint64 // verified, newer than before, passed on
-	Duplicates uint64 // already known; no signature was checked
-	Old        uint64 // older than the newest beacon or the map: replays, or peers that are behind
-	Malformed  uint64 // not a beacon in canonical form, or of an unknown format
-	Unproven   uint64 // without the signatures of a majority of the voters
-	Rumours    uint64 // of a newer map: signed by voters, or shown by members, that this node does not know
-	Forked     uint64 // signed by a majority, but it contradicts the map held: an attack
-	NoMap      uint64 // received while this node had no map to verify them with
-	Dropped    uint64 // dropped from the full mailbox
-	TooLarge   uint64 // larger than MaxMessage
+	Received   uint64 // messages received, in a packet or by push/pull
+	News       uint64 // beacons that were verified, found to be new and passed on
+	Duplicates uint64 // messages that were already known, so no signature was checked
+	Old        uint64 // outdated beacons, from replays or from peers that are behind
+	Malformed  uint64 // messages that are not a canonical beacon in a known format
+	Unproven   uint64 // beacons without the signatures of a majority of the voters
+	Rumours    uint64 // unverifiable beacons and unknown members that may belong to a newer map
+	Forked     uint64 // validly signed beacons that contradict this node's map, a sign of an attack
+	NoMap      uint64 // beacons received while this node had no map to verify them with
+	Dropped    uint64 // messages dropped because the receive queue was full
+	TooLarge   uint64 // messages larger than MaxMessage
 
 	Queued  uint64 // announcements given to memberlist to spread
-	Refused uint64 // announcements not queued: too large, or proving nothing
+	Refused uint64 // announcements not queued because they were too large or lacked signatures
 
-	Strangers uint64 // members refused: not in the roster, or at another address
-	Streams   uint64 // streams refused: too many at once, or a message that the filter refuses
-	Packets   uint64 // packets refused: not of a size or form that nodes send, or too many suspicions
+	Strangers uint64 // members refused because the roster does not list them at their address
+	Streams   uint64 // streams refused because too many were open or their message was invalid
+	Packets   uint64 // packets refused for their size or form, or by the rate limit on suspicions
 	Lines     uint64 // suppressed lines of memberlist's log
 }
 

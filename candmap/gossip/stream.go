@@ -11,21 +11,22 @@ import (
 	"time"
 )
 
-// stream is a connection with one message, which is checked before memberlist reads it.
-// The transport can close it.
+// stream wraps a TCP connection on which one message is received. The whole message is read and
+// validated before memberlist sees any of it. The transport tracks open streams, so that it can close
+// them on shutdown.
 type stream struct {
 	net.Conn
 	t    *transport
-	peer netip.Addr // the peer that opened it; zero if this node did
+	peer netip.Addr // address of the peer that opened the stream; zero if this node opened it
 	gone sync.Once
 
-	// Only the reader uses these; memberlist reads from one goroutine.
+	// once, msg and err need no lock: only Read uses them, and memberlist reads from one goroutine.
 	once sync.Once
-	msg  []byte // the unread rest
-	err  error  // returned after the message
+	msg  []byte // the part of the message that Read has not returned yet
+	err  error  // the error that Read returns once msg is empty
 
 	mu     sync.Mutex
-	held   int64 // its part of the transport's memory
+	held   int64 // bytes that this stream has reserved in transport.memory
 	closed bool
 }
 
@@ -42,6 +43,7 @@ func (s *stream) Read(p []byte) (int, error) {
 			s.t.reportUnknownKey(s.RemoteAddr())
 		}
 	})
+
 	if len(s.msg) == 0 {
 		s.msg = nil
 		return 0, s.err
@@ -57,13 +59,15 @@ func isSuspicious(err error) bool {
 	return errors.Is(err, errForm) || errors.Is(err, errTimers) || errors.Is(err, errMemory)
 }
 
-// hold reserves more of the transport's memory until the stream is closed.
+// hold reserves n more bytes of the transport's memory budget until the stream is closed. It waits up
+// to streamTimeout for them to become available.
 func (s *stream) hold(n int64) error {
 	ctx, cancel := context.WithTimeout(s.t.ctx, streamTimeout)
 	defer cancel()
 	if err := s.t.memory.Acquire(ctx, n); err != nil {
 		return fmt.Errorf("read from %s: %w: %w", s.RemoteAddr(), errMemory, err)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -93,7 +97,7 @@ func (t *transport) track(conn net.Conn, peer netip.Addr) (*stream, error) {
 	if err := t.take(s); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	// For the cases in which memberlist sets no deadline of its own.
+	// Set a fallback deadline, because memberlist does not always set one itself.
 	_ = conn.SetDeadline(time.Now().Add(2 * streamTimeout))
 	return s, nil
 }
@@ -101,9 +105,11 @@ func (t *transport) track(conn net.Conn, peer netip.Addr) (*stream, error) {
 func (t *transport) take(s *stream) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.ctx.Err() != nil {
 		return net.ErrClosed
 	}
+
 	if s.peer.IsValid() {
 		if t.sum >= maxStreams || t.from[s.peer] >= maxPerPeer {
 			return errors.New("too many streams")
@@ -111,6 +117,7 @@ func (t *transport) take(s *stream) error {
 		t.sum++
 		t.from[s.peer]++
 	}
+
 	t.open[s] = struct{}{}
 	return nil
 }
@@ -138,7 +145,7 @@ func (t *transport) reportUnknownKey(from net.Addr) {
 func peerOf(remote net.Addr) netip.Addr {
 	at, err := netip.ParseAddrPort(remote.String())
 	if err != nil {
-		return netip.IPv6Unspecified() // all such peers share one limit
+		return netip.IPv6Unspecified() // peers with an unparsable address share one stream limit
 	}
 	return at.Addr().Unmap()
 }

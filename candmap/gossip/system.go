@@ -6,11 +6,12 @@ import (
 	"net/netip"
 )
 
-// receiveBuffer absorbs bursts, such as the joining of many nodes at once.
+// receiveBuffer is the size of the UDP socket's receive buffer. It is large enough to absorb bursts, as
+// when many nodes join at once.
 const receiveBuffer = 1 << 20
 
-// system is the network of this machine. It dials from its listening address, so that
-// peers see only one address of this node.
+// system implements Network with the operating system's sockets. It dials from the address on which
+// this node listens, so that peers see only one address for this node.
 type system struct{ from netip.Addr }
 
 // Listen implements Network.
@@ -24,7 +25,7 @@ func (system) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	_ = conn.SetReadBuffer(receiveBuffer) // the system's limit may be lower
+	_ = conn.SetReadBuffer(receiveBuffer) // best effort; the system's limit may be lower
 	return conn, nil
 }
 

@@ -22,8 +22,8 @@ import (
 type transport struct {
 	g       *Gossip
 	ring    *memberlist.Keyring
-	memory  *semaphore.Weighted // bytes of streams' messages
-	timers  *rate.Limiter       // that messages can make memberlist start
+	memory  *semaphore.Weighted // limits the total bytes buffered for the messages of streams
+	timers  *rate.Limiter       // limits messages that make memberlist start a timer
 	log     *log.Logger         // shared with memberlist
 	at      netip.AddrPort      // the advertised address
 	streams net.Listener
@@ -31,7 +31,7 @@ type transport struct {
 
 	packetCh chan *memberlist.Packet
 	streamCh chan net.Conn
-	lost     chan struct{} // closed if the packet socket was closed by an error
+	lost     chan struct{} // closed if the packet socket closes before Shutdown
 
 	ctx  context.Context
 	stop context.CancelFunc
@@ -39,13 +39,13 @@ type transport struct {
 
 	mu   sync.Mutex
 	open map[*stream]struct{}
-	from map[netip.Addr]int // streams that peers opened
+	from map[netip.Addr]int // number of open incoming streams, by peer address
 	sum  int
 }
 
 var _ memberlist.Transport = (*transport)(nil)
 
-// listen opens the sockets. at is the address that other nodes are told.
+// listen opens the TCP and UDP sockets. at is the address to advertise to other nodes.
 func listen(g *Gossip, at netip.AddrPort, ring *memberlist.Keyring) (*transport, error) {
 	bind := netip.AddrPortFrom(g.cfg.BindAddr, g.cfg.Port)
 	streams, err := g.cfg.Network.Listen("tcp", bind)
@@ -76,9 +76,9 @@ func listen(g *Gossip, at netip.AddrPort, ring *memberlist.Keyring) (*transport,
 	return t, nil
 }
 
-// start begins to pass messages on. memberlist must have registered this node by then. If a
-// message about this node came first, memberlist could drop the node from its own table, and
-// would panic when it next updates the metadata or leaves.
+// start begins passing received packets and streams to memberlist. Call it only after memberlist has
+// registered this node. If a message about this node arrived earlier, memberlist could drop the node
+// from its own table, and would panic when it next updates the metadata or leaves.
 func (t *transport) start() {
 	t.wg.Go(t.acceptStreams)
 	t.wg.Go(t.readPackets)
@@ -123,8 +123,9 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 // Shutdown implements memberlist.Transport. It waits until all goroutines have ended.
 func (t *transport) Shutdown() error {
 	t.stop()
-	_ = t.streams.Close() // on errors there is nothing left to close
+	_ = t.streams.Close() // ignore errors: the socket is closed either way
 	_ = t.packets.Close()
+
 	t.mu.Lock()
 	var open []*stream
 	for s := range t.open {
@@ -134,11 +135,12 @@ func (t *transport) Shutdown() error {
 	for _, s := range open {
 		_ = s.Close()
 	}
+
 	t.wg.Wait()
 	return nil
 }
 
-// retryAfter is the pause before a failing socket is used again.
+// retryAfter is the delay before retrying a failed accept or read on a socket.
 const retryAfter = 100 * time.Millisecond
 
 func (t *transport) acceptStreams() {
@@ -150,11 +152,13 @@ func (t *transport) acceptStreams() {
 			}
 			continue
 		}
+
 		s, err := t.track(conn, peerOf(conn.RemoteAddr()))
 		if err != nil {
 			t.g.count.streams.Add(1)
 			continue
 		}
+
 		select {
 		case t.streamCh <- s:
 		case <-t.ctx.Done():

@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// memberlist trusts whoever has the gossip key, and a panic in one of its goroutines ends the
-// daemon. So it sees a message only after this filter has decrypted it, and has found that it
-// has a form that nodes send.
+// This file filters incoming messages before memberlist sees them. memberlist trusts whoever has the
+// gossip key, and a panic in one of its goroutines would crash the daemon. So the filter decrypts each
+// message first, and passes it on only if it has a form that genuine nodes send.
 
-// Types of memberlist's messages, which begin with them.
+// Constants of memberlist's wire format. The first byte of each message is its type.
 const (
 	typePing         = 0
 	typeIndirectPing = 1
@@ -34,12 +34,12 @@ const (
 	typeError        = 13
 	typeLabel        = 244
 	crcHeader        = 5
-	cryptoVersion    = 1 // of encrypted messages; 0 is for versions of memberlist without labels
+	cryptoVersion    = 1 // memberlist's encryption version; 0 is for its releases without labels
 	nonceSize        = 12
 )
 
-// Reasons to refuse a message. A node that missed a change of the key causes errNoKey, so that
-// is logged and not counted as suspicious.
+// Reasons to refuse a message. errNoKey also occurs when an honest node has missed a key rotation, so
+// that error is logged but not counted as suspicious.
 var (
 	errNoKey  = errors.New("no gossip key of this node decrypts the message")
 	errForm   = errors.New("the message has a form that no node sends")
@@ -47,20 +47,23 @@ var (
 	errMemory = errors.New("other streams use all memory for messages")
 )
 
-// decrypt decrypts a message of memberlist without changing it. The result may be empty.
+// decrypt tries each key of ring on the memberlist message b, and returns the plaintext, which may be
+// empty. It does not modify b.
 func decrypt(ring *memberlist.Keyring, b, label []byte) ([]byte, error) {
 	if len(b) < 1+nonceSize || b[0] != cryptoVersion {
 		return nil, errForm
 	}
+
 	for _, key := range ring.GetKeys() {
 		block, err := aes.NewCipher(key)
 		if err != nil {
-			continue // the ring has checked its keys
+			continue // unreachable: the keyring has already validated its keys
 		}
 		gcm, err := cipher.NewGCM(block)
 		if err != nil {
 			continue
 		}
+
 		if plain, err := gcm.Open(nil, b[1:1+nonceSize], b[1+nonceSize:], label); err == nil {
 			return plain, nil
 		}
@@ -68,10 +71,12 @@ func decrypt(ring *memberlist.Keyring, b, label []byte) ([]byte, error) {
 	return nil, errNoKey
 }
 
-// vetForm checks a decrypted message, and returns how many timers it can make memberlist start.
+// vetForm is a function that reports whether a decrypted message is well-formed, and how many timers
+// memberlist may start because of the message.
 type vetForm func(plain []byte) (timers int, ok bool)
 
-// vetMessage returns nil if memberlist may see an encrypted message.
+// vetMessage decrypts b, checks its form with vet, and applies the rate limit on messages that start
+// timers. It returns nil if the message may be passed to memberlist.
 func (t *transport) vetMessage(b, label []byte, vet vetForm) error {
 	plain, err := decrypt(t.ring, b, label)
 	if err != nil {
@@ -87,7 +92,7 @@ func (t *transport) vetMessage(b, label []byte, vet vetForm) error {
 	return nil
 }
 
-// vetPacket returns nil if memberlist may see a packet.
+// vetPacket validates a received UDP packet, and returns nil if it may be passed to memberlist.
 func (t *transport) vetPacket(packet []byte) error {
 	b, name, err := memberlist.RemoveLabelHeaderFromPacket(packet)
 	if err != nil || name != label || len(packet) > maxPacket {
@@ -96,7 +101,8 @@ func (t *transport) vetPacket(packet []byte) error {
 	return t.vetMessage(b, []byte(label), vetPacketForm)
 }
 
-// vetPacketForm accepts an optional checksum, and then one part or a compound of parts.
+// vetPacketForm checks a decrypted packet. The packet must consist of an optional checksum, followed by
+// either a single message or a compound of several messages.
 func vetPacketForm(plain []byte) (timers int, ok bool) {
 	if len(plain) >= crcHeader && plain[0] == typeCRC {
 		plain = plain[crcHeader:]
@@ -107,11 +113,13 @@ func vetPacketForm(plain []byte) (timers int, ok bool) {
 	return vetPart(plain)
 }
 
-// vetParts checks a compound message: the number of parts, their lengths, the parts.
+// vetParts checks the body of a compound message, which consists of the number of parts, the length of
+// each part, and the parts themselves.
 func vetParts(b []byte) (timers int, ok bool) {
 	if len(b) == 0 || b[0] == 0 || len(b) < 1+2*int(b[0]) {
 		return 0, false
 	}
+
 	sizes, parts := b[1:1+2*int(b[0])], b[1+2*int(b[0]):]
 	for ; len(sizes) > 0; sizes = sizes[2:] {
 		n := int(binary.BigEndian.Uint16(sizes))
@@ -122,6 +130,7 @@ func vetParts(b []byte) (timers int, ok bool) {
 		if !ok {
 			return 0, false
 		}
+
 		timers += more
 		parts = parts[n:]
 	}
@@ -134,7 +143,7 @@ func vetPart(b []byte) (timers int, ok bool) {
 	}
 	switch b[0] {
 	case typeUser:
-		return 0, true // its size is checked later, and then its signatures
+		return 0, true // an announcement; Gossip checks its size and signatures later
 	case typePing, typeAck, typeNack, typeAlive, typeDead:
 		return 0, isRecord(b[1:])
 	case typeIndirectPing, typeSuspect:
@@ -148,11 +157,12 @@ func isRecord(b []byte) bool {
 	return ok && len(rest) == 0
 }
 
-// leastState is less than the encoded size of one member's state in a push/pull.
-// memberlist allocates 140 bytes for each, and the data that they refer to.
+// leastState is a lower bound for the encoded size, in bytes, of one member's state in a push/pull
+// message. It limits how many members a message may claim, because memberlist allocates 140 bytes for
+// each of them, plus the data that they refer to.
 const leastState = 64
 
-// vetStreamForm accepts the requests and the answers of streams.
+// vetStreamForm checks the decrypted message of a TCP stream, which may be a request or a response.
 func vetStreamForm(plain []byte) (timers int, ok bool) {
 	if len(plain) == 0 {
 		return 0, false
@@ -166,13 +176,14 @@ func vetStreamForm(plain []byte) (timers int, ok bool) {
 	return 0, false
 }
 
-// vetPushPull checks that a header is followed by as many members, and as many bytes of state,
-// as it claims.
+// vetPushPull checks that a push/pull message contains exactly as many members, and as many bytes of
+// user state, as its header claims.
 func vetPushPull(b []byte) (timers int, ok bool) {
 	head, b, ok := readRecord(b)
 	if !ok || head.nodes > uint64(len(b)/leastState) {
 		return 0, false
 	}
+
 	for range head.nodes {
 		var member record
 		if member, b, ok = readRecord(b); !ok {
@@ -182,12 +193,13 @@ func vetPushPull(b []byte) (timers int, ok bool) {
 			timers++
 		}
 	}
+
 	return timers, head.userStateLen == uint64(len(b))
 }
 
-// receive reads the one message of a stream: its head, a size, and the encrypted
-// data. It reserves memory piece by piece as data arrives, so a false size
-// costs nothing.
+// receive reads and validates the stream's only message, which consists of a header, a size and the
+// encrypted data. It reserves memory piece by piece as the data arrives, so that a peer cannot tie up
+// memory by claiming a large size.
 func (s *stream) receive() ([]byte, error) {
 	msg, err := s.readHead()
 	if err != nil {
@@ -222,7 +234,8 @@ func (s *stream) receive() ([]byte, error) {
 	return msg, s.t.vetMessage(msg[body:], slices.Concat([]byte{typeEncrypt}, size[:], []byte(label)), vetStreamForm)
 }
 
-// readHead reads the label, which only a request has, and the type of the message.
+// readHead reads and checks the header of the stream's message: the memberlist label, which is present
+// only if the peer opened the stream, and the message type.
 func (s *stream) readHead() ([]byte, error) {
 	want := []byte{typeEncrypt}
 	if s.peer.IsValid() {
