@@ -9,20 +9,24 @@ import (
 	"rolekey/internal/unchecked"
 )
 
-// AccessReport answers MethodAccess: what a node knows of ways into root's account that the
-// map does not control. The master computes the list of remaining access from these reports.
+// AccessReport is the reply to MethodAccess. It lists the ways into a node's root account that the node
+// has found and that the map does not control. From these reports, the master computes what access
+// remains after a revocation.
 type AccessReport struct {
 	// Version identifies the map that was in force when the report was made.
 	Version  cluster.Version `json:"version"`
 	RootKeys RootKeysReply   `json:"root_keys"`
 	Logins   LoginsReport    `json:"logins"`
 	Denied   []Denial        `json:"denied,omitempty"`
-	// Search is nil if the node runs release 0.3.0.
+
+	// Search is the result of looking for keys outside root's key files. It is nil if the node runs
+	// release 0.3.0.
 	Search *KeySearch `json:"search,omitempty"`
 }
 
-// ListUnexplainedOffers returns the keys that sshd accepts although RootKeys has no line with them.
-// sshd also accepts a key whose line only prints a message.
+// ListUnexplainedOffers returns the keys that sshd accepted in a test although no key file line in
+// r.RootKeys contains them. Any line counts as an explanation, because sshd also accepts a key whose
+// line only prints a message.
 func (r *AccessReport) ListUnexplainedOffers() (list []KeyOffer) {
 	if r.Search == nil {
 		return nil
@@ -35,8 +39,9 @@ func (r *AccessReport) ListUnexplainedOffers() (list []KeyOffer) {
 	return list
 }
 
-// MayHavePanes reports whether a session has left a tmux server, in which anybody can open a pane. A node
-// sets HasPanes only if systemd has moved the panes into scopes of their own.
+// MayHavePanes reports whether the session has left a tmux server running, in which other users may
+// have opened panes. It also checks the process names, because a node sets HasPanes only if the panes
+// run in separate systemd scopes.
 func (l Leftover) MayHavePanes() bool {
 	return l.HasPanes || slices.ContainsFunc(l.Processes, func(p LeftoverProcess) bool { return strings.HasPrefix(p.Name, "tmux") })
 }
@@ -48,47 +53,64 @@ const SearchAgain = "again"
 // MaxAccountKeys is the largest number of items in KeySearch.Accounts.
 const MaxAccountKeys = 500
 
-// KeySearch is where a node has found the keys of people and nodes, apart from root's key files.
+// KeySearch is the result of a node's search for SSH keys of people and nodes in places other than
+// root's key files. The node tests keys against its sshd, and searches the other local accounts.
 type KeySearch struct {
-	// Offers has sshd's answers about the latest keys that people have lost on this node, and then about
-	// those of former candidates. Nodes' lines have from=, so the refusal of a node's key proves nothing.
+	// Offers holds the results of testing revoked keys against sshd: first the keys of people most
+	// recently revoked on this node, then the keys of former candidates. A refusal of a candidate's key
+	// proves nothing, because such keys are restricted to certain source addresses with from=.
 	Offers []KeyOffer `json:"offers,omitempty"`
-	// Accounts has keys of other accounts than root's. The lost ones come first.
+
+	// Accounts lists the keys found for accounts other than root, with revoked keys first.
 	Accounts []AccountKey `json:"accounts,omitempty"`
-	// Notes say, for people, what was not asked or searched.
+
+	// Notes are human-readable descriptions of what was not tested or searched.
 	Notes []string `json:"notes,omitempty"`
-	// NodeKeys says that the search covered the keys of nodes. Releases up to 0.4.0 look only for people's.
+
+	// NodeKeys is true if the search also covered the keys of nodes. Releases up to 0.4.0 search only
+	// for people's keys.
 	NodeKeys bool `json:"node_keys,omitempty"`
-	// Unchecked has the checks that gave no answer. Releases up to 0.4.0 report only Notes.
+
+	// Unchecked lists the checks that produced no result. Releases up to 0.4.0 report them only in
+	// Notes.
 	Unchecked []unchecked.Check `json:"unchecked,omitempty"`
 }
 
-// KeyOffer is the result of offering a public key to all listeners of sshd, for root's account.
+// KeyOffer is the result of testing whether sshd would accept a public key for root's account. The node
+// offers the key to each of sshd's listeners.
 type KeyOffer struct {
 	Key string `json:"key"` // SHA256 fingerprint
-	// AcceptedBy names a listener that would accept the key.
+
+	// AcceptedBy identifies an sshd listener that would accept the key. It is empty if none was found.
 	AcceptedBy string `json:"accepted_by,omitempty"`
-	// Refused says that all listeners that the node can reach have refused it, and none a valid key.
-	// That proves nothing about logins from other addresses, or with a certificate.
+
+	// Refused is true if every sshd listener that the node can reach refused the key, and none of them
+	// also refused a valid key. It proves nothing about logins from other addresses, or with a
+	// certificate.
 	Refused bool `json:"refused,omitempty"`
-	// Inconclusive says that all listeners have refused it, but that one of them refuses a valid key, too.
-	// Another offer would prove no more. Releases up to 0.7.0 never set it.
+
+	// Inconclusive is true if all sshd listeners refused the key, but one of them also refuses a valid
+	// key, so that the refusal proves nothing. Repeating the test would not help. Releases up to 0.7.0
+	// never set it.
 	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
-// AccountKey is a key in a key file of a local account, or that of an open connection to it.
+// AccountKey is an SSH key that gives access to a local account. It was either found in one of the
+// account's key files, or used by an open connection to the account.
 type AccountKey struct {
 	Account string `json:"account"`
 	Key     string `json:"key"` // SHA256 fingerprint
 	File    string `json:"file,omitempty"`
 	Line    int    `json:"line,omitempty"`
-	PID     int    `json:"pid,omitempty"` // of the sshd process that serves the connection
-	// Privilege says, for people, why the account can become root, or is assumed to.
-	// Empty: its rights were read in full, and nothing shows that it can.
+	PID     int    `json:"pid,omitempty"` // PID of the sshd process that serves the connection
+
+	// Privilege is a human-readable reason why the account can, or is assumed to be able to, become
+	// root. It is empty if the account's rights were read completely and none of them allows that.
 	Privilege string `json:"privilege,omitempty"`
 }
 
-// Describe says where the key is. The text is the node's, and may not be printable.
+// Describe returns a sentence about where the key was found. It includes text that the node supplied,
+// so it may contain unprintable characters.
 func (k AccountKey) Describe() string {
 	text := fmt.Sprintf("the account %.64s has the key in line %d of %.200s", k.Account, k.Line, k.File)
 	if k.File == "" {

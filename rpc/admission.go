@@ -10,18 +10,18 @@ import (
 	"rolekey/internal/slack"
 )
 
-// AdmissionConn is one connection to an address, for a caller that is not a member
-// yet. Its TLS state has the exporter value (RFC 8446 §7.5) that binds a proof to
-// the connection, and the certificate of the server.
+// AdmissionConn is a single connection to a server's address, for a caller that has not joined the
+// cluster yet. Its TLS state provides the server's certificate, and the exporter value (RFC 8446 §7.5)
+// with which the caller binds its proof of the join token to this connection.
 type AdmissionConn struct {
 	state tls.ConnectionState
 	cc    *http.ClientConn
 	addr  netip.AddrPort
 }
 
-// DialAdmission opens a connection to an address. expect checks the server in the
-// handshake. If it is nil, any server is accepted: the caller must then check State
-// before it sends anything secret or trusts an answer.
+// DialAdmission opens a connection to the address to. The function expect verifies the server during
+// the handshake. If expect is nil, any server is accepted, and the caller must check
+// AdmissionConn.State before it sends anything secret or trusts a reply.
 func (c *Client) DialAdmission(ctx context.Context, to netip.AddrPort, expect func(tls.ConnectionState) error) (*AdmissionConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.DialTimeout)
 	defer cancel()
@@ -37,6 +37,7 @@ func (c *Client) dialAdmission(ctx context.Context, to netip.AddrPort, expect fu
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := c.dialRaw(ctx, to)
 	if err != nil {
 		return nil, err
@@ -45,6 +46,7 @@ func (c *Client) dialAdmission(ctx context.Context, to netip.AddrPort, expect fu
 	if err != nil {
 		return nil, err
 	}
+
 	cc, err := c.startHTTP2(ctx, conn, to.Addr().WithZone("").String())
 	if err != nil {
 		raw.abort()

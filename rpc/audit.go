@@ -15,16 +15,16 @@ import (
 	"rolekey/internal/audit"
 )
 
-// Limits of the log lines that one peer can cause. So no peer can fill the disk, or
-// push the lines of others out of the log. Further refusals are only counted.
+// Rate limit for logging the refused calls of one peer, so that no peer can fill the disk or push other
+// peers' lines out of the log. Refusals over the limit are only counted.
 const (
 	auditRate  = rate.Limit(5)
 	auditBurst = 100
-	auditPeers = 4096 // remembered at once
+	auditPeers = 4096 // maximum number of peers whose log rate is tracked
 )
 
-// auditKey is the peer for which log lines are counted: its certificate if it
-// proved one, else its address.
+// auditKey identifies a peer for the rate limit on log lines: by its certificate digest if it has
+// authenticated, otherwise by its IP address.
 type auditKey struct {
 	ip     netip.Addr
 	digest cluster.Digest
@@ -35,8 +35,8 @@ type auditState struct {
 	suppressed int64
 }
 
-// auditor counts refusals by reason, and decides which of them are logged. There
-// are only as many reasons as error codes.
+// auditor counts refused calls by reason, and decides which of them are logged. The reasons are error
+// codes, so the number of counters is bounded.
 type auditor struct {
 	mu    sync.Mutex
 	count map[string]int64
@@ -58,7 +58,9 @@ func (a *auditor) add(reason cluster.Code) {
 func (a *auditor) countRefusal(reason cluster.Code, key auditKey, now time.Time) (suppressed int64, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.count[string(reason)]++
+
 	s := a.peers[key]
 	if s == nil {
 		if len(a.peers) >= auditPeers {
@@ -67,6 +69,7 @@ func (a *auditor) countRefusal(reason cluster.Code, key auditKey, now time.Time)
 		s = &auditState{limiter: rate.NewLimiter(auditRate, auditBurst)}
 		a.peers[key] = s
 	}
+
 	if !s.limiter.AllowN(now, 1) {
 		s.suppressed++
 		return 0, false
@@ -94,12 +97,13 @@ type Served struct {
 	Stamp  Stamp
 }
 
-// Caller returns who made a call, for the audit log.
+// Caller returns the identity of the peer that made the request, for the audit log.
 func (q *Request) Caller() audit.Caller {
 	return audit.Caller{PeerNode: q.Grant.Node, PeerDigest: q.Grant.Digest, Remote: q.conn.RemoteAddr().String(), RequestID: q.ID}
 }
 
-// LocalCaller returns who made a local call, for the audit log.
+// LocalCaller returns the identity of whoever sent r on a unix socket, for the audit log. request is
+// the request ID.
 func LocalCaller(r *http.Request, request string) audit.Caller {
 	named := audit.CallerOf(r.Context())
 	c := audit.Caller{Person: named.Person, Remote: named.Remote, RequestID: request}
@@ -110,7 +114,8 @@ func LocalCaller(r *http.Request, request string) audit.Caller {
 	return c
 }
 
-// LocalActor returns the name of who made a local call, for jobs and the audit log.
+// LocalActor returns the name under which jobs and the audit log record a call that the user uid made
+// on a unix socket.
 func LocalActor(uid uint32) string {
 	if uid != 0 {
 		return fmt.Sprintf("uid %d (local socket)", uid)
@@ -125,7 +130,7 @@ func (s *Server) Refusals() map[string]int64 {
 	return maps.Clone(s.auditor.count)
 }
 
-// audit counts a refusal, and logs it if the limits allow.
+// audit counts a refused call on c, and logs it unless the peer has exceeded its log rate.
 func (s *Server) audit(c *conn, r Refusal) {
 	key := auditKey{ip: c.ip}
 	if c.peer.HasCert {
@@ -156,7 +161,7 @@ func (s *Server) audit(c *conn, r Refusal) {
 	}
 }
 
-// orNone returns "" for a value that is not known.
+// orNone returns v.String(), or "" if v is zero.
 func orNone(v interface {
 	IsZero() bool
 	String() string

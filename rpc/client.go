@@ -24,7 +24,7 @@ import (
 // Daemon is one of the two daemons that serve calls on a node.
 type Daemon uint8
 
-// The daemons.
+// The daemons that a Client can call.
 const (
 	Noded Daemon = iota
 	Masterd
@@ -38,9 +38,9 @@ func (d Daemon) String() string {
 	return "noded"
 }
 
-// Target is the server to call. If Node is set, the map and the roster say where it
-// is and which certificate it must have. Otherwise Addr and Expect do, and each
-// call has its own connection.
+// Target is the server to call. If Node is set, the client takes the server's address and expected
+// certificate from the map and the roster. Otherwise it connects to Addr, verifies the server with
+// Expect, and opens a new connection for each call.
 type Target struct {
 	Node   cluster.NodeID
 	Daemon Daemon
@@ -49,24 +49,50 @@ type Target struct {
 	Expect func(tls.ConnectionState) error
 }
 
-// ClientConfig is what a Client needs. The functions must not block.
+// ClientConfig configures a Client. Its functions must not block.
 type ClientConfig struct {
-	Certificate func() (*tls.Certificate, error) // nil, or a nil result: call without one
-	Roots       func() *pki.Roots                // needed to call nodes
-	View        func() *candmap.View             // in force now; needed to call nodes
-	// Hints returns the addresses that local root has given for a node. They are tried first, and
-	// authenticate nothing. It may be nil.
-	Hints       func(cluster.NodeID) []netip.Addr
-	Term        func() uint64                                                                   // stamps mutating calls; nil: only WithStamp does
-	OnBehind    func(ctx context.Context, to Target) error                                      // delivers the map to a node that is behind; nil: no second try
-	LocalAddr   netip.Addr                                                                      // to call from, where the family fits; zero: any
-	Dial        func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error) // nil: TCP
-	DialTimeout time.Duration                                                                   // of all addresses of a node together; zero: 5 s
-	Log         *zap.Logger                                                                     // nil: none
-	Now         func() time.Time                                                                // nil: time.Now
-	// NoSecrets says that no call and no reply has a secret, so the cheapest key exchange will do.
+	// Certificate returns the client certificate. If it is nil or returns nil, calls are made without a
+	// certificate.
+	Certificate func() (*tls.Certificate, error)
+
+	// Roots returns the trusted CAs. It is required for calls that set Target.Node.
+	Roots func() *pki.Roots
+
+	// View returns the current map and roster. It is required for calls that set Target.Node.
+	View func() *candmap.View
+
+	// Hints returns additional addresses that the local administrator has given for a node. They are
+	// tried first, and the server is authenticated as at any other address. Hints may be nil.
+	Hints func(cluster.NodeID) []netip.Addr
+
+	// Term returns the raft term to send in the Stamp of mutating calls. If it is nil, only WithStamp
+	// can supply a term.
+	Term func() uint64
+
+	// OnBehind is called when a node refuses a call because its map is too old. It should deliver the
+	// current map, after which the call is retried once. If it is nil, there is no retry.
+	OnBehind func(ctx context.Context, to Target) error
+
+	// LocalAddr is the source address for connections to servers of the same IP family. If it is zero,
+	// the system chooses.
+	LocalAddr netip.Addr
+
+	// Dial opens a connection. If it is nil, plain TCP is used.
+	Dial func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
+
+	// DialTimeout limits the total time for trying all addresses of a node. Zero means 5 seconds.
+	DialTimeout time.Duration
+
+	Log *zap.Logger      // nil disables logging
+	Now func() time.Time // nil means time.Now
+
+	// NoSecrets declares that this client's requests and replies contain no secrets, so that it can use
+	// a cheaper TLS key exchange.
 	NoSecrets bool
-	Instance  cluster.UUID // of the noded that calls; zero: none
+
+	// Instance is the random ID of the calling noded process. It is sent with each call unless it is
+	// zero.
+	Instance cluster.UUID
 }
 
 const defaultDialTimeout = 5 * time.Second
@@ -75,7 +101,7 @@ const defaultDialTimeout = 5 * time.Second
 type Client struct {
 	cfg       ClientConfig
 	transport *http.Transport
-	ctx       context.Context // ends dials at Close
+	ctx       context.Context // cancelled by Close, which aborts dials in progress
 	cancel    context.CancelFunc
 
 	mu     sync.Mutex
@@ -89,7 +115,7 @@ type peerKey struct {
 	daemon Daemon
 }
 
-// NewClient makes a client. Close ends it.
+// NewClient returns a new Client. Call Close to release its connections.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.Roots == nil {
 		cfg.Roots = func() *pki.Roots { return nil }
@@ -146,8 +172,9 @@ func (c *Client) listPeers() []*peer {
 	return list
 }
 
-// Recheck closes the connections to servers that the current view no longer
-// confirms. Each call checks that, too; Recheck also closes idle connections.
+// Recheck closes the connections to servers whose certificate or key is not in the current map or
+// roster. Each call makes the same check for its own connection, but Recheck also covers idle
+// connections.
 func (c *Client) Recheck() {
 	view := c.cfg.View()
 	for _, p := range c.listPeers() {
@@ -182,16 +209,16 @@ func (c *Client) findPeer(key peerKey) *peer {
 	return p
 }
 
-// Call makes a call and decodes the answer into resp. req is nil, []byte or
-// io.Reader for raw bodies, or anything else for JSON. resp is nil, *[]byte or
-// io.Writer for raw answers, or a pointer for JSON. arg is the variable in the
-// path, or the method's query parameter.
+// Call calls the method m on the server to, and decodes the reply into resp. arg is the value of the
+// variable in the method's path, or of its query parameter. req may be nil, a []byte or io.Reader for a
+// raw body, or any other value to send as JSON. resp may be nil, a *[]byte or io.Writer for a raw
+// reply, or a pointer to decode JSON into.
 //
-// An error from the node carries its code and name. If the node cannot be reached,
-// the code is CodeUnavailable. If the connection turns out to be dead, Call repeats
-// the call once; all methods can be repeated.
+// An error from the node carries an error code and the node's name. If the node cannot be reached, the
+// code is CodeUnavailable. If the connection turns out to be dead, Call retries once; all methods are
+// safe to repeat.
 func (c *Client) Call(ctx context.Context, to Target, m Method, arg string, req, resp any) error {
-	// Whatever a node answers, only the call to that node fails.
+	// Turn a panic into an error, so that a malformed reply from one node fails only this call.
 	return task.Contain(func() error { return c.call(ctx, to, m, arg, req, resp) })
 }
 
@@ -201,6 +228,7 @@ func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req,
 		ctx, cancel = slack.WithTimeout(ctx, m.Timeout)
 		defer cancel()
 	}
+
 	out, err := newOutgoing(ctx, &m, arg, req, resp)
 	if err != nil {
 		return fmt.Errorf("call %s: %w", m.Name, err)
@@ -209,6 +237,7 @@ func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req,
 	if m.Mutating {
 		out.stamp = c.chooseStamp(ctx)
 	}
+
 	err = c.send(ctx, to, out)
 	if c.cfg.OnBehind == nil || !isNodeBehind(err, out.stamp) || !out.isRepeatable() {
 		return err
@@ -219,8 +248,8 @@ func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req,
 	return c.send(ctx, to, out)
 }
 
-// chooseStamp returns the stamp of an order: the context's, or one from the current view
-// and term.
+// chooseStamp returns the Stamp (map version and raft term) for a mutating call. It uses the one that
+// WithStamp put into ctx, or else builds one from the current map and term.
 func (c *Client) chooseStamp(ctx context.Context) Stamp {
 	if s, ok := ctx.Value(stampKey{}).(Stamp); ok {
 		return s
@@ -248,7 +277,9 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 		}
 
 		if err := l.checkExpiry(p.key.daemon, out.method, c.cfg.Now()); err != nil {
-			p.release(l, reused) // the server may have replaced its certificate
+			// Discard a reused connection, because the server may have renewed its certificate since
+			// the handshake.
+			p.release(l, reused)
 			if reused && !again {
 				continue
 			}
@@ -266,17 +297,17 @@ func (c *Client) send(ctx context.Context, to Target, out *outgoing) error {
 			return err
 		}
 
-		// Even a new connection may end, because the server closes it when this node's tier changes.
+		// Retry once after a connection failure, even if the connection was new: the server closes it
+		// when this node's access tier changes.
 		if again || !failed || ctx.Err() != nil || !out.isRepeatable() {
 			return wrapCallError(p.name(), err)
 		}
 	}
 }
 
-// usedOldCertificate reports whether a call may have failed because this node showed a
-// certificate that it has replaced since. The server then refuses the call as from
-// a stranger, or closes the connection: a renewal retires the old certificate as
-// soon as the new one is in use.
+// usedOldCertificate reports whether err may be due to the connection l using a client certificate that
+// this node has since replaced. A renewal revokes the old certificate as soon as the new one is in use.
+// The server then refuses the call as unauthorized, or closes the connection.
 func (c *Client) usedOldCertificate(l *link, err error) bool {
 	var coded *cluster.Error
 	if errors.As(err, &coded) {
@@ -290,7 +321,7 @@ func (c *Client) usedOldCertificate(l *link, err error) bool {
 	return cerr == nil && !bytes.Equal(l.own, leafOf(own))
 }
 
-// sendOnce calls an address over a connection of its own.
+// sendOnce sends a call to to.Addr over a new connection, which it closes afterwards.
 func (c *Client) sendOnce(ctx context.Context, to Target, out *outgoing) error {
 	if to.Expect == nil {
 		return errors.New("call by address: no way to verify the server is given")
@@ -303,8 +334,8 @@ func (c *Client) sendOnce(ctx context.Context, to Target, out *outgoing) error {
 	return conn.send(ctx, out)
 }
 
-// callError is the error of a call without an answer. It combines the coded error
-// and its cause.
+// callError is the error for a call that got no reply. It wraps both a cluster.Error, which has the
+// error code, and the underlying cause.
 type callError struct {
 	coded *cluster.Error
 	cause error
@@ -313,11 +344,12 @@ type callError struct {
 // Error implements error.
 func (e *callError) Error() string { return e.coded.Error() }
 
-// Unwrap returns both errors.
+// Unwrap returns the cluster.Error and the underlying cause.
 func (e *callError) Unwrap() []error { return []error{e.coded, e.cause} }
 
-// wrapCallError adds the name of the node that could not be called. An error that has
-// a code already, such as that of an impostor, keeps it.
+// wrapCallError wraps err with the name of the node that could not be called, and with the code
+// CodeUnavailable. If err already has a code, as when the server had the wrong identity, that code is
+// kept.
 func wrapCallError(node string, err error) error {
 	e := cluster.Errorf(cluster.CodeUnavailable, "%v", err)
 	var coded *cluster.Error

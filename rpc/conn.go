@@ -14,39 +14,49 @@ import (
 	"rolekey/candmap"
 )
 
-// conn is an accepted connection, below its TLS. It is registered before anything
-// is known about the peer. It stays registered until its socket is closed and its
-// last call has ended, since a call can outlast the socket.
+// conn is a raw connection that the server has accepted; TLS runs on top of it. It is added to the
+// server's registry before anything is known about the peer. It stays there until its socket is closed
+// and its last call has ended, since a call can outlast the socket.
 type conn struct {
 	net.Conn
 	srv      *Server
 	ip       netip.Addr
-	net      netip.Addr // what ip is counted under
-	favoured bool       // ip is the address of a candidate
+	net      netip.Addr // the peer's network, to which the limits for unauthenticated peers apply
+	favoured bool       // whether the map lists ip as a candidate's address
 	once     sync.Once
-	cancel   atomic.Pointer[context.CancelFunc] // ends the contexts of its calls
+	cancel   atomic.Pointer[context.CancelFunc] // cancels the contexts of the connection's calls
 
-	stranger *list.Element // in registry.strangers, nil: not there; guarded by registry.mu
-	counted  countKey      // guarded by registry.mu
-	busy     atomic.Bool   // calls > 0, for the registry: mu is locked before its own
+	// stranger is the connection's element in registry.strangers, or nil if it is not in that list of
+	// unauthenticated connections. It is guarded by registry.mu.
+	stranger *list.Element
 
-	// peer is written once, in the handshake, under mu. Calls read it without:
-	// they begin after the handshake. Until proven is set, it is only a claim.
+	// counted is the node and tier whose connection limit this connection counts against. It is guarded
+	// by registry.mu.
+	counted countKey
+
+	// busy mirrors calls > 0, so that the registry can read it without locking mu. That would invert
+	// the lock order, which is mu before registry.mu.
+	busy atomic.Bool
+
+	// peer describes the client's certificate. Until proven is set, the client has not shown that it
+	// holds the private key. peer is written once under mu, during the handshake. Calls begin after the
+	// handshake, so they read it without the lock.
 	peer Peer
-	// strange says that the peer showed a certificate of an authority that is not
-	// trusted; written with peer.
+
+	// strange is true if the peer presented a certificate from an untrusted CA. It is written together
+	// with peer.
 	strange bool
 
 	mu        sync.Mutex
-	shown     bool      // peer is set
-	proven    bool      // the handshake is complete, so the peer has the key
-	grant     Grant     // by the newest view against which the connection was checked
-	revoked   bool      // by a newer view; the socket is closed, or will be in a moment
-	closed    bool      // the socket is closed
-	calls     int       // in flight; none begins once it is revoked or closed
-	first     *Request  // list of them
-	idleSince time.Time // when the last one ended
-	exempt    int       // of them, those that Revoke does not wait for
+	shown     bool      // whether the handshake has set peer
+	proven    bool      // whether the handshake is complete, which proves that the peer has the key
+	grant     Grant     // the peer's rights according to the last map and roster it was checked against
+	revoked   bool      // whether the peer's rights have changed, so that the socket is or will be closed
+	closed    bool      // whether the socket is closed
+	calls     int       // number of calls in flight; no call begins once revoked or closed is set
+	first     *Request  // head of the linked list of calls in flight
+	idleSince time.Time // when the last call ended
+	exempt    int       // number of calls in flight that Revoke does not wait for
 	drained   chan struct{}
 }
 
@@ -55,9 +65,9 @@ func newConn(srv *Server, raw net.Conn) *conn {
 	return &conn{Conn: raw, srv: srv, ip: ip, net: maskAddress(ip), idleSince: time.Now()}
 }
 
-// favourCandidate counts a connection from the address of a candidate apart from the
-// rest of its network, so that its neighbours cannot take its place. The address gives
-// the peer no rights.
+// favourCandidate marks the connection as favoured if the map lists its source address for a candidate.
+// The address then gets its own connection limit, so that other hosts in its network cannot crowd it
+// out. The address gives the peer no access rights.
 func (c *conn) favourCandidate(view *candmap.View) {
 	if view == nil || view.Map == nil {
 		return
@@ -73,14 +83,14 @@ func (c *conn) favourCandidate(view *candmap.View) {
 	}
 }
 
-// maskAddress returns the address that stands for ip when connections are counted: ip
-// itself, or its /64 for IPv6, since each IPv6 host can use a whole /64.
+// maskAddress returns the network to which the connection limits for ip apply: ip itself for IPv4, or
+// its /64 for IPv6, since one IPv6 host can use a whole /64.
 func maskAddress(ip netip.Addr) netip.Addr {
 	if !ip.Is6() {
 		return ip
 	}
 	p, err := ip.Prefix(64)
-	if err != nil { // cannot happen: 64 bits fit
+	if err != nil { // unreachable: 64 is a valid prefix length for IPv6
 		return ip
 	}
 	return p.Addr()
@@ -92,7 +102,7 @@ func remoteIP(raw net.Conn) netip.Addr {
 	}
 	ap, _ := netip.ParseAddrPort(raw.RemoteAddr().String())
 	if !ap.IsValid() {
-		return netip.IPv6Unspecified() // all such peers share one count
+		return netip.IPv6Unspecified() // peers with an unparsable address share one connection limit
 	}
 	return ap.Addr().Unmap()
 }
@@ -104,6 +114,7 @@ func (c *conn) Close() error {
 	c.once.Do(func() {
 		err = c.Conn.Close()
 		c.endCalls()
+
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.closed = true
@@ -115,8 +126,8 @@ func (c *conn) Close() error {
 	return err
 }
 
-// unregisterIfDone removes a connection that can have no effect any more from the registry.
-// The caller holds mu.
+// unregisterIfDone removes the connection from the registry if its socket is closed and its last call
+// has ended. The caller must hold c.mu.
 func (c *conn) unregisterIfDone() {
 	if c.closed && c.calls == 0 {
 		c.srv.conns.remove(c)
@@ -140,7 +151,8 @@ func (c *conn) endCalls() {
 
 type connKey struct{}
 
-// connContext is http.Server's hook. It connects the calls to their connection.
+// connContext is the ConnContext hook of http.Server. It stores the *conn in the context of the
+// connection's requests, and lets the conn cancel that context.
 func connContext(ctx context.Context, nc net.Conn) context.Context {
 	c := nc.(*tls.Conn).NetConn().(*conn)
 	ctx, cancel := context.WithCancel(ctx)
@@ -148,13 +160,15 @@ func connContext(ctx context.Context, nc net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// recheckTier checks the connection against a newer view, and marks it revoked if its
-// tier changed, up or down.
+// recheckTier recomputes the peer's access tier from a newer view, and marks the connection revoked if
+// the tier has changed, up or down. It reports whether the connection is revoked.
 func (c *conn) recheckTier(view *candmap.View) (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.shown || c.revoked {
-		return c.revoked // one revoked before may still have calls to wait for
+		// Report an already revoked connection again, because it may still have calls that Revoke must
+		// wait for.
+		return c.revoked
 	}
 	g := c.srv.classifyPeer(view, &c.peer)
 	c.revoked = g.Tier != c.grant.Tier || g.Node != c.grant.Node
@@ -162,8 +176,8 @@ func (c *conn) recheckTier(view *candmap.View) (changed bool) {
 	return c.revoked
 }
 
-// revokeIfUntrusted marks the connection revoked if the peer is a stranger who showed a
-// certificate.
+// revokeIfUntrusted marks the connection revoked if the peer presented a certificate from an untrusted
+// CA, and reports whether it did so.
 func (c *conn) revokeIfUntrusted() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,7 +188,8 @@ func (c *conn) revokeIfUntrusted() bool {
 	return true
 }
 
-// beginCall adds a call, if the connection is proven, and neither revoked nor closed.
+// beginCall registers q as a call in flight. It returns false instead if the handshake is incomplete,
+// or if the connection is revoked or closed.
 func (c *conn) beginCall(q *Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -185,7 +200,8 @@ func (c *conn) beginCall(q *Request) bool {
 	return true
 }
 
-// endCall removes a call.
+// endCall unregisters the finished call q, and wakes awaitCalls if q was the last call that it waited
+// for.
 func (c *conn) endCall(q *Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -197,8 +213,8 @@ func (c *conn) endCall(q *Request) {
 	c.unregisterIfDone()
 }
 
-// exemptCall exempts the call that delivers a map from the wait of Revoke. That call runs Revoke, and
-// would wait for itself.
+// exemptCall records that Revoke must not wait for one of the connection's calls. It is used for a call
+// that delivers a map, whose handler runs Revoke and would otherwise wait for itself.
 func (c *conn) exemptCall() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -215,18 +231,21 @@ func (c *conn) signal() {
 
 var errDrain = errors.New("calls that began under the old map are still running")
 
-// awaitCalls returns when no call is in flight except the exempt ones.
+// awaitCalls waits until the connection has no calls in flight, apart from map deliveries marked by
+// exemptCall. It returns errDrain if limit is closed first.
 func (c *conn) awaitCalls(limit <-chan struct{}) error {
 	c.mu.Lock()
 	if c.calls == c.exempt {
 		c.mu.Unlock()
 		return nil
 	}
+
 	if c.drained == nil {
 		c.drained = make(chan struct{})
 	}
 	drained := c.drained
 	c.mu.Unlock()
+
 	select {
 	case <-drained:
 		return nil
@@ -235,14 +254,15 @@ func (c *conn) awaitCalls(limit <-chan struct{}) error {
 	}
 }
 
-// hasExemptCall reports whether a call in flight is exempt.
+// hasExemptCall reports whether the connection has a map or beacon delivery in flight, which Revoke
+// does not wait for.
 func (c *conn) hasExemptCall() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.exempt > 0
 }
 
-// isRevoked reports whether a newer view revoked the connection.
+// isRevoked reports whether the connection has been revoked because the peer's rights have changed.
 func (c *conn) isRevoked() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,15 +12,15 @@ import (
 const (
 	longestRound  = time.Second
 	shortestRound = 10 * time.Millisecond
-	// writeSlack is how much longer than the limit of its method a call may take to
-	// send its answer.
+	// writeSlack is the extra time, beyond its method's timeout, that a call has to send its reply
+	// before the connection is closed.
 	writeSlack = 30 * time.Second
 )
 
-// enforceDeadlines enforces the time limits for calls, slow bodies, slow readers and idle
-// connections until ctx ends. It sleeps until the first limit can end, but at least for one
-// round, by which it may be late. A timer for each call would cost more than all other checks
-// of the call, because each timer wakes the poller of the runtime.
+// enforceDeadlines enforces the timeouts for calls, slow request bodies, slow readers and idle
+// connections until ctx is done. It sleeps until the earliest possible deadline, but at least for a
+// short minimum interval, so it may act that much too late. It replaces a timer for each call, which
+// would cost more than all other checks of the call, because each timer wakes the runtime's poller.
 func (s *Server) enforceDeadlines(ctx context.Context) {
 	round := min(max(min(s.limits.Idle, s.limits.Body)/4, shortestRound), longestRound)
 	for {
@@ -31,8 +31,9 @@ func (s *Server) enforceDeadlines(ctx context.Context) {
 	}
 }
 
-// inspectAll inspects each connection, and returns the time until a limit can end next. Calls
-// and connections that begin meanwhile have at least the shortest limit.
+// inspectAll enforces the timeouts of each connection, and returns the time until the next possible
+// deadline. The result is at most the shortest configured timeout, so it also covers calls and
+// connections that begin in the meantime.
 func (s *Server) inspectAll(now time.Time) time.Duration {
 	next := min(s.limits.Idle, s.limits.Body, s.shortestCall)
 	for _, c := range s.conns.listConnections() {
@@ -41,9 +42,9 @@ func (s *Server) inspectAll(now time.Time) time.Duration {
 	return next
 }
 
-// enforceLimits ends the calls of a connection that are over their time. It closes the
-// connection if it has been idle for too long, or if a call cannot be ended
-// otherwise. It returns the time until the first of the connection's limits ends.
+// enforceLimits cancels the connection's calls that are past their deadline. It closes the connection
+// if it has been idle for too long, if a request body is overdue, or if a call still runs writeSlack
+// after its deadline. It returns the time until the connection's next deadline.
 func (c *conn) enforceLimits(now time.Time) (next time.Duration) {
 	var late []context.CancelCauseFunc
 	c.mu.Lock()
@@ -52,6 +53,7 @@ func (c *conn) enforceLimits(now time.Time) (next time.Duration) {
 		next -= now.Sub(c.idleSince)
 	}
 	hangs := next < 0
+
 	for q := c.first; q != nil; q = q.next {
 		if q.cancel != nil && now.After(q.deadline) {
 			late = append(late, q.cancel)
@@ -60,6 +62,7 @@ func (c *conn) enforceLimits(now time.Time) (next time.Duration) {
 		next = min(next, q.findFirstLimit().Sub(now))
 	}
 	c.mu.Unlock()
+
 	for _, cancel := range late {
 		cancel(context.DeadlineExceeded)
 	}
@@ -69,8 +72,8 @@ func (c *conn) enforceLimits(now time.Time) (next time.Duration) {
 	return next
 }
 
-// findFirstLimit returns when the time of the call ends, or that of its body if this is earlier.
-// The caller holds the connection's mu.
+// findFirstLimit returns the call's deadline, or the deadline for reading its body if that is earlier
+// and the body is still incomplete. The caller must hold q.conn.mu.
 func (q *Request) findFirstLimit() time.Time {
 	if q.body != nil && !q.body.done.Load() && q.body.by.Before(q.deadline) {
 		return q.body.by
@@ -78,7 +81,8 @@ func (q *Request) findFirstLimit() time.Time {
 	return q.deadline
 }
 
-// link and unlink keep the list of calls in flight. The caller holds mu.
+// link adds q to the connection's list of calls in flight; unlink removes it. The caller must hold
+// c.mu.
 func (c *conn) link(q *Request) {
 	c.calls++
 	c.busy.Store(true)
@@ -103,16 +107,16 @@ func (c *conn) unlink(q *Request) {
 	c.idleSince = time.Now()
 }
 
-// setDeadlines makes enforceDeadlines end the call's context at its deadline, and its
-// connection if the body is late.
+// setDeadlines registers cancel, which enforceDeadlines calls when the request q is past its deadline.
+// If the request body is overdue, enforceDeadlines closes the connection instead.
 func (c *conn) setDeadlines(q *Request, cancel context.CancelCauseFunc) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q.cancel = cancel
 }
 
-// callContext is the context of a call. It ends at the deadline, or up to one round
-// of enforceDeadlines later. Effect finds the call by it.
+// callContext is the context passed to a handler. enforceDeadlines cancels it at the call's deadline,
+// or up to one check interval later. It also carries the Request, which Effect needs.
 type callContext struct {
 	context.Context
 	q *Request

@@ -11,20 +11,21 @@ import (
 	"rolekey/cluster"
 )
 
-// Limits of a delivery. A roster has 65 documents.
+// Limits for decoding messages that carry maps and roster documents. For comparison, a full roster has
+// up to 65 documents.
 const (
 	maxPiece = 3 << 19 // bytes of one map or document, in base64
 	maxDocs  = 1024
-	maxItems = 16 + 8*candmap.MaxSignatures // commas in one map's envelope
-	maxPull  = 8 << 20                      // bytes of an answer with maps; what they sign has 4 MiB
+	maxItems = 16 + 8*candmap.MaxSignatures // commas in one envelope's JSON, as a bound on its number of values
+	maxPull  = 8 << 20                      // bytes of a MapPull reply, whose payloads total 4 MiB before encoding
 )
 
-// pieces limits how much the decoder reads, and holds in memory, for one map or
-// document.
+// pieces is a reader that limits how many bytes the JSON decoder can read, and so hold in memory, for a
+// single map or roster document. left is reset for each of them.
 type pieces struct {
 	r    io.Reader
 	left int
-	err  error // of r, or that it was too much
+	err  error // read error from r, or the error for exceeding the limit
 }
 
 // Read implements io.Reader.
@@ -41,8 +42,8 @@ func (p *pieces) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// readDelivery decodes a delivery while it arrives. So neither the whole text nor
-// an endless list of empty elements is ever in memory.
+// readDelivery decodes body into d as a stream. So it never holds the whole JSON text in memory, and a
+// sender cannot exhaust memory with an endless list of empty elements.
 func readDelivery(body io.Reader, d *MapDelivery) error {
 	broke, err := readPieces(body, func(name string, dec *json.Decoder, in *pieces) error {
 		switch name {
@@ -62,6 +63,7 @@ func readDelivery(body io.Reader, d *MapDelivery) error {
 		}
 		return cluster.Errorf(cluster.CodeBadFormat, "unknown field %.40q", name)
 	})
+
 	if broke != nil {
 		return bodyError(broke)
 	}
@@ -85,8 +87,8 @@ func readDelta(dec *json.Decoder, d *MapDelta) error {
 	})
 }
 
-// readPull decodes the answer of another node in the same way. That node may have a
-// newer release, so unknown fields are ignored.
+// readPull decodes another node's reply to MethodMapGet into p as a stream, with limited memory. It
+// ignores unknown fields, because that node may run a newer release.
 func readPull(body io.Reader, p *MapPull) error {
 	broke, err := readPieces(body, func(name string, dec *json.Decoder, in *pieces) error {
 		switch name {
@@ -109,8 +111,8 @@ func readMaps(dec *json.Decoder, in *pieces, to *[]candmap.Envelope, strict bool
 	return readList(dec, in, candmap.MaxChain, func() error { return readMap(dec, to, strict) })
 }
 
-// readMap reads one envelope. It checks first that the envelope does not have too
-// many signatures.
+// readMap decodes one envelope and appends it to *to. It first counts the commas, to reject an envelope
+// with too many signatures before decoding them. If strict is true, unknown fields are an error.
 func readMap(dec *json.Decoder, to *[]candmap.Envelope, strict bool) error {
 	var raw json.RawMessage
 	if err := dec.Decode(&raw); err != nil {
@@ -119,6 +121,7 @@ func readMap(dec *json.Decoder, to *[]candmap.Envelope, strict bool) error {
 	if bytes.Count(raw, []byte{','}) > maxItems {
 		return errTooLarge(candmap.MaxEnvelope)
 	}
+
 	var e candmap.Envelope
 	read := json.Unmarshal
 	if strict {
@@ -129,8 +132,8 @@ func readMap(dec *json.Decoder, to *[]candmap.Envelope, strict bool) error {
 	return err
 }
 
-// readPieces reads an object and calls member for each of its members. broke is the
-// reason why the body could not be read to its end.
+// readPieces reads a JSON object from body, and calls member to decode each of its members. broke is
+// non-nil if reading failed or exceeded the size limit; err is the decoding error.
 func readPieces(body io.Reader, member func(name string, dec *json.Decoder, in *pieces) error) (broke, err error) {
 	in := &pieces{r: body, left: maxPiece}
 	dec := json.NewDecoder(in)
@@ -150,20 +153,23 @@ func readMembers(dec *json.Decoder, member func(name string) error) error {
 	if err := expectDelimiter(dec, json.Delim('{')); err != nil {
 		return err
 	}
+
 	for dec.More() {
 		name, err := dec.Token()
 		if err != nil {
 			return err
 		}
-		text, _ := name.(string) // the decoder takes nothing else for a name
+		text, _ := name.(string) // json.Decoder always returns an object key as a string
 		if err := member(text); err != nil {
 			return err
 		}
 	}
+
 	return expectDelimiter(dec, json.Delim('}'))
 }
 
-// readList reads a list, or null.
+// readList reads a JSON array or null, and calls element to decode each item. most is the maximum
+// number of items.
 func readList(dec *json.Decoder, in *pieces, most int, element func() error) error {
 	first, err := dec.Token()
 	if err != nil || first == nil {
@@ -172,6 +178,7 @@ func readList(dec *json.Decoder, in *pieces, most int, element func() error) err
 	if first != json.Delim('[') {
 		return cluster.Errorf(cluster.CodeBadFormat, "body: want a list")
 	}
+
 	for n := 0; dec.More(); n++ {
 		if n == most {
 			return cluster.Errorf(cluster.CodeTooLarge, "more than %d elements in a list", most)
@@ -181,6 +188,7 @@ func readList(dec *json.Decoder, in *pieces, most int, element func() error) err
 			return err
 		}
 	}
+
 	return expectDelimiter(dec, json.Delim(']'))
 }
 
@@ -192,13 +200,13 @@ func expectDelimiter(dec *json.Decoder, what json.Delim) error {
 	return err
 }
 
-// writePull writes the same text as json.Marshal, but map by map. Otherwise a node
-// that reads slowly, in several calls at once, would make the server hold several
-// texts of the whole chain.
+// writePull writes the same JSON as json.Marshal(p), but encodes one map at a time. Otherwise a peer
+// that reads slowly in several concurrent calls would make the server hold several encoded copies of
+// all the maps.
 func writePull(to io.Writer, p *MapPull) error {
-	w := bufio.NewWriter(to) // it remembers the first error
+	w := bufio.NewWriter(to) // keeps the first write error, which Flush returns
 	value := func(v any) {
-		if text, err := json.Marshal(v); err == nil { // envelopes always marshal
+		if text, err := json.Marshal(v); err == nil { // marshaling an envelope cannot fail
 			_, _ = w.Write(text)
 		}
 	}

@@ -9,10 +9,12 @@ import (
 	"rolekey/internal/pending"
 )
 
-// LocalDeny is on noded's socket: POST DenyRequest -> DenyReply; GET -> DenyReply.
+// LocalDeny is the path on noded's socket for locking a person out of this node. POST takes a
+// DenyRequest, and GET only lists the denials. Both return a DenyReply.
 const LocalDeny = "/local/v1/deny"
 
-// Denial is a person whom local root has made a node refuse, whatever the map says.
+// Denial records that the local administrator has locked a person out of one node, even if the map
+// gives that person access.
 type Denial struct {
 	Name  string    `json:"name"`
 	Keys  []string  `json:"keys"`  // SHA256 fingerprints
@@ -24,10 +26,12 @@ func IsDenied(denials []Denial, fingerprint string) bool {
 	return slices.ContainsFunc(denials, func(d Denial) bool { return slices.Contains(d.Keys, fingerprint) })
 }
 
-// DenyRequest makes this node refuse the keys that the map lists for a person, or ends that.
+// DenyRequest makes this node refuse the SSH keys that the map lists for the person Name. With Undo, it
+// lifts that denial.
 type DenyRequest struct {
 	Name string `json:"name"`
 	Undo bool   `json:"undo,omitempty"`
+
 	// Certain denies the person even if no other person can log in afterwards.
 	Certain bool `json:"certain,omitempty"`
 }
@@ -36,21 +40,27 @@ type DenyRequest struct {
 type DenyReply struct {
 	Denied  []Denial `json:"denied"`
 	Changed bool     `json:"changed"`
-	// Problems say, for people, why the request is not completely in force.
+
+	// Problems are human-readable reasons why the request has not taken full effect.
 	Problems []string `json:"problems"`
-	// Findings are the same in the common form. Releases up to 0.3.0 send none.
+
+	// Findings repeats Problems in structured form. Releases up to 0.3.0 do not send it.
 	Findings finding.List `json:"findings,omitempty"`
 }
 
-// StatusReply answers LocalStatus. It extends LocalStatusReply, which must stay comparable.
+// StatusReply is the reply to LocalStatus. It adds fields to LocalStatusReply, which cannot hold slices
+// itself because it must remain comparable with ==.
 type StatusReply struct {
 	LocalStatusReply
 	ClusterName cluster.Name `json:"cluster_name,omitempty"` // absent while the node has no roster
-	SSHAccount  string       `json:"ssh_account,omitempty"`  // where people log in; absent: not known
+	SSHAccount  string       `json:"ssh_account,omitempty"`  // account to which people log in; empty if unknown
 	Denied      []Denial     `json:"denied,omitempty"`
+
 	// Pending is the work that this machine's daemons have yet to do. It is absent unless the request
 	// has the parameter pending=1.
 	Pending []pending.Work `json:"pending,omitzero"`
-	// Findings are Problem in the common form. Releases up to 0.3.0 send none.
+
+	// Findings repeats LocalStatusReply.Problem in structured form. Releases up to 0.3.0 do not send
+	// it.
 	Findings finding.List `json:"findings,omitempty"`
 }

@@ -17,12 +17,13 @@ import (
 	"rolekey/pki"
 )
 
-// keepAlive is shorter than the idle time of the server. So the client ends idle
-// connections, and no call meets a connection that the server is closing.
+// keepAlive is how long the client keeps an idle connection open. It is shorter than the server's idle
+// timeout, so that the client closes first and never sends a call on a connection that the server is
+// closing.
 const keepAlive = 2 * time.Minute
 
-// newTransport returns the HTTP/2 client. It keeps no connections itself: peer
-// holds the one connection, and must be able to close it.
+// newTransport returns the HTTP/2 transport of a Client. Its connection pool is not used: each peer
+// value owns its connection, because it must be able to close it.
 func newTransport() *http.Transport {
 	t := &http.Transport{
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -91,8 +92,8 @@ func leafOf(cert *tls.Certificate) []byte {
 	return cert.Certificate[0]
 }
 
-// handshake establishes TLS on a socket, and closes the socket if that fails. Only
-// check decides whether the server is the right one.
+// handshake establishes TLS on raw with the client certificate own, which may be nil, and closes raw if
+// that fails. The function check alone verifies the server.
 func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate, check func(tls.ConnectionState) error) (*tls.Conn, error) {
 	if own == nil {
 		own = &tls.Certificate{}
@@ -102,8 +103,8 @@ func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate
 		MinVersion:       tls.VersionTLS13,
 		CurvePreferences: c.listKeyExchanges(),
 		NextProtos:       []string{"h2"},
-		// Host names in certificates are not used. check knows which node, kind and
-		// key the server must have.
+		// Skip the standard verification, because host names in certificates are not used. check
+		// verifies the server's node, certificate kind and key instead.
 		InsecureSkipVerify:   true,
 		VerifyConnection:     check,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own, nil },
@@ -122,8 +123,9 @@ func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate
 	return conn, nil
 }
 
-// listKeyExchanges returns nil for Go's default, which resists later decryption by a quantum
-// computer. Calls without secrets do not need that, and P-256 costs both ends far less.
+// listKeyExchanges returns the TLS key exchanges to offer. The result is normally nil, for Go's
+// default, which resists later decryption by a quantum computer. A client with NoSecrets does not need
+// that, and uses P-256, which costs both ends far less.
 func (c *Client) listKeyExchanges() []tls.CurveID {
 	if c.cfg.NoSecrets {
 		return []tls.CurveID{tls.CurveP256}
@@ -131,16 +133,18 @@ func (c *Client) listKeyExchanges() []tls.CurveID {
 	return nil
 }
 
-// open connects to the peer. It tries the addresses in order, but first the one
-// that answered last.
+// open connects to the peer. It tries the peer's addresses in order, starting with the one that worked
+// last time.
 func (p *peer) open(ctx context.Context, own *tls.Certificate) (*link, error) {
 	addrs, err := addressesOf(p.client.cfg.View(), p.key, p.client.cfg.Hints(p.key.node))
 	if err != nil {
 		return nil, err
 	}
+
 	p.mu.Lock()
 	first := p.good
 	p.mu.Unlock()
+
 	var failed attempts
 	for i := range addrs {
 		at := (first + i) % len(addrs)
@@ -153,10 +157,11 @@ func (p *peer) open(ctx context.Context, own *tls.Certificate) (*link, error) {
 		}
 		failed = append(failed, err)
 	}
+
 	return nil, failed
 }
 
-// attempts are the errors of all addresses of a node. They print in one line.
+// attempts is an error that combines the connection errors for all addresses of a node in one line.
 type attempts []error
 
 func (a attempts) Error() string {
@@ -169,7 +174,8 @@ func (a attempts) Error() string {
 
 func (a attempts) Unwrap() []error { return a }
 
-// openAt tries one address, for its share of the remaining time.
+// openAt tries to connect to the address to. left is the number of addresses still to be tried,
+// including this one; each gets an equal share of the time that remains in ctx.
 func (p *peer) openAt(ctx context.Context, to netip.AddrPort, left int, own *tls.Certificate) (*link, error) {
 	if end, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -189,6 +195,7 @@ func (p *peer) connect(ctx context.Context, to netip.AddrPort, own *tls.Certific
 	if err != nil {
 		return nil, err
 	}
+
 	l := &link{raw: raw, own: leafOf(own)}
 	conn, err := c.handshake(ctx, raw, own, func(cs tls.ConnectionState) (err error) {
 		if l.server, err = c.identifyServer(cs, p.key.daemon); err != nil {
@@ -199,6 +206,7 @@ func (p *peer) connect(ctx context.Context, to netip.AddrPort, own *tls.Certific
 	if err != nil {
 		return nil, err
 	}
+
 	if l.cc, err = c.startHTTP2(ctx, conn, p.host); err != nil {
 		raw.abort()
 		return nil, err
@@ -206,13 +214,17 @@ func (p *peer) connect(ctx context.Context, to netip.AddrPort, own *tls.Certific
 	return l, nil
 }
 
-// identifyServer verifies a server's certificate for a daemon.
+// identifyServer verifies that the server's certificate comes from a trusted CA and is of the right
+// kind for daemon, and returns the identity in it.
 func (c *Client) identifyServer(cs tls.ConnectionState, daemon Daemon) (Peer, error) {
 	roots := c.cfg.Roots()
 	if roots == nil {
 		return Peer{}, cluster.Errorf(cluster.CodeNoMap, "this node belongs to no cluster yet")
 	}
-	kind, verify := pki.KindServer, pki.VerifyPast // checkExpiry checks for each call what an expired server may be asked
+
+	// Accept an expired certificate from noded here. checkExpiry later restricts which methods may be
+	// called on such a server.
+	kind, verify := pki.KindServer, pki.VerifyPast
 	if daemon == Masterd {
 		kind, verify = pki.KindCandidate, pki.VerifyAny
 	}
@@ -224,11 +236,12 @@ func (c *Client) identifyServer(cs tls.ConnectionState, daemon Daemon) (Peer, er
 		return Peer{}, cluster.Errorf(cluster.CodeIdentityMismatch, "server: its certificate expired on %s, more than %d days ago",
 			id.NotAfter.UTC().Format(time.RFC3339), pki.Grace/(24*time.Hour)).WithHint(readdUnlessCopy)
 	}
+
 	return Peer{HasCert: true, Digest: id.Digest, Pin: id.Pin, Identity: id}, nil
 }
 
-// checkServer returns an error unless the view says that this server is the daemon of
-// that node. noded is known by its pinned key, masterd by its exact certificate.
+// checkServer returns an error unless view confirms that server is the daemon and node given by key.
+// noded is identified by its public key in the roster, and masterd by its exact certificate in the map.
 func checkServer(view *candmap.View, key peerKey, server *Peer) error {
 	if view == nil || view.Map == nil {
 		return cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map, so it cannot verify the server")
@@ -236,12 +249,14 @@ func checkServer(view *candmap.View, key peerKey, server *Peer) error {
 	if server.Identity.Node != key.node {
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the server is node %s, not %s", server.Identity.Node, key.node)
 	}
+
 	if key.daemon == Masterd {
 		if entry := view.Map.ByClient(server.Digest); entry != nil && entry.UUID == key.node {
 			return nil
 		}
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the server's certificate is not in the candidate map")
 	}
+
 	if view.Roster != nil {
 		if n := view.Roster.ByServer(server.Pin); n != nil && n.UUID == key.node {
 			return nil
@@ -250,9 +265,8 @@ func checkServer(view *candmap.View, key peerKey, server *Peer) error {
 	return cluster.Errorf(cluster.CodeIdentityMismatch, "the server's key is not the one in the roster")
 }
 
-// addressesOf returns where a daemon listens: first the addresses from hints, then
-// those in the map and the roster. A hint for a node that is not in the cluster
-// does not count.
+// addressesOf returns the addresses at which to try a daemon: first hints, then those in the map or the
+// roster. If view does not list the daemon, it returns an error even if there are hints.
 func addressesOf(view *candmap.View, key peerKey, hints []netip.Addr) ([]netip.AddrPort, error) {
 	var ips []netip.Addr
 	var port uint16

@@ -23,7 +23,7 @@ type outgoing struct {
 	path     string
 	query    string
 	body     []byte
-	stream   io.Reader // instead of body; sent once
+	stream   io.Reader // used instead of body if set; a call with a stream cannot be retried
 	raw      bool
 	stamp    Stamp
 	id       string
@@ -36,6 +36,7 @@ func newOutgoing(ctx context.Context, m *Method, arg string, req, resp any) (*ou
 	if err := out.setArg(arg); err != nil {
 		return nil, err
 	}
+
 	switch v := req.(type) {
 	case nil:
 	case accessquery.Query:
@@ -50,6 +51,7 @@ func newOutgoing(ctx context.Context, m *Method, arg string, req, resp any) (*ou
 			return nil, fmt.Errorf("encode request: %w", err)
 		}
 	}
+
 	if int64(len(out.body)) > m.MaxBody {
 		return nil, errTooLarge(m.MaxBody)
 	}
@@ -71,6 +73,7 @@ func (o *outgoing) setArg(arg string) error {
 		o.path = strings.Replace(o.path, "{"+name+"}", arg, 1)
 		return nil
 	}
+
 	if arg != "" && o.method.Query == "" {
 		return fmt.Errorf("argument %q is not allowed", arg)
 	}
@@ -97,7 +100,8 @@ func (o *outgoing) request(ctx context.Context, host string) *http.Request {
 
 	switch {
 	case o.stream != nil:
-		// HTTP closes a body whose call has ended, so that no read hangs.
+		// Keep the stream's Close method if it has one. net/http closes the body when the call ends,
+		// which unblocks a pending read.
 		body, ok := o.stream.(io.ReadCloser)
 		if !ok {
 			body = io.NopCloser(o.stream)
@@ -123,8 +127,8 @@ func (o *outgoing) request(ctx context.Context, host string) *http.Request {
 	return r.WithContext(ctx)
 }
 
-// exchange sends the call and reads the answer. answered is true if the server
-// answered, also with a refusal.
+// exchange sends the call and reads the reply. answered is true if the server replied, even if the
+// reply was a refusal.
 func (o *outgoing) exchange(ctx context.Context, via http.RoundTripper, host, node string) (answered bool, err error) {
 	answer, err := via.RoundTrip(o.request(ctx, host))
 	if err != nil {
@@ -146,7 +150,8 @@ func (o *outgoing) exchange(ctx context.Context, via http.RoundTripper, host, no
 		if coded.Node == "" {
 			coded.Node = node
 		}
-		// The text ends up in logs and jobs, among lines of our own.
+		// Sanitize the server's text, because it ends up in logs and job output, where it must not pass
+		// for lines of our own.
 		coded.Message = safetext.Line(coded.Message)
 		coded.Hint = safetext.Line(coded.Hint)
 		coded.Node = safetext.Line(coded.Node)
@@ -181,7 +186,7 @@ func (o *outgoing) decode(body io.Reader) error {
 		return nil
 	}
 
-	// Unknown fields are from a newer server, and are ignored.
+	// Ignore unknown fields, which a server of a newer release may send.
 	if err := json.Unmarshal(text, o.resp); err != nil {
 		return cluster.Errorf(cluster.CodeBadFormat, "call %s: answer: %v", o.method.Name, err)
 	}

@@ -9,54 +9,69 @@ import (
 	"rolekey/internal/startfiles"
 )
 
-// FactsRequest asks a node for facts that only verify needs, and that take the node
-// some time to read.
+// FactsRequest asks a node for facts that only "gnt-cluster verify" needs, and that take the node some
+// time to collect.
 type FactsRequest struct {
-	// Keys are public SSH keys. The node searches for their private halves where
-	// root keeps such files.
+	// Keys are SSH public keys. The node searches for the matching private keys in the places where
+	// root usually keeps key files.
 	Keys []cluster.SSHKey `json:"keys"`
-	// Unreached asks for NodeFacts.Unreached instead of Gossip. Thousands of nodes that list
-	// each other would send hundreds of megabytes. Nodes know it from feature level 6 on.
+
+	// Unreached asks the node to report NodeFacts.Unreached instead of NodeFacts.Gossip. If thousands
+	// of nodes each listed all live nodes, they would send hundreds of megabytes. It needs feature
+	// level 6.
 	Unreached bool `json:"unreached,omitempty"`
 }
 
-// SymbolicLink is the end of an entry in NodeFacts.Modes for a link in the place of
-// a file. No repair follows the link.
+// SymbolicLink is the suffix of an entry in NodeFacts.Modes that reports a symbolic link where a
+// regular file is expected. Repairs never follow such a link.
 //
 // Deprecated: Use the codes and facts of the faults that the node reports.
 const SymbolicLink = textform.NodeSymbolicLink
 
-// NodeFacts is what a node finds out about its disk and its surroundings.
+// NodeFacts is the reply to a FactsRequest: what a node has found out about its files, its SSH setup
+// and its gossip peers.
 type NodeFacts struct {
-	Files map[string]cluster.Digest `json:"files"` // SHA-256 of each derived file that is there, by name
-	Modes []string                  `json:"modes"` // for people: files whose mode or owner is not as it should be
-	// Copies lists private halves of FactsRequest.Keys in places where Rolekey did not put them.
+	Files map[string]cluster.Digest `json:"files"` // SHA-256 of each existing file that noded generates, by name
+	Modes []string                  `json:"modes"` // human-readable list of files with a wrong mode or owner
+
+	// Copies lists the private keys that match FactsRequest.Keys and were found in places where Rolekey
+	// did not put them.
 	Copies []KeyCopy `json:"copies"`
-	// Unsearched are folders with more files than the search looks at.
-	Unsearched []string         `json:"unsearched,omitempty"`
-	Gossip     []cluster.NodeID `json:"gossip"` // nodes that gossip considers alive, including this one
+
+	// Unsearched lists the directories that have too many files to be searched completely for private
+	// keys.
+	Unsearched []string `json:"unsearched,omitempty"`
+
+	Gossip []cluster.NodeID `json:"gossip"` // nodes that gossip considers alive, including this one
 
 	Unreached []cluster.NodeID `json:"unreached,omitempty"` // nodes of the roster that gossip does not consider alive
 
 	// Unsaved explains why the map or the roster is not on the node's disk.
 	Unsaved []string `json:"unsaved,omitempty"`
-	// Derived describes the SSH files that do not match the roster.
+
+	// Derived describes the generated SSH files whose content does not match the roster.
 	Derived []string `json:"derived,omitempty"`
 
-	Shut []ShutKey `json:"shut,omitempty"` // keys of candidates that sshd here refuses from some or all of their addresses
-	// Plain explains what keeps ssh(1), run without options, from reaching other nodes.
+	// Shut lists the candidates' keys that this node's sshd refuses from some or all of their owners'
+	// addresses.
+	Shut []ShutKey `json:"shut,omitempty"`
+
+	// Plain explains why ssh(1), when run on this node without options, cannot reach other nodes.
 	Plain []string `json:"plain,omitempty"`
 
-	ModeFaults fault.List `json:"mode_faults,omitempty"` // Modes with codes; read it with ListModeFaults
+	// ModeFaults repeats Modes with machine-readable codes. Read it with ListModeFaults, which also
+	// handles older releases.
+	ModeFaults fault.List `json:"mode_faults,omitempty"`
 
 	// NoHooks is true if the node has no scripts for HookClusterVerify.
 	NoHooks bool `json:"no_hooks,omitempty"`
 
-	// Machine has the findings of noded check that no other member covers. They have no
-	// remedies, because nobody should run on the master what a node has written.
+	// Machine holds the findings of "noded check" that no other field covers. Their Remedy is empty,
+	// because a command supplied by a node must not be run on the master.
 	Machine []CheckFinding `json:"machine,omitempty"`
 
-	// StartFiles says whether the daemons could start again. Releases up to 0.6.0 send none.
+	// StartFiles reports whether the files that the daemons need for a restart are intact. Releases up
+	// to 0.6.0 do not send it.
 	StartFiles *startfiles.Report `json:"start_files,omitempty"`
 }
 
@@ -67,13 +82,13 @@ type ShutKey struct {
 	Node    cluster.NodeID `json:"node"`
 	Key     cluster.SSHKey `json:"key"`
 	Address netip.Addr     `json:"address"`
-	Why     string         `json:"why"` // for people
+	Why     string         `json:"why"` // human-readable reason
 }
 
-// RepairReply lists what a node repaired in its own files, for people.
+// RepairReply lists, as human-readable text, what a node has repaired in its own files.
 type RepairReply struct {
 	Done     []string `json:"done"`
-	Problems []string `json:"problems,omitempty"` // what it could not repair
+	Problems []string `json:"problems,omitempty"` // what the node could not repair
 }
 
 // KeyCopy is a private key in a place where Rolekey did not put it.

@@ -7,13 +7,14 @@ import (
 	"rolekey/internal/finding/textform"
 )
 
-// EnforcesMap reports whether the node enforces the whole map that it holds. A node that cannot
-// write its authorized_keys refuses calls, but not logins.
+// EnforcesMap reports whether the node fully enforces the map that it holds. Enforcement can be
+// partial: a node that cannot write its authorized_keys refuses a revoked peer's RPC calls, but not its
+// SSH logins.
 func (a MapAck) EnforcesMap() bool { return a.Enforced && !a.Faults.WeakensMap() }
 
-// UnmarshalJSON decodes an acknowledgement and bounds its faults. Releases up to 0.3.0 always send
-// "problems", and later ones always "enforced" and "faults". Only an answer with the first and
-// neither of the others is judged by its text.
+// UnmarshalJSON decodes an acknowledgement and limits the number and size of its faults. Releases up to
+// 0.3.0 always send "problems", and later ones always send "enforced" and "faults". If "problems" is
+// the only one of the three that is present, Enforced and Faults are derived from its text.
 func (a *MapAck) UnmarshalJSON(text []byte) error {
 	type members MapAck
 	wire := struct {
@@ -25,6 +26,7 @@ func (a *MapAck) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &wire); err != nil {
 		return err
 	}
+
 	a.Problems = wire.Problems.value
 	a.Enforced = wire.Enforced.value
 	a.Faults = wire.Faults.value
@@ -32,12 +34,15 @@ func (a *MapAck) UnmarshalJSON(text []byte) error {
 		a.Enforced = true
 		a.Faults = parseFaults(a.Problems, textform.ParseAckProblem)
 	}
-	a.Enforced = a.EnforcesMap() // by all faults, before some are dropped
+
+	// Compute Enforced from the complete list of faults, before LimitSize drops some.
+	a.Enforced = a.EnforcesMap()
 	a.Faults = a.Faults.LimitSize()
 	return nil
 }
 
-// member tells a member of a JSON object that is null from one that is missing.
+// member decodes one member of a JSON object and records whether it was present, so that null can be
+// distinguished from a missing member.
 type member[T bool | []string | fault.List] struct {
 	value   T
 	present bool
@@ -56,7 +61,8 @@ func parseFaults(texts []string, parse func(string) fault.Fault) (faults fault.L
 	return faults
 }
 
-// ListBlockFaults returns the bounded BlockFaults of a node of any release.
+// ListBlockFaults returns s.BlockFaults, limited in size. For a node of an older release, it parses the
+// faults from the text in BlockProblems.
 func (s NodeState) ListBlockFaults() fault.List {
 	if len(s.BlockFaults) == 0 {
 		return parseFaults(s.BlockProblems, textform.ParseBlockProblem).LimitSize()
@@ -64,13 +70,15 @@ func (s NodeState) ListBlockFaults() fault.List {
 	return s.BlockFaults.LimitSize()
 }
 
-// AddBlockFaults adds to BlockFaults, and to BlockProblems for older masters.
+// AddBlockFaults appends faults to s.BlockFaults. It also appends their text to BlockProblems, which
+// masters of older releases read.
 func (s *NodeState) AddBlockFaults(faults ...fault.Fault) {
 	s.BlockFaults = append(s.BlockFaults, faults...).LimitSize()
 	s.BlockProblems = append(s.BlockProblems, textform.FormatBlockProblems(faults)...)
 }
 
-// ListModeFaults returns the bounded ModeFaults of a node of any release.
+// ListModeFaults returns f.ModeFaults, limited in size. For a node of an older release, it parses the
+// faults from the text in Modes.
 func (f NodeFacts) ListModeFaults() fault.List {
 	if len(f.ModeFaults) == 0 {
 		return parseFaults(f.Modes, textform.ParseModeProblem).LimitSize()
@@ -78,10 +86,12 @@ func (f NodeFacts) ListModeFaults() fault.List {
 	return f.ModeFaults.LimitSize()
 }
 
-// ClassifyError returns one of the codes of a failed login, for a node of any release.
+// ClassifyError returns the fault code for the failed login. If the node runs an older release that
+// sends no code, it derives the code from the text in Error.
 func (r SSHProbeResult) ClassifyError() fault.Code { return classifyLogin(r.Fault, r.Error) }
 
-// ClassifyError returns one of the codes of a failed login, for a node of any release.
+// ClassifyError returns the fault code for the failed login. If the node runs an older release that
+// sends no code, it derives the code from the text in Error.
 func (p ProbedLogin) ClassifyError() fault.Code { return classifyLogin(p.Fault, p.Error) }
 
 func classifyLogin(code fault.Code, text string) fault.Code {

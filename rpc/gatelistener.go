@@ -11,8 +11,9 @@ import (
 	"rolekey/internal/task"
 )
 
-// gateListener registers connections, and gives them to http after their TLS handshake.
-// It runs the handshakes itself, because neither TLS nor http reports when one is complete.
+// gateListener registers each accepted connection, and passes it to http.Server after the TLS
+// handshake. It runs the handshakes itself, because neither crypto/tls nor net/http has a hook for a
+// completed handshake.
 type gateListener struct {
 	net.Listener
 	srv  *Server
@@ -26,8 +27,8 @@ type accepted struct {
 	err  error
 }
 
-// Accept returns the next connection whose handshake has ended. If that failed, http
-// gets its error, logs it and closes the connection.
+// Accept returns the next connection whose TLS handshake has finished, successfully or not. After a
+// failed handshake, http.Server gets the error from the connection, logs it and closes the connection.
 func (l *gateListener) Accept() (net.Conn, error) {
 	select {
 	case a := <-l.next:
@@ -37,8 +38,8 @@ func (l *gateListener) Accept() (net.Conn, error) {
 	}
 }
 
-// deliverResult gives a result to Accept. It returns false if the server stops, which closes all
-// connections.
+// deliverResult passes a to Accept. It returns false if the server is stopping; the connection in a
+// then needs no cleanup, because the server closes all connections.
 func (l *gateListener) deliverResult(a accepted) bool {
 	select {
 	case l.next <- a:
@@ -48,11 +49,13 @@ func (l *gateListener) deliverResult(a accepted) bool {
 	}
 }
 
-// acceptAll accepts connections until the server stops. It closes those of peers over
-// their limit before any cryptography. After an error, http pauses or ends the server.
+// acceptAll accepts connections and starts their handshakes until the server stops. A connection that
+// exceeds a limit is closed before any cryptography. Accept errors are passed to http.Server, which
+// either backs off or stops serving.
 func (l *gateListener) acceptAll() {
 	var handshakes sync.WaitGroup
 	defer handshakes.Wait()
+
 	for {
 		raw, err := l.Listener.Accept()
 		if err != nil {
@@ -61,6 +64,7 @@ func (l *gateListener) acceptAll() {
 			}
 			continue
 		}
+
 		c := newConn(l.srv, raw)
 		c.favourCandidate(l.srv.cfg.View())
 		if !l.srv.conns.admitConnection(c) {
@@ -68,6 +72,7 @@ func (l *gateListener) acceptAll() {
 			c.abort()
 			continue
 		}
+
 		handshakes.Go(func() { l.startTLS(c) })
 	}
 }

@@ -8,36 +8,40 @@ import (
 	"rolekey/internal/grants"
 )
 
-// GrantsRequest asks the master what this node gets for its services.
+// GrantsRequest asks the master for the calling node's grants, which define the certificates, secrets
+// and files that its services receive.
 type GrantsRequest struct {
-	Have []cluster.Digest `json:"have"` // secrets and files that the node has already, by grants.Commitment
+	Have []cluster.Digest `json:"have"` // grants.Commitment hashes of the secrets and files that the node already has
 }
 
-// GrantsReply says what the node gets. The node compares it with the hashes in the roster.
+// GrantsReply holds a node's grants, the service CAs, and the secrets and files that the node lacks.
+// The node verifies the reply against the hashes in the roster.
 type GrantsReply struct {
 	List   grants.List  `json:"list"`
 	Trust  grants.Trust `json:"trust"`
-	CRLs   []GrantCRLs  `json:"crls"` // in the order of Trust.Authorities
+	CRLs   []GrantCRLs  `json:"crls"` // revocation lists for each CA, in the order of Trust.Authorities
 	Values []GrantValue `json:"values"`
 }
 
-// GrantCRLs are the lists of revoked certificates of one authority, in DER: one for each of
-// its roots, in their order.
+// GrantCRLs holds the certificate revocation lists of one service CA, in DER. There is one list for
+// each of the CA's root certificates, in the same order.
 type GrantCRLs struct {
 	Lists [][]byte `json:"lists"`
 }
 
-// GrantValue is the content of a secret or file. It is never printed.
+// GrantValue is the content of a secret or file that a grant delivers. It is redacted when formatted
+// with package fmt.
 type GrantValue struct {
 	Salt  []byte `json:"salt"`
 	Value []byte `json:"value"`
 }
 
-// Format implements fmt.Formatter for every verb.
+// Format implements fmt.Formatter. It prints "[redacted]" for every verb.
 func (GrantValue) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("[redacted]")) }
 
-// GrantCertsRequest asks for certificates for grants of this node. The master takes only the
-// keys from the requests: names and dates follow from its own state.
+// GrantCertsRequest asks the master to issue service certificates for the calling node's grants. The
+// master takes only the public keys from the signing requests; names and validity dates come from its
+// own state.
 type GrantCertsRequest struct {
 	// List is the hash of the list of grants on which the request is based.
 	List     cluster.Digest `json:"list"`
@@ -47,207 +51,272 @@ type GrantCertsRequest struct {
 // GrantCSR asks for the certificate of one grant.
 type GrantCSR struct {
 	Grant string `json:"grant"`
-	CSR   []byte `json:"csr"` // PKCS#10, DER
+	CSR   []byte `json:"csr"` // certificate signing request (PKCS#10, DER)
 }
 
 // GrantCertsReply has the certificates in the order of the requests, in DER.
 type GrantCertsReply struct {
 	Certificates [][]byte `json:"certificates"`
-	// Time is that of the master. Releases up to 0.4.0 send none, and answer a repeated request with the
-	// same certificates even if those are dated ahead.
+
+	// Time is the master's current time. Releases up to 0.4.0 do not send it, and they answer a
+	// repeated request with the same certificates even if those are dated in the future.
 	Time time.Time `json:"time,omitzero"`
 }
 
-// GrantsSettleRequest asks a node whether its services have what the map says. The node
-// answers when its files follow Trust and List, or when the time is over.
+// GrantsSettleRequest asks a node to wait until its services' credential files are up to date, and to
+// report their state. The node replies when the files match the hashes Trust (the service CAs) and List
+// (its grants), or after WaitMS.
 type GrantsSettleRequest struct {
 	Trust  cluster.Digest `json:"trust"`
 	List   cluster.Digest `json:"list"`
 	Full   bool           `json:"full"`    // wait for new certificates, too, not only for revocations and removals
-	WaitMS int64          `json:"wait_ms"` // 0: answer at once
-	// Units names further units for GrantsReport.Services, separated by spaces, at most
-	// MaxAskedUnits. Releases before 0.3.0 refuse a request that has it.
+	WaitMS int64          `json:"wait_ms"` // maximum wait in milliseconds; 0 means reply immediately
+
+	// Units lists additional systemd units to report in GrantsReport.Services, up to MaxAskedUnits,
+	// separated by spaces. Releases before 0.3.0 refuse a request with this field.
 	Units string `json:"units,omitempty"`
-	// SendTrust asks for GrantsReport.Authorities. Releases before 0.3.0 refuse a request that has it.
+
+	// SendTrust asks the node to fill in GrantsReport.Authorities. Releases before 0.3.0 refuse a
+	// request with this field.
 	SendTrust bool `json:"send_trust,omitempty"`
-	// Check asks for GrantReport.Presented. Releases before 0.4.0 refuse a request that has it.
+
+	// Check asks the node to connect to its services and report their certificates in
+	// GrantReport.Presented. Releases before 0.4.0 refuse a request with this field.
 	Check bool `json:"check,omitempty"`
 }
 
 // MaxAskedUnits is how many units GrantsSettleRequest.Units may name.
 const MaxAskedUnits = 64
 
-// GrantsReport says what the services of a node have.
+// GrantsReport is the reply to a GrantsSettleRequest. It describes the credential files on a node and
+// the state of the services that use them.
 type GrantsReport struct {
-	// Trust is the hash of the trust document that the node's files match.
+	// Trust is the hash of the grants.Trust (the service CAs and their revocations) that the node's
+	// files match.
 	Trust cluster.Digest `json:"trust"`
+
 	// List is the hash of the list of grants that the files match, except as reported in Grants.
 	List   cluster.Digest `json:"list"`
 	Grants []GrantReport  `json:"grants"`
-	// Units lists the units that have not loaded their files yet.
+
+	// Units lists the systemd units that have not loaded their changed credential files yet.
 	Units []UnitReport `json:"units"`
-	// Problem says why the files do not follow what the map says; "" if they do.
+
+	// Problem explains why the credential files are not up to date with the map. It is empty if they
+	// are.
 	Problem string `json:"problem,omitempty"`
-	// Services has every unit that the node's grants name. Releases before 0.3.0 send none.
+
+	// Services has the state of every systemd unit that the node's grants refer to. Releases before
+	// 0.3.0 do not send it.
 	Services []ServiceReport `json:"services,omitempty"`
-	// Roots has every grant with a ca.pem on the disk. Releases before 0.3.0 send none.
+
+	// Roots lists the root certificates of every grant that has a ca.pem on disk. Releases before 0.3.0
+	// do not send it.
 	Roots []RootsReport `json:"roots,omitempty"`
-	// Authorities is what the node trusts, if it was asked and that has the digest in the request.
+
+	// Authorities holds the service CAs that the node trusts. It is set only if the request had
+	// SendTrust, and the CAs match the hash in the request's Trust field.
 	Authorities *grants.Trust `json:"authorities,omitempty"`
 }
 
-// GrantReport says how one grant is on the node's disk. There is also one for each grant whose
-// files are still there although the node does not get it.
+// GrantReport describes the state of one grant's files on a node. The node also reports grants that it
+// is not entitled to, if their files still exist.
 type GrantReport struct {
 	Name string `json:"name"`
+
 	// Missing is true if the node has none of the grant's files.
 	Missing  bool `json:"missing,omitempty"`
-	Outdated bool `json:"outdated,omitempty"` // the files are those of an earlier list
+	Outdated bool `json:"outdated,omitempty"` // the files belong to an earlier version of the node's grants
+
 	// Ends is when the certificate expires.
 	Ends time.Time `json:"ends,omitzero"`
+
 	// Renews is when the node will renew the certificate.
 	Renews  time.Time `json:"renews,omitzero"`
 	Serial  string    `json:"serial,omitempty"`
-	Problem string    `json:"problem,omitempty"` // why something is not as it should be
+	Problem string    `json:"problem,omitempty"` // what is wrong with the grant on this node; empty if nothing
+
 	// Cause classifies Problem. It is empty if no known cause applies.
 	Cause string `json:"cause,omitempty"`
-	// Value is the grants.Commitment of the secret or file that the node has.
+
+	// Value is the salted hash (grants.Commitment) of the secret or file that the node has.
 	Value cluster.Digest `json:"value,omitzero"`
-	// Presented is the serial number of the certificate at the address in the grant's key check.
-	// Unchecked says why there is none. Both are empty while the unit is loading its files.
+
+	// Presented is the serial number of the certificate that the service presents at the address in the
+	// grant's "check" setting. If the node could not get it, Unchecked has the reason. Both are empty
+	// while the unit is loading its files.
 	Presented string `json:"presented,omitempty"`
 	Unchecked string `json:"unchecked,omitempty"`
-	// Unanswered is set with Unchecked if the port sent nothing, or did not finish in time. Unlike a
-	// port that does not speak TLS, it may hide an earlier certificate. Releases up to 0.4.0 send none.
+
+	// Unanswered is set together with Unchecked if the checked port sent nothing, or did not finish the
+	// handshake in time. Unlike a port that does not speak TLS, such a port may still be using an old
+	// certificate. Releases up to 0.4.0 do not send this field.
 	Unanswered bool `json:"unanswered,omitempty"`
 }
 
-// What GrantReport.Problem is about.
+// The values of GrantReport.Cause.
 const (
-	GrantCauseFiles = "files" // others changed files, modes or owners; the node can write them again
-	GrantCauseGroup = "group" // the node has no such group
+	GrantCauseFiles = "files" // somebody changed the files, modes or owners; the node can rewrite them
+	GrantCauseGroup = "group" // the Unix group for the grant's files does not exist on the node
 )
 
-// RootsReport says which roots the files of one grant have. Only Requested and
-// ServiceReport.Confirmed prove that the grant's service uses them.
+// RootsReport lists the root certificates in the files of one grant. Their presence on disk does not
+// prove that the grant's service uses them; only Requested and ServiceReport.Confirmed prove that.
 type RootsReport struct {
 	Grant string `json:"grant"`
+
 	// Trusted has the hashes of the DER form of the certificates in ca.pem.
 	Trusted []cluster.Digest `json:"trusted"`
-	// Issuer is the hash of the root that signed cert.pem. It is zero if there is none, or if it is not trusted.
+
+	// Issuer is the hash of the root certificate that signed cert.pem. It is zero if there is no
+	// cert.pem, or if its issuer is not trusted.
 	Issuer cluster.Digest `json:"issuer,omitzero"`
-	// Requested has the subjects, as in x509.Certificate.RawSubject, that the server named in its request
-	// for a client certificate, in the handshake of GrantReport.Presented. They may be those of dropped
-	// roots and of other authorities. An empty list proves nothing. Releases up to 0.4.0 send none.
+
+	// Requested holds the CA subjects (as in x509.Certificate.RawSubject) that the service listed when
+	// it asked for a client certificate, in the TLS handshake made for GrantReport.Presented. They may
+	// include removed root certificates and unrelated CAs. An empty list proves nothing. Releases up to
+	// 0.4.0 do not send it.
 	Requested [][]byte `json:"requested,omitempty"`
 }
 
-// ServiceState says whether a unit runs.
+// ServiceState is the run state of a systemd unit.
 type ServiceState string
 
-// The states of a unit.
+// The run states of a systemd unit.
 const (
 	ServiceActive   ServiceState = "active"
-	ServiceStarting ServiceState = "starting" // or stopping, on the way to a restart
-	ServiceStopped  ServiceState = "stopped"  // or failed
+	ServiceStarting ServiceState = "starting" // the unit is starting, or is stopping as part of a restart
+	ServiceStopped  ServiceState = "stopped"  // the unit is stopped or has failed
 	ServiceAbsent   ServiceState = "absent"   // the machine has no such unit
 	ServiceUnknown  ServiceState = "unknown"  // systemd does not run, or does not answer
 )
 
-// ServiceReport is the state of a unit that a grant names.
+// ServiceReport is the state of a systemd unit that uses the files of a grant.
 type ServiceReport struct {
 	Unit         string       `json:"unit"`
 	State        ServiceState `json:"state"`
-	CannotReload bool         `json:"cannot_reload,omitempty"` // it has no ExecReload
-	Died         bool         `json:"died,omitempty"`          // it ended at its last reload or restart, and has not run since
-	// StaleCRL names the grants whose revocation lists changed after the unit started. A changed
-	// list alone restarts nothing.
+	CannotReload bool         `json:"cannot_reload,omitempty"` // the unit has no ExecReload
+	Died         bool         `json:"died,omitempty"`          // the unit exited at its last reload or restart, and has not run since
+
+	// StaleCRL lists the grants whose certificate revocation lists have changed since the unit started.
+	// Such a change alone does not trigger a restart.
 	StaleCRL []string `json:"stale_crl,omitempty"`
 
-	// Releases before 0.4.0 send none of the following.
+	// Releases before 0.4.0 do not send the fields below.
 
-	Failed     bool `json:"failed,omitempty"`      // it is stopped because it has failed
-	StartLimit bool `json:"start_limit,omitempty"` // systemd refuses to start it so often
+	Failed     bool `json:"failed,omitempty"`      // the unit is stopped because it has failed
+	StartLimit bool `json:"start_limit,omitempty"` // the unit has hit systemd's start rate limit
+
 	// Watched is true if the node watches whether the service opens its files, and reports that in Unopened.
 	Watched bool `json:"watched,omitempty"`
-	// Unopened has the changes for which the unit was reloaded, without evidence that it uses them.
+
+	// Unopened lists the changed credentials for which the unit was reloaded, but with no evidence that
+	// the service uses them.
 	Unopened []UnopenedPart `json:"unopened,omitempty"`
 
-	// Releases up to 0.4.0 send none of the following, so they confirm nothing.
+	// Releases up to 0.4.0 do not send the fields below, so their nodes never confirm that a service
+	// has loaded its files.
 
-	// Confirmed has, for grants with reload or restart, the parts that have not changed since before the
-	// unit's running main process started; that includes parts which the grant lacks. Every other part
-	// is unconfirmed, unless the handshake of the key check confirms it, which the master decides.
+	// Confirmed lists, for each grant that reloads or restarts the unit, the parts (certificate, roots
+	// and so on) that the service is known to have loaded, because they have not changed since before
+	// its main process started. That includes parts that the grant does not have. Any other part is
+	// unconfirmed, unless the master finds proof in the TLS handshake with the grant's "check" address.
 	Confirmed map[string][]grants.Part `json:"confirmed,omitempty"`
-	// NoProcess is set if the unit is active without a process. It is shown as stopped. It blocks no
-	// turn, because it may pass its restart on to other units.
+
+	// NoProcess is true if the unit is active but has no process. Such a unit is displayed as stopped.
+	// Unlike a stopped unit, it does not block restarts on other nodes, because it may just propagate
+	// its restart to other units.
 	NoProcess bool `json:"no_process,omitempty"`
-	// Failure says why the unit has failed although systemd may call it active or starting. With it,
-	// Failed is set and State is ServiceStopped, so the unit blocks the turns of other nodes.
+
+	// Failure is the reason why the unit is considered failed, although systemd may report it as active
+	// or starting. If Failure is set, Failed is true and State is ServiceStopped, so the unit blocks
+	// restarts on other nodes.
 	Failure ServiceFailure `json:"failure,omitempty"`
 }
 
-// ServiceFailure says why a unit that may have a process does not count as running.
+// ServiceFailure is the reason why a systemd unit is considered failed even though it may have a
+// running process.
 type ServiceFailure string
 
-// The failures.
+// The values of ServiceFailure.
 const (
-	// FailureStarts says that the unit's starts keep failing. It ends when one has lasted 30 seconds.
+	// FailureStarts means that the unit keeps failing to start. It is cleared once the unit has stayed
+	// up for 30 seconds.
 	FailureStarts ServiceFailure = "starts"
-	// FailureTurn says that two minutes after a restart no start had lasted 10 seconds with an answer
-	// from the port in the key check. It ends when one has.
+
+	// FailureTurn means that the unit did not become healthy within two minutes of a restart. Healthy
+	// means that it has stayed up for 10 seconds and answers on the port in the grant's "check"
+	// setting. The failure is cleared once that is the case.
 	FailureTurn ServiceFailure = "turn"
 )
 
-// UnopenedPart is a changed part of a grant for which its unit was reloaded, and has not started since.
-// Release 0.4.0 leaves out a part that anybody has opened.
+// UnopenedPart describes a changed part of a grant, such as its certificate, that the service may not
+// have loaded: the unit was reloaded for the change, but has not been restarted since. Release 0.4.0
+// omits a part whose file any process has opened.
 type UnopenedPart struct {
 	Grant string        `json:"grant"`
 	Part  grants.Part   `json:"part"`
 	State UnopenedState `json:"state"`
-	// Since is the time of the first change that the service has not opened.
+
+	// Since is the time of the earliest change after which the service has not opened the file.
 	Since time.Time `json:"since"`
 }
 
-// UnopenedState says what a missing confirmation means.
+// UnopenedState classifies a changed file for which there is no proof that the service has loaded it.
 type UnopenedState string
 
-// The states.
+// The values of UnopenedState.
 const (
-	UnopenedLoading     UnopenedState = "loading"     // the reload may still be under way
-	UnopenedUnconfirmed UnopenedState = "unconfirmed" // it was opened in time, or no open is expected; no phase waits
-	UnopenedStale       UnopenedState = "stale"       // it was read at the unit's start, but not within 20 s of the reload
+	// UnopenedLoading means that the reload may still be in progress.
+	UnopenedLoading UnopenedState = "loading"
+
+	// UnopenedUnconfirmed means that the file was opened in time, or that the service is not expected
+	// to open it. A CA rotation does not wait for a file in this state.
+	UnopenedUnconfirmed UnopenedState = "unconfirmed"
+
+	// UnopenedStale means that the service read the file when it started, but not within 20 seconds of
+	// the reload.
+	UnopenedStale UnopenedState = "stale"
 )
 
-// RestartTurnRequest asks the master whether this node may restart a unit. The turn lasts until
-// the node reports the unit as active and no longer lists it in GrantsReport.Units.
+// RestartTurnRequest asks the master for a restart turn, the permission for this node to restart a
+// systemd unit. The node keeps the turn until it reports the unit as active and stops listing it in
+// GrantsReport.Units.
 type RestartTurnRequest struct {
 	Unit   string `json:"unit"`
 	Urgent bool   `json:"urgent,omitempty"` // the certificate that the service has loaded is about to expire
 }
 
-// RestartTurnReply gives the turn, or says what the restart waits for.
+// RestartTurnReply either permits the node to restart the unit, or gives the reason why the restart
+// must wait.
 type RestartTurnReply struct {
 	Granted bool   `json:"granted"`
 	Reason  string `json:"reason,omitempty"`
-	// Blocked is true if the unit is down or in an unknown state on another node. A refusal without it means that
-	// another node has the turn.
+
+	// Blocked is true if the unit is down or in an unknown state on another node. If both Granted and
+	// Blocked are false, another node currently holds the permission to restart.
 	Blocked bool `json:"blocked,omitempty"`
 }
 
-// UnitReport says why a unit has not loaded its files yet. A unit is listed from before the first
-// file changes until it was reloaded, restarted or started after the last one.
+// UnitReport explains why a systemd unit has not loaded its changed credential files yet. The node
+// starts reporting a unit just before it changes the first file. It stops when the unit has been
+// reloaded, restarted or started after the last change.
 type UnitReport struct {
 	Unit    string    `json:"unit"`
 	Since   time.Time `json:"since"`
 	Problem string    `json:"problem"`
-	Manual  bool      `json:"manual,omitempty"` // the node does not run systemd: root reloads the service
-	// Pending is set if nothing has failed: the reload or restart is due, runs, or waits for its turn.
+	Manual  bool      `json:"manual,omitempty"` // the node has no systemd, so the administrator must reload the service
+
+	// Pending is true if nothing has failed: the reload or restart is due, in progress, or waiting for
+	// the master's permission.
 	Pending bool `json:"pending,omitempty"`
-	Restart bool `json:"restart,omitempty"` // the unit is restarted, not reloaded
-	// Blocked repeats the last RestartTurnReply.Blocked. Problem has the reason.
+	Restart bool `json:"restart,omitempty"` // the unit needs a restart rather than a reload
+
+	// Blocked is true if the master last refused the restart because the unit is down or in an unknown
+	// state on another node (RestartTurnReply.Blocked). Problem has the reason.
 	Blocked bool `json:"blocked,omitempty"`
-	// FilesGone is set if the unit runs, and its reload or restart has failed since the node lost one of
-	// the unit's grants. Releases up to 0.7.0 send none.
+
+	// FilesGone is true if one of the unit's grants was removed from the node, the reload or restart
+	// after that has failed, and the unit is still running. Releases up to 0.7.0 do not send it.
 	FilesGone bool `json:"files_gone,omitempty"`
 }

@@ -10,53 +10,59 @@ import (
 	"rolekey/pki"
 )
 
-// verify is TLS's VerifyConnection. It ends the handshake if the certificate was
-// never valid here. An expired certificate is accepted: its holder may do what a
-// stranger may, and so can deliver the map.
+// verify is the server's tls.Config.VerifyConnection callback. It records the peer's identity, and
+// fails the handshake if the certificate is invalid. An expired certificate is accepted, so that its
+// holder can still do what an unauthenticated peer can, such as deliver a map.
 //
-// TLS calls it before it checks that the peer has the key, and certificates are
-// public. So the peer gains nothing here, but Revoke can close its connection.
+// crypto/tls calls verify before it checks that the peer has the private key, and certificates are
+// public. So the peer gains no rights here, but from this point Revoke can close its connection.
 func (c *conn) verify(cs tls.ConnectionState) error {
 	peer, strange, err := c.srv.identify(cs)
 	if err != nil {
 		c.srv.audit(c, Refusal{Reason: cluster.CodeOf(err), PeerDigest: peer.Digest, Method: "handshake"})
 		return err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.peer = peer
 	c.strange = strange
 	c.shown = true
-	// The view is read after the registration and under mu. So whoever changes the
-	// map later finds this connection with this grant, and whoever changed it
-	// earlier changed the view that is read here.
+
+	// Read the view while holding c.mu, with the connection already registered, so that no map change
+	// is missed. An earlier change is in the view read here. After a later change, Revoke finds this
+	// connection and rechecks c.grant.
 	c.grant = c.srv.classifyPeer(c.srv.cfg.View(), &c.peer)
 	return nil
 }
 
-// shakeHands runs the handshake, and counts the connection under its peer if it succeeds.
+// shakeHands runs the TLS handshake. If the handshake succeeds but the peer's node already has too many
+// connections, it closes the connection.
 func (c *conn) shakeHands(tc *tls.Conn) {
-	_ = c.SetDeadline(time.Now().Add(c.srv.limits.Handshake)) // fails only on a closed socket; http replaces it
+	// SetDeadline fails only on a closed socket. http.Server replaces this deadline after the
+	// handshake.
+	_ = c.SetDeadline(time.Now().Add(c.srv.limits.Handshake))
 	if tc.Handshake() == nil && !c.completeHandshake() {
 		c.srv.audit(c, Refusal{Reason: cluster.CodeBusy, PeerDigest: c.peer.Digest, Method: "handshake"})
 		c.abort()
 	}
 }
 
-// completeHandshake records that the handshake is complete, and counts the connection under the
-// peer's node. It returns false if that node has too many.
+// completeHandshake records that the handshake is complete. If the peer has authenticated as a node, it
+// counts the connection against that node's limit, and returns false if the limit is already reached.
 func (c *conn) completeHandshake() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || c.revoked {
-		return true // it serves no call
+		return true // the connection will serve no calls, so it need not be counted
 	}
 	c.proven = !c.srv.isCountedByNode(&c.peer) || c.srv.conns.countUnderPeer(c, countKey{c.peer.Identity.Node, c.grant.Tier})
 	return c.proven
 }
 
-// identify returns whose certificate the peer showed. strange is true if no trusted
-// authority issued it.
+// identify verifies the client's certificate, if there is one, and returns the peer that it identifies.
+// strange is true if the certificate is from an untrusted CA.
 func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err error) {
 	if len(cs.PeerCertificates) == 0 {
 		return Peer{}, false, nil
@@ -69,14 +75,13 @@ func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err 
 		return peer, false, cluster.Errorf(cluster.CodeNoMap, "this node belongs to no cluster yet")
 	}
 
-	// An expired certificate passes here. applyExpiry handles it with each call, as it
-	// does one that expires later.
+	// Accept an expired certificate here. applyExpiry checks for expiry on each call, which also covers
+	// certificates that expire while the connection is open.
 	id, err := pki.VerifyPast(roots, cs.PeerCertificates, s.cfg.Now(), pki.KindCandidate, pki.KindIdentity)
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
-		// No trusted authority issued the certificate, so the peer counts as a
-		// stranger without one. A node that was away while the authority was
-		// replaced must accept such strangers: they deliver the map that names the
-		// new authority.
+		// The certificate is from an untrusted CA, so treat the peer as unauthenticated instead of
+		// rejecting it. A node that was offline while the CA was replaced needs such peers to deliver
+		// the map that introduces the new CA.
 		return Peer{}, true, nil
 	}
 	if err != nil {
@@ -87,8 +92,9 @@ func (s *Server) identify(cs tls.ConnectionState) (peer Peer, strange bool, err 
 	return peer, false, nil
 }
 
-// isCountedByNode reports whether a connection is counted under its node. A peer
-// whose certificate gives it nothing any more is counted as a stranger.
+// isCountedByNode reports whether p's connections count against the limit for its node rather than the
+// limit for unauthenticated peers. That requires a certificate that has not expired, or an expired
+// identity certificate that can still be renewed.
 func (s *Server) isCountedByNode(p *Peer) bool {
 	now := s.cfg.Now()
 	return p.HasCert && (!p.Identity.Ended(now) || (p.Identity.Kind == pki.KindIdentity && !p.Identity.Lapsed(now)))

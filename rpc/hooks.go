@@ -11,20 +11,19 @@ import (
 	"rolekey/cluster"
 )
 
-// Phases of hooks.
+// The phases of an operation in which hook scripts run.
 const (
-	HooksPre  = "pre"  // before anything is committed; may veto
-	HooksPost = "post" // after the change; reports only
+	HooksPre  = "pre"  // runs before anything is committed, and can veto the operation
+	HooksPost = "post" // runs after the change; failures are only reported
 )
 
 // Time limits of hooks. noded enforces them, and the master relies on them.
 const (
-	HookScriptLimit = 20 * time.Second // of one script
-	HookPhaseLimit  = 30 * time.Second // of all scripts of a phase on one node
+	HookScriptLimit = 20 * time.Second // timeout for one script
+	HookPhaseLimit  = 30 * time.Second // timeout for all scripts of one phase on one node
 )
 
-// Names of hooks. The scripts of an operation are in the folders NAME-pre.d and
-// NAME-post.d.
+// Names of hooks. The scripts of an operation are in the directories NAME-pre.d and NAME-post.d.
 const (
 	HookClusterModify  = "cluster-modify"
 	HookClusterRename  = "cluster-rename"
@@ -36,16 +35,15 @@ const (
 	HookNodeRemove     = "node-remove"
 )
 
-// hookObjects has the kind of object that each hook is about.
+// hookObjects maps each hook name to the value of GANETI_OBJECT_TYPE that its scripts get.
 var hookObjects = map[string]string{
 	HookClusterModify: "CLUSTER", HookClusterRename: "CLUSTER",
 	HookClusterRenew: "CLUSTER", HookClusterVerify: "CLUSTER", HookMasterFailover: "CLUSTER",
 	HookNodeAdd: "NODE", HookNodeModify: "NODE", HookNodeRemove: "NODE",
 }
 
-// Patterns of the values of variables. They allow no character that is special in a
-// shell, except * in tags. So a careless script cannot be tricked into running a
-// value.
+// Validators for the values of hook variables. They allow no character that is special in a shell,
+// except * and spaces in tags. So a careless script cannot be tricked into executing a value.
 var (
 	formName = compileLazily(`^[a-z0-9.-]{1,253}$`)
 	formCode = compileLazily(`^OP_[A-Z_]{1,60}$`)
@@ -54,16 +52,16 @@ var (
 	formTags = compileLazily(`^[a-zA-Z0-9.+*/:@_ -]*$`)
 )
 
-// compileLazily returns what matches values. It compiles the pattern when it is first needed: that
-// takes longer than the start of most commands.
+// compileLazily returns a function that reports whether a value matches pattern. The pattern is
+// compiled on first use, because compiling takes longer than the whole startup of most commands.
 func compileLazily(pattern string) func(string) bool {
 	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 	return func(value string) bool { return compiled().MatchString(value) }
 }
 
-// general are the variables of every hook, own those of single operations. Scripts
-// get both with the prefix GANETI_. In the post phase they also get the latter with
-// the prefix GANETI_POST_, with the values after the change.
+// general and own map the allowed hook variables to their validators. general has the variables that
+// every hook gets, and own those of specific operations. Scripts get both with the prefix GANETI_. In
+// the post phase, they also get the values of own after the change, with the prefix GANETI_POST_.
 var (
 	general = map[string]func(string) bool{"CLUSTER": formName, "MASTER": formName, "OP_CODE": formCode}
 	own     = map[string]func(string) bool{
@@ -73,15 +71,15 @@ var (
 	}
 )
 
-// HookClusterTags and HookNodeTags are variables of cluster-verify. The name of a
-// node follows the second. The values are tags, separated by spaces.
+// HookClusterTags and HookNodeTags are variables of the cluster-verify hook. HookNodeTags is a prefix,
+// to which a node's name is appended. The values are lists of tags, separated by spaces.
 const (
 	HookClusterTags = "CLUSTER_TAGS"
 	HookNodeTags    = "NODE_TAGS_"
 )
 
-// findTagsValidator returns the function that validates a hook's variable with tags. It returns
-// nil if the hook has no such variable of this name.
+// findTagsValidator returns the validator for lists of tags if name is one of the tag variables of
+// hook. Otherwise it returns nil.
 func findTagsValidator(hook, name string) func(string) bool {
 	node, ofNode := strings.CutPrefix(name, HookNodeTags)
 	if hook == HookClusterVerify && (name == HookClusterTags || (ofNode && formName(node))) {
@@ -90,18 +88,18 @@ func findTagsValidator(hook, name string) func(string) bool {
 	return nil
 }
 
-// HooksRequest asks a node to run the scripts that its administrator put into the
-// hook's folder. It cannot choose a script, a folder or an argument.
+// HooksRequest asks a node to run the scripts that its administrator put into the hook's directory. The
+// sender cannot specify a script, a path or an argument.
 type HooksRequest struct {
 	Hook  string            `json:"hook"`
 	Phase string            `json:"phase"`
-	Vars  map[string]string `json:"vars"` // names without GANETI_
+	Vars  map[string]string `json:"vars"` // environment variables, by name without the GANETI_ prefix
 
 	text func() ([]byte, error)
 }
 
-// Shared returns a request that is encoded only once for all nodes. That matters because it may
-// contain the tags of every node.
+// Shared returns a copy of r that caches its JSON encoding, for sending to many nodes. The request can
+// be large, because it may contain the tags of every node.
 func (r HooksRequest) Shared() HooksRequest {
 	r.text = sync.OnceValues(func() ([]byte, error) { return json.Marshal(r) })
 	return r
@@ -122,6 +120,7 @@ func (r *HooksRequest) Check() error {
 	if r.Phase != HooksPre && r.Phase != HooksPost {
 		return cluster.Errorf(cluster.CodeBadFormat, "unknown phase %.32q", r.Phase)
 	}
+
 	for name, value := range r.Vars {
 		fits := general[name]
 		if after, ok := strings.CutPrefix(name, "POST_"); ok && r.Phase == HooksPost {
@@ -132,6 +131,7 @@ func (r *HooksRequest) Check() error {
 		if fits == nil {
 			fits = findTagsValidator(r.Hook, name)
 		}
+
 		if fits == nil || !fits(value) {
 			return cluster.Errorf(cluster.CodeBadFormat, "hook variable %.32q is unknown or cannot have the value %.64q", name, value)
 		}
@@ -155,8 +155,8 @@ func (r *HooksRequest) Environ() []string {
 	return env
 }
 
-// HooksReply has one result for each script, in the order in which they ran. NoPost
-// answers the pre phase: this node has no scripts for the post phase.
+// HooksReply has one result for each script, in the order in which they ran. In a reply for the pre
+// phase, NoPost is true if the node has no scripts for the post phase.
 type HooksReply struct {
 	Results []HookResult `json:"results"`
 	NoPost  bool         `json:"no_post"`
@@ -165,17 +165,17 @@ type HooksReply struct {
 // HookStatus is the result of a script.
 type HookStatus string
 
-// The results.
+// The possible results of a hook script.
 const (
 	HookSucceeded HookStatus = "success"
-	HookFailed    HookStatus = "failed"  // it ended with an error, or was killed
-	HookRefused   HookStatus = "refused" // it was not run: others than root could have written it
+	HookFailed    HookStatus = "failed"  // the script exited with an error, or was killed
+	HookRefused   HookStatus = "refused" // the script was not run, because a user other than root could have written it
 )
 
 // HookResult is the result of one script. Output is cut off if it is long.
 type HookResult struct {
 	Script string     `json:"script"`
 	Status HookStatus `json:"status"`
-	Reason string     `json:"reason"` // why it failed or was refused
+	Reason string     `json:"reason"` // why the script failed or was refused
 	Output string     `json:"output"`
 }

@@ -4,21 +4,23 @@ import (
 	"rolekey/cluster"
 )
 
-// instanceHeader has the Instance of a noded that calls.
+// instanceHeader is the HTTP header in which a calling noded sends its Instance.ID.
 const instanceHeader = "Rolekey-Instance"
 
-// MaxCallers limits MapAck.Callers.
+// MaxCallers is the maximum length of MapAck.Callers.
 const MaxCallers = 16
 
-// Instance is one start of a noded. Two at the same time with one identity are a node and its copy.
-// It has an age in place of a time, because clocks differ.
+// Instance identifies one run of a noded process. Two simultaneous instances for the same node show
+// that its machine has been cloned. AgeMS is an age rather than a timestamp, because the nodes' clocks
+// may differ.
 type Instance struct {
 	Node  cluster.NodeID `json:"node"`
-	ID    cluster.UUID   `json:"id"` // random
+	ID    cluster.UUID   `json:"id"` // chosen at random when noded starts
 	AgeMS int64          `json:"age_ms"`
 }
 
-// ReadInstance returns the ID that the caller gives for its noded; zero for release 0.3.0 and for masterd.
+// ReadInstance returns the Instance.ID that the calling noded sent. It returns zero if the caller is
+// masterd or runs release 0.3.0, which send none.
 func (q *Request) ReadInstance() cluster.UUID {
 	id, _ := cluster.ParseUUID(q.HTTP.Header.Get(instanceHeader))
 	return id

@@ -9,27 +9,28 @@ import (
 	"rolekey/internal/wake"
 )
 
-// Large bodies from callers below the candidate tier are read one at a time.
-// Anybody can send them, and they must not make noded use much memory. A peer waits
-// until the body before its own has been read, and must then send quickly.
+// Large request bodies from callers that are not master candidates are read one at a time, because
+// anybody can send them and they must not make noded use much memory. A peer waits until the previous
+// large body has been read, and must then send its own quickly.
 const (
-	freeBody  = 16 << 10        // bytes that need no turn
-	largeTime = 2 * time.Second // for the rest
+	freeBody  = 16 << 10        // bytes of a body that are read without waiting for other peers
+	largeTime = 2 * time.Second // timeout for the rest of the body, once the wait is over
 )
 
-// turns lets one peer at a time read a large body. Each peer may have one call that
-// waits.
+// turns is a queue that lets the server read only one large request body at a time. Each peer may have
+// at most one call in the queue.
 type turns struct {
 	turn chan struct{}
 
 	mu   sync.Mutex
-	here map[slotKey]bool // who reads or waits
+	here map[slotKey]bool // peers whose body is being read or is waiting to be read
 }
 
 func newTurns() *turns { return &turns{turn: make(chan struct{}, 1), here: map[slotKey]bool{}} }
 
-// awaitTurn waits for the peer's turn. The returned function ends the turn; it may be
-// called more than once.
+// awaitTurn waits until a large body from the peer key may be read. It fails if that peer already has a
+// call in the queue, or if ctx is done. Call end to let the next peer proceed; it may be called more
+// than once.
 func (t *turns) awaitTurn(ctx context.Context, key slotKey) (end func(), err error) {
 	t.mu.Lock()
 	if t.here[key] {
@@ -38,6 +39,7 @@ func (t *turns) awaitTurn(ctx context.Context, key slotKey) (end func(), err err
 	}
 	t.here[key] = true
 	t.mu.Unlock()
+
 	leave := func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -52,13 +54,14 @@ func (t *turns) awaitTurn(ctx context.Context, key slotKey) (end func(), err err
 	}
 }
 
-// patientBody is a body that waits for a turn when it turns out to be large.
+// patientBody wraps a request body so that only one large body is read at a time. After the first
+// freeBody bytes, Read waits until no other large body is being read.
 type patientBody struct {
 	io.ReadCloser
 	q    *Request
 	key  slotKey
-	free int    // bytes that may be read without a turn
-	end  func() // nil: it has none
+	free int    // bytes that may still be read before queueing behind other large bodies
+	end  func() // lets the next large body proceed; nil until this body has had its turn
 	err  error
 }
 
@@ -70,6 +73,7 @@ func (b *patientBody) Read(p []byte) (int, error) {
 	if b.err != nil {
 		return 0, b.err
 	}
+
 	if b.end == nil && len(p) > b.free {
 		p = p[:b.free]
 	}
@@ -92,7 +96,7 @@ func (b *patientBody) awaitTurn() error {
 	return nil
 }
 
-// endTurn ends the turn.
+// endTurn lets the next large request body be read, if this body was holding up the queue.
 func (b *patientBody) endTurn() {
 	if b.end != nil {
 		b.end()

@@ -2,21 +2,30 @@ package rpc
 
 import "time"
 
-// LeaveReply tells how root can log in to a machine that has left its cluster.
+// LeaveReply describes the SSH access that remains on a machine after it has left its cluster.
 type LeaveReply struct {
-	// Account is the shared account that has the keys; "": root.
+	// Account is the shared login account for which the keys are authorized. Empty means root.
 	Account string `json:"account,omitempty"`
-	// NoOwnKey is set if no line that others wrote in authorized_keys surely opens the account.
+
+	// NoOwnKey is true if authorized_keys has no line, apart from those that Rolekey wrote, that is
+	// certain to give access to the account.
 	NoOwnKey bool `json:"no_own_key,omitempty"`
-	// Revoked describes the lines of others whose keys the cluster has listed, and admits for no person here.
-	// They still open the account, and do not count for NoOwnKey.
+
+	// Revoked describes the authorized_keys lines that Rolekey did not write, and whose keys the
+	// cluster once listed but does not authorize for any person on this node. These lines still give
+	// access, but are ignored when NoOwnKey is determined.
 	Revoked []string `json:"revoked,omitempty"`
-	// Kept are the keys of administrators that stay in File for this reason.
+
+	// Kept lists the administrators' keys that stay in File because the account has no other key (see
+	// NoOwnKey).
 	Kept []KeptKey `json:"kept,omitempty"`
 	File string    `json:"file,omitempty"`
-	// Deleted are the keys of administrators whose lines are gone.
+
+	// Deleted lists the administrators' keys that were removed from the key file.
 	Deleted []KeptKey `json:"deleted,omitempty"`
-	// Sessions describe root's SSH connections and what ended ones left running. Leaving ends none.
+
+	// Sessions describes root's open SSH connections, and the processes that closed connections left
+	// running. Leaving the cluster terminates none of them.
 	Sessions []string `json:"sessions,omitempty"`
 }
 
@@ -24,6 +33,6 @@ type LeaveReply struct {
 type KeptKey struct {
 	Name        string    `json:"name"`
 	Fingerprint string    `json:"fingerprint"`
-	From        string    `json:"from,omitempty"` // "": anywhere
+	From        string    `json:"from,omitempty"` // allowed source addresses; empty means anywhere
 	Until       time.Time `json:"until"`
 }

@@ -2,26 +2,32 @@ package rpc
 
 import "time"
 
-// Limits of what peers, and above all strangers, can make a server use. A zero
-// field means the default.
+// Limits bounds the resources that peers, especially unauthenticated ones, can make a server use. A
+// zero field takes its value from DefaultLimits.
 type Limits struct {
-	Conns          int           // open connections
-	ConnsPerPeer   int           // of them of one node in one tier
-	Strangers      int           // of them without a proven certificate, handshakes included
-	StrangersPerIP int           // of those from one network: an IPv4 address, or a /64 of IPv6
+	Conns          int           // open connections in total
+	ConnsPerPeer   int           // open connections from one node with the same access tier
+	Strangers      int           // unauthenticated connections, including those still in the handshake
+	StrangersPerIP int           // unauthenticated connections from one IPv4 address or IPv6 /64
 	Streams        int           // calls in flight on one connection
-	HeaderBytes    int           // of one call
-	Handshake      time.Duration // TLS handshake, and the headers of an HTTP/1.1 request
-	Body           time.Duration // reading a body; a candidate has its method's time if that is longer
-	Idle           time.Duration // a connection without calls
+	HeaderBytes    int           // size of one call's headers
+	Handshake      time.Duration // timeout for the TLS handshake, and for HTTP/1.1 request headers
+	Body           time.Duration // timeout for reading a body; candidates get the method's timeout if longer
+	Idle           time.Duration // how long a connection without calls stays open
 	Drain          time.Duration // how long Revoke waits for calls in flight
-	LargeBody      int64         // largest body of a caller below the candidate tier
-	LargeCalls     int           // calls that hold memory: of all strangers, and as many of all members
-	LargeCallsEach int           // same, of one stranger's network or of one member; of a candidate, eight times as many
+	LargeBody      int64         // maximum body size for callers that are not master candidates
+
+	// LargeCalls limits the concurrent calls that may have a large body or reply. It applies once to
+	// all unauthenticated peers together, and once to all callers of TierMember together.
+	LargeCalls int
+
+	// LargeCallsEach limits the concurrent calls with a possibly large body or reply from one member,
+	// or from one network of unauthenticated peers. A candidate may make eight times as many.
+	LargeCallsEach int
 }
 
-// DefaultLimits are what zero fields mean. A master has one connection to each
-// daemon, and raft one more.
+// DefaultLimits holds the values used for the zero fields of Limits. For comparison, a master needs one
+// connection to each daemon, plus one for raft.
 var DefaultLimits = Limits{
 	Conns:          2048,
 	ConnsPerPeer:   64,

@@ -27,16 +27,16 @@ type peer struct {
 
 	mu    sync.Mutex
 	cur   *link
-	dial  *dialing      // nil: none under way
-	view  *candmap.View // from which addrs are
+	dial  *dialing      // the connection attempt in progress, or nil
+	view  *candmap.View // the view from which addrs was computed
 	addrs []netip.AddrPort
-	good  int // index of the address that answered last
+	good  int // index of the address that worked most recently
 }
 
 // dialing is an attempt to connect. Any number of calls can wait for it.
 type dialing struct {
 	done  chan struct{}
-	moved chan struct{} // is closed if the peer gets other addresses meanwhile
+	moved chan struct{} // closed if the attempt is abandoned because the peer's addresses changed
 	link  *link
 	err   error // set before done is closed
 }
@@ -45,18 +45,18 @@ type dialing struct {
 type link struct {
 	cc     *http.ClientConn
 	raw    *meter
-	own    []byte // certificate that was presented, DER; empty: none
+	own    []byte // the client certificate sent in the handshake, in DER; empty if none
 	server Peer
-	judged atomic.Pointer[candmap.View] // the view that vouched for the server last
+	judged atomic.Pointer[candmap.View] // the last view against which the server was verified
 
-	calls   int  // in flight; guarded by peer.mu
-	retired bool // closed when the last call has ended; guarded by peer.mu
+	calls   int  // number of calls in flight; guarded by peer.mu
+	retired bool // if true, the link is closed when its last call ends; guarded by peer.mu
 }
 
 var errClosed = errors.New("client is closed")
 
-// maxDials is how often one call connects anew because the map changed while the
-// connection was being opened.
+// maxDials is the maximum number of connection attempts for one call. An attempt is repeated if, for
+// example, the map changed while the connection was being opened.
 const maxDials = 3
 
 // acquire returns a connection for one call. reused is true if the connection was
@@ -67,6 +67,7 @@ func (p *peer) acquire(ctx context.Context) (l *link, reused bool, err error) {
 		if l != nil || err != nil {
 			return l, true, err
 		}
+
 		select {
 		case <-d.done:
 		case <-d.moved:
@@ -77,16 +78,18 @@ func (p *peer) acquire(ctx context.Context) (l *link, reused bool, err error) {
 		if d.err != nil {
 			return nil, false, d.err
 		}
+
 		if p.reserveLink(d.link) {
 			return d.link, false, nil
 		}
 	}
+
 	return nil, false, errors.New("each new connection ended at once")
 }
 
-// reserveLink counts a call on a new link, and reports whether it may use it. The map may
-// have changed since the server was checked. So may this side's certificate, if
-// another call began to connect.
+// reserveLink reports whether a call may use the newly opened link l, and if so increments l.calls. It
+// checks the link again, because the map may have changed since the handshake. This node's certificate
+// may also differ from the link's, if an earlier call started the dial.
 func (p *peer) reserveLink(l *link) bool {
 	own, err := p.client.certificate()
 	view := p.client.cfg.View()
@@ -132,18 +135,22 @@ func (p *peer) linkOrDial() (*link, *dialing, error) {
 	return nil, p.dial, nil
 }
 
-// followAddresses gives up the connection and the attempt to connect if the peer has lost an address. They
-// may lead there, and calls would wait for their time limits.
+// followAddresses updates the peer's addresses from view. If an address was removed, it stops using the
+// current connection and abandons any dial in progress. Either may be using the removed address, and
+// calls would then hang until they time out.
 func (p *peer) followAddresses(view *candmap.View) {
 	if view == p.view {
 		return
 	}
+
 	before := p.addrs
 	p.view = view
-	p.addrs, _ = addressesOf(view, p.key, nil) // vouch refuses a peer without any
+	// Ignore the error: checkServer rejects a peer that the view does not list.
+	p.addrs, _ = addressesOf(view, p.key, nil)
 	if len(p.addrs) == 0 || !slices.ContainsFunc(before, func(a netip.AddrPort) bool { return !slices.Contains(p.addrs, a) }) {
 		return
 	}
+
 	if p.cur != nil {
 		p.retire(p.cur)
 	}
@@ -153,7 +160,8 @@ func (p *peer) followAddresses(view *candmap.View) {
 	}
 }
 
-// goDial runs f in a goroutine. Close waits for it.
+// goDial runs f in a goroutine that Close waits for, with a context limited to DialTimeout. It returns
+// false if the client is already closed.
 func (c *Client) goDial(f func(context.Context)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,18 +176,21 @@ func (c *Client) goDial(f func(context.Context)) bool {
 	return true
 }
 
-// run connects for all calls that wait. It does not stop when the call ends that
-// began it.
+// run performs the connection attempt d on behalf of all calls that wait for it. It continues even if
+// the call that started it is cancelled.
 func (p *peer) run(ctx context.Context, d *dialing, own *tls.Certificate) {
 	l, err := p.open(ctx, own)
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.dial != d {
 		if err == nil {
 			l.abort()
 		}
 		return
 	}
+
 	d.link, d.err = l, err
 	if err == nil {
 		p.cur = l
@@ -188,7 +199,8 @@ func (p *peer) run(ctx context.Context, d *dialing, own *tls.Certificate) {
 	close(d.done)
 }
 
-// checkServer checks the server of a link against a view, once for each view.
+// checkServer verifies that view lists the server at the other end of l. A success is cached until the
+// view changes.
 func (p *peer) checkServer(l *link, view *candmap.View) error {
 	if view != nil && l.judged.Load() == view {
 		return nil
@@ -200,9 +212,10 @@ func (p *peer) checkServer(l *link, view *candmap.View) error {
 	return nil
 }
 
-// checkExpiry refuses calls to a server whose certificate has expired. Its noded is still known by the
-// pin. Until it has renewed the certificate, it may only be sent what brings it up to date, and be
-// asked for documents that their signature or hash authenticates.
+// checkExpiry returns an error if the server's certificate has expired and m must therefore not be
+// called. During the grace period for renewal, a noded is still identified by its pinned key. It may
+// then be sent the calls that bring it up to date, and be asked for documents that a signature or hash
+// authenticates.
 func (l *link) checkExpiry(daemon Daemon, m *Method, now time.Time) error {
 	id := &l.server.Identity
 	if !id.Ended(now) || (daemon == Noded && !id.Lapsed(now) && (m.Tier == TierOpen || m.Ended)) {
@@ -212,7 +225,7 @@ func (l *link) checkExpiry(daemon Daemon, m *Method, now time.Time) error {
 		WithHint("the node renews it automatically; if not, check its clock and its log")
 }
 
-// retire takes a link out of use. The calls in flight on it go on.
+// retire stops new calls from using l, and closes it once its calls in flight have finished.
 func (p *peer) retire(l *link) {
 	if p.cur == l {
 		p.cur = nil
@@ -223,7 +236,7 @@ func (p *peer) retire(l *link) {
 	}
 }
 
-// release ends a call on a link. If the link failed, it is not used again.
+// release records that a call on l has finished. If failed is true, the connection is not used again.
 func (p *peer) release(l *link, failed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -255,14 +268,15 @@ func (p *peer) recheck(view *candmap.View) {
 	}
 }
 
-// closeUnlisted closes a link whose server the map no longer names.
+// closeUnlisted closes the connection l because the current map or roster does not list its server. It
+// logs err as the reason.
 func (p *peer) closeUnlisted(l *link, err error) {
 	p.client.cfg.Log.Info("closing connection", zap.Stringer("daemon", p.key.daemon), zap.Stringer("node", p.key.node), zap.Error(err))
 	p.cur = nil
 	l.abort()
 }
 
-// name returns the name of the peer in errors.
+// name returns the peer's node name for error messages, or its UUID if the name is unknown.
 func (p *peer) name() string {
 	if name := nameOf(p.client.cfg.View(), p.key.node); name != "" {
 		return string(name)
@@ -274,11 +288,13 @@ func nameOf(view *candmap.View, id cluster.NodeID) cluster.Name {
 	if view == nil {
 		return ""
 	}
+
 	if view.Roster != nil {
 		if n := view.Roster.Node(id); n != nil {
 			return n.Name
 		}
 	}
+
 	if view.Map != nil {
 		if c := view.Map.Candidate(id); c != nil {
 			return c.Name
@@ -287,13 +303,14 @@ func nameOf(view *candmap.View, id cluster.NodeID) cluster.Name {
 	return ""
 }
 
-// silence is how long a call waits on a connection that brings no data at all,
-// before the connection counts as dead.
+// silence is the minimum time without any received data after which a cancelled or timed-out call marks
+// its connection as dead.
 const silence = time.Second
 
-// send makes one call over the link, and reports whether the link failed. If the
-// caller gives up, the link has failed only if it brought no data at all meanwhile:
-// after a partition TCP itself would wait for minutes.
+// send makes one call over the link. failed reports whether the connection is broken and must be
+// replaced. If ctx ends first, the connection counts as broken only if it received no data during a
+// wait of at least a second. That detects a network partition, which TCP itself would take minutes to
+// report.
 func (l *link) send(ctx context.Context, p *peer, out *outgoing) (failed bool, err error) {
 	before := l.raw.reads.Load()
 	start := time.Now()
@@ -307,13 +324,15 @@ func (l *link) send(ctx context.Context, p *peer, out *outgoing) (failed bool, e
 
 func (l *link) close() { _ = l.cc.Close() }
 
-// abort closes the socket first, so that calls in flight end at once.
+// abort closes the link. It closes the socket before the HTTP/2 connection, so that calls in flight
+// fail immediately.
 func (l *link) abort() {
 	l.raw.abort()
 	_ = l.cc.Close()
 }
 
-// meter is the client's socket. It counts the bytes it receives.
+// meter wraps the client's socket and counts the reads that returned data, so that a dead connection
+// can be detected.
 type meter struct {
 	net.Conn
 	reads atomic.Uint64

@@ -6,14 +6,14 @@ import (
 	"syscall"
 )
 
-// portListener frees its port when it is closed. Closing the descriptor is not enough: a child
-// that is being started has a copy of it until it has executed its program.
+// portListener is a TCP listener that frees its port as soon as it is closed. Closing the descriptor is
+// not enough for that, because a child process holds a copy of it between fork and exec.
 type portListener struct {
 	*net.TCPListener
 	closed atomic.Bool
 }
 
-// Accept returns net.ErrClosed once Close has begun.
+// Accept implements net.Listener. Once Close has been called, it reports any error as net.ErrClosed.
 func (l *portListener) Accept() (net.Conn, error) {
 	c, err := l.TCPListener.Accept()
 	if err != nil && l.closed.Load() {
@@ -26,7 +26,8 @@ func (l *portListener) Accept() (net.Conn, error) {
 func (l *portListener) Close() error {
 	l.closed.Store(true)
 	if raw, err := l.SyscallConn(); err == nil {
-		// If this fails, the port is free when the last copy is closed.
+		// Ignore errors: without the shutdown, the port still becomes free when the last copy of the
+		// descriptor is closed.
 		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RD) })
 	}
 	return l.TCPListener.Close()

@@ -12,20 +12,21 @@ import (
 	"rolekey/internal/startfiles"
 )
 
-// Paths on the unix sockets of the daemons. Only root and the user of the daemon
-// may connect. There is no TLS, and the map does not matter.
+// URL paths on the unix sockets of the daemons. Each comment gives the daemon that serves the path, the
+// HTTP method, and the request and reply types. Only root and the daemon's user may connect. These
+// calls use no TLS, and are not checked against the map.
 const (
 	LocalInit   = "/local/v1/init"   // noded, POST InitRequest -> InitReply
 	LocalJoin   = "/local/v1/join"   // noded, POST JoinRequest -> JoinReply
-	LocalLeave  = "/local/v1/leave"  // noded, POST LeaveRequest -> LeaveReply; GET -> the LeaveReply that a POST would get
+	LocalLeave  = "/local/v1/leave"  // noded, POST LeaveRequest -> LeaveReply; GET is a dry run
 	LocalTrust  = "/local/v1/trust"  // noded, POST TrustRequest -> TrustReply
 	LocalStatus = "/local/v1/status" // noded, GET -> LocalStatusReply
 	LocalEvict  = "/local/v1/evict"  // noded, POST EvictRequest -> EvictReply; GET -> EvictReply
 	LocalPeers  = "/local/v1/peers"  // noded, POST PeersRequest -> PeersReply
-	LocalView   = "/local/v1/view"   // noded, GET ?after=E.V&lease=N -> LocalViewReply, long poll
+	LocalView   = "/local/v1/view"   // noded, long poll: GET ?after=EPOCH.VERSION&lease=N -> LocalViewReply
 
 	LocalBootstrap   = "/local/v1/bootstrap"    // masterd, POST BootstrapRequest -> BootstrapReply
-	LocalKeysCreate  = "/local/v1/keys/create"  // masterd, POST LocalKeysRequest -> CandidateKeys (no SSH)
+	LocalKeysCreate  = "/local/v1/keys/create"  // masterd, POST LocalKeysRequest -> CandidateKeys without SSH keys
 	LocalKeysDestroy = "/local/v1/keys/destroy" // masterd, POST {} -> KeyDestroyReply
 	LocalKeysState   = "/local/v1/keys"         // masterd, GET -> LocalKeysReply
 	LocalFailover    = "/local/v1/failover"     // masterd, POST FailoverRequest -> FailoverReply
@@ -36,8 +37,9 @@ const (
 // as a master candidate, the request is refused unless Certain is set.
 type LeaveRequest struct {
 	Certain bool `json:"certain,omitempty"`
-	// DeleteAdminKeys deletes the SSH keys of the administrators even if root has no other key,
-	// also those that stayed when the machine left a cluster earlier.
+
+	// DeleteAdminKeys deletes the administrators' SSH keys even if root has no other authorized key. It
+	// also deletes keys that were kept when the machine left a cluster earlier.
 	DeleteAdminKeys bool `json:"delete_admin_keys,omitempty"`
 }
 
@@ -45,8 +47,8 @@ type LeaveRequest struct {
 type InitRequest struct {
 	Cluster           cluster.Name     `json:"cluster"`
 	Node              cluster.Name     `json:"node,omitempty"`
-	Addresses         []netip.Addr     `json:"addresses"`          // empty: from noded.toml
-	RecoveryRecipient []string         `json:"recovery_recipient"` // age or ssh public keys
+	Addresses         []netip.Addr     `json:"addresses"`          // if empty, the addresses in noded.toml are used
+	RecoveryRecipient []string         `json:"recovery_recipient"` // age or SSH public keys to encrypt the recovery key to
 	NoRecoveryKey     bool             `json:"no_recovery_key"`
 	CandidatePoolSize int              `json:"candidate_pool_size"`
 	LeaseSeconds      uint32           `json:"lease_seconds"`
@@ -55,19 +57,19 @@ type InitRequest struct {
 	SSHReach          cluster.SSHReach `json:"ssh_reach,omitempty"`
 	SSHSetup          bool             `json:"ssh_setup"`
 
-	SSHAuthorize  cluster.SSHAuthorize  `json:"ssh_authorize,omitempty"` // empty: the default
+	SSHAuthorize  cluster.SSHAuthorize  `json:"ssh_authorize,omitempty"` // empty selects the default
 	SSHKeyMode    cluster.SSHKeyMode    `json:"ssh_key_mode,omitempty"`
 	SSHKeyType    string                `json:"ssh_key_type,omitempty"`
 	SSHKeyBits    int                   `json:"ssh_key_bits,omitempty"`
 	SSHKeyStorage cluster.SSHKeyStorage `json:"ssh_key_storage,omitempty"`
 
-	PeopleLeaseSeconds uint32 `json:"people_lease_seconds,omitempty"` // 0: the default
+	PeopleLeaseSeconds uint32 `json:"people_lease_seconds,omitempty"` // 0 selects the default
 
-	FailoverBy cluster.FailoverBy `json:"failover_by,omitempty"` // empty: the default
+	FailoverBy cluster.FailoverBy `json:"failover_by,omitempty"` // empty selects the default
 
-	MinRSABits int `json:"min_rsa_bits,omitempty"` // 0: the default
+	MinRSABits int `json:"min_rsa_bits,omitempty"` // 0 selects the default
 
-	MasterAddress *cluster.MasterAddress `json:"master_address,omitempty"` // nil: the cluster has none
+	MasterAddress *cluster.MasterAddress `json:"master_address,omitempty"` // IP address that moves with the master role; may be nil
 }
 
 // SSHSettings returns how the new cluster handles SSH keys.
@@ -88,14 +90,14 @@ type InitReply struct {
 	Node         cluster.NodeID  `json:"node"`
 	Version      cluster.Version `json:"version"`
 	Hash         cluster.Digest  `json:"hash"`
-	RecoveryFile string          `json:"recovery_file"` // "" without a recovery key
-	Completed    bool            `json:"completed"`     // an interrupted init was finished
+	RecoveryFile string          `json:"recovery_file"` // file with the recovery key; empty if there is no such key
+	Completed    bool            `json:"completed"`     // true if this call finished an earlier, interrupted init
 }
 
 // JoinRequest carries the join token that gnt-node add printed.
 type JoinRequest struct {
 	Token     string       `json:"token"`
-	Addresses []netip.Addr `json:"addresses"` // empty: from noded.toml
+	Addresses []netip.Addr `json:"addresses"` // if empty, the addresses in noded.toml are used
 }
 
 // JoinReply says which cluster the node has joined.
@@ -104,56 +106,68 @@ type JoinReply struct {
 	Node    cluster.NodeID  `json:"node"`
 	Name    cluster.Name    `json:"name"`
 	Version cluster.Version `json:"version"`
-	// Lacks says what the node's services are still missing, and why, with one item on each line.
+
+	// Lacks describes the credentials that the node's services are still missing, and why, with one
+	// item on each line.
 	Lacks string `json:"lacks,omitempty"`
-	// Unreached is where the master has not reached the node in time; zero: it has.
+
+	// Unreached is set if the master did not manage to call the new node in time. It is the address at
+	// which the node should be reachable.
 	Unreached netip.AddrPort `json:"unreached,omitzero"`
-	// Ports are the node's ports, if Unreached is set. Releases up to 0.4.0 do not send them.
+
+	// Ports holds the node's ports. It is set only together with Unreached, and not by releases up to
+	// 0.4.0.
 	Ports cluster.Ports `json:"ports,omitzero"`
-	// Replaced is the node's former machine, if the node was added again without any of its addresses.
+
+	// Replaced describes the machine that this node ran on before. It is set if the node was re-added
+	// with none of its old addresses.
 	Replaced *remaining.ReplacedMachine `json:"replaced,omitempty"`
 }
 
-// TrustRequest names a map that local root trusts, by the hash of its payload. The
-// node asks other nodes for the map itself.
+// TrustRequest tells the node to accept the map whose payload has the given hash, which the local
+// administrator has confirmed. The node fetches the map itself from other nodes.
 type TrustRequest struct {
 	Hash cluster.Digest `json:"hash"`
 }
 
-// TrustReply says which map is in force.
+// TrustReply reports which map is in force after a TrustRequest.
 type TrustReply struct {
 	Version cluster.Version `json:"version"`
+
 	// Previous identifies the map that the node held before, or is zero if it had none. It equals Version if the
 	// node already held this map.
 	Previous cluster.Version `json:"previous"`
+
 	// From is the node that supplied the map. It is empty if this node already held it.
 	From    cluster.Name `json:"from,omitempty"`
 	Fresh   bool         `json:"fresh"`
 	Durable bool         `json:"durable"`
+
 	// Problems lists what went wrong although the map is in force.
 	Problems []string `json:"problems"`
 }
 
-// PeersRequest says where other nodes are, as long as the map does not.
+// PeersRequest gives noded additional addresses for other nodes, to use while its map lacks their
+// current addresses.
 type PeersRequest struct {
 	// Clear discards the addresses from earlier requests.
 	Clear bool       `json:"clear"`
 	Peers []PeerHint `json:"peers"`
 }
 
-// PeerHint is the address of one node. The map decides whether the server there is
-// that node.
+// PeerHint lists addresses at which to try one node. A server at such an address is still authenticated
+// against the map.
 type PeerHint struct {
 	Node      string       `json:"node"` // name or UUID
 	Addresses []netip.Addr `json:"addresses"`
 }
 
-// PeersReply lists all such hints.
+// PeersReply lists all address hints that the node has received through PeersRequest.
 type PeersReply struct {
 	Peers []PeerHint `json:"peers"`
 }
 
-// LocalStatusReply is the state of this node, for the commands.
+// LocalStatusReply is the state of this node, as noded reports it to the command-line tools.
 type LocalStatusReply struct {
 	State   string          `json:"state"` // "none", "initializing", "joining", "member", "removed"
 	Cluster cluster.UUID    `json:"cluster"`
@@ -164,13 +178,15 @@ type LocalStatusReply struct {
 	Version cluster.Version `json:"version"`
 	Hash    cluster.Digest  `json:"hash"`
 	Fresh   bool            `json:"fresh"`
+
 	// Problem explains what is wrong with the node. It is empty if nothing is.
 	Problem string `json:"problem"`
 
-	MasterdLocked bool `json:"masterd_locked,omitempty"` // somebody must unlock this candidate
-	NeedsUpgrade  bool `json:"needs_upgrade,omitempty"`  // a daemon has met state of a newer release; Problem names it
+	MasterdLocked bool `json:"masterd_locked,omitempty"` // masterd is waiting for somebody to unlock its keys
+	NeedsUpgrade  bool `json:"needs_upgrade,omitempty"`  // a daemon found data from a newer release; see Problem
 
-	// MasterAddress is the first of the master's own addresses, not the cluster address.
+	// MasterAddress is the primary address of the node that is the master. It is not the cluster
+	// address, which moves with the master role.
 	MasterAddress netip.Addr `json:"master_address,omitzero"`
 }
 
@@ -182,50 +198,58 @@ type LocalViewReply struct {
 	Incarnation uint64         `json:"incarnation"`
 	Addresses   []netip.Addr   `json:"addresses"`
 	Ports       cluster.Ports  `json:"ports"`
-	CA          []byte         `json:"ca"` // DER; the first of CAs
+	CA          []byte         `json:"ca"` // the first trusted CA certificate, in DER; see CAs
+
 	// Map is the map in force.
 	Map candmap.Envelope `json:"map"`
-	// Chain has maps that precede Map: those that changed the authority, and the recent ones.
+
+	// Chain holds maps that precede Map: those that changed the signing authority, and the most recent
+	// ones.
 	Chain []candmap.Envelope `json:"chain"`
+
 	// Beacon is the newest beacon that the node has received.
 	Beacon    *candmap.Envelope `json:"beacon"`
 	Docs      [][]byte          `json:"docs"`
 	Fresh     bool              `json:"fresh"`
 	LastHeard time.Time         `json:"last_heard"`
-	// Term is the raft term of the newest Stamp that the node has obeyed.
+
+	// Term is the raft term in the newest Stamp, that is, of the latest master whose change request
+	// this node has accepted.
 	Term    uint64     `json:"term"`
 	Serial  uint64     `json:"serial"`
 	Evicted []Eviction `json:"evicted,omitempty"`
 
-	Hints map[cluster.NodeID][]netip.Addr `json:"hints,omitempty"` // see PeersRequest
+	Hints map[cluster.NodeID][]netip.Addr `json:"hints,omitempty"` // additional node addresses, set by PeersRequest
 
-	// CAs has the DER certificates of all trusted authorities, if there is more than one.
+	// CAs holds the DER certificates of all trusted CAs, if there is more than one.
 	CAs [][]byte `json:"cas,omitempty"`
 
-	Whole bool `json:"whole,omitempty"` // Chain has every map that noded holds, and not only the latest ones
+	Whole bool `json:"whole,omitempty"` // true if Chain is noded's whole chain, not only the latest maps
 
-	// Origin is candmap.Lease.Origin of noded. It travels in the query parameter origin, because a
-	// masterd of an older release refuses an unknown member.
+	// Origin is noded's estimate of when this machine booted (candmap.Lease.Origin). It is sent in the
+	// query parameter "origin", because a masterd of an older release refuses unknown JSON fields.
 	Origin time.Time `json:"-"`
 }
 
-// BootstrapRequest asks masterd to found a cluster with only this node. The same
-// request again gets the same answer.
+// BootstrapRequest asks masterd to create a cluster that consists only of this node. Repeating the
+// request returns the same reply.
 type BootstrapRequest struct {
 	Cluster cluster.UUID   `json:"cluster"`
 	Node    cluster.NodeID `json:"node"`
-	// Init has the settings of the new cluster. Its recovery recipients may be left out.
+
+	// Init holds the settings of the new cluster. Init.RecoveryRecipient may be omitted.
 	Init     InitRequest      `json:"init"`
 	Ports    cluster.Ports    `json:"ports"`
-	Server   []byte           `json:"server"`   // PKCS#10, DER
-	Identity []byte           `json:"identity"` // PKCS#10, DER
+	Server   []byte           `json:"server"`   // signing request for the server certificate (PKCS#10, DER)
+	Identity []byte           `json:"identity"` // signing request for the identity certificate (PKCS#10, DER)
 	HostKeys []cluster.SSHKey `json:"host_keys"`
 	SSH      []cluster.SSHKey `json:"ssh"`
 	Recovery candmap.Recovery `json:"recovery"`
 	Now      time.Time        `json:"now"`
 }
 
-// BootstrapReply has what noded installs.
+// BootstrapReply holds the new cluster's certificates, gossip key, first map and roster, for noded to
+// install.
 type BootstrapReply struct {
 	CA       []byte           `json:"ca"`
 	Server   []byte           `json:"server"`
@@ -235,16 +259,18 @@ type BootstrapReply struct {
 	Docs     [][]byte         `json:"docs"`
 }
 
-// LocalKeysRequest asks masterd for candidate keys of its node.
+// LocalKeysRequest asks masterd to create the keys that its node needs as a master candidate, and to
+// return the public keys.
 type LocalKeysRequest struct {
 	Cluster     cluster.UUID   `json:"cluster"`
 	Node        cluster.NodeID `json:"node"`
 	Incarnation uint64         `json:"incarnation"`
 	Name        cluster.Name   `json:"name"`
-	Certificate []byte         `json:"certificate"` // DER; empty: none yet
+	Certificate []byte         `json:"certificate"` // client certificate to install, in DER; empty if not issued yet
 
-	Next    bool          `json:"next,omitempty"` // asks for the client key that is to be used next
+	Next    bool          `json:"next,omitempty"` // asks for the next client key, for a certificate renewal
 	Signing *SigningOrder `json:"signing,omitempty"`
+
 	// Lock says how to lock the keyring if this request creates one.
 	Lock *LockOrder `json:"lock,omitempty"`
 }
@@ -252,39 +278,46 @@ type LocalKeysRequest struct {
 // LocalKeysReply tells whether masterd holds candidate keys.
 type LocalKeysReply struct {
 	Present bool `json:"present"`
+
 	// Locked is true while masterd waits for somebody to unlock the keys.
 	Locked bool `json:"locked,omitempty"`
+
 	// Starting is true while masterd does not know yet whether the keys are locked.
 	Starting bool             `json:"starting,omitempty"`
 	Client   []cluster.Digest `json:"client"`
 
-	// NeedsUpgrade describes state of a newer release that masterd has encountered.
+	// NeedsUpgrade is set if masterd has found data written by a newer release, and describes that
+	// data.
 	NeedsUpgrade string `json:"needs_upgrade,omitempty"`
 
-	Pending []pending.Work `json:"pending,omitempty"` // only if the request has the parameter pending=1
+	Pending []pending.Work `json:"pending,omitempty"` // masterd's outstanding work; set only with the query parameter pending=1
 
-	Damage string `json:"damage,omitempty"` // for people: why raft's files cannot be used
+	Damage string `json:"damage,omitempty"` // human-readable reason why raft's files cannot be used
 
-	StartFiles *startfiles.Report `json:"start_files,omitempty"` // only if the request has the parameter files=1
+	// StartFiles reports on the files that masterd needs for a restart. It is set only if the request
+	// has the query parameter files=1.
+	StartFiles *startfiles.Report `json:"start_files,omitempty"`
 }
 
-// FailoverRequest moves the master role while the cluster works. Sent to a voter
-// without a name, it makes that voter the master. Sent to the master, it hands the
-// role to the named candidate.
+// FailoverRequest moves the master role in a working cluster. If it is sent to a voter and To is empty,
+// that voter becomes the master. If it is sent to the master, the master hands the role to the
+// candidate To.
 type FailoverRequest struct {
-	To string `json:"to,omitempty"` // name or UUID
+	To string `json:"to,omitempty"` // name or UUID of the new master
 }
 
-// FailoverReply says who is the master.
+// FailoverReply reports the new and the previous master after a failover.
 type FailoverReply struct {
 	Master   cluster.Name `json:"master"`
 	Previous cluster.Name `json:"previous"`
 	// Version identifies the map that names the new master.
 	Version cluster.Version `json:"version"`
-	Steps   []string        `json:"steps"` // for people: what was done
+	Steps   []string        `json:"steps"` // human-readable list of the steps taken
 }
 
-// Eviction is a candidate that local root has evicted, in one incarnation.
+// Eviction records that the local administrator has made this node refuse a master candidate,
+// regardless of the map. It applies to one incarnation of that candidate, so it ends if the candidate
+// is re-added.
 type Eviction struct {
 	Node        cluster.NodeID `json:"node"`
 	Incarnation uint64         `json:"incarnation"`
@@ -293,14 +326,15 @@ type Eviction struct {
 	Since time.Time    `json:"since"`
 }
 
-// EvictRequest evicts a candidate on this node, or cancels that.
+// EvictRequest makes this node refuse a master candidate regardless of the map. With Undo, it cancels
+// that eviction.
 type EvictRequest struct {
 	Node string `json:"node"` // name or UUID
 	Undo bool   `json:"undo,omitempty"`
 }
 
-// EvictReply lists the candidates that this node refuses. If something does not
-// follow yet, Problem says why, for people; noded tries again.
+// EvictReply lists the candidates that this node refuses. If the list has not taken full effect yet,
+// Problem gives a human-readable reason, and noded tries again.
 type EvictReply struct {
 	Evicted []Eviction `json:"evicted"`
 	// Changed is true if this request changed the list.
@@ -308,13 +342,14 @@ type EvictReply struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// EvictionsReply lists the evictions that each voter reports.
+// EvictionsReply lists, for each voter, the candidates that the administrator has evicted on that
+// voter.
 type EvictionsReply struct {
 	// Voters has an entry for each voter of the map in force.
 	Voters []VoterEvictions `json:"voters"`
 }
 
-// VoterEvictions is the answer of one voter.
+// VoterEvictions lists the candidates that have been evicted on one voter.
 type VoterEvictions struct {
 	Node    cluster.NodeID   `json:"node"`
 	Name    cluster.Name     `json:"name"`

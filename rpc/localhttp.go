@@ -19,8 +19,8 @@ import (
 	"rolekey/internal/paths"
 )
 
-// Limits of the unix sockets. Their callers are root or the daemon itself. A body
-// may hold the whole roster.
+// Limits for the unix sockets. They are generous, because the callers are root or the daemon's own
+// user, and a body may hold the whole roster.
 const (
 	localConns  = 256
 	localBody   = 256 << 20
@@ -28,14 +28,15 @@ const (
 	localIdle   = 2 * time.Minute
 )
 
-// HandleLocal serves a call on a unix socket. It decodes the body, if there is one,
-// strictly into a T, and sends the result as JSON; nil means {}. Refusals have the
-// same form as over the network.
+// HandleLocal registers h on m as the handler for a call on a unix socket. The request body, if there
+// is one, is decoded into a T, and unknown fields are rejected. The result of h is sent as JSON; nil is
+// sent as {}. Errors have the same form as over the network.
 func HandleLocal[T any](m *http.ServeMux, verb, path string, h func(ctx context.Context, req *T) (any, error)) {
 	m.HandleFunc(verb+" "+path, func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, localBody)
 		id := RequestID(r.Header)
-		r.Header.Set(RequestIDHeader, id) // refusals and the audit name the same
+		r.Header.Set(RequestIDHeader, id) // so that an error reply and the audit log use the same ID
+
 		var req T
 		if r.ContentLength != 0 {
 			if err := decodeBody(r, &req); err != nil {
@@ -43,6 +44,7 @@ func HandleLocal[T any](m *http.ServeMux, verb, path string, h func(ctx context.
 				return
 			}
 		}
+
 		ctx := audit.WithCaller(context.WithValue(r.Context(), localKey{}, r), LocalCaller(r, id))
 		out, err := h(ctx, &req)
 		if err != nil {
@@ -76,7 +78,8 @@ func answerLocal(w http.ResponseWriter, r *http.Request, out any) {
 	writeJSON(w, http.StatusOK, text)
 }
 
-// refuseLocal sends the whole error, since the caller is root.
+// refuseLocal sends err as the reply to a call on a unix socket. It includes the full text of internal
+// errors, because local callers are trusted.
 func refuseLocal(w http.ResponseWriter, r *http.Request, err error) {
 	body := refusalOf(err, true)
 	if body.RequestID == "" {
@@ -85,10 +88,9 @@ func refuseLocal(w http.ResponseWriter, r *http.Request, err error) {
 	writeRefusal(w, body.Code.HTTPStatus(), body)
 }
 
-// ServeLocal serves a unix socket to processes of root, of the daemon's own user
-// and of the other users given. The kernel tells which user a process has. When ctx
-// ends, so do the contexts of the calls in flight. ServeLocal returns after the
-// last call, and closes the listener.
+// ServeLocal serves h on the unix socket l. It accepts processes of root, of the daemon's own user and
+// of the user IDs in also, as reported by the kernel. When ctx is done, the contexts of the calls in
+// flight are cancelled. ServeLocal closes l, and returns after the last call has finished.
 func ServeLocal(ctx context.Context, l net.Listener, h http.Handler, also ...uint32) error {
 	allowed := append([]uint32{0, uint32(os.Geteuid())}, also...)
 	ctx, cancel := context.WithCancel(ctx)
@@ -125,7 +127,8 @@ func ServeLocal(ctx context.Context, l net.Listener, h http.Handler, also ...uin
 	return nil
 }
 
-// callGate lets calls in until it is closed, which waits for those in flight.
+// callGate is an http.Handler that tracks the calls in flight. Its end method rejects further calls and
+// waits for the running ones.
 type callGate struct {
 	next     http.Handler
 	inFlight sync.WaitGroup
@@ -166,8 +169,8 @@ func LocalUID(ctx context.Context) (uid uint32, ok bool) {
 	return uid, ok
 }
 
-// OwnListener accepts only processes of root and of the daemon's own user. The
-// kernel tells which user a process has.
+// OwnListener wraps the unix socket listener l so that it accepts only processes of root and of the
+// daemon's own user, as reported by the kernel.
 func OwnListener(l net.Listener) net.Listener {
 	return &localListener{Listener: l, allowed: []uint32{0, uint32(os.Geteuid())}}
 }
@@ -223,8 +226,8 @@ func (c *localConn) Close() error {
 	return c.Conn.Close()
 }
 
-// peerUID returns the user of the peer. The kernel knows it, or an in-memory
-// connection.
+// peerUID returns the user ID of the process at the other end of c. It asks the kernel, unless c is an
+// in-memory connection that provides the ID itself.
 func peerUID(c net.Conn) (uint32, error) {
 	if k, ok := c.(interface{ PeerUID() (uint32, error) }); ok {
 		return k.PeerUID()
@@ -268,8 +271,8 @@ func dialLocal(ctx context.Context, dial func(ctx context.Context) (net.Conn, er
 // Close closes the connections that are not in use.
 func (c *LocalClient) Close() { c.http.CloseIdleConnections() }
 
-// Do makes a call. path may have a query. req and resp are JSON, or nil. Errors are
-// like those of Client.Call.
+// Do makes a call on the unix socket. path may include a query string. req is sent as JSON, and the
+// JSON reply is decoded into resp; either may be nil. Errors are like those of Client.Call.
 func (c *LocalClient) Do(ctx context.Context, verb, path string, req, resp any) error {
 	var body io.Reader
 	if req != nil {

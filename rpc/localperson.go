@@ -10,18 +10,20 @@ import (
 	"rolekey/sshkeys"
 )
 
-// SessionKeyHeader is sent on the unix sockets. It has the SHA256 fingerprint of the key of the
-// SSH session in which the command runs. The command finds it, because masterd may not look at
-// other processes. It is only recorded, and grants nothing.
+// SessionKeyHeader is the HTTP header, on the unix sockets, with the SHA256 fingerprint of the key that
+// opened the SSH session in which the calling command runs. The command determines the key itself,
+// because masterd may not inspect other processes. The value is only recorded, and grants no rights.
 const SessionKeyHeader = "Rolekey-Session-Key"
 
-// OriginHeader is sent on masterd's socket. It has the UUID of the node whose command has come over
-// SSH with --on-master. It is only recorded, and grants nothing.
+// OriginHeader is the HTTP header, on masterd's socket, for a command that was forwarded over SSH with
+// --on-master. It holds the UUID of the node where the command was started. The value is only recorded,
+// and grants no rights.
 const OriginHeader = "Rolekey-Origin"
 
 type sessionKey struct{}
 
-// WithSessionKey returns a context whose local calls name the key of their SSH session.
+// WithSessionKey returns a context that makes calls on the unix sockets send fingerprint, the key of
+// the caller's SSH session, in SessionKeyHeader.
 func WithSessionKey(ctx context.Context, fingerprint string) context.Context {
 	return context.WithValue(ctx, sessionKey{}, fingerprint)
 }
@@ -33,8 +35,9 @@ func AddSessionKey(r *http.Request) {
 	}
 }
 
-// NamePerson returns a handler for a unix socket that puts the owner of the session's key, and the
-// node where the command runs, into the audit.Caller of each request. held returns the node's map, or nil.
+// NamePerson wraps the unix socket handler next, and adds two facts to each request's audit.Caller: the
+// person who owns the key in SessionKeyHeader, and the node in OriginHeader. held must return the
+// node's current map, in which both are looked up, or nil.
 func NamePerson(next http.Handler, held func() *candmap.Verified) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if fingerprint, origin := r.Header.Get(SessionKeyHeader), r.Header.Get(OriginHeader); fingerprint+origin != "" {
@@ -45,7 +48,8 @@ func NamePerson(next http.Handler, held func() *candmap.Verified) http.Handler {
 	})
 }
 
-// nameOrigin returns the name of the candidate with a UUID, or else the UUID, or "" for another text.
+// nameOrigin returns the name of the candidate in m whose UUID is origin. If there is no such
+// candidate, it returns the UUID. If origin is not a UUID, it returns "".
 func nameOrigin(m *candmap.Verified, origin string) string {
 	id, err := cluster.ParseUUID(origin)
 	if err != nil {

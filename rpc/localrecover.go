@@ -16,7 +16,7 @@ import (
 const (
 	LocalRecover = "/local/v1/recover" // noded, POST RecoverRequest -> RecoverReply
 	LocalRevive  = "/local/v1/revive"  // masterd, POST ReviveRequest -> ReviveReply
-	LocalBackup  = "/local/v1/backup"  // masterd, POST BackupRequest -> stream, about it a BackupReply
+	LocalBackup  = "/local/v1/backup"  // masterd, POST BackupRequest -> byte stream, with a BackupReply in a header
 )
 
 // Paths of the calls that restore a backup.
@@ -25,42 +25,48 @@ const (
 	LocalRefound = "/local/v1/refound" // masterd, POST RefoundRequest -> RefoundReply
 )
 
-// RestoreRequest makes this machine, which is in no cluster, the first node of the
-// cluster in a backup. Like RecoverRequest it takes two calls. It says which node
-// the machine becomes: one from the backup, in its next incarnation, or a new one.
+// RestoreRequest restores a cluster from a backup, with this machine as its first node. The machine
+// must not be in a cluster. It becomes either a new node, or the next incarnation of a node in the
+// backup. As with RecoverRequest, a first call returns the map to sign, and a second call brings the
+// signatures.
 type RestoreRequest struct {
 	Cluster     cluster.UUID   `json:"cluster"`
 	Node        cluster.NodeID `json:"node"`
 	Incarnation uint64         `json:"incarnation"`
 	Name        cluster.Name   `json:"name"`
-	Addresses   []netip.Addr   `json:"addresses"` // empty: from noded.toml
+	Addresses   []netip.Addr   `json:"addresses"` // if empty, the addresses in noded.toml are used
 	SSHSetup    bool           `json:"ssh_setup"`
-	NoSSHReach  bool           `json:"no_ssh_reach,omitempty"` // the backup says ssh_reach=none
+	NoSSHReach  bool           `json:"no_ssh_reach,omitempty"` // true if the backup has the setting ssh_reach=none
+
 	// Backup is the decrypted backup. It is sent only over local sockets.
 	Backup []byte `json:"backup"`
+
 	// Maps has maps from a node's disk that are newer than the backup, oldest first.
 	Maps []candmap.Envelope `json:"maps"`
-	// Docs has the roster documents of the newest of Maps.
+
+	// Docs holds the roster documents for the newest map in Maps.
 	Docs        [][]byte `json:"docs"`
 	IgnoreNewer bool     `json:"ignore_newer,omitempty"`
-	NoRecovery  bool     `json:"no_recovery_key,omitempty"` // the cluster has no recovery key, and all nodes will be added again
+	NoRecovery  bool     `json:"no_recovery_key,omitempty"` // the cluster has no recovery key, so all nodes must be added again
 	RecoverRequest
 
 	IgnoreRunningMaster bool `json:"ignore_running_master,omitempty"`
 }
 
-// RefoundRequest is RestoreRequest and what noded prepared for it.
+// RefoundRequest is the RestoreRequest that noded forwards to masterd, together with the signing
+// requests and public keys that noded has prepared for this node.
 type RefoundRequest struct {
 	RestoreRequest
 	Ports     cluster.Ports    `json:"ports"`
-	ServerCSR []byte           `json:"server"`   // PKCS#10, DER
-	NodeCSR   []byte           `json:"identity"` // PKCS#10, DER
+	ServerCSR []byte           `json:"server"`   // signing request for the server certificate (PKCS#10, DER)
+	NodeCSR   []byte           `json:"identity"` // signing request for the identity certificate (PKCS#10, DER)
 	HostKeys  []cluster.SSHKey `json:"host_keys"`
 	SSH       []cluster.SSHKey `json:"ssh"`
 	Now       time.Time        `json:"now"`
 }
 
-// RefoundReply is the payload to sign, or what noded installs.
+// RefoundReply is masterd's reply during a restore. After the first call it holds the map payload to
+// sign. After the second it holds the certificates, gossip key and maps for noded to install.
 type RefoundReply struct {
 	ReviveReply
 	From     cluster.Version    `json:"from"`
@@ -71,42 +77,44 @@ type RefoundReply struct {
 	Server   []byte             `json:"server_certificate"`
 	Identity []byte             `json:"identity_certificate"`
 	Gossip   []byte             `json:"gossip"`
-	Chain    []candmap.Envelope `json:"chain"` // maps before the restored one
+	Chain    []candmap.Envelope `json:"chain"` // the maps that precede the restored map
 
 	Restore *restoreplan.Report `json:"restore,omitempty"`
 }
 
-// BackupRequest asks for a backup that is encrypted to age or ssh public keys. Without any, it
-// is encrypted to the administrators.
+// BackupRequest asks for a backup that is encrypted to Recipients, which are age or SSH public keys. If
+// Recipients is empty, the backup is encrypted to the administrators' keys.
 type BackupRequest struct {
 	Recipients []string `json:"recipients"`
 }
 
-// BackupReply says how new the backup is.
+// BackupReply describes a backup, including the map version and raft index at which it was taken.
 type BackupReply struct {
 	Version cluster.Version `json:"version"`
 	Hash    cluster.Digest  `json:"hash"`
 	Index   uint64          `json:"index"`
-	Fresh   bool            `json:"fresh"` // the candidate has heard of the master within the lease
+	Fresh   bool            `json:"fresh"` // whether this candidate had heard from the master within the last lease
 
-	// Readers says who can open the backup. It is set only if the request named no keys.
+	// Readers lists who can decrypt the backup. It is set only if the request had no Recipients.
 	Readers *BackupReaders `json:"readers,omitempty"`
-	// Note is what the caller sends to readiness.NotePath when it has stored the backup.
+
+	// Note describes the backup. After storing the backup, the caller sends Note to readiness.NotePath,
+	// so that the backup is recorded.
 	Note *readiness.BackupNote `json:"note,omitempty"`
 }
 
-// BackupReaders says which administrators can open a backup, and why others cannot.
+// BackupReaders lists in Names the administrators who can decrypt a backup. Left explains why the
+// others cannot.
 type BackupReaders struct {
 	Names []string `json:"names"`
 	Left  []string `json:"left"`
 }
 
-// RecoverRequest recovers a cluster with only this node. The first call returns the
-// payload of the next map. The second has that payload with the signatures of the
-// recovery keys, and puts the map in force. The keys themselves never reach a
-// daemon.
+// RecoverRequest recovers a cluster with this node as its only voter. It takes two calls. The first
+// returns the payload of the next map. The second sends that payload back with the signatures of the
+// recovery keys, and puts the map in force. The private recovery keys never reach a daemon.
 type RecoverRequest struct {
-	// DryRun asks only for a description of the recovery. Nothing may be signed.
+	// DryRun asks only for a description of what the recovery would do. The result must not be signed.
 	DryRun     bool                `json:"dry_run,omitempty"`
 	Payload    []byte              `json:"payload,omitempty"`
 	Signatures []candmap.Signature `json:"signatures,omitempty"`
@@ -116,31 +124,36 @@ type RecoverRequest struct {
 type RecoverReply struct {
 	Cluster  cluster.UUID    `json:"cluster"`
 	Node     cluster.Name    `json:"node"`
-	From     cluster.Version `json:"from"` // the newest map that could be verified
+	From     cluster.Version `json:"from"` // version of the newest verifiable map, from which the recovery continues
 	FromHash cluster.Digest  `json:"from_hash"`
 	Version  cluster.Version `json:"version"`
 	Hash     cluster.Digest  `json:"hash"`
 	Payload  []byte          `json:"payload"`
+
 	// Recovery names the recovery keys that must sign Payload.
 	Recovery candmap.Recovery `json:"recovery"`
 	Nodes    []RecoverNode    `json:"nodes"`
 	Revived
+
 	// Durable is true if the new map is in force on this node, and saved on its disk.
 	Durable bool `json:"durable"`
+
 	// Problems lists what went wrong although the map is in force.
 	Problems []string `json:"problems"`
 
 	Restore *restoreplan.Report `json:"restore,omitempty"` // nil for a recovery
 }
 
-// RecoverNode is what one node answered.
+// RecoverNode is one node's answer when it was asked for its map during a recovery or restore.
 type RecoverNode struct {
 	Name  cluster.Name   `json:"name"`
 	UUID  cluster.NodeID `json:"uuid"`
 	Role  string         `json:"role"`
 	Voter bool           `json:"voter"`
+
 	// Version identifies the node's map. It is zero if the node did not answer.
 	Version cluster.Version `json:"version"`
+
 	// Problem explains why the node did not answer, or why its map was not accepted.
 	Problem string `json:"problem"`
 
@@ -148,62 +161,86 @@ type RecoverNode struct {
 	Hash cluster.Digest `json:"hash,omitzero"`
 }
 
-// Revived lists how the recovered state differs from the former one.
+// Revived describes how a recovery or restore changes the cluster's state, compared with the stored
+// state from which it starts.
 type Revived struct {
-	// Behind is true if the former state did not contain the newest map, which takes precedence.
+	// Behind is true if the stored state is older than the newest map that was found. That map then
+	// takes precedence.
 	Behind  bool           `json:"behind"`
-	Removed []cluster.Name `json:"removed"` // nodes of the state that the newest roster does not have
-	// Again lists the former candidates that are to be promoted again. If Locks is true, root must promote them.
+	Removed []cluster.Name `json:"removed"` // nodes that are in the stored state but not in the newest roster
+
+	// Again lists the former candidates that are to be promoted again. If Locks is true, the
+	// administrator must promote them manually.
 	Again []cluster.Name `json:"again"`
+
 	// Jobs is the number of jobs that fail because the recovery interrupts them.
 	Jobs int `json:"jobs"`
-	// Strings is the number of open join tokens that the recovery revokes.
+
+	// Strings is the number of unused join tokens that the recovery revokes.
 	Strings int  `json:"strings"`
-	Locks   bool `json:"locks,omitempty"` // the candidates lock their data
+	Locks   bool `json:"locks,omitempty"` // whether autolock is on, so that candidates lock their data
+
 	// StayOut names the nodes that lost the candidate role after the state was stored. They are not
 	// promoted automatically.
 	StayOut []cluster.Name `json:"stay_out,omitempty"`
-	// Unlocks is set if they locked their data and no longer do, because nobody has a
-	// recipient key.
+
+	// Unlocks is true if the recovery turns autolock off, because nobody has a recipient key with which
+	// to unlock the candidates.
 	Unlocks bool `json:"unlocks,omitempty"`
+
 	// Lost lists, by name, the access that people and API users lose, because it may have been
 	// revoked after the state was stored.
 	Lost map[string][]string `json:"lost,omitempty"`
-	// Scopes has warnings about scoped people, and about nodes on which they were root.
+
+	// Scopes holds warnings about people whose access is limited to some nodes, and about the nodes on
+	// which they had root access.
 	Scopes []string `json:"scopes,omitempty"`
-	// CAWarnings says what follows if the cluster's CA was replaced after the state was stored.
+
+	// CAWarnings describes the consequences if the cluster's CA was replaced after the state was
+	// stored.
 	CAWarnings []string `json:"ca_warnings,omitempty"`
-	// Locked names the other voters that are not lost, but wait for somebody to unlock them.
+
+	// Locked lists the other voters that still exist, and are only waiting for somebody to unlock them.
 	Locked []string `json:"locked,omitempty"`
-	// Weakened names the settings that allow more than before, or may do so.
+
+	// Weakened lists the settings that are, or may be, more permissive after the recovery than before.
 	Weakened []string `json:"weakened,omitempty"`
-	// Settings are all that concern security, as the cluster continues with them.
+
+	// Settings lists all security-related settings, with the values that they have after the recovery.
 	Settings []string `json:"settings,omitempty"`
-	// Suspends is set if the master will suspend what a newer map of a returning node had revoked.
+
+	// Suspends is true if the master will suspend restored access when a node returns with a newer map
+	// that had revoked that access.
 	Suspends bool `json:"suspends,omitempty"`
-	// Copies compares this node's state with that of the other candidates. Only the plan of a recovery has it.
+
+	// Copies compares this node's stored state with that of the other candidates. It is set only when a
+	// recovery is being planned.
 	Copies *statecopy.Report `json:"copies,omitempty"`
 }
 
-// ReviveRequest is RecoverRequest with the newest map that noded knows.
+// ReviveRequest is the RecoverRequest that noded forwards to masterd, together with the newest map that
+// noded knows.
 type ReviveRequest struct {
 	View LocalViewReply `json:"view"`
 	RecoverRequest
 }
 
-// ReviveReply is the payload to sign, or the map that is committed.
+// ReviveReply is masterd's reply during a recovery. It holds the map payload to sign or, once the
+// signatures have been supplied, the committed map.
 type ReviveReply struct {
 	Payload []byte `json:"payload"`
 	Revived
 	Committed *MapDelivery `json:"committed,omitempty"`
 }
 
-// LocalViewAnswer is masterd's answer to a view. Recovered is a newer map that a
-// recovery on this node committed, and that noded does not have yet.
+// LocalViewAnswer is masterd's reply when noded sends it the current map and roster. Recovered is set
+// if a recovery on this node has committed a newer map that noded does not have yet.
 type LocalViewAnswer struct {
 	Locked    bool         `json:"locked,omitempty"`   // masterd waits for somebody to unlock its keys
-	Starting  bool         `json:"starting,omitempty"` // masterd does not know yet whether they are locked
+	Starting  bool         `json:"starting,omitempty"` // masterd does not know yet whether its keys are locked
 	Recovered *MapDelivery `json:"recovered,omitempty"`
-	// News has what masterd received last, for a noded whose map is stale.
+
+	// News holds the latest maps and beacon that masterd has received. It is sent when the lease of
+	// noded's map has expired.
 	News *MapPull `json:"news,omitempty"`
 }

@@ -4,21 +4,25 @@ import (
 	"rolekey/cluster"
 )
 
-// LocalRootKeys asks noded which keys open root's account apart from the map. A machine that is in no
-// cluster answers, too. Release 0.3 does not know it.
+// LocalRootKeys is the path at which noded lists the SSH keys that give access to root's account
+// independently of the map. It also works on a machine that is not in a cluster. Release 0.3 does not
+// support it.
 const LocalRootKeys = "/local/v1/root-keys" // noded, POST LocalRootKeysRequest -> LocalRootKeysReply
 
-// LocalRootKeysRequest has the public keys that noded offers to each sshd of its machine.
+// LocalRootKeysRequest lists public keys for noded to test against each sshd on its machine.
 type LocalRootKeysRequest struct {
 	Offer []cluster.SSHKey `json:"offer,omitempty"`
 }
 
-// LocalRootKeysReply has the lines of root's key files, and sshd's answers.
+// LocalRootKeysReply lists the lines of root's authorized keys files, and whether sshd would accept
+// each key in the request.
 type LocalRootKeysReply struct {
 	RootKeysReply
-	Files   []string   `json:"files"`   // of AuthorizedKeysFile, in sshd's order
-	Written []string   `json:"written"` // the files that get the cluster's lines
+	Files   []string   `json:"files"`   // the files in sshd's AuthorizedKeysFile setting, in that order
+	Written []string   `json:"written"` // the files to which Rolekey writes the cluster's keys
 	Offers  []KeyOffer `json:"offers"`
-	// Emergency has the fingerprints of the emergency keys. It is nil from releases before 0.5.0.
+
+	// Emergency holds the fingerprints of root's emergency SSH keys. It is nil if noded runs a release
+	// before 0.5.0.
 	Emergency []string `json:"emergency,omitzero"`
 }

@@ -11,32 +11,32 @@ import (
 // POST AuthorizedKeysRequest -> AuthorizedKeysReply.
 const LocalAuthorizedKeys = "/local/v1/authorized-keys"
 
-// AskTime is how long sshd's question waits for an answer, and AskRetry how long it
-// tries to reach a noded that is restarting. Nobody can log in meanwhile, with any
-// key.
+// AskTime is how long sshd's AuthorizedKeysCommand waits for noded's reply, and AskRetry is how long it
+// keeps trying to reach a noded that is restarting. Logins are held up during that time, whichever key
+// they use.
 const (
 	AskTime  = time.Second
 	AskRetry = 2 * time.Second
 )
 
-// AuthorizedKeysRequest asks whether a key opens an account.
+// AuthorizedKeysRequest asks whether the public key in Blob may log in to the account User.
 type AuthorizedKeysRequest struct {
 	User string `json:"user"`
 	Blob []byte `json:"blob"`
-	SSHD int    `json:"sshd"` // the process that serves the connection
+	SSHD int    `json:"sshd"` // PID of the sshd process that serves the connection
 }
 
-// AuthorizedKeysReply has the lines of authorized_keys for this key.
+// AuthorizedKeysReply holds the authorized_keys lines for the key in the request.
 type AuthorizedKeysReply struct {
 	Lines string `json:"lines"`
 }
 
-// LocalSSH is the path that tells how root's ssh reaches a node: POST SSHWayRequest
-// -> SSHWay.
+// LocalSSH is the path that returns the parameters with which root's ssh client can connect to a node:
+// POST SSHWayRequest -> SSHWay.
 const LocalSSH = "/local/v1/ssh"
 
-// SSHWayRequest names a node by its name, the first label of its name, an address
-// or its UUID.
+// SSHWayRequest selects the node to connect to, by its name, the first label of its name, an address or
+// its UUID.
 type SSHWayRequest struct {
 	Node string `json:"node"`
 }
@@ -47,8 +47,8 @@ type SSHWay struct {
 	Address    netip.Addr   `json:"address"`
 	Port       uint16       `json:"port"`
 	User       string       `json:"user"`
-	KnownHosts string       `json:"known_hosts"`     // file with its host keys by its name
+	KnownHosts string       `json:"known_hosts"`     // known_hosts file that lists the target's host keys under Name
 	Identities []string     `json:"identities"`      // files of this node's keys, to be tried in this order
-	Agent      string       `json:"agent,omitempty"` // socket of the agent that holds them; "": the files do
-	Bind       string       `json:"bind,omitempty"`  // address to connect from; "": any
+	Agent      string       `json:"agent,omitempty"` // socket of the SSH agent; empty if the private keys are in files
+	Bind       string       `json:"bind,omitempty"`  // source address to connect from; empty means any
 }

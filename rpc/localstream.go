@@ -11,17 +11,17 @@ import (
 	"rolekey/internal/audit"
 )
 
-// aboutHeader is the header that describes a stream, in JSON.
+// aboutHeader is the HTTP response header that carries JSON metadata about a streamed reply.
 const aboutHeader = "Rolekey-About"
 
-// HandleLocalStream serves a call whose answer is not JSON. The handler returns a
-// description of the stream, and a function that writes it. If that function fails,
-// the stream is cut off.
+// HandleLocalStream is like HandleLocal, for a call whose reply is a byte stream. h returns metadata,
+// which is sent as JSON in a header, and a function that writes the stream. If that function fails, the
+// response is aborted.
 func HandleLocalStream[T any](m *http.ServeMux, verb, path string, h func(ctx context.Context, req *T) (about any, write func(io.Writer) error, err error)) {
 	m.HandleFunc(verb+" "+path, func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, localBody)
 		id := RequestID(r.Header)
-		r.Header.Set(RequestIDHeader, id) // refusals and the audit name the same
+		r.Header.Set(RequestIDHeader, id) // so that an error reply and the audit log use the same ID
 
 		var req T
 		if err := decodeBody(r, &req); err != nil {
@@ -44,12 +44,13 @@ func HandleLocalStream[T any](m *http.ServeMux, verb, path string, h func(ctx co
 		w.Header().Set(aboutHeader, string(text))
 		w.Header().Set("Content-Type", "application/octet-stream")
 		if err := write(w); err != nil {
-			panic(http.ErrAbortHandler) // the caller sees that the end is missing
+			panic(http.ErrAbortHandler) // abort, so that the client notices that the stream is incomplete
 		}
 	})
 }
 
-// Stream makes a call that HandleLocalStream serves, and copies the answer to to.
+// Stream makes a call that HandleLocalStream serves. It decodes the reply's metadata into about, and
+// copies the reply's body to the writer to.
 func (c *LocalClient) Stream(ctx context.Context, verb, path string, req, about any, to io.Writer) error {
 	text, err := json.Marshal(req)
 	if err != nil {

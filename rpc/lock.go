@@ -1,7 +1,8 @@
 package rpc
 
-// LockRequest asks a candidate whether its keyring follows the replicated state. The answer
-// comes when it follows at least this generation, or with the reason why it does not.
+// LockRequest asks a candidate to confirm that its keyring has the autolock setting of the replicated
+// state. The candidate replies once it has applied at least the given Generation of that setting, or
+// returns the reason why it has not.
 type LockRequest struct {
 	Generation uint64 `json:"generation"`
 	On         bool   `json:"on"`
@@ -11,32 +12,33 @@ type LockRequest struct {
 type LockReply struct {
 	Generation uint64   `json:"generation"`
 	On         bool     `json:"on"`
-	Recipients []string `json:"recipients"` // names of those who can unlock it
+	Recipients []string `json:"recipients"` // names of the people who can unlock the keyring
 	TPM        TPMState `json:"tpm,omitzero"`
 }
 
-// TPMState says whether a candidate unlocks itself after a reboot. It is zero for one that is not
-// enrolled.
+// TPMState reports whether a candidate can unlock its keyring with its TPM after a reboot. It is zero
+// if TPM unlocking is not set up on the candidate.
 type TPMState struct {
 	Status  TPMStatus `json:"status"`
 	Problem string    `json:"problem,omitempty"`
 }
 
-// TPMStatus is the result of a trial decryption of a candidate's credential.
+// TPMStatus is the result of a trial decryption of the credential in which a candidate stores its lock
+// key, sealed by the TPM.
 type TPMStatus string
 
-// The results of a trial decryption.
+// The values of TPMStatus.
 const (
 	TPMUnlocks  TPMStatus = "unlocks"
-	TPMStale    TPMStatus = "stale"     // the credential does not yield the lock key
-	TPMNoHelper TPMStatus = "no_helper" // there is a credential, but nothing decrypts it
-	TPMUnknown  TPMStatus = "unknown"   // without a Problem: the TPM is still working
+	TPMStale    TPMStatus = "stale"     // the sealed credential does not yield the keyring's current lock key
+	TPMNoHelper TPMStatus = "no_helper" // a sealed credential exists, but no helper is available to decrypt it
+	TPMUnknown  TPMStatus = "unknown"   // no result; if Problem is empty, the decryption is still in progress
 )
 
-// Broken reports whether the candidate is enrolled, but would stay locked after a reboot.
+// Broken reports whether TPM unlocking is set up on the candidate, but would fail after a reboot.
 func (s TPMState) Broken() bool { return s.Status == TPMStale || s.Status == TPMNoHelper }
 
-// LockOrder says how a candidate locks its keyring.
+// LockOrder tells a candidate whether to lock its keyring, and who must be able to unlock it.
 type LockOrder struct {
 	On bool `json:"on"`
 	// Generation changes when the candidate must replace its lock key.
@@ -54,21 +56,21 @@ type LockRecipient struct {
 // POST UnlockRequest -> UnlockReply.
 const LocalUnlock = "/local/v1/unlock"
 
-// LocalEnrollTPM is the path at which masterd seals its lock key with the TPM: POST. GET only
-// checks that it has a lock key. Neither has a body.
+// LocalEnrollTPM is the path for setting up TPM unlocking. POST makes masterd seal its keyring's lock
+// key with the TPM. GET only checks that masterd has a lock key. Neither has a body.
 const LocalEnrollTPM = "/local/v1/enroll-tpm"
 
 // SealedLockKeys are encrypted copies of the key that unlocks a candidate.
 type SealedLockKeys struct {
-	Copies [][]byte `json:"copies"` // armored files
+	Copies [][]byte `json:"copies"` // each copy is an ASCII-armored encrypted file
 }
 
-// UnlockRequest brings the key of this candidate.
+// UnlockRequest carries the decrypted key that unlocks this candidate's keyring.
 type UnlockRequest struct {
-	Key []byte `json:"key"` // as text
+	Key []byte `json:"key"` // the lock key in its text encoding
 }
 
-// UnlockReply says whether the candidate was locked.
+// UnlockReply reports whether the UnlockRequest has unlocked the candidate.
 type UnlockReply struct {
 	// Unlocked is false if the key is correct, but the candidate was already unlocked.
 	Unlocked bool `json:"unlocked"`

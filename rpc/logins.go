@@ -8,44 +8,57 @@ import (
 	"rolekey/internal/unchecked"
 )
 
-// LoginsReport lists root's SSH connections on a node, and what ended ones left running.
+// LoginsReport lists root's open SSH connections on a node, and the processes that closed connections
+// have left running.
 type LoginsReport struct {
 	Connections []SSHConnection `json:"connections"`
 	Leftovers   []Leftover      `json:"leftovers,omitempty"`
-	Problems    []string        `json:"problems,omitempty"` // for people: why the lists may be incomplete
+	Problems    []string        `json:"problems,omitempty"` // human-readable reasons why the lists may be incomplete
 
-	// Release 0.3.0 reports none of the following.
+	// Release 0.3.0 does not send the fields below.
 
-	// Unknown has the left-behind sessions whose key is not known. Their Key is empty.
+	// Unknown lists disconnected sessions that still have processes, and whose login key is unknown.
+	// Their Key is empty.
 	Unknown []Leftover `json:"unknown,omitempty"`
-	// Unfinished has the logins that may have passed with a revoked key, and that sshd has not decided
-	// because it demands several methods. Possible has those keys.
+
+	// Unfinished lists logins that are still in progress because sshd requires several authentication
+	// methods, and that may have passed one of them with a revoked key. The Possible field of each
+	// entry lists those keys.
 	Unfinished []SSHConnection `json:"unfinished,omitempty"`
-	// Ended counts the connections that this run of noded has ended, by the fingerprint of the revoked key.
-	// Those that ended because they came from a revoked node are counted by that node's UUID.
+
+	// Ended counts the SSH connections that noded has terminated since it started, by the fingerprint
+	// of the revoked key. Connections terminated because they came from a revoked node are counted
+	// under that node's UUID.
 	Ended map[string]int `json:"ended,omitempty"`
-	// Boot identifies the start of the machine, after which PIDs and IDs of sessions are used again.
+
+	// Boot identifies the current boot of the machine. It is needed because PIDs and session IDs are
+	// reused after a reboot.
 	Boot string `json:"boot,omitempty"`
-	// Unchecked has the checks that gave no answer. Releases up to 0.4.0 do not report it.
+
+	// Unchecked lists the checks that produced no result. Releases up to 0.4.0 do not send it.
 	Unchecked []unchecked.Check `json:"unchecked,omitempty"`
 }
 
 // SSHConnection is an authenticated connection to root's account, with or without a session.
 type SSHConnection struct {
-	PID   int            `json:"pid"`  // of the sshd process that serves it
-	From  netip.AddrPort `json:"from"` // zero: it did not come by TCP
+	PID   int            `json:"pid"`  // PID of the sshd process that serves the connection
+	From  netip.AddrPort `json:"from"` // the client's address; zero if the connection is not over TCP
 	Since time.Time      `json:"since"`
-	// Key is the SHA256 fingerprint of the key or certificate that opened it. It is empty
-	// unless sshd identifies the connection exactly.
+
+	// Key is the SHA256 fingerprint of the key or certificate with which the client authenticated. It
+	// is empty unless sshd's information identifies this exact connection.
 	Key string `json:"key,omitempty"`
-	// Method names another way of authentication, such as password, if sshd reports one.
+
+	// Method is the authentication method, such as password, if sshd reports one other than a key.
 	Method string `json:"method,omitempty"`
-	// Possible lists the fingerprints that it may have, if Key and Method are empty. If it
-	// is empty too, sshd says nothing about the connection, and it may have any key.
+
+	// Possible lists the fingerprints of the keys that the client may have used, if Key and Method are
+	// empty. If Possible is empty too, sshd reported nothing about the connection, and any key may have
+	// been used.
 	Possible []string `json:"possible,omitempty"`
 }
 
-// DescribeOrigin returns where the connection comes from, for people.
+// DescribeOrigin returns a human-readable description of where the connection comes from.
 func (c SSHConnection) DescribeOrigin() string {
 	if !c.From.IsValid() {
 		return "a local socket"
@@ -55,29 +68,35 @@ func (c SSHConnection) DescribeOrigin() string {
 
 // Leftover is an SSH session that has processes although its connection has ended.
 type Leftover struct {
-	Session   string            `json:"session"` // logind's ID, unless the session is Unscoped
-	Key       string            `json:"key"`     // SHA256 fingerprint; the session is identified exactly, unless it is Unscoped
+	Session   string            `json:"session"` // systemd-logind's session ID, unless Unscoped is true
+	Key       string            `json:"key"`     // SHA256 fingerprint of the login key; certain unless Unscoped is true
 	Since     time.Time         `json:"since"`
 	Processes []LeftoverProcess `json:"processes"`
-	// HasGaneti says that the scope also has daemons or instances of Ganeti, so that it must not
-	// be stopped. Processes leaves them out.
+
+	// HasGaneti is true if the session's systemd scope also contains Ganeti daemons or instances, so
+	// the scope must not be stopped. Processes does not list them.
 	HasGaneti bool `json:"has_ganeti,omitempty"`
-	// HasPanes says that some processes are in the scopes that tmux makes for its panes. Whoever attaches
-	// to that tmux can open one, so they may be a colleague's.
+
+	// HasPanes is true if some processes run in the systemd scopes that tmux creates for its panes.
+	// Anybody who attaches to that tmux server can open a pane, so the processes may belong to another
+	// person.
 	HasPanes bool `json:"has_panes,omitempty"`
-	// Unscoped says that the processes are in no scope of an SSH session, so that only their environment
-	// tells whose they are. The node never ends them. Releases up to 0.4.0 do not look for them.
+
+	// Unscoped is true if the processes are outside the systemd scope of any SSH session, so that only
+	// their environment variables indicate their owner. The node never kills such processes. Releases
+	// up to 0.4.0 do not look for them.
 	Unscoped bool `json:"unscoped,omitempty"`
 }
 
-// maxKilled limits the PIDs in a command. A node lists no more for one session.
+// maxKilled limits the number of PIDs in the command that FormatKill returns. A node reports no more
+// than this for one session.
 const maxKilled = 64
 
 // FormatKill returns a shell command that ends the listed processes, and no others.
 func (l Leftover) FormatKill() string {
 	command := "kill -KILL"
 	for _, p := range l.Processes[:min(len(l.Processes), maxKilled)] {
-		if p.PID > 1 { // other numbers mean init, or groups of processes
+		if p.PID > 1 { // kill would take lower numbers to mean init or groups of processes
 			command += " " + strconv.Itoa(p.PID)
 		}
 	}
@@ -89,17 +108,19 @@ func (l Leftover) FormatKill() string {
 type LeftoverProcess struct {
 	PID  int    `json:"pid"`
 	Name string `json:"name"`
+
 	// Start is the field starttime of /proc/PID/stat. Releases up to 0.4.0 do not report it.
 	Start uint64 `json:"start,omitempty"`
 }
 
-// KillLeftoversRequest asks a node to end what the sessions of revoked keys left running.
+// KillLeftoversRequest asks a node to kill the processes left behind by SSH sessions that used the
+// given revoked keys.
 type KillLeftoversRequest struct {
 	Keys   []string `json:"keys"` // SHA256 fingerprints
 	DryRun bool     `json:"dry_run,omitempty"`
 }
 
-// KillLeftoversReply lists what was ended, or what would be in a dry run.
+// KillLeftoversReply lists the sessions whose processes were killed or, in a dry run, would be killed.
 type KillLeftoversReply struct {
 	Ended    []Leftover `json:"ended"`
 	Problems []string   `json:"problems,omitempty"`

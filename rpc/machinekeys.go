@@ -2,18 +2,22 @@ package rpc
 
 import "rolekey/cluster"
 
-// MachineKeysReply answers MethodMachineKeys: the keys that root's ssh on a node offers by default,
-// and that need no passphrase. No map revokes them.
+// MachineKeysReply is the reply to MethodMachineKeys. It lists the keys that root's ssh client on a
+// node offers by default and that need no passphrase. The map does not control these keys, so it cannot
+// revoke them.
 type MachineKeysReply struct {
 	Keys []MachineKey `json:"keys"`
-	// Problem says, for people, why a key may be missing.
+
+	// Problem is a human-readable reason why Keys may be incomplete.
 	Problem string `json:"problem,omitempty"`
 }
 
-// MachineKey is a key whose private half a node has.
+// MachineKey is an SSH public key for which a node has the private key.
 type MachineKey struct {
 	Key  cluster.SSHKey `json:"key"`
 	File string         `json:"file"`
-	// Signature is that of a claim with the IDs of the cluster and of the node, in the wire format of SSH.
+
+	// Signature proves that the node has the private key. It signs a statement with the UUIDs of the
+	// cluster and the node, and is in SSH wire format.
 	Signature []byte `json:"signature"`
 }

@@ -11,25 +11,29 @@ import (
 type MapDelta struct {
 	// Base is the hash of the payload to which the difference applies.
 	Base cluster.Digest `json:"base"`
+
 	// Envelope has the difference in place of the map's payload.
 	Envelope candmap.Envelope `json:"envelope"`
 }
 
-// MakeMapDelta describes a map by its difference from base.
+// MakeMapDelta encodes the map next as its difference from the map base.
 func MakeMapDelta(base, next candmap.Envelope) *MapDelta {
 	next.Payload = delta.Make(base.Payload, next.Payload)
 	return &MapDelta{Base: base.Hash(), Envelope: next}
 }
 
-// errNoBase has the sender deliver the whole map.
+// errNoBase is the refusal of a map delta that this node cannot use. The sender then delivers the whole
+// map.
 var errNoBase = cluster.Errorf(cluster.CodeNotFound, "this node cannot use the delta of a map")
 
-// ExpandDelta replaces the delta of a delivery, if it has one, by the whole map. Only callers who may
-// read maps can send one: by the answers, others could guess a map byte by byte.
+// ExpandDelta reconstructs the whole map from d.Delta, if that is set, and appends it to d.Maps.
+// findMap looks up the base map by hash. A caller below TierMember must not send a delta: it may not
+// read maps, but could guess one byte by byte from the replies.
 func (d *MapDelivery) ExpandDelta(caller Tier, findMap func(cluster.Digest) (candmap.Envelope, bool)) error {
 	if d.Delta == nil {
 		return nil
 	}
+
 	if caller < TierMember {
 		return errNoBase
 	}
@@ -37,11 +41,13 @@ func (d *MapDelivery) ExpandDelta(caller Tier, findMap func(cluster.Digest) (can
 	if !ok {
 		return errNoBase
 	}
+
 	env := d.Delta.Envelope
 	var err error
 	if env.Payload, err = delta.Apply(base.Payload, env.Payload, candmap.MaxMapPayload); err != nil {
 		return cluster.Errorf(cluster.CodeBadFormat, "body: %v", err)
 	}
+
 	d.Maps = append(d.Maps, env)
 	d.Delta = nil
 	return nil

@@ -9,15 +9,15 @@ import (
 	"rolekey/candmap"
 )
 
-// Tier orders callers by what they may do. A caller of a tier may call the
-// methods of all lower ones.
+// Tier is a caller's access level. A caller may call the methods of its own tier and of all lower
+// tiers.
 type Tier uint8
 
-// The tiers.
+// The access tiers, from the lowest to the highest.
 const (
-	TierOpen      Tier = iota // anybody who completes TLS
-	TierMember                // a node of the roster, by its pinned identity
-	TierCandidate             // a candidate of the map, by certificate digest
+	TierOpen      Tier = iota // anybody who completes the TLS handshake
+	TierMember                // a node whose identity key is in the roster
+	TierCandidate             // a master candidate whose certificate digest is in the map
 	TierMaster                // the candidate that the map names as master
 )
 
@@ -39,25 +39,27 @@ type Method struct {
 	Path     string // may hold one variable, such as /v1/roster/{hash}
 	Query    string // the query parameter that carries the argument when Path has no variable
 	Tier     Tier
-	Stale    bool          // served although the map is stale
-	Ended    bool          // served to, and asked of, members whose certificates have ended: it is how they get others
-	Mutating bool          // changes the node: stamped, and made through Effect
-	Delivers bool          // may change the map, and so revoke its own connection: see Revoke
-	MaxBody  int64         // bytes of the request's body
-	MaxReply int64         // bytes of the answer that a client accepts
-	Timeout  time.Duration // of the whole call
+	Stale    bool          // whether the method is served even after the map's lease has expired
+	Ended    bool          // whether it works between members with expired certificates, so that they can renew
+	Mutating bool          // whether the call changes the node; it then needs a Stamp and must use Effect
+	Delivers bool          // whether the call may install a map, which can revoke its own connection
+	MaxBody  int64         // maximum size of the request body, in bytes
+	MaxReply int64         // maximum size of the reply that a client accepts, in bytes
+	Timeout  time.Duration // timeout for the whole call
 }
 
-// Limits of bodies. A delivery has whole maps, in base64 within base64. Larger ones
-// are delivered, or fetched, in several calls.
+// Size limits for bodies. deliveryBody is large because a delivery contains whole maps, whose base64
+// fields are base64-encoded again in the envelope. Anything larger is delivered or fetched in several
+// calls.
 const (
 	smallBody    = 64 << 10
 	beaconBody   = 16 << 10
 	deliveryBody = 32 << 20
-	raftBody     = 1 << 30 // a snapshot; the handler reads it as a stream
+	raftBody     = 1 << 30 // large enough for a raft snapshot, which the handler reads as a stream
 )
 
-// Time limits of calls. The slow ones wait for disks, sshd, or a whole snapshot.
+// Timeouts for calls. The longer ones are for calls that wait for a disk, for sshd, or for the transfer
+// of a raft snapshot.
 const (
 	quickCall = 10 * time.Second
 	slowCall  = 60 * time.Second
@@ -173,7 +175,7 @@ var (
 	}
 )
 
-// The methods of noded that find and close remaining access.
+// The methods of noded that find and remove access that remains after a revocation.
 var (
 	MethodAccess = Method{
 		Name:     "access",
@@ -214,7 +216,8 @@ var (
 	}
 )
 
-// MethodGrantsSettle asks noded whether its services have what the map says.
+// MethodGrantsSettle asks noded to wait until its services' credential files are up to date with the
+// map, and to report their state.
 var MethodGrantsSettle = Method{
 	Name:     "grants-settle",
 	Verb:     http.MethodPost,
@@ -278,7 +281,8 @@ var (
 		Timeout:  slowCall,
 	}
 	MethodSeen = Method{Name: "seen", Verb: http.MethodGet, Path: "/v1/seen", Query: "node", Tier: TierCandidate, Stale: true, Timeout: quickCall}
-	// MethodLogEnd asks a candidate in which map and at which entry its raft log ends.
+	// MethodLogEnd asks a candidate for the index of the last entry in its raft log, and for the newest
+	// map that the log yields.
 	MethodLogEnd = Method{Name: "log-end", Verb: http.MethodGet, Path: "/v1/log-end", Tier: TierCandidate, Stale: true, Timeout: quickCall}
 )
 
@@ -308,9 +312,10 @@ func (m *Method) variable() string {
 	return name
 }
 
-// isExpensive reports whether a call by a peer of this tier may use so much memory, or
-// take so long to send its body, that only few of them may be in flight. If a
-// stranger has no such call, its connection may be closed to make room for another.
+// isExpensive reports whether concurrent calls of m by a peer of the given tier must be limited,
+// because they may use much memory or take long to send their body. For an unauthenticated peer that
+// applies to any call with a body, because a connection with a call in flight cannot be closed to make
+// room for another.
 func (m *Method) isExpensive(tier Tier) bool {
 	return m.MaxBody > smallBody || m.MaxReply > smallBody || (tier == TierOpen && m.MaxBody > 0)
 }

@@ -9,16 +9,18 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Overruled is a map that a recovery, or a restored backup, did not know: it is
-// newer than the one from which the cluster went on. Its decisions are void.
-// Somebody must check whether they were right.
+// Overruled describes a map that was discarded by a recovery or a restore, which did not know of it and
+// continued from an older map. The changes in the discarded map have been undone, so an administrator
+// must review them.
 type Overruled struct {
 	Version cluster.Version `json:"version"`
 	Hash    cluster.Digest  `json:"hash"`
-	// Candidates lists the candidates of the overruled map.
+
+	// Candidates lists the master candidates in the map that the recovery discarded.
 	Candidates []NodeRef `json:"candidates"`
-	// Unlisted names current members that the overruled map did not list. Either it had removed them, or they were
-	// added later.
+
+	// Unlisted holds the current nodes that the discarded map did not list. Either that map had removed
+	// them, or they were added later.
 	Unlisted []NodeRef `json:"unlisted"`
 }
 
@@ -33,10 +35,10 @@ func (o *Overruled) Values() map[string]string {
 	return map[string]string{"version": o.Version.String(), "hash": o.Hash.String(), "knew": o.String()}
 }
 
-// toldNodes is how many nodes a sentence names at most.
+// toldNodes is the maximum number of node names that formatNodeRefs lists.
 const toldNodes = 8
 
-// String returns a sentence for people.
+// String returns a human-readable description of the discarded map.
 func (o *Overruled) String() string {
 	text := fmt.Sprintf("held map %s before the recovery, which did not know that map: its candidates were %s", o.Version, formatNodeRefs(o.Candidates))
 	if len(o.Unlisted) > 0 {
@@ -53,24 +55,29 @@ func formatNodeRefs(nodes []NodeRef) string {
 	return safetext.JoinNames(names, toldNodes)
 }
 
-// OverruledClaim names the map that a node held when a recovery that did not know it came into
-// force. Unlike Overruled, it stays when local root trusts the map in force.
+// OverruledClaim identifies a map that a node held, and that a recovery replaced without knowing of it.
+// Unlike Overruled, the node keeps reporting it after the local administrator has confirmed the current
+// map with "noded trust".
 type OverruledClaim struct {
 	// Epoch is the epoch of the map in force on the node.
 	Epoch   uint64          `json:"epoch"`
-	Version cluster.Version `json:"version,omitzero"` // zero: no map was overruled
+	Version cluster.Version `json:"version,omitzero"` // version of the replaced map; zero if there is none
 	Hash    cluster.Digest  `json:"hash,omitzero"`
 }
 
 // OverruledProof lets the master verify an OverruledClaim.
 type OverruledProof struct {
-	// Maps has the maps that changed the authority, followed by the overruled map.
+	// Maps holds the earlier maps that changed the signing authority, followed by the map that the
+	// recovery discarded.
 	Maps []candmap.Envelope `json:"maps"`
-	// Docs has the roster documents of the overruled map. It is empty unless the node had all of them.
+
+	// Docs holds the roster documents of the map that the recovery discarded. It is empty unless the
+	// node had all of them.
 	Docs [][]byte `json:"docs"`
 }
 
-// The methods of noded that tell the master what a recovery overruled.
+// The methods of noded with which the master learns of maps that a recovery discarded without knowing
+// of them.
 var (
 	MethodOverruled      = Method{Name: "overruled", Verb: http.MethodGet, Path: "/v1/overruled", Tier: TierMaster, Timeout: quickCall}
 	MethodOverruledProof = Method{

@@ -12,33 +12,41 @@ const MaxProbeTargets = 64
 // The node looks up the addresses of the targets itself, so the request cannot make
 // it contact anybody else.
 type ProbeRequest struct {
-	// Calls are nodes whose noded the node asks for data that only a candidate may
-	// read: once with its identity certificate, and once without a certificate.
+	// Calls lists the nodes whose RPC access control is tested. The probing node asks each for data
+	// that only a candidate may read: once with its identity certificate, and once without a
+	// certificate.
 	Calls []cluster.NodeID `json:"calls"`
-	// Logins are nodes whose sshd is offered a new key. The key is deleted
+
+	// Logins lists the nodes whose sshd is tested with a newly generated key. The key is discarded
 	// afterwards, so nobody can have authorized it.
 	Logins []cluster.NodeID `json:"logins"`
-	// OwnSSHD is only for nodes that report NodeState.ProbesOwnSSHD. Others refuse it.
+
+	// OwnSSHD asks the node to test its own sshd. Set it only for nodes that report
+	// NodeState.ProbesOwnSSHD, because other nodes reject a request with this field.
 	OwnSSHD *OwnSSHDProbe `json:"own_sshd,omitempty"`
-	// Masterd is a candidate whose masterd the node must be able to connect to. Nodes know it from
-	// feature level 11 on.
+
+	// Masterd, if set, asks the node to check that it can connect to the masterd of this candidate. It
+	// needs feature level 11.
 	Masterd cluster.NodeID `json:"masterd,omitzero"`
 }
 
-// OwnSSHDProbe asks a node to offer a new key to its own sshd, from a loopback address.
+// OwnSSHDProbe asks a node to check that its own sshd refuses a newly generated key. The node connects
+// from a loopback address.
 type OwnSSHDProbe struct {
-	// KeysOf are candidates whose keys it offers, too, unless its map authorizes them.
+	// KeysOf lists candidates whose SSH keys the node tests as well. Keys that the node's map
+	// authorizes are skipped.
 	KeysOf []cluster.NodeID `json:"keys_of,omitempty"`
 }
 
-// OwnSSHDResult says what the node's own sshd did.
+// OwnSSHDResult reports how a node's own sshd responded to the keys of an OwnSSHDProbe.
 type OwnSSHDResult struct {
 	// Stranger is sshd's answer to a newly generated key, which it must refuse.
 	Stranger LoginOutcome `json:"stranger"`
-	// Accepted are the candidates of which it would accept a key. It may accept others from their
-	// own addresses.
+
+	// Accepted lists the tested candidates that have a key which sshd would accept. The test connects
+	// from a loopback address, so sshd may still accept other candidates from their own addresses.
 	Accepted []cluster.NodeID `json:"accepted,omitempty"`
-	Error    string           `json:"error,omitempty"` // why some keys have no answer
+	Error    string           `json:"error,omitempty"` // why some keys could not be tested
 }
 
 // ProbeReply has one result for each target, in order.
@@ -50,13 +58,15 @@ type ProbeReply struct {
 	MasterdError string `json:"masterd_error,omitempty"` // why ProbeRequest.Masterd did not answer
 }
 
-// ProbedCall says how a node answered. The code is ProbeServed if it served the
-// call, which it must not do.
+// ProbedCall holds the error codes with which a node refused two unauthorized test calls. A code is
+// ProbeServed if the node wrongly served the call.
 type ProbedCall struct {
 	Node cluster.NodeID `json:"node"`
-	// Identity is the answer to a call with the identity certificate.
+
+	// Identity is the error code for the call made with the probing node's identity certificate.
 	Identity cluster.Code `json:"identity"`
-	// Nothing is the answer to a call without a certificate.
+
+	// Nothing is the error code for the call made without a certificate.
 	Nothing cluster.Code `json:"nothing"`
 	Error   string       `json:"error,omitempty"`
 }
@@ -64,25 +74,28 @@ type ProbedCall struct {
 // ProbeServed is the code of a call that was not refused.
 const ProbeServed cluster.Code = "served"
 
-// LoginOutcome is the result of a login that must fail.
+// LoginOutcome is the result of a test login with a key that sshd should refuse.
 type LoginOutcome string
 
-// The results of a login that must fail.
+// The values of LoginOutcome.
 const (
-	LoginRefused   LoginOutcome = "refused"   // sshd asked for a public key and did not take it
-	LoginAdmitted  LoginOutcome = "admitted"  // it let the stranger in
-	LoginUndecided LoginOutcome = "undecided" // the connection ended before that
-	LoginCutOff    LoginOutcome = "cut_off"   // sshd could not be reached: a firewall, or nobody listens
+	LoginRefused   LoginOutcome = "refused"   // sshd asked for a public key and rejected it
+	LoginAdmitted  LoginOutcome = "admitted"  // sshd allowed the unauthorized login
+	LoginUndecided LoginOutcome = "undecided" // the connection ended before sshd accepted or rejected the key
+	LoginCutOff    LoginOutcome = "cut_off"   // sshd could not be reached: it is firewalled or not listening
 )
 
-// ProbedLogin says what an sshd did.
+// ProbedLogin reports how one node's sshd responded to a test login with an unauthorized key.
 type ProbedLogin struct {
 	Node    cluster.NodeID `json:"node"`
 	Outcome LoginOutcome   `json:"outcome"`
 	Error   string         `json:"error,omitempty"`
-	// AgeSeconds is how old the result is, rounded up; 0: it is new. A node repeats
-	// no failing login within 15 s, and reports the last result instead.
+
+	// AgeSeconds is the age of a cached result, rounded up, or 0 for a new result. A node does not
+	// repeat a failing login within 15 seconds, and reports the previous result instead.
 	AgeSeconds int `json:"age_seconds,omitempty"`
-	// Fault is the code of Error. Read it with ClassifyError.
+
+	// Fault is the machine-readable code for Error. Read it with ClassifyError, which also handles
+	// older releases.
 	Fault fault.Code `json:"fault,omitempty"`
 }

@@ -14,7 +14,7 @@ import (
 	"rolekey/internal/finding/textform"
 )
 
-// RequestIDHeader has the ID under which both ends log a call.
+// RequestIDHeader is the HTTP header with the ID under which both client and server log a call.
 const RequestIDHeader = "Rolekey-Request-Id"
 
 const (
@@ -26,22 +26,23 @@ const (
 // Refusal is the audit record of a call that was not served.
 type Refusal struct {
 	Reason     cluster.Code
-	PeerDigest cluster.Digest // zero: no certificate
-	PeerNode   cluster.NodeID // zero: unknown
+	PeerDigest cluster.Digest // digest of the peer's certificate; zero if it had none
+	PeerNode   cluster.NodeID // the peer's node; zero if unknown
 	Method     string
 	Remote     string
 	RequestID  string
-	Suppressed int64 // earlier refusals of this connection that were only counted
+	Suppressed int64 // refusals of this peer that went unlogged since the last logged one
 }
 
-// refusalBody is a refusal on the wire.
+// refusalBody is the JSON body of an error reply.
 type refusalBody struct {
 	cluster.Error
-	Version *cluster.Version `json:"version,omitempty"` // the map that the node holds
+	Version *cluster.Version `json:"version,omitempty"` // the server's map version; set only for a StampError
 }
 
-// refusalOf returns the refusal for an error of a handler. An error without a code
-// is an internal one. Its text may help a stranger, so only trusted peers get it.
+// refusalOf converts a handler's error into the body of an error reply. An error without a code is
+// reported as an internal error. Its text may help an attacker, so it is included only if trusted is
+// true.
 func refusalOf(err error, trusted bool) refusalBody {
 	var stamp *StampError
 	var coded *cluster.Error
@@ -72,7 +73,7 @@ func writeRefusal(w http.ResponseWriter, status int, body refusalBody) {
 func writeJSON(w http.ResponseWriter, status int, text []byte) {
 	w.Header()["Content-Type"] = contentJSON
 	w.WriteHeader(status)
-	_, _ = w.Write(text) // a peer that left needs no answer
+	_, _ = w.Write(text) // a write error means that the peer is gone
 }
 
 // Shared header values; net/http does not change them.
@@ -81,18 +82,21 @@ var (
 	contentRaw  = []string{"application/octet-stream"}
 )
 
-// readRefusal decodes the refusal of a server.
+// readRefusal decodes a server's error reply and returns it as an error. node is the server's name,
+// which is used if the reply does not include one.
 func readRefusal(status int, body io.Reader, node string) error {
 	text, err := io.ReadAll(io.LimitReader(body, maxRefusal))
 	if err != nil {
 		return fmt.Errorf("read refusal: %w", err)
 	}
+
 	var b refusalBody
 	if json.Unmarshal(text, &b) != nil || b.Code == "" {
 		e := cluster.Errorf(cluster.CodeUnavailable, textform.UnexpectedStatus, status)
 		e.Node = node
 		return e
 	}
+
 	if b.Node == "" {
 		b.Node = node
 	}
@@ -104,8 +108,8 @@ func readRefusal(status int, body io.Reader, node string) error {
 
 type requestIDKey struct{}
 
-// WithRequestID returns a context whose calls have the ID of the request that they
-// serve. So one ID finds all calls that a request caused. A malformed ID is
+// WithRequestID returns a context that makes outgoing calls carry id, the ID of the request being
+// served. All calls that one request caused can then be found in the logs by that ID. A malformed id is
 // ignored.
 func WithRequestID(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, requestIDKey{}, id)
@@ -118,8 +122,8 @@ func requestIDOf(ctx context.Context) string {
 	return NewRequestID()
 }
 
-// NewRequestID returns 16 random hex digits. They only tell calls apart, so they
-// may be predictable.
+// NewRequestID returns a request ID of 16 random hex digits. The ID only distinguishes calls, so it
+// need not be cryptographically random.
 func NewRequestID() string {
 	var b [requestIDLen]byte
 	n := rand.Uint64()
@@ -130,8 +134,8 @@ func NewRequestID() string {
 	return string(b[:])
 }
 
-// RequestID returns the caller's ID if it is well formed, since it is written to
-// logs; else it returns a new one.
+// RequestID returns the request ID in the headers h, or a new one if it is missing or malformed. The
+// caller's ID is validated because it is written to logs.
 func RequestID(h http.Header) string {
 	if id := h.Get(RequestIDHeader); wellFormed(id) {
 		return id

@@ -8,23 +8,24 @@ import (
 	"rolekey/cluster"
 )
 
-// registry has every open connection, from before its handshake until its socket is closed. A
-// connection is a stranger, and is counted under its network, until countUnderPeer counts it under its peer.
+// registry tracks the server's connections from before their handshake, and enforces the connection
+// limits. A new connection is a "stranger": it is unauthenticated, and counts against the limit of its
+// source network. After the handshake, countUnderPeer moves it to the limit of the peer's node.
 type registry struct {
 	limits *Limits
 
 	mu        sync.Mutex
-	ended     bool // takes in no more
+	ended     bool // set by closeAll; no more connections are accepted
 	conns     map[*conn]struct{}
-	strangers list.List // of *conn, in the order in which they came
+	strangers list.List // the unauthenticated connections (*conn), oldest first
 	networks  map[netip.Addr]int
 	peers     map[countKey]int
-	empty     sync.Cond // conns is empty
+	empty     sync.Cond // signalled when conns becomes empty
 }
 
-// countKey is what a proven connection is counted under. It is not the certificate,
-// because a member can collect many that are valid. The tier keeps a node's revoked
-// certificates from using up the connections of its valid ones.
+// countKey groups authenticated connections for Limits.ConnsPerPeer. It uses the node rather than the
+// certificate, because a member can collect many valid certificates. It includes the tier, so that a
+// node's revoked certificates cannot use up the connections of its valid ones.
 type countKey struct {
 	node cluster.NodeID
 	tier Tier
@@ -41,27 +42,31 @@ func newRegistry(l *Limits) *registry {
 	return r
 }
 
-// admitConnection adds an accepted connection, and reports whether there is room. If there is
-// no room for strangers, it closes the oldest stranger without calls: an honest
-// peer proves who it is, or makes a call, faster than many others can connect.
+// admitConnection registers a newly accepted connection, and returns false if there is no room for it.
+// To make room, it closes the oldest unauthenticated connection that has no call in flight. An honest
+// peer is unlikely to be the oldest, because it authenticates or starts a call before many others can
+// connect.
 func (r *registry) admitConnection(c *conn) bool {
-	for range 3 { // another listener may be quicker, or a call begin
+	// Try several times: another listener may take the freed slot first, or the victim may begin a call
+	// and stay registered.
+	for range 3 {
 		victim, ok := r.add(c)
 		if ok || victim == nil {
 			return ok
 		}
 		c.srv.auditor.add(cluster.CodeBusy)
-		victim.abort() // it has no calls, so this removes it
+		victim.abort() // closing a connection without calls also removes it from the registry
 	}
 	return false
 }
 
-// add adds a connection as a stranger if there is room. Otherwise it returns the
-// connection that could be closed to make room. One from the address of a candidate
-// gives way only to another of that kind.
+// add registers c as an unauthenticated connection if the limits allow it. Otherwise ok is false, and
+// victim is a connection that could be closed to make room, or nil. A connection from a candidate's
+// address is chosen as the victim only if c also comes from a candidate's address.
 func (r *registry) add(c *conn) (victim *conn, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	l := r.limits
 	switch {
 	case r.ended:
@@ -75,14 +80,15 @@ func (r *registry) add(c *conn) (victim *conn, ok bool) {
 		}
 		return victim, false
 	}
+
 	r.conns[c] = struct{}{}
 	r.networks[c.net]++
 	c.stranger = r.strangers.PushBack(c)
 	return nil, true
 }
 
-// oldestIdle chooses a connection to close: the oldest stranger that has no running call and satisfies
-// mayClose. It returns nil if there is none. The caller holds mu.
+// oldestIdle chooses a connection to close: the oldest unauthenticated one that has no running call and
+// satisfies mayClose. It returns nil if there is none. The caller must hold r.mu.
 func (r *registry) oldestIdle(mayClose func(*conn) bool) *conn {
 	for e := r.strangers.Front(); e != nil; e = e.Next() {
 		if c := e.Value.(*conn); !c.busy.Load() && mayClose(c) {
@@ -92,7 +98,8 @@ func (r *registry) oldestIdle(mayClose func(*conn) bool) *conn {
 	return nil
 }
 
-// countUnderPeer counts the connection under its peer, if that has room.
+// countUnderPeer moves c from the unauthenticated connections to the connection count of the peer key.
+// It returns false if that peer has reached Limits.ConnsPerPeer.
 func (r *registry) countUnderPeer(c *conn, key countKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,13 +112,15 @@ func (r *registry) countUnderPeer(c *conn, key countKey) bool {
 	return true
 }
 
-// remove removes a closed connection.
+// remove unregisters a closed connection and releases its share of the limits.
 func (r *registry) remove(c *conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if _, ok := r.conns[c]; !ok {
 		return
 	}
+
 	delete(r.conns, c)
 	if c.stranger != nil {
 		r.forgetStranger(c)
@@ -121,6 +130,7 @@ func (r *registry) remove(c *conn) {
 			delete(r.peers, c.counted)
 		}
 	}
+
 	if len(r.conns) == 0 {
 		r.empty.Broadcast()
 	}

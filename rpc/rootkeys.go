@@ -17,39 +17,53 @@ const MaxFromAddresses = 16
 // MaxPrivateKeys is the largest number of private keys in a RootKeysReply.
 const MaxPrivateKeys = 64
 
-// RootKeysReply lists the keys that open root's account on a node although Rolekey did not
-// write them. No map revokes them.
+// RootKeysReply lists the SSH keys that give access to root's account on a node through lines that
+// Rolekey did not write. The map cannot revoke these keys.
 type RootKeysReply struct {
 	Keys     []RootKey `json:"keys"`
-	Problems []string  `json:"problems,omitempty"` // for people: why the list may be incomplete
-	// Sessions says why sshd does not tell by which keys sessions were made. Then the node
-	// cannot end those of a person. Empty: sshd tells it.
+	Problems []string  `json:"problems,omitempty"` // human-readable reasons why the list may be incomplete
+
+	// Sessions explains why sshd does not report which key each session logged in with. The node then
+	// cannot terminate a particular person's sessions. It is empty if sshd does report the keys.
 	Sessions string `json:"sessions,omitempty"`
-	// Truncated says that Keys was cut at MaxRootKeys, with a problem that says so. Lines with
-	// keys that a map of this node has listed come first.
+
+	// Truncated is true if Keys was cut off at MaxRootKeys; Problems then mentions it, too. Keys that
+	// have appeared in one of this node's maps are listed first.
 	Truncated bool `json:"truncated,omitempty"`
-	// Shared lists the files with the cluster's lines that another node writes too.
+
+	// Shared lists the key files that this node writes the cluster's keys to, and that another node
+	// also writes.
 	Shared []SharedFile `json:"shared,omitempty"`
-	// Sources names, for people, the settings by which sshd accepts keys that no file lists,
-	// such as an AuthorizedKeysCommand of the site. They are no evidence that a key works.
+
+	// Sources is a human-readable list of the settings through which sshd can accept keys that are in
+	// no key file, such as the site's own AuthorizedKeysCommand. An entry does not prove that any
+	// particular key works.
 	Sources []string `json:"sources,omitempty"`
-	// OtherKeys says that an AuthorizedKeysCommand, TrustedUserCAKeys, a line with cert-authority or an
-	// sshd with an unknown configuration is among them.
+
+	// OtherKeys is true if Sources includes an AuthorizedKeysCommand, TrustedUserCAKeys, a
+	// cert-authority line, or an sshd whose configuration is unknown.
 	OtherKeys bool `json:"other_keys,omitempty"`
-	// SourcesDigest changes with these settings, also with the arguments that Sources leaves out.
+
+	// SourcesDigest is a hash of the settings in Sources, for detecting changes. It also covers the
+	// arguments that Sources omits.
 	SourcesDigest cluster.Digest `json:"sources_digest,omitzero"`
-	// NoLogin says, for people, why sshd lets root in with no key at all. Empty: it may let root in.
+
+	// NoLogin is a human-readable reason why sshd refuses root's logins whatever the key. It is empty
+	// if sshd may allow them.
 	NoLogin string `json:"no_login,omitempty"`
-	// Private lists the private keys in root's folder .ssh by their public halves. Only a node that
-	// is or has been in a scope reports them, and only for MethodRootKeys.
+
+	// Private lists the private key files in root's .ssh directory, each identified by its public key.
+	// It is set only in replies to MethodRootKeys, and only by a node that is or has been in the scope
+	// of a person with limited access.
 	Private []KeyCopy `json:"private,omitempty"`
 }
 
-// SharedFile is a key file that several nodes write. Each writes what its own map says, so a
-// revoked key works on all of them until all of them have the map that revokes it.
+// SharedFile is an authorized keys file that several nodes write. Each node writes the keys of its own
+// map, so a revoked key works on all of these nodes until every one has the map that revokes it.
 type SharedFile struct {
 	File string `json:"file"`
-	// Nodes are the other nodes that write it. They need not be members any more.
+
+	// Nodes lists the other nodes that write the file. They may have left the cluster since.
 	Nodes []cluster.NodeID `json:"nodes"`
 }
 
@@ -57,27 +71,35 @@ type SharedFile struct {
 type RootKey struct {
 	Key     cluster.SSHKey `json:"key"`
 	File    string         `json:"file"`
-	Line    int            `json:"line"` // from 1
+	Line    int            `json:"line"` // line number, starting at 1
 	Comment string         `json:"comment,omitempty"`
 	Options []string       `json:"options,omitempty"` // names of the options before the key, such as command
-	// From has the only addresses that the line admits. Empty: it may admit any.
+
+	// From lists the source addresses to which the line's from= option restricts the key. If it is
+	// empty, the key may work from any address.
 	From []netip.Addr `json:"from,omitempty"`
+
 	// Refuses says that the options give the key no access, as in the line that cloud-init
 	// writes for disable_root.
 	Refuses bool `json:"refuses,omitempty"`
-	First   bool `json:"first,omitempty"` // sshd reads the line before those of the cluster
+	First   bool `json:"first,omitempty"` // whether sshd reads this line before the lines that Rolekey wrote
+
 	// Expires is the line's expiry-time; zero if it has none. Lines that have expired are not listed.
 	Expires time.Time `json:"expires,omitzero"`
-	// Skipped says, for people, why MethodDisableLines would leave the line. Empty: it would
-	// comment it out once the key is revoked, unless that is the node's last working key.
+
+	// Skipped is a human-readable reason why MethodDisableLines would leave this line unchanged. If it
+	// is empty, that method would comment the line out once the key is revoked, unless it is the node's
+	// last working key.
 	Skipped string `json:"skipped,omitempty"`
 }
 
-// ForcesCommand reports whether the line runs a command of its own instead of a shell.
+// ForcesCommand reports whether the line has a command= option, which runs a fixed command instead of a
+// shell.
 func (k RootKey) ForcesCommand() bool { return slices.Contains(k.Options, "command") }
 
-// HidesShell reports whether sshd uses this line instead of the cluster's line with the same
-// key, so that the key opens no shell. sshd skips a line with from= for other places.
+// HidesShell reports whether this line forces a command and takes precedence over Rolekey's line for
+// the same key, so that the key gives no shell. A line with from= does not count, because sshd skips it
+// for other source addresses.
 func (k RootKey) HidesShell() bool {
 	return k.First && k.ForcesCommand() && !slices.Contains(k.Options, "from") && !slices.Contains(k.Options, "cert-authority")
 }

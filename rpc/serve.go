@@ -22,17 +22,16 @@ import (
 	"rolekey/internal/slack"
 )
 
-// Handler serves a method. Its result is the answer: nil for {}, []byte for raw
-// bytes, anything else as JSON. The caller gets an error of type *cluster.Error
-// unchanged.
+// Handler serves one RPC method. Its result becomes the reply: nil is sent as {}, a []byte as raw
+// bytes, and anything else as JSON. An error of type *cluster.Error is passed to the caller unchanged.
 type Handler func(ctx context.Context, q *Request) (any, error)
 
-// Request is a call that the caller may make. Only its handler may use it.
+// Request is an incoming call that has been authorized. Only the call's handler may use it.
 type Request struct {
 	Grant Grant         // the caller's rights when the call arrived; Effect checks them again
-	Stamp Stamp         // of a mutating call
-	ID    string        // for logs
-	HTTP  *http.Request // its body is bounded
+	Stamp Stamp         // the master's map version and raft term; set only for mutating calls
+	ID    string        // request ID, for logs
+	HTTP  *http.Request // the underlying request, with a size-limited body
 
 	method *Method
 	srv    *Server
@@ -42,7 +41,7 @@ type Request struct {
 
 	deadline   time.Time
 	body       *timedBody              // nil without a body; guarded by conn.mu
-	patient    *patientBody            // set if a large body must wait for its turn to be read
+	patient    *patientBody            // set if the body, when large, must queue behind other large bodies
 	cancel     context.CancelCauseFunc // ends the handler's context; guarded by conn.mu
 	prev, next *Request                // in the connection's list of running calls; guarded by conn.mu
 }
@@ -61,17 +60,17 @@ func argOf(m *Method, r *http.Request) string {
 	return r.URL.Query().Get(m.Query)
 }
 
-// TLS returns the state of the caller's connection. Admission binds its proof to
-// the exporter value in it.
+// TLS returns the TLS state of the caller's connection. A joining node binds its proof of the join
+// token to the exporter value of this state.
 func (q *Request) TLS() *tls.ConnectionState { return q.HTTP.TLS }
 
-// Peer returns what TLS proved about the caller.
+// Peer returns the caller's identity, as established by the TLS handshake.
 func (q *Request) Peer() Peer { return q.conn.peer }
 
-// Decode reads the body, one JSON document without unknown fields, into v.
+// Decode reads the body into v. The body must be one JSON document without unknown fields.
 //
-// Once a call that delivers a map is decoded, Revoke does not wait for it. The map may revoke its own
-// sender, and the call would then wait for itself.
+// If the call delivers a map, Decode also marks it so that Revoke does not wait for it. The map may
+// revoke its own sender, and the handler, which runs Revoke, would then wait for itself.
 func (q *Request) Decode(v any) error {
 	err := decodeBody(q.HTTP, v)
 	if q.patient != nil {
@@ -111,14 +110,15 @@ func bodyError(err error) error {
 	return fmt.Errorf("%w: %w", cluster.Errorf(cluster.CodeBadFormat, "the body is incomplete"), brokenBodyError{err})
 }
 
-// brokenBodyError is the error of a stream that has ended within a body.
+// brokenBodyError wraps the read error for a request body that ended prematurely.
 type brokenBodyError struct{ error }
 
 func (e brokenBodyError) Unwrap() error { return e.error }
 
-// IsAbandoned reports whether a call has failed only because its caller has gone, as the master does
-// when a majority has signed. Such a call does not count as refused. A call that this node has rejected
-// or cut off does, even if the caller does not wait for the answer.
+// IsAbandoned reports whether the call failed with err only because the caller went away. For example,
+// the master cancels its remaining sign calls once a majority has signed. An abandoned call is not
+// counted as refused. A call that this node rejected or cut off is not abandoned, even if the caller
+// does not wait for the reply.
 func (q *Request) IsAbandoned(err error) bool {
 	switch {
 	case q.conn.isRevoked():
@@ -146,8 +146,9 @@ func errTooLarge(limit int64) *cluster.Error {
 	return cluster.Errorf(cluster.CodeTooLarge, "the body is larger than %d bytes", limit)
 }
 
-// Handle registers a method, and must be called before Run. It panics if the method has no timeout, or
-// if it is mutating and either is not reserved for the master or the server has no store for terms.
+// Handle registers h as the handler for the method m, and must be called before Run. It panics if m has
+// no Timeout. For a mutating method, it also panics unless m.Tier is TierMaster and ServerConfig.Terms
+// is set.
 func (s *Server) Handle(m Method, h Handler) {
 	if s.served.Load() || !s.canServe(&m) {
 		panic("rpc: method " + m.Name + " cannot be served")
@@ -179,7 +180,8 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 	}
 
 	if !c.beginCall(q) {
-		// The connection accepts no calls. It stays open only to acknowledge a map that it has delivered.
+		// The connection accepts no new calls. Close it, unless it still has to acknowledge a map that
+		// it has delivered.
 		if !c.hasExemptCall() {
 			c.abort()
 		}
@@ -204,7 +206,8 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 			s.refuse(w, q, errManyCalls)
 			return
 		}
-		defer s.slots.releaseSlot(key) // after the answer is written, which also takes memory
+		// Keep the slot until the reply has been written, because the reply also takes memory.
+		defer s.slots.releaseSlot(key)
 		q.slot = key
 	}
 
@@ -220,15 +223,16 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 	s.answer(w, q, out)
 }
 
-// classify returns what the current view grants the caller. It checks the
-// certificate again, which may have expired since the handshake.
+// classify returns the rights that view gives to the peer of c. It also checks the certificate's
+// expiry, which may have passed since the handshake.
 func (s *Server) classify(view *candmap.View, c *conn) Grant {
 	g := s.classifyPeer(view, &c.peer)
 	g.applyExpiry(&c.peer.Identity, s.cfg.Now())
 	return g
 }
 
-// classifyPeer is Classify, but refuses candidates that local root has evicted.
+// classifyPeer is like Classify, but reduces a candidate to TierOpen if the local administrator has
+// evicted it.
 func (s *Server) classifyPeer(view *candmap.View, peer *Peer) Grant {
 	g := Classify(view, peer)
 	if g.Tier >= TierCandidate && s.cfg.Evicted != nil && s.cfg.Evicted(g.Node) {
@@ -259,7 +263,9 @@ func (s *Server) runHandler(q *Request, h Handler, w http.ResponseWriter) (out a
 
 	ctx := q.HTTP.Context()
 	if m.Delivers {
-		ctx = context.WithoutCancel(ctx) // the map may close the connection on which it arrived
+		// Do not cancel the handler when the connection closes, because the delivered map may revoke
+		// that very connection.
+		ctx = context.WithoutCancel(ctx)
 	}
 	if m.Delivers || m.Mutating {
 		ctx = audit.WithCaller(ctx, q.Caller())
@@ -284,8 +290,8 @@ func (s *Server) runHandler(q *Request, h Handler, w http.ResponseWriter) (out a
 	return h(&callContext{ctx, q}, q)
 }
 
-// boundBody limits the size of the body and the time in which it must arrive. Callers below the tier of
-// candidates get the tightest limits.
+// boundBody limits the size of the request body and the time in which it must arrive. Callers below
+// TierCandidate get the tightest limits.
 func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 	r := q.HTTP
 	m := q.method
@@ -298,7 +304,7 @@ func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 	case q.Grant.Tier < TierCandidate:
 		limit = min(limit, s.limits.LargeBody)
 	case q.Grant.Tier == TierCandidate && m.Delivers:
-		limit = min(limit, 2*s.limits.LargeBody) // the roster of the largest cluster
+		limit = min(limit, 2*s.limits.LargeBody) // enough for the roster of the largest cluster
 	}
 	if r.ContentLength > limit {
 		return errTooLarge(limit)
@@ -324,15 +330,16 @@ func (s *Server) boundBody(q *Request, w http.ResponseWriter) error {
 
 func (s *Server) answer(w http.ResponseWriter, q *Request, out any) {
 	s.partingHeader(w, q)
+
 	switch v := out.(type) {
 	case nil:
 		writeJSON(w, http.StatusOK, emptyJSON)
 	case []byte:
 		w.Header()["Content-Type"] = contentRaw
-		_, _ = w.Write(v) // a peer that left needs no answer
+		_, _ = w.Write(v) // a write error means that the peer is gone
 	case MapPull:
 		w.Header()["Content-Type"] = contentJSON
-		_ = writePull(w, &v) // a peer that left needs no answer
+		_ = writePull(w, &v) // a write error means that the peer is gone
 	default:
 		text, err := json.Marshal(v)
 		if err != nil {
@@ -345,8 +352,8 @@ func (s *Server) answer(w http.ResponseWriter, q *Request, out any) {
 
 var emptyJSON = []byte("{}")
 
-// partingHeader makes http close a revoked connection after the answer, if it
-// stayed open only for that.
+// partingHeader sets "Connection: close" if the connection has been revoked and was kept open only to
+// send the reply to q.
 func (s *Server) partingHeader(w http.ResponseWriter, q *Request) {
 	if q.exempt && q.conn.isRevoked() {
 		w.Header().Set("Connection", "close")
@@ -358,6 +365,7 @@ func (s *Server) refuse(w http.ResponseWriter, q *Request, err error) {
 	body := refusalOf(err, q.Grant.Tier >= TierCandidate)
 	body.Node = string(s.cfg.Node())
 	body.RequestID = q.ID
+
 	if body.Code == cluster.CodeInternal {
 		s.log.Error("rpc failed", zap.String("method", q.method.Name), zap.String("request_id", q.ID), zap.Error(err))
 	}
@@ -370,6 +378,7 @@ func (s *Server) refuse(w http.ResponseWriter, q *Request, err error) {
 			RequestID:  q.ID,
 		})
 	}
+
 	s.partingHeader(w, q)
 	writeRefusal(w, body.Code.HTTPStatus(), body)
 }
@@ -378,7 +387,8 @@ func (s *Server) notFound(w http.ResponseWriter, r *http.Request) {
 	s.refuseUnknownPath(w, r, http.StatusNotFound)
 }
 
-// refuseVerb lists the verbs that the path supports, as RFC 9110 §15.5.6 requires.
+// refuseVerb rejects a request with the wrong HTTP method. It lists the methods that the path supports
+// in the Allow header, as RFC 9110 §15.5.6 requires.
 func (s *Server) refuseVerb(w http.ResponseWriter, r *http.Request) {
 	for _, verb := range [...]string{http.MethodGet, http.MethodPost, http.MethodPut} {
 		other := *r

@@ -20,25 +20,45 @@ import (
 	"rolekey/pki"
 )
 
-// ServerConfig is what a Server needs. Its functions are called often and
-// concurrently, and must not block.
+// ServerConfig configures a Server. Its functions are called often and concurrently, and must not
+// block.
 type ServerConfig struct {
-	Listeners   []net.Listener                   // raw, without TLS; the server closes them
-	Certificate func() (*tls.Certificate, error) // the one to present now
-	Roots       func() *pki.Roots                // nil result: no client certificate is accepted
-	View        func() *candmap.View             // in force now
-	Fresh       func() bool                      // whether that is fresh
-	Evicted     func(cluster.NodeID) bool        // reports whether local root has evicted a candidate; nil: none
-	Terms       TermStore                        // needed if a method is mutating
-	Audit       func(Refusal)                    // called for each refusal that is logged; may be nil
-	Refused     func(Refusal)                    // called for every refusal, and must limit itself what it writes; may be nil
-	Served      func(Served)                     // called for each mutating call that succeeded; may be nil
-	Left        func(cluster.NodeID)             // called when a connection on which a node proved itself has ended; must return at once; may be nil
-	Log         *zap.Logger                      // nil: none
-	Node        func() cluster.Name              // this node's name, for refusals; nil: ""
-	Now         func() time.Time                 // nil: time.Now
-	Limits      Limits                           // zero fields: DefaultLimits
-	Called      func(*Request)                   // called for each call that the gate allows; must return at once; may be nil
+	Listeners   []net.Listener                   // plain listeners without TLS; the server closes them
+	Certificate func() (*tls.Certificate, error) // returns the current server certificate
+	Roots       func() *pki.Roots                // returns the trusted CAs, or nil to reject all client certificates
+	View        func() *candmap.View             // returns the current map and roster
+	Fresh       func() bool                      // reports whether the current map's lease is still valid
+
+	// Evicted reports whether the local administrator has made this node refuse a candidate. If it is
+	// nil, no candidate is evicted.
+	Evicted func(cluster.NodeID) bool
+
+	// Terms stores the newest Stamp that the server has accepted. It is required if any method is
+	// mutating.
+	Terms TermStore
+
+	// Audit is called for each refused call that is within the rate limit for logging. It may be nil.
+	Audit func(Refusal)
+
+	// Refused is called for every refused call, without a rate limit, so it must limit its own output.
+	// It may be nil.
+	Refused func(Refusal)
+
+	// Served is called for each mutating call that succeeded. It may be nil.
+	Served func(Served)
+
+	// Left is called when a connection from an authenticated node has closed. It must not block, and
+	// may be nil.
+	Left func(cluster.NodeID)
+
+	Log    *zap.Logger         // nil disables logging
+	Node   func() cluster.Name // returns this node's name for error replies; may be nil
+	Now    func() time.Time    // nil means time.Now
+	Limits Limits              // zero fields take their value from DefaultLimits
+
+	// Called is invoked for each call that passes authorization, before its handler runs. It must not
+	// block, and may be nil.
+	Called func(*Request)
 }
 
 // Listen opens TCP listeners for a ServerConfig. If one address fails, it opens
@@ -59,11 +79,12 @@ func Listen(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 	return list, nil
 }
 
-// Server serves the methods of one daemon, as far as the map allows.
+// Server serves the RPC methods of one daemon to the callers that the candidate map authorizes.
 //
-// A connection can outlive the role of its peer. So the server checks the peer against the current
-// map in the handshake (handshake.go), for each call (serve.go), and before each change (Effect). A
-// newer map closes the connections that it affects, and revoke.go shows why no call escapes that.
+// A connection can outlive the role of its peer. So the server checks the peer against the current map
+// in the handshake (handshake.go), for each call (serve.go), and before each change (Effect). When a
+// newer map changes a peer's rights, Revoke closes its connections; revoke.go explains why no call
+// escapes that.
 type Server struct {
 	cfg     ServerConfig
 	limits  Limits
@@ -73,19 +94,20 @@ type Server struct {
 	slots   *slots
 	turns   *turns
 	auditor *auditor
-	terms   sync.RWMutex // shared: an effect runs; exclusive: the stamp is raised
+	terms   sync.RWMutex // read-locked while Effect makes a change; write-locked to store a newer Stamp
 
-	shortened    chan struct{} // wakes enforceDeadlines: a limit was shortened
-	shortestCall time.Duration // the least time limit of a method; fixed once it serves
+	shortened    chan struct{} // wakes enforceDeadlines when a deadline has been moved earlier
+	shortestCall time.Duration // the shortest timeout of any registered method; constant once Run starts
 	served       atomic.Bool
 }
 
-// NewServer makes a server that owns the listeners. Run serves. Close ends a server
-// that never ran.
+// NewServer returns a server that takes ownership of cfg.Listeners. Call Run to serve, or Close to
+// release a server that will never run.
 func NewServer(cfg ServerConfig) (*Server, error) {
 	if len(cfg.Listeners) == 0 || cfg.Certificate == nil || cfg.Roots == nil || cfg.View == nil || cfg.Fresh == nil {
 		return nil, errors.New("make RPC server: listeners, certificate, roots, view and freshness are required")
 	}
+
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}
@@ -95,12 +117,14 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if cfg.Node == nil {
 		cfg.Node = func() cluster.Name { return "" }
 	}
+
 	s := &Server{cfg: cfg, limits: cfg.Limits.withDefaults(), log: cfg.Log, router: mux.NewRouter()}
 	s.conns = newRegistry(&s.limits)
 	s.slots = newSlots(&s.limits)
 	s.auditor = newAuditor()
 	s.turns = newTurns()
 	s.shortened = make(chan struct{}, 1)
+
 	s.router.NotFoundHandler = http.HandlerFunc(s.notFound)
 	s.router.MethodNotAllowedHandler = http.HandlerFunc(s.refuseVerb)
 	return s, nil
@@ -115,8 +139,8 @@ func (s *Server) Addrs() []net.Addr {
 	return list
 }
 
-// Close closes the listeners and all connections, and waits for the calls in
-// flight. Run returns.
+// Close closes the listeners and all connections, and waits for the calls in flight. It causes Run to
+// return.
 func (s *Server) Close() error {
 	var errs []error
 	for _, l := range s.cfg.Listeners {
@@ -128,8 +152,8 @@ func (s *Server) Close() error {
 	return errors.Join(errs...)
 }
 
-// Run serves until ctx ends, then closes everything and returns when the last
-// call has ended. It runs once.
+// Run serves until ctx is done, then closes the listeners and connections, and returns when the last
+// call has ended. It can be called only once.
 func (s *Server) Run(ctx context.Context) error {
 	if !s.served.CompareAndSwap(false, true) {
 		return errors.New("serve RPC: already served")
@@ -166,13 +190,13 @@ func ignoreClosed(err error) error {
 	return err
 }
 
-// httpServer sets only the time limit before the first call. enforceDeadlines enforces
-// the others.
+// httpServer returns the http.Server that serves the calls. Its only timeout is for reading request
+// headers; enforceDeadlines enforces the other timeouts.
 func (s *Server) httpServer(ctx context.Context) *http.Server {
 	quiet, _ := zap.NewStdLogAt(s.log, zap.DebugLevel) // fails only for unknown levels
 	return &http.Server{
 		Handler:           s.router,
-		TLSConfig:         &tls.Config{NextProtos: protocols}, // tells http to speak HTTP/2; see gateListener
+		TLSConfig:         &tls.Config{NextProtos: protocols}, // only enables HTTP/2; gateListener does the handshakes
 		ReadHeaderTimeout: s.limits.Handshake,
 		MaxHeaderBytes:    s.limits.HeaderBytes,
 		ErrorLog:          quiet,
@@ -207,7 +231,8 @@ func (s *Server) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return s.cfg.Certificate()
 }
 
-// isFreshFor checks whether the map is fresh, but only if the method needs it.
+// isFreshFor reports whether the map's lease is still valid. For a method that does not depend on the
+// lease, it returns true without checking.
 func (s *Server) isFreshFor(m *Method) bool {
 	return m.Stale || m.Tier < TierCandidate || s.cfg.Fresh()
 }

@@ -2,19 +2,19 @@ package rpc
 
 import "sync"
 
-// slotKey identifies the peer for which a call that uses much memory is counted.
+// slotKey identifies a peer for the limit on concurrent memory-intensive calls.
 type slotKey struct {
 	tier Tier
-	who  [16]byte // a stranger's network; anybody else's node, whichever certificate it shows
+	who  [16]byte // the source network for TierOpen; otherwise the node's UUID, whichever certificate it uses
 }
 
-// slots limit how many large bodies and answers are in memory. Each tier has its
-// own slots, so strangers take none from members, and members none from candidates.
+// slots limits how many calls with large bodies or replies run at once. Each access tier has its own
+// quota, so unauthenticated peers cannot starve members, and members cannot starve candidates.
 type slots struct {
 	limits *Limits
 
 	mu    sync.Mutex
-	total [TierCandidate]int // of the tiers below
+	total [TierCandidate]int // slots in use by each tier below TierCandidate
 	each  map[slotKey]int
 }
 
@@ -33,12 +33,15 @@ func (s *slots) acquireSlot(c *conn, g *Grant) (slotKey, bool) {
 	case TierCandidate:
 		most *= candidateShare
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	n := s.each[key]
 	if n >= most || (key.hasTierLimit() && s.total[key.tier] >= s.limits.LargeCalls) {
 		return slotKey{}, false
 	}
+
 	s.each[key] = n + 1
 	if key.hasTierLimit() {
 		s.total[key.tier]++
@@ -59,6 +62,6 @@ func (s *slots) releaseSlot(key slotKey) {
 	}
 }
 
-// hasTierLimit reports whether there is also a limit for all callers of the tier
-// together. There are few candidates, so they need none.
+// hasTierLimit reports whether the callers of k's tier share a total limit, in addition to the limit
+// for each peer. Candidates have no total limit, because there are few of them.
 func (k slotKey) hasTierLimit() bool { return k.tier < TierCandidate }

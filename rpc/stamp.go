@@ -15,14 +15,14 @@ const StampHeader = "Rolekey-Stamp"
 
 const maxStamp = 64
 
-// Stamp has the map and the raft term by which a master orders a change. A node
-// that knows newer ones refuses the order, so a former master can change nothing.
+// Stamp is the map version and raft term that a master sends with a request to change a node. A node
+// that knows a newer version or term refuses the request, so a former master can change nothing.
 type Stamp struct {
 	Version cluster.Version
 	Term    uint64
 }
 
-// String returns the form of the header: "epoch.version term".
+// String formats the stamp as it appears in StampHeader: "epoch.version term".
 func (s Stamp) String() string {
 	return s.Version.String() + " " + strconv.FormatUint(s.Term, 10)
 }
@@ -49,19 +49,19 @@ func (s Stamp) Newer(t Stamp) bool {
 	return cmp.Or(s.Version.Compare(t.Version), cmp.Compare(s.Term, t.Term)) > 0
 }
 
-// TermStore stores the newest stamp that this node obeyed, also across restarts.
-// Both methods may be called concurrently.
+// TermStore persists the newest Stamp under which this node has accepted a change. Both methods may be
+// called concurrently.
 //
-// A term counts only together with its map, because a majority signs the map, but
-// only the master names the term. Otherwise one hostile master could send the
-// highest possible term, and the nodes would obey no other master again.
+// Raft terms are compared only within one map version, because a majority signs the map, whereas the
+// term is just the master's claim. Otherwise one hostile master could send the highest possible term,
+// and the nodes would never obey another master.
 type TermStore interface {
-	Highest() Stamp      // zero: none
-	Raise(s Stamp) error // durable when it returns; ignores what is not newer
+	Highest() Stamp      // returns the stored stamp, or the zero Stamp if there is none
+	Raise(s Stamp) error // stores s durably, unless it is not newer than the stored stamp
 }
 
-// StampError is the refusal of a stamp that names another map than the node holds.
-// It has the version of that map.
+// StampError is returned when a node refuses a call because the map version in the call's Stamp differs
+// from its own. Held is the node's version.
 type StampError struct {
 	Refusal *cluster.Error
 	Held    cluster.Version
@@ -73,14 +73,15 @@ func (e *StampError) Error() string { return e.Refusal.Error() }
 // Unwrap returns the refusal without the version.
 func (e *StampError) Unwrap() error { return e.Refusal }
 
-// isNodeBehind reports whether err says that the node holds an older map than the stamp
-// names. Delivering the map solves that.
+// isNodeBehind reports whether err means that the called node holds an older map than stamp.Version.
+// Delivering the map to the node solves that.
 func isNodeBehind(err error, stamp Stamp) bool {
 	var se *StampError
 	return errors.As(err, &se) && se.Refusal.Code == cluster.CodeConflict && stamp.Version.Newer(se.Held)
 }
 
-// check returns an error unless the node may obey the stamp.
+// check returns an error unless the node may accept a change with the stamp s. held is the version of
+// the node's map, and highest is the newest stamp that it has accepted.
 func (s Stamp) check(held cluster.Version, highest Stamp) error {
 	switch {
 	case held.Newer(s.Version):
@@ -88,7 +89,9 @@ func (s Stamp) check(held cluster.Version, highest Stamp) error {
 			cluster.Errorf(cluster.CodeMapOlder,
 				"the request was made under map %s, but this node holds the newer map %s", s.Version, held), held,
 		}
-	case highest.Version.Newer(s.Version): // the node lost the map by which it obeyed
+	case highest.Version.Newer(s.Version):
+		// The node has accepted a change under a newer map than it currently holds, so it must have
+		// lost that map.
 		return &StampError{
 			cluster.Errorf(cluster.CodeMapOlder,
 				"the request was made under map %s, but this node has obeyed one made under map %s", s.Version, highest.Version),
@@ -107,9 +110,8 @@ func (s Stamp) check(held cluster.Version, highest Stamp) error {
 
 type stampKey struct{}
 
-// WithStamp sets the stamp of mutating calls that are made with the context. A
-// caller that acts by a particular map uses it; otherwise the client chooses the
-// stamp.
+// WithStamp returns a context that makes mutating calls carry the stamp s. Use it when the calls are
+// based on a particular map version. By default, the client uses its current map version and raft term.
 func WithStamp(ctx context.Context, s Stamp) context.Context {
 	return context.WithValue(ctx, stampKey{}, s)
 }

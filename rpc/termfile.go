@@ -10,18 +10,19 @@ import (
 	"rolekey/internal/atomicfile"
 )
 
-// TermFile is a TermStore on disk. The file has one line: the newest stamp that the
-// node obeyed, in the form of the header.
+// TermFile is a TermStore on disk. The file has one line: the newest stamp that the node has accepted,
+// formatted by Stamp.String.
 type TermFile struct {
 	path string
-	mu   sync.Mutex // for writers
+	mu   sync.Mutex // serializes calls of Raise
 	held atomic.Pointer[Stamp]
 }
 
-// OpenTermFile reads the file, which may be missing.
+// OpenTermFile loads the TermFile at path. A missing file yields the zero Stamp.
 func OpenTermFile(path string) (*TermFile, error) {
 	t := &TermFile{path: path}
 	t.held.Store(&Stamp{})
+
 	b, err := atomicfile.ReadSmall(t.path)
 	if err != nil {
 		return nil, fmt.Errorf("read term: %w", err)
@@ -29,6 +30,7 @@ func OpenTermFile(path string) (*TermFile, error) {
 	if b == nil {
 		return t, nil
 	}
+
 	line, ok := strings.CutSuffix(string(b), "\n")
 	s, err := ParseStamp(line)
 	if !ok || err != nil {
@@ -49,7 +51,8 @@ func (t *TermFile) Raise(s Stamp) error {
 		return nil
 	}
 
-	// Every order stores its stamp first, including the order to repair a lost folder.
+	// Recreate the directory if it was deleted. Every mutating call stores its stamp first, so even the
+	// call that repairs the directory would fail otherwise.
 	if err := atomicfile.MakeDir(filepath.Dir(t.path)); err != nil {
 		return err
 	}

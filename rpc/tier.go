@@ -8,33 +8,34 @@ import (
 	"rolekey/pki"
 )
 
-// Peer is what TLS proved about the other end of a connection. Digest, Pin and
-// Identity are valid only if HasCert is true: the peer showed a certificate of our
-// CA and has its key.
+// Peer is the identity of the other end of a connection, as established by the TLS handshake. Digest,
+// Pin and Identity are valid only if HasCert is true, which means that the peer presented a certificate
+// from the cluster's CA and has its private key.
 type Peer struct {
 	HasCert  bool
 	Digest   cluster.Digest // SHA-256 of the certificate in DER
-	Pin      cluster.Digest // SHA-256 of its SubjectPublicKeyInfo
+	Pin      cluster.Digest // SHA-256 of the certificate's SubjectPublicKeyInfo
 	Identity pki.Identity
 }
 
-// Grant is what a peer may do according to one view of the cluster.
+// Grant describes a peer's RPC access rights according to one version of the map and roster.
 type Grant struct {
 	Tier   Tier
-	Node   cluster.NodeID // the peer's; zero when it proved none
-	Digest cluster.Digest // of its certificate
-	Lack   cluster.Code   // why the tier is not higher; "" for the master
+	Node   cluster.NodeID // the peer's node; zero if the peer is unauthenticated
+	Digest cluster.Digest // digest of the peer's certificate
+	Lack   cluster.Code   // error code that explains why Tier is not higher; empty for the master
 
-	// Ended is true if the certificate has expired, not long ago, so that the peer
-	// can use it only to get a new one. Only members have such a grant.
+	// Ended is true if the peer's certificate has expired but is still within the grace period, in
+	// which the peer can use it only to get a new one. It is set only for TierMember.
 	Ended bool
 
-	gone *cluster.Error // why nothing is left of the grant; nil: it has not ended
+	gone *cluster.Error // the error to return if certificate expiry has removed all rights; otherwise nil
 }
 
-// applyExpiry reduces the grant of a peer whose certificate has expired. A member is
-// still known by its pin in the roster, so it may make the calls that get it a new
-// certificate. A candidate loses all rights that it has as a candidate.
+// applyExpiry reduces the peer's rights if its certificate has expired. During the grace period a
+// member is still identified by its key in the roster, so it may make the calls that get it a new
+// certificate. After that period it loses all rights. An expired candidate certificate loses all rights
+// immediately.
 func (g *Grant) applyExpiry(id *pki.Identity, now time.Time) {
 	switch {
 	case g.Tier == TierOpen || !id.Ended(now):
@@ -47,20 +48,23 @@ func (g *Grant) applyExpiry(id *pki.Identity, now time.Time) {
 	}
 }
 
-// Classify returns the tier of a peer. It is pure and total, and does not allocate.
+// Classify returns the access rights that view gives to peer. It has no side effects, never fails, and
+// does not allocate.
 //
-// A candidate is known by the exact digest of its certificate, a member by the
-// pinned key of its identity. In both cases the UUID in the map or roster must be
-// that of the certificate: a digest in the entry of another node proves nothing.
+// A candidate is identified by the exact digest of its certificate, and a member by the public key of
+// its identity certificate. In both cases the matching entry of the map or roster must have the same
+// UUID as the certificate, because a match in another node's entry proves nothing.
 func Classify(view *candmap.View, peer *Peer) Grant {
 	if !peer.HasCert {
 		return Grant{Lack: cluster.CodeNoCertificate}
 	}
+
 	g := Grant{Node: peer.Identity.Node, Digest: peer.Digest}
 	if view == nil || view.Map == nil {
 		g.Lack = cluster.CodeNoMap
 		return g
 	}
+
 	if peer.Identity.Kind == pki.KindIdentity {
 		g.classifyMember(view, peer)
 	} else {
@@ -88,6 +92,7 @@ func (g *Grant) classifyMember(view *candmap.View, peer *Peer) {
 		g.Lack = cluster.CodeUnavailable
 		return
 	}
+
 	node := view.Roster.ByIdentity(peer.Pin)
 	switch {
 	case node == nil:
@@ -95,14 +100,15 @@ func (g *Grant) classifyMember(view *candmap.View, peer *Peer) {
 	case node.UUID != peer.Identity.Node || node.UUID.IsZero():
 		g.Lack = cluster.CodeIdentityMismatch
 	case view.Map.ByClient(peer.Digest) != nil:
-		g.Lack = cluster.CodeIdentityMismatch // an identity never stands in the map
+		g.Lack = cluster.CodeIdentityMismatch // a valid map never lists an identity certificate
 	default:
 		g.Tier, g.Lack = TierMember, cluster.CodeNotInMap
 	}
 }
 
-// Allow returns nil if a peer with this grant may call the method now, else the
-// refusal. It does not allocate if it returns nil.
+// Allow returns nil if a peer with the rights g may call the method m, and otherwise the error to send.
+// fresh tells whether the lease of view's map is still valid. Allow does not allocate if it returns
+// nil.
 func (g *Grant) Allow(m *Method, view *candmap.View, fresh bool) *cluster.Error {
 	if g.Tier < m.Tier {
 		return g.refuse(m)
@@ -110,6 +116,7 @@ func (g *Grant) Allow(m *Method, view *candmap.View, fresh bool) *cluster.Error 
 	if g.Ended && m.Tier > TierOpen && !m.Ended {
 		return errExpired
 	}
+
 	if m.Tier == TierOpen || m.Stale {
 		return nil
 	}
@@ -120,7 +127,7 @@ func (g *Grant) Allow(m *Method, view *candmap.View, fresh bool) *cluster.Error 
 	return nil
 }
 
-// refuse explains what the grant lacks for the method.
+// refuse returns the error that explains why the peer's tier is too low for the method m.
 func (g *Grant) refuse(m *Method) *cluster.Error {
 	switch {
 	case g.gone != nil:
@@ -128,10 +135,12 @@ func (g *Grant) refuse(m *Method) *cluster.Error {
 	case g.Ended:
 		return errExpired
 	case (g.Lack == cluster.CodeNotInRoster || g.Lack == cluster.CodeUnavailable) && m.Tier >= TierCandidate:
-		// The method needs a candidate, so the answer is about the map.
+		// The method is for candidates, so report that the peer is missing from the map, not from the
+		// roster.
 		return lacks[cluster.CodeNotInMap]
 	case g.Lack == cluster.CodeNotInMap && m.Tier == TierMember:
-		// A former candidate used its certificate for a call that needs a member.
+		// A former candidate used its candidate certificate for a method that needs only membership, so
+		// report that it is missing from the roster.
 		return lacks[cluster.CodeNotInRoster]
 	}
 	return lacks[g.Lack]
@@ -145,14 +154,16 @@ var (
 		WithHint(readdUnlessCopy)
 )
 
-// Readd is the hint for a node that was away for too long.
+// Readd is the error hint for a node that was offline for so long that it must join the cluster again.
 const Readd = "the node was offline for too long and must be admitted again: " +
 	"run gnt-node add --readd NAME on the master, then noded leave --yes and noded join - on the node"
 
-// readdUnlessCopy is Readd for a machine that may have been started from an old image of a node.
+// readdUnlessCopy is the variant of the hint Readd for a machine that may have been started from an old
+// disk image of a node.
 const readdUnlessCopy = "unless the machine is an old copy of a node that runs, " + Readd
 
-// lacks has the refusal for each error code. A caller must copy one before changing it.
+// lacks maps each value of Grant.Lack to the error sent to the peer. The errors are shared, so copy one
+// before changing it.
 var lacks = map[cluster.Code]*cluster.Error{
 	cluster.CodeNoCertificate: cluster.Errorf(cluster.CodeNoCertificate, "this call needs a client certificate of the cluster"),
 	cluster.CodeNoMap: cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map").
