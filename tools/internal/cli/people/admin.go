@@ -22,7 +22,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewAdminCommand returns the command admin.
+// NewAdminCommand returns the "gnt-cluster admin" command.
 func NewAdminCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "admin",
@@ -32,6 +32,7 @@ func NewAdminCommand(a *core.App) *cobra.Command {
   gnt-cluster admin add carol --csr carol.csr >carol.pem
   gnt-cluster admin remove bob`,
 	}
+
 	for _, c := range []*cobra.Command{newAdminModifyCommand(a), newAdminRemoveCommand(a), newAdminShowCommand(a)} {
 		c.ValidArgsFunction = complete.FromCluster(a, complete.FetchAdminNames)
 		cmd.AddCommand(c)
@@ -58,7 +59,9 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 			if !given("csr") && !given("ssh-key") && !given("recipient") {
 				return core.UsageErrorf("Give what the person gets: --ssh-key FILE, --csr FILE or --recipient KEY")
 			}
-			if state.CheckRAPIName(args[0]) != nil { // the master would answer with the wider rule for users of the API
+			if state.CheckRAPIName(args[0]) != nil {
+				// Report the rule for administrators' names here. The master's error would describe the
+				// looser rule for the names of API users.
 				return core.UsageErrorf("%v", candmap.CheckPersonName(args[0]))
 			}
 
@@ -76,7 +79,9 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 			}
 
 			body.New = true
-			if onlyCSR && f.s == (jobrun.Submission{DryRun: true}) { // certify replaces a certificate, so its dry run must allow that
+			if onlyCSR && f.s == (jobrun.Submission{DryRun: true}) {
+				// The real run would call issueCertificate, which may replace the certificate of an
+				// existing person. So the dry run must accept an existing person, too.
 				_, missing := fetchPerson(cmd.Context(), a, args[0])
 				body.New = missing != nil
 			}
@@ -95,8 +100,8 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// checkOneName is ExactArgs(1) for the commands that take keys. It repeats no argument, which may be
-// a part of a private key.
+// checkOneName requires exactly one argument, like core.ExactArgs(1), for the commands that take keys.
+// Its error does not quote the extra arguments, because they may be parts of a private key.
 func checkOneName(cmd *cobra.Command, args []string) error {
 	if len(args) <= 1 {
 		return core.ExactArgs(1)(cmd, args)
@@ -109,7 +114,8 @@ func checkOneName(cmd *cobra.Command, args []string) error {
 		`as in %s FILE or %[1]s "ssh-ed25519 AAAA..."`, option))
 }
 
-// issueCertificate only issues a certificate. It needs no job, and works at every feature level.
+// issueCertificate has the master issue a certificate to the named person, without any other change of
+// access, and prints it. This needs no job and works at every feature level.
 func issueCertificate(ctx context.Context, a *core.App, name string, f *accessFlags) error {
 	set, err := f.buildCertificateRequest(a)
 	if err != nil {
@@ -127,7 +133,8 @@ func issueCertificate(ctx context.Context, a *core.App, name string, f *accessFl
 
 func printCertified(a *core.App, got wire.AdministratorCert) error {
 	if a.AsJSON {
-		return nil // the JSON follows with the findings
+		// The JSON is printed later, together with the findings.
+		return nil
 	}
 	for _, der := range [][]byte{got.Certificate, got.CA} {
 		if err := pem.Encode(a.Out, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
@@ -176,7 +183,9 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 			}
 
 			if body.SSH != nil || len(body.RemoveSSH) > 0 {
-				if _, err := a.FetchFeatureLevel(cmd.Context()); err != nil { // --via learns its key by logging in
+				// Make a request first: with --via, the command's own SSH key is known only after it
+				// has logged in.
+				if _, err := a.FetchFeatureLevel(cmd.Context()); err != nil {
 					return err
 				}
 				warnOfOwnKey(cmd.Context(), a, f.s, matchRemovedKeys(args[0], body))
@@ -196,8 +205,9 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// keepPermission gives a new certificate the permission of the person's present one, if there
-// is one. The first certificate of a person with a scope gets read.
+// keepPermission chooses set.Permission for a new certificate if --permission was not given. It copies
+// the permission of the person's current certificate. If there is no certificate yet, a person with a
+// scope gets "read", and for anyone else set is left unchanged.
 func keepPermission(ctx context.Context, a *core.App, name string, f *accessFlags, set *wire.AdministratorSet) error {
 	p, err := fetchPerson(ctx, a, name)
 	if err == nil && p.Permission != nil {
@@ -238,8 +248,9 @@ func newAdminRemoveCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// removeCertificate removes a person at the feature levels at which people have only
-// certificates. The masters of these levels ignore a dry run, so it sends none.
+// removeCertificate implements "admin remove" below feature level state.LevelPeople, where a person has
+// nothing but a certificate. Masters at those levels ignore the dry-run parameter, so a dry run sends
+// no removal and only checks that the person exists.
 func removeCertificate(ctx context.Context, a *core.App, name string, f *accessFlags) (err error) {
 	switch {
 	case len(f.listClosing()) > 0:
@@ -249,6 +260,7 @@ func removeCertificate(ctx context.Context, a *core.App, name string, f *accessF
 	default:
 		err = jobrun.ChangeLogin(ctx, a, http.MethodDelete, buildAdminPath(name), nil)
 	}
+
 	if err == nil && a.AsJSON {
 		return a.End(ctx, jobend.Ending{
 			JSON: accessChanged{

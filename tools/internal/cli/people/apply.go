@@ -25,10 +25,11 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// maxTeamPlans is how often a file is planned while other jobs change the list first.
+// maxTeamPlans is the maximum number of attempts to apply a team file. An attempt is repeated if
+// another job has changed the list of administrators first.
 const maxTeamPlans = 3
 
-// teamFlags are the flags of admin apply.
+// teamFlags holds the flags of "admin apply".
 type teamFlags struct {
 	accessFlags
 	readmit []string
@@ -50,6 +51,7 @@ func newAdminApplyCommand(a *core.App) *cobra.Command {
 		Args: core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return applyTeamFile(cmd.Context(), a, &f, args[0]) },
 	})
+
 	f.s.AddFlags(cmd)
 	f.addForceFlag(cmd)
 	f.addClosingFlags(cmd)
@@ -97,12 +99,13 @@ func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the list of administrators: %w", err)
 	}
-	defer clear(text) // it may be a private key
+	defer clear(text) // the user may have passed a private key by mistake
 	return teamfile.Parse(usertext.NameFile(path), text)
 }
 
-// applyTeam has the master plan a file and carry that out. If an earlier job changes the list in
-// between, it begins again.
+// applyTeam submits a team file to the master, which plans and applies the changes, and reports the
+// result. If an earlier job changes the list of administrators after the plan was made, applyTeam
+// starts over. endsConnection says that the change will close this command's own SSH connection.
 func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File, endsConnection bool) error {
 	submit := submitTeam
 	if f.revokeOnly {
@@ -128,7 +131,9 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 			return err
 		}
 
-		isCutOff := endsConnection && cluster.CodeOf(err) == cluster.CodeUnavailable // perhaps before the answer
+		// The change may have closed this command's own connection, perhaps even before the master's
+		// reply arrived.
+		isCutOff := endsConnection && cluster.CodeOf(err) == cluster.CodeUnavailable
 		if isCutOff {
 			a.Deniable = nil
 		}
@@ -144,14 +149,16 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 	}
 }
 
-// submitTeam sends a file. An error about a part of it gets the line.
+// submitTeam sends a team file to the master and returns the master's plan. If the master rejects a
+// part of the file, the error includes the line number.
 func submitTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
 	out.TeamPlan, err = sendTeam(ctx, a, f,
 		wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
 	return out, addLines(file, err)
 }
 
-// addLines adds the path and the lines to the refusal of a file.
+// addLines adds the team file's path and line numbers to err if err is the master's rejection of the
+// file (CodeConflict). It returns other errors unchanged.
 func addLines(file *teamfile.File, err error) error {
 	if refusal, ok := errors.AsType[*cluster.Error](err); ok && refusal.Code == cluster.CodeConflict {
 		located := *refusal
@@ -166,17 +173,25 @@ func sendTeam(ctx context.Context, a *core.App, f *teamFlags, body wire.TeamAppl
 	return plan, err
 }
 
-// teamApplied is the JSON of admin apply.
+// teamApplied is the JSON output of "admin apply".
 type teamApplied struct {
 	wire.TeamPlan
-	Results    [][2]string   `json:"results,omitempty"`    // of the closing options, and disks that do not follow
-	Incomplete []string      `json:"incomplete,omitempty"` // other nodes on which the change is not complete
+
+	// Results lists what --unmanaged-too and --kill-processes did, and the candidates that have not yet
+	// applied an autolock change to their disks.
+	Results [][2]string `json:"results,omitempty"`
+
+	// Incomplete lists the nodes, apart from the unreachable ones, on which the change is not complete.
+	Incomplete []string      `json:"incomplete,omitempty"`
 	Canceled   []json.Number `json:"canceled_jobs,omitempty"`
-	NotRevoked []keptAccess  `json:"not_revoked,omitempty"` // by --revoke-only
+
+	// NotRevoked lists access that the file takes away but that --revoke-only could not revoke.
+	NotRevoked []keptAccess `json:"not_revoked,omitempty"`
 	jobrun.LastKeys
 }
 
-// reportUnchangedTeam reports a plan without a job.
+// reportUnchangedTeam reports the result of "admin apply" when the master started no job. The report
+// still lists revoked access that remains on nodes.
 func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jobrun.Submission) error {
 	plan := out.TeamPlan
 	for _, e := range plan.Remaining {
@@ -186,23 +201,27 @@ func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 		}
 	}
 	out.Incomplete = slices.Compact(slices.Sorted(slices.Values(out.Incomplete)))
+
 	e := jobend.Ending{Job: jobend.Job{Findings: plan.Findings}, DryRun: s.DryRun}
-	if plan.Findings == nil { // a master of an earlier release
+	if plan.Findings == nil { // masters of earlier releases send no findings
 		e.Job.Findings = plan.Remaining.ListFindings()
 	}
-	out.Findings = nil // the ending writes this member
-	if s.DryRun {      // it leaves nothing open
+	// a.End adds the "findings" field to the JSON itself.
+	out.Findings = nil
+	if s.DryRun {
+		// Make all findings advisory, so that a dry run does not exit as an incomplete change.
 		for i := range e.Job.Findings {
 			e.Job.Findings[i].Advisory = true
 		}
 	} else {
 		e.Job.Unreachable = plan.Unreachable
 	}
+
 	describeTeam(a, &e, out, s)
 	return a.End(ctx, e)
 }
 
-// reportSubmittedTeam reports a plan whose job the command does not wait for.
+// reportSubmittedTeam reports the result of "admin apply --submit", which does not wait for the job.
 func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s jobrun.Submission) error {
 	if !a.AsJSON {
 		a.PrintData("JobID: %d", out.Job)
@@ -215,13 +234,15 @@ func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 	})
 }
 
-// describeTeamJob describes a plan whose job has succeeded.
+// describeTeamJob fills in the command's final report e after the job of "admin apply" has succeeded.
+// It combines the plan in out with the job's results.
 func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) error {
 	job := e.Job
 	done, err := decodeAccessChange(job, "")
 	if err != nil {
 		return err
 	}
+
 	out.Incomplete = done.Incomplete
 	out.Canceled = done.Canceled
 	out.LastKeys = done.LastKeys
@@ -229,6 +250,7 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Su
 	out.Remaining = append(out.Remaining, job.Remaining...)
 	out.Results = slices.DeleteFunc(done.Changes, func(c [2]string) bool { return c[0] == opcode.ResultPeopleChanged })
 	describeTeam(a, e, out, s)
+
 	var removed []string
 	for _, c := range out.People {
 		if c.Action == wire.TeamRemove {
@@ -241,7 +263,8 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Su
 	return nil
 }
 
-// describeTeam adds the plan to the ending, and prints it unless the JSON has it.
+// describeTeam adds the plan in out to the command's final report e. Without --json, it also prints the
+// planned or applied changes.
 func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) {
 	e.JSON = out
 	e.Findings = append(convertKeptAccess(out.NotRevoked, s), jobend.ConvertWarnings(out.Warnings...)...)
@@ -275,7 +298,8 @@ func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submi
 	}
 }
 
-// teamVerbs has the words for an action: done, and in a dry run.
+// teamVerbs maps each action on an administrator to two verbs for the output: one for a real run and
+// one for a dry run.
 var teamVerbs = map[string][2]string{
 	wire.TeamAdd: {"Added", "Would add"}, wire.TeamModify: {"Modified", "Would modify"},
 	wire.TeamRename: {"Renamed", "Would rename"}, wire.TeamRemove: {"Removed", "Would remove"},
@@ -295,14 +319,16 @@ func printTeamChange(a *core.App, c wire.TeamChange, s jobrun.Submission) {
 
 func describeNodeCounts(a *core.App, c wire.TeamChange) string {
 	n := c.Nodes
-	if c.Action == wire.TeamAdd && output.IsTerminal(a.Out) { // a new person gains all
+	if c.Action == wire.TeamAdd && output.IsTerminal(a.Out) {
+		// Omit the number of gained nodes, since for a new person it equals the total.
 		n.Gained = 0
 	}
 	return output.AdaptPhrase(a.Out, formatNodeCounts(n))
 }
 
 func formatNodeCounts(n wire.NodeCounts) string {
-	if n.After == 0 && n.Lost > 0 { // a node that is down may still accept the person
+	if n.After == 0 && n.Lost > 0 {
+		// Avoid "root on 0 nodes", because a node that is down may still accept the person's keys.
 		return fmt.Sprintf("loses root on %d node(s)", n.Lost)
 	}
 	text := fmt.Sprintf("root on %d node(s)", n.After)

@@ -19,36 +19,39 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// accessChanged is the JSON of a change of a person's access.
+// accessChanged is the JSON output of the commands that change one person's access.
 type accessChanged struct {
 	Job         int64              `json:"job"`
 	Name        string             `json:"name"`
 	Changes     [][2]string        `json:"changes"`
-	Certificate string             `json:"certificate,omitempty"` // PEM
-	CA          string             `json:"ca,omitempty"`          // PEM; verifies the cluster's servers
+	Certificate string             `json:"certificate,omitempty"` // PEM-encoded
+	CA          string             `json:"ca,omitempty"`          // PEM-encoded CA certificate for verifying the cluster's servers
 	Unreachable []wire.Unreachable `json:"unreachable"`
-	Incomplete  []string           `json:"incomplete,omitempty"` // other nodes on which the change is not complete
+	Incomplete  []string           `json:"incomplete,omitempty"` // nodes, apart from unreachable ones, where the change is incomplete
 	Remaining   remaining.List     `json:"remaining"`
-	Canceled    []json.Number      `json:"canceled_jobs,omitempty"` // they had been submitted with the person's certificate
+	Canceled    []json.Number      `json:"canceled_jobs,omitempty"` // IDs of canceled jobs that were submitted with the person's certificate
 	Scope       *wire.Scope        `json:"scope,omitempty"`
 	jobrun.LastKeys
 }
 
-// changeAccess submits a change of a person's access, and reports the result. action is a key of
-// teamVerbs.
+// changeAccess submits a job that changes the named person's access, and reports the result. action is
+// wire.TeamAdd, wire.TeamModify or wire.TeamRemove.
 func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, action string, body any) error {
 	verb := http.MethodPut
 	if action == wire.TeamRemove {
 		verb = http.MethodDelete
 	}
+
 	return jobrun.RunJob(ctx, a, f.s, verb, f.buildPath(name), body, func(e *jobend.Ending) error {
 		out, err := decodeAccessChange(e.Job, name)
 		if err != nil {
 			return err
 		}
+
 		e.JSON = out
 		e.Findings = f.listIgnoredOptions(e.Job)
 		describeAccessChange(a, e, out, action, f.s)
+
 		var removed []string
 		if action == wire.TeamRemove {
 			removed = []string{name}
@@ -58,12 +61,14 @@ func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, action
 	})
 }
 
-// buildPath returns the path of the request, with the flags that are parameters of it.
+// buildPath returns the URL path for changing the named person's access, including the query parameters
+// that addQuery derives from the flags.
 func (f *accessFlags) buildPath(name string) string {
 	return f.addQuery(buildAdminPath(name) + "/access")
 }
 
-// AddQuery adds the flags that are parameters of the request to its path.
+// addQuery appends a query parameter to path for each of --yes-do-it, --unmanaged-too and
+// --kill-processes that is set.
 func (f *accessFlags) addQuery(path string) string {
 	if f.force {
 		path = jobrun.AppendQuery(path, "force=1")
@@ -74,7 +79,8 @@ func (f *accessFlags) addQuery(path string) string {
 	return path
 }
 
-// listIgnoredOptions returns a finding for each option that the master has not carried out.
+// listIgnoredOptions returns a warning for each of --unmanaged-too and --kill-processes that was given
+// but that the job's results do not confirm. Masters of older releases ignore these options.
 func (f *accessFlags) listIgnoredOptions(job jobend.Job) (list finding.List) {
 	for _, option := range f.listClosing() {
 		if !slices.Contains(job.SelectResults(opcode.ResultOption), option) {
@@ -119,7 +125,7 @@ func decodeAccessChange(job jobend.Job, name string) (accessChanged, error) {
 	return out, err
 }
 
-// accessWords are the changes in words.
+// accessWords maps the keys in a job's list of changes to human-readable labels.
 var accessWords = map[string]string{
 	"ssh_key_added": "SSH key added", "ssh_key_removed": "SSH key removed", "from": "may log in from", "until": "access expires",
 	"recipient": "recipient key", "permission": "permission in the remote API", "access": "access",
@@ -129,8 +135,9 @@ var accessWords = map[string]string{
 	opcode.ResultNotShown: "more that are not shown",
 }
 
-// describeAccessChange says what has changed. That goes to standard output, except for a removal,
-// and if a certificate or JSON must be alone there.
+// describeAccessChange reports what has changed in a person's access. It normally prints the changes to
+// standard output. After a removal, or if standard output is reserved for a certificate or JSON, it
+// puts the text into the command's final report e instead.
 func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, action string, s jobrun.Submission) {
 	if !a.AsJSON && out.Certificate != "" {
 		fmt.Fprint(a.Out, out.Certificate, out.CA)
@@ -165,7 +172,9 @@ func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, acti
 	}
 }
 
-// summarizeRemoval returns the removed credentials in parentheses, and the other changes.
+// summarizeRemoval splits the changes of a person's removal. It returns the removed keys and
+// certificate as one parenthesized phrase ("" if there are none), and the rest of the changes as they
+// are.
 func summarizeRemoval(changes [][2]string) (credentials string, others [][2]string) {
 	var names []string
 	for _, c := range changes {
@@ -178,14 +187,16 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 			others = append(others, c)
 		}
 	}
+
 	if len(names) == 0 {
 		return "", others
 	}
 	return " (" + strings.Join(names, ", ") + ")", others
 }
 
-// summarizeAccess says what remains after a change that leaves nothing open. If nobody is removed, it
-// does so only if a check gave no answer.
+// summarizeAccess adds a summary of remaining access to the final report e, provided that no finding
+// marks the change as incomplete. removed lists the people who were removed. If it is empty, the
+// summary is added only if one of the checks for remaining access gave no result.
 func summarizeAccess(e *jobend.Ending, removed []string, s jobrun.Submission) {
 	list := e.Job.ListFindings()
 	addLine := func(text string) {

@@ -20,7 +20,7 @@ func newAdminCheckCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// checkedTeam is the JSON for a well-formed file.
+// checkedTeam is the JSON output of "admin check" for a well-formed team file.
 type checkedTeam struct {
 	People   int      `json:"people"`
 	Warnings []string `json:"warnings"`
@@ -31,13 +31,16 @@ func checkTeamFile(a *core.App, path string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, warning := range file.Warnings {
 		a.PrintWarning("Warning: %s", warning)
 	}
+
 	err = roles.CheckTeam(file.People, a.Now())
 	if refusal, ok := errors.AsType[*roles.PrereqError](err); ok {
 		return cluster.Errorf(cluster.CodeBadFormat, "%s", file.AddLines(refusal.Msg)).WithHint("%s", refusal.Hint)
 	}
+
 	if err == nil && a.AsJSON {
 		return a.PrintJSON(checkedTeam{len(file.People), append([]string{}, file.Warnings...)})
 	}

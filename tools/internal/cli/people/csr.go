@@ -35,7 +35,8 @@ var (
 	errPrivateCSR     = errors.New("is a private key, which must stay with its owner; openssl req -new -key KEY -subj /CN=NAME makes a request from it")
 )
 
-// parseCSRFile reads DER or PEM. Its errors continue the name of the file.
+// parseCSRFile extracts a certificate request from DER or PEM data and returns it as DER. Its error
+// messages are worded to follow the file's name, as in "FILE contains no certificate request".
 func parseCSRFile(data []byte) ([]byte, error) {
 	if _, err := x509.ParseCertificateRequest(data); err == nil {
 		return data, nil
@@ -50,7 +51,8 @@ func parseCSRFile(data []byte) ([]byte, error) {
 	}
 
 	text = usertext.Trim(text)
-	begun := strings.Count(string(text), "CERTIFICATE REQUEST-----") // twice in a whole request
+	// A complete request contains this marker twice, in its BEGIN and END lines.
+	begun := strings.Count(string(text), "CERTIFICATE REQUEST-----")
 	switch private := pubkeys.IsPrivate(text); {
 	case private && begun > 0:
 		return nil, errors.New("contains a private key beside the request. The key must stay with its owner, " +

@@ -11,7 +11,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// parseUntil reads a time, or a duration from now on.
+// parseUntil parses the value of --until, which is either a time or a duration counted from now. The
+// time must be in the future.
 func parseUntil(text string, now time.Time) (*time.Time, error) {
 	t, err := usertext.ParseTime(text, time.Local)
 	if err != nil {
@@ -19,6 +20,7 @@ func parseUntil(text string, now time.Time) (*time.Time, error) {
 		d, err = usertext.ParseDuration(text)
 		t = now.Add(d)
 	}
+
 	switch {
 	case errors.Is(err, usertext.ErrLongDuration), err == nil && t.UTC().Year() > LastYear:
 		return nil, core.UsageErrorf("--until %.40q: want a time before the year %d, or never", text, LastYear+1)
@@ -27,11 +29,13 @@ func parseUntil(text string, now time.Time) (*time.Time, error) {
 	case !t.After(now):
 		return nil, core.UsageErrorf("--until %s: %s is in the past", text, output.FormatTime(t))
 	}
+
 	t = t.UTC().Truncate(time.Second)
 	return &t, nil
 }
 
-// warnOfMinutes warns of a duration that may be meant as months.
+// warnOfMinutes warns about an --until value such as "6m", which means minutes although the user may
+// have meant months.
 func warnOfMinutes(a *core.App, text string) {
 	const mostMonths = 24
 	if n, err := strconv.Atoi(strings.TrimSuffix(text, "m")); err == nil && n <= mostMonths {
@@ -39,5 +43,6 @@ func warnOfMinutes(a *core.App, text string) {
 	}
 }
 
-// LastYear is the last year that the cluster's state can hold.
+// LastYear is the latest year in which a person's access may expire. The cluster's state cannot store
+// later times.
 const LastYear = 2199

@@ -38,6 +38,7 @@ func (f *accessFlags) addFlags(cmd *cobra.Command) {
 	f.permission = string(cluster.PermissionAdmin)
 	s.Var(flagvalue.Word{To: &f.permission, Words: flagvalue.PermissionWords}, "permission", "with --csr: the certificate's permission in the remote API")
 	s.IntVar(&f.days, "days", 365, "how many days the certificate is valid, at most 1825")
+
 	s.StringArrayVar(&f.from, "from", nil, "allow SSH logins only from `SOURCE`: a network, an address, or node:NAME (repeatable; default: anywhere)")
 	s.StringArrayVar(&f.on, "on", nil, "the nodes on which the person is root: tag:TAG, node:NAME, all or none (repeatable; default for a new person: all)")
 	s.StringVar(&f.until, "until", "",
@@ -46,6 +47,7 @@ func (f *accessFlags) addFlags(cmd *cobra.Command) {
 	s.StringVar(&f.recipient, "recipient", "",
 		"public key to which secrets are encrypted for this person: "+
 			"an age, SSH or OpenPGP key, or a file with one; none removes it")
+
 	f.s.AddFlags(cmd)
 }
 
@@ -55,14 +57,16 @@ func (f *accessFlags) addForceFlag(cmd *cobra.Command) {
 		"proceed without asking, even if afterwards no administrator can log in to the master or has a recipient key")
 }
 
-// addClosingFlags adds the flags that close what the revocation of SSH keys leaves open.
+// addClosingFlags adds --unmanaged-too and --kill-processes, which remove access that outlasts the
+// revocation of an SSH key.
 func (f *accessFlags) addClosingFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.BoolVar(&f.unmanagedToo, opcode.UnmanagedToo, false, "also comment out the revoked keys in authorized_keys lines that Rolekey did not write")
 	s.BoolVar(&f.killProcesses, opcode.KillProcesses, false, "also kill processes left running by sessions of the revoked SSH keys")
 }
 
-// listClosing returns the names of these flags that are set.
+// listClosing returns the names of the flags --unmanaged-too and --kill-processes, each only if it is
+// set.
 func (f *accessFlags) listClosing() (names []string) {
 	if f.unmanagedToo {
 		names = append(names, opcode.UnmanagedToo)
@@ -73,7 +77,8 @@ func (f *accessFlags) listClosing() (names []string) {
 	return names
 }
 
-// buildRequest converts the flags that were set.
+// buildRequest converts the flags into the body of a request that changes a person's access. given
+// reports whether a flag was set on the command line.
 func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(string) bool) (body wire.AdministratorAccess, err error) {
 	if err := f.readKeys(a, &body); err != nil {
 		return body, err
@@ -114,7 +119,8 @@ func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(
 	return body, fitComments(ctx, a, &body)
 }
 
-// checkAccessLevel refuses the parts of a request that the master may not know.
+// checkAccessLevel returns an error if body uses scopes or SSH key options and the cluster's feature
+// level is too low for them, in which case the master may not understand the request.
 func checkAccessLevel(ctx context.Context, a *core.App, body wire.AdministratorAccess) error {
 	switch {
 	case body.On != nil:
@@ -125,7 +131,7 @@ func checkAccessLevel(ctx context.Context, a *core.App, body wire.AdministratorA
 	return nil
 }
 
-// readKeys puts the SSH keys that the flags give into a request.
+// readKeys reads the keys given with --ssh-key, --add-ssh-key and --remove-ssh-key into body.
 func (f *accessFlags) readKeys(a *core.App, body *wire.AdministratorAccess) error {
 	keys, err := readSSHKeys(a, f.keys)
 	if err != nil {
@@ -135,9 +141,11 @@ func (f *accessFlags) readKeys(a *core.App, body *wire.AdministratorAccess) erro
 	if err != nil {
 		return err
 	}
+
 	if body.Options, err = collectKeyOptions(append(added, keys...)); err != nil {
 		return err
 	}
+
 	body.Comments = map[string]string{}
 	if len(keys) > 0 {
 		body.SSH = new(splitComments(keys, body.Comments))
@@ -147,7 +155,8 @@ func (f *accessFlags) readKeys(a *core.App, body *wire.AdministratorAccess) erro
 	return err
 }
 
-// splitComments returns the keys, and adds their comments to a map by fingerprint.
+// splitComments returns the bare SSH keys in list, and stores each key's comment in comments under the
+// key's fingerprint.
 func splitComments(list []personKey, comments map[string]string) (keys []cluster.SSHKey) {
 	for _, k := range list {
 		keys = append(keys, k.SSHKey)
@@ -158,7 +167,8 @@ func splitComments(list []personKey, comments map[string]string) (keys []cluster
 	return keys
 }
 
-// fitComments leaves the comments of keys out of a request if the master may not know them.
+// fitComments removes the SSH key comments from body, with a warning, if the cluster's feature level is
+// too low to store them.
 func fitComments(ctx context.Context, a *core.App, body *wire.AdministratorAccess) error {
 	if len(body.Comments) == 0 {
 		return nil
@@ -171,8 +181,8 @@ func fitComments(ctx context.Context, a *core.App, body *wire.AdministratorAcces
 	return err
 }
 
-// buildCertificateRequest returns the request for a certificate. Without --csr it changes only the
-// permission.
+// buildCertificateRequest builds the API request for a person's certificate. Without --csr, the request
+// only changes the permission of the existing certificate.
 func (f *accessFlags) buildCertificateRequest(a *core.App) (*wire.AdministratorSet, error) {
 	p, err := cluster.ParsePermission(f.permission)
 	if err != nil {
@@ -185,7 +195,8 @@ func (f *accessFlags) buildCertificateRequest(a *core.App) (*wire.AdministratorS
 	return set, err
 }
 
-// listSelectors returns the values of --on for a request. The master checks them.
+// listSelectors returns the node selectors given with --on, or an empty list for "all". Validating them
+// is left to the master.
 func (f *accessFlags) listSelectors() *[]string {
 	if slices.Equal(f.on, []string{state.ScopeAll}) {
 		return &[]string{}
@@ -209,7 +220,8 @@ func (f *accessFlags) parseOrigins() (*[]string, error) {
 	return &list, nil
 }
 
-// readRecipient returns a recipient key in one line. A file stands for the key in it.
+// readRecipient returns the recipient key given with --recipient as a single line. text is the key
+// itself, the name of a file that contains it, or "none", which yields an empty string.
 func readRecipient(a *core.App, text string) (*string, error) {
 	if text == "none" {
 		return new(string), nil

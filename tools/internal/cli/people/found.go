@@ -22,10 +22,10 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// foundReport is the JSON of gnt-cluster admin found.
+// foundReport is the JSON output of "gnt-cluster admin found".
 type foundReport struct {
 	wire.FoundKeys
-	Commands []string `json:"commands"` // for a shell: they add the keys to the list of administrators
+	Commands []string `json:"commands"` // shell commands that add the keys to the list of administrators
 }
 
 func newAdminFoundCommand(a *core.App) *cobra.Command {
@@ -39,6 +39,7 @@ func newAdminFoundCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if !a.AsJSON {
 				printSources(a, r.Sources)
 				printFound(a, r)
@@ -56,7 +57,8 @@ func findKeys(ctx context.Context, a *core.App) (r foundReport, err error) {
 	return r, nil
 }
 
-// printSources names each source of further keys once, with its nodes.
+// printSources prints the additional sources of authorized keys that Rolekey can neither list nor
+// revoke. Each source appears once, with the nodes that use it.
 func printSources(a *core.App, sources []wire.KeysProblem) {
 	nodes := map[string][]string{}
 	for _, s := range sources {
@@ -107,7 +109,8 @@ func printFound(a *core.App, r foundReport) {
 	}
 }
 
-// describeOwner says who in the cluster has a key, and why a key cannot be an administrator's.
+// describeOwner returns a human-readable description of who in the cluster owns k. If the key is
+// unsuitable for an administrator, the description gives the reason.
 func describeOwner(k wire.FoundKey) string {
 	switch why := explainUnsuitable(k); {
 	case k.Administrator != "" && slices.ContainsFunc(k.Lines, hidesShell):
@@ -133,25 +136,29 @@ func describeOwner(k wire.FoundKey) string {
 	return "nobody's in the list of administrators"
 }
 
-// mostMachines is how many of the machines that have a private key are named.
+// mostMachines is the maximum number of names shown when listing the machines that hold a private key.
 const mostMachines = 3
 
-// isWrittenByRolekey reports whether a line with the key has the comment of Rolekey's lines.
+// isWrittenByRolekey reports whether any authorized_keys line with k has a comment that begins with
+// "rolekey:", as the lines that Rolekey writes do.
 func isWrittenByRolekey(k wire.FoundKey) bool {
 	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return strings.HasPrefix(l.Comment, "rolekey:") })
 }
 
-// isEmergencyKey reports whether a comment calls the key an emergency key, as the documentation advises.
+// isEmergencyKey reports whether the comment of any authorized_keys line with k labels it as an
+// emergency key, in the way that the documentation recommends.
 func isEmergencyKey(k wire.FoundKey) bool {
 	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return pubkeys.IsEmergencyComment(l.Comment) })
 }
 
-// refusesAll reports whether all lines with a key only refuse the login.
+// refusesAll reports whether every authorized_keys line with k merely refuses the login, so that none
+// gives access.
 func refusesAll(k wire.FoundKey) bool {
 	return !slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return !l.Refuses })
 }
 
-// hidesShell reports whether sshd runs the command of this line instead of a person's shell.
+// hidesShell reports whether sshd would run the forced command of the authorized_keys line l instead of
+// giving the key's owner a shell.
 func hidesShell(l wire.FoundLine) bool {
 	return rpc.RootKey{Options: l.Options, First: l.First}.HidesShell()
 }
@@ -169,7 +176,8 @@ func explainUnsuitable(k wire.FoundKey) string {
 	return k.Unfit
 }
 
-// linesOf names each file and line once, with all nodes where the key stands there.
+// linesOf describes where k was found. It returns one entry for each combination of file, line number
+// and options, with all nodes that have the key at that position.
 func linesOf(k wire.FoundKey) []string {
 	var places []string
 	nodes := map[string][]string{}
@@ -184,11 +192,13 @@ func linesOf(k wire.FoundKey) []string {
 		if hidesShell(l) {
 			at = strings.TrimSuffix(at, ",") + ", read before Rolekey's lines,"
 		}
+
 		if nodes[at] == nil {
 			places = append(places, at)
 		}
 		nodes[at] = append(nodes[at], string(l.Node))
 	}
+
 	for i, at := range places {
 		places[i] = at + " on " + strings.Join(nodes[at], ", ")
 	}
@@ -202,7 +212,8 @@ func commentOf(k wire.FoundKey) (comment string) {
 	return comment
 }
 
-// listUnaskedNodes returns the nodes whose keys are not known.
+// listUnaskedNodes returns a finding for each node whose keys may be missing from r, because the node
+// had a problem or is offline.
 func listUnaskedNodes(r wire.FoundKeys) (list finding.List) {
 	for _, p := range r.Problems {
 		list = append(list, finding.Finding{
@@ -212,6 +223,7 @@ func listUnaskedNodes(r wire.FoundKeys) (list finding.List) {
 			Text:     "keys may be missing",
 		})
 	}
+
 	for _, node := range r.Offline {
 		list = append(list, finding.Finding{
 			Code:     "node-offline",
@@ -224,7 +236,8 @@ func listUnaskedNodes(r wire.FoundKeys) (list finding.List) {
 	return list
 }
 
-// findRemovedPerson returns the former administrator whom a comment of the key seems to name, or nil.
+// findRemovedPerson returns the entry of removed whose person's name matches one of k's comments, as
+// "alice" matches "alice@laptop". It returns nil if there is no match.
 func findRemovedPerson(k wire.FoundKey, removed []wire.Revocation) *wire.Revocation {
 	for _, l := range k.Lines {
 		word, _, _ := strings.Cut(l.Comment, " ")
@@ -239,8 +252,8 @@ func findRemovedPerson(k wire.FoundKey, removed []wire.Revocation) *wire.Revocat
 	return nil
 }
 
-// describeRevoked says whose key it was, and how to disable its lines. Both are empty unless the
-// key is revoked, or seems to belong to a person who was removed.
+// describeRevoked returns two human-readable texts: who owned k, and how to disable its authorized_keys
+// lines. Both are empty unless the key is revoked or seems to belong to a removed person.
 func describeRevoked(k wire.FoundKey, r wire.FoundKeys) (whose, disable string) {
 	const byHand = "delete the lines on the nodes"
 	if k.Revoked == nil {
@@ -251,20 +264,23 @@ func describeRevoked(k wire.FoundKey, r wire.FoundKeys) (whose, disable string) 
 		whose = fmt.Sprintf("by its comment %s, who was REMOVED at %s; the cluster has no record of this key", p.Holder.Name, output.FormatTime(p.Time))
 		return whose, "if it is that person's key, " + byHand
 	}
+
 	holder := k.Revoked.Holder
 	at := output.FormatTime(k.Revoked.Time)
 	switch name := sanitizeName(holder.Name); {
 	case holder.Kind != remaining.Person:
 		return fmt.Sprintf("%s %s; the key was REVOKED at %s", holder.Kind, holder.Name, at), byHand
-	case slices.Contains(r.Administrators, holder.Name): // admin remove would take the person's other keys
+	case slices.Contains(r.Administrators, holder.Name):
+		// Suggest "admin modify", because "admin remove" would revoke the person's other keys, too.
 		return fmt.Sprintf("%s, an administrator; the key was REVOKED at %s", holder.Name, at), "gnt-cluster admin modify " + name + " --unmanaged-too"
 	default:
 		return fmt.Sprintf("%s, who is REMOVED; the key was revoked at %s", holder.Name, at), "gnt-cluster admin remove " + name + " --unmanaged-too"
 	}
 }
 
-// addCommands returns a command for each person whom the comments of the keys seem to name.
-// It works in a shell as it is, whatever a node reports. None gives back access that was revoked.
+// addCommands returns shell commands that add the found keys to the list of administrators, one command
+// for each person whose name it guesses from the keys' comments. The commands are safe to paste,
+// whatever a node has reported. Keys that may have been revoked are left out.
 func addCommands(r wire.FoundKeys) []string {
 	var names []string
 	administrators := r.Administrators
@@ -315,7 +331,8 @@ func guessName(comment, fingerprint string) string {
 	return sanitizeName("key-" + strings.TrimPrefix(fingerprint, "SHA256:")[:8])
 }
 
-// sanitizeName replaces the characters that names of administrators cannot have.
+// sanitizeName turns text into a valid administrator name, or "", by replacing forbidden characters
+// with "-", removing leading punctuation and truncating it.
 func sanitizeName(text string) string {
 	name := strings.TrimLeft(strings.Map(func(r rune) rune {
 		if candmap.CheckPersonName("a"+string(r)) != nil {

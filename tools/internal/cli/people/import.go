@@ -35,8 +35,8 @@ func newRAPIUserImportCommand(a *core.App) *cobra.Command {
 	}
 }
 
-// importUsers hashes all passwords before it stores the first, so that an interruption during
-// that slow part changes nothing.
+// importUsers imports the remote API users from the Ganeti users file at path. It hashes all passwords
+// before it stores the first user, so that an interruption during the slow hashing changes nothing.
 func importUsers(ctx context.Context, a *core.App, path string) error {
 	users, warnings, err := readUsers(a, path)
 	if err != nil {
@@ -80,9 +80,11 @@ func readUsers(a *core.App, path string) (users []rapiusers.Line, warnings []str
 		return nil, nil, fmt.Errorf("read users: %w", err)
 	}
 	defer clear(text)
+
 	if pubkeys.IsPrivate(text) {
 		return nil, nil, core.UsageErrorf("%s is a private key: want a file with a user on each line", path)
 	}
+
 	users, warnings, problems := rapiusers.ReadLines(text)
 	if len(problems) > 0 {
 		return nil, nil, &core.ExitError{Code: core.ExitFailed, Text: "Nothing was changed:\n  " + strings.Join(problems, "\n  ")}
@@ -90,8 +92,8 @@ func readUsers(a *core.App, path string) (users []rapiusers.Line, warnings []str
 	return users, warnings, nil
 }
 
-// checkRoomForUsers returns the names of these users and of those who exist. It refuses more than
-// the cluster can hold.
+// checkRoomForUsers returns the names of all users that the cluster would have after the import, or an
+// error if there would be more than rapiusers.MaxUsers.
 func checkRoomForUsers(existing []wire.User, users []rapiusers.Line) ([]string, error) {
 	names := listUserNames(existing)
 	for _, u := range users {
@@ -108,11 +110,13 @@ func checkRoomForUsers(existing []wire.User, users []rapiusers.Line) ([]string, 
 func hashPasswords(ctx context.Context, a *core.App, users []rapiusers.Line) ([]cluster.Secret, error) {
 	progress := output.NewScreen(a.Notes)
 	defer progress.ClearStatus()
+
 	hashes := make([]cluster.Secret, len(users))
 	for i, u := range users {
 		if ctx.Err() != nil {
 			return nil, &core.ExitError{Code: core.ExitFailed, Text: "Interrupted; nothing was changed."}
 		}
+
 		progress.SetStatus(fmt.Sprintf("Hashing passwords: %d of %d", i, len(users)))
 		var err error
 		if hashes[i], err = u.HashPassword(); err != nil {
@@ -122,7 +126,7 @@ func hashPasswords(ctx context.Context, a *core.App, users []rapiusers.Line) ([]
 	return hashes, nil
 }
 
-// importedUser is the request for one line of a users file.
+// importedUser holds the API request that stores the user from one line of a users file.
 type importedUser struct {
 	line  int
 	path  string
@@ -130,7 +134,8 @@ type importedUser struct {
 	isNew bool
 }
 
-// planImport puts new users first. Only they can exceed a limit, and only they can be taken back.
+// planImport returns one request for each user to import. New users come before existing ones, because
+// only adding a user can exceed a limit, and only an addition can be undone.
 func planImport(existing []wire.User, users []rapiusers.Line, hashes []cluster.Secret) []importedUser {
 	var added, replaced []importedUser
 	names := listUserNames(existing)
@@ -145,12 +150,15 @@ func planImport(existing []wire.User, users []rapiusers.Line, hashes []cluster.S
 	return append(added, replaced...)
 }
 
-// storeUsers stores all users or none, as long as the cluster has a master. Each user is an entry of the log.
+// storeUsers validates all users and then stores them one by one, since each needs its own raft log
+// entry. To keep the import all-or-nothing, it removes the newly added users again after a failure,
+// which is possible only while the cluster has a master.
 func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	if err := checkUsers(ctx, a, users); err != nil {
 		a.AddAdvice("Nothing was changed.")
 		return err
 	}
+
 	ctx = context.WithoutCancel(ctx)
 	progress := output.NewScreen(a.Notes)
 	for i, u := range users {
@@ -171,15 +179,19 @@ func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	return nil
 }
 
-// checkUsers makes the checks of the client and the master for each user, and stores none.
+// checkUsers validates each user without storing any, first in the client and then with a dry run on
+// the master.
 func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	level, err := a.FetchFeatureLevel(ctx)
 	if err != nil {
 		return err
 	}
+
 	for _, u := range users {
 		err := a.Client.CheckSendable([]byte(u.path))
-		if err == nil && level >= state.LevelScopes { // an earlier master may ignore that it is a dry run
+		// Skip the dry run at lower feature levels, where the master might ignore the dry-run parameter
+		// and store the user.
+		if err == nil && level >= state.LevelScopes {
 			err = a.Client.Call(ctx, http.MethodPut, jobrun.Submission{DryRun: true}.AddQuery(u.path), u.body, nil)
 		}
 		if err != nil {
@@ -189,7 +201,8 @@ func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
 	return ctx.Err()
 }
 
-// undoImport removes the new ones of the stored users, and says what is left.
+// undoImport cleans up after storing the user failed has returned the error cause. It tries to remove
+// the users in stored that were new, and reports which lines of the file remain imported.
 func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed importedUser, cause error) {
 	var left []string
 	hasMaster := !core.MayLackMaster(cause)
@@ -202,9 +215,11 @@ func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed 
 		}
 		left = append(left, strconv.Itoa(u.line))
 	}
+
 	if core.MayLackMaster(cause) {
 		left = append(left, fmt.Sprintf("perhaps %d", failed.line))
 	}
+
 	if len(left) == 0 {
 		a.AddAdvice("Nothing was changed.")
 		return

@@ -60,7 +60,8 @@ func newAdminListCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// selectOverview returns the columns for a terminal. Those of certificates appear only if somebody has one.
+// selectOverview returns the default columns of "admin list" on a terminal. The certificate columns are
+// included only if somebody in list has a certificate.
 func selectOverview(list []wire.Person) []string {
 	fields := []string{"name", "on", "node_count", "from", "until", "ssh"}
 	if slices.ContainsFunc(list, func(p wire.Person) bool { return p.Permission != nil }) {
@@ -69,7 +70,8 @@ func selectOverview(list []wire.Person) []string {
 	return fields
 }
 
-// noteRecipients names those who can unlock. Scripts rely on the default columns, so it is not one.
+// noteRecipients prints a note that lists the people who have a recipient key and can therefore unlock
+// candidates. It is a note rather than a column because scripts rely on the default columns.
 func noteRecipients(a *core.App, list []wire.Person) {
 	var names []string
 	for _, p := range list {
@@ -127,7 +129,7 @@ func newAdminTable(a *core.App) *output.Table[wire.Person] {
 	return t
 }
 
-// formatAccessExpiry formats when the access of a person ends.
+// formatAccessExpiry formats the time at which a person's access expires.
 func formatAccessExpiry(d wire.Person, now time.Time) string {
 	if d.Until != nil && !now.Before(*d.Until) {
 		return output.FormatTime(*d.Until) + " (expired)"
@@ -157,7 +159,7 @@ func formatRecipient(text string) string {
 	return key.String()
 }
 
-// shownPerson is the JSON of admin show.
+// shownPerson is the JSON output of "admin show".
 type shownPerson struct {
 	wire.Person
 	Scope *wire.Scope `json:"scope,omitempty"`
@@ -174,10 +176,12 @@ func newAdminShowCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			scope, err := fetchScope(cmd.Context(), a, p)
 			if err != nil {
 				return err
 			}
+
 			if a.AsJSON {
 				return a.PrintJSON(shownPerson{p, scope})
 			}
@@ -207,6 +211,7 @@ func listAdminItems(d wire.Person, scope *wire.Scope, now time.Time) []output.It
 	for _, k := range d.SSH {
 		keys = append(keys, strings.TrimSpace(k.Fingerprint+" ("+strings.TrimSuffix(k.Type+", "+k.KeyOptions.String(), ", ")+") "+safetext.Line(k.Comment)))
 	}
+
 	out := []output.Item{{Key: "Administrator", Value: d.Name}, {Key: "Access expires", Value: formatAccessExpiry(d, now)}, {Key: "SSH keys", Value: keys}}
 	if len(keys) > 0 {
 		out = append(out, output.Item{Key: "May log in from", Value: formatLoginOrigins(d)})
@@ -215,6 +220,7 @@ func listAdminItems(d wire.Person, scope *wire.Scope, now time.Time) []output.It
 	if len(d.Suspended) > 0 {
 		out = append(out, output.Item{Key: "Suspended", Value: d.Suspended})
 	}
+
 	certificate := output.Item{Key: "Certificate", Value: "none"}
 	if d.Digest != nil {
 		certificate.Value = []output.Item{
@@ -223,6 +229,7 @@ func listAdminItems(d wire.Person, scope *wire.Scope, now time.Time) []output.It
 			{Key: "digest", Value: d.Digest},
 		}
 	}
+
 	out = append(append(out, certificate), services.ListGrantItems(d.Grants)...)
 	return append(out, output.Item{Key: "Recipient key", Value: formatRecipient(d.Recipient)}, output.Item{Key: "Changed", Value: output.FormatTime(d.Changed)})
 }

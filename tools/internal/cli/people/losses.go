@@ -17,21 +17,23 @@ import (
 	"rolekey/tools/internal/cli/jobrun"
 )
 
-// teamLosses is what a file takes from the cluster's list.
+// teamLosses describes the access that applying a team file would take away from the cluster's current
+// administrators.
 type teamLosses struct {
-	version string // of that list
+	version string // version of the cluster's list of administrators
 	members []teamfile.Member
 	losses  []teamfile.Loss
 }
 
-// keptAccess is access that a person has, although the file takes it away.
+// keptAccess is access that a person still has although the team file takes it away.
 type keptAccess struct {
 	Name    string `json:"name"`
 	Access  string `json:"access"`
-	Command string `json:"command"` // takes it away
+	Command string `json:"command"` // shell command that revokes the access
 }
 
-// fetchLosses compares a file with the cluster's list. It needs only what release 0.3.0 answers.
+// fetchLosses fetches the cluster's administrators and works out which access the team file would take
+// from them. It uses only requests that a master of release 0.3.0 supports.
 func fetchLosses(ctx context.Context, a *core.App, file *teamfile.File) (t teamLosses, err error) {
 	var team wire.Team
 	var people []wire.Person
@@ -70,7 +72,7 @@ func fetchLosses(ctx context.Context, a *core.App, file *teamfile.File) (t teamL
 	return t, nil
 }
 
-// selectMembers returns the names that the cluster has.
+// selectMembers filters names down to the cluster's current administrators.
 func (t teamLosses) selectMembers(names []string) (known []string) {
 	for _, m := range t.members {
 		if slices.Contains(names, m.Name) {
@@ -80,8 +82,9 @@ func (t teamLosses) selectMembers(names []string) (known []string) {
 	return known
 }
 
-// listKeptAccess describes the losses, except for what the applied ones take. A person whose access
-// has expired keeps nothing.
+// listKeptAccess describes the access that a team file takes away (losses) but that has not been
+// revoked. applied lists the losses that the master has accepted. People whose access has already
+// expired are skipped.
 func listKeptAccess(a *core.App, losses, applied []teamfile.Loss) []keptAccess {
 	list := []keptAccess{}
 	for _, l := range losses {
@@ -89,11 +92,13 @@ func listKeptAccess(a *core.App, losses, applied []teamfile.Loss) []keptAccess {
 		if hasEnded(l.Before.Until, a.Now()) {
 			continue
 		}
+
 		if !slices.ContainsFunc(applied, func(o teamfile.Loss) bool { return o.Before.Name == name }) {
 			if access, words := describeLoss(l, a.Now()); access != "" {
 				list = append(list, keptAccess{name, access, formatAdminCommand(a, words)})
 			}
 		}
+
 		if l.MovesTo != nil {
 			words := append([]string{"modify", name}, repeatOption("--from", l.MovesTo)...)
 			list = append(list, keptAccess{name, "logins from " + cmp.Or(strings.Join(l.Before.From, ", "), "anywhere"), formatAdminCommand(a, words)})
@@ -104,7 +109,8 @@ func listKeptAccess(a *core.App, losses, applied []teamfile.Loss) []keptAccess {
 
 func hasEnded(until, now time.Time) bool { return !until.IsZero() && !until.After(now) }
 
-// describeLoss returns the access that a person loses, and the arguments of gnt-cluster admin that take only that.
+// describeLoss returns a description of the access that a person loses, and the arguments for a
+// "gnt-cluster admin" command that revokes that access and changes nothing else.
 func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string) {
 	was := l.Before
 	is := l.After
@@ -128,7 +134,8 @@ func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string
 		if i := slices.IndexFunc(is.Keys, func(o teamfile.Key) bool { return o.Equal(k.SSHKey) }); i < 0 {
 			add("SSH key "+k.Fingerprint(), "--remove-ssh-key", k.Fingerprint())
 		} else if stricter := is.Keys[i]; stricter.KeyOptions != k.KeyOptions {
-			stricter.Comment = "" // the cluster keeps it
+			// Leave the key's comment out of the command; the cluster keeps the stored comment.
+			stricter.Comment = ""
 			add("SSH key "+k.Fingerprint()+" without a PIN or touch", "--add-ssh-key", stricter.String())
 		}
 	}
@@ -158,7 +165,8 @@ func repeatOption(option string, values []string) (words []string) {
 	return words
 }
 
-// formatAdminCommand returns a command of gnt-cluster admin for a shell. It reaches the same cluster as this one.
+// formatAdminCommand returns a shell-quoted "gnt-cluster admin" command with the arguments in words. It
+// appends the running command's connection options, so that both address the same cluster.
 func formatAdminCommand(a *core.App, words []string) string {
 	for _, o := range [][2]string{{"--root", a.Root}, {"--profile", a.Remote.Profile}, {"--via", a.Remote.Via}} {
 		if o[1] != "" {
@@ -168,6 +176,7 @@ func formatAdminCommand(a *core.App, words []string) string {
 	if a.Remote.OnMaster {
 		words = append(words, "--on-master")
 	}
+
 	command := "gnt-cluster admin"
 	for _, w := range words {
 		command += " " + safetext.QuoteWord(w)
@@ -175,8 +184,9 @@ func formatAdminCommand(a *core.App, words []string) string {
 	return command
 }
 
-// lossFilters select the losses that --revoke-only asks for, until the master accepts them. So a
-// refused change of somebody who stays, such as that of the last key, holds up no removal.
+// lossFilters selects ever smaller subsets of a team file's revocations. With --revoke-only, the
+// subsets are submitted in order until the master accepts one. This way, people are removed even if the
+// master rejects a change to somebody who stays, such as the loss of the last key.
 var lossFilters = []func(teamfile.Loss) bool{
 	func(teamfile.Loss) bool { return true },
 	func(l teamfile.Loss) bool {
@@ -185,7 +195,9 @@ var lossFilters = []func(teamfile.Loss) bool{
 	func(l teamfile.Loss) bool { return !l.IsListed },
 }
 
-// submitLosses sends the cluster's own list without what the file takes away. The error is that for all losses.
+// submitLosses implements --revoke-only: it submits the cluster's current list of administrators minus
+// the access that file takes away. If the master rejects that, it retries with fewer revocations (see
+// lossFilters). If all attempts are rejected, it returns the first rejection.
 func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
 	t, err := fetchLosses(ctx, a, file)
 	if err != nil {
@@ -201,7 +213,9 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 		}
 
 		team.People = teamfile.ApplyLosses(t.members, losses)
-		if len(t.members) == 0 { // the master refuses an empty list, and adds nobody for an empty table
+		if len(t.members) == 0 {
+			// The master rejects an empty list, so send an entry that has only a name. Such an entry
+			// adds nobody.
 			team.People = []teamfile.Person{{Name: file.People[0].Name}}
 		}
 
@@ -223,8 +237,9 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 	return out, addLines(file, refusal)
 }
 
-// convertKeptAccess returns what --revoke-only has left. Each person is a cause of its own, so that
-// all commands are displayed. These have the options that reach the cluster already.
+// convertKeptAccess returns a finding for each access that --revoke-only could not revoke. The text of
+// a finding includes the person's name, so that findings are not grouped and every suggested command is
+// shown. The commands already include the options for connecting to the cluster.
 func convertKeptAccess(kept []keptAccess, s jobrun.Submission) (list finding.List) {
 	for _, k := range kept {
 		list = append(list, finding.Finding{

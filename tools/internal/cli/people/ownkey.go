@@ -14,24 +14,31 @@ import (
 	"rolekey/tools/internal/cli/jobrun"
 )
 
-// ownKeyLimit is how long the search for the caller's key may delay a revocation.
+// ownKeyLimit is the timeout for looking up who owns the SSH key that the caller logged in with. It
+// bounds how long that lookup can delay a revocation.
 const ownKeyLimit = 3 * time.Second
 
 // keyFilter reports whether a change revokes a person's key.
 type keyFilter func(person string, key wire.PersonKey) bool
 
-// warnOfOwnKey says that a change will end the command's own SSH connection. It must precede the
-// request, because the node may end the connection before the answer arrives. With --via, an earlier
-// request must have logged in.
+// warnOfOwnKey prints a warning if a change revokes the key of this command's own SSH connection. It
+// reports whether the connection will be closed, which is false in a dry run.
+//
+// Call it before sending the change, because the node may close the connection before the reply
+// arrives. With --via, the key is known only after an earlier request has logged in.
 func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes keyFilter) (willEnd bool) {
 	own := a.ListSessionKeys(ctx)
 	if len(own) == 0 {
 		return false
 	}
+
 	ctx, cancel := slack.WithTimeout(ctx, ownKeyLimit)
 	defer cancel()
+
 	var people []wire.Person
-	_ = a.Client.Get(ctx, "/2/administrators", &people) // the change itself reports a failure
+	// Ignore errors here; the request that makes the change will report them.
+	_ = a.Client.Get(ctx, "/2/administrators", &people)
+
 	for _, p := range people {
 		if slices.ContainsFunc(p.SSH, func(k wire.PersonKey) bool { return slices.Contains(own, k.Fingerprint) && revokes(p.Name, k) }) {
 			s.WarnOfOwnConnection(a)
@@ -44,7 +51,8 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes
 	return false
 }
 
-// matchRemovedKeys selects the keys that admin modify removes or replaces.
+// matchRemovedKeys returns a filter that matches the named person's keys that the "admin modify"
+// request in body removes or replaces.
 func matchRemovedKeys(name string, body wire.AdministratorAccess) keyFilter {
 	return func(person string, k wire.PersonKey) bool {
 		isSame := func(other cluster.SSHKey) bool { return other.Fingerprint() == k.Fingerprint }
@@ -54,7 +62,7 @@ func matchRemovedKeys(name string, body wire.AdministratorAccess) keyFilter {
 	}
 }
 
-// matchUnlistedKeys selects the keys that a team file does not have.
+// matchUnlistedKeys returns a filter that matches the keys that are not in the team file.
 func matchUnlistedKeys(file *teamfile.File) keyFilter {
 	return func(_ string, k wire.PersonKey) bool {
 		return !slices.ContainsFunc(file.People, func(p teamfile.Person) bool {

@@ -15,11 +15,13 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// The master cannot tell whether a place is a typing error. So on a terminal, a command asks before new
-// places exclude a connection of the last people who can log in to the master. These checks ignore
-// errors, which must not stop a revocation: the request itself reports them.
+// This file guards against a lockout caused by a typo in a person's allowed login sources (--from,
+// called places here), which the master cannot detect. On a terminal, the command asks for confirmation
+// if the new sources exclude a current connection of the last people who can log in to the master. The
+// checks ignore errors so that they cannot block a revocation; the actual request reports them.
 
-// confirmPlaces asks before admin add or modify gives a person such places.
+// confirmPlaces asks for confirmation if limiting the named person's logins to the sources in from
+// might lock all administrators out of the master. It is used by "admin add" and "admin modify".
 func confirmPlaces(ctx context.Context, a *core.App, f *accessFlags, name string, from *[]string) error {
 	if from == nil || len(*from) == 0 {
 		return nil
@@ -35,7 +37,8 @@ func confirmPlaces(ctx context.Context, a *core.App, f *accessFlags, name string
 	})
 }
 
-// confirmTeamPlaces is confirmPlaces for admin apply.
+// confirmTeamPlaces asks for confirmation if the login sources ("from") in a team file might lock all
+// administrators out of the master.
 func confirmTeamPlaces(ctx context.Context, a *core.App, f *accessFlags, people []teamfile.Person) error {
 	return confirmLogins(ctx, a, f, func([]wire.Person) (next []wire.Person) {
 		for _, p := range people {
@@ -43,6 +46,7 @@ func confirmTeamPlaces(ctx context.Context, a *core.App, f *accessFlags, people 
 			if len(p.Keys) == 0 || isScoped || (!p.Until.IsZero() && !p.Until.After(a.Now())) {
 				continue
 			}
+
 			person := wire.Person{Name: p.Name, From: p.From}
 			for _, k := range p.Keys {
 				person.SSH = append(person.SSH, wire.PersonKey{Fingerprint: k.Fingerprint()})
@@ -53,21 +57,25 @@ func confirmTeamPlaces(ctx context.Context, a *core.App, f *accessFlags, people 
 	})
 }
 
-// confirmLogins asks if it is necessary. change gets the people who can log in to the master, and returns
-// those who can afterwards. A dry run only warns.
+// confirmLogins asks for confirmation on a terminal if a change of login sources might lock all
+// administrators out of the master. A dry run only warns. The function change receives the people who
+// can currently log in to the master, and returns those who can afterwards.
 func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func(present []wire.Person) []wire.Person) error {
 	var present []wire.Person
 	if _, typed := a.OpenInput().(*keyboard.Reader); !typed || !a.IsInteractive() || f.force || a.Client.Get(ctx, "/2/administrators", &present) != nil {
 		return nil
 	}
+
 	present = slices.DeleteFunc(present, func(p wire.Person) bool { return !opensMaster(p) })
 	if len(present) == 0 {
 		return nil
 	}
+
 	name, addr := findExcludedConnection(ctx, a, present, change(present))
 	if name == "" {
 		return nil
 	}
+
 	a.PrintWarning("WARNING: %s is connected from %s, which the new places exclude. That connection ends, "+
 		"and no other administrator is known to be able to log in to the master.", name, addr)
 	if f.s.DryRun {
@@ -76,13 +84,17 @@ func confirmLogins(ctx context.Context, a *core.App, f *accessFlags, change func
 	return a.RequireConfirmation("Change the places? (--yes-do-it does not ask.)")
 }
 
-// opensMaster reports whether the SSH keys of a person are in force on all nodes.
+// opensMaster reports whether p has SSH keys that are authorized on all nodes, and thus on the master.
 func opensMaster(p wire.Person) bool {
 	return len(p.SSH) > 0 && len(p.On) == 0 && (p.NodeCount == nil || *p.NodeCount > 0) && !slices.Contains(p.Suspended, string(state.ReturnedScope))
 }
 
-// findExcludedConnection returns a person and the address of a connection that the person's next places
-// exclude. The name is "" if there is none, or if somebody has no limit or keeps all places.
+// findExcludedConnection looks for an open SSH connection that its owner's new login sources would
+// exclude, and returns the owner's name and the client address. present and next list the people who
+// can log in to the master before and after the change.
+//
+// The name is "" if there is no such connection, or if there is no risk of a lockout because somebody
+// in next may log in from anywhere or keeps all previous sources.
 func findExcludedConnection(ctx context.Context, a *core.App, present, next []wire.Person) (name string, addr netip.Addr) {
 	places := map[string][]netip.Prefix{}
 	for _, p := range next {
@@ -93,8 +105,10 @@ func findExcludedConnection(ctx context.Context, a *core.App, present, next []wi
 			return "", addr
 		}
 	}
+
 	var all wire.Sessions
-	_ = a.Client.Get(ctx, "/2/sessions", &all) // without the list, only this command's own connection is known
+	// If the request fails, only this command's own connection is checked.
+	_ = a.Client.Get(ctx, "/2/sessions", &all)
 	for _, p := range next {
 		for _, from := range listConnections(a, all.Sessions, p) {
 			if allowed := places[p.Name]; len(allowed) > 0 && !slices.ContainsFunc(allowed, func(n netip.Prefix) bool { return n.Contains(from) }) {
@@ -105,25 +119,28 @@ func findExcludedConnection(ctx context.Context, a *core.App, present, next []wi
 	return "", addr
 }
 
-// keepsPlaces reports whether each of the earlier networks lies within one of the next. Without earlier
-// ones there was no limit.
+// keepsPlaces reports whether each network in was lies within a network in next. It returns false if
+// was is empty, since that means that logins were allowed from anywhere.
 func keepsPlaces(was, next []netip.Prefix) bool {
 	return len(was) > 0 && !slices.ContainsFunc(was, func(p netip.Prefix) bool {
 		return !slices.ContainsFunc(next, func(n netip.Prefix) bool { return n.Bits() <= p.Bits() && n.Contains(p.Addr()) })
 	})
 }
 
-// resolvePlaces returns the networks of those places that it can read.
+// resolvePlaces converts login sources (networks, addresses or node:NAME) to network prefixes. It skips
+// sources that it cannot parse or resolve.
 func resolvePlaces(ctx context.Context, a *core.App, places []string) (list []netip.Prefix) {
 	for _, text := range places {
 		var n wire.Node
 		if ref, ok := strings.CutPrefix(text, state.OriginNode); ok {
-			_ = a.Client.Get(ctx, core.BuildNodePath(ref, ""), &n) // an unknown node has no addresses
+			// If the lookup fails, n has no addresses and the node is skipped.
+			_ = a.Client.Get(ctx, core.BuildNodePath(ref, ""), &n)
 		} else if addr, err := netip.ParseAddr(text); err == nil && !addr.IsUnspecified() {
 			n.Addresses = []netip.Addr{addr.Unmap()}
 		} else if p, err := netip.ParsePrefix(text); err == nil {
 			list = append(list, p)
 		}
+
 		for _, addr := range n.Addresses {
 			list = append(list, netip.PrefixFrom(addr, addr.BitLen()))
 		}
@@ -131,9 +148,10 @@ func resolvePlaces(ctx context.Context, a *core.App, places []string) (list []ne
 	return list
 }
 
-// listConnections returns the addresses of the SSH connections that are or may be a person's. The nodes
-// report them, so they include the one that --via opens. If none is listed, the connection in which this
-// command runs counts, unless it is known to have another key.
+// listConnections returns the client addresses of the SSH connections in sessions that belong, or may
+// belong, to p. The nodes report these sessions, so the connection that --via opens is among them. If
+// none matches, it returns the address of the connection in which this command runs, unless that
+// connection is known to use another key.
 func listConnections(a *core.App, sessions []wire.Session, p wire.Person) (list []netip.Addr) {
 	own := findOwnConnection(a)
 	for _, s := range sessions {
@@ -146,19 +164,20 @@ func listConnections(a *core.App, sessions []wire.Session, p wire.Person) (list 
 			own = netip.AddrPort{}
 		}
 	}
+
 	if len(list) == 0 && own.IsValid() {
 		return []netip.Addr{own.Addr()}
 	}
 	return list
 }
 
-// findOwnConnection returns the client of the SSH connection in which this command runs on a node, or the
-// zero value.
+// findOwnConnection returns the client address of the SSH connection in which this command runs on a
+// node. It returns the zero value if there is no such connection.
 func findOwnConnection(a *core.App) netip.AddrPort {
 	words := strings.Fields(os.Getenv("SSH_CONNECTION"))
 	if server, err := a.Remote.SelectServer(); len(words) < 2 || server != nil || err != nil {
 		return netip.AddrPort{}
 	}
-	client, _ := netip.ParseAddrPort(net.JoinHostPort(words[0], words[1])) // zero if it is none
+	client, _ := netip.ParseAddrPort(net.JoinHostPort(words[0], words[1])) // a parse error yields the zero value
 	return netip.AddrPortFrom(client.Addr().Unmap().WithZone(""), client.Port())
 }

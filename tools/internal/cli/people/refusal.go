@@ -12,24 +12,27 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// TeamRefused is the JSON of an admin apply that has failed.
+// TeamRefused is the JSON output of a failed "admin apply".
 type TeamRefused struct {
 	Error      string       `json:"error"`
-	NotRevoked []keptAccess `json:"not_revoked"`      // null: not known
-	Unread     []string     `json:"unread,omitempty"` // people whose tables were not compared
+	NotRevoked []keptAccess `json:"not_revoked"`      // access that the file would have revoked; null if unknown
+	Unread     []string     `json:"unread,omitempty"` // people whose TOML tables could not be read and compared
 }
 
 const nothingApplied = "Nothing was applied, and nobody was removed."
 
-// explainRefusedTeam adds to the failure of admin apply who keeps the access that the file takes away.
-// file is nil if it cannot be parsed.
+// explainRefusedTeam reports that "admin apply" has failed with cause, and returns cause. It adds
+// advice that lists who still has access that the team file would have revoked. file is nil if the team
+// file could not be parsed.
 func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, cause error) error {
 	if ctx.Err() != nil {
 		return cause
 	}
 
 	var out TeamRefused
-	if !core.MayLackMaster(cause) && cluster.CodeOf(cause) != cluster.CodeNotFound { // these leave open what a job has done
+	// Say that nothing was applied only if that is certain. If the master may be gone, or after a "not
+	// found" error, it is unknown what the job has done.
+	if !core.MayLackMaster(cause) && cluster.CodeOf(cause) != cluster.CodeNotFound {
 		a.AddAdvice("%s", nothingApplied)
 	}
 
@@ -57,22 +60,24 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 	return reportTeamError(a, out, cause)
 }
 
-// reportTeamError prints the JSON of a failure, and returns its cause.
+// reportTeamError returns cause. With --json, it first prints out with the message of cause filled in.
 func reportTeamError(a *core.App, out TeamRefused, cause error) error {
 	out.Error = cause.Error()
 	if coded, ok := errors.AsType[*cluster.Error](cause); ok {
 		out.Error = core.ExtractMessage(cause, coded)
 	}
 	if a.AsJSON {
-		_ = a.PrintJSON(out) // the cause matters more
+		_ = a.PrintJSON(out) // returning cause matters more than a print error
 	}
 	return cause
 }
 
-// isAnsweredHere reports whether this node answers reads, so that they wait for no master.
+// isAnsweredHere reports whether this node answers read requests from its own copy of the state, so
+// that reads do not wait for a master.
 func isAnsweredHere(a *core.App) bool { return a.GetUnconfirmed() != nil }
 
-// listLeavers returns the people who lose all access, or else the given names.
+// listLeavers returns the names of the people in losses who lose all access. If nobody does, it returns
+// the fallback list otherwise.
 func listLeavers(losses []teamfile.Loss, otherwise []string) (names []string) {
 	for _, l := range losses {
 		if l.After == nil {

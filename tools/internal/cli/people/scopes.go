@@ -16,7 +16,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// listRootAccess prints who is root on a node. It ends with ExitPending if the node may admit others.
+// listRootAccess prints who is root on a node. The command exits with ExitPending if the node is not
+// known to enforce the newest map, since it may then accept other people.
 func listRootAccess(ctx context.Context, a *core.App, node string, format output.Format) error {
 	if node == "" {
 		return core.UsageErrorf("--node: the name is empty")
@@ -51,11 +52,13 @@ func printRootAccess(a *core.App, got wire.RootAccess, format output.Format) err
 	if err := core.PrintTable(a, newRootTable(format), got.Entries); err != nil {
 		return err
 	}
+
 	for _, e := range got.Entries {
 		if e.Remedy != "" {
 			a.PrintResult("To give %s access: %s", e.Name, e.Remedy)
 		}
 	}
+
 	if got.Denied != "" {
 		a.PrintWarning("Root on %s refuses these people, whatever the map says: %s", got.Node, got.Denied)
 	}
@@ -78,6 +81,7 @@ func newRootTable(format output.Format) *output.Table[wire.RootEntry] {
 		},
 		{Name: "detail", Title: "Why", Value: func(e entry) any { return e.Detail }},
 	}}
+
 	t.Defaults = []string{"name", "kind", "root", "from", "until", "detail"}
 	t.JSONDefaults = t.ListNames()
 	return t
@@ -90,7 +94,8 @@ func formatRootOrigins(e wire.RootEntry) string {
 	return cmp.Or(strings.Join(e.From, ","), "anywhere")
 }
 
-// formatScope returns the selectors of a person.
+// formatScope returns a person's node selectors as a comma-separated list. For a person without a scope
+// it returns "all", or "-" if the person has no SSH keys.
 func formatScope(p wire.Person) string {
 	if len(p.SSH)+len(p.On) == 0 {
 		return "-"
@@ -98,7 +103,7 @@ func formatScope(p wire.Person) string {
 	return cmp.Or(strings.Join(p.On, ","), state.ScopeAll)
 }
 
-// formatNodeCount says how many nodes the keys of a person open.
+// formatNodeCount formats the number of nodes to which a person's keys give access.
 func formatNodeCount(p wire.Person) string {
 	if p.NodeCount == nil {
 		return "-"
@@ -110,7 +115,8 @@ func formatNodeCount(p wire.Person) string {
 	return text
 }
 
-// fetchScope returns what the scope of a person amounts to, or nil if there is none.
+// fetchScope fetches the nodes and grants that p's scope currently covers. It returns nil if p has no
+// scope.
 func fetchScope(ctx context.Context, a *core.App, p wire.Person) (*wire.Scope, error) {
 	if len(p.On) == 0 {
 		return nil, nil
@@ -127,6 +133,7 @@ func listScopeItems(p wire.Person, scope *wire.Scope) []output.Item {
 	case scope == nil:
 		return []output.Item{{Key: "Scope", Value: state.ScopeAll}, {Key: "Nodes", Value: *p.NodeCount}}
 	}
+
 	nodes, excluded := []string{}, []string{}
 	for _, name := range scope.Nodes {
 		nodes = append(nodes, string(name))
@@ -134,6 +141,7 @@ func listScopeItems(p wire.Person, scope *wire.Scope) []output.Item {
 	for _, n := range scope.Excluded {
 		excluded = append(excluded, string(n.Node)+" ("+n.Detail+"); to include it: "+n.Remedy)
 	}
+
 	return []output.Item{
 		{Key: "Scope", Value: formatScope(p)},
 		{Key: "Nodes", Value: scope.NodeCount},

@@ -10,7 +10,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewSessionsCommand returns the command sessions.
+// NewSessionsCommand returns the "gnt-cluster sessions" command.
 func NewSessionsCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "sessions",
@@ -22,6 +22,7 @@ func NewSessionsCommand(a *core.App) *cobra.Command {
 			if err := a.Client.Get(cmd.Context(), "/2/sessions", &list); err != nil {
 				return err
 			}
+
 			if !a.AsJSON {
 				if err := printSessions(a, list); err != nil {
 					return err
@@ -43,7 +44,8 @@ func printSessions(a *core.App, list wire.Sessions) error {
 	return output.WriteLines(a.Out, lines, "")
 }
 
-// listMissingSessions returns the nodes whose connections may be missing.
+// listMissingSessions returns a finding for each node whose SSH connections may be missing from the
+// list of sessions.
 func listMissingSessions(problems []wire.SessionsProblem) (list finding.List) {
 	for _, p := range problems {
 		list = append(list, finding.Finding{

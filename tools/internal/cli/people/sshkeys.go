@@ -17,25 +17,29 @@ import (
 // MaxPublicKeys limits the size of a file with public SSH keys.
 const MaxPublicKeys = 256 << 10
 
-// personKey is an SSH key that a person may have.
+// personKey is a public SSH key that has been validated for use by an administrator, with its comment
+// and options.
 type personKey struct {
 	cluster.SSHKey
 	comment string
 	options cluster.KeyOptions
 }
 
-// readSSHKeys returns the keys that these arguments give, each once with the same options.
+// readSSHKeys reads and validates the public SSH keys in args, each of which is a key or a file of
+// keys. A key that occurs several times with the same options is returned once.
 func readSSHKeys(a *core.App, args []string) (keys []personKey, err error) {
 	for _, arg := range args {
 		list, source, err := loadSSHKeys(a, arg)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, k := range list {
 			key, err := makePersonKey(k)
 			if err != nil {
 				return nil, core.UsageErrorf("%s, line %d: %v", source, k.Line, err)
 			}
+
 			if pubkeys.IsEmergencyComment(k.Comment) {
 				a.PrintWarning("Warning: %s, line %d: %s", source, k.Line, pubkeys.EmergencyWarning)
 			}
@@ -47,17 +51,20 @@ func readSSHKeys(a *core.App, args []string) (keys []personKey, err error) {
 	return keys, nil
 }
 
-// loadSSHKeys returns the keys that an argument gives, and what messages call the argument.
+// loadSSHKeys parses the public keys in arg, which is a key, a file name, or "-" for standard input.
+// source is the name by which messages refer to that input.
 func loadSSHKeys(a *core.App, arg string) (keys []pubkeys.Key, source string, err error) {
 	in, err := pubkeys.Load(arg, a.OpenInput(), MaxPublicKeys)
 	if err != nil {
 		return nil, "", fmt.Errorf("read SSH keys: %w", err)
 	}
-	defer clear(in.Data) // it may be a private key
+	defer clear(in.Data) // the user may have passed a private key by mistake
+
 	source = usertext.NameFile(in.Path)
 	if source == "" {
 		source = "The argument"
 	}
+
 	keys, err = pubkeys.Parse(in.Data)
 	switch {
 	case errors.Is(err, pubkeys.ErrPrivate):
@@ -70,7 +77,8 @@ func loadSSHKeys(a *core.App, arg string) (keys []pubkeys.Key, source string, er
 	return keys, source, err
 }
 
-// publicBeside names the public half of a private key if it is in the usual place.
+// publicBeside returns the end of an error message that tells the user how to get the public key for
+// the private key in file. It points to the matching .pub file if that exists.
 func publicBeside(file string) string {
 	if _, err := os.Stat(file + ".pub"); err == nil && file != "" {
 		return ": " + file + ".pub"
@@ -81,8 +89,9 @@ func publicBeside(file string) string {
 	return "; ssh-keygen -y -f FILE prints it"
 }
 
-// makePersonKey returns a key if a person can have it as it is given. The master compares the size
-// of an RSA key with --min-rsa-bits.
+// makePersonKey converts k to a personKey, or returns an error if the key or its options are not
+// allowed for an administrator. Checking the size of an RSA key against the cluster's --min-rsa-bits is
+// left to the master.
 func makePersonKey(k pubkeys.Key) (personKey, error) {
 	options, err := k.ParseOptions()
 	if err != nil {
@@ -95,7 +104,8 @@ func makePersonKey(k pubkeys.Key) (personKey, error) {
 	return personKey{key, k.Comment, options}, nil
 }
 
-// collectKeyOptions returns the options of those keys that have any.
+// collectKeyOptions returns the options of the SSH keys, indexed by key, omitting keys without options.
+// It fails if a key is given twice with different options.
 func collectKeyOptions(keys []personKey) (all cluster.OptionsByKey, err error) {
 	for _, k := range keys {
 		all = all.With(k.SSHKey, k.options)
@@ -108,7 +118,8 @@ func collectKeyOptions(keys []personKey) (all cluster.OptionsByKey, err error) {
 	return all, nil
 }
 
-// readKeyNames returns the fingerprints of the keys that the values of --remove-ssh-key name.
+// readKeyNames converts the values of --remove-ssh-key to key fingerprints. The value "all" is passed
+// through.
 func readKeyNames(a *core.App, args []string) (names []string, err error) {
 	for _, arg := range args {
 		if f, ok := pubkeys.ParseFingerprint(arg); ok {
@@ -116,9 +127,11 @@ func readKeyNames(a *core.App, args []string) (names []string, err error) {
 			continue
 		}
 		if arg == "all" || strings.HasPrefix(arg, "SHA256:") || strings.HasPrefix(arg, "MD5:") {
-			names = append(names, arg) // the master names a fingerprint that fits no key
+			// Pass on even a malformed fingerprint; the master reports that it matches no key.
+			names = append(names, arg)
 			continue
 		}
+
 		keys, _, err := loadSSHKeys(a, arg)
 		if err != nil {
 			return nil, fmt.Errorf("--remove-ssh-key takes a fingerprint, a public key, its file, or all: %w", err)

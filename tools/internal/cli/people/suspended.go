@@ -15,7 +15,7 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// NewSuspendedCommand returns the command suspended.
+// NewSuspendedCommand returns the "gnt-cluster suspended" command.
 func NewSuspendedCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "suspended",
@@ -94,6 +94,7 @@ func newSuspendedConfirmCommand(a *core.App) *cobra.Command {
 			return confirmSuspended(cmd.Context(), a, args[0], jobrun.Submission{DryRun: dryRun})
 		},
 	})
+
 	cmd.ValidArgsFunction = complete.FromCluster(a, complete.FetchSuspendedNames)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be confirmed, but change nothing")
 	return cmd
@@ -104,10 +105,12 @@ func confirmSuspended(ctx context.Context, a *core.App, name string, s jobrun.Su
 	if s.DryRun {
 		path = jobrun.AppendQuery(path, "dry-run=1")
 	}
+
 	confirmed := []wire.ReturnedAccess{}
 	if err := a.Client.Call(ctx, http.MethodPost, path, wire.SuspendedConfirm{Name: name}, &confirmed); err != nil {
 		return err
 	}
+
 	if a.AsJSON {
 		return a.PrintJSON(confirmed)
 	}
@@ -117,7 +120,8 @@ func confirmSuspended(ctx context.Context, a *core.App, name string, s jobrun.Su
 	return nil
 }
 
-// warnOfSuspension says that a list shows access which is not in force.
+// warnOfSuspension warns that the given kinds of access of a listed person or user have been suspended
+// since a recovery. It prints nothing if kinds is empty.
 func warnOfSuspension(a *core.App, name string, kinds ...string) {
 	if len(kinds) > 0 {
 		a.PrintWarning("%s is suspended since a recovery (%s): see gnt-cluster suspended", name, strings.Join(kinds, ", "))

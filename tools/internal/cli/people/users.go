@@ -28,7 +28,7 @@ import (
 // MaxPasswordFile limits the size of a file with a password.
 const MaxPasswordFile = 64 << 10
 
-// NewRAPIUserCommand returns the command rapi-user.
+// NewRAPIUserCommand returns the "gnt-cluster rapi-user" command.
 func NewRAPIUserCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rapi-user",
@@ -46,10 +46,10 @@ func NewRAPIUserCommand(a *core.App) *cobra.Command {
 
 func buildUserPath(name string) string { return "/2/users/" + url.PathEscape(name) }
 
-// passwordFile says how to give a password.
+// passwordFile is the hint in usage errors that explains how to supply a password.
 const passwordFile = "--password-file FILE, or type it when the command asks"
 
-// addedUser is the JSON of rapi-user add.
+// addedUser is the JSON output of "rapi-user add".
 type addedUser struct {
 	Name       string             `json:"name"`
 	Permission cluster.Permission `json:"permission"`
@@ -100,7 +100,8 @@ func listUserNames(users []wire.User) (names []string) {
 	return names
 }
 
-// warnOfSimilarUsers names users who differ only in case. Ganeti allows them, so they are not refused.
+// warnOfSimilarUsers warns about user names that differ only in case. Such names are not rejected,
+// because Ganeti allows them.
 func warnOfSimilarUsers(a *core.App, names []string) {
 	seen := map[string]string{}
 	for _, name := range names {
@@ -128,6 +129,7 @@ func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			p := cmp.Or(cluster.Permission(permission), u.Permission)
 			if permission == "" || file != "" {
 				return setUser(a, cmd, u.Name, p, file)
@@ -135,6 +137,7 @@ func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
 			return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
 		},
 	}
+
 	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords, Empty: true},
 		"permission", "change the permission; the password too, if --password-file is given")
 	addPasswordFlag(cmd, &file)
@@ -171,49 +174,56 @@ func readPassword(a *core.App, name, file string) ([]byte, error) {
 	if file != "" {
 		return obtainPassword(a, file)
 	}
+
 	in, ok := a.OpenInput().(*keyboard.Reader)
 	if !ok {
 		return nil, core.UsageErrorf("standard input is not a terminal, " +
 			"so the command cannot ask for a password; give --password-file FILE, or - for standard input")
 	}
+
 	once, err := a.ReadHidden(in, fmt.Sprintf("Password of %s: ", name))
 	if err != nil {
 		return nil, err
 	}
+
 	again, err := a.ReadHidden(in, "Once more: ")
 	if err != nil {
 		return nil, err
 	}
 	defer clear(again)
+
 	if !bytes.Equal(once, again) {
 		return nil, &core.ExitError{Code: core.ExitFailed, Text: "The passwords differ; nothing was changed."}
 	}
 	return once, nil
 }
 
-// obtainPassword reads the password from the first line of a file. Blanks at the ends
-// belong to the password, as at the terminal, but the user may not have intended them.
+// obtainPassword reads the password from the first line of a file. Leading and trailing whitespace is
+// part of the password, as it is at the terminal, but causes a warning because it may be unintended.
 func obtainPassword(a *core.App, file string) ([]byte, error) {
 	text, err := usertext.Read(file, a.OpenInput(), MaxPasswordFile)
 	if err != nil {
 		return nil, fmt.Errorf("read password: %w", err)
 	}
 	defer clear(text)
+
 	if err := a.Client.CheckSendable(text); err != nil {
 		return nil, err
 	}
+
 	password, err := passwordIn(text)
 	if err != nil {
 		return nil, &core.ExitError{Code: core.ExitFailed, Text: file + ": " + err.Error()}
 	}
+
 	if len(bytes.TrimSpace(password)) < len(password) {
 		a.PrintWarning("The password in %s begins or ends with a blank. The blank is part of the password.", file)
 	}
 	return bytes.Clone(password), nil
 }
 
-// passwordIn returns the first line that is neither empty nor a comment. A comment begins
-// with # and a blank, and has another line after it.
+// passwordIn returns the first line of text that is neither empty nor a comment. A line is treated as a
+// comment only if it begins with "# " and another non-empty line follows it.
 func passwordIn(text []byte) ([]byte, error) {
 	var first []byte
 	for line := range bytes.Lines(text) {
@@ -242,6 +252,7 @@ func newRAPIUserRemoveCommand(a *core.App) *cobra.Command {
 			if !dryRun {
 				return jobrun.ChangeLogin(cmd.Context(), a, http.MethodDelete, buildUserPath(args[0]), nil)
 			}
+
 			u, err := fetchUser(cmd.Context(), a, args[0])
 			if err == nil {
 				a.PrintResult("Dry run: would remove user %s, who has the permission %s.", u.Name, u.Permission)
@@ -249,6 +260,7 @@ func newRAPIUserRemoveCommand(a *core.App) *cobra.Command {
 			return err
 		},
 	}
+
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which user would be removed, but change nothing")
 	return cmd
 }
