@@ -24,7 +24,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewBackupCommand returns the command backup.
+// NewBackupCommand returns the "gnt-cluster backup" command.
 func NewBackupCommand(a *core.App) *cobra.Command {
 	var recipients []string
 	var f keyinput.KeyFlags
@@ -118,10 +118,12 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	return printBackup(a, about, path == "-")
 }
 
-// notePatience is how long the command waits for masterd's disk after the backup is complete.
+// notePatience is how long the command waits for masterd to record on its disk that a backup was
+// completed.
 const notePatience = 2 * time.Second
 
-// noteBackup tells masterd that the backup is stored. The backup is good even if that fails.
+// noteBackup notifies masterd that the backup has been stored, so that "gnt-cluster status" can show
+// it. A failure causes only a warning, since the backup itself is still valid.
 func noteBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) {
 	ctx, cancel := slack.WithTimeout(ctx, notePatience)
 	defer cancel()
@@ -130,16 +132,19 @@ func noteBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) {
 	}
 }
 
-// printBackup says what is in a backup, and who can open it. A backup to standard output
-// leaves only standard error for that.
+// printBackup prints which map a backup contains and who can decrypt it. piped says that the backup
+// itself went to standard output, in which case this information goes to standard error.
 func printBackup(a *core.App, about rpc.BackupReply, piped bool) error {
 	if a.AsJSON && !piped {
 		return a.PrintJSON(about)
 	}
+
 	print := a.PrintData
 	if piped {
-		print = a.PrintWarning // who can read a backup concerns security
+		// Use a warning rather than a note, because it matters for security who can read the backup.
+		print = a.PrintWarning
 	}
+
 	a.PrintNote("The backup contains map %s (hash %s).", about.Version, about.Hash)
 	if to := about.Readers; to != nil {
 		for _, r := range to.Names {
@@ -149,23 +154,27 @@ func printBackup(a *core.App, about rpc.BackupReply, piped bool) error {
 			a.PrintWarning("Not encrypted to %s", l)
 		}
 	}
+
 	if !about.Fresh {
 		a.PrintWarning("This candidate has not heard from a master within the lease. The cluster may have changed without it.")
 	}
 	return nil
 }
 
-// printSealedKey prints the OpenPGP message that opens a backup or a recovery key.
+// printSealedKey prints the OpenPGP message embedded in the backup or recovery key file at path.
+// Decrypting that message with gpg yields the age identity that decrypts the file.
 func printSealedKey(a *core.App, path string, stdin io.Reader) error {
 	file, err := keyinput.OpenInput(path, stdin)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+
 	in := bufio.NewReader(file)
 	if start, _ := in.Peek(in.Size()); keyinput.IsPGP(string(start)) {
 		return core.UsageErrorf("%s is an OpenPGP message itself: decrypt it with gpg -d", usertext.NameFile(path))
 	}
+
 	message, err := backup.OpenPGPMessage(in)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -174,7 +183,8 @@ func printSealedKey(a *core.App, path string, stdin io.Reader) error {
 	return err
 }
 
-// writeWhole creates a file atomically: it is complete when its name appears.
+// writeWhole atomically creates the file at path with the output of write, so that path never refers to
+// a partly written file.
 func writeWhole(path string, write func(io.Writer) error) (err error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return core.UsageErrorf("%s exists, and is not a regular file; - is standard output", path)
@@ -187,7 +197,7 @@ func writeWhole(path string, write func(io.Writer) error) (err error) {
 
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if failed := (*os.PathError)(nil); errors.As(err, &failed) {
-		failed.Path = path // the temporary name means nothing to people
+		failed.Path = path // report the path that the user gave, not the temporary name
 	}
 	if err != nil {
 		return err
@@ -214,10 +224,12 @@ func verifyBackup(ctx context.Context, a *core.App, path string, f keyinput.KeyF
 		return err
 	}
 	defer d.ClearKeys()
+
 	b, err := d.OpenBackup(path)
 	if err != nil {
 		return err
 	}
+
 	if a.AsJSON {
 		return a.PrintJSON(b.Header)
 	}

@@ -17,7 +17,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewEvictCommand returns the command evict.
+// NewEvictCommand returns the "gnt-cluster evict" command.
 func NewEvictCommand(a *core.App) *cobra.Command {
 	var list, undo bool
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -38,24 +38,26 @@ func NewEvictCommand(a *core.App) *cobra.Command {
 			return evictNode(cmd.Context(), a, args[0], undo)
 		},
 	})
+
 	cmd.Flags().BoolVar(&list, "list", false, "list the candidates that this node refuses")
 	cmd.Flags().BoolVar(&undo, "undo", false, "undo the eviction on this node")
 	return cmd
 }
 
-// EvictReport is the JSON about one candidate.
+// EvictReport is the JSON output of "gnt-cluster evict" for one master candidate.
 type EvictReport struct {
 	Node    cluster.Name   `json:"node"`
-	Evicted bool           `json:"evicted"` // on this node
+	Evicted bool           `json:"evicted"` // whether the local node has evicted the candidate
 	Since   any            `json:"since"`
-	Voters  []evictedBy    `json:"voters"` // without the candidate itself
-	Count   int            `json:"count"`  // the voters that have evicted it
-	Needed  int            `json:"needed"` // the voters needed to depose it
+	Voters  []evictedBy    `json:"voters"` // answers of the voters other than the candidate itself
+	Count   int            `json:"count"`  // number of voters that have evicted the candidate
+	Needed  int            `json:"needed"` // number of voters needed to depose the candidate as master
 	Deposed bool           `json:"majority"`
-	id      cluster.NodeID // zero: not evicted here
+	id      cluster.NodeID // ID of the candidate
 }
 
-// evictedBy is the answer of one voter. Evicted is null without an answer.
+// evictedBy reports whether one voter has evicted a candidate. Evicted is nil if the voter did not
+// answer.
 type evictedBy struct {
 	Name    cluster.Name `json:"name"`
 	Evicted *bool        `json:"evicted"`
@@ -81,7 +83,9 @@ func evictNode(ctx context.Context, a *core.App, node string, undo bool) error {
 	i := slices.IndexFunc(all, func(e rpc.Eviction) bool {
 		return e.Name == cluster.Name(node) || e.Node.String() == node || shortenName(e.Name) == node
 	})
-	if i < 0 { // a new map has just ended the eviction
+	if i < 0 {
+		// The eviction is already gone, because a new map has just arrived in which the node is not a
+		// candidate.
 		return cluster.Errorf(cluster.CodeNotFound, "%s is no longer a candidate", node)
 	}
 
@@ -117,6 +121,7 @@ func listEvicted(ctx context.Context, a *core.App) error {
 	if err != nil {
 		return err
 	}
+
 	reports := []EvictReport{}
 	lists := [][]output.Item{}
 	for _, e := range r.Evicted {
@@ -124,6 +129,7 @@ func listEvicted(ctx context.Context, a *core.App) error {
 		reports = append(reports, report)
 		lists = append(lists, report.listItems())
 	}
+
 	if a.AsJSON {
 		return a.PrintJSON(reports)
 	}
@@ -134,7 +140,8 @@ func listEvicted(ctx context.Context, a *core.App) error {
 	return nil
 }
 
-// buildEvictReport asks all voters that this node can reach.
+// buildEvictReport returns the report for the eviction e. Through the local masterd, it asks all
+// reachable voters whether they have evicted the same node.
 func buildEvictReport(ctx context.Context, a *core.App, e rpc.Eviction) EvictReport {
 	r := EvictReport{Node: e.Name, Evicted: true, Since: e.Since, Voters: []evictedBy{}, id: e.Node}
 	masterd := a.Client.NewMasterdClient()
@@ -175,6 +182,7 @@ func (r *EvictReport) listItems() []output.Item {
 	if r.Needed == 0 {
 		return list
 	}
+
 	by := []string{}
 	for _, v := range r.Voters {
 		if v.Evicted != nil && *v.Evicted {

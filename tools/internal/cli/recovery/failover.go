@@ -15,7 +15,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewFailoverCommand returns the command master-failover.
+// NewFailoverCommand returns the "gnt-cluster master-failover" command.
 func NewFailoverCommand(a *core.App) *cobra.Command {
 	var to string
 	var noVoting, yes, ignoreOffline bool
@@ -45,7 +45,8 @@ func NewFailoverCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// noVotingHere explains what to use instead of Ganeti's option.
+// noVotingHere returns the error for Ganeti's option --no-voting, which Rolekey does not support. The
+// error explains what to use instead.
 func noVotingHere() error {
 	return &core.PrereqError{
 		Class: "wrong_input",
@@ -61,12 +62,14 @@ func runFailover(ctx context.Context, a *core.App, to string) error {
 			return err
 		}
 	}
+
 	stop := a.ShowWait("the change of the master")
 	r, err := a.Client.FailOver(ctx, to)
 	stop()
 	if err != nil {
 		return convertToGanetiError(a, err, to)
 	}
+
 	if a.AsJSON {
 		return a.PrintJSON(r)
 	}
@@ -78,8 +81,9 @@ func runFailover(ctx context.Context, a *core.App, to string) error {
 	return nil
 }
 
-// convertToGanetiError gives the refusal of a node that is the master already Ganeti's error class.
-// Only a pipe gets Ganeti's text.
+// convertToGanetiError converts the error that the failover target is already the master into an error
+// with Ganeti's class "wrong_input". Scripts get Ganeti's wording, whereas interactive users get a
+// plainer text and a hint. Other errors are returned unchanged.
 func convertToGanetiError(a *core.App, err error, to string) error {
 	var e *cluster.Error
 	if errors.As(err, &e) && e.Code == cluster.CodeConflict && textform.IsAlreadyMaster(e.Message) {
@@ -93,13 +97,14 @@ func convertToGanetiError(a *core.App, err error, to string) error {
 	return err
 }
 
-// mayTakeOver refuses a machine that cannot become master, with Ganeti's texts. Only
-// masterd knows whether this node is the leader: the map of a node that was cut off may
-// still name it as master.
+// mayTakeOver returns an error, worded as in Ganeti, if this machine cannot become master. It does not
+// check whether this node is already the master. Only masterd can tell that, because the map on a node
+// that was cut off from the cluster may still list it as master.
 func mayTakeOver(ctx context.Context, a *core.App) error {
 	if a.Client.IsRemote() {
 		return core.UsageErrorf("over the remote API, say which candidate shall be master: --to NODE")
 	}
+
 	s, err := a.Client.FetchNodeStatus(ctx)
 	switch {
 	case err != nil || s.NeedsUpgrade:
@@ -116,7 +121,7 @@ func mayTakeOver(ctx context.Context, a *core.App) error {
 	return nil
 }
 
-// NewMasterPingCommand returns the command master-ping.
+// NewMasterPingCommand returns the "gnt-cluster master-ping" command.
 func NewMasterPingCommand(a *core.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "master-ping",

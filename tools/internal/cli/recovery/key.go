@@ -33,7 +33,7 @@ type newKeyFlags struct {
 	yes        bool
 }
 
-// NewRecoveryKeyCommand returns the command recovery-key.
+// NewRecoveryKeyCommand returns the "gnt-cluster recovery-key" command.
 func NewRecoveryKeyCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "recovery-key",
@@ -57,6 +57,7 @@ func newRecoveryKeyNewCommand(a *core.App) *cobra.Command {
 			return newRecoveryKey(cmd.Context(), a, f, cmd.InOrStdin())
 		},
 	})
+
 	f.AddFlags(cmd)
 	s := cmd.Flags()
 	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, SSH or OpenPGP public key, or a file of such keys, to encrypt the new key to (repeatable)")
@@ -98,7 +99,8 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 		Recovery:   candmap.Recovery{Threshold: 1, Keys: []candmap.SigningKey{candmap.SigningKey(made.Public)}},
 		Recipients: recipients.ListFingerprints(to.ListTexts()...),
 	}
-	if _, err := signedRecovery(ctx, a, next, old); err != nil { // before anything is written
+	// Check that the old keys can sign the change before the new key is written to disk.
+	if _, err := signedRecovery(ctx, a, next, old); err != nil {
 		return err
 	}
 
@@ -122,14 +124,17 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 	return putRecoveryKey(ctx, a, next, old)
 }
 
-// storeKey writes a new file, and reads it back.
+// storeKey writes the encrypted recovery key in text to path, which must not exist, and reads the file
+// back to verify it.
 func storeKey(path string, text []byte) error {
 	if _, err := os.Lstat(path); err == nil {
 		return core.UsageErrorf("%s exists", path)
 	}
+
 	if err := atomicfile.Write(path, text, atomicfile.Durable(0o600)); err != nil {
 		return fmt.Errorf("store recovery key: %w", err)
 	}
+
 	stored, err := os.ReadFile(path)
 	if err == nil && !bytes.Equal(stored, text) {
 		err = fmt.Errorf("the content of %s is not what was written", path)
@@ -140,17 +145,19 @@ func storeKey(path string, text []byte) error {
 	return nil
 }
 
-// signedRecovery gets from the master the map with the new keys, and signs it with the
-// old ones.
+// signedRecovery asks the master to prepare a map that contains the new recovery keys in next, and
+// signs that map with the old recovery keys. It returns the request that submits the signed map.
 func signedRecovery(ctx context.Context, a *core.App, next rpc.RecoveryKeysRequest, old []ed25519.PrivateKey) (rpc.RecoveryKeysRequest, error) {
 	var offer rpc.RecoveryKeysReply
 	req := rpc.RecoveryKeysRequest{Recovery: next.Recovery}
 	if err := askMasterd(ctx, a, rpc.LocalRecoveryKeys, req, &offer); err != nil {
 		return req, err
 	}
+
 	if offer.WantsRecipients {
 		req.Recipients = next.Recipients
 	}
+
 	sigs, err := signRecovery(offer.Payload, offer.Former, old)
 	req.Payload = offer.Payload
 	req.Issued = offer.Issued
@@ -170,8 +177,8 @@ func askMasterd(ctx context.Context, a *core.App, path string, req, reply any) e
 	return nil
 }
 
-// offers is the number of maps that the command signs before it gives up. If the cluster
-// changes meanwhile, the map must be made and signed again.
+// offers is the maximum number of attempts to install a new recovery key. If the cluster changes
+// between preparing the map and submitting its signatures, the map must be prepared and signed again.
 const offers = 10
 
 func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysRequest, old []ed25519.PrivateKey) error {

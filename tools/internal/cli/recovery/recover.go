@@ -31,7 +31,7 @@ type recoverFlags struct {
 	dryRun, yes bool
 }
 
-// NewRecoverCommand returns the command recover.
+// NewRecoverCommand returns the "gnt-cluster recover" command.
 func NewRecoverCommand(a *core.App) *cobra.Command {
 	var f recoverFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -45,6 +45,7 @@ func NewRecoverCommand(a *core.App) *cobra.Command {
 			return recoverCluster(cmd.Context(), a, f, cmd.InOrStdin())
 		},
 	})
+
 	f.AddFlags(cmd)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would happen, but change nothing; keys are optional, and are checked if given")
 	cmd.Flags().BoolVar(&f.yes, "yes-do-it", false, "confirm that a majority of the voters is permanently lost, and that nobody else is recovering the cluster")
@@ -77,7 +78,8 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 
 	printf := a.PrintResult
 	if f.dryRun && !a.AsJSON {
-		printf = a.PrintData // the plan is all that a dry run returns
+		// The plan is the only result of a dry run, so it goes to standard output.
+		printf = a.PrintData
 	}
 	printRecovery(a, printf, plan)
 	if f.dryRun {
@@ -100,7 +102,8 @@ func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Read
 	return awaitMasterRole(ctx, a, plan, done)
 }
 
-// finishDryRecovery checks the keys, if any are given, as the real command does.
+// finishDryRecovery completes "recover --dry-run". If recovery keys were given, it checks that they can
+// sign the planned map, as a real run would. With --json, it prints the plan.
 func finishDryRecovery(a *core.App, plan rpc.RecoverReply, keys []ed25519.PrivateKey) error {
 	if len(keys) > 0 {
 		if _, err := signRecovery(plan.Payload, plan.Recovery, keys); err != nil {
@@ -113,14 +116,17 @@ func finishDryRecovery(a *core.App, plan rpc.RecoverReply, keys []ed25519.Privat
 	return nil
 }
 
-// awaitMasterRole waits until this node is master, and until the nodes that answered follow it.
+// awaitMasterRole waits until this node is the master and the nodes that answered during planning have
+// accepted the recovered cluster's map. Then it prints the result r of the recovery.
 func awaitMasterRole(ctx context.Context, a *core.App, plan, r rpc.RecoverReply) error {
 	for _, p := range r.Problems {
 		a.PrintWarning("problem: %s", p)
 	}
+
 	if err := clusterwide.AwaitReady(ctx, a); err != nil {
 		return err
 	}
+
 	plan.Node = r.Node
 	plan.Version = r.Version
 	plan.Restore = &restoreplan.Report{}
@@ -128,10 +134,12 @@ func awaitMasterRole(ctx context.Context, a *core.App, plan, r rpc.RecoverReply)
 	if len(late) == 0 {
 		return printRecovered(a, "The cluster works again", r)
 	}
+
 	warnOfNotFollowing(a, "does not follow", &restoreplan.Report{NotFollowing: late})
 	for _, name := range slices.Sorted(maps.Keys(late)) {
 		r.Problems = append(r.Problems, fmt.Sprintf("%s does not follow: %s", name, late[name]))
 	}
+
 	if err := printRecovered(a, "The cluster is recovered", r); err != nil {
 		return err
 	}
@@ -163,8 +171,8 @@ func askNoded(ctx context.Context, a *core.App, path string, req, reply any) err
 	return err
 }
 
-// signRecovery signs with every key that belongs to the cluster. Too few keys are an
-// error.
+// signRecovery signs the map in payload with each of keys. It fails if a key is not among the cluster's
+// recovery keys in want, or if there are fewer distinct keys than want.Threshold.
 func signRecovery(payload []byte, want candmap.Recovery, keys []ed25519.PrivateKey) ([]candmap.Signature, error) {
 	var sigs []candmap.Signature
 	for _, k := range keys {
@@ -172,6 +180,7 @@ func signRecovery(payload []byte, want candmap.Recovery, keys []ed25519.PrivateK
 		if !slices.ContainsFunc(want.Keys, func(w candmap.SigningKey) bool { return public.Equal(w.Public()) }) {
 			return nil, cluster.Errorf(cluster.CodeBadFormat, "a given recovery key does not belong to this cluster, or it was replaced")
 		}
+
 		sig, err := candmap.SignMap(k, payload)
 		if err != nil {
 			return nil, err
@@ -180,34 +189,39 @@ func signRecovery(payload []byte, want candmap.Recovery, keys []ed25519.PrivateK
 			sigs = append(sigs, sig)
 		}
 	}
+
 	if len(sigs) < int(want.Threshold) {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "only %d recovery keys are given, but %d must sign", len(sigs), want.Threshold)
 	}
 	return sigs, nil
 }
 
-// printRecovery prints what the recovery will do: the plan with printf, and then the warnings.
+// printRecovery prints what the recovery will do. It prints the plan with printf, and warnings to
+// standard error.
 func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.RecoverReply) {
 	reached := printAnswers(printf, r)
 	printf("%d of %d other nodes were reached. The others follow when they hear of the new map.", reached, len(r.Nodes))
 	printf("Until their leases expire, they obey the master that they know.")
 	printf("A node cannot follow if its certificates or its CA are newer than the recovered state; add it again.")
+
 	if r.Behind {
 		a.PrintWarning("This node's state is older than that map. Facts that are not in the map and its roster, such as tags, come from the old state.")
 		a.PrintWarning("Secrets, grants, passwords, and people's certificates and recipient keys that were set since then are lost.")
 	}
+
 	warnOfLocked(a, r)
 	warnOfUnheard(a, r)
 	printLost(a, r.Lost)
 	a.ListNames("Removed, because the newest roster does not have them:", r.Removed)
 	printConsequences(a, printf, r)
 	warnOfErasure(a, r)
-	if r.Copies != nil { // an older daemon sends none
+	if r.Copies != nil { // daemons of older releases do not send Copies
 		printCopies(a, printf, *r.Copies)
 	}
 }
 
-// printCopies prints where each log ends, and the ways that may lose less than this recovery.
+// printCopies prints how far each candidate's copy of the raft log reaches. It warns if recovering on
+// another node or from a backup might lose fewer changes than recovering here.
 func printCopies(a *core.App, printf func(format string, args ...any), r statecopy.Report) {
 	printf("%s", r.DescribeOwn())
 	for _, p := range r.Peers {
@@ -231,7 +245,8 @@ func printCopies(a *core.App, printf func(format string, args ...any), r stateco
 	}
 }
 
-// warnOfErasure names the other candidates. Any of them may hold later changes, even if no map shows that.
+// warnOfErasure warns that the recovery erases the state on the other master candidates, and lists
+// them. Any of them may hold later changes than this node, even if no map shows that.
 func warnOfErasure(a *core.App, r rpc.RecoverReply) {
 	var names []string
 	for _, n := range r.Nodes {
@@ -247,10 +262,12 @@ func warnOfErasure(a *core.App, r rpc.RecoverReply) {
 		"with all secrets, grants, API users, passwords and tags that this node lacks.", strings.Join(names, ", "))
 }
 
-// printAnswers prints the maps and what each node has answered. It returns how many had no problem.
+// printAnswers prints the newest map that was found, the map that will replace it, and each node's
+// answer. It returns the number of nodes that answered without a problem.
 func printAnswers(printf func(format string, args ...any), r rpc.RecoverReply) (reached int) {
 	printf("Newest map found:  version %s, hash %s", r.From, r.FromHash)
 	printf("Next map:          version %s, with %s as its only candidate, voter and master", r.Version, r.Node)
+
 	for _, n := range r.Nodes {
 		vote := ""
 		if n.Voter {
@@ -259,6 +276,7 @@ func printAnswers(printf func(format string, args ...any), r rpc.RecoverReply) (
 		if slices.Contains(r.Locked, string(n.Name)) {
 			vote += ", locked"
 		}
+
 		switch {
 		case n.Version.IsZero():
 			printf("  %s (%s%s): not reached: %s", n.Name, n.Role, vote, n.Problem)
@@ -272,7 +290,7 @@ func printAnswers(printf func(format string, args ...any), r rpc.RecoverReply) (
 	return reached
 }
 
-// printConsequences prints what happens to settings, roles, jobs and join tokens.
+// printConsequences prints how a recovery or restore affects settings, roles, jobs and join tokens.
 func printConsequences(a *core.App, printf func(format string, args ...any), r rpc.RecoverReply) {
 	for _, line := range r.Weakened {
 		a.PrintWarning("WARNING: a security setting may allow more than before: %s", line)
@@ -290,7 +308,9 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 			"To lock them again: gnt-cluster admin modify NAME --recipient KEY, then gnt-cluster modify --autolock=yes")
 	}
 
-	if r.Locks { // a stolen disk must not become a candidate again
+	if r.Locks {
+		// With autolock, former candidates are not promoted again automatically, because a machine
+		// running from a stolen disk must not become a candidate.
 		a.ListNames("Regular, because the cluster locks its disks (to promote one: gnt-node modify --master-candidate=yes NODE):", r.Again)
 	} else {
 		a.ListNames("Regular at first, and promoted again when they answer:", r.Again)
@@ -306,7 +326,8 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 	}
 }
 
-// warnOfLocked names the voters that are not lost, but wait for somebody to unlock them.
+// warnOfLocked warns about voters that are not lost but merely waiting to be unlocked, since unlocking
+// them may make the recovery unnecessary.
 func warnOfLocked(a *core.App, r rpc.RecoverReply) {
 	if len(r.Locked) > 0 {
 		a.PrintWarning("WARNING: These voters are locked, not lost: %s. If they make a majority, "+
@@ -315,7 +336,8 @@ func warnOfLocked(a *core.App, r rpc.RecoverReply) {
 	}
 }
 
-// warnOfUnheard names the nodes that may know of revocations which the recovery undoes.
+// warnOfUnheard warns about nodes that did not answer or that hold a newer map than the one the
+// recovery starts from. Their maps may contain revocations that the recovery undoes.
 func warnOfUnheard(a *core.App, r rpc.RecoverReply) {
 	var unheard []string
 	for _, n := range r.Nodes {
@@ -326,12 +348,14 @@ func warnOfUnheard(a *core.App, r rpc.RecoverReply) {
 	if len(unheard) == 0 {
 		return
 	}
+
 	a.PrintWarning("WARNING: Revocations may have been lost: these nodes have not been heard, or hold a newer map than %s: %s",
 		r.From, strings.Join(unheard, ", "))
 	a.PrintWarning("Whatever was removed or restricted after that map is valid again. Review gnt-cluster admin list, rapi-user list and grants show.")
 	if len(r.Settings) > 0 {
 		a.PrintWarning("Review these settings, too: %s", strings.Join(r.Settings, " "))
 	}
+
 	if r.Suspends {
 		a.PrintWarning("When a node returns with a newer map, the master suspends what that map had revoked: see gnt-cluster suspended.")
 	} else {
@@ -339,7 +363,7 @@ func warnOfUnheard(a *core.App, r rpc.RecoverReply) {
 	}
 }
 
-// printLost prints whose access ends, and how to give it back.
+// printLost prints who loses access through the recovery, and how to give it back.
 func printLost(a *core.App, lost map[string][]string) {
 	if len(lost) > 0 {
 		printAccess(a, "These lose access, because it was removed or changed after this state was written:", lost)
@@ -347,7 +371,8 @@ func printLost(a *core.App, lost map[string][]string) {
 	}
 }
 
-// printAccess prints who has which access.
+// printAccess prints heading, followed by one line for each holder in access with that holder's kinds
+// of access.
 func printAccess(a *core.App, heading string, access map[string][]string) {
 	a.PrintWarning("%s", heading)
 	for _, name := range slices.Sorted(maps.Keys(access)) {

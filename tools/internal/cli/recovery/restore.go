@@ -42,7 +42,7 @@ type restoreFlags struct {
 	yes          bool
 }
 
-// NewRestoreCommand returns the command restore.
+// NewRestoreCommand returns the "gnt-cluster restore" command.
 func NewRestoreCommand(a *core.App) *cobra.Command {
 	var f restoreFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -124,15 +124,16 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 	if plan.Restore.Interrupted {
 		printRestore(a, a.PrintResult, b.Header, done)
 		a.PrintResult("An interrupted restore is completed.")
-	} else if len(plan.Restore.Confirmed) > 0 { // the nodes were asked again
+	} else if len(plan.Restore.Confirmed) > 0 {
+		// The commit queried the nodes again, so warn if none of them confirmed the map that time.
 		warnOfSilence(a, b.Header, done)
 	}
 
 	return finishRestore(ctx, a, done)
 }
 
-// planRestore makes a dry run, and checks the recovery keys. Every restore begins so, and therefore
-// creates no file before root has agreed.
+// planRestore performs a dry run of the restore and checks the recovery keys. Every restore begins with
+// this step, so that no file is created before the administrator has confirmed the plan.
 func planRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest, keys []ed25519.PrivateKey) (plan rpc.RecoverReply, err error) {
 	req.DryRun = true
 	if plan, err = callRestore(ctx, a, req); err != nil || plan.Restore.Interrupted {
@@ -165,13 +166,15 @@ func callRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest) (repl
 	return reply, err
 }
 
-// checkRecoveryKeys says why the keys cannot sign the map after the newest one, or returns nil.
+// checkRecoveryKeys returns an error that explains why keys cannot sign the restored cluster's map, or
+// nil if they can. It checks them against the recovery keys in the newest known map.
 func checkRecoveryKeys(plan rpc.RecoverReply, keys []ed25519.PrivateKey) *cluster.Error {
 	given := map[cluster.Digest]bool{}
 	for _, k := range keys {
 		public := candmap.PublicHalf(k)
 		digest := cluster.DigestOf(public)
 		given[digest] = true
+
 		switch {
 		case slices.Contains(plan.Restore.ReplacedKeys, digest):
 			return cluster.Errorf(cluster.CodeBadFormat, "a given recovery key was replaced, and map %s does not accept it", plan.From).
@@ -184,6 +187,7 @@ func checkRecoveryKeys(plan rpc.RecoverReply, keys []ed25519.PrivateKey) *cluste
 				WithHint("if the key was replaced after that map, give a surviving node's maps with --maps; if no node has survived, give the former key")
 		}
 	}
+
 	if len(given) < int(plan.Recovery.Threshold) {
 		return cluster.Errorf(cluster.CodeBadFormat, "only %d recovery keys are given, but %d must sign", len(given), plan.Recovery.Threshold).
 			WithHint("give each one with --recovery-key")
@@ -191,7 +195,8 @@ func checkRecoveryKeys(plan rpc.RecoverReply, keys []ed25519.PrivateKey) *cluste
 	return nil
 }
 
-// buildRequest returns the request, with the node that this machine will be.
+// buildRequest builds the request to restore the backup b, including the identity of the node that this
+// machine will become.
 func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, err error) {
 	if f.node == "" {
 		if f.node, err = nameIn(b); err != nil {
@@ -231,7 +236,8 @@ func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, e
 	return req, nil
 }
 
-// nameIn returns this machine's name. It is the short one if only that is in the backup.
+// nameIn returns this machine's host name for use as its node name. If the backup b has a node with the
+// short host name but none with the full name, it returns the short name.
 func nameIn(b *backup.Backup) (string, error) {
 	name, err := clusterwide.FindMachineName(clusterwide.HostsFile)
 	short, _, _ := strings.Cut(name, ".")
@@ -241,8 +247,9 @@ func nameIn(b *backup.Backup) (string, error) {
 	return name, err
 }
 
-// identityOf returns the identity of the named node: the next incarnation of a node in the
-// backup, or a new node.
+// identityOf returns the UUID and incarnation number that this machine gets as the named node. A node
+// that is in roster (which may be nil) or in the backup keeps its UUID and gets the next incarnation.
+// Any other name gets a new UUID.
 func identityOf(b *backup.Backup, roster *candmap.Roster, name cluster.Name) (cluster.NodeID, uint64) {
 	if roster != nil {
 		if n := roster.ByName(name); n != nil {
@@ -255,7 +262,8 @@ func identityOf(b *backup.Backup, roster *candmap.Roster, name cluster.Name) (cl
 	return cluster.NewUUID(), 1
 }
 
-// readMaps reads the map folder of a node, or a copy of it.
+// readMaps reads a node's map directory, or a copy of it. It returns the signed maps, oldest first, and
+// the roster of the newest map.
 func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, nil, err
@@ -298,7 +306,9 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	for _, l := range limitLinks(links) {
 		if env, err := store.Link(l); err == nil {
 			maps = append(maps, env)
-		} else if l.Authority { // a node does not sync the others, and the newest map does not need them
+		} else if l.Authority {
+			// An unreadable map is fatal only if it changes the signing keys. Nodes do not fsync the
+			// other maps, and the newest map can be verified without them.
 			return nil, nil, err
 		}
 	}
@@ -306,8 +316,10 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	return append(maps, current), roster, nil
 }
 
-// limitLinks returns as many maps as masterd follows at once. Each may show a key that was revoked
-// later, but those that change the voters are needed to verify the rest, and so go first.
+// limitLinks trims the list of older maps so that, with the newest map, it fits into one chain that
+// masterd accepts (candmap.MaxChain). It keeps as many as possible, since each may show a key that was
+// revoked later. Maps that change the voters are dropped last, because they are needed to verify the
+// rest.
 func limitLinks(links []candmap.Link) []candmap.Link {
 	for len(links) >= candmap.MaxChain {
 		oldest := max(slices.IndexFunc(links, func(l candmap.Link) bool { return !l.Authority }), 0)
@@ -316,8 +328,9 @@ func limitLinks(links []candmap.Link) []candmap.Link {
 	return links
 }
 
-// explainMissingDocuments adds a hint to the error if documents are missing. A node writes documents that
-// it could fetch again a moment after the map.
+// explainMissingDocuments adds a hint to err if roster documents are missing from a copied map
+// directory. This can happen because a node writes these documents, which it could fetch again, a
+// moment after the map.
 func explainMissingDocuments(err error) error {
 	if cluster.CodeOf(err) != cluster.CodeNotFound {
 		return err
@@ -327,10 +340,11 @@ func explainMissingDocuments(err error) error {
 			"copy it again. If the error stays, copy the directory of another node")
 }
 
-// followLimit is how long a restore waits for the nodes that answered it.
+// followLimit is how long a restore or recovery waits for the reachable nodes to accept the new map.
 const followLimit = 30 * time.Second
 
-// finishDryRestore prints the plan. It fails unless backup, recovery key and nodes fit together.
+// finishDryRestore completes "restore --dry-run" by printing the plan. It returns an error unless the
+// backup, the recovery key and the nodes are consistent with each other.
 func finishDryRestore(a *core.App, h backup.Header, plan rpc.RecoverReply) error {
 	r := plan.Restore
 	printf := a.PrintData
@@ -365,15 +379,18 @@ func finishDryRestore(a *core.App, h backup.Header, plan rpc.RecoverReply) error
 	return nil
 }
 
-// finishRestore waits until this node is master, and until the nodes that answered follow it.
+// finishRestore waits until this node is the master and the reachable nodes have accepted the restored
+// cluster's map. Then it prints the result.
 func finishRestore(ctx context.Context, a *core.App, done rpc.RecoverReply) error {
 	clusterwide.WarnOfMachine(ctx, a)
 	if err := clusterwide.AwaitReady(ctx, a); err != nil {
 		return err
 	}
+
 	r := done.Restore
 	maps.Copy(r.NotFollowing, awaitFollowers(ctx, a, done))
 	warnOfNotFollowing(a, "does not follow", r)
+
 	if len(r.NotFollowing) == 0 && len(r.Confirmed) > 0 {
 		return printRecovered(a, "The cluster works again", done)
 	}
@@ -384,8 +401,9 @@ func finishRestore(ctx context.Context, a *core.App, done rpc.RecoverReply) erro
 	return err
 }
 
-// awaitFollowers returns the nodes that are expected to follow and have not confirmed a map of the
-// restored cluster in time, each with the reason.
+// awaitFollowers waits up to followLimit for the nodes that answered during the restore or recovery to
+// confirm a map of the new epoch. It returns the nodes that did not, each with the reason. Nodes
+// already known to be unable to accept the map are skipped.
 func awaitFollowers(ctx context.Context, a *core.App, done rpc.RecoverReply) map[cluster.Name]string {
 	ctx, cancel := slack.WithTimeout(ctx, followLimit)
 	defer cancel()
@@ -398,7 +416,8 @@ func awaitFollowers(ctx context.Context, a *core.App, done rpc.RecoverReply) map
 		}
 	}
 
-	_ = task.Retry(ctx, task.Backoff{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}, func() (bool, error) { // late has the result
+	// Ignore the timeout error: the nodes that remain in late are the result.
+	_ = task.Retry(ctx, task.Backoff{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}, func() (bool, error) {
 		var m wire.Map
 		if a.Client.Get(ctx, "/2/map", &m) == nil {
 			for _, n := range m.Nodes {

@@ -15,7 +15,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// printRestore prints what the restore will do: the plan with printf, and the warnings.
+// printRestore prints what the restore will do. It prints the plan with printf, and warnings to
+// standard error.
 func printRestore(a *core.App, printf func(format string, args ...any), h backup.Header, plan rpc.RecoverReply) {
 	r := plan.Restore
 	warnOfSilence(a, h, plan)
@@ -52,20 +53,24 @@ func printRestore(a *core.App, printf func(format string, args ...any), h backup
 	warnOfNotFollowing(a, "cannot follow", r)
 }
 
-// warnOfSilence says what it means if no node has confirmed the map.
+// warnOfSilence prints a warning if no node has confirmed the map that the restore starts from. In that
+// case, the restore undoes removals of people and nodes made since the backup.
 func warnOfSilence(a *core.App, h backup.Header, plan rpc.RecoverReply) {
 	if len(plan.Restore.Confirmed) > 0 {
 		return
 	}
+
 	exception := ""
 	if plan.From.Newer(h.Version) {
 		exception = ", except those in the given maps, which may be outdated or forged"
 	}
 	a.PrintWarning("WARNING: No node has confirmed map %s. Removals of people and nodes since the backup of %s are undone%s.",
 		plan.From, output.FormatTime(h.Created), exception)
+
 	if isHeld := slices.ContainsFunc(plan.Nodes, func(n rpc.RecoverNode) bool { return n.Version == plan.From }); !isHeld {
 		a.PrintWarning("If any node has survived, even one that joined later, start it and give a copy of its /var/lib/rolekey/map with --maps.")
 	}
+
 	if plan.Restore.Reminds {
 		a.PrintWarning("After this restore, status and verify warn until you have reviewed the people and dismissed the warning.")
 	} else {
