@@ -21,7 +21,8 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// exampleGrants is what an administrator sees who edits the grants for the first time.
+// exampleGrants is the commented template that "grants edit" opens if the cluster has no grant
+// definitions yet.
 const exampleGrants = `# What the nodes of this cluster get for their services. Lines that begin with # are comments.
 # On a node, the files of a grant are in /var/lib/rolekey/grants/GRANT.
 #
@@ -83,7 +84,9 @@ func editGrants(ctx context.Context, a *core.App, yes bool) error {
 		return err
 	}
 	if err := a.Client.Call(ctx, http.MethodPut, "/2/grants", wire.GrantsPut{Text: now.Text, DryRun: true}, nil); err != nil {
-		return err // nobody should edit a text only to be refused
+		// Even a dry run with the unchanged text was refused, so fail before the user spends time
+		// editing.
+		return err
 	}
 
 	e, err := newEditing(cmp.Or(now.Text, exampleGrants), cluster.DigestOf([]byte(now.Text)))
@@ -111,11 +114,12 @@ func editGrants(ctx context.Context, a *core.App, yes bool) error {
 	return err
 }
 
-// editSession is a description that somebody edits.
+// editSession is the state of one run of "grants edit", in which the user edits the grant definitions
+// in a temporary file.
 type editSession struct {
 	path    string
-	start   string         // the text before
-	was     cluster.Digest // of the text that the cluster has
+	start   string         // content of the file before editing
+	was     cluster.Digest // digest of the cluster's grant definitions when editing began
 	applied bool
 }
 
@@ -139,10 +143,12 @@ func editUntilApplied(ctx context.Context, a *core.App, e *editSession, yes bool
 		if err := runEditor(ctx, a, e.path); err != nil {
 			return err
 		}
+
 		err := applyEdited(ctx, a, e, yes)
 		if err == nil || e.applied || !isCorrectable(err) {
 			return err
 		}
+
 		core.PrintError(a.Err, err)
 		if a.RequireConfirmation("Edit the text again?") != nil {
 			return &core.ExitError{Code: core.ExitFailed, Text: "Nothing was changed."}
@@ -150,13 +156,14 @@ func editUntilApplied(ctx context.Context, a *core.App, e *editSession, yes bool
 	}
 }
 
-// isCorrectable reports whether another text may help.
+// isCorrectable reports whether the user might fix err by editing the grant definitions again.
 func isCorrectable(err error) bool {
 	code := cluster.CodeOf(err)
 	return code == cluster.CodeBadFormat || code == cluster.CodeTooLarge || errors.As(err, new(core.UsageError))
 }
 
-// applyEdited shows what the edited text means, asks, and applies it.
+// applyEdited shows what the edited grant definitions would change, asks for confirmation unless yes is
+// set, and applies them.
 func applyEdited(ctx context.Context, a *core.App, e *editSession, yes bool) error {
 	text, err := readGrants(a, e.path)
 	if err != nil {
@@ -191,16 +198,17 @@ func applyEdited(ctx context.Context, a *core.App, e *editSession, yes bool) err
 	return awaitGrants(ctx, a, jobrun.Submission{}, plan)
 }
 
-// editors are tried in this order if the environment names none.
+// editors lists the editors to try, in order, if neither $VISUAL nor $EDITOR is set.
 var editors = []string{"sensible-editor", "editor", "nano", "vi"}
 
-// runEditor has the user edit a file. As with other programs, the variables may contain
-// options, so a shell reads them.
+// runEditor opens path in the user's editor and waits for it to exit. The editor is run through a shell
+// because, by convention, $VISUAL and $EDITOR may contain options.
 func runEditor(ctx context.Context, a *core.App, path string) error {
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"))
 	if _, typed := a.OpenInput().(*keyboard.Reader); a.In == nil && !typed && editor == "" {
 		return core.UsageErrorf("There is no terminal for an editor: use gnt-cluster grants apply FILE")
 	}
+
 	for i := 0; editor == "" && i < len(editors); i++ {
 		if _, err := exec.LookPath(editors[i]); err == nil {
 			editor = editors[i]
@@ -209,7 +217,9 @@ func runEditor(ctx context.Context, a *core.App, path string) error {
 	if editor == "" {
 		return core.UsageErrorf("There is no editor: set EDITOR, or use gnt-cluster grants apply FILE")
 	}
-	// Ctrl-C is for the editor, which must not end with unsaved text.
+
+	// Ignore cancellation of ctx. Ctrl-C is meant for the editor, which must not be killed while it has
+	// unsaved text.
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), "/bin/sh", "-c", editor+` "$@"`, editor, path)
 	cmd.Stdout, cmd.Stderr = safetext.Raw(a.Out), safetext.Raw(a.Err)
 	if a.In == nil {

@@ -62,7 +62,7 @@ func checkFetch(a *core.App, grant, dir string, kubectl bool) error {
 	return nil
 }
 
-// fetchedGrant is the JSON of gnt-cluster grants fetch.
+// fetchedGrant is the JSON output of "gnt-cluster grants fetch".
 type fetchedGrant struct {
 	Grant    string    `json:"grant"`
 	Subject  string    `json:"subject"`
@@ -71,17 +71,20 @@ type fetchedGrant struct {
 	Dir      string    `json:"dir"`
 }
 
-// fetchFiles writes a fresh key and its certificate.
+// fetchFiles generates a new key, has the master issue the caller's certificate for grant, and writes
+// both to dir.
 func fetchFiles(ctx context.Context, a *core.App, grant, dir string) error {
 	f, err := openFetcher(ctx, a, grant, dir)
 	if err != nil {
 		return err
 	}
 	defer f.folder.releaseLock()
+
 	c, err := f.fetchCredential(ctx, apiclient.UnavailableLimit)
 	if err != nil {
 		return err
 	}
+
 	out := fetchedGrant{grant, c.cert.Subject.String(), c.formatSerial(), c.cert.NotAfter, dir}
 	if a.AsJSON {
 		return a.PrintJSON(out)
@@ -90,22 +93,26 @@ func fetchFiles(ctx context.Context, a *core.App, grant, dir string) error {
 	return nil
 }
 
-// printExecCredential answers kubectl.
+// printExecCredential acts as a kubectl credential plugin: it prints the caller's certificate and key
+// for grant as an ExecCredential. They are cached in dir, or in a default directory if dir is empty.
 func printExecCredential(ctx context.Context, a *core.App, grant, dir string) error {
 	version, err := chooseExecVersion(os.Getenv(execInfoVariable))
 	if err != nil {
 		return err
 	}
+
 	if dir == "" {
 		if dir, err = locateCache(a, grant); err != nil {
 			return err
 		}
 	}
+
 	f, err := openFetcher(ctx, a, grant, dir)
 	if err != nil {
 		return err
 	}
 	defer f.folder.releaseLock()
+
 	c, err := refreshCredential(ctx, a, f)
 	if err != nil {
 		return err
@@ -113,13 +120,15 @@ func printExecCredential(ctx context.Context, a *core.App, grant, dir string) er
 	return a.PrintJSON(buildExecCredential(version, c, a.Now()))
 }
 
-// refreshCredential returns the stored certificate if the cluster calls it current, and else a
-// fresh one. Only a refusal keeps it from using a stored one that still works.
+// refreshCredential returns the stored certificate if the cluster reports it as current, and otherwise
+// fetches a new one. If the check or a routine renewal fails with a transient error rather than a
+// refusal, it falls back to the stored certificate, provided that it has not expired.
 func refreshCredential(ctx context.Context, a *core.App, f *fetcher) (*personCredential, error) {
 	stored := f.folder.readCredential()
 	if stored == nil || !a.Now().Before(stored.cert.NotAfter) {
 		return f.fetchCredential(ctx, apiclient.UnavailableLimit)
 	}
+
 	status, err := f.checkCredential(ctx, stored)
 	switch {
 	case err == nil && status == wire.CertificateCurrent:
@@ -132,6 +141,7 @@ func refreshCredential(ctx context.Context, a *core.App, f *fetcher) (*personCre
 			return fresh, nil
 		}
 	}
+
 	if !isTransient(err) || errors.Is(err, context.Canceled) {
 		return nil, err
 	}

@@ -18,14 +18,16 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// How long one candidate may take to answer. kubectl waits for a check at each call.
+// Timeouts for one master candidate to check or to issue a certificate. The timeout for checks is short
+// because every kubectl invocation waits for one.
 const (
 	checkLimit = 2 * time.Second
 	issueLimit = 10 * time.Second
 )
 
-// fetcher gets the certificates of one grant into a folder. It remembers the master candidates
-// there and asks them in turn, because kubectl must renew also after a failover.
+// fetcher fetches a person's certificates for one grant into a directory. It also stores the URLs of
+// the master candidates in that directory and tries them in turn, so that kubectl can still renew its
+// certificate after a failover.
 type fetcher struct {
 	client *apiclient.Client
 	folder *fetchFolder
@@ -41,7 +43,8 @@ func openFetcher(ctx context.Context, a *core.App, grant, dir string) (*fetcher,
 	return &fetcher{a.Client, folder, "/2/grants/certificates/" + grant, a.Now}, nil
 }
 
-// fetchCredential makes a key, gets its certificate and stores both. It tries for that long.
+// fetchCredential generates a key, has the master issue a certificate for it, and stores both. limit is
+// how long it keeps retrying while no master is available.
 func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*personCredential, error) {
 	key, err := pki.GenerateKey()
 	if err != nil {
@@ -76,7 +79,9 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 	return c, f.folder.writeFiles(c, got.Roots)
 }
 
-// askMaster makes one attempt. A repetition after a lost answer leaves an unused certificate.
+// askMaster makes one attempt to send the certificate request r to the master. If no master is
+// available, it marks the error as retryable for the duration limit. A retry after a lost reply leaves
+// behind a certificate that was issued but is never used.
 func (f *fetcher) askMaster(ctx context.Context, r *apiclient.Request, limit time.Duration) error {
 	err := f.learnCandidates(ctx)
 	if err == nil {
@@ -88,20 +93,24 @@ func (f *fetcher) askMaster(ctx context.Context, r *apiclient.Request, limit tim
 	return err
 }
 
-// learnCandidates brings the list of candidates up to date. It fails if none answers.
+// learnCandidates refreshes the stored list of master candidates' URLs. It fails if no candidate
+// answers.
 func (f *fetcher) learnCandidates(ctx context.Context) error {
 	if err := f.askCandidates(ctx, &apiclient.Request{Method: http.MethodGet, Path: f.path, ID: rpc.NewRequestID()}, issueLimit); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, issueLimit)
 	defer cancel()
-	if urls := f.client.FetchCandidates(ctx); len(urls) > 1 { // the first one has just answered
+	// The first URL is that of the candidate that has just answered, so a list with only one entry
+	// contains nothing new.
+	if urls := f.client.FetchCandidates(ctx); len(urls) > 1 {
 		f.folder.record.Candidates = urls
 	}
 	return nil
 }
 
-// checkCredential asks whether to keep a certificate, and stores the authority's present roots.
+// checkCredential asks the cluster whether the certificate in c is still current. It also stores the
+// CA's current root certificates, which come with the reply.
 func (f *fetcher) checkCredential(ctx context.Context, c *personCredential) (wire.Freshness, error) {
 	var got wire.PersonCertificateCheck
 	r := apiclient.Request{Method: http.MethodGet, Path: f.path + "?serial=" + c.formatSerial(), Out: &got, ID: rpc.NewRequestID()}
@@ -111,8 +120,9 @@ func (f *fetcher) checkCredential(ctx context.Context, c *personCredential) (wir
 	return got.Status, f.folder.writeFiles(c, got.Roots)
 }
 
-// askCandidates sends a request to one candidate after the other, until one answers or refuses
-// it. That one is asked first the next time.
+// askCandidates sends r to the master candidates in turn, with the timeout limit for each, until one
+// answers or rejects the request. That candidate is tried first the next time. If all are unavailable,
+// the first error is returned.
 func (f *fetcher) askCandidates(ctx context.Context, r *apiclient.Request, limit time.Duration) (first error) {
 	record := &f.folder.record
 	for _, url := range removeRepeats(append(slices.Clone(record.Candidates), record.URL)) {
@@ -148,13 +158,15 @@ func removeRepeats(list []string) (out []string) {
 	return out
 }
 
-// mayAnswerElsewhere reports whether an error is about the candidate that was asked.
+// mayAnswerElsewhere reports whether err is specific to the master candidate that was asked, so that
+// another candidate might answer the request.
 func mayAnswerElsewhere(err error) bool {
 	codes := []cluster.Code{cluster.CodeUnavailable, cluster.CodeNotMaster, cluster.CodeNoQuorum, cluster.CodeMapStale, cluster.CodeNoMap}
 	return apiclient.IsRetryable(err) || slices.Contains(codes, cluster.CodeOf(err))
 }
 
-// isTransient reports whether an error says nothing about the caller's access.
+// isTransient reports whether err means that the cluster is unavailable or busy, rather than that it
+// has refused the caller.
 func isTransient(err error) bool {
 	return mayAnswerElsewhere(err) || cluster.CodeOf(err) == cluster.CodeBusy
 }

@@ -31,13 +31,13 @@ const (
 
 const fetchFormat = 1
 
-// personCredential is a certificate of a person with its key.
+// personCredential is a person's certificate and its private key.
 type personCredential struct {
 	cert            *x509.Certificate
 	certPEM, keyPEM []byte
 }
 
-// parseCredential reads the content of both.pem.
+// parseCredential parses a PEM certificate followed by its private key, as stored in the file both.pem.
 func parseCredential(both []byte) (*personCredential, error) {
 	pair, err := tls.X509KeyPair(both, both)
 	if err != nil {
@@ -49,30 +49,35 @@ func parseCredential(both []byte) (*personCredential, error) {
 
 func (c *personCredential) formatSerial() string { return fmt.Sprintf("%032x", c.cert.SerialNumber) }
 
-// fetchRecord says what a folder is for. It also marks the other files as Rolekey's.
+// fetchRecord is the content of fetch.json, which records the grant and cluster that a directory of
+// fetched certificates belongs to. Its presence also marks the PEM files there as written by Rolekey.
 type fetchRecord struct {
 	Format     int      `json:"format"`
 	Grant      string   `json:"grant"`
-	URL        string   `json:"url"`        // that the user gave
-	Candidates []string `json:"candidates"` // their URLs, in the order in which they are asked
+	URL        string   `json:"url"`        // remote API URL that the user gave
+	Candidates []string `json:"candidates"` // URLs of the master candidates, in the order in which they are tried
 }
 
-// fetchFolder is a locked folder for the files of one grant.
+// fetchFolder is the directory that holds the fetched files of one grant, locked against concurrent
+// commands.
 type fetchFolder struct {
 	dir     *os.File
 	record  fetchRecord
-	isKnown bool // the files are from the same URL
+	isKnown bool // the existing files were fetched from the URL that this command uses
 }
 
-// lockFetchFolder creates the folder if necessary, and waits until no other command uses it.
+// lockFetchFolder opens and locks the directory at path, creating it if necessary. It waits while
+// another command holds the lock.
 func lockFetchFolder(ctx context.Context, path, grant, url string) (*fetchFolder, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("create directory: %w", err)
 	}
+
 	dir, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("open directory: %w", err)
 	}
+
 	f := &fetchFolder{dir: dir, record: fetchRecord{Format: fetchFormat, Grant: grant, URL: url}}
 	if err = f.checkOwner(); err == nil {
 		err = f.awaitLock(ctx)
@@ -87,7 +92,9 @@ func lockFetchFolder(ctx context.Context, path, grant, url string) (*fetchFolder
 	return f, nil
 }
 
-func (f *fetchFolder) releaseLock() { _ = f.dir.Close() } // nothing was written through it
+// releaseLock unlocks the directory by closing it. The error is ignored because nothing was written
+// through this file descriptor.
+func (f *fetchFolder) releaseLock() { _ = f.dir.Close() }
 
 func (f *fetchFolder) locateFile(name string) string { return filepath.Join(f.dir.Name(), name) }
 
@@ -110,6 +117,7 @@ func (f *fetchFolder) awaitLock(ctx context.Context) error {
 		case !errors.Is(err, syscall.EWOULDBLOCK):
 			return fmt.Errorf("lock directory %s: %w", f.dir.Name(), err)
 		}
+
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
@@ -118,7 +126,8 @@ func (f *fetchFolder) awaitLock(ctx context.Context) error {
 	}
 }
 
-// readRecord refuses a folder in which the command would overwrite the files of something else.
+// readRecord loads the directory's fetch.json. It returns an error if the directory holds files of
+// another grant, or files that this command did not write and would overwrite.
 func (f *fetchFolder) readRecord() error {
 	var stored fetchRecord
 	switch exists, err := atomicfile.ReadFormat(f.locateFile(fetchRecordFile), fetchFormat, &stored); {
@@ -143,20 +152,22 @@ func (f *fetchFolder) checkUnused() error {
 	return nil
 }
 
-// readCredential returns the stored certificate; nil if there is none that can be used.
+// readCredential returns the stored certificate and key, or nil if they are missing, damaged or were
+// fetched from another URL.
 func (f *fetchFolder) readCredential() *personCredential {
 	both, err := atomicfile.ReadPlain(f.locateFile(fetchBothFile), apiclient.MaxPEM)
 	if err != nil || !f.isKnown {
 		return nil
 	}
-	c, _ := parseCredential(both) // a damaged file is replaced
+	c, _ := parseCredential(both) // nil for a damaged file, which the caller then replaces
 	return c
 }
 
-// writeFiles writes the files that differ. both.pem comes before its halves, so the next call
-// repairs what an interrupted one has left.
+// writeFiles stores c, the root certificates and fetch.json, skipping files that are already up to
+// date. It writes both.pem before key.pem and cert.pem, so that after an interruption the next run can
+// repair those two from both.pem.
 func (f *fetchFolder) writeFiles(c *personCredential, roots [][]byte) error {
-	record, _ := json.Marshal(f.record) // plain values marshal
+	record, _ := json.Marshal(f.record) // cannot fail for a struct of strings and numbers
 	for _, file := range []struct {
 		name    string
 		content []byte

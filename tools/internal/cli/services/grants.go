@@ -21,7 +21,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewGrantsCommand returns the command grants.
+// NewGrantsCommand returns the "gnt-cluster grants" command.
 func NewGrantsCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "grants",
@@ -52,26 +52,31 @@ func newGrantsApplyCommand(a *core.App) *cobra.Command {
 			return putGrants(cmd.Context(), a, s, t, wire.GrantsPut{Text: text, DryRun: s.DryRun})
 		},
 	})
+
 	s.AddFlags(cmd)
 	addPlanFlags(cmd, t)
 	return cmd
 }
 
-// readGrants reads a description. It finds the same errors as the master, but these name
-// the file.
+// readGrants reads and validates the grant definitions in the file at path. The master would find the
+// same errors, but could not include the file's name in them.
 func readGrants(a *core.App, path string) (string, error) {
 	text, err := usertext.Read(path, a.OpenInput(), grants.MaxText)
 	if err != nil {
 		return "", fmt.Errorf("read grants: %w", err)
 	}
+
 	if err := a.Client.CheckSendable(text); err != nil {
 		return "", err
 	}
+
 	name := path
 	if path == "-" {
 		name = "standard input"
 	}
-	if len(bytes.TrimSpace(text)) == 0 { // such as from a pipe whose first command failed
+	if len(bytes.TrimSpace(text)) == 0 {
+		// Empty input may come from a pipe whose first command failed, so do not treat it as "remove
+		// all grants".
 		return "", core.UsageErrorf("%s: there is no text; to take all grants away, leave a comment in it, such as # none", name)
 	}
 	if _, err := grants.Parse(name, string(text)); err != nil {
@@ -88,13 +93,14 @@ func putGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *output.
 	return followGrants(ctx, a, s, t, plan)
 }
 
-// GrantsChanged is the JSON of a change of grants.
+// GrantsChanged is the JSON output of the commands that change grants.
 type GrantsChanged struct {
 	wire.GrantsPlan
 	Unreachable []wire.Unreachable `json:"unreachable"`
 }
 
-// followGrants prints what a change means, and waits until the nodes have it.
+// followGrants prints how a change of grants affects the nodes, and waits until the nodes have received
+// the change.
 func followGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *output.Table[wire.GrantsNodePlan], plan wire.GrantsPlan) error {
 	if !a.AsJSON {
 		if err := printPlan(a, t, plan); err != nil {
@@ -107,17 +113,20 @@ func followGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *outp
 	return awaitGrants(ctx, a, s, plan)
 }
 
-// awaitGrants ends a change whose plan is printed, unless the command prints JSON.
+// awaitGrants waits for the job that delivers a change of grants, if there is one, and reports the
+// result. Without --json, the caller must already have printed plan.
 func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wire.GrantsPlan) error {
 	out := GrantsChanged{plan, []wire.Unreachable{}}
 	warnings := jobend.ConvertWarnings(plan.Warnings...)
 	if plan.Job == 0 || (s.Submit && a.AsJSON) {
 		e := jobend.Ending{JSON: out, Printed: warnings}
-		if plan.Job == 0 && len(plan.Nodes) > 0 && !s.DryRun { // a warning says why no job waits
+		if plan.Job == 0 && len(plan.Nodes) > 0 && !s.DryRun {
+			// Nodes are affected, but no job tracks the delivery. One of plan.Warnings explains why.
 			e.Findings = finding.List{describeMissingJob()}
 		}
 		return a.End(ctx, e)
 	}
+
 	return jobrun.FollowJob(ctx, a, s, plan.Job, func(e *jobend.Ending) error {
 		out.Unreachable = append(out.Unreachable, e.Job.Unreachable...)
 		e.JSON = out
@@ -127,7 +136,8 @@ func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wir
 	})
 }
 
-// describeMissingJob returns the finding for a change that no job brings to the nodes.
+// describeMissingJob returns the finding that reports that no job checks whether a change of grants
+// reaches the nodes.
 func describeMissingJob() finding.Finding {
 	return finding.Finding{
 		Code:     "not-awaited",
@@ -137,7 +147,7 @@ func describeMissingJob() finding.Finding {
 	}
 }
 
-// newPlanTable shows what a change of grants means for the nodes.
+// newPlanTable returns the table that shows how a change of grants affects each node.
 func newPlanTable() *output.Table[wire.GrantsNodePlan] {
 	type r = wire.GrantsNodePlan
 	t := &output.Table[r]{Columns: []output.Column[r]{
@@ -152,8 +162,8 @@ func newPlanTable() *output.Table[wire.GrantsNodePlan] {
 	return t
 }
 
-// addPlanFlags adds the options of a table to a command that changes grants. It refuses unknown
-// fields before anything changes.
+// addPlanFlags adds the output flags of table t to a command that changes grants. The command then
+// rejects unknown column names before it changes anything.
 func addPlanFlags(cmd *cobra.Command, t *output.Table[wire.GrantsNodePlan]) {
 	t.AddFlags(cmd)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
@@ -170,6 +180,7 @@ func printPlan(a *core.App, t *output.Table[wire.GrantsNodePlan], p wire.GrantsP
 	} else {
 		a.PrintNote("This changes nothing for the nodes.")
 	}
+
 	for _, u := range p.Units {
 		if u.Restart {
 			a.PrintWarning("This restarts %s, one node at a time: %s", u.Unit, strings.Join(u.Nodes, ", "))
@@ -177,18 +188,21 @@ func printPlan(a *core.App, t *output.Table[wire.GrantsNodePlan], p wire.GrantsP
 			a.PrintWarning("This reloads %s: %s", u.Unit, strings.Join(u.Nodes, ", "))
 		}
 	}
+
 	for _, line := range p.Unconfirmed {
 		if !slices.Contains(p.UnconfirmedUnchanged, line) {
 			a.PrintWarning("Note: %s", line)
 		}
 	}
+
 	for _, w := range p.Warnings {
 		a.PrintWarning("WARNING: %s", w)
 	}
 	return err
 }
 
-// formatChanges lists the grants of a node with a sign before each.
+// formatChanges formats a node's changes as names with a prefix: "-" for removed, "+" for added and "~"
+// for changed grants, and "+root:" for people who become root on the node.
 func formatChanges(n wire.GrantsNodePlan) string {
 	var words []string
 	for _, change := range []struct {
@@ -213,9 +227,11 @@ func newGrantsShowCommand(a *core.App) *cobra.Command {
 			if err := a.Client.Get(cmd.Context(), "/2/grants", &g); err != nil {
 				return err
 			}
+
 			if a.AsJSON {
 				return a.PrintJSON(g)
 			}
+
 			if g.Text == "" {
 				a.PrintNote("There are no grants yet. gnt-cluster grants edit begins with an example.")
 			}

@@ -14,11 +14,13 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// maxValueInput is the size of the largest input that can become a value within the limit: line
-// ends as on Windows in UTF-16, with a byte order mark.
+// maxValueInput is the size of the largest input that can still fit into grants.MaxValue bytes after
+// conversion. The worst case is UTF-16 text of only CRLF line endings, where four bytes become one,
+// plus a two-byte byte order mark.
 const maxValueInput = 4*grants.MaxValue + 2
 
-// readValue reads the content of a secret or file. Its errors contain nothing of it.
+// readValue reads the content of a secret or file from the path in args[1], or from standard input. If
+// exact is set, it keeps the bytes as they are. Its errors never quote the content.
 func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, error) {
 	path := "-"
 	if len(args) > 1 {
@@ -71,7 +73,7 @@ func (k valueKind) refuseSize() error {
 	return core.UsageErrorf("The %s has more than %d bytes; nothing was changed.", k.word, grants.MaxValue)
 }
 
-// decodeFile converts a text to UTF-8 with line ends as on Unix.
+// decodeFile converts text to UTF-8 with Unix line endings.
 func decodeFile(value []byte) ([]byte, error) {
 	text, err := usertext.Decode(value)
 	if err != nil {
@@ -80,8 +82,9 @@ func decodeFile(value []byte) ([]byte, error) {
 	return text, nil
 }
 
-// trimSecret removes one line break from the end of a secret that is one line of text. In all
-// other secrets that byte belongs to the format or to the key.
+// trimSecret removes one trailing line break from a secret that is a single line of text. Multi-line
+// and binary secrets are left unchanged, because there the final byte is part of the format or of the
+// key.
 func trimSecret(a *core.App, value []byte) ([]byte, error) {
 	for _, mark := range []string{"\xff\xfe", "\xfe\xff", "\ufeff"} {
 		if bytes.HasPrefix(value, []byte(mark)) {
@@ -89,21 +92,23 @@ func trimSecret(a *core.App, value []byte) ([]byte, error) {
 				"which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
 		}
 	}
+
 	line := bytes.TrimRight(value, "\r\n")
 	if len(line) == len(value) || bytes.ContainsFunc(line, isControl) {
 		return value, nil
 	}
-	if !utf8.Valid(line) { // a short binary key, or a password in another encoding
+	if !utf8.Valid(line) { // may be a short binary key, or a password in another encoding
 		a.PrintWarning("The secret is not UTF-8 text, so the line break at its end stays a part of it.")
 		return value, nil
 	}
 	return bytes.TrimSuffix(bytes.TrimSuffix(value, []byte("\n")), []byte("\r")), nil
 }
 
-// isControl reports whether a character does not occur inside a line of text.
+// isControl reports whether r is a control character other than tab, and so would not occur within a
+// line of text.
 func isControl(r rune) bool { return r != '\t' && unicode.IsControl(r) }
 
-// maxTyped is the length from which a terminal cuts a line (termios(3)).
+// maxTyped is the length at which a terminal truncates an input line; see termios(3).
 const maxTyped = 4095
 
 func promptSecret(a *core.App, in *keyboard.Reader, name string) ([]byte, error) {

@@ -11,14 +11,15 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// The protocol of kubectl's credential plugins.
+// The environment variable and API versions of kubectl's credential plugin protocol.
 const (
 	execInfoVariable = "KUBERNETES_EXEC_INFO"
 	execV1           = "client.authentication.k8s.io/v1"
 	execV1Beta1      = "client.authentication.k8s.io/v1beta1"
 )
 
-// execRecheck is the longest time for which a running client keeps a credential without asking.
+// execRecheck is the longest time for which a running Kubernetes client may cache a credential before
+// it must call this plugin again.
 const execRecheck = time.Hour
 
 // ExecCredential is the answer of a credential plugin to kubectl.
@@ -57,12 +58,14 @@ func buildExecCredential(version string, c *personCredential, now time.Time) Exe
 	return ExecCredential{version, "ExecCredential", execStatus{end.UTC(), string(c.certPEM), string(c.keyPEM)}}
 }
 
-// locateCache returns the default folder of --kubectl. Each cluster, person and grant has its own.
+// locateCache returns the directory in which "grants fetch --kubectl" caches the certificate if --dir
+// is not given. Each combination of cluster, person and grant has its own directory.
 func locateCache(a *core.App, grant string) (string, error) {
 	base, err := os.UserCacheDir()
 	if err != nil {
 		return "", fmt.Errorf("find a directory for the certificate: %w; give --dir DIR", err)
 	}
+
 	far, err := a.Remote.SelectServer()
 	if err != nil {
 		return "", err
@@ -71,6 +74,7 @@ func locateCache(a *core.App, grant string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find a directory for the certificate: %w", err)
 	}
+
 	id := cluster.DigestOf([]byte(a.Client.URL() + " " + login))
 	return filepath.Join(base, "rolekey", fmt.Sprintf("%s-%x", grant, id[:8])), nil
 }

@@ -15,10 +15,10 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// heldCount sums up the certificates of a person for one grant.
+// heldCount summarizes the certificates that a person holds for one grant.
 type heldCount struct {
 	valid, revoked int
-	assumed        bool // a recovered state may lack some
+	assumed        bool // there may be more certificates, whose records were lost in a recovery
 	ends           *time.Time
 }
 
@@ -32,6 +32,7 @@ func countHeld(p wire.PersonGrant) (n heldCount) {
 		default:
 			n.valid++
 		}
+
 		if n.ends == nil || c.NotAfter.After(*n.ends) {
 			n.ends = &c.NotAfter
 		}
@@ -39,7 +40,8 @@ func countHeld(p wire.PersonGrant) (n heldCount) {
 	return n
 }
 
-// listDoubts says what is special about the grant of a person.
+// listDoubts returns human-readable caveats about a person's grant: why it is refused, how many revoked
+// certificates have not expired, and whether a recovery may have lost records of certificates.
 func (n heldCount) listDoubts(p wire.PersonGrant) (texts []string) {
 	if p.Problem != "" {
 		texts = append(texts, p.Problem)
@@ -63,6 +65,7 @@ func listPersonRows(people []wire.PersonGrant) (rows []grantRow) {
 		} else if n.valid > 0 {
 			status = "fetched"
 		}
+
 		rows = append(rows, grantRow{
 			node:    grants.ToAdmin + p.Person,
 			grant:   p.Grant,
@@ -85,29 +88,38 @@ func ListGrantItems(held []wire.PersonGrant) []output.Item {
 		}
 		lines = append(lines, output.Item{Key: p.Grant, Value: strings.Join(texts, "; ")})
 	}
+
 	if len(lines) == 0 {
 		return nil
 	}
 	return []output.Item{{Key: "Grants", Value: lines}}
 }
 
-// AwaitRevoked ends a command that has issued an administrator's certificate. If that revokes
-// certificates of grants, it waits until the nodes have the revocation lists.
+// AwaitRevoked reports the result of a command that has issued an administrator's certificate. If
+// issuing it revoked certificates that the person had fetched for grants, AwaitRevoked first waits
+// until the nodes have the new revocation lists.
 func AwaitRevoked(ctx context.Context, a *core.App, got wire.AdministratorCert) error {
 	e := jobend.Ending{JSON: got}
 	if got.Revoked == nil {
 		return a.End(ctx, e)
 	}
+
 	id := got.Revoked.Job
 	e.Findings = jobend.ConvertWarnings(got.Revoked.Warnings...)
-	if id == 0 { // a warning says why
+	if id == 0 {
+		// No job tracks the delivery of the revocation lists. One of the master's warnings explains
+		// why.
 		e.Findings = append(e.Findings, describeMissingJob())
 		return a.End(ctx, e)
 	}
+
 	state, err := jobrun.AwaitJob(ctx, a, id, jobrun.NewOwnFollower(a, id))
 	err = cmp.Or(err, state.DecodeError(id))
 	state.OnlyServices = true
 	e.Job = state.Job
 	e.Failed = err != nil
-	return cmp.Or(err, a.End(ctx, e)) // the JSON has the only copy of the certificate, also if the job fails
+
+	// Call a.End even if the job failed, because the JSON that it prints has the only copy of the new
+	// certificate.
+	return cmp.Or(err, a.End(ctx, e))
 }

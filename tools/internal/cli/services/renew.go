@@ -26,6 +26,7 @@ func newGrantsRenewCommand(a *core.App) *cobra.Command {
 			return followGrants(cmd.Context(), a, s, t, plan)
 		},
 	})
+
 	s.AddFlags(cmd)
 	addPlanFlags(cmd, t)
 	return cmd

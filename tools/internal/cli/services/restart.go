@@ -25,6 +25,7 @@ func newGrantsAllowRestartCommand(a *core.App) *cobra.Command {
 				wire.AllowRestart{Unit: args[0], DryRun: dryRun}, &got); err != nil {
 				return err
 			}
+
 			if a.AsJSON {
 				return a.PrintJSON(got)
 			}
@@ -32,6 +33,7 @@ func newGrantsAllowRestartCommand(a *core.App) *cobra.Command {
 			return nil
 		},
 	})
+
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which restarts would be allowed, but change nothing")
 	return cmd
 }

@@ -11,10 +11,12 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// mostAwaited is the number of services that the status shows for one rotation.
+// mostAwaited is the maximum number of services that "grants status" lists as holding up one CA
+// rotation.
 const mostAwaited = 20
 
-// printAuthorities says how each authority is renewed. Scripts get only the rotations.
+// printAuthorities prints the renewal mode of each service CA, and any rotations in progress. The
+// renewal modes are shown only on a terminal.
 func printAuthorities(a *core.App, list []wire.AuthorityStatus) {
 	names := map[grants.RenewMode][]string{}
 	for _, s := range list {
@@ -34,19 +36,22 @@ func printRotation(a *core.App, r grants.Rotation) {
 	awaited := r.Awaited
 	r.Awaited = nil
 	a.PrintWarning("Since %s, %s.", output.FormatTime(r.Since), r.DescribeWait())
+
 	for _, service := range awaited[:min(len(awaited), mostAwaited)] {
 		a.PrintWarning("  awaited: %s", service.String())
 	}
 	if more := len(awaited) - mostAwaited; more > 0 {
 		a.PrintWarning("  awaited: %d more, which --json lists", more)
 	}
+
 	if r.Exposed {
 		a.PrintWarning("  Somebody who is no master candidate may know the key of a root that services accept.")
 	}
 	a.PrintWarning("  What to do: %s", r.DescribeRemedy())
 }
 
-// checkRotations returns an error if a rotation is an error in verify.
+// checkRotations returns an error if the rotation of a service CA is overdue or is pending after a
+// recovery. "gnt-cluster verify" reports the same cases as errors.
 func checkRotations(list []wire.AuthorityStatus) error {
 	var names []string
 	for _, s := range list {

@@ -50,7 +50,8 @@ func newGrantsStatusCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// grantRow is what a service of a node has of one grant.
+// grantRow is one row in the table of "grants status". Most rows show the state of one grant on one
+// node.
 type grantRow struct {
 	node, grant, status string
 	ends                *time.Time
@@ -106,7 +107,8 @@ func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStat
 	return nil
 }
 
-// listUnitless returns the grants without a unit that any of the nodes gets.
+// listUnitless returns the sorted names of the grants that some node receives and that specify no
+// systemd unit to reload or restart.
 func listUnitless(s wire.GrantsStatus) (names []string) {
 	for _, n := range s.Nodes {
 		for _, g := range n.Grants {
@@ -123,6 +125,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 	add := func(what, status string, ends *time.Time, problem string) {
 		rows = append(rows, grantRow{n.Node, what, status, ends, problem})
 	}
+
 	if n.Error != "" {
 		add("-", "unknown", n.Ends, n.Error)
 	}
@@ -131,12 +134,14 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 	} else if n.Held {
 		add("-", "withheld", nil, "after a recovery, the node keeps what it has; gnt-cluster grants confirm "+n.Node)
 	}
+
 	for _, g := range n.Grants {
 		add(g.Name, chooseStatus(g), g.Ends, cmp.Or(g.Problem, g.Unconfirmed))
 	}
 	for _, name := range n.Withheld {
 		add(name, "withheld", nil, "if its change over the remote API or in Ganeti was right: gnt-cluster grants confirm "+n.Node)
 	}
+
 	for _, r := range n.Reloads {
 		status, problem := describeUnit(r)
 		add(r.Unit, status, nil, strings.TrimSuffix(problem, ": "))
@@ -144,7 +149,9 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 	return rows
 }
 
-// chooseStatus returns ok for a unit only with evidence. Masters up to release 0.4.0 send none.
+// chooseStatus returns the status to display for a grant on a node. A grant with a systemd unit is
+// shown as "ok" only if there is evidence that the unit has loaded the files. Masters up to release
+// 0.4.0 send no such evidence.
 func chooseStatus(g wire.GrantState) string {
 	isUnitless := g.Unit == "" && g.Evidence == ""
 	if g.Status != wire.GrantOK || g.Evidence == grants.EvidenceConfirmed || isUnitless {
@@ -153,7 +160,8 @@ func chooseStatus(g wire.GrantState) string {
 	return string(cmp.Or(g.Evidence, grants.EvidenceUnconfirmed))
 }
 
-// describeUnit returns the status of a unit that has not loaded its files, and the reason.
+// describeUnit returns the status and the reason to display for a systemd unit that has not yet loaded
+// its grant's files.
 func describeUnit(r wire.GrantReload) (status, problem string) {
 	since := " since " + output.FormatTime(r.Since) + ": " + r.Problem
 	switch {
@@ -167,7 +175,8 @@ func describeUnit(r wire.GrantReload) (status, problem string) {
 	return "reload", "not reloaded" + since
 }
 
-// wrongGrants counts the nodes that do not have what they should have.
+// wrongGrants counts the nodes that have a problem with their grants: an error, a grant that is
+// withheld or not ok, or a pending automatic reload or restart.
 func wrongGrants(s wire.GrantsStatus) (wrong int) {
 	for _, n := range s.Nodes {
 		bad := n.Error != "" || n.Held || len(n.Withheld) > 0 ||

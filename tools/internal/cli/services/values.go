@@ -18,9 +18,10 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// valueKind is a kind of content that grants give to nodes.
+// valueKind describes one of the two kinds of stored values that grants deliver to nodes: secrets and
+// files.
 type valueKind struct {
-	word           string // secret or file, as in the API
+	word           string // "secret" or "file", as used in API paths
 	short, example string
 }
 
@@ -36,7 +37,7 @@ var fileValue = valueKind{
 	example: "  gnt-cluster file set allowed-hosts hosts.txt\n  gnt-cluster file set allowed-hosts <hosts.txt",
 }
 
-// buildPath returns where the API has a value.
+// buildPath validates name and returns the API path of the secret or file with that name.
 func (k valueKind) buildPath(name string) (string, error) {
 	if err := grants.CheckName(name); err != nil {
 		return "", core.UsageErrorf("%s", err.Error())
@@ -44,10 +45,10 @@ func (k valueKind) buildPath(name string) (string, error) {
 	return "/2/grants/values/" + k.word + "/" + url.PathEscape(name), nil
 }
 
-// NewSecretCommand returns the command secret.
+// NewSecretCommand returns the "gnt-cluster secret" command.
 func NewSecretCommand(a *core.App) *cobra.Command { return newGrantValueCommand(a, secretValue) }
 
-// NewFileCommand returns the command file.
+// NewFileCommand returns the "gnt-cluster file" command.
 func NewFileCommand(a *core.App) *cobra.Command { return newGrantValueCommand(a, fileValue) }
 
 func newGrantValueCommand(a *core.App, k valueKind) *cobra.Command {
@@ -127,14 +128,15 @@ func fetchValues(ctx context.Context, a *core.App, k valueKind) ([]wire.GrantVal
 	return list, nil
 }
 
-// fetchValueNames completes the first argument; others are files.
+// fetchValueNames returns a shell completion function that offers the names of the stored secrets or
+// files for the first argument. Later arguments are completed as local paths.
 func fetchValueNames(a *core.App, k valueKind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
 		return complete.FromCluster(a, func(ctx context.Context, a *core.App) (names []string) {
-			list, _ := fetchValues(ctx, a, k) // no answer, no names
+			list, _ := fetchValues(ctx, a, k) // on error, offer no completions
 			for _, v := range list {
 				names = append(names, v.Name)
 			}
@@ -197,6 +199,7 @@ func newValueRemoveCommand(a *core.App, k valueKind) *cobra.Command {
 			return changeValue(cmd.Context(), a, s, t, http.MethodDelete, path, nil)
 		},
 	})
+
 	cmd.ValidArgsFunction = fetchValueNames(a, k)
 	s.AddFlags(cmd)
 	addPlanFlags(cmd, t)
@@ -214,16 +217,19 @@ func newFileShowCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var f wire.GrantFile
 			if err := a.Client.Get(cmd.Context(), path, &f); err != nil {
 				return err
 			}
+
 			if _, err := a.SelectRawOutput().Write(f.Value); err != nil {
 				return errors.Join(errors.New("print file"), err)
 			}
 			return nil
 		},
 	}
+
 	cmd.ValidArgsFunction = fetchValueNames(a, fileValue)
 	return cmd
 }
