@@ -9,23 +9,26 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// CommandReport is the JSON of gnt-cluster command.
+// CommandReport is the JSON output of "gnt-cluster command".
 type CommandReport struct {
 	Command string          `json:"command"`
-	Results []commandResult `json:"results"` // the master's is the last
-	Offline []string        `json:"offline"` // nodes that were left out
+	Results []commandResult `json:"results"` // one result per node, with the master's last
+	Offline []string        `json:"offline"` // nodes that were skipped because they are offline
 
-	Unconfirmed []string `json:"unconfirmed,omitempty"` // left out, because root has not confirmed their tag
+	// Unconfirmed lists the nodes that match --tag but were skipped, because the administrator has not
+	// confirmed that tag on them.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
 }
 
 type commandResult struct {
 	Node       string `json:"node"`
-	ReturnCode int    `json:"return_code"` // 255 may come from ssh itself
+	ReturnCode int    `json:"return_code"` // exit code of the command; 255 may also mean that ssh itself failed
 	Output     string `json:"output"`
 	Truncated  bool   `json:"truncated"`
 }
 
-// commandPrinter prints results for people, as Ganeti does.
+// commandPrinter prints each node's result in the human-readable format of Ganeti's "gnt-cluster
+// command".
 type commandPrinter struct {
 	a        *core.App
 	names    bool // print the node's name before each line
@@ -33,7 +36,7 @@ type commandPrinter struct {
 	printed  bool
 }
 
-// NewCommandCommand returns the command command.
+// NewCommandCommand returns "gnt-cluster command", which runs a shell command on several nodes.
 func NewCommandCommand(a *core.App) *cobra.Command {
 	var targets sshTargets
 	p := &commandPrinter{a: a}
@@ -77,14 +80,15 @@ func NewCommandCommand(a *core.App) *cobra.Command {
 	})
 
 	f := cmd.Flags()
-	f.SetInterspersed(false) // later flags belong to the remote command
+	f.SetInterspersed(false) // flags after the first argument belong to the remote command
 	targets.addFlags(f, "run it on")
 	f.BoolVarP(&p.names, "show-machine-names", "M", false, "print the node's name before each line of output")
 	f.BoolVar(&p.failures, "failure-only", false, "print only failures")
 	return cmd
 }
 
-// recordResult prints a result, except with --json.
+// recordResult converts one node's ssh result to an entry of the JSON report. It also prints the
+// result, unless --json or --failure-only suppresses that.
 func (p *commandPrinter) recordResult(d sshResult) commandResult {
 	out := d.output
 	if d.err != nil {
@@ -92,6 +96,7 @@ func (p *commandPrinter) recordResult(d sshResult) commandResult {
 		out = strings.TrimPrefix(out, "\n")
 	}
 	r := commandResult{Node: string(d.node.Name), ReturnCode: d.code, Output: out, Truncated: d.truncated}
+
 	if d.truncated {
 		p.a.PrintWarning("The output of node %s is longer than %d KiB; the rest is left out", r.Node, core.MaxOutput>>10)
 	}
@@ -106,6 +111,7 @@ func (p *commandPrinter) printResult(r commandResult) {
 		fmt.Fprintln(p.a.Out)
 	}
 	p.printed = true
+
 	text := strings.TrimSuffix(r.Output, "\n")
 	if !p.names {
 		fmt.Fprintf(p.a.Out, "node: %s\n", r.Node)
@@ -118,5 +124,6 @@ func (p *commandPrinter) printResult(r commandResult) {
 			fmt.Fprintln(p.a.SelectRawOutput(), line)
 		}
 	}
+
 	fmt.Fprintf(p.a.Out, "return code = %d\n", r.ReturnCode)
 }

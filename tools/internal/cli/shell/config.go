@@ -20,16 +20,17 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// sshConfig is the ssh configuration of a workstation.
+// sshConfig holds the data from which "gnt-cluster ssh-config" generates a workstation's SSH client
+// configuration.
 type sshConfig struct {
 	cluster  cluster.Name
 	hosts    []sshkeys.Host
-	jump     cluster.Name // of the node through which ssh reaches the others; "": directly
-	user     string       // of --user
+	jump     cluster.Name // node to use as the jump host; "" to connect directly
+	user     string       // login account given with --user; "" if not given
 	accounts map[cluster.Name]string
 }
 
-// NewSSHConfigCommand returns the command ssh-config.
+// NewSSHConfigCommand returns the "gnt-cluster ssh-config" command.
 func NewSSHConfigCommand(a *core.App) *cobra.Command {
 	var known bool
 	var jump string
@@ -76,11 +77,12 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// findJumpHost returns the name of the node that --jump means, or "" without that option.
+// findJumpHost resolves ref, the value of --jump, to a node's full name. It returns "" if ref is empty.
 func findJumpHost(ctx context.Context, a *core.App, hosts []wire.SSHHost, isFromRoster bool, ref string) (cluster.Name, error) {
 	if ref == "" {
 		return "", nil
 	}
+
 	if !isFromRoster {
 		nodes, err := a.FetchNodes(ctx, []string{ref})
 		if err != nil {
@@ -88,6 +90,7 @@ func findJumpHost(ctx context.Context, a *core.App, hosts []wire.SSHHost, isFrom
 		}
 		return nodes[0].Name, nil
 	}
+
 	var found []cluster.Name
 	for _, h := range hosts {
 		if name := core.NormalizeName(ref); string(h.Name) == name {
@@ -102,8 +105,9 @@ func findJumpHost(ctx context.Context, a *core.App, hosts []wire.SSHHost, isFrom
 	return found[0], nil
 }
 
-// chooseAccounts sets the account of each node. Where it is not known, it assumes the one on which
-// the other nodes agree, or else that of this login.
+// chooseAccounts sets the login account for each node: the value of --user, or else the account
+// reported for the node. If a node's account is unknown, it assumes the account that all other nodes
+// share, or else the account of the current login, or else root.
 func (c *sshConfig) chooseAccounts(a *core.App, hosts []wire.SSHHost) {
 	c.accounts = map[cluster.Name]string{}
 	for _, h := range hosts {
@@ -111,11 +115,13 @@ func (c *sshConfig) chooseAccounts(a *core.App, hosts []wire.SSHHost) {
 			c.accounts[h.Name] = account
 		}
 	}
+
 	known := slices.Compact(slices.Sorted(maps.Values(c.accounts)))
 	assumed := cmp.Or(a.GetLoginAccount(), "root")
 	if len(known) == 1 {
 		assumed = known[0]
 	}
+
 	var unknown []string
 	for _, h := range c.hosts {
 		if c.accounts[h.Name] == "" {
@@ -123,12 +129,14 @@ func (c *sshConfig) chooseAccounts(a *core.App, hosts []wire.SSHHost) {
 			unknown = append(unknown, string(h.Name))
 		}
 	}
+
 	if hasSharedAccount := assumed != "root" || len(known) > 1; hasSharedAccount && len(unknown) > 0 {
 		a.PrintWarning("Assuming the account %s where it is not known: %s", assumed, strings.Join(unknown, ", "))
 	}
 }
 
-// setHosts checks what ssh will read. It leaves out nodes that have not joined yet.
+// setHosts validates the nodes' addresses and host keys in got, and stores them in c. It skips nodes
+// that have not joined the cluster yet.
 func (c *sshConfig) setHosts(a *core.App, got *wire.SSHHosts) error {
 	c.cluster = got.Cluster
 	var absent []string
@@ -154,8 +162,8 @@ func (c *sshConfig) setHosts(a *core.App, got *wire.SSHHosts) error {
 	return nil
 }
 
-// sshHost checks a host, because a text with blanks or line breaks could add options to the
-// configuration.
+// sshHost converts h to an sshkeys.Host. It validates the address and the host keys, because whitespace
+// or line breaks in them could inject options into the generated configuration.
 func sshHost(h wire.SSHHost) (sshkeys.Host, error) {
 	out := sshkeys.Host{Name: h.Name, Port: h.Port}
 	address, err := cluster.ParseAddr(h.Addresses[0].String())
@@ -163,6 +171,7 @@ func sshHost(h wire.SSHHost) (sshkeys.Host, error) {
 		return out, err
 	}
 	out.Addresses = []netip.Addr{address}
+
 	for _, line := range h.HostKeys {
 		k, err := sshkeys.ParsePublicLine([]byte(line))
 		if err != nil {
@@ -173,9 +182,11 @@ func sshHost(h wire.SSHHost) (sshkeys.Host, error) {
 	return out, nil
 }
 
-// writeConfig writes the configuration.
+// writeConfig writes c to w in ssh_config format, with one Host block for each node.
 func (c sshConfig) writeConfig(w io.Writer) {
-	// With --via, ssh reads both files, so they are replaced only after the command has succeeded.
+	// The suggested commands write to a temporary file first. With --via, gnt-cluster itself runs ssh,
+	// which reads the config and known_hosts files, so they must stay intact until the command has
+	// succeeded.
 	const refresh = "#   gnt-cluster ssh-config%s >ssh.new && install -m 600 ssh.new %s\n"
 	fmt.Fprintf(w, "# How ssh reaches the nodes of cluster %s. To refresh, run these with --via NODE or a profile:\n", c.cluster)
 	fmt.Fprintf(w, refresh, " --known-hosts", c.knownHosts())
@@ -201,7 +212,7 @@ func (c sshConfig) writeConfig(w io.Writer) {
 	}
 }
 
-// formatOptions returns the options that made this configuration.
+// formatOptions returns the --jump and --user options that reproduce this configuration.
 func (c sshConfig) formatOptions() (text string) {
 	if c.jump != "" {
 		text += " --jump " + string(c.jump)
@@ -214,7 +225,8 @@ func (c sshConfig) formatOptions() (text string) {
 
 func (c sshConfig) knownHosts() string { return "~/.ssh/" + string(c.cluster) + ".known_hosts" }
 
-// writeKnownHosts writes the host keys under the names that HostKeyAlias gives.
+// writeKnownHosts writes the nodes' host keys in known_hosts format. Each key is listed under its
+// node's name, which writeConfig uses as the HostKeyAlias.
 func (c sshConfig) writeKnownHosts(w io.Writer) {
 	for _, h := range c.hosts {
 		for _, k := range h.Keys {

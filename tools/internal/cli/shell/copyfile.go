@@ -20,13 +20,15 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// copyReport is the JSON of gnt-cluster copyfile.
+// copyReport is the JSON output of "gnt-cluster copyfile".
 type copyReport struct {
 	File    string       `json:"file"`
 	Results []copyResult `json:"results"`
-	Offline []string     `json:"offline"` // nodes that were left out
+	Offline []string     `json:"offline"` // nodes that were skipped because they are offline
 
-	Unconfirmed []string `json:"unconfirmed,omitempty"` // left out, because root has not confirmed their tag
+	// Unconfirmed lists the nodes that match --tag but were skipped, because the administrator has not
+	// confirmed that tag on them.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
 }
 
 type copyResult struct {
@@ -35,7 +37,7 @@ type copyResult struct {
 	Error string `json:"error"`
 }
 
-// NewCopyfileCommand returns the command copyfile.
+// NewCopyfileCommand returns the "gnt-cluster copyfile" command.
 func NewCopyfileCommand(a *core.App) *cobra.Command {
 	var targets sshTargets
 	var second bool
@@ -80,7 +82,8 @@ func NewCopyfileCommand(a *core.App) *cobra.Command {
 func omitLocalNode(ctx context.Context, a *core.App, nodes []wire.Node) []wire.Node {
 	status, err := a.Client.FetchNodeStatus(ctx)
 	if err != nil {
-		return nodes // then it is copied onto itself
+		// This node's name is unknown, so keep all nodes. At worst the file is copied onto itself.
+		return nodes
 	}
 	var out []wire.Node
 	for _, n := range nodes {
@@ -138,7 +141,8 @@ type copyFile struct {
 	sum   string // SHA-256, in hex
 }
 
-// openCopy opens a file, and refuses those that must not be copied.
+// openCopy opens the file at path for copying to other nodes. It rejects relative paths, anything but
+// regular files, and files in Rolekey's state directory, which holds this node's keys.
 func openCopy(at paths.Layout, path string) (*copyFile, error) {
 	if !filepath.IsAbs(path) {
 		return nil, core.UsageErrorf("%s: want an absolute path, because it must be the same on all nodes", path)
@@ -160,7 +164,8 @@ func openCopy(at paths.Layout, path string) (*copyFile, error) {
 		}
 	}
 
-	f, err := os.OpenFile(real, os.O_RDONLY|syscall.O_NONBLOCK, 0) // O_NONBLOCK, so that a named pipe does not hang
+	// O_NONBLOCK keeps the call from hanging if the path is a named pipe.
+	f, err := os.OpenFile(real, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, &core.PrereqError{Class: "environment_error", Text: fmt.Sprintf("File %s cannot be copied: %v", path, err)}
 	}
@@ -188,6 +193,7 @@ func statCopyFile(f *os.File, path string) (*copyFile, error) {
 	if !ok || !info.Mode().IsRegular() {
 		return nil, &core.PrereqError{Class: "wrong_input", Text: fmt.Sprintf("%s is not a regular file", path)}
 	}
+
 	c := &copyFile{File: f, path: path, mode: uint32(st.Mode) & 0o7777, owner: fmt.Sprintf("%d:%d", st.Uid, st.Gid), size: info.Size()}
 	sum := sha256.New()
 	if _, err := io.Copy(sum, c.newReader()); err != nil {
@@ -200,16 +206,18 @@ func statCopyFile(f *os.File, path string) (*copyFile, error) {
 // newReader returns a new reader of the whole file. Several may be used concurrently.
 func (c *copyFile) newReader() io.Reader { return io.NewSectionReader(c.File, 0, c.size) }
 
-// copyScript receives a file on standard input. It compares size and checksum, because a
-// broken connection looks like the end of the file. It syncs the copy before the rename, so that a
-// power failure leaves no empty file. Not every file system can sync a directory.
+// copyScript is the shell script that runs on each node and receives the file on standard input. It
+// verifies the size and checksum, because a broken connection looks like end of file. It syncs the
+// temporary copy before renaming it, so that a power failure cannot leave an empty file. A failure to
+// sync the directory is ignored, since not every file system supports that.
 const copyScript = `umask 077; f=$1; test -d "$f" && { echo "$f is a directory there"; exit 1; }; ` +
 	`t=$(mktemp "$(dirname "$f")/.rolekey-copy.XXXXXXXX") || exit 1; trap "rm -f \"\$t\"" EXIT; trap "exit 1" HUP INT TERM PIPE; ` +
 	`cat >"$t" || exit 1; test "$(wc -c <"$t")" -eq "$4" || { echo "the file has not arrived whole"; exit 1; }; ` +
 	`if command -v sha256sum >/dev/null; then set -- "$@" $(sha256sum <"$t"); test "$6" = "$5" || { echo "the file has changed on its way"; exit 1; }; fi; ` +
 	`sync "$t" && chown "$2" "$t" && chmod "$3" "$t" && mv -f "$t" "$f" && { sync "$(dirname "$f")" 2>/dev/null || true; }`
 
-// buildCommand returns the command line for the node, which works in any shell.
+// buildCommand returns the remote command line that runs copyScript for this file. It invokes sh
+// explicitly, so it works with any login shell.
 func (c *copyFile) buildCommand() string {
 	return fmt.Sprintf("exec sh -c %s copyfile %s %s %o %d %s", safetext.QuoteWordAlways(copyScript),
 		safetext.QuoteWordAlways(c.path), c.owner, c.mode, c.size, c.sum)

@@ -1,2 +1,3 @@
-// Package shell implements the commands that reach nodes with ssh(1), and the configuration for it.
+// Package shell implements the commands that connect to nodes with ssh(1), and those that generate the
+// SSH client configuration for it.
 package shell

@@ -18,20 +18,23 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// Limits for commands that run on many nodes by ssh(1).
+// Timeouts and exit code of ssh(1), for the commands that run on many nodes.
 const (
 	sshConnect    = 10 * time.Second
-	sshAlive      = 15 * time.Second // ssh gives up a dead connection after three times this
+	sshAlive      = 15 * time.Second // keepalive interval; ssh disconnects after three missed replies
 	sshNoExitCode = 255              // ssh's exit code for its own errors
 )
 
-// sshTask is a task for one node.
+// sshTask is a command to run on one node over ssh.
 type sshTask struct {
 	node    wire.Node
-	to      string // where ssh connects to: the node's name, or one of its addresses
-	command string // run by the shell of the remote account
+	to      string // ssh destination: the node's name, or one of its addresses
+	command string // command line for the remote account's shell
 	stdin   io.Reader
-	way     func(ctx context.Context, to string) (rpc.SSHWay, error) // nil: as ssh is configured
+
+	// way asks noded for the ssh settings with which to reach a node. If it is nil, ssh uses its own
+	// configuration.
+	way func(ctx context.Context, to string) (rpc.SSHWay, error)
 }
 
 // sshResult is the result of a remote task. code is the exit code of the command, or 255 if
@@ -42,7 +45,7 @@ type sshResult struct {
 	output    string // standard output and error, mixed
 	truncated bool
 	err       error
-	isBarred  bool // ssh has failed, and the cluster gives this node no login there
+	isBarred  bool // ssh failed, and the cluster's --ssh-reach setting does not allow this login
 }
 
 func (d *sshResult) hasFailed() bool { return d.err != nil || d.code != 0 }
@@ -54,14 +57,17 @@ func runInParallel(ctx context.Context, work []sshTask, atOnce int, report func(
 	if err != nil {
 		return fmt.Errorf("find ssh: %w", err)
 	}
+
 	results := make([]chan sshResult, len(work))
 	for i := range results {
 		results[i] = make(chan sshResult, 1)
 	}
+
 	var all task.Fanout
 	defer all.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	all.Go(func() {
 		task.ForEach(work, atOnce, func(i int, w sshTask) { results[i] <- runSSH(ctx, ssh, w) })
 	})
@@ -80,25 +86,30 @@ func collectSSH(ctx context.Context, results []chan sshResult, report func(sshRe
 	return nil
 }
 
-// buildSSHArgs returns the arguments for one ssh(1). They contain everything that ssh needs,
-// and ssh reads no configuration files, which could contradict them. If the cluster does
-// not manage SSH, or noded does not answer, ssh uses its own configuration. So it does with
-// ssh_reach=none, except for a recorded port other than 22. refusal is why noded has given no route.
+// buildSSHArgs returns the ssh(1) arguments for the task w. Normally noded supplies all connection
+// settings, and ssh is told to ignore its configuration files, which could contradict them.
+//
+// If noded supplies no settings, refusal is the reason, and ssh uses its own configuration. That
+// happens if the cluster does not manage SSH, if noded does not answer, and with ssh_reach=none. In the
+// last case, the node's recorded SSH port is still passed if it is not 22.
 func buildSSHArgs(ctx context.Context, w sshTask) (args []string, refusal error) {
 	args = []string{
 		"-o", "BatchMode=yes", "-o", fmt.Sprintf("ConnectTimeout=%d", int(sshConnect.Seconds())),
 		"-o", fmt.Sprintf("ServerAliveInterval=%d", int(sshAlive.Seconds())), "-o", "LogLevel=ERROR", "-T",
 	}
+
 	if w.way != nil {
 		way, err := w.way(ctx, w.to)
 		if err == nil {
 			return append(append(append([]string{"-F", "none"}, core.BuildRouteOptions(way)...), args...), "--", string(way.Name)), nil
 		}
+
 		refusal = err
 		if port := w.node.Ports.SSH; cluster.CodeOf(err) == cluster.CodeForbidden && port != 0 && port != cluster.DefaultPorts.SSH {
 			args = append(args, "-o", fmt.Sprintf("Port=%d", port))
 		}
 	}
+
 	return append(args, "-o", "ControlPath=none", "--", w.to), refusal
 }
 
@@ -122,7 +133,9 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	err := cmd.Run()
 	var exit *exec.ExitError
 	switch {
-	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it left something in the background
+	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+		// ErrWaitDelay means that ssh succeeded but left a background process that holds its output
+		// open.
 		d.code = 0
 	case errors.As(err, &exit) && exit.Exited():
 		d.code = exit.ExitCode()
@@ -132,7 +145,8 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 
 	d.truncated = out.More
 	if _, said, ran := strings.Cut(out.Kept.String(), begins.joinHalves()+"\n"); ran {
-		d.output = said // without the output of login and sshd before it
+		// Drop everything before the marker, which is output from sshd and the login.
+		d.output = said
 		return d
 	}
 
@@ -148,8 +162,9 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	return d
 }
 
-// explainBarredLogin says that --ssh-reach gives this node no login. It is empty if noded has given a
-// route, or has refused one for another reason.
+// explainBarredLogin returns an explanation for the user if refusal, noded's error when asked for ssh
+// settings, means that --ssh-reach does not let this node log in to others. It returns "" if refusal is
+// nil or has another cause.
 func explainBarredLogin(refusal error) string {
 	switch cluster.CodeOf(refusal) {
 	case cluster.CodeForbidden:
@@ -164,8 +179,9 @@ func explainBarredLogin(refusal error) string {
 var errNotRun = errors.New("the login worked, but the command did not run: " +
 	"check sshd's ForceCommand, root's shell, and whether root's password has expired (chage -l root)")
 
-// loginProof is a word that a shell puts together when it runs its command. A program that
-// only repeats the command, or runs another one, does not print it.
+// loginProof is a random marker that proves that the remote shell really ran a command. The command
+// contains the marker's two halves separated by empty quotes, and the shell prints them joined. A
+// program that merely echoes the command, or runs a different one, does not print the marker.
 type loginProof struct{ first, second string }
 
 func newAnswer() loginProof { return loginProof{rand.Text(), rand.Text()} }
@@ -177,8 +193,8 @@ func (a loginProof) joinHalves() string { return a.first + a.second }
 const barredAdvice = "WARNING: This node has no SSH access to others (--ssh-reach=none or master). " +
 	"Use ssh or scp from your workstation; gnt-cluster ssh-config prints the configuration."
 
-// runSSHTasks is runInParallel, but also shows for which node it waits, and says what to do if
-// --ssh-reach has prevented a login.
+// runSSHTasks runs the tasks with runInParallel and shows which node it is waiting for. If the
+// --ssh-reach setting prevented a login, it prints advice at the end.
 func runSSHTasks(ctx context.Context, a *core.App, work []sshTask, atOnce int, report func(sshResult)) error {
 	stop := func() {}
 	reported := 0
@@ -188,6 +204,7 @@ func runSSHTasks(ctx context.Context, a *core.App, work []sshTask, atOnce int, r
 			stop = a.ShowWait(string(work[reported].node.Name))
 		}
 	}
+
 	next()
 	defer func() {
 		stop()
@@ -195,6 +212,7 @@ func runSSHTasks(ctx context.Context, a *core.App, work []sshTask, atOnce int, r
 			a.PrintWarning("%s", barredAdvice)
 		}
 	}()
+
 	return runInParallel(ctx, work, atOnce, func(d sshResult) {
 		stop()
 		report(d)

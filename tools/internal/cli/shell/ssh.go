@@ -13,7 +13,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// NewSSHCommand returns the command ssh.
+// NewSSHCommand returns the "gnt-cluster ssh" command.
 func NewSSHCommand(a *core.App) *cobra.Command {
 	var tty bool
 	cmd := &cobra.Command{
@@ -25,7 +25,7 @@ func NewSSHCommand(a *core.App) *cobra.Command {
 		Args: core.AtLeastOne,
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
-				return nil, cobra.ShellCompDirectiveDefault // the command
+				return nil, cobra.ShellCompDirectiveDefault // arguments after NODE are the remote command
 			}
 			return complete.FromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
 		},
@@ -60,8 +60,8 @@ func execProgram(a *core.App, path string, argv []string) error {
 	return syscall.Exec(path, argv, os.Environ())
 }
 
-// buildRouteArgs returns the arguments for ssh. They override the ssh configuration, which still
-// applies to everything else.
+// buildRouteArgs returns the ssh command line that runs command on the node described by w. The options
+// derived from w override the user's ssh configuration, whose other settings still apply.
 func buildRouteArgs(w rpc.SSHWay, command []string, tty bool) []string {
 	argv := append([]string{"ssh"}, core.BuildRouteOptions(w)...)
 	if tty {

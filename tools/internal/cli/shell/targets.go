@@ -12,19 +12,21 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// How many nodes a command reaches at once.
+// Default and maximum for --parallel, the number of nodes to which a command connects at once.
 const (
 	defaultParallel = 8
-	maxParallel     = 256 // each takes a process and three file descriptors
+	maxParallel     = 256 // each connection needs a process and three file descriptors
 )
 
-// sshTargets are the flags that say which nodes command and copyfile reach, and how many at once.
+// sshTargets holds the flags of "gnt-cluster command" and "gnt-cluster copyfile" that select the nodes
+// and limit the number of parallel connections.
 type sshTargets struct {
 	refs, tags []string
 	parallel   int
 }
 
-// AddFlags adds the flags. action begins their help, such as "run it on".
+// addFlags adds --node, --tag and --parallel to f. action is the start of the help text for the first
+// two, such as "run it on".
 func (t *sshTargets) addFlags(f *pflag.FlagSet, action string) {
 	f.StringArrayVarP(&t.refs, "node", "n", nil, action+" this node (repeatable; default: all)")
 	f.StringArrayVar(&t.tags, "tag", nil, action+" the nodes with this tag, if root has confirmed it (repeatable)")
@@ -43,21 +45,23 @@ func (t *sshTargets) checkFlags() error {
 	return nil
 }
 
-// nodeSelection is the result of sshTargets.
+// nodeSelection holds the nodes that --node and --tag select, and the names of the nodes that are
+// skipped.
 type nodeSelection struct {
-	nodes       []wire.Node // each once, and the master last
+	nodes       []wire.Node // selected nodes without duplicates, with the master last
 	offline     []string
-	unconfirmed []string // have a tag that root has not confirmed, and are not selected otherwise
+	unconfirmed []string // nodes that match only by a tag that the administrator has not confirmed
 }
 
-// selectOnlineNodes returns the nodes with one of the names or tags, or all. It names those that it
-// leaves out on standard error.
+// selectOnlineNodes returns the online nodes that match one of the names or tags in t, or all online
+// nodes if t has neither. It prints a warning that lists the nodes it skips.
 func selectOnlineNodes(ctx context.Context, a *core.App, t sshTargets) (nodeSelection, error) {
 	s := nodeSelection{offline: []string{}}
 	list, doubtful, err := fetchTargets(ctx, a, t)
 	if err != nil {
 		return s, err
 	}
+
 	seen := map[cluster.NodeID]bool{}
 	for i, n := range slices.Concat(list, doubtful) {
 		switch {
@@ -71,6 +75,7 @@ func selectOnlineNodes(ctx context.Context, a *core.App, t sshTargets) (nodeSele
 		}
 		seen[n.UUID] = true
 	}
+
 	slices.SortStableFunc(s.nodes, func(x, y wire.Node) int { return rankMasterLast(x) - rankMasterLast(y) })
 	warnOfLeftOut(a, s)
 	return s, nil
@@ -87,20 +92,24 @@ func warnOfLeftOut(a *core.App, s nodeSelection) {
 
 const confirmTagHint = "root confirms a tag that came over the remote API with gnt-node add-tags NODE TAG, and such a node with gnt-cluster grants confirm NODE"
 
-// fetchTargets returns the selected nodes, and those that have a tag without root's confirmation.
+// fetchTargets returns the nodes that the names and tags in t select. Nodes on which the administrator
+// has not confirmed the matching tag are returned separately, in doubtful.
 func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, doubtful []wire.Node, err error) {
 	if err := t.checkFlags(); err != nil {
 		return nil, nil, err
 	}
+
 	if len(t.refs) > 0 || len(t.tags) == 0 {
 		if selected, err = a.FetchNodes(ctx, t.refs); err != nil || len(t.tags) == 0 {
 			return selected, nil, err
 		}
 	}
+
 	all, err := a.FetchNodes(ctx, nil)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, tag := range t.tags {
 		sure, unsure, err := matchTag(all, tag)
 		if err != nil {
@@ -109,11 +118,13 @@ func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, dou
 		selected = append(selected, sure...)
 		doubtful = append(doubtful, unsure...)
 	}
+
 	slices.SortFunc(selected, func(x, y wire.Node) int { return strings.Compare(string(x.Name), string(y.Name)) })
 	return selected, doubtful, nil
 }
 
-// matchTag returns the nodes with a tag: those of which root has confirmed it, and the others.
+// matchTag returns the nodes that have tag, split by whether the administrator has confirmed the tag on
+// that node (sure) or not (unsure). It fails if sure would be empty.
 func matchTag(all []wire.Node, tag string) (sure, unsure []wire.Node, err error) {
 	for _, n := range all {
 		switch {
