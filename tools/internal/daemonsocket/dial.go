@@ -1,6 +1,6 @@
-// Package daemonsocket connects commands to the socket of noded or masterd. The kernel accepts
-// connections for a frozen process, too, so the package asks the daemon for signs of life. A call may
-// take any time while the daemon gives them.
+// Package daemonsocket connects commands to the unix socket of noded or masterd, and detects a frozen
+// daemon. The kernel accepts connections even for a frozen process, so the package sends the daemon
+// liveness probes. A call may take arbitrarily long as long as the daemon answers the probes.
 package daemonsocket
 
 import (
@@ -21,22 +21,28 @@ import (
 )
 
 const (
-	// lifeLimit is how long a daemon may take for a sign of life.
+	// lifeLimit is the timeout for a daemon's reply to a liveness probe.
 	lifeLimit = 10 * time.Second
-	// waitSteps divides that wait, so that a pause of the command or the machine uses up only one step.
+
+	// waitSteps is the number of shorter waits into which lifeLimit is split. If the command or the
+	// whole machine is suspended, that uses up only one of them, and the daemon is not mistaken for
+	// frozen.
 	waitSteps = 10
-	// lifeRequest is answered by net/http itself, in every release, and waits for no lock.
+
+	// lifeRequest is the liveness probe. The net/http server answers it without calling a handler, so
+	// it works with every release of the daemons and waits for none of their locks.
 	lifeRequest = "OPTIONS * HTTP/1.0\r\n\r\n"
 )
 
-// frozenPaths has the sockets that gave no sign of life when last asked, so that a command with
-// several calls waits in full only once.
+// frozenPaths is the set of socket paths whose last liveness probe timed out. Further probes of these
+// sockets use a shorter timeout, so that a command that makes several calls waits the full time only
+// once.
 var frozenPaths sync.Map
 
 // FrozenError says that a daemon holds its socket open, but does not answer.
 type FrozenError struct {
 	Daemon string
-	Sent   bool // it may have got the request
+	Sent   bool // the daemon may have received the request
 }
 
 // Error implements error.
@@ -48,13 +54,13 @@ func (e *FrozenError) Error() string {
 	return fmt.Sprintf("%s on this machine has given no sign of life for %s; %s", e.Daemon, lifeLimit, outcome)
 }
 
-// Explain returns the error with a code and a remedy.
+// Explain converts e to a cluster.Error with CodeUnavailable and a hint to restart the daemon.
 func (e *FrozenError) Explain() *cluster.Error {
 	return cluster.Errorf(cluster.CodeUnavailable, "%v", e).WithHint("if it stays frozen: systemctl restart rolekey-%s", e.Daemon)
 }
 
-// Dial connects to a daemon. If that is frozen, Dial or a later Read fails with a *FrozenError.
-// The caller must set no read deadline.
+// Dial connects to the daemon's socket at path. If the daemon is frozen, Dial or a later Read fails
+// with a *FrozenError. The caller must not set a read deadline on the connection.
 func Dial(ctx context.Context, path string) (net.Conn, error) {
 	return socket{path, slack.Add(lifeLimit)}.dial(ctx)
 }
@@ -79,17 +85,19 @@ func (s socket) makeError(sent bool) error {
 	return &FrozenError{strings.TrimSuffix(filepath.Base(s.path), ".sock"), sent}
 }
 
-// isFrozen asks for a sign of life on a connection of its own. Any failure but silence is left to
-// the call itself.
+// isFrozen sends a liveness probe on a separate connection and reports whether it timed out. For any
+// other failure it returns false, leaving the actual call to report the error.
 func (s socket) isFrozen(ctx context.Context) bool {
 	conn, err := paths.DialUnix(ctx, s.path)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = conn.Close() }()
+
 	if _, err := io.WriteString(conn, lifeRequest); err != nil {
 		return false
 	}
+
 	steps := waitSteps
 	if _, ok := frozenPaths.LoadAndDelete(s.path); ok {
 		steps = 1
@@ -99,6 +107,7 @@ func (s socket) isFrozen(ctx context.Context) bool {
 			return false
 		}
 	}
+
 	frozenPaths.Store(s.path, true)
 	return true
 }
@@ -110,7 +119,8 @@ func readWithin(conn net.Conn, p []byte, limit time.Duration) (int, error) {
 	return conn.Read(p)
 }
 
-// watchedConn asks for a sign of life whenever it has been silent for a while.
+// watchedConn is a connection to a daemon that sends a liveness probe whenever a Read has received
+// nothing for a while.
 type watchedConn struct {
 	net.Conn
 	socket socket
@@ -128,5 +138,5 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 	}
 }
 
-// PeerUID lets rpc.LocalClient check the daemon's user.
+// PeerUID returns the user ID of the daemon's process, so that rpc.LocalClient can verify it.
 func (c *watchedConn) PeerUID() (uint32, error) { return paths.PeerUID(c.Conn) }
