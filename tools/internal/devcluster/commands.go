@@ -29,6 +29,7 @@ func upCommand(dir *string) *cobra.Command {
 			if cfg.Bin == "" {
 				cfg.Bin = ownFolder()
 			}
+
 			c, err := lab.Up(cmd.Context(), cfg)
 			if err != nil || cfg.Isolation != lab.IsolationLoopback {
 				return err
@@ -36,6 +37,7 @@ func upCommand(dir *string) *cobra.Command {
 			return quietenSSH(cmd.Context(), c)
 		},
 	}
+
 	f := cmd.Flags()
 	f.IntVar(&cfg.Nodes, "nodes", 3, "number of nodes")
 	f.StringVar(&cfg.Isolation, "isolation", lab.IsolationLoopback, "how to separate the nodes: `loopback|netns`; netns needs root")
@@ -48,8 +50,9 @@ func upCommand(dir *string) *cobra.Command {
 	return cmd
 }
 
-// quietenSSH keeps ssh from reporting at each refused login that root has no personal key. A
-// loopback node's ssh_config names that file only so that ssh does not try the user's own keys.
+// quietenSSH lowers ssh's log level on all nodes. Otherwise, at each refused login, ssh would complain
+// that root's personal key file is missing. A loopback node's ssh_config lists that nonexistent file
+// only to keep ssh from trying the real user's keys.
 func quietenSSH(ctx context.Context, c *lab.Cluster) error {
 	nodes, err := c.Nodes(ctx)
 	if err != nil {
@@ -64,8 +67,8 @@ func quietenSSH(ctx context.Context, c *lab.Cluster) error {
 	return nil
 }
 
-// ownFolder returns devcluster's own folder if the daemons are in it, too. Otherwise it
-// returns "", which means bin/ of the repository.
+// ownFolder returns the directory of the devcluster executable if it also contains the daemons.
+// Otherwise it returns "", which selects the repository's bin/ directory.
 func ownFolder() string {
 	exe, err := os.Executable()
 	if err != nil {
@@ -91,11 +94,13 @@ func downCommand(dir *string) *cobra.Command {
 			return lab.Purge(*dir)
 		},
 	}
+
 	cmd.Flags().BoolVar(&purge, "purge", false, "also remove the nodes' files")
 	return cmd
 }
 
-// takeDown ends a cluster, also if the process that holds it was killed.
+// takeDown shuts down the development cluster in dir. If the cluster's supervising process was killed,
+// it cleans up what that process left behind.
 func takeDown(ctx context.Context, dir string) error {
 	c, err := lab.Open(ctx, dir)
 	if errors.Is(err, lab.ErrNotRunning) {
@@ -118,16 +123,19 @@ func statusCommand(dir *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			st, err := c.State(cmd.Context())
 			if err != nil {
 				return err
 			}
+
 			if asJSON {
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(st)
 			}
 			return printStatus(cmd.OutOrStdout(), st)
 		},
 	}
+
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the content of cluster.json")
 	return cmd
 }
@@ -141,6 +149,7 @@ func printStatus(out io.Writer, st *lab.State) error {
 	if err := w.Flush(); err != nil {
 		return fmt.Errorf("print status: %w", err)
 	}
+
 	for _, c := range st.Cuts {
 		fmt.Fprintf(out, "cut: %s - %s\n", c[0], c[1])
 	}
@@ -173,12 +182,14 @@ func execCommand(dir *string) *cobra.Command {
 			if err != nil {
 				fmt.Fprintln(os.Stderr, "devcluster:", err)
 			}
+
 			if code == 0 {
 				return nil
 			}
 			return exitCode(code)
 		},
 	}
+
 	// Flags after NODE belong to CMD, also without the --.
 	cmd.Flags().SetInterspersed(false)
 	return cmd
@@ -189,24 +200,29 @@ func execOn(ctx context.Context, dir string, cmd lab.Cmd) (int, error) {
 	if err != nil {
 		return ExitExecFailed, err
 	}
+
 	if cmd.Args[0] == "--" {
 		cmd.Args = cmd.Args[1:]
 	}
-	// The command gets the signals and decides what they mean. So the end of ctx must not
-	// kill it.
+
+	// Forward signals to the command and let it decide how to react. For the same reason, the
+	// cancellation of ctx must not kill the command.
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
-	defer close(signals) // ends the loop below
+	defer close(signals) // stops the forwarding goroutine below
 	defer signal.Stop(signals)
+
 	p, err := c.SpawnFiles(context.WithoutCancel(ctx), cmd, os.Stdin, os.Stdout, os.Stderr)
 	if err != nil {
 		return ExitExecFailed, err
 	}
+
 	go func() {
 		for s := range signals {
-			_ = p.Signal(s.(syscall.Signal)) // fails if the command has ended
+			_ = p.Signal(s.(syscall.Signal)) // the command may already have exited
 		}
 	}()
+
 	code, err := p.Wait()
 	if err != nil {
 		return ExitExecFailed, err
@@ -226,6 +242,7 @@ func killCommand(dir *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			c, err := lab.Open(cmd.Context(), *dir)
 			if err != nil {
 				return err
@@ -233,6 +250,7 @@ func killCommand(dir *string) *cobra.Command {
 			return c.Signal(cmd.Context(), args[0], args[1], sig)
 		},
 	}
+
 	cmd.Flags().StringVar(&name, "signal", "KILL", "send `SIGNAL`; STOP pauses and CONT resumes")
 	return cmd
 }

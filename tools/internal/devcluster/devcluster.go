@@ -1,4 +1,5 @@
-// Package devcluster is the command line of the program devcluster.
+// Package devcluster implements the command line of the devcluster program, which runs a Rolekey
+// cluster on one machine.
 package devcluster
 
 import (
@@ -24,7 +25,7 @@ const (
 	ExitNotFound   = 127
 )
 
-// exitCode is an error without a message, or whose message is already printed.
+// exitCode is an error that only sets the process's exit code. Any message has already been printed.
 type exitCode int
 
 func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
@@ -34,6 +35,7 @@ func Run(ctx context.Context, args []string) int {
 	cmd := BuildTree()
 	cmd.SetArgs(args)
 	err := cmd.ExecuteContext(ctx)
+
 	var code exitCode
 	switch {
 	case err == nil:
@@ -44,6 +46,7 @@ func Run(ctx context.Context, args []string) int {
 		fmt.Fprintln(os.Stderr, "SKIPPED:", err)
 		return ExitSkipped
 	}
+
 	fmt.Fprintln(os.Stderr, "devcluster:", err)
 	if errors.Is(err, lab.ErrNotRunning) {
 		fmt.Fprintln(os.Stderr, "hint: start one with devcluster up --nodes 3, or name its directory with --dir")
@@ -52,7 +55,7 @@ func Run(ctx context.Context, args []string) int {
 	return ExitFailed
 }
 
-// BuildTree returns the commands of devcluster.
+// BuildTree returns devcluster's root command with all its subcommands.
 func BuildTree() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:           "devcluster",
@@ -63,16 +66,19 @@ func BuildTree() *cobra.Command {
 	}
 	cmd.SetVersionTemplate("devcluster {{.Version}}\n")
 	cmd.SetOut(os.Stdout)
+
 	dir := cmd.PersistentFlags().String("dir", defaultDir(), "directory of the cluster (default: $ROLEKEY_DEVCLUSTER, or ~/rolekey-dev)")
 	// All programs of Rolekey have --root. Here it is the same as --dir.
 	cmd.PersistentFlags().StringVar(dir, "root", *dir, "the same as --dir")
 	cmd.PersistentFlags().Lookup("root").DefValue = ""
+
 	cmd.AddCommand(
 		upCommand(dir), downCommand(dir), statusCommand(dir), execCommand(dir), killCommand(dir),
 		nodeCommand(dir, "stop", "Shut down the daemons of nodes with SIGTERM", (*lab.Cluster).Stop),
 		nodeCommand(dir, "start", "Start the daemons of nodes that are not running", (*lab.Cluster).Start),
 		partitionCommand(dir), healCommand(dir),
 	)
+
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 	help.Install(cmd, help.RefuseCommand)
 	return cmd
