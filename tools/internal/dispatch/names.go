@@ -8,13 +8,14 @@ import (
 	"sync"
 )
 
-// shortNames matches the command lines in a text that begin with a name which Ganeti has,
-// too.
+// shortNames matches invocations of gnt-cluster, gnt-node and gnt-job in a text. Ganeti has programs
+// with the same names.
 var shortNames = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(^|[^\w./-])gnt-(cluster|node|job)(\s+[a-z\[-])`)
 })
 
-// ExpandNames has the command lines in a text begin with rolekey.
+// ExpandNames rewrites the commands mentioned in text to their long form, so that "gnt-node list"
+// becomes "rolekey node list".
 func ExpandNames(text string) string {
 	if !strings.Contains(text, "gnt-") {
 		return text
@@ -22,11 +23,13 @@ func ExpandNames(text string) string {
 	return shortNames().ReplaceAllString(text, "${1}rolekey ${2}${3}")
 }
 
-// names returns what changes the texts of a program that was called by its own name. That is
-// how users know the commands, unless the short names on this machine are Ganeti's.
+// names returns the function that rewrites the commands mentioned in p's output when p is invoked
+// directly rather than through rolekey. The function keeps the familiar gnt-* names, unless they belong
+// to Ganeti on this machine, in which case it applies ExpandNames. A nil result means no rewriting.
 func (p *program) names() func(string) string {
 	if p.word != p.link {
-		return nil // it is one of the short names
+		// p was itself invoked as gnt-*, so these names are Rolekey's on this machine.
+		return nil
 	}
 	return func(text string) string {
 		if !strings.Contains(text, "gnt-") || !foreign("gnt-cluster") {
@@ -36,7 +39,8 @@ func (p *program) names() func(string) string {
 	}
 }
 
-// foreign reports whether a file beside this program has the name, and is another program.
+// foreign reports whether the directory of this executable contains a file called name that is a
+// different program, not a link to this one.
 func foreign(name string) bool {
 	exe, err := os.Executable()
 	if err != nil {

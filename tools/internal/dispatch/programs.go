@@ -1,4 +1,5 @@
-// Package dispatch selects the program that rolekey runs, by the name of its file or by its first argument.
+// Package dispatch selects which program the multi-call binary rolekey runs, based on the name under
+// which it was invoked or on its first argument.
 package dispatch
 
 import (
@@ -8,10 +9,10 @@ import (
 	"rolekey/tools/cli"
 )
 
-// program is one of the programs. run returns its exit code.
+// program is one of the programs built into the rolekey binary. Its run function returns the exit code.
 type program struct {
-	word  string // its name behind rolekey
-	link  string // its own name
+	word  string // subcommand of rolekey that runs the program, such as "node"
+	link  string // name of the link that runs the program directly, such as "gnt-node"
 	short string
 	run   func(args []string, names func(string) string) int
 }
@@ -33,7 +34,8 @@ func commands(p cli.Program) func([]string, func(string) string) int {
 	}
 }
 
-// Run runs the program by whose name it was called.
+// Run runs the program named by argv[0], such as gnt-node, and returns its exit code. If argv[0]
+// matches no program, the first argument selects one.
 func Run(argv []string) int {
 	if len(argv) == 0 {
 		argv = []string{"rolekey"}

@@ -16,13 +16,15 @@ import (
 	"rolekey/tools/internal/suggest"
 )
 
-// runWord runs the program that the first word names.
+// runWord runs the program selected by the first argument, as in "rolekey node list", and returns its
+// exit code.
 func runWord(args []string) int {
 	code := 0
 	cmd := rootCommand(&code)
 	cmd.SetOut(&safetext.Writer{Out: os.Stdout})
 	cmd.SetErr(&safetext.Writer{Out: os.Stderr})
 	cmd.SetArgs(wordFirst(cmd, args))
+
 	if failed, err := cmd.ExecuteC(); err != nil {
 		if failed == cmd && len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 			err = refuseWords(cmd, args)
@@ -33,7 +35,8 @@ func runWord(args []string) int {
 	return code
 }
 
-// rootCommand makes the list of all programs. They leave their exit codes in code.
+// rootCommand returns the "rolekey" command, which has a subcommand for each program. The program that
+// runs stores its exit code in *code.
 func rootCommand(code *int) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rolekey",
@@ -47,7 +50,8 @@ func rootCommand(code *int) *cobra.Command {
 		SilenceErrors: true,
 	}
 
-	version := cmd.Flags().BoolP("version", "v", false, "print the version") // cobra's makes the program larger
+	// Define --version by hand, because cobra's built-in version flag makes the binary larger.
+	version := cmd.Flags().BoolP("version", "v", false, "print the version")
 	cmd.Run = func(*cobra.Command, []string) {
 		if *version {
 			fmt.Fprintln(cmd.OutOrStdout(), "rolekey", buildinfo.Version())
@@ -55,7 +59,7 @@ func rootCommand(code *int) *cobra.Command {
 		}
 		*code = 1
 		cmd.SetOut(cmd.ErrOrStderr())
-		_ = cmd.Help() // it has nothing to fail at
+		_ = cmd.Help() // Help never returns an error
 	}
 
 	addPrograms(cmd, code)
@@ -72,7 +76,7 @@ func addPrograms(cmd *cobra.Command, code *int) {
 		cmd.AddCommand(&cobra.Command{
 			Use:                p.word,
 			Short:              p.short,
-			DisableFlagParsing: true, // the program reads them
+			DisableFlagParsing: true, // the program parses its own flags
 			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, ExpandNames) },
 		})
 	}
@@ -88,7 +92,9 @@ func addPrograms(cmd *cobra.Command, code *int) {
 		})
 	}
 
-	cmd.AddCommand(&cobra.Command{ // it has no name of its own, and its texts name Ganeti's programs
+	// "rolekey ganeti" is not in the programs table: it has no link name, and the gnt-* commands in its
+	// output are Ganeti's and must not be rewritten.
+	cmd.AddCommand(&cobra.Command{
 		Use:                "ganeti",
 		Short:              command.Summary,
 		DisableFlagParsing: true,
@@ -103,14 +109,16 @@ func addPrograms(cmd *cobra.Command, code *int) {
 	})
 }
 
-// shortForms are the commands of gnt-cluster that also work directly behind rolekey.
+// shortForms lists the subcommands of gnt-cluster that also work directly after "rolekey", so that
+// "rolekey status" is short for "rolekey cluster status".
 var shortForms = []struct{ word, short string }{
 	{"status", "Show whether the cluster is healthy, and what to do if not"},
 	{"admin", "Manage the people who have access"},
 	{"grants", "Deliver certificates, secrets and files to services"},
 }
 
-// insertWord returns the arguments of gnt-cluster for those of a short form.
+// insertWord builds the gnt-cluster arguments for a shortcut such as "rolekey status". It puts the
+// subcommand word before args, but after a leading help or completion request.
 func insertWord(word string, args []string) []string {
 	if len(args) > 0 && leastWords[args[0]] > 0 {
 		return slices.Concat(args[:1], []string{word}, args[1:])
@@ -118,23 +126,25 @@ func insertWord(word string, args []string) []string {
 	return append([]string{word}, args...)
 }
 
-// leastWords has the requests about a command, and how many words one has that names a program.
+// leastWords maps cobra's help and completion commands to the minimum number of arguments, counting the
+// command itself, at which the second argument is a complete program name.
 var leastWords = map[string]int{"help": 2, "__complete": 3, "__completeNoDesc": 3}
 
-// wordFirst turns "help node list" into "node help list". The shell's requests for
-// completions are of the same kind; while the word itself is incomplete, it stays behind.
+// wordFirst moves the program's name to the front of a help or shell completion request, so that the
+// program handles it: "help node list" becomes "node help list". If the program's name is itself being
+// completed, args is returned unchanged.
 func wordFirst(root *cobra.Command, args []string) []string {
 	if len(args) == 0 || leastWords[args[0]] == 0 || len(args) < leastWords[args[0]] {
 		return args
 	}
-	if c, _, err := root.Find(args[1:2]); err != nil || !c.DisableFlagParsing { // it is no program
+	if c, _, err := root.Find(args[1:2]); err != nil || !c.DisableFlagParsing { // args[1] is not a program
 		return args
 	}
 	return slices.Concat(args[1:2], args[:1], args[2:])
 }
 
-// refuseWords returns the error for words that name no program. It offers the programs that have
-// such a command.
+// refuseWords returns the error for a command line whose first word is not a program. If some programs
+// have a subcommand of that name, the error suggests them.
 func refuseWords(root *cobra.Command, words []string) error {
 	var like []string
 	for _, tree := range []*cobra.Command{cli.BuildTree(cli.Cluster), cli.BuildTree(cli.Node), cli.BuildTree(cli.Job), buildNodedTree()} {
