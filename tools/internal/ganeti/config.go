@@ -28,7 +28,7 @@ type Node struct {
 	Address netip.Addr   `json:"address"`
 	// Secondary is the address in the replication network. It is zero if the node has only one address.
 	Secondary     netip.Addr `json:"secondary,omitzero"`
-	SSHPort       uint16     `json:"ssh_port"` // from the node, its group or the cluster
+	SSHPort       uint16     `json:"ssh_port"` // set on the node, or inherited from its group or the cluster
 	Candidate     bool       `json:"candidate"`
 	MasterCapable bool       `json:"master_capable"`
 	Offline       bool       `json:"offline"`

@@ -1,13 +1,25 @@
-// Package ganeti has the types that the parts of "rolekey ganeti" share: Ganeti's configuration, the
-// facts of one machine, and the calls that change a machine. It does no I/O.
+// Package ganeti defines the types that the parts of "rolekey ganeti" share: Ganeti's configuration,
+// the facts collected about one machine, and the calls that change a machine. It does no I/O.
 //
-// The folders below it are a client of Rolekey's commands and of Ganeti's. No daemon imports them.
+// Its subpackages act as clients of Rolekey's and Ganeti's commands. No daemon imports them.
 //
 //	host         reads and changes this machine, and reaches the others with Ganeti's ssh
-//	machinekeys  finds the keys by which one node opens another, whatever its role
+//	machinekeys  finds keys with which one node can log in to another, whatever its role
 //	adopt        takes over from Ganeti, step by step
-//	rolesync     copies Ganeti's roles
-//	status       compares both clusters
-//	release      gives the keys back
-//	command      the command line
+//	rolesync     copies the node roles from Ganeti to Rolekey
+//	status       compares the Ganeti cluster with the Rolekey cluster
+//	release      hands the management of root's SSH keys back
+//	command      implements the command line
+//
+// These packages use the following terms:
+//
+//   - An adoption runs Rolekey on the nodes of a Ganeti cluster. A full adoption takes over root's
+//     SSH keys from Ganeti; a people-only adoption manages only people and grants.
+//   - A release undoes an adoption.
+//   - The site is the organization that runs the cluster, with its own tools for distributing keys.
+//   - A machine key is a private key that root's ssh on a node offers independently of Rolekey.
+//   - Retiring a key moves its lines from authorized_keys to a file from which a release can
+//     restore them.
+//   - A pin is an ssh_config entry that makes ssh accept only a node's own host key, instead of the
+//     host key that Ganeti copies to all nodes.
 package ganeti

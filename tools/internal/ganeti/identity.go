@@ -9,18 +9,23 @@ import (
 	"rolekey/internal/machinekey"
 )
 
-// Identity is a key whose private half root's ssh on a node offers by default: a machine key.
+// Identity describes a machine key: an SSH key pair on a node that root's ssh offers by default.
 type Identity struct {
 	Key  cluster.SSHKey `json:"key"`
 	File string         `json:"file"`
-	// Authority is the fingerprint of the key that has signed the identity's certificate, if it has one.
+
+	// Authority is the fingerprint of the SSH CA that signed this key's certificate. It is empty if the
+	// key has no certificate.
 	Authority string `json:"authority,omitempty"`
-	// Signature is that of FormatClaim, in the wire format of SSH. A key with a passphrase has none.
+
+	// Signature is the key's signature over the message from FormatClaim, in SSH wire format. It proves
+	// that the node has the private key. It is nil for a key with a passphrase.
 	Signature []byte `json:"signature,omitempty"`
 }
 
-// FormatClaim returns what a node signs to prove that it has a private key. No login signs such a text.
-// It has the node's name, because the machine may be in no cluster yet.
+// FormatClaim returns the message that a node signs to prove that it has a private key. An SSH login
+// never signs a message of this form. The message identifies the node by name, because the machine may
+// not be in a Rolekey cluster yet.
 func FormatClaim(node cluster.Name) []byte {
 	return fmt.Appendf(nil, "rolekey machine key 1\x00%s", node)
 }
@@ -29,7 +34,8 @@ func (id Identity) isProvedBy(node cluster.Name) bool {
 	return machinekey.Verify(id.Key, FormatClaim(node), id.Signature)
 }
 
-// IsAdmittedBy reports whether a line has the key, or the authority of its certificate.
+// IsAdmittedBy reports whether an authorized_keys line authorizes id, either by listing its key or by
+// trusting the CA that signed its certificate.
 func (id Identity) IsAdmittedBy(line KeyLine) bool {
 	if line.IsAuthority {
 		return line.Fingerprint == id.Authority
@@ -37,11 +43,14 @@ func (id Identity) IsAdmittedBy(line KeyLine) bool {
 	return line.Fingerprint == id.Key.Fingerprint()
 }
 
-// MaxIdentities is the number of identities that count for one node.
+// MaxIdentities is the maximum number of root's SSH keys that are considered for one node. Any further
+// keys that the node reports are ignored.
 const MaxIdentities = 16
 
-// ListIdentities returns the machine keys of a node. A regular node must prove each by a signature.
-// Otherwise it could have a person's key reported, and keep it from counting as the emergency key.
+// ListIdentities returns the machine keys of node n, the keys that root's ssh there offers by default.
+// A node that is not a master candidate must prove each key with a signature. Otherwise it could claim
+// a person's key, which would then be reported as a machine key and not be accepted as the emergency
+// key.
 func ListIdentities(n Node, f Facts) (list []Identity) {
 	for _, id := range f.Identities[:min(len(f.Identities), MaxIdentities)] {
 		if n.Candidate || id.isProvedBy(n.Name) {
@@ -52,8 +61,10 @@ func ListIdentities(n Node, f Facts) (list []Identity) {
 	return list
 }
 
-// ListUnprovedFiles returns the files of a node that may have a machine key which is not proved.
-// Older releases sign with DSA keys, which this one cannot verify.
+// ListUnprovedFiles returns the private key files on node n for which there is no valid proof that the
+// node has the key. Either the node could not sign with the key, or it is a regular node and its
+// signature does not verify. For example, older Rolekey releases sign with DSA keys, which this release
+// cannot verify.
 func ListUnprovedFiles(n Node, f Facts) []string {
 	files := slices.Clone(f.Unproved[:min(len(f.Unproved), MaxIdentities)])
 	for _, id := range f.Identities[:min(len(f.Identities), MaxIdentities)] {
@@ -64,14 +75,16 @@ func ListUnprovedFiles(n Node, f Facts) []string {
 	return files
 }
 
-// namesKey reports whether an identity is in the file that Ganeti would manage.
+// namesKey reports whether id's file has the name that Ganeti uses for root's key, such as id_rsa.
 func (c Config) namesKey(id Identity) bool { return path.Base(id.File) == "id_"+c.SSHKeyType }
 
-// HasGanetiKey reports whether root has a key pair of Ganeti's type.
+// HasGanetiKey reports whether root on the machine has a key pair of the type configured in Ganeti,
+// such as id_rsa.
 func (f Facts) HasGanetiKey(cfg Config) bool { return slices.ContainsFunc(f.Identities, cfg.namesKey) }
 
-// FindSharedKey returns nodes that have the same key for Ganeti's ssh, or nil. Ganeti cannot manage such
-// a key: a demotion of one of them would take it from all.
+// FindSharedKey returns the largest group of nodes that share one root key for Ganeti's ssh, or nil if
+// there is none. Ganeti cannot manage a shared key, because demoting one of these nodes would revoke
+// the key for all of them.
 func FindSharedKey(cfg Config, facts map[cluster.Name]Facts) (sharing []cluster.Name) {
 	holders := map[string][]cluster.Name{}
 	hasGanetiKey := slices.ContainsFunc(cfg.Nodes, func(n Node) bool { return n.Candidate && facts[n.Name].HasGanetiKey(cfg) })
@@ -82,7 +95,10 @@ func FindSharedKey(cfg Config, facts map[cluster.Name]Facts) (sharing []cluster.
 			}
 		}
 	}
-	for _, n := range cfg.Nodes { // two regular nodes could agree on any key
+
+	// Consider only keys that a master candidate has. Two regular nodes could collude to report the
+	// same arbitrary key.
+	for _, n := range cfg.Nodes {
 		for _, id := range facts[n.Name].Identities {
 			if nodes := holders[id.Key.Fingerprint()]; n.Candidate && len(nodes) > max(1, len(sharing)) {
 				sharing = nodes

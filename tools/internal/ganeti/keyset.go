@@ -7,52 +7,59 @@ import (
 	"rolekey/cluster"
 )
 
-// KeyOrigin says why a line of authorized_keys counts as Ganeti's. It is empty for other lines.
+// KeyOrigin is the reason why a line of authorized_keys is attributed to Ganeti. It is empty for lines
+// that are not Ganeti's.
 type KeyOrigin string
 
-// The origins, from the most certain to the least.
+// The reasons for attributing a key to Ganeti, from the most certain to the least.
 const (
-	// KeyListed is in ganeti_pub_keys of a node.
+	// KeyListed means that the key is in the ganeti_pub_keys file of some node.
 	KeyListed KeyOrigin = "listed"
-	// KeyOnNode is a present or former key pair of root on a node.
+	// KeyOnNode means that the key is a current or previous key of root on some node.
 	KeyOnNode KeyOrigin = "on-node"
-	// KeyRetired was retired on a node.
+	// KeyRetired means that an adoption has already removed the key from authorized_keys on some node.
 	KeyRetired KeyOrigin = "retired"
-	// KeyNamedAfterNode has the form of the lines that Ganeti writes: a type of Ganeti's, no options
-	// and the comment root@NODE. Renewals leave such lines behind.
+	// KeyNamedAfterNode means that the line looks like one written by Ganeti: it has a key type that
+	// Ganeti supports, no options, and the comment root@NODE. Ganeti's key renewals leave such lines
+	// behind.
 	KeyNamedAfterNode KeyOrigin = "named-after-node"
 )
 
-// KeySet tells Ganeti's lines of authorized_keys from all others.
+// KeySet is the set of SSH keys attributed to Ganeti. It distinguishes Ganeti's lines in
+// authorized_keys from all other lines.
 type KeySet struct {
-	origins  map[string]KeyOrigin // by fingerprint, as the candidates tell
-	claimed  map[string]KeyOrigin // as the other nodes tell
+	origins  map[string]KeyOrigin // Ganeti's keys by fingerprint, as reported by master candidates
+	claimed  map[string]KeyOrigin // Ganeti's keys by fingerprint, as reported by less trusted regular nodes
 	comments map[string]bool
-	machine  map[string]bool // the fingerprints of machine keys
+	machine  map[string]bool // fingerprints of the keys that root's ssh on some node offers by default
 }
 
-// CollectKeys returns the keys of Ganeti that the facts of the nodes show. Nodes may be missing.
-// The word of a regular node counts only for lines with the comment root@NODE. Otherwise it could
-// have a person's key retired on all nodes.
+// CollectKeys builds the set of Ganeti's keys from the facts that the nodes reported. facts need not
+// cover every node. A key reported only by regular nodes is treated as Ganeti's only in lines with the
+// comment root@NODE. Otherwise a regular node could get a person's key removed from all nodes.
 func CollectKeys(cfg Config, facts map[cluster.Name]Facts) KeySet {
 	comments, machine := map[string]bool{}, map[string]bool{}
 	var candidates, regular []Facts
 	for _, n := range cfg.Nodes {
 		short, _, _ := strings.Cut(string(n.Name), ".")
 		comments["root@"+string(n.Name)], comments["root@"+short] = true, true
+
 		for _, id := range ListIdentities(n, facts[n.Name]) {
 			machine[id.Key.Fingerprint()] = true
 		}
+
 		if n.Candidate {
 			candidates = append(candidates, facts[n.Name])
 		} else {
 			regular = append(regular, facts[n.Name])
 		}
 	}
+
 	return KeySet{indexOrigins(candidates), indexOrigins(regular), comments, machine}
 }
 
-// indexOrigins returns the most certain origin of each key.
+// indexOrigins maps the fingerprint of each Ganeti key in facts to its KeyOrigin. If several origins
+// apply, the most certain one wins.
 func indexOrigins(facts []Facts) map[string]KeyOrigin {
 	origins := map[string]KeyOrigin{}
 	add := func(origin KeyOrigin, list func(Facts) []string) {
@@ -68,7 +75,8 @@ func indexOrigins(facts []Facts) map[string]KeyOrigin {
 	return origins
 }
 
-// FindOrigin returns why a line is Ganeti's, or "".
+// FindOrigin returns the reason why an authorized_keys line is attributed to Ganeti, or "" if it is
+// not.
 func (s KeySet) FindOrigin(line KeyLine) KeyOrigin {
 	if origin, ok := s.origins[line.Fingerprint]; ok {
 		return origin
@@ -84,8 +92,9 @@ func (s KeySet) FindOrigin(line KeyLine) KeyOrigin {
 	return ""
 }
 
-// SplitLines returns Ganeti's lines of one file and the others, each in their order. Keys are
-// retired by fingerprint, so all lines with the same key are on the same side.
+// SplitLines splits the lines of one authorized_keys file into Ganeti's lines and the others, keeping
+// their order. If one line with a key is Ganeti's, all lines with that key are, because keys are
+// removed by fingerprint.
 func (s KeySet) SplitLines(lines []KeyLine) (ganeti, others []KeyLine) {
 	for _, line := range lines {
 		if slices.ContainsFunc(lines, func(l KeyLine) bool { return l.Fingerprint == line.Fingerprint && s.FindOrigin(l) != "" }) {
@@ -97,18 +106,20 @@ func (s KeySet) SplitLines(lines []KeyLine) (ganeti, others []KeyLine) {
 	return ganeti, others
 }
 
-// IsMachineKey reports whether root's ssh on a node offers a key by default.
+// IsMachineKey reports whether root's ssh on some node offers the key with this fingerprint by default.
 func (s KeySet) IsMachineKey(fingerprint string) bool { return s.machine[fingerprint] }
 
-// ListEmergencyKeys returns the fingerprints of the emergency keys that noded has found, except for
-// those of Ganeti and of machines, which only the facts of all nodes show.
+// ListEmergencyKeys returns the fingerprints of the emergency keys that noded found on the machine
+// described by f. It excludes Ganeti's keys and the nodes' own keys. noded cannot exclude those itself,
+// because recognizing them takes the facts of all nodes.
 func (s KeySet) ListEmergencyKeys(f Facts) []string {
 	_, kept := s.SplitLines(f.ListKeyLines())
 	return ListFingerprints(slices.DeleteFunc(kept, func(l KeyLine) bool { return !f.isEmergencyKey(l) || s.IsMachineKey(l.Fingerprint) }))
 }
 
 func (f Facts) isEmergencyKey(l KeyLine) bool {
-	if f.KeyFiles == nil || f.KeyFiles.Emergency == nil { // noded is stopped, or of an older release
+	if f.KeyFiles == nil || f.KeyFiles.Emergency == nil {
+		// noded is stopped or too old to list emergency keys, so accept any line without options.
 		return !l.HasOptions
 	}
 	return slices.Contains(f.KeyFiles.Emergency, l.Fingerprint)

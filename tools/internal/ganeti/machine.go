@@ -7,115 +7,167 @@ import (
 	"rolekey/cluster"
 )
 
-// The errors of calls to another machine wrap these.
+// Sentinel errors for failed calls to another machine. Test for them with errors.Is.
 var (
 	// ErrUnreachable means that ssh could not log in, or lost the connection. The call may have taken effect.
 	ErrUnreachable = errors.New("cannot be reached with Ganeti's ssh")
-	// ErrNoRolekey means that the machine has no Rolekey, or one that cannot serve the call.
+	// ErrNoRolekey means that Rolekey is not installed on the machine, or that its version cannot serve
+	// the call.
 	ErrNoRolekey = errors.New("has no suitable Rolekey")
 )
 
-// Machine is one node of Ganeti, this one or another. Every call can be repeated, and replaces
-// files atomically.
+// Machine is a Ganeti node, either the local machine or a remote one. Every method can safely be
+// repeated, and replaces files atomically.
 type Machine interface {
-	// Inspect reads the facts. It changes nothing.
+	// Inspect collects the Facts about the machine. It changes nothing.
 	Inspect(ctx context.Context) (Facts, error)
-	// ReadConfig reads the machine's config.data. Only that of Ganeti's master is current.
+
+	// ReadConfig reads the machine's copy of Ganeti's config.data. Only the copy on Ganeti's master is
+	// sure to be current.
 	ReadConfig(ctx context.Context) (Config, error)
+
 	// RunRolekey runs "rolekey ARGS". An exit code other than 0 is not an error.
 	RunRolekey(ctx context.Context, input []byte, args ...string) (Result, error)
-	// PredictPins returns what would keep Rolekey's keys and pins from working. It changes nothing.
+
+	// PredictPins returns the problems on the machine that would keep Rolekey's SSH keys and pinned
+	// host keys from working after an adoption. It changes nothing.
 	PredictPins(ctx context.Context) ([]Obstacle, error)
-	// AskSSHD offers public keys to the machine's sshd. The result says by fingerprint whether it would
-	// accept them for root, and lacks the keys about which it gave no answer.
+
+	// AskSSHD offers public keys to the machine's sshd. The result maps each key's fingerprint to
+	// whether sshd would accept the key for root. Keys for which sshd gave no answer are omitted.
 	AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]bool, error)
-	// StoreRecord replaces the machine's copy of the record.
+
+	// StoreRecord replaces the machine's copy of the adoption record with r.
 	StoreRecord(ctx context.Context, r Record) error
-	// ClearRecord deletes it, and archives the retired lines, so that no later release puts them back.
+
+	// ClearRecord deletes the machine's adoption record. It also archives the authorized_keys lines
+	// saved by RetireKeys, so that a later "rolekey ganeti release" does not restore them.
 	ClearRecord(ctx context.Context) error
-	// PrepareJoin restricts noded to the machine's own Ed25519 host key.
+
+	// PrepareJoin configures noded to use only the machine's own Ed25519 host key, not the host keys
+	// that Ganeti shares between nodes.
 	PrepareJoin(ctx context.Context) error
-	// OfferOwnKey makes root's ssh offer Ganeti's key to the nodes even beside Rolekey's drop-in, which
-	// otherwise hides it, or ends that. An adoption needs it from before Rolekey's SSH is on until
-	// Ganeti's keys are retired on all nodes.
+
+	// OfferOwnKey sets whether root's ssh offers Ganeti's key to the nodes despite Rolekey's ssh_config
+	// drop-in, which would otherwise hide that key. An adoption turns this on before enabling Rolekey's
+	// SSH keys, and off once Ganeti's keys are removed from authorized_keys on all nodes.
 	OfferOwnKey(ctx context.Context, offer bool) error
-	// Install sets up what the mode needs on each node: the timer, and for a full adoption the hooks.
+
+	// Install sets up what a node needs for the given adoption mode: the systemd timer that runs sync
+	// and, for a full adoption, the Ganeti hooks.
 	Install(ctx context.Context, mode cluster.GanetiMode) error
-	// PinHostKeys makes root's ssh accept only each node's own host key, as the candidate map has it.
+
+	// PinHostKeys makes root's ssh accept from each node only that node's own host key, as listed in
+	// the candidate map.
 	PinHostKeys(ctx context.Context) error
+
 	// Uninstall reverses Install and PinHostKeys, but not OfferOwnKey.
 	Uninstall(ctx context.Context) error
-	// ProveLogins logs in from this machine to each node as Ganeti does, but with one kind of key only.
+
+	// ProveLogins logs in from this machine to each node in to, as Ganeti does, but offering only the
+	// kind of keys selected by with. It returns the logins that failed.
 	ProveLogins(ctx context.Context, with KeyOwner, to []Node) ([]LoginFailure, error)
-	// RetireKeys moves the lines with these fingerprints from authorized_keys to the file of retired lines.
+
+	// RetireKeys removes the lines with these key fingerprints from authorized_keys, and saves them in
+	// a separate file so that they can be restored.
 	RetireKeys(ctx context.Context, fingerprints []string) error
-	// RestoreRetired puts the retired lines back into their files, and offers the keys as OfferOwnKey does.
+
+	// RestoreRetired puts the lines that RetireKeys removed back into their files. It also has the
+	// effect of OfferOwnKey with offer set to true.
 	RestoreRetired(ctx context.Context) error
-	// EnsureKeys makes the key pair of root that Ganeti expects and its host keys, if they are missing.
+
+	// EnsureKeys generates root's key pair and the host keys that Ganeti expects, if they are missing,
+	// and returns the public keys.
 	EnsureKeys(ctx context.Context, keyType string, bits int) (OwnKeys, error)
-	// RestoreKeys writes the files with which Ganeti's own keys work, and offers Ganeti's key as
-	// OfferOwnKey does. It removes no line of authorized_keys.
+
+	// RestoreKeys writes the entries in r to ganeti_pub_keys, authorized_keys and Ganeti's known_hosts,
+	// so that Ganeti's own keys work again. It also makes ssh offer Ganeti's key, as OfferOwnKey does.
+	// It removes no line from authorized_keys.
 	RestoreKeys(ctx context.Context, r Restoration) error
-	// SetModifySSHSetup sets Ganeti's flag while no job of Ganeti runs. Only Ganeti's master can.
+
+	// SetModifySSHSetup sets Ganeti's modify_ssh_setup flag, which says whether Ganeti manages root's
+	// SSH keys. It makes the change while no Ganeti job is running, and works only on Ganeti's master.
 	SetModifySSHSetup(ctx context.Context, value bool) error
 }
 
-// Facts describes one machine.
+// Facts is the result of inspecting one machine: its software versions, its SSH keys and the state of
+// the adoption there.
 type Facts struct {
-	Name           cluster.Name `json:"name,omitempty"`   // as Ganeti names this machine
-	Master         cluster.Name `json:"master,omitempty"` // of Ganeti, by this machine's ssconf
+	Name           cluster.Name `json:"name,omitempty"`   // this machine's node name in Ganeti
+	Master         cluster.Name `json:"master,omitempty"` // Ganeti's master, according to this machine's ssconf files
 	ClusterName    cluster.Name `json:"cluster_name,omitempty"`
 	GanetiVersion  string       `json:"ganeti_version"`
 	RolekeyVersion string       `json:"rolekey_version"`
-	OpenSSHVersion string       `json:"openssh_version"` // of the client, such as 9.2
-	HostKey        string       `json:"host_key"`        // Ed25519, as "TYPE BASE64"; empty if there is none
+	OpenSSHVersion string       `json:"openssh_version"` // version of the ssh client, such as 9.2
+	HostKey        string       `json:"host_key"`        // Ed25519 host key as "TYPE BASE64"; empty if there is none
+
 	// Member is the UUID of the Rolekey cluster that the machine belongs to; empty if there is none.
 	Member string `json:"member"`
-	// Obstacles are the fatal findings of "noded check", such as a port of Ganeti's, each with its remedy.
+
+	// Obstacles lists the fatal findings of "noded check", each with its remedy. An example is a port
+	// that conflicts with one of Ganeti's.
 	Obstacles []string `json:"obstacles"`
-	// OwnKeys has the fingerprints of root's key pairs that Ganeti made, with those of earlier renewals.
+
+	// OwnKeys holds the fingerprints of the key pairs that Ganeti generated for root on this machine,
+	// including old pairs left by key renewals.
 	OwnKeys []string `json:"own_keys"`
-	// ListedKeys has the fingerprints in ganeti_pub_keys.
+
+	// ListedKeys holds the fingerprints of the keys in Ganeti's ganeti_pub_keys file.
 	ListedKeys []string `json:"listed_keys"`
-	// Listed has the lines of that file by the UUID of their node.
+
+	// Listed maps node UUIDs to their public keys, as listed in ganeti_pub_keys.
 	Listed map[string]string `json:"listed"`
-	// Authorized has the lines that Rolekey does not manage in the files from which it retires keys.
+
+	// Authorized holds the lines in root's authorized_keys and authorized_keys2 that Rolekey does not
+	// manage. These are the files from which RetireKeys removes lines.
 	Authorized []KeyLine `json:"authorized"`
 	Retired    []KeyLine `json:"retired"`
-	// CandidateCerts is ssconf_master_candidates_certs, in the form of Config.CandidateCerts.
+
+	// CandidateCerts is the content of Ganeti's ssconf_master_candidates_certs file. Like
+	// Config.CandidateCerts, it maps node UUIDs to certificate digests.
 	CandidateCerts map[string]string `json:"candidate_certs"`
-	// Installed is the mode of the last Install, and Defects names what is missing of it or of the pins.
+
+	// Installed is the adoption mode of the last Machine.Install, or "" if nothing is installed.
+	// Defects lists the parts of that installation, including the pinned host keys, that are missing or
+	// wrong.
 	Installed cluster.GanetiMode `json:"installed"`
 	Defects   []string           `json:"defects"`
-	// OffersOwnKey is what OfferOwnKey or RestoreKeys set last.
+
+	// OffersOwnKey reports whether root's ssh is configured to offer Ganeti's key alongside Rolekey's,
+	// as set by OfferOwnKey or RestoreKeys.
 	OffersOwnKey bool `json:"offers_own_key"`
 
-	// KeepsRecord is false for release 0.3.0, which has none of the following.
+	// KeepsRecord reports whether the machine's version of Rolekey supports adoption records. It is
+	// false for Rolekey 0.3.0, which sends none of the fields below.
 	KeepsRecord    bool       `json:"keeps_record"`
 	Record         Record     `json:"record,omitzero"`
-	RetiredEarlier []string   `json:"retired_earlier"` // fingerprints of the archived lines
+	RetiredEarlier []string   `json:"retired_earlier"` // fingerprints of the keys that earlier adoptions removed
 	Identities     []Identity `json:"identities"`
-	KeyFiles       *KeyFiles  `json:"key_files"`   // nil: noded does not tell
-	KnownHosts     []string   `json:"known_hosts"` // the lines of Ganeti's known_hosts, on its master
+	KeyFiles       *KeyFiles  `json:"key_files"`   // nil if noded did not report sshd's key files
+	KnownHosts     []string   `json:"known_hosts"` // lines of Ganeti's known_hosts; set only on Ganeti's master
 
-	// Unproved has the files of machine keys with which the node cannot sign, although they have no
-	// passphrase. Releases before 0.7.0 do not send it.
+	// Unproved lists root's private key files with which the node could not sign a proof of possession,
+	// although they have no passphrase. Rolekey releases before 0.7.0 do not send this field.
 	Unproved []string `json:"unproved,omitempty"`
 }
 
-// KeyFiles is what noded knows of the files in which sshd looks for root's keys.
+// KeyFiles is noded's report on the files in which sshd looks for root's authorized keys.
 type KeyFiles struct {
-	Paths    []string  `json:"paths"`    // in sshd's order
-	Written  []string  `json:"written"`  // those that get Rolekey's lines
-	Lines    []KeyLine `json:"lines"`    // that Rolekey does not manage
-	Problems []string  `json:"problems"` // why lines may be missing
+	Paths    []string  `json:"paths"`    // all key files, in the order in which sshd reads them
+	Written  []string  `json:"written"`  // files to which Rolekey writes its keys
+	Lines    []KeyLine `json:"lines"`    // lines in the key files that Rolekey does not manage
+	Problems []string  `json:"problems"` // reasons why Lines may be incomplete
+
 	// HasOtherSource says that sshd may accept keys that are in no file, as with AuthorizedKeysCommand.
 	HasOtherSource bool `json:"has_other_source"`
-	// Emergency is as in rpc.LocalRootKeysReply.
+
+	// Emergency holds the fingerprints of root's emergency SSH keys. It is nil if noded is too old to
+	// report them; see rpc.LocalRootKeysReply.
 	Emergency []string `json:"emergency,omitzero"`
 }
 
-// ListKeyLines returns the lines that sshd reads for root, and that Rolekey does not manage.
+// ListKeyLines returns the lines in root's authorized key files that Rolekey does not manage. It uses
+// noded's report on all of sshd's key files if there is one, and f.Authorized otherwise.
 func (f Facts) ListKeyLines() []KeyLine {
 	if f.KeyFiles == nil {
 		return f.Authorized
@@ -123,7 +175,8 @@ func (f Facts) ListKeyLines() []KeyLine {
 	return f.KeyFiles.Lines
 }
 
-// NameSiteFile returns a file in which the site can authorize a key.
+// NameSiteFile returns the path of a file to which the operator can add a key to authorize it for root.
+// It prefers a file that already has keys that Rolekey does not manage.
 func (f Facts) NameSiteFile() string {
 	for _, line := range f.ListKeyLines() {
 		if !line.IsAuthority && line.File != "" {
@@ -136,11 +189,11 @@ func (f Facts) NameSiteFile() string {
 	return f.KeyFiles.Paths[0]
 }
 
-// Obstacle is a fault of a machine that an adoption would meet.
+// Obstacle is a problem on a machine that would get in the way of an adoption.
 type Obstacle struct {
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"`
-	// Uncertain says that the adoption may work nevertheless.
+	// Uncertain means that the adoption may succeed despite the problem.
 	Uncertain bool `json:"uncertain"`
 }
 
@@ -150,7 +203,7 @@ type KeyLine struct {
 	Type        string `json:"type"`
 	Comment     string `json:"comment"`
 	HasOptions  bool   `json:"has_options"`
-	IsAuthority bool   `json:"is_authority,omitempty"` // the key signs certificates
+	IsAuthority bool   `json:"is_authority,omitempty"` // cert-authority line: the key is an SSH CA
 	File        string `json:"file,omitempty"`
 }
 
@@ -164,19 +217,23 @@ type Result struct {
 // KeyOwner selects the keys with which a login is tried.
 type KeyOwner string
 
-// The owners of keys.
+// The kinds of keys with which Machine.ProveLogins can log in.
 const (
-	// RolekeyKeys is the candidate's key of Rolekey, with pinned host keys.
+	// RolekeyKeys selects the master candidate's Rolekey key. Hosts are verified against the pinned
+	// host keys.
 	RolekeyKeys KeyOwner = "rolekey"
-	// GanetiKeys is root's key pair that Ganeti made, with Ganeti's known_hosts.
+	// GanetiKeys selects the key pair that Ganeti generated for root. Hosts are verified against
+	// Ganeti's known_hosts.
 	GanetiKeys KeyOwner = "ganeti"
-	// SiteKeys is all machine keys, with Ganeti's known_hosts.
+	// SiteKeys selects all keys that root's ssh offers apart from Rolekey's. Hosts are verified against
+	// Ganeti's known_hosts.
 	SiteKeys KeyOwner = "site"
-	// AnyKeys adds the key of Rolekey to those. It tests known_hosts while the other keys are retired.
+	// AnyKeys selects Rolekey's key in addition to SiteKeys. It is used to test Ganeti's known_hosts
+	// while the other keys are still removed from authorized_keys.
 	AnyKeys KeyOwner = "any"
 )
 
-// NameOwner returns the word before "keys" in a message.
+// NameOwner returns the phrase that precedes "keys" in messages, such as "Ganeti's".
 func (o KeyOwner) NameOwner() string {
 	return map[KeyOwner]string{RolekeyKeys: "Rolekey's", GanetiKeys: "Ganeti's", SiteKeys: "the site's", AnyKeys: "any"}[o]
 }
@@ -194,11 +251,14 @@ type OwnKeys struct {
 	Host []string `json:"host"`
 }
 
-// Restoration is what a machine needs so that Ganeti's own keys work.
+// Restoration holds the entries that a machine's key files need for Ganeti's own SSH keys to work
+// again.
 type Restoration struct {
-	Listed     map[string]string `json:"listed"`      // ganeti_pub_keys: root's key by the UUID of each node
+	Listed     map[string]string `json:"listed"`      // content for ganeti_pub_keys: root's public key by node UUID
 	Authorize  []string          `json:"authorize"`   // lines that authorized_keys must have
 	KnownHosts []string          `json:"known_hosts"` // lines that Ganeti's known_hosts must have
-	// MasterHosts has the lines of that file on the master. They come first, so that all nodes get the same file.
+
+	// MasterHosts holds the lines of Ganeti's known_hosts on Ganeti's master. They are written first,
+	// so that all nodes end up with the same file.
 	MasterHosts []string `json:"master_hosts"`
 }

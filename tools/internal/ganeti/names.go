@@ -2,10 +2,10 @@ package ganeti
 
 import "rolekey/internal/safetext"
 
-// maxNamed is the number of items that JoinFirst names.
+// maxNamed is the maximum number of items that JoinFirst lists.
 const maxNamed = 5
 
-// JoinFirst names the first items of a list, and counts the others.
+// JoinFirst joins the first few items with commas, and adds the number of items that it left out.
 func JoinFirst[T ~string](items []T) string {
 	return safetext.JoinItems(items, maxNamed, ", ")
 }

@@ -15,7 +15,8 @@ import (
 	"rolekey/cluster"
 )
 
-// configFile names the members of config.data that are read. Pointers mark those that must be there.
+// configFile holds the fields of Ganeti's config.data that Rolekey reads. Pointer fields are required;
+// the pointer makes a missing value detectable.
 type configFile struct {
 	Serial  *int64                `json:"serial_no"`
 	Cluster clusterEntry          `json:"cluster"`
@@ -48,7 +49,8 @@ type nodeEntry struct {
 	Drained       *bool  `json:"drained"`
 }
 
-// parameters are what a node inherits from its group and from the cluster.
+// parameters holds Ganeti's node parameters (ndparams), which a node inherits from its group and from
+// the cluster unless it sets them itself.
 type parameters struct {
 	Node struct {
 		SSHPort uint16 `json:"ssh_port"`
@@ -61,8 +63,8 @@ var uuidForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 })
 
-// ParseConfig reads Ganeti's config.data. The file holds secrets, so an error quotes nothing of it but
-// the names and UUIDs of nodes.
+// ParseConfig parses Ganeti's config.data. The file holds secrets, so errors quote nothing from it
+// except the names and UUIDs of nodes.
 func ParseConfig(data []byte) (Config, error) {
 	var file configFile
 	if err := json.Unmarshal(data, &file); err != nil {
@@ -78,7 +80,8 @@ func ParseConfig(data []byte) (Config, error) {
 	return cfg, nil
 }
 
-// describeJSONError gives the position only, because the texts of package json quote the input.
+// describeJSONError describes a JSON decoding error by its byte offset only, because the messages of
+// encoding/json quote the input, which may be secret.
 func describeJSONError(err error) string {
 	var syntax *json.SyntaxError
 	var kind *json.UnmarshalTypeError
@@ -120,7 +123,7 @@ func (f configFile) convertCluster() (Config, error) {
 	}, err
 }
 
-// IsKeyType reports whether Ganeti can make root's keys of this type.
+// IsKeyType reports whether keyType is an SSH key type that Ganeti supports for root's keys.
 func IsKeyType(keyType string) bool {
 	return keyType == "rsa" || keyType == "ecdsa" || keyType == "dsa"
 }
@@ -148,15 +151,18 @@ func (f configFile) convertNodes() (nodes []Node, master cluster.Name, err error
 		if seen[n.Name] {
 			return nil, "", fmt.Errorf("two nodes have the name %s", n.Name)
 		}
+
 		if id == f.Cluster.Master {
 			master = n.Name
 		}
 		nodes = append(nodes, n)
 		seen[n.Name] = true
 	}
+
 	if master == "" {
 		return nil, "", errors.New("master_node is none of the nodes")
 	}
+
 	slices.SortFunc(nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	return nodes, master, nil
 }

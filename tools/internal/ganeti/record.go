@@ -7,39 +7,47 @@ import (
 	"rolekey/cluster"
 )
 
-// RecordFormat is the version of a stored Record.
+// RecordFormat is the version of the format in which a Record is stored.
 const RecordFormat = 1
 
 // KeyManager says who distributes root's keys to the nodes when Rolekey does not.
 type KeyManager string
 
-// The managers of keys.
+// The possible values of KeyManager.
 const (
-	// ManagedByGaneti means that Ganeti's modify_ssh_setup is on.
+	// ManagedByGaneti means that Ganeti distributes the keys: its modify_ssh_setup flag is on.
 	ManagedByGaneti KeyManager = "ganeti"
-	// ManagedBySite means that it is off: the site distributes the keys, with a program or by hand.
+	// ManagedBySite means that Ganeti's modify_ssh_setup flag is off, and the operators distribute the
+	// keys with their own tools or by hand.
 	ManagedBySite KeyManager = "site"
 )
 
-// Record is what a full adoption has found. Every node has a copy, so that a release can read it
-// without Rolekey's majority, and after a failover.
+// Record stores what a full adoption found out about the Ganeti cluster, above all who managed root's
+// SSH keys before. Every node has a copy, so that "rolekey ganeti release" can read it even when
+// Rolekey has no majority, and after a master failover.
 type Record struct {
-	Format  int       `json:"format"`  // 0: there is no record
-	UUID    string    `json:"uuid"`    // of Ganeti's cluster
-	Changed time.Time `json:"changed"` // the newest copy counts
-	// KeysBy is empty if release 0.3.0 has adopted the cluster.
+	Format  int       `json:"format"`  // RecordFormat, or 0 if no record is stored
+	UUID    string    `json:"uuid"`    // UUID of the Ganeti cluster
+	Changed time.Time `json:"changed"` // time of the last change; if copies differ, the newest wins
+
+	// KeysBy says who managed root's keys before the adoption. It is empty if Rolekey 0.3.0 adopted the
+	// cluster.
 	KeysBy KeyManager `json:"keys_by,omitempty"`
-	// MachineKeys has the keys by which each node has last opened another. They count for a node that
-	// does not answer, or that Ganeti has removed.
+
+	// MachineKeys lists, for each node, its own SSH keys that gave access to another node at the last
+	// check. The list is used for nodes that do not answer or that Ganeti has removed.
 	MachineKeys map[cluster.Name][]Identity `json:"machine_keys,omitempty"`
-	// Dismissed has the fingerprints of the machine keys that root accepts.
+
+	// Dismissed holds the fingerprints of the nodes' own keys that the administrator has accepted with
+	// "rolekey ganeti dismiss", so that they cause no warning.
 	Dismissed []string `json:"dismissed,omitempty"`
 }
 
-// IsStored reports whether there is a record.
+// IsStored reports whether r is an actual record rather than the zero value.
 func (r Record) IsStored() bool { return r.Format != 0 }
 
-// MakeSuccessor returns a copy that is newer than r, whatever the clock says.
+// MakeSuccessor returns a copy of r to be stored as its next version. The copy's Changed time is later
+// than r's even if the clock is behind.
 func (r Record) MakeSuccessor(cfg Config, now time.Time) Record {
 	r.Format = RecordFormat
 	r.UUID = cfg.UUID
@@ -51,8 +59,9 @@ func (r Record) MakeSuccessor(cfg Config, now time.Time) Record {
 	return r
 }
 
-// FindRecord returns the newest record of Ganeti's candidates. That of a regular node does not count:
-// it could have a release give that node its former access back.
+// FindRecord returns the newest adoption record stored on Ganeti's master candidates, or the zero
+// Record. Records on regular nodes are ignored, because such a node could forge one that makes "rolekey
+// ganeti release" restore the node's previous access.
 func FindRecord(cfg Config, facts map[cluster.Name]Facts) (newest Record) {
 	for _, n := range cfg.Nodes {
 		if r := facts[n.Name].Record; n.Candidate && r.UUID == cfg.UUID && r.Changed.After(newest.Changed) {
