@@ -1,8 +1,11 @@
-// Package adopt takes a live Ganeti's nodes into a cluster of Rolekey.
+// Package adopt brings the nodes of a running Ganeti cluster into a Rolekey cluster.
 //
-// The record says what was found, but not the progress. Each run surveys both clusters and derives
-// the steps that are still needed, so any run can finish an interrupted one.
-// Ganeti's own keys keep working until every login that Ganeti needs has been proved without them.
+// An adoption stores what it found on the nodes (ganeti.Record), but not its progress. Each run takes a
+// survey, a snapshot of both clusters, and derives the steps that are still needed, so any run can
+// finish an interrupted one. A pass is one survey followed by those steps.
+//
+// Ganeti's own SSH keys keep working until every login that Ganeti needs has been tested with Rolekey's
+// keys alone. The code calls this test the proof. Package ganeti defines further terms.
 package adopt
 
 import (
@@ -16,31 +19,35 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// SSHLease is the SSH lease that a full adoption sets.
+// SSHLease is the value of --ssh-lease that a full adoption sets. It limits how long Ganeti's SSH
+// logins keep working while Rolekey has no majority.
 const SSHLease = 30 * 24 * time.Hour
 
 const (
-	maxPasses   = 6  // one ends at Ganeti's flag, and one at each change of Ganeti's nodes
-	maxParallel = 16 // machines that are worked on at once
-	maxAttempts = 6  // to promote, and to log in
+	// maxPasses limits how often Apply inspects the clusters and starts on the steps. It starts over
+	// after clearing Ganeti's modify_ssh_setup, and whenever Ganeti's nodes change.
+	maxPasses = 6
+
+	maxParallel = 16 // maximum number of machines handled concurrently
+	maxAttempts = 6  // maximum attempts at promoting nodes, and at testing logins
 )
 
-// Options is what the administrator asks for.
+// Options holds the administrator's choices for an adoption.
 type Options struct {
 	Mode       cluster.GanetiMode
-	Name       cluster.Name // of Rolekey's cluster; empty: that of Ganeti's
+	Name       cluster.Name // name of the Rolekey cluster; empty means the name of the Ganeti cluster
 	Recipients []string     // public keys to which a new recovery key is encrypted
-	Admin      *Admin       // nil: nobody is added
+	Admin      *Admin       // administrator to add; nil for none
 }
 
-// Admin is a person to add.
+// Admin is an administrator to add during the adoption.
 type Admin struct {
 	Name         string
-	Keys         []byte // as "rolekey cluster admin add --ssh-key" reads them
+	Keys         []byte // public SSH keys, in the input format of "rolekey cluster admin add --ssh-key"
 	Fingerprints []string
 }
 
-// State is what Rolekey's master knows.
+// State is the state of the Rolekey cluster, as read from its master.
 type State struct {
 	Info   wire.Info
 	Nodes  []wire.Node
@@ -49,13 +56,16 @@ type State struct {
 	Grants wire.Grants
 }
 
-// Master is the master of this machine's Rolekey cluster, for what has no command of its own.
+// Master gives access to the master of this machine's Rolekey cluster, for the operations that the
+// adoption cannot perform by running a rolekey command.
 type Master interface {
 	ReadState(ctx context.Context, cfg ganeti.Config) (State, error)
 	StoreAdoption(ctx context.Context, cfg ganeti.Config, mode cluster.GanetiMode) error
-	// CopyRoles makes one pass of sync, and returns what stays open. The caller has the lock.
+	// CopyRoles copies the node roles from Ganeti to Rolekey once, and returns descriptions of the
+	// problems that remain. The caller must hold Adopter.Lock.
 	CopyRoles(ctx context.Context, cfg ganeti.Config) (open []string, err error)
-	// StoreReport inspects the machines, and stores the findings for verify.
+	// StoreReport inspects the machines and stores the findings on the master, where "rolekey cluster
+	// verify" reads them.
 	StoreReport(ctx context.Context, cfg ganeti.Config) error
 }
 
@@ -66,18 +76,20 @@ type Adopter struct {
 	Local        ganeti.Machine
 	Connect      func(ganeti.Config) map[cluster.Name]ganeti.Machine
 	Master       Master
-	Lock         func(context.Context) (unlock func(), err error) // keeps sync and release out
+	Lock         func(context.Context) (unlock func(), err error) // excludes concurrent sync and release commands
 	CheckVersion func(ganetiVersion string) error
 	Announce     func(step string) // called before each step that changes something
-	// Backoff has the pauses between attempts to promote and to log in. New nodes and keys need a moment to spread.
+	// Backoff sets the delays between attempts to promote nodes and to test logins. Retries are needed
+	// because new nodes and keys take a moment to propagate.
 	Backoff task.Backoff
 }
 
-// errNextPass ends a pass whose survey is out of date.
+// errNextPass signals that Ganeti's configuration has changed since the clusters were inspected, so
+// Apply must start over.
 var errNextPass = errors.New("the nodes or roles of Ganeti keep changing")
 
-// Apply takes the steps that are needed, and verifies the cluster. If a check fails, the error
-// is a *RefusedError.
+// Apply performs the adoption steps that are still needed, and then verifies the cluster. If a check
+// fails, the error is a *RefusedError.
 func (a *Adopter) Apply(ctx context.Context) (Result, error) {
 	r := &run{Adopter: a, result: Result{Mode: a.Mode, Steps: []string{}, Open: []string{}, Warnings: []string{}}}
 	err := errNextPass
@@ -90,31 +102,35 @@ func (a *Adopter) Apply(ctx context.Context) (Result, error) {
 	return r.result, err
 }
 
-// run is one call of Apply.
+// run holds the state of one call of Apply.
 type run struct {
 	*Adopter
-	*survey   // of the present pass
+	*survey   // snapshot of both clusters, taken at the start of the current pass
 	unlock    func()
-	openRoles []string // what the last pass of sync left open
+	openRoles []string // problems that remained after the roles were last copied from Ganeti
 	result    Result
-	approved  []node // the candidates when the run began
+	approved  []node // Ganeti's master candidates when the run began
 }
 
-// makePass surveys the clusters, and takes the steps that follow from the survey.
+// makePass inspects both clusters, checks the preconditions, and performs the adoption steps that are
+// still needed. It returns errNextPass if it must be called again.
 func (r *run) makePass(ctx context.Context) (err error) {
 	if r.unlock, err = r.Lock(ctx); err != nil {
 		return err
 	}
 	defer r.releaseLock()
+
 	if r.survey, err = r.takeSurvey(ctx); err != nil {
 		return err
 	}
 	if problems := r.listProblems(); len(problems) > 0 {
 		return &RefusedError{Problems: problems}
 	}
+
 	if r.approved == nil {
 		r.approved = r.selectNodes(func(n node) bool { return n.Candidate })
 	}
+
 	for _, s := range listSteps(r.Mode) {
 		if err := r.takeStep(ctx, s); err != nil {
 			return err
@@ -141,7 +157,7 @@ func (r *run) releaseLock() {
 	}
 }
 
-// refreshState reads what Rolekey's master knows after a change.
+// refreshState reloads r.state from Rolekey's master after a change.
 func (r *run) refreshState(ctx context.Context) (err error) {
 	r.state, err = r.Master.ReadState(ctx, r.cfg)
 	return err

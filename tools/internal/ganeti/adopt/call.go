@@ -14,14 +14,16 @@ import (
 
 // Exit codes of Rolekey's commands.
 const (
-	exitPending  = 3 // the change is committed; the proof and verify show whether it has spread
+	// exitPending means that the change is committed but may not have reached all nodes. It is treated
+	// as success, because the later login test and "cluster verify" check the outcome.
+	exitPending  = 3
 	exitNoQuorum = 4
 )
 
 const maxComplaint = 2000
 
-// runRolekey runs a command of Rolekey and returns its standard output. An error has the standard
-// error only, because the output may be a join token.
+// runRolekey runs a rolekey command on m and returns its standard output. If the command fails, the
+// error quotes only standard error, because standard output may contain a join token.
 func runRolekey(ctx context.Context, m ganeti.Machine, input []byte, args ...string) (string, error) {
 	r, err := m.RunRolekey(ctx, input, args...)
 	if err != nil || r.Code == 0 || r.Code == exitPending {
@@ -62,7 +64,7 @@ func (r *run) changeCluster(ctx context.Context, input []byte, args ...string) e
 	return r.refreshState(ctx)
 }
 
-// visitNodes works on nodes in parallel, and returns the errors of all.
+// visitNodes calls do for each node in parallel and returns all errors joined.
 func visitNodes(nodes []node, do func(node) error) error {
 	errs := make([]error, len(nodes))
 	task.ForEach(nodes, maxParallel, func(i int, n node) {
@@ -81,7 +83,7 @@ func joinNames(nodes []node) string {
 	return strings.Join(names, ", ")
 }
 
-// describeFor returns a text with the names of nodes in it, or "" if there are none.
+// describeFor inserts the comma-separated names of nodes into format. It returns "" if nodes is empty.
 func describeFor(format string, nodes []node) string {
 	if len(nodes) == 0 {
 		return ""
@@ -89,7 +91,7 @@ func describeFor(format string, nodes []node) string {
 	return fmt.Sprintf(format, joinNames(nodes))
 }
 
-// describeIf returns a text if a condition holds, and otherwise "".
+// describeIf returns the formatted text if needed is true, and "" otherwise.
 func describeIf(needed bool, format string, args ...any) string {
 	if !needed {
 		return ""

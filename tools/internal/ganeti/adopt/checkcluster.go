@@ -11,7 +11,8 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// explainNoPersonKey names a file that sshd reads on this machine.
+// explainNoPersonKey returns the Problem reported when no emergency key gives access to all nodes. Its
+// remedy suggests adding one to a key file that sshd reads on this machine.
 func (s *survey) explainNoPersonKey() Problem {
 	return Problem{
 		Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended. " +
@@ -21,7 +22,7 @@ func (s *survey) explainNoPersonKey() Problem {
 	}
 }
 
-// hasPersonKey reports whether one emergency key opens all inspected nodes.
+// hasPersonKey reports whether the same emergency key is authorized on all inspected nodes.
 func (s *survey) hasPersonKey() bool {
 	nodes := s.selectNodes(node.hasFacts)
 	count := map[string]int{}
@@ -36,7 +37,8 @@ func (s *survey) hasPersonKey() bool {
 	return len(nodes) == 0
 }
 
-// checkPersonKey applies while Ganeti's keys are still to be retired.
+// checkPersonKey requires an emergency key that is authorized on all nodes. The check applies only to a
+// full adoption that has yet to finish removing Ganeti's keys.
 func (s *survey) checkPersonKey() []Problem {
 	retires := !s.hasTakenOver() || slices.ContainsFunc(s.nodes, func(n node) bool { return n.facts.OffersOwnKey })
 	if s.want.Mode == cluster.GanetiFull && retires && !s.hasPersonKey() {
@@ -50,6 +52,7 @@ func (s *survey) checkAdmin() []Problem {
 	if admin == nil {
 		return nil
 	}
+
 	var l problemList
 	person, listed := s.findPerson(admin.Name)
 	for _, key := range admin.Fingerprints {
@@ -61,7 +64,8 @@ func (s *survey) checkAdmin() []Problem {
 	return l.problems
 }
 
-// checkCluster checks Rolekey's cluster, or that one can be founded.
+// checkCluster checks that the existing Rolekey cluster is suitable for the adoption or, if there is no
+// cluster yet, that one can be created.
 func (s *survey) checkCluster() []Problem {
 	var l problemList
 	switch own := s.findNode(s.self); {
@@ -80,6 +84,7 @@ func (s *survey) checkCluster() []Problem {
 func (s *survey) checkSettings() []Problem {
 	var l problemList
 	info := s.state.Info
+
 	l.addIf(s.want.Name != "" && s.want.Name != info.Name,
 		fmt.Sprintf("This machine is in Rolekey's cluster %s, and --name says %s", info.Name, s.want.Name), "leave --name out")
 	l.addIf(info.Rolekey.RecoveryKeys == 0, "Rolekey's cluster has no recovery key",
@@ -91,6 +96,7 @@ func (s *survey) checkSettings() []Problem {
 	l.addIf(s.want.Mode == cluster.GanetiFull && info.Rolekey.MasterIP != "",
 		"Rolekey's cluster has an address of its own, and Ganeti keeps the cluster address",
 		"on its master: rolekey cluster modify --no-master-ip")
+
 	for _, p := range s.state.People {
 		l.addIf(len(p.On) > 0, fmt.Sprintf("%s has a scope, but root on any node of Ganeti has Ganeti's shared secrets", p.Name),
 			fmt.Sprintf("if the person may be root on all nodes, on Rolekey's master: rolekey cluster admin modify %s --on all, or remove the person", p.Name))
@@ -109,21 +115,25 @@ func (s *survey) checkMode() []Problem {
 	return l.problems
 }
 
-// checkMembers finds the roles that sync cannot or must not copy.
+// checkMembers returns a problem for each Rolekey node whose role cannot or must not be made to match
+// Ganeti's, such as a node that is offline in Rolekey or that the administrator has demoted there.
 func (s *survey) checkMembers() (problems []Problem) {
 	for _, m := range s.state.Nodes {
 		l := problemList{node: m.Name}
 		n := s.findNode(m.Name)
 		foreign := n.Name == ""
+
 		l.addIf(foreign && m.MasterCandidate && (s.state.Record.Mode == "" || m.Name == s.state.Info.Master),
 			"it is a candidate in Rolekey, but no node of Ganeti",
 			fmt.Sprintf("move Rolekey's master to a node of Ganeti (rolekey cluster master-failover); "+
 				"there: rolekey node modify --master-candidate=no %s", m.Name))
 		l.addIf(!foreign && m.Offline, "it is offline in Rolekey", fmt.Sprintf("on Rolekey's master: rolekey node modify --offline=no %s", m.Name))
+
 		barred := m.Drained || !m.MasterCapable || s.isHeld(m.Name) || !s.state.Info.Rolekey.RAPIMayPromote
 		if s.want.Mode == cluster.GanetiFull && !s.hasTakenOver() && n.Candidate && !m.MasterCandidate && !m.Offline && barred {
 			l.problems = append(l.problems, explainUnpromoted(m.Name, "root has demoted or drained it, or has forbidden promotions"))
 		}
+
 		problems = append(problems, l.problems...)
 	}
 	return problems

@@ -11,12 +11,13 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// The oldest OpenSSH with KnownHostsCommand, which the pins use.
+// The oldest OpenSSH version that supports KnownHostsCommand, which is needed to pin host keys.
 const leastSSHMajor, leastSSHMinor = 8, 5
 
 const leastCandidates = 3
 
-// listProblems runs the checks that must hold in every pass.
+// listProblems checks the preconditions of an adoption and returns those that fail. They must hold each
+// time Apply inspects the clusters, not only at the start.
 func (s *survey) listProblems() (problems []Problem) {
 	for _, n := range s.nodes {
 		problems = append(problems, s.checkNode(n)...)
@@ -50,6 +51,7 @@ func (s *survey) checkNode(n node) []Problem {
 	case n.err != nil:
 		return []Problem{{n.Name, "it cannot be inspected: " + n.err.Error(), "make Ganeti's ssh reach it; /usr/sbin/gnt-cluster verify tests that"}}
 	}
+
 	return slices.Concat(s.checkSoftware(n), s.checkIdentity(n), s.checkMembership(n))
 }
 
@@ -66,12 +68,16 @@ func (s *survey) checkSoftware(n node) []Problem {
 		"upgrade OpenSSH, or adopt with --people-only")
 	l.addIf(s.want.Mode == cluster.GanetiFull && n.statusErr == nil && n.facts.KeepsRecord && n.facts.KeyFiles == nil,
 		"its noded does not tell which key files sshd reads", "see rolekey noded check on the node; after an upgrade, restart rolekey-noded")
+
 	for _, o := range n.obstacles {
 		l.addIf(!o.Uncertain, o.Text, o.Remedy)
 	}
+
 	for _, obstacle := range n.facts.Obstacles {
 		text, remedy := textform.ParseObstacle(obstacle)
-		isNew := n.statusErr == nil && n.status.State != stateRemoved // otherwise checkMembership has it
+		// Skip the obstacle if noded does not answer or the node was removed, since checkMembership
+		// reports those cases.
+		isNew := n.statusErr == nil && n.status.State != stateRemoved
 		l.addIf(isNew, text, cmp.Or(remedy, "see rolekey noded check on the node"))
 	}
 	return l.problems
@@ -83,7 +89,8 @@ func canPin(version string) bool {
 	return err == nil && (major > leastSSHMajor || (major == leastSSHMajor && minor >= leastSSHMinor))
 }
 
-// checkIdentity checks that the machine is the node for which Ganeti takes it, and can prove that.
+// checkIdentity checks that the machine at n's address is the node that Ganeti's configuration says it
+// is, and that it has a unique Ed25519 host key with which to prove its identity.
 func (s *survey) checkIdentity(n node) []Problem {
 	const newKey = "make one there with ssh-keygen -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key, and reload sshd"
 	l := problemList{node: n.Name}
@@ -127,7 +134,8 @@ func (s *survey) checkMembership(n node) []Problem {
 	return l.problems
 }
 
-// describeOneVoter returns "" if Ganeti has enough candidates for three voters.
+// describeOneVoter returns a warning that Rolekey will have only one voter, or "" if Ganeti has enough
+// master candidates for three voters.
 func (s *survey) describeOneVoter() string {
 	count := len(s.selectNodes(func(n node) bool { return n.Candidate }))
 	return describeIf(count < leastCandidates,
@@ -135,8 +143,9 @@ func (s *survey) describeOneVoter() string {
 			"and can change and revoke nothing while that node is down", count, leastCandidates)
 }
 
-// checkCandidateCount applies only before a full adoption, after which Ganeti's ssh needs Rolekey's majority.
-// Ganeti passes through states with fewer candidates, and an adoption that has taken over must be able to finish.
+// checkCandidateCount requires three master candidates for a full adoption, because afterwards Ganeti's
+// ssh depends on a majority of Rolekey's voters. The check is skipped once Rolekey has taken over the
+// keys: Ganeti can temporarily have fewer candidates, and the adoption must still be able to finish.
 func (s *survey) checkCandidateCount() []Problem {
 	var l problemList
 	text := s.describeOneVoter()

@@ -8,8 +8,10 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// Rolekey's drop-in keeps ssh from offering Ganeti's key. So each node offers that key explicitly
-// from before Rolekey's SSH is turned on until the key is retired everywhere.
+// Rolekey's ssh_config drop-in sets IdentityFile, which stops ssh from offering Ganeti's key by
+// default. Each node is therefore configured to offer Ganeti's key explicitly. That starts before
+// Rolekey's SSH keys are enabled, and ends once Ganeti's keys have been removed from authorized_keys on
+// all nodes.
 
 func (s *survey) listSilentNodes() []node {
 	return s.selectNodes(func(n node) bool { return !n.facts.OffersOwnKey && !s.hasTakenOver() })
@@ -33,7 +35,9 @@ func (s *survey) describeSSH() string {
 	return describeIf(!s.isSSHOn(), "Let Rolekey's keys of the candidates open all nodes, with an SSH lease of 30 days")
 }
 
-// turnSSHOn stores the mode first, because a record for people only refuses the setting.
+// turnSSHOn sets --ssh-reach=candidates, which lets the master candidates log in to all nodes with
+// Rolekey's keys. It first records the adoption as full, because the master rejects this setting during
+// a people-only adoption.
 func (r *run) turnSSHOn(ctx context.Context) error {
 	if err := r.checkCandidates(ctx); err != nil {
 		return err
@@ -48,9 +52,12 @@ func (s *survey) describeFlag() string {
 	return describeIf(s.cfg.ModifySSHSetup, "Set Ganeti's modify_ssh_setup to false; its job queue is drained for a moment")
 }
 
-// clearFlag ends the pass: until the flag is cleared, Ganeti's jobs can authorize more keys.
+// clearFlag sets Ganeti's modify_ssh_setup to false. It returns errNextPass so that the nodes are
+// inspected again, because Ganeti's jobs could authorize more keys until the flag was cleared.
 func (r *run) clearFlag(ctx context.Context) error {
-	r.releaseLock() // the call waits for Ganeti's jobs, and their hook waits for the lock
+	// Unlock first to avoid a deadlock: SetModifySSHSetup waits for Ganeti's running jobs, and
+	// Rolekey's hook in those jobs waits for this lock.
+	r.releaseLock()
 	if err := r.Local.SetModifySSHSetup(ctx, false); err != nil {
 		return fmt.Errorf("set Ganeti's modify_ssh_setup: %w", err)
 	}

@@ -14,7 +14,8 @@ import (
 	"rolekey/tools/internal/ganeti/status"
 )
 
-// requestLimit bounds the wait for a master, which an election or a new cluster delays.
+// requestLimit is the timeout for requests to Rolekey's master. It allows for an election or for the
+// start of a new cluster.
 const requestLimit = time.Minute
 
 // DialedMaster implements Master with a new connection for each call, because the master may move.
@@ -24,8 +25,10 @@ type DialedMaster struct{ SSH host.SSHOptions }
 func (m DialedMaster) ReadState(ctx context.Context, cfg ganeti.Config) (State, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
 	defer cancel()
+
 	c := rolesync.Dial(cfg, m.SSH, rolesync.AsRoot)
 	defer c.Close()
+
 	var s State
 	for _, part := range []struct {
 		path string

@@ -19,7 +19,8 @@ func (s *survey) describeFounding() string {
 	return describeIf(!s.hasCluster(), "Create the cluster %s on %s, with a recovery key and without a pool of candidates to fill", s.chooseName(), s.self)
 }
 
-// foundCluster also completes an interrupted init, because it has the same arguments.
+// foundCluster creates the Rolekey cluster by running "rolekey cluster init" on this machine. This also
+// completes an init that was interrupted, because the arguments are the same each time.
 func (r *run) foundCluster(ctx context.Context) error {
 	args := []string{"cluster", "init", string(r.chooseName()), "--node-name", string(r.Self), "--candidate-pool-size=1", "--ssh-reach=none"}
 	args = appendAddresses(args, r.findNode(r.Self).Node)
@@ -29,6 +30,7 @@ func (r *run) foundCluster(ctx context.Context) error {
 	for _, key := range r.Recipients {
 		args = append(args, "--recovery-recipient="+key)
 	}
+
 	if err := r.Local.PrepareJoin(ctx); err != nil {
 		return err
 	}
@@ -44,7 +46,8 @@ func (s *survey) listOutsiders() []node {
 
 func (s *survey) describeJoins() string { return describeFor("Join %s", s.listOutsiders()) }
 
-// joinNodes turns the filling of the pool off first, so that no node becomes a candidate by joining.
+// joinNodes joins the Ganeti nodes that are not yet members to the Rolekey cluster. It first sets the
+// candidate pool size to 1, so that no node is promoted automatically when it joins.
 func (r *run) joinNodes(ctx context.Context) error {
 	if r.state.Info.PoolSize != 1 {
 		if err := r.changeCluster(ctx, nil, "cluster", "modify", "--candidate-pool-size=1"); err != nil {
@@ -57,8 +60,8 @@ func (r *run) joinNodes(ctx context.Context) error {
 	return r.refreshState(ctx)
 }
 
-// joinNode passes the join token from one command's output to the other's input. A new
-// string replaces that of an interrupted run.
+// joinNode runs "rolekey node add" on the master and passes the resulting join token to "rolekey noded
+// join" on n. The new token replaces any token left by an interrupted run.
 func (s *survey) joinNode(ctx context.Context, n node) error {
 	if err := n.machine.PrepareJoin(ctx); err != nil {
 		return err
@@ -71,8 +74,8 @@ func (s *survey) joinNode(ctx context.Context, n node) error {
 	return err
 }
 
-// appendAddresses adds the options for the addresses at which Ganeti logs in to a node. They must be
-// named, because Ganeti's master also has the cluster address.
+// appendAddresses appends an --address option for each address at which Ganeti logs in to n. The
+// addresses must be given explicitly, because Ganeti's master also holds the cluster's IP address.
 func appendAddresses(args []string, n ganeti.Node) []string {
 	args = append(args, "--address", n.Address.String())
 	if n.Secondary.IsValid() && n.Secondary != n.Address {
@@ -83,14 +86,16 @@ func appendAddresses(args []string, n ganeti.Node) []string {
 
 func (s *survey) listAddArgs(n ganeti.Node) []string {
 	args := appendAddresses([]string{"node", "add", string(n.Name), "--ttl=10m", fmt.Sprintf("--node-parameters=ssh_port=%d", n.SSHPort)}, n)
-	if _, admitted := s.findMember(n.Name); admitted { // and interrupted before it stored its identity
+	if _, admitted := s.findMember(n.Name); admitted {
+		// An earlier run added the node, but was interrupted before the node had stored its identity.
 		args = append(args, "--readd")
 	}
 	return args
 }
 
-// chooseFirstMode returns the mode with which the record begins. It is full only if Rolekey's keys
-// open nodes already, so that they do so without a break.
+// chooseFirstMode returns the adoption mode that is first stored on the master. That is normally
+// people-only, even for a full adoption. If the nodes already log in to each other with Rolekey's keys,
+// it is the requested mode, so that a full adoption does not interrupt these logins.
 func (s *survey) chooseFirstMode() cluster.GanetiMode {
 	if s.hasCluster() && s.state.Info.Rolekey.SSHReach != cluster.ReachNone {
 		return s.want.Mode
@@ -98,11 +103,13 @@ func (s *survey) chooseFirstMode() cluster.GanetiMode {
 	return cluster.GanetiPeopleOnly
 }
 
-// listSettings returns the options of "cluster modify" that an existing cluster needs.
+// listSettings returns the "rolekey cluster modify" options that give an existing cluster the settings
+// required for the adoption.
 func (s *survey) listSettings() (options []string) {
 	info := s.state.Info
 	begins := s.state.Record.Mode == ""
 	beginsFull := begins && s.chooseFirstMode() == cluster.GanetiFull
+
 	for option, needed := range map[string]bool{
 		"--candidate-pool-size=1": info.PoolSize != 1,
 		"--failover-by=voters":    info.Rolekey.FailoverBy == cluster.FailoverByMaster,
@@ -115,6 +122,7 @@ func (s *survey) listSettings() (options []string) {
 			options = append(options, option)
 		}
 	}
+
 	slices.Sort(options)
 	return options
 }

@@ -15,7 +15,7 @@ import (
 // Plan is what an adoption would do.
 type Plan struct {
 	Mode        cluster.GanetiMode `json:"mode"`
-	Cluster     cluster.Name       `json:"cluster"` // Rolekey's
+	Cluster     cluster.Name       `json:"cluster"` // name of the Rolekey cluster
 	Problems    []Problem          `json:"problems"`
 	Notes       []string           `json:"notes"`
 	Warnings    []string           `json:"warnings"`
@@ -24,7 +24,8 @@ type Plan struct {
 	Steps       []string           `json:"steps"` // empty if there are problems, or if nothing is left to do
 }
 
-// NodePlan has the lines of root's key files on one node that Rolekey does not manage.
+// NodePlan lists the lines in root's authorized key files on one node that Rolekey does not manage,
+// split into the lines that the adoption removes and the lines that it keeps.
 type NodePlan struct {
 	Name      cluster.Name     `json:"name"`
 	Candidate bool             `json:"candidate"`
@@ -32,15 +33,15 @@ type NodePlan struct {
 	Keep      []ganeti.KeyLine `json:"keep"`
 }
 
-// RetiredLine is a line that goes.
+// RetiredLine is an authorized_keys line that the adoption removes because the key is Ganeti's.
 type RetiredLine struct {
 	ganeti.KeyLine
 	Origin ganeti.KeyOrigin `json:"origin"`
 }
 
-// Problem is a check that has failed.
+// Problem is a failed check that blocks the adoption.
 type Problem struct {
-	Node   cluster.Name `json:"node,omitempty"` // empty: the cluster
+	Node   cluster.Name `json:"node,omitempty"` // empty if the problem concerns the whole cluster
 	Text   string       `json:"text"`
 	Remedy string       `json:"remedy"`
 }
@@ -65,7 +66,7 @@ func (p Problem) AsFinding() finding.Finding {
 // RefusedError is the error of an adoption that cannot continue until some problems are solved.
 type RefusedError struct {
 	Problems []Problem
-	Cleanup  error // why the pins of a failed proof are still there
+	Cleanup  error // error from unpinning the host keys after a failed login test, if any
 }
 
 // Error implements error.
@@ -77,7 +78,7 @@ func (e *RefusedError) Error() string {
 	return strings.Join(texts, "; ")
 }
 
-// MakePlan runs all checks, and changes nothing.
+// MakePlan runs all checks and returns what Apply would do. It changes nothing.
 func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
 	s, err := a.takeSurvey(ctx)
 	if err != nil {
@@ -119,7 +120,7 @@ func (s *survey) planNode(n node) NodePlan {
 	return p
 }
 
-// listNotes returns what the administrator should know although it stops nothing.
+// listNotes returns informational messages for the administrator, which do not block the adoption.
 func (s *survey) listNotes() []string {
 	noPersonKey := s.explainNoPersonKey()
 	guessed := s.selectNodes(func(n node) bool {
@@ -133,7 +134,8 @@ func (s *survey) listNotes() []string {
 	}, func(note string) bool { return note == "" })
 }
 
-// listWarnings returns what weakens the adoption, or may make it fail.
+// listWarnings returns warnings about conditions that weaken the adoption's security or may make it
+// fail. found holds the nodes' own SSH keys that give access to other nodes.
 func (s *survey) listWarnings(found machinekeys.Result) []string {
 	warnings := append([]string{}, found.DescribeUnproved()...)
 	for _, k := range found.Keys {
@@ -141,10 +143,12 @@ func (s *survey) listWarnings(found machinekeys.Result) []string {
 			warnings = append(warnings, k.Describe())
 		}
 	}
+
 	for _, n := range s.nodes {
 		if why := found.Unknown[n.Name]; why != "" {
 			warnings = append(warnings, fmt.Sprintf("it is not known whether the keys of other nodes open %s: %s", n.Name, why))
 		}
+
 		for _, o := range n.obstacles {
 			affected := slices.DeleteFunc(slices.Clone(s.nodes), func(other node) bool { return !slices.Contains(other.obstacles, o) })
 			if o.Uncertain && affected[0].Name == n.Name {
@@ -152,6 +156,7 @@ func (s *survey) listWarnings(found machinekeys.Result) []string {
 			}
 		}
 	}
+
 	if text := s.describeOneVoter(); text != "" && len(s.checkCandidateCount()) == 0 {
 		warnings = append(warnings, text)
 	}

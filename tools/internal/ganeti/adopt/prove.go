@@ -17,13 +17,15 @@ func (s *survey) describeProof() string {
 		"Pin each node's own host key, and prove each candidate's login to each node with Rolekey's keys alone")
 }
 
-// listProvers returns the nodes whose logins Ganeti needs. Once Rolekey has taken over, a node
-// that root has demoted is meant to have none.
+// listProvers returns the nodes that must be able to log in to all nodes: Ganeti's master candidates.
+// Once Rolekey has taken over the keys, it omits nodes that the administrator has demoted in Rolekey,
+// since they are meant to have no access.
 func (s *survey) listProvers() []node {
 	return s.selectNodes(func(n node) bool { return n.Candidate && !(s.hasTakenOver() && s.isHeld(n.Name)) })
 }
 
-// checkCandidates fails if sync has not promoted one of Ganeti's candidates.
+// checkCandidates returns an error if one of Ganeti's master candidates that needs SSH access has not
+// been promoted in Rolekey.
 func (r *run) checkCandidates(ctx context.Context) error {
 	var problems []Problem
 	for _, n := range r.listProvers() {
@@ -31,6 +33,7 @@ func (r *run) checkCandidates(ctx context.Context) error {
 			problems = append(problems, explainUnpromoted(n.Name, strings.Join(r.openRoles, "; ")))
 		}
 	}
+
 	if len(problems) == 0 {
 		return nil
 	}
@@ -47,11 +50,13 @@ func explainUnpromoted(name cluster.Name, why string) Problem {
 	}
 }
 
-// proveLogins returns nil only if each login that Ganeti needs has worked with Rolekey's keys.
+// proveLogins pins the host keys and tests, with retries, that Ganeti's master candidates can log in to
+// every node with Rolekey's keys. It returns nil only if all these logins have worked.
 func (r *run) proveLogins(ctx context.Context) error {
 	if err := r.checkCandidates(ctx); err != nil {
 		return err
 	}
+
 	var failures []Problem
 	attempt := 0
 	err := task.Retry(ctx, r.Backoff, func() (bool, error) {
@@ -65,10 +70,12 @@ func (r *run) proveLogins(ctx context.Context) error {
 	if err != nil || len(failures) == 0 {
 		return err
 	}
+
 	return &RefusedError{Problems: failures, Cleanup: r.removePins(ctx)}
 }
 
-// attemptProof pins again after a failure, because a node's map may have lacked a host key.
+// attemptProof makes one attempt to pin the host keys and test the logins, and returns the failures. On
+// a retry it pins on all nodes again, because a node's map may have lacked a host key the first time.
 func (s *survey) attemptProof(ctx context.Context, attempt int) []Problem {
 	unpinned := s.listUninstalled()
 	if attempt > 1 || len(s.listOutsiders()) > 0 {
@@ -80,13 +87,15 @@ func (s *survey) attemptProof(ctx context.Context, attempt int) []Problem {
 	return s.tryLogins(ctx, ganeti.RolekeyKeys, s.listProvers())
 }
 
-// tryLogins logs in from some nodes to all, and returns what has failed.
+// tryLogins tests the SSH login from each node in from to every node, using the kind of keys selected
+// by with. It returns a problem for each failure.
 func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []node) []Problem {
 	remedy := map[ganeti.KeyOwner]string{
 		ganeti.RolekeyKeys: "see rolekey cluster verify --all-pairs, and rolekey noded check on both nodes",
 		ganeti.GanetiKeys:  "Ganeti depends on Rolekey's keys, so adopt it without --people-only",
 		ganeti.SiteKeys:    "a release needs the login from each candidate to each node with the site's keys; distribute them, or adopt with --people-only",
 	}[with]
+
 	found := make([][]Problem, len(from))
 	task.ForEach(from, maxParallel, func(i int, n node) {
 		failures, err := n.machine.ProveLogins(ctx, with, s.cfg.Nodes)
@@ -100,8 +109,10 @@ func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []nod
 	return slices.Concat(found...)
 }
 
-// removePins follows a proof that has failed while Ganeti still has its keys: a pin may be the
-// cause, and would break Ganeti's ssh. This machine is first, because its pins apply to the calls.
+// removePins unpins the host keys after a failed login test, because a wrong pin may be the cause and
+// would also break Ganeti's own ssh. It does nothing if the test has succeeded before, since Ganeti's
+// keys may then be gone. This machine comes first, because its pins affect the ssh calls to the other
+// nodes.
 func (r *run) removePins(ctx context.Context) error {
 	if r.isProved() {
 		return nil

@@ -9,13 +9,16 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// beginsTakeover reports whether no full adoption has changed a key, or Ganeti's flag. Then the flag shows who
-// manages the keys, and a record on a node is that of an earlier attempt.
+// beginsTakeover reports whether this run starts a full adoption, and no earlier run has changed a key
+// or Ganeti's modify_ssh_setup flag. In that case the flag still shows who manages root's keys, and any
+// adoption record on a node is left over from an earlier attempt.
 func (s *survey) beginsTakeover() bool {
 	return s.want.Mode == cluster.GanetiFull && !s.isFull() && !s.isProved()
 }
 
-// planRecord returns the record that all nodes must have. There is none if release 0.3.0 has taken over.
+// planRecord returns the adoption record that every node should store, which says who managed root's
+// keys before Rolekey. It returns the zero Record if Rolekey 0.3.0, which stored no records, has
+// already taken over the keys.
 func (s *survey) planRecord() ganeti.Record {
 	stored := ganeti.FindRecord(s.cfg, s.indexFacts())
 	next := stored.MakeSuccessor(s.cfg, time.Now())
@@ -45,7 +48,9 @@ func (s *survey) describeNodeRecords() string {
 	return describeIf(len(s.listUnrecorded(record)) > 0, "Record on each node, for a release, %s", what)
 }
 
-// storeNodeRecords archives the lines of an earlier adoption, which a release of this one must not put back.
+// storeNodeRecords stores the adoption record on each node that lacks its current version. At the start
+// of a new adoption, it first archives the authorized_keys lines that an earlier adoption removed, so
+// that "rolekey ganeti release" will not restore them.
 func (r *run) storeNodeRecords(ctx context.Context) error {
 	record := r.planRecord()
 	return visitNodes(r.listUnrecorded(record), func(n node) error {
@@ -58,16 +63,19 @@ func (r *run) storeNodeRecords(ctx context.Context) error {
 	})
 }
 
-// checkWayBack finds what would keep a release from giving the keys back to Ganeti. Where the site
-// manages them, the survey has tried the logins instead.
+// checkWayBack returns the problems that would keep "rolekey ganeti release" from handing key
+// management back to Ganeti. If the site's own tools manage the keys, it checks nothing, because
+// takeSurvey has tested the logins with those keys instead.
 func (s *survey) checkWayBack() []Problem {
 	const renew = "/usr/sbin/gnt-cluster renew-crypto --new-ssh-keys"
 	if !s.beginsTakeover() || !s.cfg.ModifySSHSetup {
 		return nil
 	}
+
 	var l problemList
 	l.addIf(s.cfg.SSHKeyType == "dsa", "Ganeti's ssh_key_type is dsa. OpenSSH has dropped that type, so a release could not make Ganeti's keys",
 		"change the type first: "+renew+" --ssh-key-type=rsa --ssh-key-bits=3072")
+
 	sharing := ganeti.FindSharedKey(s.cfg, s.indexFacts())
 	l.addIf(len(sharing) > 0,
 		fmt.Sprintf("Ganeti manages root's keys, but %s have the same one, so a release could not give the keys back",

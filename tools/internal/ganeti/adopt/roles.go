@@ -23,7 +23,8 @@ func (s *survey) describeRoles() string {
 	return describeIf(len(changes) > 0, "Copy Ganeti's roles: %s", strings.Join(changes, "; "))
 }
 
-// copyRoles repeats sync while a promotion is missing: a node that has just joined may not answer yet.
+// copyRoles copies the node roles from Ganeti to Rolekey. It retries while roles still differ, because
+// a node that has just joined may not yet answer and so cannot be promoted.
 func (r *run) copyRoles(ctx context.Context) error {
 	attempt := 0
 	return task.Retry(ctx, r.Backoff, func() (bool, error) {
@@ -38,13 +39,17 @@ func (r *run) copyRolesOnce(ctx context.Context) (err error) {
 		return err
 	}
 	if r.openRoles, err = r.Master.CopyRoles(ctx, r.cfg); err != nil {
-		return cmp.Or(r.checkUnchanged(ctx), fmt.Errorf("copy Ganeti's roles: %w", err)) // a hook may have stored newer ones
+		// If Ganeti's roles have changed, start over instead of failing: a hook may have stored the
+		// newer roles first.
+		return cmp.Or(r.checkUnchanged(ctx), fmt.Errorf("copy Ganeti's roles: %w", err))
 	}
 	return r.refreshState(ctx)
 }
 
-// describeConfirmation: the promotions of sync confirm no grant. Root has chosen to adopt these
-// candidates, so they are confirmed, but only while that gives them nothing that root has not seen.
+// describeConfirmation describes the step that confirms the adopted master candidates as recipients of
+// grants, or returns "" if the step is skipped. Promotions copied from Ganeti are normally unconfirmed,
+// but here the administrator has chosen to adopt these candidates. The step runs only while no grants
+// are defined, so that it gives the candidates nothing that the administrator has not seen.
 func (s *survey) describeConfirmation() string {
 	return describeIf(s.state.Grants.Text == "" && s.findNode(s.self).facts.Installed == "" && !s.hasTakenOver(), "Confirm these candidates for later grants")
 }
@@ -60,7 +65,8 @@ func (r *run) confirmCandidates(ctx context.Context) error {
 	return err
 }
 
-// checkUnchanged starts another pass if Ganeti's nodes or roles differ from those of the survey.
+// checkUnchanged returns errNextPass, which makes Apply start over, if Ganeti's nodes, their roles or
+// modify_ssh_setup have changed since the clusters were inspected.
 func (r *run) checkUnchanged(ctx context.Context) error {
 	cfg, err := r.readConfig(ctx)
 	if err == nil && (!slices.Equal(cfg.Nodes, r.cfg.Nodes) || cfg.ModifySSHSetup != r.cfg.ModifySSHSetup) {

@@ -8,16 +8,16 @@ import (
 
 // step is one part of an adoption.
 type step struct {
-	describe func(*survey) string // what it would change; "": nothing
+	describe func(*survey) string // returns what the step would change, or "" if nothing
 	take     func(*run, context.Context) error
-	always   bool // it is taken although the survey shows nothing to change
+	always   bool // run the step even if describe returns ""
 }
 
-// listSteps returns the steps in their order. A cluster is founded without keys that open nodes,
-// so a full adoption passes through the state of one with people only.
+// listSteps returns the steps of an adoption in order. A new cluster is created without SSH access
+// between nodes, so a full adoption first reaches the state of a people-only adoption.
 //
-// The hooks are installed before Ganeti stops to manage keys. Otherwise a run that is killed
-// between the two would leave nobody to give keys to a node that Ganeti promotes.
+// The hooks are installed before Ganeti stops managing keys. Otherwise, if a run were killed between
+// these two steps, neither Ganeti nor Rolekey would give keys to a node that Ganeti promotes.
 func listSteps(mode cluster.GanetiMode) []step {
 	var (
 		found    = step{describe: (*survey).describeFounding, take: (*run).foundCluster}

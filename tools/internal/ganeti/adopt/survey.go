@@ -14,52 +14,59 @@ import (
 	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
-// The states of a node daemon.
+// Membership states that "noded status" reports.
 const (
 	stateInitializing = "initializing"
 	stateMember       = "member"
 	stateRemoved      = "removed"
 )
 
-// survey is what was observed of both clusters. All checks and the plan are functions of it.
+// survey is a snapshot of the Ganeti cluster and the Rolekey cluster. All checks and the adoption plan
+// are derived from it.
 type survey struct {
 	want     Options
 	self     cluster.Name
 	cfg      ganeti.Config
 	machines map[cluster.Name]ganeti.Machine
-	nodes    []node // Ganeti's, sorted by name
+	nodes    []node // Ganeti's nodes, sorted by name
 	keys     ganeti.KeySet
-	state    State // zero while this machine is in no cluster
+	state    State // state of the Rolekey cluster; zero if this machine is not in one
 	stateErr error
-	// ownLogins has the logins that fail with Ganeti's keys. They are tried if Rolekey's keys go,
-	// and if a release would need the site's keys.
+	// ownLogins lists the SSH logins between nodes that fail without Rolekey's keys. They are tested
+	// with Ganeti's keys if a people-only adoption is about to disable Rolekey's keys, and with the
+	// site's keys if undoing a full adoption would depend on those.
 	ownLogins []Problem
 }
 
-// node is what was observed of one of Ganeti's nodes.
+// node is one of Ganeti's nodes together with the results of inspecting it.
 type node struct {
 	ganeti.Node
 	machine    ganeti.Machine
 	facts      ganeti.Facts
 	status     rpc.StatusReply
-	err        error // there are no facts
-	statusErr  error // there is no status
+	err        error // error from inspecting the machine; if set, facts is not usable
+	statusErr  error // error from "noded status"; if set, status is not usable
 	versionErr error
-	obstacles  []ganeti.Obstacle // to a full adoption
+	obstacles  []ganeti.Obstacle // faults that would hinder a full adoption
 }
 
-// takeSurvey changes nothing. Only the nodes of a current configuration are asked.
+// takeSurvey inspects Ganeti's nodes and the Rolekey cluster without changing anything. Unless this
+// machine is Ganeti's master, and so has the current configuration, it fails before contacting any
+// node.
 func (a *Adopter) takeSurvey(ctx context.Context) (*survey, error) {
 	cfg, err := a.readConfig(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	s := &survey{want: a.Options, self: a.Self, cfg: cfg, machines: a.Connect(cfg), nodes: make([]node, len(cfg.Nodes))}
 	task.ForEach(cfg.Nodes, maxParallel, func(i int, n ganeti.Node) { s.nodes[i] = a.inspectNode(ctx, n, s.machines[n.Name]) })
 	s.keys = ganeti.CollectKeys(cfg, s.indexFacts())
+
 	if s.findNode(a.Self).isMember() {
 		s.state, s.stateErr = a.Master.ReadState(ctx, cfg)
 	}
+
 	if s.want.Mode == cluster.GanetiPeopleOnly && s.hasCluster() && s.state.Info.Rolekey.SSHReach != cluster.ReachNone && !s.isFull() {
 		s.ownLogins = s.tryLogins(ctx, ganeti.GanetiKeys, s.listProvers())
 	}
@@ -69,7 +76,7 @@ func (a *Adopter) takeSurvey(ctx context.Context) (*survey, error) {
 	return s, ctx.Err()
 }
 
-// readConfig returns Ganeti's configuration if this machine is its master.
+// readConfig reads Ganeti's configuration. It fails if this machine is not Ganeti's master.
 func (a *Adopter) readConfig(ctx context.Context) (ganeti.Config, error) {
 	cfg, err := a.Local.ReadConfig(ctx)
 	if err == nil && cfg.Master != a.Self {
@@ -88,12 +95,14 @@ func (a *Adopter) inspectNode(ctx context.Context, of ganeti.Node, m ganeti.Mach
 	if n.Offline {
 		return n
 	}
+
 	if n.facts, n.err = m.Inspect(ctx); n.err != nil {
 		return n
 	}
 	if a.Mode == cluster.GanetiFull && n.facts.Installed != cluster.GanetiFull && n.facts.KeepsRecord && canPin(n.facts.OpenSSHVersion) {
 		n.obstacles, n.err = m.PredictPins(ctx)
 	}
+
 	n.versionErr = a.CheckVersion(n.facts.GanetiVersion)
 	text, err := runRolekey(ctx, m, nil, "noded", "status", "--json")
 	n.statusErr = err
@@ -113,7 +122,8 @@ func (s *survey) indexFacts() map[cluster.Name]ganeti.Facts {
 	return facts
 }
 
-// findMachineKeys returns none for an adoption of people, which promises nothing about Ganeti's ssh.
+// findMachineKeys finds root's own SSH keys on the nodes that give access to other nodes. The result is
+// empty for a people-only adoption, which makes no promise about SSH access between nodes.
 func (s *survey) findMachineKeys(ctx context.Context) machinekeys.Result {
 	if s.want.Mode != cluster.GanetiFull {
 		return machinekeys.Result{Keys: []machinekeys.Key{}}
@@ -125,7 +135,7 @@ func (n node) hasFacts() bool { return !n.Offline && n.err == nil }
 
 func (n node) isMember() bool { return n.status.State == stateMember }
 
-// findNode returns one of Ganeti's nodes, or the zero node.
+// findNode returns the Ganeti node with the given name, or the zero value if there is none.
 func (s *survey) findNode(name cluster.Name) node {
 	if i := slices.IndexFunc(s.nodes, func(n node) bool { return n.Name == name }); i >= 0 {
 		return s.nodes[i]
@@ -137,7 +147,7 @@ func (s *survey) selectNodes(matches func(node) bool) []node {
 	return slices.DeleteFunc(slices.Clone(s.nodes), func(n node) bool { return !matches(n) })
 }
 
-// findMember returns a node as Rolekey's master lists it.
+// findMember looks up name in the Rolekey master's list of nodes.
 func (s *survey) findMember(name cluster.Name) (_ wire.Node, listed bool) {
 	if i := slices.IndexFunc(s.state.Nodes, func(n wire.Node) bool { return n.Name == name }); i >= 0 {
 		return s.state.Nodes[i], true
@@ -156,26 +166,32 @@ func (s *survey) hasCluster() bool { return s.state.Info.Name != "" }
 
 func (s *survey) isFull() bool { return s.state.Record.Mode == cluster.GanetiFull }
 
-// isSSHOn reports whether Rolekey's keys open the nodes for a full adoption.
+// isSSHOn reports whether the adoption is recorded as full and the cluster's settings let master
+// candidates log in to all nodes with Rolekey's keys.
 func (s *survey) isSSHOn() bool {
 	return s.isFull() && s.state.Info.ModifySSHSetup && s.state.Info.Rolekey.SSHReach == cluster.ReachCandidates
 }
 
-// isProved reports whether an earlier run has proved Rolekey's keys and pins. It installs the hooks only then.
+// isProved reports whether the logins with Rolekey's keys and pinned host keys have already been tested
+// successfully. It infers this from a candidate having the hooks, which are installed only after that
+// test.
 func (s *survey) isProved() bool {
 	return slices.ContainsFunc(s.nodes, func(n node) bool { return n.Candidate && n.facts.Installed == cluster.GanetiFull })
 }
 
-// hasTakenOver reports whether Ganeti's ssh may depend on Rolekey. The flag alone does not tell, because it
-// is also off where the site manages the keys.
+// hasTakenOver reports whether the adoption has gone so far that Ganeti's SSH logins may depend on
+// Rolekey. Ganeti's modify_ssh_setup being false does not show this by itself, because it is also false
+// where the site's own tools manage the keys.
 func (s *survey) hasTakenOver() bool { return s.isSSHOn() && s.isProved() && !s.cfg.ModifySSHSetup }
 
-// isHeld reports whether root has demoted a node in Rolekey.
+// isHeld reports whether the administrator has demoted the named node in Rolekey although it is a
+// master candidate in Ganeti.
 func (s *survey) isHeld(name cluster.Name) bool {
 	return slices.ContainsFunc(s.state.Record.Nodes, func(n wire.GanetiNode) bool { return n.Name == name && n.Held })
 }
 
-// listRetiredLines returns the lines of a node's authorized_keys that go.
+// listRetiredLines returns the lines of n's authorized_keys that the adoption removes: Ganeti's lines
+// in a full adoption, and none otherwise.
 func (s *survey) listRetiredLines(n node) (gone []ganeti.KeyLine) {
 	if s.want.Mode == cluster.GanetiFull {
 		gone, _ = s.keys.SplitLines(n.facts.Authorized)

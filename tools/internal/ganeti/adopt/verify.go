@@ -18,18 +18,19 @@ type Result struct {
 	Mode               cluster.GanetiMode `json:"mode"`
 	Cluster            cluster.Name       `json:"cluster,omitempty"`
 	UUID               cluster.UUID       `json:"uuid"`
-	Steps              []string           `json:"steps"` // that were begun
+	Steps              []string           `json:"steps"` // descriptions of the steps that were started
 	SSHLeaseSeconds    uint32             `json:"ssh_lease_seconds"`
 	PeopleLeaseSeconds uint32             `json:"people_lease_seconds"`
-	Open               []string           `json:"open"` // what sync has left open, and the errors of verify
+	Open               []string           `json:"open"` // problems left after copying the roles, and errors from "cluster verify"
 	Warnings           []string           `json:"warnings"`
-	// DemotionEndsSSH says that no machine key opens another node, as far as all nodes could tell.
+	// DemotionEndsSSH is true if demoting a node really ends its SSH access: all nodes could be
+	// checked, and none of root's own keys on a node gives access to another node.
 	DemotionEndsSSH bool              `json:"demotion_ends_ssh"`
 	MachineKeys     []machinekeys.Key `json:"machine_keys,omitempty"`
-	Advice          []string          `json:"advice,omitempty"` // lines for the administrator
+	Advice          []string          `json:"advice,omitempty"` // human-readable advice for the administrator
 }
 
-// verifyReport is the part of "rolekey cluster verify --json" that counts here.
+// verifyReport is the part of the output of "rolekey cluster verify --json" that the adoption uses.
 type verifyReport struct {
 	OK       bool        `json:"ok"`
 	Errors   []verifyRow `json:"errors"`
@@ -46,24 +47,27 @@ type verifyRow struct {
 
 func (f verifyRow) String() string {
 	if f.Object == "cluster" {
-		f.Name = "" // Ganeti's format has "None" there
+		f.Name = "" // for cluster-wide findings, the name is Ganeti's placeholder "None"
 	}
 	return textform.FormatObstacle(strings.TrimSpace(f.Code+" "+f.Name)+": "+f.Text, f.Remedy)
 }
 
-// verifyCluster stores a report, without which verify would fail, and adds verify's findings to the result.
+// verifyCluster runs "rolekey cluster verify" and adds its findings to r.result. It first stores a
+// report about the Ganeti nodes on the master, because verify fails without one.
 func (r *run) verifyCluster(ctx context.Context) error {
 	info := r.state.Info
 	r.result.Cluster, r.result.UUID = info.Name, info.UUID
 	r.result.SSHLeaseSeconds = info.Rolekey.SSHLeaseSeconds
 	r.result.PeopleLeaseSeconds = info.Rolekey.PeopleLease
 	r.result.Open = append(r.result.Open, r.openRoles...)
+
 	if err := r.reportMachineKeys(ctx); err != nil {
 		return err
 	}
 	if err := r.Master.StoreReport(ctx, r.cfg); err != nil {
 		return fmt.Errorf("store the report for verify: %w", err)
 	}
+
 	report, err := r.fetchVerifyReport(ctx)
 	for _, f := range report.Errors {
 		r.result.Open = append(r.result.Open, f.String())
@@ -79,27 +83,32 @@ func (s *survey) fetchVerifyReport(ctx context.Context) (report verifyReport, er
 	if err != nil {
 		return report, err
 	}
+
 	args := []string{"cluster", "verify", "--json"}
 	result, err := m.RunRolekey(ctx, nil, args...)
 	if err != nil {
 		return report, err
 	}
+
 	if json.Unmarshal([]byte(result.Stdout), &report) != nil || (!report.OK && len(report.Errors) == 0) {
 		return verifyReport{}, explainExit(result, args)
 	}
 	return report, nil
 }
 
-// reportMachineKeys inspects the nodes once more, and adds the keys that no demotion revokes to the result.
+// reportMachineKeys inspects the nodes again after a full adoption, and adds to r.result the nodes' own
+// SSH keys that still give access to other nodes. Demoting a node does not revoke such keys.
 func (r *run) reportMachineKeys(ctx context.Context) error {
 	if r.Mode != cluster.GanetiFull {
 		return nil
 	}
+
 	errs := make([]error, len(r.nodes))
 	task.ForEach(r.nodes, maxParallel, func(i int, n node) { r.nodes[i].facts, errs[i] = n.machine.Inspect(ctx) })
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+
 	found := r.findMachineKeys(ctx)
 	r.result.MachineKeys, r.result.Advice = found.Keys, found.ListAdvice(r.cfg, r.indexFacts(), r.planRecord().KeysBy)
 	r.result.Advice = append(r.result.Advice, found.DescribeUnproved()...)
