@@ -76,13 +76,13 @@ func (a *app) newAdopter(opts adopt.Options) (*adopt.Adopter, error) {
 	}, nil
 }
 
-// adoptionJSON is what --json prints.
+// adoptionJSON is the JSON output of "rolekey ganeti adopt".
 type adoptionJSON struct {
 	adopt.Plan
 	DryRun  bool          `json:"dry_run"`
 	Changed bool          `json:"changed"`
-	Result  *adopt.Result `json:"result"`          // null unless the steps were begun
-	Error   string        `json:"error,omitempty"` // why they were not finished
+	Result  *adopt.Result `json:"result"`          // null if the adoption was not started
+	Error   string        `json:"error,omitempty"` // why the adoption did not finish
 }
 
 func (a *app) runAdoption(ctx context.Context, adopter *adopt.Adopter, f adoptFlags) error {
@@ -90,8 +90,10 @@ func (a *app) runAdoption(ctx context.Context, adopter *adopt.Adopter, f adoptFl
 	if err != nil {
 		return err
 	}
+
 	asks := len(plan.Steps) > 0 && !f.dryRun && !f.force
 	a.showAdoptionPlan(plan, asks, f.dryRun)
+
 	report := adoptionJSON{Plan: plan, DryRun: f.dryRun}
 	if len(plan.Problems) > 0 {
 		a.printProblems(plan.Problems)
@@ -100,6 +102,7 @@ func (a *app) runAdoption(ctx context.Context, adopter *adopt.Adopter, f adoptFl
 	if f.dryRun {
 		return a.endAdoption(report, nil)
 	}
+
 	if asks {
 		if err := a.requireConfirmation("Continue?"); err != nil {
 			return err
@@ -119,6 +122,7 @@ func (a *app) applyAdoption(ctx context.Context, adopter *adopt.Adopter, report 
 		}
 		return a.endAdoption(report, a.explainUnfinished(err))
 	}
+
 	a.showAdoptionResult(result)
 	if len(result.Open) > 0 {
 		err = &exitError{cli.ExitPending, "Ganeti is adopted, but the points above are open. See rolekey cluster verify."}
@@ -126,7 +130,8 @@ func (a *app) applyAdoption(ctx context.Context, adopter *adopt.Adopter, report 
 	return a.endAdoption(report, err)
 }
 
-// explainUnfinished prints why the steps have ended, and returns the error with the exit code.
+// explainUnfinished prints err, the reason why the adoption stopped partway. It returns an error that
+// carries the exit code and tells the user how to continue.
 func (a *app) explainUnfinished(err error) error {
 	code := cli.ExitFailed
 	if refused := (*adopt.RefusedError)(nil); errors.As(err, &refused) {

@@ -22,7 +22,8 @@ var originTexts = map[ganeti.KeyOrigin]string{
 	"":                       "the key of another line that goes",
 }
 
-// showAdoptionPlan prints the plan. With --json it does so only if a question follows.
+// showAdoptionPlan prints the plan in human-readable form. With --json, it prints to standard error
+// instead, and only if a confirmation prompt follows (asks is true).
 func (a *app) showAdoptionPlan(p adopt.Plan, asks, dryRun bool) {
 	w := a.out
 	if a.asJSON {
@@ -100,9 +101,11 @@ func (a *app) showAdoptionResult(r adopt.Result) {
 	for _, text := range r.Open {
 		a.printWarning("  - OPEN: %s", text)
 	}
+
 	if file := filepath.Join(a.layout.StateDir(), "recovery-"+r.UUID.String()+".age"); len(r.Steps) > 0 && atomicfile.Exists(file) {
 		a.printWarning("The encrypted recovery key is in %s. Keep a copy outside the cluster.", file)
 	}
+
 	switch {
 	case a.asJSON:
 		return
@@ -113,6 +116,7 @@ func (a *app) showAdoptionResult(r adopt.Result) {
 	default:
 		a.printData(peopleOnlyPromise, r.Cluster)
 	}
+
 	for _, line := range r.Advice {
 		a.printData("%s", line)
 	}

@@ -1,7 +1,8 @@
-// Package command is the command line of "rolekey ganeti". Results go to standard output, and
-// everything else to standard error. The exit codes are those of package cli.
+// Package command implements the command line of "rolekey ganeti". Results go to standard output, and
+// everything else to standard error. The exit codes are defined in package cli.
 //
-// In the texts of these commands, gnt-cluster, gnt-node and gnt-job are Ganeti's programs.
+// In the messages of these commands, gnt-cluster, gnt-node and gnt-job refer to Ganeti's programs, not
+// to Rolekey's programs of the same names.
 package command
 
 import (
@@ -28,16 +29,17 @@ import (
 	"rolekey/tools/internal/sessionkey"
 )
 
-// app is one run of a command.
+// app holds the standard streams and common options for one invocation of "rolekey ganeti".
 type app struct {
 	in       io.Reader
-	out, err io.Writer // these escape control characters; safetext.Raw returns the file
+	out, err io.Writer // both escape control characters; safetext.Raw returns the underlying writer
 	args     []string
 	layout   paths.Layout
 	asJSON   bool
 }
 
-// subcommands has the constructors of all commands. The file of each command adds its own.
+// subcommands holds the constructors of all subcommands. Each subcommand's file registers its
+// constructor in an init function.
 var subcommands []func(*app) *cobra.Command
 
 // Main runs "rolekey ganeti ARGS" with the process's standard files and returns its exit code.
@@ -51,7 +53,7 @@ func Main(args []string) int {
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{in: stdin, out: &safetext.Writer{Out: stdout}, err: &safetext.Writer{Out: stderr}, args: args}
 	cmd := a.newRootCommand()
-	cmd.SetArgs(append([]string{}, args...)) // for nil, cobra reads os.Args
+	cmd.SetArgs(append([]string{}, args...)) // never pass nil, which would make cobra read os.Args
 	err := cmd.ExecuteContext(ctx)
 	if err == nil {
 		err = safetext.Lost(a.out)
@@ -67,7 +69,7 @@ func (a *app) newRootCommand() *cobra.Command {
 		Args:              cobra.ArbitraryArgs,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
-		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true}, // rolekey has the scripts
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true}, // rolekey itself provides the completion scripts
 		RunE:              a.runRootCommand,
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return a.checkOptions(c) },
 	}
@@ -108,7 +110,8 @@ func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
 	return errors.Join(cmd.Help(), &exitError{cli.ExitFailed, ""})
 }
 
-// checkOptions refuses options that would be ignored, and makes the root folder absolute.
+// checkOptions rejects options that would otherwise be silently ignored. It also resolves --root or
+// $ROLEKEY_ROOT to an absolute path.
 func (a *app) checkOptions(cmd *cobra.Command) (err error) {
 	if err := optionrules.Check(cmd, a.args); err != nil {
 		return usageErrorf("%v", err)

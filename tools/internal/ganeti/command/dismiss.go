@@ -33,12 +33,15 @@ func (a *app) runDismissal(ctx context.Context, fingerprints []string) error {
 	if node.Self != node.Master {
 		return release.NotMasterError(node.Master)
 	}
+
 	cfg, err := node.ReadConfig(ctx)
 	if err != nil {
 		return err
 	}
+
 	c := rolesync.Dial(cfg, node.Options, rolesync.AsSync)
 	defer c.Close()
+
 	u, err := newUpkeep(node, c)
 	if err == nil {
 		err = u.Dismiss(ctx, fingerprints)

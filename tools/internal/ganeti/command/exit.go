@@ -10,7 +10,8 @@ import (
 	"rolekey/tools/internal/help"
 )
 
-// exitError ends the command with an exit code. The text may already be printed.
+// exitError is an error that sets the command's exit code. text is empty if the message has already
+// been printed.
 type exitError struct {
 	code int
 	text string
@@ -19,13 +20,13 @@ type exitError struct {
 // Error implements error.
 func (e *exitError) Error() string { return e.text }
 
-// usageErrorf returns an error in the command line.
+// usageErrorf returns an error that reports an invalid command line.
 func usageErrorf(format string, args ...any) error {
 	return &exitError{cli.ExitFailed, fmt.Sprintf(format, args...)}
 }
 
-// reportError prints why a command failed and returns its exit code. A cluster.Error gets its
-// hint and its code as in the other programs.
+// reportError prints why a command failed and returns its exit code. For a cluster.Error, it prints the
+// hint and chooses the exit code as Rolekey's other programs do.
 func (a *app) reportError(err error) int {
 	var exit *exitError
 	if !errors.As(err, &exit) {
@@ -37,7 +38,7 @@ func (a *app) reportError(err error) int {
 	return exit.code
 }
 
-// refuseArgs is the check for the arguments of a command that has none.
+// refuseArgs is the argument validator for commands that take no arguments.
 func refuseArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return usageErrorf("%q is one argument too many\nusage: %s\nSee '%s --help'", args[0], cmd.UseLine(), cmd.CommandPath())

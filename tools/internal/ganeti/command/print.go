@@ -14,10 +14,10 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Only the format of these functions can contain line breaks. Those in the arguments are escaped,
-// because they may come from other nodes.
+// The print functions below keep line breaks only in the format string. Line breaks in the arguments
+// are escaped, because the arguments may come from other nodes.
 
-// printData prints a line of the result. With --json it must not be called.
+// printData prints a line of the result to standard output. It must not be called with --json.
 func (a *app) printData(format string, args ...any) { printLine(a.out, format, args) }
 
 // printWarning prints a line to standard error.
@@ -27,7 +27,7 @@ func printLine(w io.Writer, format string, args []any) {
 	fmt.Fprintf(w, format+"\n", safetext.Args(args)...)
 }
 
-// printFindings prints each cause once.
+// printFindings prints list to w, merging findings that have the same cause.
 func printFindings(w io.Writer, reader finding.Reader, list finding.List) {
 	for _, f := range list.GroupByCause() {
 		fmt.Fprintln(w, output.AdaptProse(w, strings.Join(reader.FormatLines(f), "\n")))

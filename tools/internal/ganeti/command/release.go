@@ -50,7 +50,8 @@ func (a *app) newReleaseCommand() *cobra.Command {
 	return cmd
 }
 
-// findPersonLogin returns the options with which ssh also offers a person's keys.
+// findPersonLogin returns SSH options that offer the user's own keys in addition to the machine's: the
+// keys in the user's SSH agent and, if given is true, the key in the file identity.
 func (a *app) findPersonLogin(identity string, given bool) (login host.SSHOptions, err error) {
 	login = host.SSHOptions{Layout: a.layout, Agent: os.Getenv("SSH_AUTH_SOCK")}
 	if !given {
@@ -92,7 +93,8 @@ func (a *app) runRelease(ctx context.Context, opts release.Options, login host.S
 	return cmp.Or(err, a.reportUnreleased(open, formatReleaseCommand(opts, login.Identity)))
 }
 
-// reportUnreleased prints what is open, and returns the error for exit code 3 if anything is.
+// reportUnreleased prints what "rolekey ganeti release" could not finish, followed by again, the
+// command with which to retry. It returns an error with exit code 3, or nil if open is empty.
 func (a *app) reportUnreleased(open []release.Open, again string) error {
 	if len(open) == 0 {
 		return nil
@@ -107,7 +109,7 @@ func (a *app) reportUnreleased(open []release.Open, again string) error {
 	return &exitError{cli.ExitPending, ""}
 }
 
-// formatReleaseCommand returns the command that finishes a release, for a shell.
+// formatReleaseCommand returns the shell command that reruns an incomplete "rolekey ganeti release".
 func formatReleaseCommand(opts release.Options, identity string) string {
 	command := "rolekey ganeti release"
 	if identity != "" {

@@ -21,16 +21,16 @@ import (
 
 func init() { subcommands = append(subcommands, (*app).newStatusCommand) }
 
-// statusReport is the JSON of "rolekey ganeti status".
+// statusReport is the JSON output of "rolekey ganeti status".
 type statusReport struct {
 	OK            bool                 `json:"ok"`
 	Mode          cluster.GanetiMode   `json:"mode"`
 	GanetiMaster  cluster.Name         `json:"ganeti_master,omitempty"`
 	RolekeyMaster cluster.Name         `json:"rolekey_master"`
-	Serial        int64                `json:"serial_no"` // of Ganeti's configuration; 0: it was not read
+	Serial        int64                `json:"serial_no"` // serial number of Ganeti's configuration; 0 if it was not read
 	Nodes         []status.NodeRoles   `json:"nodes"`
 	Findings      []wire.GanetiFinding `json:"findings"`
-	MachineKeys   []machinekeys.Key    `json:"machine_keys,omitempty"` // dismissed ones, too
+	MachineKeys   []machinekeys.Key    `json:"machine_keys,omitempty"` // includes keys whose warning was dismissed
 	UncheckedKeys []machinekeys.Place  `json:"unchecked_keys,omitempty"`
 }
 
@@ -53,10 +53,12 @@ func (a *app) runStatus(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+
 	if r.View.Record.Mode == "" {
 		return cluster.Errorf(cluster.CodeConflict, "There is nothing to compare: %s", rolesync.NotAdopted).
 			WithHint("on Ganeti's master: rolekey ganeti adopt --dry-run")
 	}
+
 	self, _, err := host.NewLocal(a.layout).ReadNames()
 	if err != nil {
 		return err
@@ -121,12 +123,15 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 		nothing = "nothing else"
 		a.printData("%s", line)
 	}
+
 	if len(r.Findings) == 0 {
 		a.printData("All nodes were checked, and %s was found.", nothing)
 		return
 	}
+
 	problems := slices.DeleteFunc(r.Findings.GroupByCause(), func(f finding.Finding) bool { return f.Severity == finding.OK })
 	a.printData("Problems found: %d.", len(problems))
+
 	list := r.Findings
 	if self != r.View.Master {
 		list = placeOnMaster(list, r.View.Master)
@@ -134,8 +139,9 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 	printFindings(a.out, finding.Reader{Node: string(self)}, list)
 }
 
-// placeOnMaster returns findings whose commands of the cluster are run on the master. The option
-// --on-master needs a login there, which not every node and mode has.
+// placeOnMaster returns a copy of list in which remedies with cluster-wide commands tell the user to
+// run them on master. Suggesting --on-master instead would require an SSH login to the master, which is
+// not possible from every node or in every adoption mode.
 func placeOnMaster(list finding.List, master cluster.Name) finding.List {
 	list = slices.Clone(list)
 	for i := range list {

@@ -26,7 +26,7 @@ const (
 	reportFailed = "the report for verify is not refreshed"
 )
 
-// syncRun is one run of "rolekey ganeti sync".
+// syncRun holds the flags and state of one run of "rolekey ganeti sync".
 type syncRun struct {
 	*app
 	dryRun, hook, timer, acceptOlder bool
@@ -44,11 +44,13 @@ func (a *app) newSyncCommand() *cobra.Command {
 		Args:    refuseArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return s.runSync(cmd.Context()) },
 	}
+
 	f := cmd.Flags()
 	f.BoolVar(&s.dryRun, "dry-run", false, "show which roles would change, but change nothing")
 	f.BoolVar(&s.hook, "hook", false, "for Ganeti's hooks: do only what a change of roles needs")
 	f.BoolVar(&s.timer, "timer", false, "for the timer: print only changes, and inspect the nodes only when the report is due")
 	f.BoolVar(&s.acceptOlder, "accept-older", false, "accept an older configuration of Ganeti's master: copy its demotions, and hold its promotions for root")
+
 	cmd.MarkFlagsMutuallyExclusive("accept-older", "hook", "timer")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "hook", "timer")
 	return cmd
@@ -59,8 +61,11 @@ func (s *syncRun) runSync(ctx context.Context) (err error) {
 	if !s.hook && !s.dryRun {
 		s.maintainNode(ctx)
 	}
+
 	switch {
-	case s.timer && s.node.ReadInstalled() == "": // an adoption has enabled the timer early
+	case s.timer && s.node.ReadInstalled() == "":
+		// An adoption has enabled the timer before setting up this node, so there are no roles to copy
+		// yet.
 		return s.reportOpen(cli.ExitPending)
 	case errors.Is(err, host.ErrNoGaneti) && (s.hook || s.timer): // Ganeti has removed this node
 		return s.reportOpen(cli.ExitPending)
@@ -77,7 +82,9 @@ func (s *syncRun) runSync(ctx context.Context) (err error) {
 	return s.runPass(ctx)
 }
 
-// maintainNode does what every adopted node needs. A failure does not keep the roles from being copied.
+// maintainNode does the upkeep that every adopted node needs: it refreshes the pinned host keys,
+// installs a missing hook, and reopens Ganeti's job queue if Rolekey left it drained. Failures are
+// recorded, but do not stop the roles from being copied.
 func (s *syncRun) maintainNode(ctx context.Context) {
 	s.addFailure(pinsFailed, s.node.RefreshPins(ctx))
 	s.addFailure("a hook is not installed", s.node.CompleteHooks(ctx))
@@ -101,10 +108,12 @@ func (s *syncRun) runPass(ctx context.Context) error {
 	cfg, r, err := s.makePass().Run(ctx)
 	s.printChanges(r)
 	s.addIssues(r.Open)
+
 	if s.isNodeHook() && err == nil && r.Ignored == "" {
 		r.Tasks = append(r.Tasks, s.listTargetTasks(ctx, cfg)...)
 	}
 	s.reportTasks(r.Tasks)
+
 	switch {
 	case err != nil:
 		return s.explainFailure(ctx, cfg, err)
@@ -115,7 +124,9 @@ func (s *syncRun) runPass(ctx context.Context) error {
 			s.printUnlessAutomatic("No role differs.")
 		}
 		s.addFailure(reportFailed, s.runUpkeep(ctx, cfg))
-		s.addFailure(pinsFailed, s.node.RefreshPins(ctx)) // systemd drops a change of the map that comes while the service runs
+		// Refresh the pinned host keys once more. If the map changes while this service is running,
+		// systemd does not start the service again.
+		s.addFailure(pinsFailed, s.node.RefreshPins(ctx))
 	}
 	return s.reportOpen(cli.ExitPending)
 }
@@ -140,13 +151,16 @@ func newUpkeep(node rolesync.Node, c *rolesync.Conn) (status.Upkeep, error) {
 func (s *syncRun) runUpkeep(ctx context.Context, cfg ganeti.Config) error {
 	c := rolesync.Dial(cfg, s.node.Options, rolesync.AsSync)
 	defer c.Close()
+
 	u, err := newUpkeep(s.node, c)
 	if err != nil {
 		return err
 	}
+
 	if v, err := s.node.Observe(ctx); err != nil || (s.timer && !u.IsDue(cfg, v, time.Now())) {
 		return err
 	}
+
 	setUp, open, err := u.Run(ctx)
 	s.printNodes("Set up %s.", setUp)
 	s.addIssues(open)
@@ -158,6 +172,7 @@ func (s *syncRun) previewPass(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s.printNodes("Would record that Ganeti has removed %s, which loses its grants.", p.Removed)
 	s.printNodes("Would promote %s.", p.Promote)
 	if p.KeepsMaster {
@@ -165,6 +180,7 @@ func (s *syncRun) previewPass(ctx context.Context) error {
 	}
 	s.printNodes("Would demote %s.", p.Demote)
 	s.printNodes("Would promote %s, which does not answer at present.", p.PromoteLast)
+
 	s.addIssues(p.Blocked)
 	if p.Ignored != "" {
 		s.addIgnored(ctx, p.Ignored)
@@ -182,12 +198,15 @@ func (s *syncRun) previewMove(p rolesync.Plan) {
 	s.printData("Would move Rolekey's master to a candidate that stays, and demote the former master.")
 }
 
-// explainFailure returns the error of a pass. If the configuration was read, a demotion may be open.
+// explainFailure converts err, a failure to copy the roles, into the command's error. If Ganeti's
+// configuration had been read, or err is rolesync.ErrBusy, it warns that a demoted node may still have
+// access.
 func (s *syncRun) explainFailure(ctx context.Context, cfg ganeti.Config, err error) error {
 	code := cluster.CodeOf(err)
 	if ctx.Err() != nil || code == cluster.CodeNoMap || (cfg.UUID == "" && !errors.Is(err, rolesync.ErrBusy)) {
 		return err
 	}
+
 	s.open = append([]string{
 		"Ganeti's roles may not be in force, and a demoted node may keep its access until the timer has copied them: " +
 			rolesync.Describe(err),
@@ -195,6 +214,7 @@ func (s *syncRun) explainFailure(ctx context.Context, cfg ganeti.Config, err err
 	if rolesync.IsLoginFailure(err) {
 		s.open = append(s.open, rolesync.LoginAdvice)
 	}
+
 	if code == cluster.CodeNoQuorum {
 		return s.reportOpen(cli.ExitNoQuorum)
 	}
@@ -212,20 +232,25 @@ func (s *syncRun) addIgnored(ctx context.Context, why string) {
 	}
 }
 
-// addOlder reports whether the configuration is older. It then says who keeps access, and stores that
-// for verify and the list of remaining access, unless this node may be a former master.
+// addOlder reports whether Ganeti's configuration is older than the one from which Rolekey last copied
+// the roles. If so, it adds to s.open which nodes keep their access as a result. It also stores these
+// findings on the master, for "cluster verify" and the list of remaining access, except in a dry run or
+// if this node may be a previous master of Ganeti.
 func (s *syncRun) addOlder(ctx context.Context) bool {
 	src, err := status.NewSource(s.node.Options, s.node.Observe)
 	if err != nil {
 		return false
 	}
+
 	r, ok := src.CheckOlder(ctx)
 	if !ok {
 		return false
 	}
+
 	for _, f := range r.Findings.GroupByCause() {
 		s.open = append(s.open, rolesync.FormatFinding(f))
 	}
+
 	if !s.dryRun && r.Poll.IsConfirmed() {
 		c := rolesync.Dial(r.Config, s.node.Options, rolesync.AsSync)
 		defer c.Close()
@@ -246,7 +271,9 @@ func (s *syncRun) addFailure(what string, err error) {
 	}
 }
 
-// reportOpen returns an error of one line if something is open. Ganeti shows the output of a hook as one line.
+// reportOpen returns an error with the given exit code that lists the unresolved problems in s.open, or
+// nil if there are none. The message is a single line, because Ganeti displays a hook's output as one
+// line.
 func (s *syncRun) reportOpen(code int) error {
 	if len(s.open) == 0 {
 		return nil
@@ -254,7 +281,8 @@ func (s *syncRun) reportOpen(code int) error {
 	return &exitError{code, "Rolekey: " + safetext.Line(strings.Join(s.open, " | "))}
 }
 
-// printNodes prints a line about each node. A hook prints only what is open.
+// printNodes prints format once for each node. It prints nothing when running as a Ganeti hook, which
+// reports only unresolved problems.
 func (s *syncRun) printNodes(format string, nodes []cluster.Name) {
 	for _, node := range nodes {
 		if !s.hook {

@@ -12,12 +12,14 @@ import (
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
-// isNodeHook reports whether Ganeti is adding, modifying or removing a node.
+// isNodeHook reports whether sync is running as the hook of a Ganeti command that adds, modifies or
+// removes a node.
 func (s *syncRun) isNodeHook() bool {
 	return s.hook && strings.HasPrefix(os.Getenv("GANETI_HOOKS_PATH"), "node-")
 }
 
-// findTarget returns the node that Ganeti's command is about, or the zero value outside a node hook.
+// findTarget returns the node that Ganeti is adding, modifying or removing. It returns the zero value
+// if sync is not running as the hook of such a command.
 func (s *syncRun) findTarget() rolesync.Target {
 	if !s.isNodeHook() {
 		return rolesync.Target{}
@@ -25,8 +27,9 @@ func (s *syncRun) findTarget() rolesync.Target {
 	return rolesync.Target{Name: cluster.Name(os.Getenv("GANETI_OP_TARGET")), IsAdded: os.Getenv("GANETI_HOOKS_PATH") == "node-add"}
 }
 
-// listTargetTasks returns the tasks for the node that Ganeti's command is about. It asks only this
-// node's masterd; status reports the rest.
+// listTargetTasks returns what the administrator still has to do for the node that Ganeti is adding,
+// modifying or removing. It queries only the local masterd, and returns nil without a confirmed answer.
+// "rolekey ganeti status" reports anything that is missed here.
 func (s *syncRun) listTargetTasks(ctx context.Context, cfg ganeti.Config) []string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -37,7 +40,8 @@ func (s *syncRun) listTargetTasks(ctx context.Context, cfg ganeti.Config) []stri
 	return rolesync.ListNodeTasks(cfg, v, s.findTarget().Name)
 }
 
-// reportTasks says what root has to do. Only a hook fails for that, because Ganeti shows no other output.
+// reportTasks prints what the administrator still has to do. In a hook, it records the tasks as
+// problems instead, so that the hook fails, because Ganeti shows only the output of failed hooks.
 func (s *syncRun) reportTasks(tasks []string) {
 	for _, text := range tasks {
 		if !s.hook {
