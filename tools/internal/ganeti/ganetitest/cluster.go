@@ -1,5 +1,6 @@
-// Package ganetitest has a Ganeti cluster in memory. Its machines implement ganeti.Machine, and model
-// which keys are authorized where, so that a test can ask after every call whether Ganeti's ssh works.
+// Package ganetitest provides an in-memory Ganeti cluster for tests. Its machines implement
+// ganeti.Machine and model which keys are authorized where, so that a test can check after every call
+// whether Ganeti's SSH logins still work.
 package ganetitest
 
 import (
@@ -14,19 +15,26 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// ErrInjected is the error of the calls that FailFrom selects.
+// ErrInjected is returned by the calls that FailFrom makes fail.
 var ErrInjected = errors.New("injected failure")
 
-// Cluster is a Ganeti cluster. The calls of its machines may run concurrently. A test changes the
-// exported fields of the cluster and of its machines only while no call runs, or within Change.
+// Cluster is a simulated Ganeti cluster. The methods of its machines may be called concurrently. A test
+// may change the exported fields of the cluster and its machines only while no such call is running, or
+// inside Change.
 type Cluster struct {
 	Config ganeti.Config
-	// Rolekey answers RunRolekey. It runs without the cluster's lock. If it is nil, every command succeeds.
+
+	// Rolekey handles the calls of Machine.RunRolekey. It runs without the cluster's lock. If it is
+	// nil, every command succeeds.
 	Rolekey func(m *Machine, input []byte, args []string) ganeti.Result
-	// RolekeyAdmits reports whether Rolekey's key of from opens to. If it is nil, none does.
+
+	// RolekeyAdmits reports whether node from can log in to node to with its Rolekey key. If it is nil,
+	// no such login works. It runs with the cluster's lock held.
 	RolekeyAdmits func(from, to cluster.Name) bool
-	// RolekeyOffersKey reports whether a machine has Rolekey's ssh drop-in, which keeps ssh from offering
-	// Ganeti's key by default. If it is nil, none has. Both functions run with the cluster's lock held.
+
+	// RolekeyOffersKey reports whether a machine has Rolekey's ssh_config drop-in, which keeps ssh from
+	// offering Ganeti's key by default. If it is nil, no machine has the drop-in. It runs with the
+	// cluster's lock held.
 	RolekeyOffersKey func(on cluster.Name) bool
 
 	mu       sync.Mutex
@@ -42,8 +50,9 @@ type Call struct {
 	Method string
 }
 
-// NewCluster returns a cluster of node1.example.com to nodeN.example.com as "gnt-node add" leaves it.
-// The first node is the master, and the first nodes are candidates.
+// NewCluster returns a cluster with the nodes node1.example.com to nodeN.example.com, in the state in
+// which Ganeti's "gnt-node add" leaves them. node1 is the master. candidates is the number of master
+// candidates, counted from node1.
 func NewCluster(nodes, candidates int) *Cluster {
 	c := &Cluster{machines: map[cluster.Name]*Machine{}, Config: ganeti.Config{
 		UUID: "6a0e7c1e-0000-4000-8000-000000000000", Name: "cluster.example.com", Serial: 10, Master: NameNode(1),
@@ -59,18 +68,21 @@ func NewCluster(nodes, candidates int) *Cluster {
 // NameNode returns the name of the i-th node, counted from 1.
 func NameNode(i int) cluster.Name { return cluster.Name(fmt.Sprintf("node%d.example.com", i)) }
 
-// AddNode adds the i-th node. It gets keys of Ganeti only while Config.ModifySSHSetup is set.
+// AddNode adds the i-th node to the cluster. The node gets Ganeti's SSH keys only if
+// Config.ModifySSHSetup is set.
 func (c *Cluster) AddNode(i int, candidate bool) *Machine {
 	node := ganeti.Node{
 		UUID: fmt.Sprintf("6a0e7c1e-0000-4000-8000-%012d", i), Name: NameNode(i), SSHPort: 22,
 		Address: netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), Candidate: candidate, MasterCapable: true,
 	}
+
 	c.Config.Nodes = append(c.Config.Nodes, node)
 	slices.SortFunc(c.Config.Nodes, func(a, b ganeti.Node) int { return compareNames(a.Name, b.Name) })
 	c.Config.Serial++
 	if candidate {
 		c.Config.CandidateCerts[node.UUID] = "digest of " + string(node.Name)
 	}
+
 	m := newMachine(c, node.Name)
 	c.machines[node.Name] = m
 	if c.Config.ModifySSHSetup {
@@ -80,7 +92,8 @@ func (c *Cluster) AddNode(i int, candidate bool) *Machine {
 	return m
 }
 
-// distributeKeys authorizes the keys of candidates everywhere, and each node's own.
+// distributeKeys authorizes on each machine the root keys of all master candidates and the machine's
+// own root key.
 func (c *Cluster) distributeKeys() {
 	for _, to := range c.machines {
 		for _, n := range c.Config.Nodes {
@@ -96,7 +109,7 @@ func (c *Cluster) distributeKeys() {
 // Machine returns the machine with this name, or nil.
 func (c *Cluster) Machine(name cluster.Name) *Machine { return c.machines[name] }
 
-// ListMachines returns the machines as host.Connect does.
+// ListMachines returns all machines by node name. It is the test substitute for host.Connect.
 func (c *Cluster) ListMachines() map[cluster.Name]ganeti.Machine {
 	all := map[cluster.Name]ganeti.Machine{}
 	for name, m := range c.machines {
@@ -105,22 +118,24 @@ func (c *Cluster) ListMachines() map[cluster.Name]ganeti.Machine {
 	return all
 }
 
-// Change runs do while no call of a machine changes anything.
+// Change runs do with the cluster's lock held, so that do can safely modify the cluster while machine
+// calls are in progress.
 func (c *Cluster) Change(do func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	do()
 }
 
-// ListCalls returns the calls so far.
+// ListCalls returns the calls that have been made to the machines so far, in order.
 func (c *Cluster) ListCalls() []Call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.calls)
 }
 
-// FailFrom makes the n-th call from now and all later ones fail, as if the caller was killed. With
-// late, the n-th call takes effect before it fails. FailFrom(0, false) ends the failures.
+// FailFrom makes the n-th machine call from now, and all later ones, fail as if the caller had been
+// killed. If late is true, the n-th call takes effect before it fails. FailFrom(0, false) turns the
+// failures off.
 func (c *Cluster) FailFrom(n int, late bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,7 +144,8 @@ func (c *Cluster) FailFrom(n int, late bool) {
 	}
 }
 
-// ListBrokenLogins names the logins from a candidate to a node at which Ganeti's ssh fails.
+// ListBrokenLogins returns a string "FROM to TO" for each login from a master candidate to a node that
+// would fail with Ganeti's ssh.
 func (c *Cluster) ListBrokenLogins() (broken []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

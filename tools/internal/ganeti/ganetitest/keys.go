@@ -25,12 +25,13 @@ func MakeKey(seed string) string {
 	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))
 }
 
-// signers has the private halves of those keys, by fingerprint.
+// signers maps the fingerprint of each key created by MakeKey to its private key, an ssh.Signer.
 var signers sync.Map
 
 const hostKeyRefused = "Host key verification failed."
 
-// DescribeLine returns what Inspect reports of a line of authorized_keys. It panics if the line has no key.
+// DescribeLine parses an authorized_keys line into the form that Inspect reports. It panics if the line
+// has no key.
 func DescribeLine(line string) ganeti.KeyLine {
 	key, comment, options, _, err := ssh.ParseAuthorizedKey([]byte(line))
 	if err != nil {
@@ -64,7 +65,7 @@ func (m *Machine) authorizeLine(line string) {
 	}
 }
 
-// reaches reports whether Ganeti's ssh logs in to another machine.
+// reaches reports whether Ganeti's ssh on m can log in to the machine to.
 func (m *Machine) reaches(to *Machine) bool {
 	offered := m.OffersOwnKey || m.c.RolekeyOffersKey == nil || !m.c.RolekeyOffersKey(m.Name)
 	return (m.Pinned || m.knowsHost(to)) && (m.isAdmittedByRolekey(to) || offered && m.opensWithOwnKey(to))
@@ -74,7 +75,7 @@ func (m *Machine) isAdmittedByRolekey(to *Machine) bool {
 	return m.c.RolekeyAdmits != nil && m.c.RolekeyAdmits(m.Name, to.Name)
 }
 
-// knowsHost reports whether Ganeti's known_hosts has a host key of another machine.
+// knowsHost reports whether Ganeti's known_hosts file on m contains a host key of the machine to.
 func (m *Machine) knowsHost(to *Machine) bool {
 	return slices.ContainsFunc(m.KnownHosts, func(line string) bool {
 		_, key, _ := strings.Cut(line, " ")
@@ -82,7 +83,8 @@ func (m *Machine) knowsHost(to *Machine) bool {
 	})
 }
 
-// explainRefusal says why a login with one kind of key fails, or returns "".
+// explainRefusal returns the error message that ssh would print for a login from m to the machine to
+// with the given kind of key. It returns "" if the login works.
 func (m *Machine) explainRefusal(with ganeti.KeyOwner, to *Machine) string {
 	switch {
 	case to == nil || to.Down:

@@ -15,24 +15,25 @@ import (
 // Machine is a node of a Cluster.
 type Machine struct {
 	Name cluster.Name
-	// Facts has the versions, the host key, the membership, the obstacles, the defects and the installed
-	// mode. Inspect adds the rest. Master and CandidateCerts follow the cluster unless they are set.
+	// Facts is the basis of Inspect's result. It supplies the versions, host key, membership,
+	// obstacles, defects and installed mode, and Inspect derives the rest from the fields below. Master
+	// and CandidateCerts default to the values in the cluster's configuration.
 	Facts ganeti.Facts
-	Down  bool // every call fails
+	Down  bool // if true, every call fails with ganeti.ErrUnreachable
 
-	RootKey      string            // root's public key that Ganeti made; empty: none
-	HostKeys     []string          // beside Facts.HostKey
+	RootKey      string            // root's public key that Ganeti generated; empty if there is none
+	HostKeys     []string          // host keys in addition to Facts.HostKey
 	KnownHosts   []string          // the lines of Ganeti's known_hosts
-	Listed       map[string]string // ganeti_pub_keys
+	Listed       map[string]string // content of ganeti_pub_keys: root's public key by node UUID
 	Authorized   []string          // the lines of authorized_keys that Rolekey does not manage
 	Retired      []string
-	OtherKeys    []string // further machine keys; MakeKey must have made them
-	SiteLines    []string // the lines of SiteFile
+	OtherKeys    []string // root's SSH keys other than RootKey; must come from MakeKey
+	SiteLines    []string // authorized_keys lines in SiteFile
 	CommandKeys  []string // the keys that an AuthorizedKeysCommand prints
 	Obstacles    []ganeti.Obstacle
-	Prepared     bool // by PrepareJoin
+	Prepared     bool // PrepareJoin has been called
 	Pinned       bool
-	OffersOwnKey bool // ssh offers RootKey in spite of Rolekey's drop-in
+	OffersOwnKey bool // ssh offers RootKey even if Rolekey's ssh_config drop-in is present
 
 	c *Cluster
 }
@@ -50,11 +51,13 @@ func newMachine(c *Cluster, name cluster.Name) *Machine {
 	}
 }
 
-// call records a call, and runs do under the cluster's lock unless the call fails before that.
+// call records a call of method and runs do with the cluster's lock held. It skips do and returns an
+// error if ctx is done, the machine is down, or FailFrom makes the call fail without effect.
 func (m *Machine) call(ctx context.Context, method string, do func() error) error {
 	c := m.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.calls = append(c.calls, Call{m.Name, method})
 	fails := c.failFrom > 0 && len(c.calls) >= c.failFrom
 	switch {
@@ -88,15 +91,18 @@ func (m *Machine) collectFacts() ganeti.Facts {
 	if f.CandidateCerts == nil {
 		f.CandidateCerts = maps.Clone(m.c.Config.CandidateCerts)
 	}
+
 	if m.RootKey != "" {
 		f.OwnKeys = append(slices.Clone(f.OwnKeys), DescribeLine(m.RootKey).Fingerprint)
 	}
 	for _, id := range slices.Sorted(maps.Keys(m.Listed)) {
 		f.ListedKeys = append(f.ListedKeys, DescribeLine(m.Listed[id]).Fingerprint)
 	}
+
 	if f.Installed == cluster.GanetiFull && !m.Pinned {
 		f.Defects = append(slices.Clone(f.Defects), "the host keys are not pinned")
 	}
+
 	f.Listed = maps.Clone(m.Listed)
 	f.Authorized, f.Retired, f.OffersOwnKey = describeLines(m.Authorized), describeLines(m.Retired), m.OffersOwnKey
 	if f.KeepsRecord {

@@ -11,14 +11,15 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// SiteFile is a key file that sshd reads, and from which Rolekey retires nothing.
+// SiteFile is an additional authorized keys file that sshd reads, but from which Rolekey never removes
+// keys.
 const SiteFile = "/etc/ssh/userkeys/root"
 
-// SharedKey is the key of ShareKey.
+// SharedKey is the root key that ShareKey gives to all nodes.
 var SharedKey = MakeKey("site") + " root@node1"
 
-// ShareKey makes the cluster one of "gnt-cluster init --no-ssh-init": all nodes have and authorize the
-// same key, beside the given lines.
+// ShareKey simulates a cluster created with "gnt-cluster init --no-ssh-init", in which Ganeti does not
+// manage keys. Every node gets SharedKey as root's key, and authorizes that key and the given lines.
 func (c *Cluster) ShareKey(lines ...string) {
 	c.Config.ModifySSHSetup = false
 	for _, m := range c.machines {
@@ -26,7 +27,8 @@ func (c *Cluster) ShareKey(lines ...string) {
 	}
 }
 
-// MakeIdentity returns what a node tells of a key of MakeKey.
+// MakeIdentity returns the signed Identity that node would report for the public key in line, with its
+// private key stored in file. The key must come from MakeKey.
 func MakeIdentity(node cluster.Name, line, file string) ganeti.Identity {
 	found, _ := signers.Load(DescribeLine(line).Fingerprint)
 	signer := found.(ssh.Signer)
@@ -45,10 +47,12 @@ func (m *Machine) addSiteFacts(f *ganeti.Facts) {
 	for _, key := range m.OtherKeys {
 		f.Identities = append(f.Identities, MakeIdentity(m.Name, key, "/root/.ssh/id_ed25519"))
 	}
+
 	const own = "/root/.ssh/authorized_keys"
 	for i := range f.Authorized {
 		f.Authorized[i].File = own
 	}
+
 	f.KeyFiles = &ganeti.KeyFiles{Paths: []string{own, SiteFile}, Written: []string{own}, Lines: slices.Clone(f.Authorized), HasOtherSource: len(m.CommandKeys) > 0}
 	for _, line := range describeLines(m.SiteLines) {
 		line.File = SiteFile
