@@ -27,7 +27,8 @@ const (
 	editPause      = 50 * time.Millisecond
 )
 
-// listAuthorizedFiles returns the file that Ganeti writes, and the other one that sshd reads by default.
+// listAuthorizedFiles returns the names of root's key files: authorized_keys, which Ganeti writes, and
+// authorized_keys2 if it exists, which sshd also reads by default.
 func (l *Local) listAuthorizedFiles() []string {
 	if info, err := os.Lstat(l.inRootSSH(authorizedFile + "2")); err == nil && info.Mode().IsRegular() {
 		return []string{authorizedFile, authorizedFile + "2"}
@@ -35,7 +36,9 @@ func (l *Local) listAuthorizedFiles() []string {
 	return []string{authorizedFile}
 }
 
-// findOwner returns the cluster whose lines are Rolekey's.
+// findOwner returns this machine's Rolekey cluster as an sshkeys.Owner, which identifies the
+// authorized_keys lines that Rolekey manages. It returns the zero Owner if the machine is in no
+// cluster.
 func (l *Local) findOwner() (sshkeys.Owner, error) {
 	id, err := identity.Read(l.layout.NodeDir())
 	if id == nil {
@@ -54,7 +57,8 @@ func (l *Local) listAuthorized() (lines []ganeti.KeyLine, err error) {
 	return lines, err
 }
 
-// listSaved describes the lines in files of the state.
+// listSaved parses the authorized_keys lines saved in the named files of the adoption's state
+// directory.
 func (l *Local) listSaved(names ...string) (lines []ganeti.KeyLine, err error) {
 	for _, name := range names {
 		text, readErr := readOptional(l.inState(name))
@@ -71,7 +75,8 @@ func describeLines(owner sshkeys.Owner, file string, text []byte) (lines []ganet
 	return lines
 }
 
-// describeLine follows symbolic links in the file's path, so that each file has one name.
+// describeLine builds a KeyLine from the parts of an authorized_keys line. It resolves symbolic links
+// in file, so that a file is always reported under the same path.
 func describeLine(key cluster.SSHKey, options []string, comment, file string) ganeti.KeyLine {
 	if target, err := filepath.EvalSymlinks(file); err == nil && file != "" {
 		file = target
@@ -93,6 +98,7 @@ func (l *Local) RetireKeys(ctx context.Context, fingerprints []string) error {
 		if err != nil {
 			return err
 		}
+
 		for _, name := range l.listAuthorizedFiles() {
 			retire := func(text []byte) ([]byte, error) {
 				kept, retired := splitLines(owner, text, fingerprints)
@@ -104,7 +110,9 @@ func (l *Local) RetireKeys(ctx context.Context, fingerprints []string) error {
 	})
 }
 
-// splitLines takes the lines of others with these keys out of a text.
+// splitLines splits the content of an authorized_keys file into the text to keep and the lines to
+// remove. A line is removed if its key is in fingerprints and the Rolekey cluster owner does not manage
+// it.
 func splitLines(owner sshkeys.Owner, text []byte, fingerprints []string) (kept []byte, retired [][]byte) {
 	chosen := map[int]bool{}
 	for _, k := range owner.ListForeignKeys(text, nil) {
@@ -120,7 +128,7 @@ func splitLines(owner sshkeys.Owner, text []byte, fingerprints []string) (kept [
 	return kept, retired
 }
 
-// endLine adds a newline to a text whose last line has none.
+// endLine appends a newline to text unless text is empty or already ends with one.
 func endLine(text []byte) []byte {
 	if len(text) == 0 || text[len(text)-1] == '\n' {
 		return text
@@ -128,7 +136,8 @@ func endLine(text []byte) []byte {
 	return append(slices.Clip(text), '\n')
 }
 
-// appendLines adds the lines whose keys no line of others lets in without restrictions.
+// appendLines appends lines to text, the content of an authorized_keys file. It skips a key that text
+// already authorizes without options in a line that Rolekey does not manage.
 func appendLines(owner sshkeys.Owner, text []byte, lines []string) []byte {
 	var have []cluster.SSHKey
 	for _, k := range owner.ListForeignKeys(text, nil) {
@@ -136,6 +145,7 @@ func appendLines(owner sshkeys.Owner, text []byte, lines []string) []byte {
 			have = append(have, k.Key)
 		}
 	}
+
 	for _, line := range lines {
 		if k, ok := parsePlainKey(line); ok && !slices.ContainsFunc(have, k.Key.Equal) {
 			text = append(slices.Clip(endLine(text)), line+"\n"...)
@@ -145,7 +155,8 @@ func appendLines(owner sshkeys.Owner, text []byte, lines []string) []byte {
 	return text
 }
 
-// parsePlainKey reads one line that has a key and no options.
+// parsePlainKey parses a single authorized_keys line. It reports false unless the line has a key and no
+// options.
 func parsePlainKey(line string) (sshkeys.ForeignKey, bool) {
 	keys := sshkeys.Owner{}.ListForeignKeys([]byte(line), nil)
 	if len(keys) != 1 || len(keys[0].Options) > 0 || strings.ContainsAny(line, "\r\n\x00") {
@@ -154,11 +165,13 @@ func parsePlainKey(line string) (sshkeys.ForeignKey, bool) {
 	return keys[0], true
 }
 
-// editAuthorized applies change until it finds nothing to change. So it waits for a process that has the
-// file open for writing, and repeats a change that a simultaneous write of noded has undone.
+// editAuthorized edits the named key file in root's .ssh directory. It applies change repeatedly until
+// the content stays the same, so that an edit undone by a concurrent write from noded is made again. It
+// also waits while another process has the file open for writing.
 func (l *Local) editAuthorized(ctx context.Context, name string, change func([]byte) ([]byte, error)) error {
 	account := sshkeys.Account{Name: findAccount(), UID: os.Geteuid(), GID: os.Getegid(), Home: l.layout.RootHome()}
 	file := sshkeys.File{Path: l.inRootSSH(name), Account: account}
+
 	err := sshkeys.ErrBusy
 	for range editTries {
 		done := false
@@ -167,6 +180,7 @@ func (l *Local) editAuthorized(ctx context.Context, name string, change func([]b
 			done = bytes.Equal(want, text)
 			return want, err
 		})
+
 		if errors.Is(editErr, sshkeys.ErrWriting) {
 			err = sshkeys.ErrWriting
 			editErr = task.Pause(ctx, editPause)

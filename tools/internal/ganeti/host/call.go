@@ -14,13 +14,16 @@ import (
 )
 
 const (
-	// protocol changes if a release gives a call another meaning. Releases with the same one work together.
+	// protocol is the version of the protocol between Remote and ServeCall. It changes when the meaning
+	// of a call changes. Rolekey releases with the same protocol version work together.
 	protocol = 1
-	// answerPrefix begins the line of the answer. Root's shell may print other lines.
+
+	// answerPrefix marks the output line that contains ServeCall's reply. The marker is needed because
+	// root's login shell may print other lines.
 	answerPrefix = "\nrolekey-answer "
 )
 
-// method is a method of ganeti.Machine.
+// method identifies a method of ganeti.Machine in a remote call.
 type method string
 
 const (
@@ -51,7 +54,8 @@ func (m method) limitTime() time.Duration {
 	return shortCall
 }
 
-// request has the arguments of all methods.
+// request is the JSON form of a remote call. It has fields for the arguments of all methods, and each
+// method uses only its own.
 type request struct {
 	Protocol     int                `json:"protocol"`
 	Method       method             `json:"method"`
@@ -69,9 +73,10 @@ type request struct {
 	Record       ganeti.Record      `json:"record,omitzero"`
 }
 
-// answer has the results of all methods.
+// answer is the JSON reply to a remote call. It has fields for the results of all methods, and each
+// method sets only its own.
 type answer struct {
-	Version     string                `json:"version"` // of Rolekey
+	Version     string                `json:"version"` // Rolekey version of the replying node
 	Unsupported bool                  `json:"unsupported,omitzero"`
 	Error       string                `json:"error,omitzero"`
 	Facts       ganeti.Facts          `json:"facts,omitzero"`
@@ -83,19 +88,22 @@ type answer struct {
 	Accepted    map[string]bool       `json:"accepted,omitzero"`
 }
 
-// ServeCall reads one call of a Remote, passes it to m, and writes the answer. An error of m is part of the
-// answer. Its own errors do not quote the call, which can hold a join token.
+// ServeCall reads one request sent by a Remote from in, executes it on m, and writes the reply to out.
+// An error from m is sent in the reply rather than returned. ServeCall's own errors do not quote the
+// request, which may contain a join token.
 func ServeCall(ctx context.Context, m ganeti.Machine, in io.Reader, out io.Writer) error {
 	var q request
 	if err := json.NewDecoder(io.LimitReader(in, maxOutput)).Decode(&q); err != nil {
 		return errors.New("standard input has no valid call; only \"rolekey ganeti\" on another node runs this command")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, q.Method.limitTime())
 	defer cancel()
 	a, err := dispatchCall(ctx, m, q)
 	if err != nil {
 		a = answer{Error: err.Error()}
 	}
+
 	a.Version = buildinfo.Version()
 	text, err := json.Marshal(a)
 	if err == nil {

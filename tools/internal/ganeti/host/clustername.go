@@ -11,14 +11,17 @@ import (
 	"rolekey/internal/machinekey"
 )
 
-// rolekeyKeyFiles are the names under which noded may keep the key of a candidate. ssh skips missing ones.
+// rolekeyKeyFiles lists the file names under which noded may store a master candidate's SSH key. All of
+// them can be passed to ssh, which skips missing files.
 var rolekeyKeyFiles = []string{"id", "id.next", "id.other", agentKeyFile, "agent.next.pub"}
 
-// agentKeyFile exists if the key is in noded's agent.
+// agentKeyFile is the public key file that exists if the candidate's private SSH key is held in noded's
+// SSH agent.
 const agentKeyFile = "agent.pub"
 
-// appendClusterName adds the settings with which "ssh CLUSTERNAME" reaches Ganeti's master. Any node may
-// become that, so the host keys of all count, as did the key that Ganeti copies to all of them.
+// appendClusterName appends to text the ssh_config settings with which "ssh CLUSTERNAME" reaches
+// Ganeti's master. Any node may become the master, so the host key of any node is accepted. That is
+// equivalent to Ganeti's own setup, where all nodes share one host key.
 func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
 	master := pin{hosts: l.listClusterHosts()}
 	from := l.findPrimaryAddress()
@@ -38,9 +41,12 @@ func (l *Local) appendClusterName(text []byte, pins []pin) []byte {
 	for _, name := range rolekeyKeyFiles {
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(filepath.Join(l.layout.SSHDir(), name)))
 	}
-	for _, name := range defaultKeyFiles { // an IdentityFile hides them
+	// List ssh's default key files explicitly, because any IdentityFile line disables the defaults.
+	for _, name := range defaultKeyFiles {
 		if name == machinekey.PostQuantumFile && !atomicfile.Exists(l.inRootSSH(name)) {
-			continue // otherwise the file would count as changed after each upgrade from, or rollback to, 0.6.0
+			// Rolekey 0.6.0 does not list this key file. Listing it needlessly would make the generated
+			// file appear modified after each upgrade from, or rollback to, that release.
+			continue
 		}
 		text = fmt.Appendf(text, "\tIdentityFile %s\n", quotePath(l.inRootSSH(name)))
 	}
@@ -64,8 +70,9 @@ func (l *Local) listClusterHosts() []string {
 	return hosts
 }
 
-// findPrimaryAddress returns the address from which the other nodes accept this one's key, or zero. On the
-// master, the kernel would choose the cluster's address.
+// findPrimaryAddress returns this node's primary address, or the zero Addr if it is unknown. ssh must
+// bind to it because the other nodes accept this node's key from that address, whereas on Ganeti's
+// master the kernel would choose the cluster address as the source.
 func (l *Local) findPrimaryAddress() netip.Addr {
 	self, _, _ := l.ReadNames()
 	if nodes, _ := l.readAddresses(); len(nodes[self]) > 0 {

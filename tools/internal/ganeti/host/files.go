@@ -15,7 +15,7 @@ import (
 	"rolekey/sshkeys"
 )
 
-// readOptional returns nil for a file that does not exist.
+// readOptional reads the file at path. If the file does not exist, it returns nil and no error.
 func readOptional(path string) ([]byte, error) {
 	data, err := atomicfile.ReadPlain(path, sshkeys.MaxFile+1)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -37,10 +37,12 @@ func isInPlace(path string, want []byte, mode os.FileMode) bool {
 	return err == nil && info.Mode() == mode && hasContent(path, want)
 }
 
-// checkFunc judges a new file before it takes the place of the old one.
+// checkFunc validates the temporary file temp before it replaces the target file. An error cancels the
+// replacement.
 type checkFunc func(temp string) error
 
-// writeOwnFile gives a file of Rolekey's its content and mode, unless it has them. check may be nil.
+// writeOwnFile atomically writes a file that belongs to Rolekey, unless it already has the given
+// content and mode. check may be nil.
 func writeOwnFile(path string, data []byte, mode os.FileMode, check checkFunc) error {
 	if isInPlace(path, data, mode) {
 		return nil
@@ -48,17 +50,20 @@ func writeOwnFile(path string, data []byte, mode os.FileMode, check checkFunc) e
 	return replaceFile(path, data, atomicfile.Durable(mode), check)
 }
 
-// writeOthersFile keeps the owner and the mode of a file. A new one gets mode and the owner of its folder.
+// writeOthersFile atomically writes a file that belongs to Ganeti or the administrator, preserving its
+// owner and permissions. A new file gets mode and the owner of its directory.
 func writeOthersFile(path string, data []byte, mode os.FileMode, check checkFunc) error {
 	if hasContent(path, data) {
 		return nil
 	}
+
 	info, err := os.Lstat(path)
 	if err == nil && info.Mode().IsRegular() {
 		mode = info.Mode().Perm()
 	} else {
 		info, err = os.Stat(filepath.Dir(path))
 	}
+
 	opts := atomicfile.Durable(mode)
 	if err == nil && os.Geteuid() == 0 {
 		owner := info.Sys().(*syscall.Stat_t)
@@ -81,7 +86,8 @@ func replaceFile(path string, data []byte, opts atomicfile.Options, check checkF
 	return atomicfile.Write(path, data, opts)
 }
 
-// makeFolder creates a folder and its parents, whatever the umask is.
+// makeFolder creates the directory dir with exactly the given mode, regardless of the umask. Missing
+// parents are created with mode 0755.
 func makeFolder(dir string, mode os.FileMode) error {
 	if atomicfile.Exists(dir) {
 		return nil

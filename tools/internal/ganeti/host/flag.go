@@ -24,8 +24,9 @@ const (
 	flagPause   = 50 * time.Millisecond
 )
 
-// SetModifySSHSetup implements ganeti.Machine. The script opens Ganeti's queue again if it fails, gets a
-// signal or loses its parent. If it is killed, UndoDrain does that.
+// SetModifySSHSetup implements ganeti.Machine. It runs the script flag.py, which drains Ganeti's job
+// queue while it changes the flag. The script reopens the queue even if it fails, receives a signal or
+// loses its parent process. If the script is killed outright, UndoDrain reopens the queue later.
 func (l *Local) SetModifySSHSetup(ctx context.Context, value bool) error {
 	ctx, cancel := context.WithTimeout(ctx, longCall)
 	defer cancel()
@@ -44,6 +45,7 @@ func (l *Local) setFlag(ctx context.Context, lock *os.File, value bool) error {
 	if err := runSteps(l.checkMaster, func() error { return l.undoDrain(ctx, lock) }); err != nil {
 		return err
 	}
+
 	hasValue := func() (bool, error) {
 		cfg, err := l.ReadConfig(ctx)
 		return cfg.ModifySSHSetup == value, err
@@ -51,12 +53,15 @@ func (l *Local) setFlag(ctx context.Context, lock *os.File, value bool) error {
 	if done, err := hasValue(); done || err != nil {
 		return err
 	}
+
 	return runSteps(
 		func() error { return makeFolder(l.inState(""), 0o755) },
 		func() error {
 			return l.keepTimer(ctx, func() error { return l.runFlagScript(ctx, lock, strconv.FormatBool(value)) })
 		},
-		func() error { return task.Until(ctx, flagPause, hasValue) }, // wconfd may write the file later
+		// Wait for the new value to appear in config.data, which Ganeti's wconfd may write with a
+		// delay.
+		func() error { return task.Until(ctx, flagPause, hasValue) },
 	)
 }
 
@@ -72,7 +77,8 @@ func (l *Local) checkMaster() error {
 	return nil
 }
 
-// keepTimer runs do with the timer enabled, also before Install, because the timer calls UndoDrain.
+// keepTimer runs do with the systemd timer for sync enabled, even if Install has not run yet. The timer
+// calls UndoDrain, which reopens Ganeti's job queue should do be killed while the queue is drained.
 func (l *Local) keepTimer(ctx context.Context, do func() error) error {
 	if l.isRunning(ctx, timerUnit) {
 		return do()
@@ -87,8 +93,8 @@ func (l *Local) keepTimer(ctx context.Context, do func() error) error {
 	return err
 }
 
-// UndoDrain opens Ganeti's job queue if an interrupted SetModifySSHSetup has left it drained. It does
-// nothing while that call still runs.
+// UndoDrain reopens Ganeti's job queue if an interrupted SetModifySSHSetup has left it drained. It does
+// nothing while SetModifySSHSetup is still running.
 func (l *Local) UndoDrain(ctx context.Context) error {
 	if atomicfile.Missing(l.inState(drainedFile)) {
 		return nil
@@ -110,8 +116,9 @@ func (l *Local) undoDrain(ctx context.Context, lock *os.File) error {
 	return l.runFlagScript(ctx, lock, "undo")
 }
 
-// runFlagScript shares the lock with the script, which may outlive this process. What the script prints
-// on standard error is dropped, because Ganeti logs parts of its configuration there.
+// runFlagScript runs flag.py with action, which is "true", "false" or "undo". The script inherits lock,
+// because it may outlive this process. Its standard error is discarded, because Ganeti logs parts of
+// its configuration there.
 func (l *Local) runFlagScript(ctx context.Context, lock *os.File, action string) error {
 	marker := l.inState(drainedFile)
 	cmd := newCommand(ctx, l.layout.In("/usr/bin/python3"), "-I", "-B", "-", l.layout.In(ganetiLibrary), marker, action)

@@ -19,7 +19,8 @@ const handshakeTimeout = 20 * time.Second
 
 var errOtherHostKey = errors.New("it has another key of that type, or none")
 
-// checkHostKey returns nil if this machine's sshd presents a key at the address and port that Ganeti uses.
+// checkHostKey returns nil if this machine's sshd presents the host key in line at the address and port
+// that Ganeti uses.
 func (l *Local) checkHostKey(ctx context.Context, line string) error {
 	want, _ := parsePlainKey(line)
 	algorithms := []string{want.Key.Type}
@@ -39,7 +40,7 @@ func (l *Local) checkHostKey(ctx context.Context, line string) error {
 		HostKeyAlgorithms: algorithms,
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			shown.Store(sshkeys.KeyOf(key).Equal(want.Key))
-			return errOtherHostKey // no login is wanted
+			return errOtherHostKey // always abort the handshake; only the host key is needed
 		},
 	})
 
@@ -52,8 +53,8 @@ func (l *Local) checkHostKey(ctx context.Context, line string) error {
 	return err
 }
 
-// dialOwnSSHD connects from a loopback address, because sshd and fail2ban block clients that do not
-// log in.
+// dialOwnSSHD opens a TCP connection to this machine's sshd. It uses a loopback source address, because
+// sshd and fail2ban block the addresses of clients that connect without logging in.
 func (l *Local) dialOwnSSHD(ctx context.Context) (net.Conn, error) {
 	self, _, namesErr := l.ReadNames()
 	nodes, nodesErr := l.readAddresses()

@@ -16,15 +16,16 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// listIdentityFiles returns the private keys that root's ssh offers without Rolekey: those that its
-// configuration names, and those that it takes by default. Rolekey's drop-in hides the latter only on
-// candidates.
+// listIdentityFiles returns the private key files that root's ssh would offer without Rolekey: the
+// IdentityFile entries in s, and ssh's default key files. The defaults are always included, because
+// Rolekey's ssh_config drop-in disables them only while the node is a master candidate.
 func (l *Local) listIdentityFiles(s sshSettings) (files []string) {
 	named := slices.Clone(s["identityfile"])
 	home := l.layout.RootHome()
 	for _, name := range defaultKeyFiles {
 		named = append(named, l.inRootSSH(name))
 	}
+
 	for _, file := range named {
 		if rest, ok := strings.CutPrefix(file, "~/"); ok {
 			file = "%d/" + rest
@@ -39,20 +40,23 @@ func (l *Local) listIdentityFiles(s sshSettings) (files []string) {
 
 func (l *Local) isRolekeyKey(file string) bool { return strings.HasPrefix(file, l.layout.SSHDir()+"/") }
 
-// listIdentities returns the machine keys of this node, and the files whose keys it cannot prove. No
-// private key leaves the process.
+// listIdentities returns the keys that root's ssh on this node offers apart from Rolekey's, with
+// signatures that prove possession where possible. unproved lists the key files with which signing
+// failed. No private key leaves the process.
 func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []ganeti.Identity, unproved []string) {
 	if self == "" {
 		return nil, nil
 	}
-	settings, _ := evaluateConfig(ctx, append(l.selectConfig(), string(self))...) // without them, the defaults count
+	// If ssh's configuration cannot be evaluated, only the default key files are examined.
+	settings, _ := evaluateConfig(ctx, append(l.selectConfig(), string(self))...)
 	for _, file := range l.listIdentityFiles(settings) {
 		id, err := readIdentity(file, self)
 		if id != nil {
 			list = append(list, *id)
 		}
 
-		// These names stand for a key on a security token, or in an agent.
+		// With these suffixes, the private key is on a security token or in an agent, so a failure to
+		// sign is expected.
 		isElsewhere := strings.HasSuffix(file, "_sk") || strings.HasSuffix(file, ".pub")
 		if err != nil && !isElsewhere {
 			unproved = append(unproved, file)
@@ -61,8 +65,10 @@ func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []g
 	return list, unproved
 }
 
-// readIdentity takes the public half from the .pub file only if the private key does not show it. It
-// returns nil without a public half. An error says that the key is not proved, and may come with a result.
+// readIdentity reads the private key in file and signs a proof that the node self has it. The public
+// key is read from the .pub file only if it cannot be derived from the private key file. If neither
+// yields a public key, the Identity is nil. An error means that the proof could not be made; the
+// Identity may still be non-nil.
 func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
 	text, err := machinekey.ReadFile(file)
 	defer clear(text)
@@ -85,13 +91,14 @@ func readIdentity(file string, self cluster.Name) (*ganeti.Identity, error) {
 	return id, err
 }
 
-// readPublicKey returns nil if the file has none.
+// readPublicKey returns the public key in file, or nil if the file is unreadable or contains no key.
 func readPublicKey(file string) ssh.PublicKey {
 	key, _, _, _ := sshparse.ParseLine(string(readThroughLinks(file)))
 	return key
 }
 
-// readThroughLinks returns nil for a file that ssh could not read either.
+// readThroughLinks reads file, following symbolic links. It returns nil on error, since ssh could not
+// read such a file either.
 func readThroughLinks(file string) []byte {
 	target, err := filepath.EvalSymlinks(file)
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// Inspect implements ganeti.Machine. On a machine that is not a node of Ganeti, the names are empty.
+// Inspect implements ganeti.Machine. On a machine that is not a Ganeti node, the node and cluster names
+// in the result are empty.
 func (l *Local) Inspect(ctx context.Context) (ganeti.Facts, error) {
 	f := ganeti.Facts{
 		RolekeyVersion: buildinfo.Version(),
@@ -34,10 +35,12 @@ func (l *Local) Inspect(ctx context.Context) (ganeti.Facts, error) {
 		KeyFiles:       l.askKeyFiles(ctx),
 	}
 	f.Defects = l.listDefects(ctx, f.Installed)
+
 	err := errors.Join(l.inspectGaneti(&f), l.inspectKeys(&f), l.inspectKnownHosts(&f), l.inspectNoded(ctx, &f), context.Cause(ctx))
 	if err != nil {
 		return ganeti.Facts{}, fmt.Errorf("inspect the machine: %w", err)
 	}
+
 	f.Identities, f.Unproved = l.listIdentities(ctx, f.Name)
 	return f, nil
 }
@@ -49,6 +52,7 @@ func (l *Local) inspectGaneti(f *ganeti.Facts) (err error) {
 	if f.CandidateCerts, err = l.readCandidateCerts(); err != nil {
 		return err
 	}
+
 	if f.Name, f.Master, err = l.ReadNames(); err == nil {
 		f.ClusterName, err = l.readName("cluster_name")
 	}
@@ -66,6 +70,7 @@ func (l *Local) inspectKeys(f *ganeti.Facts) error {
 			f.ListedKeys = append(f.ListedKeys, k.Key.Fingerprint())
 		}
 	}
+
 	var authorizedErr, retiredErr, recordErr error
 	f.Authorized, authorizedErr = l.listAuthorized()
 	f.Retired, retiredErr = l.listSaved(slices.Sorted(maps.Values(retiredFiles))...)
@@ -75,7 +80,8 @@ func (l *Local) inspectKeys(f *ganeti.Facts) error {
 	return errors.Join(err, authorizedErr, retiredErr, recordErr, earlierErr)
 }
 
-// inspectKnownHosts reads the file on Ganeti's master only, which copies it to all nodes.
+// inspectKnownHosts reads Ganeti's known_hosts file into f.KnownHosts. It does so only on Ganeti's
+// master, since the master copies this file to all nodes.
 func (l *Local) inspectKnownHosts(f *ganeti.Facts) error {
 	if f.Name != f.Master {
 		return nil
@@ -87,7 +93,8 @@ func (l *Local) inspectKnownHosts(f *ganeti.Facts) error {
 	return err
 }
 
-// askKeyFiles returns nil if noded does not tell.
+// askKeyFiles asks the local noded about the files in which sshd looks for root's keys. It returns nil
+// if the request fails.
 func (l *Local) askKeyFiles(ctx context.Context) *ganeti.KeyFiles {
 	var reply rpc.LocalRootKeysReply
 	if l.callNoded(ctx, http.MethodPost, rpc.LocalRootKeys, rpc.LocalRootKeysRequest{}, &reply) != nil {
@@ -115,7 +122,8 @@ func (l *Local) AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]
 	return accepted, err
 }
 
-// inspectNoded asks for the membership. Only a machine that has yet to join is checked for obstacles.
+// inspectNoded asks the local noded which Rolekey cluster the machine belongs to, and sets f.Member and
+// f.Obstacles. It runs "noded check" only on a machine that has not joined a cluster yet.
 func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 	var status rpc.StatusReply
 	if err := l.callNoded(ctx, http.MethodGet, rpc.LocalStatus, nil, &status); err != nil {
@@ -126,6 +134,7 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 		}
 		return err
 	}
+
 	switch status.State {
 	case "member":
 		f.Member = status.Cluster.String()

@@ -18,8 +18,9 @@ const (
 	pathUnit    = "rolekey-ganeti.path"
 )
 
-// hookFiles run on Ganeti's master after each change of the configuration, and after a failover.
-// Ganeti drops the result of config-update-post; the hooks of nodes run before it, and Ganeti shows their warnings.
+// hookFiles lists the Ganeti hooks that run "rolekey ganeti sync" on Ganeti's master after each
+// configuration change and after a failover. Ganeti discards the result of config-update-post, so the
+// node-* hooks are installed as well: they run earlier, and Ganeti shows their warnings.
 var hookFiles = []string{
 	"/etc/ganeti/hooks/config-update-post.d/50-rolekey",
 	"/etc/ganeti/hooks/node-modify-post.d/50-rolekey",
@@ -28,11 +29,13 @@ var hookFiles = []string{
 	addHook,
 }
 
-// addHook is missing after an adoption by release 0.4.0 or earlier. That is no defect: no revocation
-// depends on it, and the timer of each node installs it.
+// addHook is the hook that Ganeti runs after adding a node. Adoptions by Rolekey 0.4.0 or earlier did
+// not install it. Its absence is not reported as a defect, because no revocation depends on it and each
+// node's sync timer installs it.
 const addHook = "/etc/ganeti/hooks/node-add-post.d/50-rolekey"
 
-// CompleteHooks installs addHook on a node of a full adoption.
+// CompleteHooks installs the node-add hook, which older Rolekey releases did not install. It does
+// nothing unless the node is set up for a full adoption.
 func (l *Local) CompleteHooks(ctx context.Context) error {
 	return l.changeFiles(ctx, func() error {
 		if l.ReadInstalled() != cluster.GanetiFull {
@@ -42,7 +45,8 @@ func (l *Local) CompleteHooks(ctx context.Context) error {
 	})
 }
 
-// ReadInstalled returns the mode of the last Install, or "".
+// ReadInstalled returns the adoption mode that Install last set up on this machine, or "" if nothing is
+// installed.
 func (l *Local) ReadInstalled() cluster.GanetiMode {
 	text, _ := readOptional(l.inState(modeFile))
 	if mode := cluster.GanetiMode(strings.TrimSpace(string(text))); isMode(mode) {
@@ -79,9 +83,12 @@ func (l *Local) Install(ctx context.Context, mode cluster.GanetiMode) error {
 
 // Uninstall implements ganeti.Machine.
 func (l *Local) Uninstall(ctx context.Context) error {
-	if err := l.UndoDrain(ctx); err != nil { // the timer will not do it any more
+	// Reopen Ganeti's job queue now if Rolekey left it drained, because the timer that would do so is
+	// about to be disabled.
+	if err := l.UndoDrain(ctx); err != nil {
 		return err
 	}
+
 	return l.changeFiles(ctx, func() error {
 		return runSteps(
 			func() error { return l.placeHooks("") },
@@ -114,18 +121,21 @@ func (l *Local) placeHooks(mode cluster.GanetiMode) (err error) {
 	return err
 }
 
-// renderHook returns a script that does not fail once the program is gone.
+// renderHook returns the hook script, which runs "rolekey ganeti sync --hook". The script exits
+// successfully if the rolekey program has been uninstalled.
 func (l *Local) renderHook() []byte {
 	program := safetext.QuoteWordAlways(l.program)
 	return []byte("#!/bin/sh\n# Written by \"rolekey ganeti adopt\", and removed by \"rolekey ganeti release\".\n" +
 		"[ -x " + program + " ] || exit 0\nexec " + program + " ganeti sync --hook\n")
 }
 
-// listDefects names what is missing of an installed mode.
+// listDefects describes the systemd units, hooks and pinned host keys that the adoption mode requires
+// but that are missing or wrong on this machine.
 func (l *Local) listDefects(ctx context.Context, mode cluster.GanetiMode) (defects []string) {
 	if mode == "" {
 		return nil
 	}
+
 	for _, unit := range listUnits(mode) {
 		if !l.isRunning(ctx, unit) {
 			defects = append(defects, unit+" is not enabled, or not active")
@@ -134,6 +144,7 @@ func (l *Local) listDefects(ctx context.Context, mode cluster.GanetiMode) (defec
 	if mode != cluster.GanetiFull {
 		return defects
 	}
+
 	for _, file := range hookFiles {
 		if file != addHook && !isInPlace(l.layout.In(file), l.renderHook(), 0o755) {
 			defects = append(defects, "the hook "+file+" is missing or changed")

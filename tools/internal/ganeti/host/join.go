@@ -16,8 +16,9 @@ var sshTable = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^[ \t]*\[[ \t]*ssh[ \t]*\][ \t]*(#.*)?\r?\n`)
 })
 
-// PrepareJoin implements ganeti.Machine. noded reads its configuration only at its start, so it is
-// restarted. A member stays as it is, because the cluster has its host keys already.
+// PrepareJoin implements ganeti.Machine. It restarts noded, which reads its configuration only at
+// startup. A machine that is already in a Rolekey cluster is left unchanged, because the cluster
+// already has its host keys.
 func (l *Local) PrepareJoin(ctx context.Context) error {
 	return l.changeFiles(ctx, func() error {
 		owner, err := l.findOwner()
@@ -38,6 +39,7 @@ func (l *Local) restrictHostKeys() error {
 	if l.readHostKey() == "" {
 		return fmt.Errorf("%s has no Ed25519 key; make one with \"ssh-keygen -A\", and reload sshd", key)
 	}
+
 	setting := fmt.Sprintf("host_keys = [%q]", key)
 	check := func(file string) error {
 		if keys, err := readHostKeysSetting(file); err != nil || !slices.Equal(keys, []string{key}) {
@@ -45,9 +47,11 @@ func (l *Local) restrictHostKeys() error {
 		}
 		return nil
 	}
+
 	if keys, err := readHostKeysSetting(path); err != nil || len(keys) > 0 {
 		return errors.Join(err, check(path))
 	}
+
 	text, err := readOptional(path)
 	if err != nil {
 		return err
@@ -67,7 +71,8 @@ func readHostKeysSetting(path string) ([]string, error) {
 	return config.SSH.HostKeys, nil
 }
 
-// insertSetting adds a line to the table ssh, and keeps all other lines.
+// insertSetting adds the line setting to the [ssh] table of the TOML document text, creating the table
+// if necessary. All other lines are preserved.
 func insertSetting(text []byte, setting string) []byte {
 	text = endLine(text)
 	lines := []byte("# Ganeti copies the other host keys to all nodes.\n" + setting + "\n")

@@ -26,7 +26,7 @@ func formatKey(k cluster.SSHKey) string {
 	return k.Type + " " + base64.StdEncoding.EncodeToString(k.Blob)
 }
 
-// readHostKey returns "" if the machine has no Ed25519 host key.
+// readHostKey returns the machine's public Ed25519 host key as "TYPE BASE64", or "" if it has none.
 func (l *Local) readHostKey() string {
 	text, _ := atomicfile.ReadSmall(l.layout.In(ownHostKey))
 	if k, ok := parsePlainKey(strings.TrimSpace(string(text))); ok && k.Key.Type == pinnedType {
@@ -35,11 +35,12 @@ func (l *Local) readHostKey() string {
 	return ""
 }
 
-// listOwnKeys returns the fingerprints of root's key pairs with Ganeti's names, of their backups, and of
-// the one of an interrupted renewal. Ganeti also backs up what it finds at its start, which may be a
-// person's key, so only keys count that have the comment that ssh-keygen gives them.
+// listOwnKeys returns the fingerprints of the keys that Ganeti generated for root on this machine: the
+// current keys, their backups, and any key left by an interrupted renewal. Ganeti also backs up keys
+// that existed before it was set up, which may be a person's. Therefore only keys with ssh-keygen's
+// default comment, root@HOST, are included.
 func (l *Local) listOwnKeys() (fingerprints []string) {
-	entries, _ := os.ReadDir(l.inRootSSH("")) // listAuthorized reports an error of the folder
+	entries, _ := os.ReadDir(l.inRootSSH("")) // an unreadable directory is reported by listAuthorized
 	for _, e := range entries {
 		if !isGanetiKeyFile(e.Name()) {
 			continue
@@ -64,6 +65,7 @@ func (l *Local) EnsureKeys(ctx context.Context, keyType string, bits int) (keys 
 	if !ganeti.IsKeyType(keyType) {
 		return keys, fmt.Errorf("make root's key: Ganeti has no keys of type %.20q", keyType)
 	}
+
 	err = l.changeFiles(ctx, func() (err error) {
 		if err = makeFolder(l.inRootSSH(""), 0o700); err != nil {
 			return err
@@ -71,14 +73,15 @@ func (l *Local) EnsureKeys(ctx context.Context, keyType string, bits int) (keys 
 		if keys.Root, err = ensureKeyPair(ctx, l.inRootSSH("id_"+keyType), keyType, bits); err != nil {
 			return err
 		}
+
 		keys.Host, err = l.ensureHostKeys(ctx)
 		return err
 	})
 	return keys, err
 }
 
-// ensureHostKeys returns the RSA host key, which is the type that Ganeti knows. If sshd does not show that
-// key, the Ed25519 key follows it.
+// ensureHostKeys returns the machine's RSA host key, the type that Ganeti uses, and generates it if it
+// is missing. If sshd does not present that key, the result also includes the Ed25519 host key.
 func (l *Local) ensureHostKeys(ctx context.Context) ([]string, error) {
 	missing := atomicfile.Missing(l.layout.In(rsaHostKey))
 	line, err := ensureKeyPair(ctx, l.layout.In(rsaHostKey), "rsa", rsaHostBits)
@@ -86,7 +89,8 @@ func (l *Local) ensureHostKeys(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	if missing {
-		_, _ = l.runSystemctl(ctx, "reload", "sshd.service") // without it, the other key is used
+		// If the reload fails, the check below falls back to the Ed25519 host key.
+		_, _ = l.runSystemctl(ctx, "reload", "sshd.service")
 	}
 	if own := l.readHostKey(); own != "" && l.checkHostKey(ctx, line) != nil {
 		return []string{line, own}, nil
@@ -94,19 +98,22 @@ func (l *Local) ensureHostKeys(ctx context.Context) ([]string, error) {
 	return []string{line}, nil
 }
 
-// ensureKeyPair returns the line of the public key. It never replaces a private key.
+// ensureKeyPair generates an SSH key pair at path if there is none, and returns the public key line. It
+// rewrites a missing or mismatched .pub file, but never replaces a private key.
 func ensureKeyPair(ctx context.Context, path, keyType string, bits int) (string, error) {
 	if atomicfile.Missing(path) {
 		if err := generateKey(ctx, path, keyType, bits); err != nil {
 			return "", fmt.Errorf("make %s: %w", path, err)
 		}
 	}
+
 	r, err := runProgram(ctx, "ssh-keygen", "-y", "-P", "", "-f", path)
 	line := strings.TrimSpace(r.Stdout)
 	derived, ok := parsePlainKey(line)
 	if err != nil || !ok {
 		return "", errors.Join(fmt.Errorf("%s is not a private key without a passphrase; move it away to get a new one", path), err)
 	}
+
 	text, _ := atomicfile.ReadSmall(path + ".pub")
 	if stored, ok := parsePlainKey(strings.TrimSpace(string(text))); ok && stored.Key.Equal(derived.Key) {
 		return strings.TrimSpace(string(text)), nil
@@ -114,7 +121,7 @@ func ensureKeyPair(ctx context.Context, path, keyType string, bits int) (string,
 	return line, writeOwnFile(path+".pub", []byte(line+"\n"), 0o644, nil)
 }
 
-// generateKey writes the private key only. It appears whole or not at all.
+// generateKey atomically creates a new private SSH key at path. It does not write the .pub file.
 func generateKey(ctx context.Context, path, keyType string, bits int) error {
 	temp := atomicfile.TempName(path)
 	if err := errors.Join(atomicfile.Remove(temp), atomicfile.Remove(temp+".pub")); err != nil {

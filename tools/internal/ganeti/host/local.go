@@ -14,18 +14,20 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// maxConfig limits config.data, which has some kilobytes for each instance.
+// maxConfig is the size limit for reading Ganeti's config.data, which grows by a few kilobytes for each
+// virtual machine.
 const maxConfig = 256 << 20
 
-// Local is this machine. Its methods may run concurrently, also in several processes.
+// Local implements ganeti.Machine for the machine on which the process runs. Its methods may be called
+// concurrently, even from several processes.
 type Local struct {
 	layout  paths.Layout
-	program string // the file of rolekey
+	program string // path of the rolekey executable
 }
 
 var _ ganeti.Machine = (*Local)(nil)
 
-// NewLocal returns this machine.
+// NewLocal returns a Local that finds this machine's files through layout.
 func NewLocal(layout paths.Layout) *Local {
 	program, err := os.Executable()
 	if err != nil {
@@ -44,7 +46,8 @@ func (l *Local) inRootSSH(name string) string {
 	return filepath.Join(l.layout.RootHome(), ".ssh", name)
 }
 
-// findAccount returns root, or the user of this process in a cluster that runs without privileges.
+// findAccount returns the name of the account used for SSH. That is "root", or the user of this process
+// in a cluster that runs without privileges.
 func findAccount() string {
 	if os.Geteuid() != 0 {
 		if u, err := user.Current(); err == nil {

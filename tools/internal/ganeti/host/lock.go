@@ -14,17 +14,19 @@ import (
 	"rolekey/internal/task"
 )
 
-// The locks. They are directly in /run, where no other user can create or hold them.
+// Paths of the lock files. They are directly in /run, where no user other than root can create or hold
+// them.
 const (
-	commandLock = "/run/rolekey-ganeti.lock"       // of adopt, sync and release
-	filesLock   = "/run/rolekey-ganeti-files.lock" // of one change of files
-	drainLock   = "/run/rolekey-ganeti-drain.lock" // of whoever has drained Ganeti's queue
+	commandLock = "/run/rolekey-ganeti.lock"       // serializes the adopt, sync and release commands
+	filesLock   = "/run/rolekey-ganeti-files.lock" // held during each change of files
+	drainLock   = "/run/rolekey-ganeti-drain.lock" // held by the process that has drained Ganeti's job queue
 )
 
 const lockPause = 10 * time.Millisecond
 
-// Lock waits until no other adopt, sync or release runs on this machine, or until ctx ends. The lock
-// ends with the process. The calls of ganeti.Machine do not need it.
+// Lock acquires the lock that serializes the adopt, sync and release commands on this machine, waiting
+// until it is free or ctx is done. The lock is released by unlock or when the process exits. The
+// methods of ganeti.Machine do not require it.
 func (l *Local) Lock(ctx context.Context) (unlock func(), err error) {
 	file, err := l.awaitLock(ctx, commandLock)
 	if err != nil {
@@ -33,7 +35,8 @@ func (l *Local) Lock(ctx context.Context) (unlock func(), err error) {
 	return sync.OnceFunc(func() { releaseLock(file) }), nil
 }
 
-// changeFiles runs change while no other call changes files.
+// changeFiles runs change while holding the lock that serializes this package's file changes across
+// processes.
 func (l *Local) changeFiles(ctx context.Context, change func() error) error {
 	file, err := l.awaitLock(ctx, filesLock)
 	if err != nil {
@@ -54,7 +57,8 @@ func (l *Local) awaitLock(ctx context.Context, name string) (file *os.File, err 
 	return file, err
 }
 
-// tryLock returns nil if another process has the lock.
+// tryLock tries to lock the named lock file without blocking, and returns the open file. It returns a
+// nil file and no error if another process holds the lock.
 func (l *Local) tryLock(name string) (*os.File, error) {
 	path := l.layout.In(name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -64,6 +68,7 @@ func (l *Local) tryLock(name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err = unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil {
 		return file, nil
 	}
@@ -73,7 +78,8 @@ func (l *Local) tryLock(name string) (*os.File, error) {
 	return nil, errors.Join(&os.PathError{Op: "lock", Path: path, Err: err}, file.Close())
 }
 
-// releaseLock unlocks first, because a child that is just starting shares the open file.
+// releaseLock unlocks and closes file. Closing alone might not release the lock, because a child
+// process that is just starting shares the open file.
 func releaseLock(file *os.File) {
 	_ = unix.Flock(int(file.Fd()), unix.LOCK_UN)
 	_ = file.Close()

@@ -33,6 +33,7 @@ func (l *Local) writeOffer(ctx context.Context) error {
 	if len(nodes) == 0 {
 		return fmt.Errorf("%w: its ssconf files name no node", ErrNoGaneti)
 	}
+
 	hosts := listHosts(nodes)
 	return writeOwnFile(l.layout.In(offerFile), l.renderOffer(hosts), 0o644, func(temp string) error {
 		settings, err := evaluateConfig(ctx, "-F", temp, hosts[0])
@@ -53,7 +54,8 @@ func listHosts(nodes map[cluster.Name][]netip.Addr) (hosts []string) {
 	return hosts
 }
 
-// renderOffer names all key files, because Ganeti can change the type, and ssh skips those that are missing.
+// renderOffer returns the ssh_config drop-in that makes ssh offer Ganeti's key to hosts. It lists all
+// default key files, because Ganeti's key type can change and ssh skips missing files.
 func (l *Local) renderOffer(hosts []string) []byte {
 	text := fmt.Appendf(nil, "# Written by \"rolekey ganeti adopt\" or \"release\", which also remove it.\n"+
 		"# ssh offers Ganeti's key to the nodes, beside the key that 50-rolekey.conf names.\n\n"+

@@ -18,20 +18,23 @@ import (
 
 const (
 	pinsFile = "/etc/ssh/ssh_config.d/51-rolekey-ganeti.conf"
-	// pinnedType is the one type of host key that Ganeti does not copy to all nodes.
+	// pinnedType is the type of the pinned host keys. It is the one type that Ganeti does not copy to
+	// all nodes, so each node has its own key.
 	pinnedType = "ssh-ed25519"
-	// rosterTries covers noded replacing the roster while it is read.
+	// rosterTries is the number of attempts to read the stored roster. A read can fail if noded
+	// replaces the roster at the same time.
 	rosterTries = 3
 )
 
 // pin says which host keys ssh accepts from one node.
 type pin struct {
 	node  cluster.Name
-	hosts []string // its names and addresses
-	keys  []string // in base64; without any, the node is not pinned
+	hosts []string // the node's names and addresses
+	keys  []string // base64-encoded host keys; if empty, the node is not pinned
 }
 
-// makePins returns the pins of the members. inGaneti has the addresses by which Ganeti knows them.
+// makePins returns a host key pin for each node in members, sorted by name. inGaneti holds each node's
+// addresses according to Ganeti, which the pin covers too.
 func makePins(members []candmap.RosterNode, inGaneti map[cluster.Name][]netip.Addr) (pins []pin) {
 	var hosts []sshkeys.Host
 	taken := map[netip.Addr]bool{}
@@ -41,11 +44,13 @@ func makePins(members []candmap.RosterNode, inGaneti map[cluster.Name][]netip.Ad
 			taken[a] = true
 		}
 	}
+
 	short := sshkeys.ShortNames(hosts)
 	for _, m := range members {
 		others := slices.DeleteFunc(slices.Clone(inGaneti[m.Name]), func(a netip.Addr) bool { return taken[a] })
 		pins = append(pins, makePin(m, short[m.Name], others))
 	}
+
 	slices.SortFunc(pins, func(a, b pin) int { return cmp.Compare(a.node, b.node) })
 	return pins
 }
@@ -58,6 +63,7 @@ func makePin(m candmap.RosterNode, short string, others []netip.Addr) pin {
 	for _, a := range slices.Concat(m.Addresses, others) {
 		p.hosts = append(p.hosts, a.String())
 	}
+
 	for _, k := range m.HostKeys {
 		if k.Type == pinnedType {
 			p.keys = append(p.keys, base64.StdEncoding.EncodeToString(k.Blob))
@@ -66,8 +72,8 @@ func makePin(m candmap.RosterNode, short string, others []netip.Addr) pin {
 	return p
 }
 
-// renderCommand returns a command that prints the keys for whatever name ssh looks up, because Ganeti
-// gives all nodes one HostKeyAlias.
+// renderCommand returns the KnownHostsCommand for p. The command prints p's host keys under whatever
+// name ssh looks up (%H), because Ganeti uses the same HostKeyAlias for all nodes.
 func (p pin) renderCommand() string {
 	if len(p.keys) == 1 {
 		return "/bin/echo %H " + pinnedType + " " + p.keys[0]
@@ -89,7 +95,8 @@ func renderPins(pins []pin) []byte {
 }
 
 func (l *Local) listPins() ([]pin, error) {
-	inGaneti, _ := l.readAddresses() // the roster has the addresses that matter most
+	// Continue without Ganeti's addresses on error; the most important addresses are in the roster.
+	inGaneti, _ := l.readAddresses()
 	var err error
 	for range rosterTries {
 		var roster *candmap.Roster
@@ -100,14 +107,15 @@ func (l *Local) listPins() ([]pin, error) {
 	return nil, fmt.Errorf("read the roster of the cluster: %w", err)
 }
 
-// PinHostKeys implements ganeti.Machine. A member without an Ed25519 host key is left out, and is one
-// of the defects that Inspect reports.
+// PinHostKeys implements ganeti.Machine. A node without an Ed25519 host key is not pinned, and Inspect
+// reports that as a defect.
 func (l *Local) PinHostKeys(ctx context.Context) error {
 	return l.changeFiles(ctx, func() error { return l.writePins(ctx) })
 }
 
-// RefreshPins is PinHostKeys on a machine that has pins or should have them. It does nothing on others,
-// even if it runs concurrently with Uninstall.
+// RefreshPins rewrites the pinned host keys from the current roster if this machine already has pins or
+// is set up for a full adoption. Otherwise it does nothing, so it cannot bring back pins that a
+// concurrent Uninstall removes.
 func (l *Local) RefreshPins(ctx context.Context) error {
 	return l.changeFiles(ctx, func() error {
 		if l.ReadInstalled() != cluster.GanetiFull && atomicfile.Missing(l.layout.In(pinsFile)) {
@@ -117,7 +125,8 @@ func (l *Local) RefreshPins(ctx context.Context) error {
 	})
 }
 
-// hasUnprovedPins reports whether an adoption has ended between the pins and their proof.
+// hasUnprovedPins reports whether an adoption has pinned the host keys on this machine but has not got
+// past the login test that shows that the pins work.
 func (l *Local) hasUnprovedPins() bool {
 	return l.ReadInstalled() != cluster.GanetiFull && atomicfile.Exists(l.layout.In(pinsFile)) && atomicfile.Exists(l.layout.In(offerFile))
 }
@@ -134,7 +143,8 @@ func (l *Local) writePins(ctx context.Context) error {
 	return nil
 }
 
-// checkPins has ssh read a file of pins, because an error in it would stop ssh for every user.
+// checkPins verifies that ssh can parse the new ssh_config drop-in at path and applies the host key
+// pins in it. An error in that file would break ssh for every user of the machine.
 func checkPins(ctx context.Context, path string, pins []pin) error {
 	if err := checkPinSupport(readOpenSSHVersion(ctx)); err != nil {
 		return err
@@ -154,21 +164,26 @@ func (p pin) isInForce(s sshSettings) bool {
 	return s.hasValue("hostkeyalgorithms", pinnedType) && s.hasValue("knownhostscommand", p.renderCommand())
 }
 
-// listPinDefects names what is wrong with the pins. It asks ssh about one node only.
+// listPinDefects describes what is wrong with the pinned host keys on this machine. Whether ssh really
+// applies the pins is checked for one node only.
 func (l *Local) listPinDefects(ctx context.Context) (defects []string) {
 	pins, err := l.listPins()
 	if err != nil {
 		return []string{err.Error()}
 	}
+
 	for _, p := range pins {
 		if len(p.keys) == 0 {
 			defects = append(defects, fmt.Sprintf("%s has no Ed25519 host key to pin", p.node))
 		}
 	}
-	// After an upgrade, the part for the cluster's name is missing until the timer has run.
+
+	// Also accept a file without the section for "ssh CLUSTERNAME". After an upgrade, that section is
+	// missing until the sync timer has run.
 	if path, text := l.layout.In(pinsFile), renderPins(pins); !isInPlace(path, l.appendClusterName(text, pins), 0o644) && !isInPlace(path, text, 0o644) {
 		return append(defects, "the pinned host keys in "+pinsFile+" are missing or differ from the roster")
 	}
+
 	if i := slices.IndexFunc(pins, func(p pin) bool { return len(p.keys) > 0 }); i >= 0 {
 		if s, err := evaluateConfig(ctx, append(l.selectConfig(), string(pins[i].node))...); err != nil || !pins[i].isInForce(s) {
 			defects = append(defects, notPinned)

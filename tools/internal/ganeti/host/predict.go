@@ -16,7 +16,7 @@ import (
 
 const (
 	clientConfigFile = "/etc/ssh/ssh_config"
-	maxIncludeDepth  = 16 // as in ssh
+	maxIncludeDepth  = 16 // ssh's own limit for nested Include directives
 )
 
 // PredictPins implements ganeti.Machine.
@@ -41,7 +41,8 @@ func (l *Local) PredictPins(ctx context.Context) (obstacles []ganeti.Obstacle, e
 		}
 	}
 
-	reply, _ := l.runNodedCheck(ctx) // Inspect reports a noded that does not answer
+	// Ignore the error, since Inspect already reports it if noded does not answer.
+	reply, _ := l.runNodedCheck(ctx)
 	for _, f := range reply.Findings {
 		if f.Severity == rpc.CheckError {
 			obstacles = append(obstacles, ganeti.Obstacle{Text: f.Text, Remedy: f.Remedy, Uncertain: true})
@@ -51,9 +52,12 @@ func (l *Local) PredictPins(ctx context.Context) (obstacles []ganeti.Obstacle, e
 	return obstacles, nil
 }
 
-// tryPin has ssh evaluate a copy of its configuration that includes a file of pins.
+// tryPin tests whether root's ssh would apply pinned host keys, and returns an obstacle if not. It runs
+// "ssh -G" on a temporary copy of the ssh configuration to which it adds a dummy pin.
 func (l *Local) tryPin(ctx context.Context, node cluster.Name) ([]ganeti.Obstacle, error) {
-	const marker = "ROLEKEY_PINS" // ssh adds up all lines of SendEnv that apply
+	// A SendEnv line with this marker shows whether ssh reads the file at all. SendEnv values
+	// accumulate, so no earlier line can override it.
+	const marker = "ROLEKEY_PINS"
 	dir, err := os.MkdirTemp("", "rolekey-pins-")
 	if err != nil {
 		return nil, err
@@ -80,7 +84,7 @@ func (l *Local) tryPin(ctx context.Context, node cluster.Name) ([]ganeti.Obstacl
 	}}, nil
 }
 
-// configCopy copies ssh's configuration to a temporary folder.
+// configCopy copies ssh's configuration files to a temporary directory.
 type configCopy struct {
 	*Local
 	dir   string
@@ -96,11 +100,13 @@ func (c *configCopy) writeFile(text string) (path string) {
 	return path
 }
 
-// copyFile returns the path of a copy whose Include lines name copies, too.
+// copyFile copies the ssh configuration file at path and, recursively, the files that it includes. It
+// rewrites the Include lines to refer to the copies, and returns the path of the new file.
 func (c *configCopy) copyFile(path string, depth int) string {
 	if path == c.layout.In(pinsFile) {
 		return c.writeFile(c.pins)
 	}
+
 	var text strings.Builder
 	for line := range strings.Lines(string(readThroughLinks(path))) {
 		setting, _, _ := strings.Cut(line, " #")
@@ -109,12 +115,14 @@ func (c *configCopy) copyFile(path string, depth int) string {
 			text.WriteString(line)
 			continue
 		}
+
 		for _, pattern := range words[1:] {
 			for _, file := range c.expandInclude(strings.Trim(pattern, `"'`)) {
 				text.WriteString("Include " + quoteValue(c.copyFile(file, depth+1)) + "\n")
 			}
 		}
 	}
+
 	return c.writeFile(text.String())
 }
 

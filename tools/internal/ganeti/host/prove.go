@@ -16,7 +16,8 @@ import (
 const (
 	// parallelLogins is the number of logins that one machine starts at a time.
 	parallelLogins = 8
-	// proof is what a login must print. A line with a forced command does not.
+	// proof is the text that a test login must echo. If the key's authorized_keys line forces another
+	// command, the login succeeds but does not print this text.
 	proof = "rolekey-login-works"
 )
 
@@ -25,10 +26,12 @@ func (l *Local) ProveLogins(ctx context.Context, with ganeti.KeyOwner, to []gane
 	if !slices.Contains([]ganeti.KeyOwner{ganeti.RolekeyKeys, ganeti.GanetiKeys, ganeti.SiteKeys, ganeti.AnyKeys}, with) {
 		return nil, fmt.Errorf("prove logins: unknown kind of keys %.20q", with)
 	}
+
 	name, err := l.readName("cluster_name")
 	if err != nil {
 		return nil, err
 	}
+
 	for i, err := range task.Map(to, parallelLogins, func(n ganeti.Node) error { return l.proveLogin(ctx, name, with, n) }) {
 		if err != nil {
 			failures = append(failures, ganeti.LoginFailure{To: to[i].Name, Reason: err.Error(), UnknownHost: errors.As(err, new(hostKeyError))})
@@ -37,29 +40,34 @@ func (l *Local) ProveLogins(ctx context.Context, with ganeti.KeyOwner, to []gane
 	return failures, context.Cause(ctx)
 }
 
-// proveLogin asks ssh what it would do for Ganeti, and then does that without the configuration files and
-// with one kind of key. No option can take back an IdentityFile of those files.
+// proveLogin tests the SSH login to one node with one kind of key. It first asks "ssh -G" which
+// settings Ganeti's login would use, and then logs in with the relevant settings but without the
+// configuration files. The files must be bypassed because no command-line option can cancel an
+// IdentityFile that they set.
 func (l *Local) proveLogin(ctx context.Context, name cluster.Name, with ganeti.KeyOwner, to ganeti.Node) error {
 	if err := to.Name.Check(); err != nil {
 		return err
 	}
+
 	options := l.listGanetiOptions(name, to)
 	destination := nameDestination(to)
 	settings, err := evaluateConfig(ctx, slices.Concat(l.selectConfig(), options, destination)...)
 	if err != nil {
 		return err
 	}
+
 	keys, err := l.selectKeys(with, settings)
 	if err != nil {
 		return err
 	}
+
 	return checkLogin(ctx, slices.Concat(
 		[]string{"-F", os.DevNull, explainOption, "-oIdentitiesOnly=yes", "-oPreferredAuthentications=publickey"}, options, sessionOptions,
 		settings.listOptions("proxycommand", "bindinterface", "pubkeyauthentication", "pubkeyacceptedalgorithms"), keys, destination,
 	))
 }
 
-// hostKeyError is the error of a login at which ssh has refused the host key.
+// hostKeyError marks a login that failed because ssh rejected the server's host key.
 type hostKeyError struct{ error }
 
 func checkLogin(ctx context.Context, args []string) error {
@@ -80,13 +88,14 @@ func (l *Local) selectKeys(with ganeti.KeyOwner, s sshSettings) ([]string, error
 	case ganeti.SiteKeys:
 		return l.selectSiteKeys(s)
 	case ganeti.AnyKeys:
-		others, _ := l.selectSiteKeys(s) // a node may have Rolekey's key alone
+		others, _ := l.selectSiteKeys(s) // ignore the error: Rolekey's key may be the node's only key
 		return append(l.listRolekeyOptions(s), others...), nil
 	}
 	return l.selectGanetiKeys(s)
 }
 
-// listRolekeyOptions returns the options with which ssh offers Rolekey's key, or none.
+// listRolekeyOptions returns the ssh options that offer Rolekey's key, or nil if the settings in s
+// include no such key.
 func (l *Local) listRolekeyOptions(s sshSettings) (args []string) {
 	for _, file := range s["identityfile"] {
 		if l.isRolekeyKey(file) {
@@ -96,6 +105,7 @@ func (l *Local) listRolekeyOptions(s sshSettings) (args []string) {
 	if len(args) == 0 {
 		return nil
 	}
+
 	agent := "none"
 	if len(s["identityagent"]) > 0 {
 		agent = quoteValue(s["identityagent"][0])
@@ -114,7 +124,8 @@ func (l *Local) selectRolekeyKeys(s sshSettings) ([]string, error) {
 	return append(args, s.listOptions("hostkeyalgorithms", "knownhostscommand")...), nil
 }
 
-// selectSiteKeys returns the machine keys. Like selectGanetiKeys, it uses nothing that a release removes.
+// selectSiteKeys returns the ssh options that offer all of root's keys except Rolekey's. Like
+// selectGanetiKeys, it relies on no setting that "rolekey ganeti release" removes.
 func (l *Local) selectSiteKeys(s sshSettings) (args []string, err error) {
 	for _, file := range l.listIdentityFiles(s) {
 		args = append(args, "-oIdentityFile="+quotePath(file))
@@ -125,8 +136,9 @@ func (l *Local) selectSiteKeys(s sshSettings) (args []string, err error) {
 	return slices.Concat(args, s.listOptions("certificatefile"), []string{"-oIdentityAgent=none"}), nil
 }
 
-// selectGanetiKeys returns those of Ganeti's keys that ssh offers. It uses no pin and no address of
-// Rolekey's, because a release removes them.
+// selectGanetiKeys returns the ssh options for the Ganeti keys that ssh offers under the settings s. It
+// leaves out the pinned host keys and the addresses that Rolekey configures, because "rolekey ganeti
+// release" removes those.
 func (l *Local) selectGanetiKeys(s sshSettings) ([]string, error) {
 	offered := slices.DeleteFunc(slices.Clone(ganetiKeyFiles), func(name string) bool {
 		return !s.hasValue("identityfile", l.inRootSSH(name)) && !s.hasValue("identityfile", "~/.ssh/"+name)

@@ -16,7 +16,8 @@ const (
 	archiveFile = "retired_earlier"
 )
 
-// retiredFiles names, for each file from which keys are retired, the file that keeps the lines.
+// retiredFiles maps each authorized keys file to the state file in which the lines removed from it are
+// saved.
 var retiredFiles = map[string]string{authorizedFile: retiredFile, authorizedFile + "2": retiredFile + "2"}
 
 func (l *Local) readRecord() (r ganeti.Record, err error) {
@@ -41,8 +42,8 @@ func (l *Local) StoreRecord(ctx context.Context, r ganeti.Record) error {
 	return l.changeFiles(ctx, func() error { return writeOwnFile(l.inState(recordFile), endLine(text), 0o600, nil) })
 }
 
-// ClearRecord implements ganeti.Machine. The record goes last, because retired lines without it look
-// like an adoption by release 0.3.0.
+// ClearRecord implements ganeti.Machine. It deletes the record last, because after an interruption,
+// saved key lines without a record would be mistaken for an adoption by Rolekey 0.3.0.
 func (l *Local) ClearRecord(ctx context.Context) error {
 	return l.changeFiles(ctx, func() error {
 		for _, name := range retiredFiles {
@@ -57,6 +58,7 @@ func (l *Local) ClearRecord(ctx context.Context) error {
 				return err
 			}
 		}
+
 		return atomicfile.Remove(l.inState(recordFile))
 	})
 }
@@ -77,7 +79,7 @@ func (l *Local) RestoreRetired(ctx context.Context) error {
 	})
 }
 
-// saveLines adds lines to a file of the state.
+// saveLines appends lines to the named file in the adoption's state directory, skipping duplicates.
 func (l *Local) saveLines(name string, lines []byte) error {
 	text, err := readOptional(l.inState(name))
 	if err != nil || len(lines) == 0 {
@@ -86,7 +88,7 @@ func (l *Local) saveLines(name string, lines []byte) error {
 	return writeOwnFile(l.inState(name), appendMissingLines(text, lines), 0o600, nil)
 }
 
-// appendMissingLines adds the lines that a text does not have.
+// appendMissingLines appends to text each line of lines that text does not already contain.
 func appendMissingLines(text, lines []byte) []byte {
 	have := map[string]bool{}
 	for line := range bytes.Lines(endLine(text)) {

@@ -14,7 +14,8 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// remoteCommand is all that the other machine's shell gets.
+// remoteCommand is the fixed command that ssh runs on the other machine. The request is sent on
+// standard input, so the remote shell sees none of it.
 const remoteCommand = "rolekey ganeti serve-call"
 
 // Exit codes of ssh and of the shell.
@@ -23,7 +24,7 @@ const (
 	exitNotFound  = 127
 )
 
-// Remote is another node. Each call is one login.
+// Remote implements ganeti.Machine for another node. Each method call is a separate SSH login.
 type Remote struct {
 	cluster cluster.Name
 	node    ganeti.Node
@@ -32,12 +33,13 @@ type Remote struct {
 
 var _ ganeti.Machine = (*Remote)(nil)
 
-// NewRemote returns a node of the Ganeti cluster with this name.
+// NewRemote returns a Remote for node. name is the name of the Ganeti cluster.
 func NewRemote(name cluster.Name, node ganeti.Node, opts SSHOptions) *Remote {
 	return &Remote{name, node, opts}
 }
 
-// Connect returns the machines of all nodes: local for self, and a Remote for each other one.
+// Connect returns a Machine for every node in cfg: local for the node named self, and a Remote for each
+// other node.
 func Connect(cfg ganeti.Config, local ganeti.Machine, self cluster.Name, opts SSHOptions) map[cluster.Name]ganeti.Machine {
 	machines := map[cluster.Name]ganeti.Machine{}
 	for _, n := range cfg.Nodes {
@@ -55,21 +57,26 @@ func (r *Remote) call(ctx context.Context, q request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, q.Method.limitTime()+2*endPatience)
 	defer cancel()
+
 	result, err := r.runSSH(ctx, r.opts, input)
 	if r.opts.Agent != "" && isLoginRefused(result) {
-		// A person's agent hides Rolekey's, and its keys can use up the tries that sshd allows.
+		// Retry without the user's SSH agent. It takes the place of Rolekey's agent, and its keys can
+		// use up the authentication attempts that sshd allows.
 		result, err = r.runSSH(ctx, SSHOptions{Layout: r.opts.Layout, Identity: r.opts.Identity}, input)
 	}
 	if err != nil {
 		return answer{}, fmt.Errorf("%s %w: %w", r.node.Name, ganeti.ErrUnreachable, err)
 	}
+
 	return decodeAnswer(r.node.Name, result)
 }
 
-// runSSH tries again without the pins while they are not proved. A wrong pin of an interrupted adoption
-// would otherwise keep a release from removing it.
+// runSSH runs remoteCommand on the node with input on standard input. If ssh rejects the host key while
+// the pinned host keys are still untested, it retries without them. Otherwise a wrong pin left by an
+// interrupted adoption would block the "rolekey ganeti release" that should remove it.
 func (r *Remote) runSSH(ctx context.Context, opts SSHOptions, input []byte) (ganeti.Result, error) {
 	args := slices.Concat([]string{explainOption}, ListSSHArgs(r.cluster, r.node, opts), []string{remoteCommand})
 	result, err := captureOutput(ctx, newCommand(ctx, "ssh", args...), input)
@@ -90,6 +97,7 @@ func isLoginRefused(r ganeti.Result) bool {
 func decodeAnswer(node cluster.Name, r ganeti.Result) (a answer, err error) {
 	_, rest, found := strings.Cut(r.Stdout, answerPrefix)
 	line, _, whole := strings.Cut(rest, "\n")
+
 	switch {
 	case !found || !whole:
 		return answer{}, explainSilence(node, r)

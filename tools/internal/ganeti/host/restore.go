@@ -24,7 +24,8 @@ func (l *Local) RestoreKeys(ctx context.Context, r ganeti.Restoration) error {
 	return l.changeFiles(ctx, func() error {
 		return runSteps(
 			func() error { return l.writeOffer(ctx) },
-			// A later run recognises the authorized keys by this list.
+			// Write ganeti_pub_keys before authorizing the keys, because a later run uses this file to
+			// recognize them as Ganeti's.
 			func() error { return writeOthersFile(l.inGaneti(listedFile), renderListed(r.Listed), 0o600, nil) },
 			func() error { return l.authorizeLines(ctx, r.Authorize) },
 			func() error { return l.extendKnownHosts(r) },
@@ -32,7 +33,7 @@ func (l *Local) RestoreKeys(ctx context.Context, r ganeti.Restoration) error {
 	})
 }
 
-// runSteps stops at the first error.
+// runSteps calls steps in order and stops at the first error.
 func runSteps(steps ...func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -46,6 +47,7 @@ func checkRestoration(r ganeti.Restoration) error {
 	if len(r.KnownHosts) == 0 {
 		return errors.New("known_hosts would be empty")
 	}
+
 	keys := slices.Concat(r.Authorize, slices.Collect(maps.Values(r.Listed)))
 	words := slices.Collect(maps.Keys(r.Listed))
 	for _, line := range r.KnownHosts {
@@ -53,6 +55,7 @@ func checkRestoration(r ganeti.Restoration) error {
 		words = append(words, host)
 		keys = append(keys, key)
 	}
+
 	for _, line := range keys {
 		if _, ok := parsePlainKey(line); !ok {
 			return fmt.Errorf("%.60q is not one public key", line)
@@ -82,7 +85,8 @@ func (l *Local) authorizeLines(ctx context.Context, lines []string) error {
 	return l.editAuthorized(ctx, authorizedFile, func(text []byte) ([]byte, error) { return appendLines(owner, text, lines), nil })
 }
 
-// extendKnownHosts removes no line, because the site may have written it.
+// extendKnownHosts adds the lines from r to Ganeti's known_hosts. It keeps all existing lines, because
+// the operators may have added them.
 func (l *Local) extendKnownHosts(r ganeti.Restoration) error {
 	own, err := readOptional(l.inGaneti(knownHostsFile))
 	if err != nil {

@@ -17,11 +17,11 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// Limits of programs and of calls to other machines.
+// Timeouts and output size limits for running programs and for calls to other machines.
 const (
 	shortCall   = 2 * time.Minute
-	longCall    = 10 * time.Minute // waits for jobs
-	endPatience = 10 * time.Second // from SIGTERM to SIGKILL
+	longCall    = 10 * time.Minute // timeout for calls that may wait for jobs
+	endPatience = 10 * time.Second // grace period between SIGTERM and SIGKILL
 	maxOutput   = 16 << 20
 	maxMessage  = 600
 )
@@ -37,7 +37,7 @@ func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// boundedBuffer drops what exceeds maxOutput.
+// boundedBuffer is an io.Writer that keeps the first maxOutput bytes and discards the rest.
 type boundedBuffer struct {
 	text     []byte
 	overflow bool
@@ -56,6 +56,7 @@ func captureOutput(ctx context.Context, cmd *exec.Cmd, input []byte) (ganeti.Res
 	cmd.Stdin = bytes.NewReader(input)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
+
 	err := cmd.Run()
 	name := filepath.Base(cmd.Path)
 	switch {
@@ -66,10 +67,11 @@ func captureOutput(ctx context.Context, cmd *exec.Cmd, input []byte) (ganeti.Res
 	case stdout.overflow || stderr.overflow:
 		return ganeti.Result{}, fmt.Errorf("run %s: it printed more than %d MiB", name, maxOutput>>20)
 	}
+
 	return ganeti.Result{Stdout: string(stdout.text), Stderr: string(stderr.text), Code: cmd.ProcessState.ExitCode()}, nil
 }
 
-// runProgram runs a program that must succeed.
+// runProgram runs a program with the timeout shortCall, and treats a non-zero exit code as an error.
 func runProgram(ctx context.Context, program string, args ...string) (ganeti.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, shortCall)
 	defer cancel()
@@ -80,9 +82,12 @@ func runProgram(ctx context.Context, program string, args ...string) (ganeti.Res
 	return r, err
 }
 
-// describeFailure returns the end of a program's messages as one safe line.
+// describeFailure returns the end of a failed program's standard error as a single line that is safe to
+// print.
 func describeFailure(r ganeti.Result) string {
-	if strings.Contains(r.Stderr, hostKeyRefused) { // ssh's own advice is to delete the key that all nodes share
+	if strings.Contains(r.Stderr, hostKeyRefused) {
+		// Replace ssh's message, which advises deleting the known host key. All Ganeti nodes share that
+		// key.
 		return hostKeyRefused + ": another machine answers, or the node's host key is not the known one"
 	}
 	text := strings.Join(strings.Fields(r.Stderr[max(0, len(r.Stderr)-maxMessage):]), " ")

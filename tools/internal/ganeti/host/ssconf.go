@@ -15,15 +15,18 @@ import (
 // ErrNoGaneti means that this machine is not a node of Ganeti: not yet, or not any more.
 var ErrNoGaneti = errors.New("this machine is not a node of Ganeti")
 
-// ReadNames returns the names of this machine and of Ganeti's master, by Ganeti's ssconf files.
+// ReadNames returns the node names of this machine and of Ganeti's master, according to Ganeti's ssconf
+// files.
 func (l *Local) ReadNames() (self, master cluster.Name, err error) {
 	if master, err = l.readName("master_node"); err != nil {
 		return "", "", err
 	}
+
 	addresses, err := l.readAddresses()
 	if err != nil {
 		return "", "", err
 	}
+
 	hostname, err := os.ReadFile(l.layout.In("/proc/sys/kernel/hostname"))
 	if err != nil {
 		return "", "", err
@@ -32,8 +35,9 @@ func (l *Local) ReadNames() (self, master cluster.Name, err error) {
 	return self, master, err
 }
 
-// findSelf returns the node that has this machine's name, or else its primary address, or else its
-// short name. Ganeti asks the resolver, which can stall.
+// findSelf determines which of nodes is this machine. It looks for a unique match by full host name,
+// then by primary address, and then by short name. Unlike Ganeti, it does not use the DNS resolver,
+// which can stall.
 func findSelf(hostname string, nodes map[cluster.Name][]netip.Addr, isOwn func(netip.Addr) bool) (cluster.Name, error) {
 	for _, matches := range []func(cluster.Name) bool{
 		func(n cluster.Name) bool { return string(n) == hostname },
@@ -50,11 +54,12 @@ func findSelf(hostname string, nodes map[cluster.Name][]netip.Addr, isOwn func(n
 			return found[0], nil
 		}
 	}
+
 	return "", fmt.Errorf("%w: no single node has its name %q or its address", ErrNoGaneti, hostname)
 }
 
 func isOwnAddress(a netip.Addr) bool {
-	own, _ := net.InterfaceAddrs() // without them the name decides
+	own, _ := net.InterfaceAddrs() // on error, findSelf falls back to matching by name
 	return slices.ContainsFunc(own, func(o net.Addr) bool {
 		p, err := netip.ParsePrefix(o.String())
 		return err == nil && p.Addr() == a
@@ -70,6 +75,7 @@ func (l *Local) readName(key string) (cluster.Name, error) {
 	if len(text) == 0 {
 		return "", fmt.Errorf("%w: %s is missing", ErrNoGaneti, path)
 	}
+
 	name, err := cluster.ParseName(strings.TrimSpace(string(text)))
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
@@ -85,6 +91,7 @@ func (l *Local) readAddresses() (map[cluster.Name][]netip.Addr, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, p := range pairs {
 			name, nameErr := cluster.ParseName(p.key)
 			a, err := netip.ParseAddr(p.value)
@@ -101,7 +108,7 @@ func (l *Local) readCandidateCerts() (map[string]string, error) {
 	return indexPairs(pairs), err
 }
 
-// pair is a line of a file of Ganeti's that maps keys to values.
+// pair is one line of a Ganeti file that maps keys to values.
 type pair struct{ key, value string }
 
 func readPairs(path, separator string) (pairs []pair, err error) {

@@ -17,34 +17,38 @@ import (
 // SSHOptions says how other machines are reached. The zero value logs in with the keys of this machine.
 type SSHOptions struct {
 	Layout paths.Layout
-	// Identity is the file of a person's private key, and Agent the socket of a person's agent. Their
-	// keys are offered beside the keys of this machine.
+	// Identity is the path of a person's private key, and Agent is the socket of a person's SSH agent.
+	// If they are set, ssh offers their keys in addition to this machine's keys.
 	Identity string
 	Agent    string
 }
 
-// ganetiKeyFiles are the names that Ganeti gives to root's key, and defaultKeyFiles all that Ganeti's ssh
-// offers on a machine without Rolekey.
+// ganetiKeyFiles lists the file names that Ganeti may use for root's key. defaultKeyFiles lists all key
+// files that ssh offers by default on a machine without Rolekey.
 var (
 	ganetiKeyFiles  = []string{"id_rsa", "id_ecdsa", "id_dsa"}
 	defaultKeyFiles = machinekey.ListDefaultFiles()
 )
 
-// sessionOptions keep root's own configuration from changing a session or from reusing another one, and
-// end a connection to a machine that has stopped.
+// sessionOptions are ssh options that override any settings in root's configuration that would alter
+// the session or reuse an existing connection. They also enable keepalives, so that ssh gives up on a
+// machine that has stopped.
 var sessionOptions = []string{
 	"-oLogLevel=ERROR", "-oControlPath=none", "-oRequestTTY=no", "-oRemoteCommand=none", "-oForwardAgent=no",
 	"-oClearAllForwardings=yes", "-oServerAliveInterval=10", "-oServerAliveCountMax=6",
 }
 
-// explainOption makes ssh say why it could not agree with sshd. It must come before sessionOptions.
+// explainOption raises the log level so that ssh reports why negotiation with sshd failed. It must
+// precede sessionOptions, which also sets LogLevel, because ssh uses the first value.
 const explainOption = "-oLogLevel=INFO"
 
-// unpinnedOptions override the pins, so that Ganeti's known_hosts decides.
+// unpinnedOptions are ssh options that disable the pinned host keys, so that ssh verifies hosts against
+// Ganeti's known_hosts.
 var unpinnedOptions = []string{"-oHostKeyAlgorithms=+" + pinnedType, "-oKnownHostsCommand=none"}
 
 // ListSSHArgs returns the options and the destination with which ssh reaches a node as Ganeti does.
-// Ganeti's key is offered beside Rolekey's, so they work at every step of an adoption and of a release.
+// They make ssh offer both Ganeti's key and Rolekey's, so they work at every stage of "rolekey ganeti
+// adopt" and "rolekey ganeti release".
 func ListSSHArgs(name cluster.Name, node ganeti.Node, opts SSHOptions) []string {
 	l := &Local{layout: opts.Layout}
 	return slices.Concat(
@@ -53,7 +57,8 @@ func ListSSHArgs(name cluster.Name, node ganeti.Node, opts SSHOptions) []string 
 	)
 }
 
-// listGanetiOptions returns the options of Ganeti's SshRunner in batch mode, except -q.
+// listGanetiOptions returns the ssh options that Ganeti itself uses (its SshRunner class in batch
+// mode), except -q.
 func (l *Local) listGanetiOptions(name cluster.Name, node ganeti.Node) []string {
 	args := []string{
 		"-oEscapeChar=none", "-oHashKnownHosts=no", "-oGlobalKnownHostsFile=" + quoteValue(l.inGaneti(knownHostsFile)),
@@ -69,13 +74,14 @@ func (l *Local) listGanetiOptions(name cluster.Name, node ganeti.Node) []string 
 	return append(args, "-4")
 }
 
-// listPinOptions takes the node's host key from the roster after a full adoption, so that a node without
-// Ganeti's shared key is reached even if the pins are missing or old.
+// listPinOptions returns ssh options that verify node against its host key in the roster, or nil unless
+// a full adoption is installed. With them, a node that lacks Ganeti's shared host key can be reached
+// even if the file of pinned host keys is missing or outdated.
 func (l *Local) listPinOptions(node cluster.Name) []string {
 	if l.ReadInstalled() != cluster.GanetiFull {
 		return nil
 	}
-	pins, _ := l.listPins() // without them, the files of ssh decide
+	pins, _ := l.listPins() // on error, ssh falls back to its configuration files
 	for _, p := range pins {
 		if p.node == node && len(p.keys) > 0 {
 			return []string{"-oHostKeyAlgorithms=" + pinnedType, "-oKnownHostsCommand=" + p.renderCommand()}
@@ -116,10 +122,11 @@ func (l *Local) selectConfig() []string {
 
 var valueEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-// quoteValue returns a text as one word of ssh_config.
+// quoteValue quotes text so that it is a single argument in ssh_config syntax.
 func quoteValue(text string) string { return `"` + valueEscapes.Replace(text) + `"` }
 
-// quotePath is quoteValue for the options in which ssh expands tokens.
+// quotePath makes path absolute and quotes it for an ssh option that expands % tokens, such as
+// IdentityFile.
 func quotePath(path string) string {
 	if absolute, err := filepath.Abs(path); err == nil {
 		path = absolute
@@ -127,10 +134,12 @@ func quotePath(path string) string {
 	return quoteValue(strings.ReplaceAll(path, "%", "%%"))
 }
 
-// sshSettings has the values that ssh would use, by their keywords in lower case.
+// sshSettings is ssh's effective configuration, as printed by "ssh -G". It maps lower-case keywords to
+// their values.
 type sshSettings map[string][]string
 
-// evaluateConfig runs "ssh -G", which connects to nothing.
+// evaluateConfig runs "ssh -G" with args and returns the settings that ssh would use. No connection is
+// made.
 func evaluateConfig(ctx context.Context, args ...string) (sshSettings, error) {
 	r, err := runProgram(ctx, "ssh", append([]string{"-G"}, args...)...)
 	settings := sshSettings{}
@@ -143,7 +152,7 @@ func evaluateConfig(ctx context.Context, args ...string) (sshSettings, error) {
 
 func (s sshSettings) hasValue(keyword, value string) bool { return slices.Contains(s[keyword], value) }
 
-// listOptions returns the options that repeat some settings.
+// listOptions returns the -o options that reproduce the values in s of the given keywords.
 func (s sshSettings) listOptions(keywords ...string) (args []string) {
 	for _, keyword := range keywords {
 		for _, value := range s[keyword] {

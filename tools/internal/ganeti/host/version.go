@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// ganetiLibrary is the link to the Python library of the version of Ganeti that is in use.
+// ganetiLibrary is the symbolic link to the Python library of the active Ganeti version.
 const ganetiLibrary = "/etc/ganeti/share"
 
 var (
@@ -17,7 +17,8 @@ var (
 	openSSHVersion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`OpenSSH_([0-9]+\.[0-9]+)`) })
 )
 
-// CheckVersion refuses a version of Ganeti whose files, ssh options and internal library are not known.
+// CheckVersion returns an error unless ganetiVersion is supported. Rolekey depends on Ganeti's files,
+// ssh options and internal library, which may differ in other versions.
 func CheckVersion(ganetiVersion string) error {
 	if ganetiVersion == "" {
 		return errors.New("the version of Ganeti is not known, because its library is not in " + ganetiLibrary)
@@ -28,19 +29,21 @@ func CheckVersion(ganetiVersion string) error {
 	return nil
 }
 
-// readGanetiVersion returns "" if Ganeti is not installed.
+// readGanetiVersion returns the installed version of Ganeti, or "" if Ganeti is not installed.
 func (l *Local) readGanetiVersion() (string, error) {
 	text, err := readOptional(l.layout.In(ganetiLibrary + "/ganeti/_constants.py"))
 	return findGroup(releaseVersion(), string(text)), err
 }
 
-// readOpenSSHVersion returns "" if ssh is missing or another program.
+// readOpenSSHVersion returns the version of the ssh client, such as "9.2", or "" if ssh is missing or
+// is not OpenSSH.
 func readOpenSSHVersion(ctx context.Context) string {
 	r, _ := runProgram(ctx, "ssh", "-V")
 	return findGroup(openSSHVersion(), r.Stderr)
 }
 
-// checkPinSupport refuses an ssh without KnownHostsCommand, for which the pins would be a syntax error.
+// checkPinSupport returns an error if the OpenSSH version is older than 8.5. Such versions lack
+// KnownHostsCommand, and would reject the file of pinned host keys as a syntax error.
 func checkPinSupport(version string) error {
 	var major, minor int
 	if _, err := fmt.Sscanf(version, "%d.%d", &major, &minor); err != nil || major < 8 || (major == 8 && minor < 5) {
