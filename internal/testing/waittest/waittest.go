@@ -11,46 +11,50 @@ import (
 	"rolekey/internal/wake"
 )
 
-// Bounds of the pause between two checks if Wait.Every is zero.
+// The shortest and the longest interval between two checks if Wait.Every is zero.
 const (
 	minPause = 20 * time.Millisecond
 	maxPause = 300 * time.Millisecond
 )
 
-// errFalse is the reason of a condition that gives none.
+// errFalse is the error that Check returns for a boolean condition that does not hold.
 var errFalse = errors.New("the condition is false")
 
 // Wait says how long to wait for a condition, and when to check it.
 type Wait struct {
-	// Limit ends the wait. In real time it only ends a test that hangs, so it must be far more
-	// than a busy machine needs.
+	// Limit is the timeout of the wait. In a test that runs in real time, its only purpose is to stop a
+	// test that hangs, so it must be far longer than a busy machine needs.
 	Limit time.Duration
-	// Every is the pause between two checks. If it is zero, the pauses grow with the wait,
-	// because most checks take processor time from what they wait for.
+	// Every is the interval between two checks. If it is zero, the interval grows the longer the wait
+	// lasts, because most checks take processor time away from the work that the test is waiting for.
 	Every time.Duration
-	// Changed, if set, replaces the pauses. It is called before each check, and the next check
-	// follows when its channel is readable. A change that it does not report is not seen.
+	// Changed, if set, triggers the checks in place of a timer. It is called before each check, and the
+	// next check runs when the returned channel becomes readable. A change that is not signaled on the
+	// channel goes unnoticed.
 	Changed func() <-chan struct{}
 }
 
-// Until waits until check returns nil, and returns how long that took. After the limit it
-// fails the test with the last reason.
+// Until waits until check returns nil, and returns how long that took. If w.Limit passes first, it
+// fails the test with the last error from check.
 func (w Wait) Until(t testing.TB, what string, check func() error) time.Duration {
 	t.Helper()
-	took, err := w.Poll(context.Background(), check) // t.Context ends before the cleanup, which may wait
+	// Do not use t.Context: it is canceled before the test's cleanup functions run, and they may call
+	// Until, too.
+	took, err := w.Poll(context.Background(), check)
 	if err != nil {
 		t.Fatalf("waited %v for: %s: %v", took.Round(time.Millisecond), what, err)
 	}
 	return took
 }
 
-// UntilTrue is Until for a condition that has no reason to give.
+// UntilTrue is like Until, but waits until holds returns true.
 func (w Wait) UntilTrue(t testing.TB, what string, holds func() bool) time.Duration {
 	t.Helper()
 	return w.Until(t, what, Check(holds))
 }
 
-// Check turns a condition into a check.
+// Check adapts a boolean condition for Until and Poll. The returned function returns nil if holds
+// returns true, and an error otherwise.
 func Check(holds func() bool) func() error {
 	return func() error {
 		if holds() {
@@ -60,8 +64,9 @@ func Check(holds func() bool) func() error {
 	}
 }
 
-// Poll waits until check returns nil, the limit has passed or ctx ends. It returns how long that
-// took, and the last reason. If ctx ended during the last check, it adds the reason before that.
+// Poll waits until check returns nil, w.Limit has passed or ctx is done. It returns how long that took,
+// and the result of the last check. If ctx became done while the last check was failing, the error of
+// the previous check is included, too.
 func (w Wait) Poll(ctx context.Context, check func() error) (time.Duration, error) {
 	start := time.Now()
 	var previous error
@@ -70,10 +75,12 @@ func (w Wait) Poll(ctx context.Context, check func() error) (time.Duration, erro
 		if w.Changed != nil {
 			changed = w.Changed()
 		}
+
 		err := check()
 		if err != nil && previous != nil && ctx.Err() != nil {
 			return time.Since(start), errors.Join(previous, err)
 		}
+
 		if err == nil || !w.awaitNextCheck(ctx, time.Since(start), changed) {
 			return time.Since(start), err
 		}
@@ -81,7 +88,8 @@ func (w Wait) Poll(ctx context.Context, check func() error) (time.Duration, erro
 	}
 }
 
-// awaitNextCheck returns when the next check is due, or false if the wait is over.
+// awaitNextCheck blocks until the next check is due, and then returns true. It returns false if w.Limit
+// has passed or ctx is done.
 func (w Wait) awaitNextCheck(ctx context.Context, waited time.Duration, changed <-chan struct{}) bool {
 	switch {
 	case waited > w.Limit:
