@@ -1,10 +1,11 @@
-// Package times chooses the earlier or the later of two times. The functions differ in what the zero
-// time means, and the wrong one would turn an access without an end into one that has ended.
+// Package times chooses the earlier or the later of two times. Its functions differ in whether the zero
+// time means the distant past or "never expires". Using the wrong function would turn access that never
+// expires into access that has already expired.
 package times
 
 import "time"
 
-// PickEarlier returns the earlier of two times. Zero is before all others.
+// PickEarlier returns the earlier of two times. The zero time is earlier than any other time.
 func PickEarlier(a, b time.Time) time.Time {
 	if b.Before(a) {
 		return b
@@ -12,7 +13,7 @@ func PickEarlier(a, b time.Time) time.Time {
 	return a
 }
 
-// PickLater returns the later of two times. Zero is before all others.
+// PickLater returns the later of two times. The zero time is earlier than any other time.
 func PickLater(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
@@ -20,7 +21,7 @@ func PickLater(a, b time.Time) time.Time {
 	return b
 }
 
-// PickEarlierExpiry returns the earlier of two expiry times. Zero means never.
+// PickEarlierExpiry returns the earlier of two expiry times. The zero time means "never expires".
 func PickEarlierExpiry(a, b time.Time) time.Time {
 	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
@@ -28,7 +29,7 @@ func PickEarlierExpiry(a, b time.Time) time.Time {
 	return a
 }
 
-// PickLaterExpiry returns the later of two expiry times. Zero means never.
+// PickLaterExpiry returns the later of two expiry times. The zero time means "never expires".
 func PickLaterExpiry(a, b time.Time) time.Time {
 	if a.IsZero() || (!b.IsZero() && a.After(b)) {
 		return a
@@ -36,7 +37,7 @@ func PickLaterExpiry(a, b time.Time) time.Time {
 	return b
 }
 
-// PickLaterOptionalExpiry returns the later of two expiry times. nil means never.
+// PickLaterOptionalExpiry returns the later of two expiry times. A nil time means "never expires".
 func PickLaterOptionalExpiry(a, b *time.Time) *time.Time {
 	if a == nil || (b != nil && a.After(*b)) {
 		return a
@@ -44,7 +45,8 @@ func PickLaterOptionalExpiry(a, b *time.Time) *time.Time {
 	return b
 }
 
-// HaveExpiredTogether reports whether two expiry times are the same, and not after now. nil means never.
+// HaveExpiredTogether reports whether the expiry times a and b are equal and have been reached at now.
+// A nil time means "never expires".
 func HaveExpiredTogether(a, b *time.Time, now time.Time) bool {
 	return a != nil && b != nil && a.Equal(*b) && !a.After(now)
 }
