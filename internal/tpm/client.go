@@ -15,25 +15,29 @@ import (
 )
 
 var (
-	// ErrNotEnrolled means that the machine has no credential.
+	// ErrNotEnrolled means that the machine is not set up for unlocking with its TPM: the encrypted
+	// credential file does not exist.
 	ErrNotEnrolled = errors.New("this machine is not enrolled")
-	// ErrNoHelper means that the helper has not even said whether there is a credential.
+	// ErrNoHelper means that the TPM helper process could not be reached or did not send its first
+	// reply, so it is unknown whether the machine is enrolled.
 	ErrNoHelper = errors.New(SocketUnit + " does not answer")
 )
 
-// Unseal returns the content of the credential.
+// Unseal asks the TPM helper to decrypt the credential file, and returns the lock keys stored in it.
 func Unseal(ctx context.Context, at paths.Layout) ([]byte, error) {
 	return callHelper(ctx, at, request{Op: opUnseal})
 }
 
-// Seal replaces the credential by one with these keys, each on a line. When it returns an error,
-// the credential is the old one or the new one, and never overwrites that of a later call.
+// Seal asks the TPM helper to replace the existing credential file with one that contains keys, one
+// lock key per line. After an error, the file may hold either the old keys or the new ones, but the
+// failed call never overwrites what a later call has written.
 func Seal(ctx context.Context, at paths.Layout, keys []byte) error {
 	_, err := callHelper(ctx, at, request{Op: opSeal, Keys: keys})
 	return err
 }
 
-// Enroll is like Seal, but also creates the credential. Root must have called Permit.
+// Enroll is like Seal, but creates the credential file if it does not exist. A process running as root
+// must have called Permit first.
 func Enroll(ctx context.Context, at paths.Layout, keys []byte) error {
 	_, err := callHelper(ctx, at, request{Op: opEnroll, Keys: keys})
 	return err
@@ -80,7 +84,7 @@ func sendRequest(conn net.Conn, q request) error {
 	return json.NewEncoder(conn).Encode(q)
 }
 
-// preferCause returns why ctx has ended, or err if it has not.
+// preferCause returns context.Cause(ctx) if ctx is done, and err otherwise.
 func preferCause(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

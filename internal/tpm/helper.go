@@ -24,7 +24,7 @@ import (
 	"rolekey/internal/wake"
 )
 
-// Limit is how long a helper works on a request.
+// Limit is the timeout for a Helper to serve one request.
 const Limit = 2 * time.Minute
 
 // Cipher encrypts and decrypts credentials.
@@ -33,15 +33,16 @@ type Cipher interface {
 	Decrypt(ctx context.Context, credential []byte) ([]byte, error)
 }
 
-// Helper does the part that needs root. It does not trust masterd: a request names no file and no
-// option, and nothing but lock keys is sealed.
+// Helper runs as root and accesses the TPM and the credential file on behalf of the unprivileged
+// masterd. It does not trust masterd: a request cannot specify a file or an option, and Helper refuses
+// to encrypt anything but lock keys.
 type Helper struct {
 	Paths  paths.Layout
 	Cipher Cipher
 }
 
-// Serve answers the one request of a connection and closes it. It returns the error of that
-// request, which the client has got, too.
+// Serve answers a single request on conn and closes conn. If executing the request fails, Serve both
+// sends the error to the client and returns it.
 func (h Helper) Serve(ctx context.Context, conn net.Conn) error {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(ctx, Limit)
@@ -83,7 +84,8 @@ var lockKeys = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(rklock1-[0-9a-f]{8}(-[0-9a-z]{4}){14}\n){1,2}$`)
 })
 
-// readRequest returns errors that contain no part of the request.
+// readRequest reads and validates one request. Its errors do not quote the request, which may contain
+// keys.
 func readRequest(conn io.Reader) (q request, err error) {
 	line, err := bufio.NewReaderSize(conn, maxMessage).ReadSlice('\n')
 	defer clear(line)
@@ -99,7 +101,8 @@ func readRequest(conn io.Reader) (q request, err error) {
 	return q, errors.New("the request has an unknown operation, or no lock keys")
 }
 
-// cancelOnHangup calls cancel when the client closes the connection, or sends more.
+// cancelOnHangup watches conn in the background, and calls cancel when the client closes the connection
+// or sends further data. The returned function stops the watch.
 func cancelOnHangup(conn net.Conn, cancel func()) (stop func()) {
 	ended := make(chan struct{})
 	go func() {
@@ -123,41 +126,50 @@ func (h Helper) execute(ctx context.Context, conn net.Conn, q request) ([]byte, 
 		}
 		return h.Cipher.Decrypt(ctx, credential)
 	}
+
 	if q.Op == opEnroll && !isPermitted(h.Paths) {
 		return nil, cluster.Errorf(cluster.CodeConflict, "root has not asked to enroll this machine").WithHint("as root: gnt-cluster unlock --enroll-tpm")
 	}
+
 	credential, err := h.encryptAndTry(ctx, q.Keys)
 	if err != nil {
 		return nil, err
 	}
+
 	return nil, h.replaceCredential(ctx, credential, func() error {
 		if q.Op == opSeal && !h.isEnrolled() {
 			return errors.New("the enrollment has ended")
 		}
-		// A client that has given up may have sent newer keys to another helper. JSON allows the blank.
+		// Check that the client is still connected by writing a space, which its JSON decoder ignores.
+		// A client that has given up may since have stored newer keys through another helper process,
+		// and those must not be overwritten.
 		_, err := conn.Write([]byte(" "))
 		return err
 	})
 }
 
-// encryptAndTry returns a credential that the TPM has decrypted on trial.
+// encryptAndTry encrypts keys into a credential, and verifies that the TPM can decrypt the credential
+// again before returning it.
 func (h Helper) encryptAndTry(ctx context.Context, keys []byte) ([]byte, error) {
 	credential, err := h.Cipher.Encrypt(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
+
 	back, err := h.Cipher.Decrypt(ctx, credential)
 	defer clear(back)
 	if err != nil {
 		return nil, err
 	}
+
 	if !bytes.Equal(back, keys) {
 		return nil, errors.New("the trial decryption of the new credential does not yield the lock key")
 	}
 	return credential, nil
 }
 
-// replaceCredential writes the file if check returns nil. No other helper writes between the two.
+// replaceCredential atomically writes the credential file, provided that check returns nil. It locks
+// the directory, so no other helper process can write the file between the check and the write.
 func (h Helper) replaceCredential(ctx context.Context, credential []byte, check func() error) error {
 	path := CredentialPath(h.Paths)
 	dir, err := os.Open(filepath.Dir(path))
@@ -165,15 +177,19 @@ func (h Helper) replaceCredential(ctx context.Context, credential []byte, check 
 		return err
 	}
 	defer dir.Close()
+
 	if err := lockFolder(ctx, dir); err != nil {
 		return fmt.Errorf("lock %s: %w", dir.Name(), err)
 	}
+
 	opts := atomicfile.Durable(0o600)
 	opts.Check = check
 	if err := atomicfile.Write(path, credential, opts); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(filepath.Dir(dir.Name())) // the folder may be new
+
+	// Sync the parent directory too, because the credential's directory may just have been created.
+	return atomicfile.SyncDir(filepath.Dir(dir.Name()))
 }
 
 func lockFolder(ctx context.Context, dir *os.File) error {

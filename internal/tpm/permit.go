@@ -9,23 +9,29 @@ import (
 	"rolekey/internal/paths"
 )
 
-// permitLife bounds the permit of a command that was killed.
+// permitLife is how long the file created by Permit stays valid, in case the command that created it is
+// killed before it can remove the file.
 const permitLife = 5 * time.Minute
 
-// permitPath is a file that only root can create.
+// permitPath returns the path of the file whose presence allows an enrollment. Only root can create
+// this file.
 func permitPath(at paths.Layout) string { return at.In("/run/rolekey-tpm.permit") }
 
-// Permit lets masterd enroll this machine until revoke is called. Only root can call it, so
-// masterd alone never enrolls a machine.
+// Permit allows masterd to enroll this machine for unlocking with the TPM, until revoke is called or
+// permitLife has passed. Permit needs root privileges, so masterd cannot enroll a machine on its own.
 func Permit(at paths.Layout) (revoke func(), err error) {
 	dir := filepath.Dir(CredentialPath(at))
-	created := os.Mkdir(dir, 0o700) == nil // the helper's sandbox cannot; it reports a missing folder
+	// Create the credential's directory here, because the sandboxed helper cannot. If this fails, the
+	// helper reports the missing directory later.
+	created := os.Mkdir(dir, 0o700) == nil
+
 	revoke = func() {
-		_ = os.Remove(permitPath(at)) // it expires
+		_ = os.Remove(permitPath(at)) // a leftover permit expires by itself
 		if created {
-			_ = os.Remove(dir) // only if it is still empty
+			_ = os.Remove(dir) // succeeds only if the directory is still empty
 		}
 	}
+
 	if err := os.WriteFile(permitPath(at), nil, 0o600); err != nil {
 		revoke()
 		return nil, fmt.Errorf("permit the enrollment: %w", err)

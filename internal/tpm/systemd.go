@@ -17,16 +17,19 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// minSystemd is the first version that looks for credentials in /etc/credstore.encrypted.
+// minSystemd is the first version of systemd that looks for credentials in /etc/credstore.encrypted.
 const minSystemd = 251
 
-// libraries are those that systemd loads to use a TPM. Its package does not depend on them.
+// libraries lists the shared libraries that systemd loads to use a TPM. They may be missing, because
+// the systemd package does not depend on them.
 var libraries = []string{"libtss2-esys.so.0", "libtss2-mu.so.0", "libtss2-rc.so.0", "libtss2-tcti-device.so.0"}
 
 // SystemdCreds is the Cipher that uses the TPM, through systemd-creds(1).
 type SystemdCreds struct {
 	Paths paths.Layout
-	PCRs  string // to which a new credential is bound, as in --tpm2-pcrs
+	// PCRs lists the TPM registers to which a new credential is bound, in the format of the option
+	// --tpm2-pcrs of systemd-creds.
+	PCRs string
 }
 
 // Encrypt implements Cipher.
@@ -50,7 +53,9 @@ func (s SystemdCreds) Decrypt(ctx context.Context, credential []byte) ([]byte, e
 	return out, nil
 }
 
-// explainFailure names what the machine lacks, because systemd-creds rarely does.
+// explainFailure returns the error for a failed run of systemd-creds. It checks whether the machine
+// lacks a suitable systemd, a TPM device or a library, because systemd-creds rarely reports these
+// causes. If nothing is missing, it returns err with the prefix what.
 func (s SystemdCreds) explainFailure(ctx context.Context, what string, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("the TPM does not answer: %w", context.Cause(ctx))
@@ -58,7 +63,8 @@ func (s SystemdCreds) explainFailure(ctx context.Context, what string, err error
 	return cmp.Or(checkSystemd(ctx), s.checkDevice(), checkLibraries(ctx), fmt.Errorf("%s: %w", what, err))
 }
 
-// checkSystemd returns nil if it cannot tell.
+// checkSystemd returns an error if systemd is too old or was built without TPM support. It returns nil
+// if this cannot be determined.
 func checkSystemd(ctx context.Context) error {
 	out, _ := runProgram(ctx, nil, "systemctl", "--version")
 	var version int
@@ -80,7 +86,8 @@ func (s SystemdCreds) checkDevice() error {
 	return nil
 }
 
-// checkLibraries returns nil if it cannot tell.
+// checkLibraries returns an error if a library that systemd needs for the TPM is not installed. It
+// returns nil if ldconfig cannot list the libraries.
 func checkLibraries(ctx context.Context) error {
 	known, err := runProgram(ctx, nil, "ldconfig", "-p")
 	missing := slices.DeleteFunc(slices.Clone(libraries), func(name string) bool { return bytes.Contains(known, []byte(name+" ")) })
@@ -91,7 +98,8 @@ func checkLibraries(ctx context.Context) error {
 		WithHint("on Debian: apt install libtss2-esys-3.0.2-0 libtss2-rc0 libtss2-tcti-device0; on RHEL: dnf install tpm2-tss")
 }
 
-// runProgram returns what a program prints. Its error is the last line of the program's complaints.
+// runProgram runs a program and returns its standard output. If the program fails, the error contains
+// the last line of its standard error.
 func runProgram(ctx context.Context, stdin []byte, name string, args ...string) ([]byte, error) {
 	var out, complaints bytes.Buffer
 	cmd := exec.CommandContext(ctx, name, args...)
@@ -100,6 +108,7 @@ func runProgram(ctx context.Context, stdin []byte, name string, args ...string) 
 	cmd.Stdout = &out
 	cmd.Stderr = &complaints
 	cmd.WaitDelay = time.Second
+
 	if err := cmd.Run(); err != nil {
 		clear(out.Bytes())
 		said := strings.TrimSpace(complaints.String())
