@@ -1,4 +1,4 @@
-// Package tpmtest runs the real helper for tests, with a cipher in memory in the place of the TPM.
+// Package tpmtest runs the real tpm.Helper in tests, with an in-memory cipher in place of the TPM.
 package tpmtest
 
 import (
@@ -18,14 +18,16 @@ import (
 // Fault is called with "encrypt" or "decrypt" before each operation, and can delay or fail it.
 type Fault func(ctx context.Context, op string) error
 
-// TPM is a tpm.Cipher whose credentials are random names of what it remembers.
+// TPM is a fake tpm.Cipher. Instead of encrypting, it keeps the plaintext in memory and returns a
+// random lookup key as the credential.
 type TPM struct {
 	mu     sync.Mutex
 	sealed map[string][]byte
 	fault  Fault
 }
 
-// Start serves the helper's socket until the test ends, as systemd does.
+// Start serves the helper's socket in place of systemd until the test ends, and returns the fake TPM
+// that the helper uses.
 func Start(t testing.TB, at paths.Layout) *TPM {
 	t.Helper()
 	chip := new(TPM)
@@ -33,16 +35,18 @@ func Start(t testing.TB, at paths.Layout) *TPM {
 	return chip
 }
 
-// Serve is Start with any cipher.
+// Serve is like Start, but uses the given cipher instead of a new fake TPM.
 func Serve(t testing.TB, at paths.Layout, cipher tpm.Cipher) {
 	t.Helper()
 	if err := errors.Join(os.MkdirAll(at.In("/run"), 0o755), os.MkdirAll(filepath.Dir(tpm.CredentialPath(at)), 0o755)); err != nil {
 		t.Fatal(err)
 	}
+
 	l, err := paths.ListenUnix(tpm.SocketPath(at), 0o666)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var helpers sync.WaitGroup
 	helpers.Go(func() {
 		for {
@@ -50,23 +54,25 @@ func Serve(t testing.TB, at paths.Layout, cipher tpm.Cipher) {
 			if err != nil {
 				return
 			}
-			helpers.Go(func() { _ = tpm.Helper{Paths: at, Cipher: cipher}.Serve(t.Context(), conn) }) // the client gets the error
+			// The error can be ignored here, because the client sees the failure, too.
+			helpers.Go(func() { _ = tpm.Helper{Paths: at, Cipher: cipher}.Serve(t.Context(), conn) })
 		}
 	})
+
 	t.Cleanup(func() {
 		_ = l.Close() // the test may have removed the socket
 		helpers.Wait()
 	})
 }
 
-// SetFault makes the TPM slow or broken; nil repairs it.
+// SetFault installs f to make the fake TPM slow or broken. A nil f restores normal operation.
 func (c *TPM) SetFault(f Fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fault = f
 }
 
-// Clear makes the TPM refuse all credentials that exist, as a change of the firmware does.
+// Clear makes the fake TPM refuse all existing credentials, as a real TPM does after a firmware change.
 func (c *TPM) Clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
