@@ -1,41 +1,48 @@
-// Package unchecked describes the checks of a node that gave no answer.
+// Package unchecked describes inconclusive checks for remaining access.
 //
-// Each check for remaining access has three results: yes, no, and not known. An error, a time limit
-// or a guess gives the third. A node reports it as a [Check], and the master then does not say "none".
+// When a node checks whether revoked credentials still give access, each check has three possible
+// results: yes, no and unknown. The result is unknown after an error or a timeout, or if the node could
+// only guess. The node reports each unknown result as a [Check], and the master then does not claim
+// that no access remains.
 package unchecked
 
-// Kind says which check gave no answer. A kind that the master does not know counts, too.
+// Kind identifies which check was inconclusive. The master treats a check as inconclusive even if it
+// does not recognize the kind.
 type Kind string
 
 // The kinds of checks.
 const (
-	// Directory: accounts also come from a directory service, whose accounts cannot be listed.
+	// Directory means that some accounts come from a directory service, such as LDAP, and cannot be
+	// listed.
 	Directory Kind = "directory"
-	// Home: a key file of an account was neither read nor found to be missing.
+	// Home means that an account's key file could not be read, and may exist.
 	Home Kind = "home"
-	// SSHD: a listener was silent twice, refused a valid key, or could not be asked.
+	// SSHD means that probing an sshd listener was inconclusive: it failed to answer twice, refused a
+	// valid key, or could not be probed at all.
 	SSHD Kind = "sshd"
-	// Processes: the processes that sessions have left could not all be listed.
+	// Processes means that the processes left behind by SSH sessions could not all be listed.
 	Processes Kind = "processes"
-	// Connection: nothing says how an open connection to an account that can become root logged in.
-	// Without a subject, the connections to such accounts could not be listed.
+	// Connection means that an SSH connection is open to an account that can become root, and there is
+	// no record of how it authenticated. If Check.Subject is empty, the connections to such accounts
+	// could not be listed at all.
 	Connection Kind = "connection"
 )
 
-// Property is a lasting property of a site that keeps a check from giving an answer. It is no fault, and
-// repeating the check does not help.
+// Property is a permanent feature of a site's setup that makes a check inconclusive. It is not a fault,
+// and repeating the check does not help.
 type Property string
 
-// The lasting properties.
+// The permanent features of a setup that can make a check inconclusive.
 const (
-	// DirectoryService: the machine takes accounts from a service such as LDAP.
+	// DirectoryService means that the machine gets accounts from a service such as LDAP.
 	DirectoryService Property = "directory-service"
-	// RefusesProbe: sshd refuses even a valid key when noded offers it, as with AllowUsers.
+	// RefusesProbe means that sshd refuses noded's probe even with a valid key, for example because of
+	// AllowUsers.
 	RefusesProbe Property = "refuses-probe"
-	// CertAuthority: an account that cannot become root has a line with cert-authority. Its key files
-	// were read in full.
+	// CertAuthority means that the key files of an account were read in full, but contain a
+	// cert-authority line. It is used for accounts that cannot become root.
 	CertAuthority Property = "cert-authority"
-	// NoSystemd: the machine does not run systemd.
+	// NoSystemd means that the machine does not run systemd.
 	NoSystemd Property = "no-systemd"
 )
 
@@ -46,19 +53,22 @@ var kindOfProperty = map[Property]Kind{
 	NoSystemd:        Processes,
 }
 
-// Check is one check whose result is not known.
+// Check describes one check for remaining access that was inconclusive.
 type Check struct {
 	Kind Kind `json:"kind"`
-	// Subject is the directory service, the account or the listener. It may be empty.
+	// Subject is the directory service, account or sshd listener that could not be checked. It may be
+	// empty.
 	Subject string `json:"subject,omitempty"`
-	// Reason is for people. Like Subject it is the node's text, and may not be printable.
+	// Reason is a human-readable explanation. Like Subject, it is supplied by the node and may contain
+	// unprintable characters.
 	Reason string `json:"reason,omitempty"`
-	// Lasting is set if such a property is the only reason. Releases up to 0.7.0 never set it.
+	// Lasting is set if a permanent feature of the site's setup is the only reason why the check was
+	// inconclusive. Releases up to 0.7.0 never set it.
 	Lasting Property `json:"lasting,omitempty"`
 }
 
-// IsLasting reports whether a lasting property of the site explains the check. A property that this
-// release does not know, or that belongs to another kind of check, explains nothing.
+// IsLasting reports whether the check was inconclusive because of a permanent feature of the site's
+// setup. It returns false if c.Lasting is unknown to this release, or belongs to another kind of check.
 func (c Check) IsLasting() bool {
 	kind, isKnown := kindOfProperty[c.Lasting]
 	return isKnown && kind == c.Kind
