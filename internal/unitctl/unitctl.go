@@ -1,5 +1,6 @@
-// Package unitctl defines what noded needs of systemd to make services use their files.
-// Package noded/units implements it with systemctl, and package unitctltest simulates it.
+// Package unitctl defines the interface to systemd through which noded reloads or restarts services, so
+// that they load their changed files. Package noded/units implements it with systemctl, and package
+// unitctltest simulates it.
 package unitctl
 
 import (
@@ -15,17 +16,17 @@ var ErrNoSystemd = cluster.Errorf(cluster.CodeUnavailable, "this machine does no
 
 // Manager is the service manager of a machine. It has no way to start or stop a unit.
 type Manager interface {
-	// ShowUnits returns the status of each unit, in their order.
+	// ShowUnits returns the status of each unit, in the order of the arguments.
 	ShowUnits(ctx context.Context, units ...string) ([]Status, error)
-	// ReloadUnit returns when a unit is reloaded.
+	// ReloadUnit reloads a unit and waits until the reload has finished.
 	ReloadUnit(ctx context.Context, unit string) error
-	// ResetUnit makes the earlier starts of a unit not count towards its start limit.
+	// ResetUnit resets the counter of starts that systemd compares with the unit's start limit.
 	ResetUnit(ctx context.Context, unit string) error
-	// RestartUnit restarts a unit if it runs, and returns when it has started.
+	// RestartUnit restarts a unit if it is running, and waits until it has started.
 	RestartUnit(ctx context.Context, unit string) error
 	// ReadBootID returns the ID of this boot, or "" if it is not known.
 	ReadBootID() string
-	// ReadMonotonic returns the time since the boot, by the clock of Status.Started.
+	// ReadMonotonic returns the time since boot, on the same clock as Status.Started.
 	ReadMonotonic() time.Duration
 }
 
@@ -35,27 +36,28 @@ type State string
 // The states of a unit.
 const (
 	Active   State = "active"
-	Starting State = "starting" // or stopping
+	Starting State = "starting" // also used while the unit is stopping
 	Stopped  State = "stopped"
 	Absent   State = "absent"
 	Unknown  State = "unknown"
 )
 
-// Status is what the manager says about a unit.
+// Status is the status of a unit as reported by the service manager.
 type Status struct {
 	State        State
-	Started      time.Duration // when its last start began; 0: not known
-	Activated    time.Duration // when a start last ended; 0: not known
+	Started      time.Duration // time since boot at which the last start began; 0 if unknown
+	Activated    time.Duration // time since boot at which the unit last became active; 0 if unknown
 	CannotReload bool
-	Busy         bool // a start, stop or reload runs or is queued
-	Stopping     bool // its processes are ending
-	Failed       bool // it is stopped because it has failed
-	StartLimit   bool // it has failed because it was started too often
+	Busy         bool // a start, stop or reload is running or queued
+	Stopping     bool // the unit's processes are shutting down
+	Failed       bool // the unit is stopped because it has failed
+	StartLimit   bool // the unit has failed because it was started too often
 
 	HasMainProcess bool
-	NoProcess      bool // it is active, and all its processes have ended
-	Restarts       int  // by systemd itself, since the last other start or reset
+	NoProcess      bool // the unit is active, but all its processes have exited
+	Restarts       int  // number of automatic restarts since the last explicit start or reset
 }
 
-// IsIdle reports whether the unit reads its files before it serves again.
+// IsIdle reports whether the unit is stopped or stopping, and will therefore read its files anew before
+// it serves again.
 func (s Status) IsIdle() bool { return s.State == Stopped || s.Stopping }
