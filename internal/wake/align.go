@@ -5,30 +5,32 @@ import (
 	"time"
 )
 
-// To wake a sleeping process costs more processor time than most periodic checks do. So the
-// loops of a daemon end their pauses at common ticks, and one wake-up serves all of them.
+// Waking a sleeping process costs more processor time than most periodic checks do. The loops of a
+// daemon therefore align their timers to common ticks, so that one wake-up serves all of them.
 
-// tick is the distance between two ticks.
+// tick is the interval between the common wake-up times to which Align aligns timers.
 const tick = time.Second
 
-// origin is the time of one tick; nil: pauses are not aligned.
+// origin is the reference time from which ticks are counted. While it is nil, Align leaves durations
+// unchanged.
 var origin atomic.Pointer[time.Time]
 
-// StartTicks makes Align work in this process. Only a daemon's main function calls it: the
-// daemons that a test runs in one process must not depend on each other.
+// StartTicks enables Align for the whole process. Only a daemon's main function calls it, because tests
+// run several daemons in one process, and those must not depend on each other.
 func StartTicks() { origin.Store(new(time.Now())) }
 
-// ShiftTicks moves the ticks so that one of them is now. Call it when a library has started a
-// ticker that cannot be aligned. It does nothing before StartTicks.
+// ShiftTicks moves the common ticks so that one falls on the current time. Call it right after a
+// library has started a ticker that cannot be aligned, so that the other timers align with that ticker.
+// It does nothing before StartTicks.
 func ShiftTicks() {
 	if origin.Load() != nil {
 		StartTicks()
 	}
 }
 
-// Align shortens a pause that begins now, by less than a second, so that it ends at a tick. It
-// does not change a pause of less than a second. Use it for the longest time between two checks,
-// not for a pause that must last.
+// Align shortens the delay d, which starts now, by less than a second, so that it ends at one of the
+// process's common ticks. Delays of less than a second are returned unchanged. Use Align for the
+// maximum interval between two checks, not for a delay that must last at least d.
 func Align(d time.Duration) time.Duration {
 	first := origin.Load()
 	if first == nil || d < tick {

@@ -1,7 +1,8 @@
-// Package wake helps loops to wait: with a pause that can end early, a signal for one
-// loop, a bell for any number of them, and ticks at which the loops of a process wake together.
+// Package wake helps loops to sleep and wake up. [Pause] is a sleep that can end early, [Poke] wakes
+// one loop, a [Bell] wakes any number of loops, and [Align] makes the periodic loops of a process wake
+// together.
 //
-// Everything may be used concurrently.
+// Everything in this package is safe for concurrent use.
 package wake
 
 import (
@@ -10,8 +11,8 @@ import (
 	"time"
 )
 
-// Poke wakes the loop that reads c. c must have room for one signal. A busy loop finds
-// the signal later.
+// Poke wakes the loop that reads c, without blocking. c must have a buffer for one signal, so that a
+// loop that is busy receives the signal later.
 func Poke(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -19,8 +20,8 @@ func Poke(c chan struct{}) {
 	}
 }
 
-// Pause waits for d, or until c is readable or closed. If ctx ends first, it returns the
-// cause. c may be nil.
+// Pause waits for d, or until c is readable or closed. If ctx is done first, it returns
+// context.Cause(ctx). c may be nil.
 func Pause(ctx context.Context, d time.Duration, c <-chan struct{}) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -40,8 +41,8 @@ type Bell struct {
 	ch chan struct{}
 }
 
-// Wait returns a channel that closes at the next ring. To miss no change, call Wait
-// before you read the data that the bell reports on.
+// Wait returns a channel that is closed by the next call of Ring. To avoid missing a change, call Wait
+// before reading the data whose changes the bell signals.
 func (b *Bell) Wait() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
