@@ -1,9 +1,8 @@
-// Package webserver serves HTTPS to unknown clients with limits: for the number of
-// connections in total and per address, for headers, and for time. A connection that
-// exceeds a limit is closed at once, so others are not affected.
+// Package webserver serves HTTPS to untrusted clients. It limits the number of connections, both in
+// total and per address, as well as the size of headers and the duration of requests. A connection that
+// exceeds a limit is closed at once, so that other connections are not affected.
 //
-// The server requests client certificates but does not verify them; the handler must do
-// that.
+// The server requests client certificates but does not verify them; the handler must do that.
 package webserver
 
 import (
@@ -20,32 +19,33 @@ import (
 	"go.uber.org/zap"
 )
 
-// Bounds. A client that waits for a job holds its connection for seconds.
+// The server's limits. They allow for clients that hold a connection for several seconds while waiting
+// for a job.
 const (
 	conns        = 2048
-	connsPerPeer = 256 // of one IPv4 address, or of a /64 of IPv6
+	connsPerPeer = 256 // connections per IPv4 address or IPv6 /64 network
 	headerBytes  = 16 << 10
 	headerTime   = 10 * time.Second
 	readTime     = 30 * time.Second
 	writeTime    = 90 * time.Second
 	idleTime     = 2 * time.Minute
 	streams      = 64
-	// unread limits the data that the server accepts before somebody reads it, for example
-	// while it checks a password. It is the smallest value that HTTP/2 allows, and the
-	// largest size of a request.
+	// unread limits the data that the server buffers before the handler reads it, for example while a
+	// password is being checked. The value is the smallest that HTTP/2 allows, and equals the maximum
+	// size of a request.
 	unread = 64 << 10
 )
 
 // Config configures Serve.
 type Config struct {
-	Listeners   []net.Listener // Serve closes them
+	Listeners   []net.Listener // closed by Serve
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	Handler     http.Handler
 	Log         *zap.Logger
 }
 
-// Serve serves until ctx ends or a listener fails. It ends the contexts of running calls,
-// and returns when these have ended.
+// Serve serves HTTPS until ctx is done or a listener fails. It then cancels the contexts of running
+// requests, and waits for their handlers to return.
 func Serve(ctx context.Context, cfg Config) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -77,7 +77,8 @@ func Serve(ctx context.Context, cfg Config) error {
 	bound := &bound{peers: map[netip.Prefix]int{}}
 	served := make(chan error, len(cfg.Listeners))
 	for _, l := range cfg.Listeners {
-		go func() { served <- server.ServeTLS(&listener{l, bound}, "", "") }() // its end is awaited below
+		// Serve waits for each of these goroutines below, by receiving from served.
+		go func() { served <- server.ServeTLS(&listener{l, bound}, "", "") }()
 	}
 
 	err := ctx.Err()
@@ -109,7 +110,7 @@ func ignoreClosed(err error) error {
 	return err
 }
 
-// calls counts the running calls.
+// calls is an http.Handler that tracks running requests, so that shutdown can wait for them.
 type calls struct {
 	next http.Handler
 
@@ -139,7 +140,7 @@ func (c *calls) wait() {
 	c.wg.Wait()
 }
 
-// bound counts the open connections.
+// bound counts the open connections, in total and per peer, to enforce the connection limits.
 type bound struct {
 	mu    sync.Mutex
 	all   int
@@ -167,7 +168,8 @@ func (b *bound) give(p netip.Prefix) {
 	}
 }
 
-// Network returns the network that counts as one peer: an IPv4 address, or a /64 of IPv6.
+// Network returns the network that is treated as one peer for the IP:port address addr: the IPv4
+// address itself, or the /64 network of an IPv6 address. It returns the zero Prefix if addr is invalid.
 func Network(addr string) netip.Prefix {
 	ap, err := netip.ParseAddrPort(addr)
 	if err != nil {
