@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// allowAbbreviations lets users shorten the options of the command in args, if the shortened name
-// is unique, as in Ganeti, or was unique in a release.
+// allowAbbreviations makes the command that args select accept abbreviated option names, as Ganeti
+// does. An abbreviation must be unique, or have been unique in an earlier release.
 func allowAbbreviations(program *cobra.Command, args []string) {
 	cmd, _, err := program.Find(args)
 	if err != nil || cmd.HasSubCommands() {
 		return
 	}
-	cmd.InitDefaultHelpFlag() // and all that it inherits
+	cmd.InitDefaultHelpFlag() // also merges the inherited flags into cmd.Flags
 	names := listOptionNames(cmd.Flags())
 	released := parseReleasedOptions(cmd.CommandPath())
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
@@ -39,24 +39,25 @@ func matchPrefix(names []string, name string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, name) })
 }
 
-// releasedOptions says how the latest release reads the options of each command: in the line
-// "gnt-job list: st[atus] o[utput]/o", --st is the shortest form of --status, and -o is
-// --output. A release keeps the abbreviations of those before it, so this covers all of them.
-// tests/upgrade/released.sh writes the file.
+// releasedOptions lists the options of each command in the latest release, with their abbreviations.
+// For example, the line "gnt-job list: st[atus] o[utput]/o" means that --st is the shortest form of
+// --status, and that -o means --output. Each release keeps the abbreviations of earlier releases, so
+// the list covers those, too. tests/upgrade/released.sh writes the file.
 //
 //go:embed optionsreleased.txt
 var releasedOptions string
 
 var releasedOptionForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`([a-z0-9-]+)\[([a-z0-9-]*)\](?:/(\w))?`) })
 
-// releasedOption is an option as it was released.
+// releasedOption describes a command-line option as the latest release accepts it.
 type releasedOption struct {
 	name      string
-	shortest  string // of its abbreviations
+	shortest  string // shortest accepted abbreviation of name
 	shorthand string
 }
 
-// parseReleasedOptions returns the released options of the command with this path.
+// parseReleasedOptions returns the options that a command has in the latest release. path is the full
+// name of the command, such as "gnt-job list".
 func parseReleasedOptions(path string) (all []releasedOption) {
 	_, rest, _ := strings.Cut(releasedOptions, "\n"+path+":")
 	line, _, _ := strings.Cut(rest, "\n")
@@ -66,9 +67,9 @@ func parseReleasedOptions(path string) (all []releasedOption) {
 	return all
 }
 
-// expandOption returns the option that typed stands for: the one of that name, else the one
-// that it stood for in a release, else the only one that begins with it. If there is none, it
-// returns typed.
+// expandOption returns the full name of the option that the user has typed, possibly abbreviated. An
+// exact match or a unique prefix match in names is used first. Otherwise it returns the option that
+// typed abbreviates in the latest release, or typed itself if there is none.
 func expandOption(typed string, names []string, released []releasedOption) string {
 	found := matchPrefix(names, typed)
 	if len(found) == 1 {

@@ -21,10 +21,11 @@ import (
 	"rolekey/tools/internal/sessionkey"
 )
 
-// app is one run of a command. It keeps the core out of this package's API.
+// app holds the state of one run of a command. It wraps core.App to keep that internal type out of this
+// package's API.
 type app struct{ run core.App }
 
-// Program makes the commands of one program.
+// Program builds the command tree of one program, such as gnt-node.
 type Program func(*app) *cobra.Command
 
 // Main runs a program with the process's arguments and returns its exit code.
@@ -32,21 +33,23 @@ type Program func(*app) *cobra.Command
 // Deprecated: Use [Start].
 func Main(program Program) int { return Start(program, os.Args[1:]) }
 
-// Start runs a program with the process's standard files and returns its exit code.
+// Start runs a program with the process's standard input, output and error, and returns its exit code.
 func Start(program Program, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	return Run(rpc.WithSessionKey(ctx, sessionkey.FindOwn()), program, args, os.Stdout, os.Stderr)
 }
 
-// Renamed returns the same program with other names of commands in all texts that it prints.
+// Renamed wraps program so that its output passes through names, a function that replaces the command
+// names in a text.
 func Renamed(program Program, names func(string) string) Program {
 	return func(a *app) *cobra.Command {
 		for _, w := range []io.Writer{a.run.Out, a.run.Err, a.run.Notes} {
-			w.(*safetext.Writer).Edit = names // Run has made them
+			w.(*safetext.Writer).Edit = names // Run has created all three as *safetext.Writer
 		}
 		cmd := program(a)
-		cmd.CompletionOptions.DisableDefaultCmd = true // its scripts are for the program's own name
+		// Disable cobra's completion command, whose scripts would be for the program's original name.
+		cmd.CompletionOptions.DisableDefaultCmd = true
 		return cmd
 	}
 }
@@ -58,6 +61,7 @@ func Run(ctx context.Context, program Program, args []string, stdout, stderr io.
 	cmd := program(a)
 	a.prepareProgram(cmd)
 	cmd.SetIn(a.run.OpenInput())
+
 	args, err := insertDefaults(cmd, args)
 	if err == nil {
 		allowAbbreviations(cmd, args)
@@ -65,6 +69,7 @@ func Run(ctx context.Context, program Program, args []string, stdout, stderr io.
 		cmd.SetArgs(args)
 		err = cmd.ExecuteContext(ctx)
 	}
+
 	return a.run.FinishRun(ctx, err)
 }
 
@@ -77,16 +82,19 @@ func BuildTree(program Program) *cobra.Command {
 	return cmd
 }
 
-// prepareProgram adds what all programs have: --root, --version, and no error output by cobra.
+// prepareProgram sets up what all programs have in common, such as the options --root and --version,
+// and turns off cobra's own error output.
 func (a *app) prepareProgram(cmd *cobra.Command) {
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
-	// cobra's own flag would link text/template, which makes the program 3 MB larger.
+	// Define --version here, because cobra's built-in version flag would link text/template, which
+	// makes the program 3 MB larger.
 	version := cmd.Flags().BoolP("version", "v", false, "print the version")
 
 	cmd.SetOut(a.run.Out)
 	cmd.SetErr(a.run.Err)
 	a.run.AddConnectionFlags(cmd.PersistentFlags())
-	_ = cmd.RegisterFlagCompletionFunc("profile", complete.ListProfiles) // the flag is there, and has none yet
+	// This cannot fail: the flag exists and has no completion function yet.
+	_ = cmd.RegisterFlagCompletionFunc("profile", complete.ListProfiles)
 	cmd.SetFlagErrorFunc(explainFlagError)
 
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {

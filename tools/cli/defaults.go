@@ -10,21 +10,24 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// defaultsVar maps commands to the variables with their default arguments. All these
-// commands only read.
+// defaultsVar maps a command to the environment variable that holds its default arguments. All these
+// commands are read-only.
 var defaultsVar = map[string]string{"gnt-node list": "GNT_NODE_LIST"}
 
-// insertDefaults inserts the default arguments of a command before its own arguments.
+// insertDefaults returns args with the command's default arguments, which come from an environment
+// variable, inserted before the arguments that the user gave.
 func insertDefaults(program *cobra.Command, args []string) ([]string, error) {
 	cmd, own, err := program.Find(args)
 	if err != nil {
-		return args, nil // the program itself reports the error
+		return args, nil // executing the program reports this error later
 	}
+
 	name := defaultsVar[cmd.CommandPath()]
 	text := os.Getenv(name)
 	if name == "" || text == "" {
 		return args, nil
 	}
+
 	words, ok := splitShellWords(text)
 	if !ok {
 		return nil, core.UsageErrorf("$%s: a quote is not closed", name)
@@ -32,9 +35,9 @@ func insertDefaults(program *cobra.Command, args []string) ([]string, error) {
 	return slices.Concat([]string{cmd.Name()}, words, own), nil
 }
 
-// splitShellWords splits a text at blanks like a shell. Quotes protect blanks, and a backslash
-// protects the next character, except within single quotes. ok is false if a quote is not
-// closed.
+// splitShellWords splits text into words at whitespace, like a shell. Whitespace within quotes is kept,
+// and a backslash escapes the next character, except within single quotes. ok is false if a quote is
+// not closed or the text ends in the middle of an escape.
 func splitShellWords(text string) (words []string, ok bool) {
 	var word strings.Builder
 	var quote rune

@@ -10,15 +10,25 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// ganetiOption is one or more options of Ganeti that Rolekey does not have. Options
-// without an effect here are accepted, so that scripts keep working. The others are
-// refused with an explanation. --help shows none of them.
+// ganetiOption describes one or more command-line options that Ganeti has and Rolekey does not. Options
+// that make no difference in Rolekey are accepted, so that scripts keep working. The others are refused
+// with an explanation. All are hidden from --help.
 type ganetiOption struct {
-	names   string // separated by blanks: name, name/x with a short form, name= with a value
-	where   string // the commands that have them, separated by commas; "": all
-	instead string // what to do instead, if they are refused
-	fine    string // the only accepted value of a refused option
-	as      string // or the equivalent option
+	// names lists the options, separated by spaces. "name/x" gives an option the short form -x, and a
+	// trailing "=" means that it takes a value.
+	names string
+
+	// where lists the commands that have the options, separated by commas. Empty means all commands.
+	where string
+
+	// instead, if set, causes the options to be refused, and tells the user what to do instead.
+	instead string
+
+	// fine, if set, is the one value with which an otherwise refused option is accepted.
+	fine string
+
+	// as, if set, is the name of the Rolekey option for which this option is an alias.
+	as string
 }
 
 const (
@@ -85,8 +95,8 @@ var ganetiOptions = []ganetiOption{
 	{names: "kill", where: "job cancel", instead: "Rolekey does not kill running jobs; follow the job with gnt-job watch ID"},
 }
 
-// ganetiCommands maps Ganeti's commands that Rolekey does not have to an explanation.
-// Those with an empty text have nothing to do here, and succeed.
+// ganetiCommands maps each Ganeti command that Rolekey does not have to an explanation for the user. A
+// command with an empty explanation is unnecessary in Rolekey, and succeeds without doing anything.
 var ganetiCommands = map[string]string{
 	"gnt-cluster activate-master-ip":   "",
 	"gnt-cluster deactivate-master-ip": "the master holds the address as long as the cluster has one: gnt-cluster modify --no-master-ip",
@@ -136,7 +146,7 @@ func (e foreignError) Error() string { return string(e) }
 
 var optionForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([a-z0-9-]+)(?:/([a-zA-Z]))?(=?)$`) })
 
-// addGanetis adds the options to a command that only Ganeti's version of it has.
+// addGanetis adds hidden flags to cmd for the options that only Ganeti's version of the command has.
 func addGanetis(cmd *cobra.Command) {
 	f := cmd.Flags()
 	path := strings.TrimPrefix(cmd.CommandPath(), "gnt-")

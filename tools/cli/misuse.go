@@ -14,14 +14,16 @@ import (
 	"rolekey/tools/internal/help"
 )
 
-// explainFlagError explains an error in an option.
+// explainFlagError turns an error from parsing the options into a usage error with a helpful message.
 func explainFlagError(c *cobra.Command, err error) error {
 	var foreign foreignError
 	var value *pflag.InvalidValueError
 	var unknown *pflag.NotExistError
 	given := c.Flags().Args()
+
 	switch {
-	case c.HasSubCommands() && len(given) > 0: // its options are unknown too
+	case c.HasSubCommands() && len(given) > 0:
+		// The subcommand is unknown, which makes its options unknown too. Report the subcommand.
 		return unknownCommand(c, given)
 	case errors.As(err, &foreign) && errors.As(err, &value):
 		return core.UsageErrorf("--%s: %s", value.GetFlag().Name, foreign)
@@ -32,13 +34,16 @@ func explainFlagError(c *cobra.Command, err error) error {
 			return core.UsageErrorf("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
 		}
 	}
+
 	return core.UsageErrorf("%v", help.ExplainFlagError(c, err))
 }
 
-// explainValue says what the value of an option must be.
+// explainValue returns an error that tells the user what a valid value of the option looks like.
 func explainValue(e *pflag.InvalidValueError) error {
 	cause := e.Unwrap()
-	switch e.GetFlag().Value.Type() { // pflag hides the errors of its own types
+	// Parse the value again to get the cause, because pflag hides the parse errors of its built-in
+	// types.
+	switch e.GetFlag().Value.Type() {
 	case "bool":
 		_, err := strconv.ParseBool(e.GetValue())
 		cause = cmp.Or(err, cause)
@@ -59,7 +64,9 @@ func explainValue(e *pflag.InvalidValueError) error {
 	return errors.New("want a whole number")
 }
 
-// unknownCommand returns the error for an unknown command, with the existing ones.
+// unknownCommand returns the error for the unknown subcommand args[0]. The error points to existing
+// commands, or explains that only Ganeti has this one. It returns nil for a Ganeti command that is
+// accepted as a no-op.
 func unknownCommand(c *cobra.Command, args []string) error {
 	path := c.CommandPath() + " " + args[0]
 	instead, known := ganetiCommands[path]
@@ -72,10 +79,11 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	return core.UsageErrorf("%v", help.RefuseCommand(c, args))
 }
 
-// aliases has the names that other programs have for the same commands.
+// aliases maps a command name to the space-separated aliases that users know from other programs.
 var aliases = map[string]string{"list": "ls", "remove": "rm delete", "show": "info"}
 
-// prepareCommands adds to all commands of a program what they have in common.
+// prepareCommands sets up cmd and its subcommands recursively. Leaf commands get aliases, Ganeti's
+// options and shell completion; the others get the handling of unknown subcommands.
 func (a *app) prepareCommands(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
 		a.prepareCommands(c)
@@ -107,7 +115,9 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 	}
 }
 
-// suggestKeyOption helps a user who has taken --key, which is for the remote API, for the command's own key.
+// suggestKeyOption adds a "did you mean" hint if --key is given without a URL or certificate. --key is
+// the client key for the remote API, so the user probably meant one of the command's own options, such
+// as --ssh-key.
 func (a *app) suggestKeyOption(c *cobra.Command) {
 	if a.run.Remote.Key == "" || a.run.Remote.URL+a.run.Remote.Cert != "" {
 		return

@@ -16,7 +16,7 @@ import (
 	"rolekey/tools/internal/cli/shell"
 )
 
-// Cluster makes the commands of gnt-cluster.
+// Cluster builds the command tree of gnt-cluster.
 func Cluster(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gnt-cluster",
@@ -68,13 +68,14 @@ func Cluster(a *app) *cobra.Command {
 	return cmd
 }
 
-// Job makes the commands of gnt-job.
+// Job builds the command tree of gnt-job.
 func Job(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "gnt-job",
 		Short:   "Show, follow and cancel jobs",
 		Example: "  gnt-job list --running\n  gnt-job info 17 --json",
 	}
+
 	cmd.AddCommand(
 		jobs.NewListJobsCommand(&a.run),
 		jobs.NewJobInfoCommand(&a.run),
@@ -88,7 +89,7 @@ func Job(a *app) *cobra.Command {
 	return cmd
 }
 
-// Node makes the commands of gnt-node.
+// Node builds the command tree of gnt-node.
 func Node(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gnt-node",
@@ -97,6 +98,7 @@ func Node(a *app) *cobra.Command {
   gnt-node list
   gnt-node promote node2`,
 	}
+
 	cmd.AddCommand(
 		listing.NewListFieldsCommand(&a.run, query.Nodes, "node"),
 		nodes.NewAddCommand(&a.run),

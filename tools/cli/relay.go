@@ -13,10 +13,11 @@ import (
 	"rolekey/tools/internal/sessionkey"
 )
 
-// RelayCommand is the word behind rolekey that calls [Relay].
+// RelayCommand is the name of the subcommand of rolekey that calls [Relay].
 const RelayCommand = onmaster.RelayCommand
 
-// Relay runs the end of --on-master that ssh starts on a node, and returns its exit code.
+// Relay runs the remote side of the option --on-master, and returns its exit code. The client starts it
+// on a node over SSH in order to reach the master.
 func Relay(args []string) int {
 	err := runRelay(args)
 	if err != nil {
