@@ -9,14 +9,14 @@ import (
 	"slices"
 )
 
-// Measures of a picture, in pixels.
+// Dimensions of a chart, in pixels.
 const (
 	width, height           = 640, 340
 	left, right, top, below = 60, 170, 40, 45
-	labelGap                = 15 // between the names of two lines
+	labelGap                = 15 // vertical spacing of the legend's entries
 )
 
-// style makes a picture readable on a light and on a dark page.
+// style is the CSS that makes a chart readable on both light and dark backgrounds.
 const style = `<style>
 text { font: 13px sans-serif; fill: #24292f }
 .title { font-weight: bold }
@@ -40,16 +40,17 @@ type series struct {
 	points []point
 }
 
-// chart is a picture of values that depend on the number of nodes. Both axes are logarithmic.
+// chart is a line chart of values plotted against the number of nodes. Both axes are logarithmic.
 type chart struct {
 	title, unit string
 	lines       []*series
 }
 
-// add adds a value to a line, in the order of growing clusters.
+// add appends a point to the named line, creating the line if necessary. Points must be added in
+// ascending order of nodes.
 func (c *chart) add(line string, nodes int, value float64) {
 	if value <= 0 {
-		return // a logarithmic axis has no place for it
+		return // a logarithmic axis cannot show this value
 	}
 	i := slices.IndexFunc(c.lines, func(s *series) bool { return s.name == line })
 	if i < 0 {
@@ -60,8 +61,8 @@ func (c *chart) add(line string, nodes int, value float64) {
 
 // axis maps values to pixels.
 type axis struct {
-	low, high float64 // powers of ten
-	from, to  float64 // pixels
+	low, high float64 // range of the values, as base-10 logarithms
+	from, to  float64 // pixel positions of low and high
 }
 
 func (a axis) at(v float64) float64 {
@@ -85,6 +86,7 @@ func (c *chart) axes() (x, y axis) {
 			y.low, y.high = min(y.low, math.Floor(math.Log10(p.y))), max(y.high, math.Ceil(math.Log10(p.y)))
 		}
 	}
+
 	if x.high == x.low {
 		x.high++
 	}
@@ -99,16 +101,19 @@ func (c *chart) svg() []byte {
 	fmt.Fprintf(&b, "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\" aria-label=\"%s\">\n%s",
 		width, height, width, height, html.EscapeString(c.title), style)
 	write(&b, left, 20, "start", "title", c.title+", in "+c.unit)
+
 	x, y := c.axes()
 	for _, v := range y.ticks() {
 		fmt.Fprintf(&b, "<path class=\"grid\" d=\"M%d %.1fH%.0f\"/>\n", left, y.at(v), x.to)
 		write(&b, left-6, y.at(v)+4, "end", "", fmt.Sprintf("%g", v))
 	}
+
 	for _, v := range c.sizes() {
 		fmt.Fprintf(&b, "<path class=\"grid\" d=\"M%.1f %dV%.0f\"/>\n", x.at(v), top, y.from)
 		write(&b, x.at(v), y.from+18, "middle", "", fmt.Sprintf("%g", v))
 	}
 	write(&b, (x.from+x.to)/2, height-8, "middle", "", "nodes")
+
 	for i, s := range c.lines {
 		fmt.Fprintf(&b, "<path class=\"line c%d\" d=\"", i%colors)
 		for j, p := range s.points {
@@ -116,12 +121,13 @@ func (c *chart) svg() []byte {
 		}
 		b.WriteString("\"/>\n")
 	}
+
 	c.legend(&b, x.to+10)
 	b.WriteString("</svg>\n")
 	return b.Bytes()
 }
 
-// legend names the lines, the highest one first.
+// legend draws the chart's legend, ordered by the last value of each line, highest first.
 func (c *chart) legend(b *bytes.Buffer, x float64) {
 	order := make([]int, len(c.lines))
 	for i := range order {
@@ -136,7 +142,7 @@ func (c *chart) legend(b *bytes.Buffer, x float64) {
 	}
 }
 
-// sizes returns the numbers of nodes for which there are values.
+// sizes returns the distinct cluster sizes (the x values) in the chart, in ascending order.
 func (c *chart) sizes() (list []float64) {
 	for _, s := range c.lines {
 		for _, p := range s.points {

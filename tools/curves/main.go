@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 )
 
-// results are the fields of tests/scale/results.json that the page shows.
+// results holds the fields of tests/scale/results.json that are shown in tests/scale/README.rst.
 type results struct {
 	Revocations []struct {
 		Nodes       int     `json:"nodes"`
@@ -72,19 +72,23 @@ func run(from, to string) error {
 	if err != nil {
 		return err
 	}
+
 	var r results
 	if err := json.Unmarshal(text, &r); err != nil {
 		return fmt.Errorf("%s: %w", from, err)
 	}
+
 	for name, c := range r.charts() {
 		if err := os.WriteFile(filepath.Join(to, name), c.svg(), 0o644); err != nil {
 			return err
 		}
 	}
+
 	page := filepath.Join(to, "README.rst")
 	if text, err = os.ReadFile(page); err != nil {
 		return err
 	}
+
 	for name, t := range r.tables() {
 		if text, err = t.put(text, name); err != nil {
 			return fmt.Errorf("%s: %w", page, err)
@@ -93,12 +97,13 @@ func run(from, to string) error {
 	return os.WriteFile(page, text, 0o644)
 }
 
-// charts returns the pictures by their file names.
+// charts returns the charts to draw, keyed by file name.
 func (r *results) charts() map[string]*chart {
 	last := &chart{title: "until the last node refuses a demoted one", unit: "s"}
 	traffic := &chart{title: "traffic of one node for a demotion", unit: "KB"}
 	work := &chart{title: "processor time of the master", unit: "s"}
 	room := &chart{title: "what the master keeps", unit: "MB"}
+
 	for _, v := range r.Revocations {
 		if v.Way == "push" || v.Way == "gossip" {
 			last.add(fmt.Sprintf("%s, %.0f %% loss", v.Way, 100*v.Loss), v.Nodes, v.Last)
@@ -108,11 +113,13 @@ func (r *results) charts() map[string]*chart {
 			work.add("demotion", v.Nodes, v.Processor)
 		}
 	}
+
 	for _, s := range r.Sizes {
 		work.add("verify", s.Nodes, s.Verify)
 		room.add("memory", s.Nodes, s.Memory/1e6)
 		room.add("state", s.Nodes, s.State/1e6)
 		room.add("roster", s.Nodes, s.Roster/1e6)
 	}
+
 	return map[string]*chart{"scale-time.svg": last, "scale-traffic.svg": traffic, "scale-work.svg": work, "scale-room.svg": room}
 }

@@ -16,6 +16,7 @@ func (t table) String() string {
 			widths[i] = max(widths[i], len(cell))
 		}
 	}
+
 	var b strings.Builder
 	line := func(cell func(i int) string) {
 		var text strings.Builder
@@ -25,6 +26,7 @@ func (t table) String() string {
 		b.WriteString(strings.TrimRight(text.String(), " ") + "\n")
 	}
 	rule := func(i int) string { return strings.Repeat("=", widths[i]) }
+
 	line(rule)
 	for n, row := range t {
 		line(func(i int) string { return row[i] })
@@ -36,8 +38,8 @@ func (t table) String() string {
 	return b.String()
 }
 
-// put replaces the table between the comments ".. table NAME" and ".. end of the table" of a
-// page.
+// put returns page with t in place of the text between the markers ".. table NAME" and ".. end of the
+// table".
 func (t table) put(page []byte, name string) ([]byte, error) {
 	begin, end := []byte(".. table "+name+"\n\n"), []byte("\n.. end of the table\n")
 	before, rest, ok := bytes.Cut(page, begin)
@@ -48,7 +50,7 @@ func (t table) put(page []byte, name string) ([]byte, error) {
 	return bytes.Join([][]byte{before, begin, []byte(t.String()), end, after}, nil), nil
 }
 
-// tables returns the tables of the page by their names.
+// tables returns the tables for the README, keyed by the names in their ".. table NAME" markers.
 func (r *results) tables() map[string]table {
 	return map[string]table{
 		"spread": r.spread(), "traffic": r.traffic(), "room": r.room(), "removals": r.listRemovals(),
@@ -56,11 +58,13 @@ func (r *results) tables() map[string]table {
 	}
 }
 
-// spread has a row for each size and loss, with the ways side by side.
+// spread returns the table of how long a revocation takes to reach the last node. It has a row for each
+// cluster size and rate of packet loss, and a column for each delivery method.
 func (r *results) spread() table {
 	t := table{{"nodes", "lost packets", "push", "gossip", "both"}}
 	columns := map[string]int{"push": 2, "gossip": 3, "both": 4}
 	rows := map[string][]string{}
+
 	for _, v := range r.Revocations {
 		nodes, loss := fmt.Sprint(v.Nodes), fmt.Sprintf("%.0f %%", 100*v.Loss)
 		row := rows[nodes+loss]
@@ -70,6 +74,7 @@ func (r *results) spread() table {
 		}
 		row[columns[v.Way]] = seconds(v.Last)
 	}
+
 	return t
 }
 
@@ -126,7 +131,7 @@ func (r *results) listDelays() table {
 	return t
 }
 
-// seconds returns a time as people read it.
+// seconds formats s seconds as a human-readable duration.
 func seconds(s float64) string {
 	if s < 0.1 {
 		return fmt.Sprintf("%.0f ms", 1000*s)
