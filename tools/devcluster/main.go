@@ -1,9 +1,10 @@
-// Command devcluster runs a Rolekey cluster on this machine, with real daemons, one sshd
-// for each node, and network partitions. Package internal/testing/lab does the work.
+// Command devcluster runs a Rolekey cluster on this machine, with real daemons, one sshd for each node,
+// and network partitions. Package internal/testing/lab does the work.
 //
-// Exit codes: 0 done; 1 failed; 5 no cluster runs in the folder; 77 the kernel does not
-// allow the partition. exec exits with the command's own code, with 127 if there is no
-// such command, and with 125 if the command could not run for another reason.
+// The exit code is 0 on success, 1 on failure, 5 if no cluster is running in the directory, and 77 if
+// the kernel does not allow the network partition. The subcommand exec exits with the code of the
+// command that it ran, with 127 if there is no such command, and with 125 if the command could not run
+// for another reason.
 package main
 
 import (
