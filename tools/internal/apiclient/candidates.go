@@ -11,26 +11,32 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// discoverCandidates asks for the addresses of the other candidates, because a job continues after its
-// master has died. Their certificates prove that they belong to this cluster. A client
-// certificate reveals no secret to a wrong server.
+// discoverCandidates fills c.candidates with the URLs of the master candidates, if the client is remote
+// and has not done so yet. A job continues after its master has died, and the client then needs another
+// candidate to poll.
+//
+// Connecting to these addresses is safe: a server's certificate proves that it belongs to this cluster,
+// and a client certificate reveals no secret to a wrong server.
 func (c *Client) discoverCandidates(ctx context.Context) {
 	here, err := url.Parse(c.base)
 	if !c.remote || c.candidates != nil || err != nil {
 		return
 	}
+
 	c.candidates = []string{c.base}
 	r := Request{Method: http.MethodGet, Path: "/2/query/node?fields=pip,master_candidate"}
 	var got wire.QueryAnswer
 	r.Out = &got
 	if c.send(ctx, &r) != nil {
-		return // use only this candidate
+		return // keep the current server as the only candidate
 	}
+
 	for _, row := range got.Data {
 		address, _ := row[0][1].(string)
 		a, err := netip.ParseAddr(address)
 		server := "https://" + net.JoinHostPort(a.String(), here.Port())
-		if err == nil && row[1][1] == true && server != c.base { // a second entry would keep switchCandidate from the later ones
+		// Do not list the current server twice, or switchCandidate would never get past the duplicate.
+		if err == nil && row[1][1] == true && server != c.base {
 			c.candidates = append(c.candidates, server)
 		}
 	}
@@ -43,8 +49,8 @@ func (c *Client) switchCandidate() {
 	}
 }
 
-// FetchCandidates returns the URLs of all candidates, after the one that the client uses.
-// If that one does not name them, it is the only one.
+// FetchCandidates returns the URLs of all master candidates, beginning with the server that the client
+// is using. If that server does not supply the list, the result contains only its own URL.
 func (c *Client) FetchCandidates(ctx context.Context) []string {
 	c.candidates = nil
 	c.discoverCandidates(ctx)

@@ -15,7 +15,7 @@ import (
 	"rolekey/rpc"
 )
 
-// maxAnswer limits the size of an answer, which may contain all jobs.
+// maxAnswer limits the size of a response body. It is large because a response may list all jobs.
 const maxAnswer = 256 << 20
 
 // Client calls RAPI by one of three routes, which its constructor determines:
@@ -32,7 +32,8 @@ const maxAnswer = 256 << 20
 type Client struct {
 	// Layout locates the sockets and files of this machine.
 	Layout paths.Layout
-	// ShowWait, if not nil, is called before a call, and the function that it returns after it.
+	// ShowWait, if not nil, tells the user what the client is waiting for. It is called before a
+	// request, and the returned stop function is called afterwards.
 	ShowWait func(what string) (stop func())
 	// AsGanetiSync marks all requests with wire.GanetiSyncHeader.
 	AsGanetiSync bool
@@ -41,19 +42,19 @@ type Client struct {
 	base        string                      // scheme and host of the next request
 	follows     bool                        // requests go to the current master
 	answered    atomic.Bool                 // at least one request has succeeded
-	unconfirmed atomic.Pointer[Unconfirmed] // see GetUnconfirmed
+	unconfirmed atomic.Pointer[Unconfirmed] // set after a response that no majority of voters confirmed
 
-	// Only for a remote client.
+	// The following fields are used only by a client created with NewRemote.
 	remote     bool
 	server     Server
-	hasCA      bool        // the person's own CA certificate verifies servers; required for follows
+	hasCA      bool        // servers are verified with the user's CA, not the system's; FollowMaster requires this
 	candidates []string    // URLs of the candidates; nil until discoverCandidates has run
-	located    atomic.Bool // base is the master; reset after a retryable error
+	located    atomic.Bool // base is known to be the master's URL; reset after a retryable error
 
-	// Only for a tunneled client.
+	// The following fields are used only by a client created with NewTunneled.
 	tunnel Tunnel
-	here   *Client     // this machine's daemons; nil unless it is a node of the same cluster
-	cutOff atomic.Bool // the tunnel has failed, so reads go to this machine first
+	here   *Client     // client of the local daemons; nil unless this machine is in the same cluster
+	cutOff atomic.Bool // the tunnel has failed, so reads try the local masterd first
 }
 
 // IsRemote reports whether the client works over the network.
@@ -80,18 +81,19 @@ func (c *Client) newSocketTransport() *http.Transport {
 	}
 }
 
-// Get requests an object.
+// Get sends a GET request for path and decodes the response into out.
 func (c *Client) Get(ctx context.Context, path string, out any) error {
 	return c.Call(ctx, http.MethodGet, path, nil, out)
 }
 
-// GetOnce is Get without a second attempt.
+// GetOnce is like Get, but does not retry.
 func (c *Client) GetOnce(ctx context.Context, path string, out any) error {
 	r := Request{Method: http.MethodGet, Path: path, Out: out, ID: rpc.NewRequestID(), allowUnconfirmed: !c.remote}
 	return c.CallOnce(ctx, &r)
 }
 
-// Disconnect closes the idle connections. A client that follows the master then looks for it again.
+// Disconnect closes the idle connections. A tunneled client then has to find the master again for its
+// next request.
 func (c *Client) Disconnect() { c.http.CloseIdleConnections() }
 
 // CallOnce makes a request once. If a later attempt may succeed, the error is retryable.
@@ -174,22 +176,29 @@ func (c *Client) encodeRequest(ctx context.Context, r *Request) (*http.Request, 
 // Request is one call of RAPI, which may take several attempts.
 type Request struct {
 	Method, Path string
-	In, Out      any    // the bodies of request and answer, or nil; an Out of type *int64 receives a job's ID
-	ID           string // the same in all attempts, so that the master recognizes a repetition
+
+	// In is the request body, and Out receives the response body; both may be nil. An Out of type
+	// *int64 marks the submission of a job, and receives the job's ID.
+	In, Out any
+
+	// ID is the same in all attempts, so that the master can recognize a repeated request.
+	ID string
 
 	repeated         bool // an earlier attempt may have been executed
-	allowUnconfirmed bool // a node that reaches no majority may answer from its own state
+	allowUnconfirmed bool // the node may answer from its local state if it cannot reach a majority
 }
 
-// submitsJob reports whether the request creates a job, whose number is the answer.
+// submitsJob reports whether the request creates a job. The response is then the job's ID.
 func (r *Request) submitsJob() bool { _, ok := r.Out.(*int64); return ok }
 
-// isExecutedAtMostOnce reports whether a repetition of the request cannot make a second change.
-// A GET makes none, and for a repeated submission the master returns the existing job.
+// isExecutedAtMostOnce reports whether the request can be repeated without making a change twice. This
+// holds for a GET, which changes nothing, and for the submission of a job, for which the master returns
+// the existing job.
 func (r *Request) isExecutedAtMostOnce() bool { return r.submitsJob() || r.Method == http.MethodGet }
 
-// mayRepeat reports whether a request whose answer was lost may be sent again. A PUT has the same
-// effect twice, but a client that follows the master could undo what was changed during an election.
+// mayRepeat reports whether a request whose answer was lost may be sent again. A PUT is idempotent and
+// normally may. But a client that switches to the new master after an election must not repeat a PUT,
+// because that could undo a change made in the meantime.
 func (c *Client) mayRepeat(r *Request) bool {
 	isSafePut := r.Method == http.MethodPut && !c.follows
 	return r.isExecutedAtMostOnce() || isSafePut

@@ -1,14 +1,15 @@
 // Package apiclient connects commands to the cluster: to the remote API (RAPI), and to the local
-// sockets of both daemons. It explains why a daemon does not answer, and prints nothing.
+// sockets of noded and masterd. Its errors explain why a daemon does not answer. It prints nothing.
 //
 // [Client.Call] retries while a daemon starts or the cluster is briefly unavailable. A retry must not
-// make a change twice. So after an attempt that may have been executed, such as one whose answer
-// was lost, Call repeats only these requests:
+// make a change twice. So after an attempt that may have been executed, such as one whose answer was
+// lost, Call repeats only these requests:
 //
 //   - A GET, which changes nothing.
 //   - The submission of a job. All attempts have the same request ID, by which the master finds
 //     the job of an earlier attempt.
-//   - A PUT, which is idempotent, unless the client follows the master.
+//   - A PUT, which is idempotent. The exception is a client that follows the master, meaning
+//     that it switches to the new master after an election: it does not repeat a PUT.
 //
 // Any other request fails, and the user has to check whether it took effect.
 package apiclient

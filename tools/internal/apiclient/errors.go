@@ -21,7 +21,7 @@ import (
 	"rolekey/tools/internal/daemonsocket"
 )
 
-// UsageError is a mistake of the user. Its text is the whole message.
+// UsageError reports a mistake by the user. Its text is the complete message to print.
 type UsageError string
 
 // Error implements error.
@@ -29,7 +29,7 @@ func (e UsageError) Error() string { return string(e) }
 
 func usageErrorf(format string, args ...any) error { return UsageError(fmt.Sprintf(format, args...)) }
 
-// workstationHint says what a command needs on a machine that is not a node.
+// workstationHint tells the user how to run a command on a machine that is not a node.
 const workstationHint = "on a workstation, add --via HOST with the name of any node"
 
 // ErrNotRoot is returned if the user may not open a daemon's socket.
@@ -37,11 +37,11 @@ const ErrNotRoot = UsageError("This command must be run as root.\nhint: " + work
 
 const errNotRemote = UsageError("This command works only on a node of the cluster, not over the remote API or with --via.")
 
-// errSilent is Ganeti's text for a daemon that does not answer.
+// errSilent is the error for a master daemon that does not answer. Its text is the same as in Ganeti.
 var errSilent = cluster.Errorf(cluster.CodeUnavailable,
 	"Cannot communicate with the master daemon.\nIs the process running and listening for connections?")
 
-// silentError marks the error for a daemon that does not answer.
+// silentError wraps an error to indicate that a local daemon does not answer.
 type silentError struct{ error }
 
 // Unwrap returns the cause for errors.As.
@@ -50,7 +50,8 @@ func (e *silentError) Unwrap() error { return e.error }
 // IsSilent reports whether an error means that masterd on this machine does not answer.
 func IsSilent(err error) bool { return errors.As(err, new(*silentError)) }
 
-// explainSilentDaemons returns the error that names the daemons which do not answer.
+// explainSilentDaemons returns the error for a masterd that does not answer, with a hint on how to
+// start it. both means that noded does not answer either.
 func explainSilentDaemons(both bool) error {
 	if both {
 		return &silentError{errSilent.WithHint("noded does not answer either: systemctl start rolekey-noded rolekey-masterd")}
@@ -58,8 +59,8 @@ func explainSilentDaemons(both bool) error {
 	return &silentError{errSilent.WithHint("systemctl start rolekey-masterd; journalctl -u rolekey-masterd says why it does not run")}
 }
 
-// NotMasterError returns Ganeti's error for a command on another node than the master,
-// whose name may be empty.
+// NotMasterError returns the error, in Ganeti's wording, for a command that was run on a node other
+// than the master. master is the master's name, or "" if it is unknown.
 func NotMasterError(master string) error {
 	if master == "" {
 		return cluster.Errorf(cluster.CodeNotMaster, "This is not the master node, and it does not know the current master")
@@ -70,8 +71,8 @@ func NotMasterError(master string) error {
 			"--on-master does with --rapi, or on a master candidate if the cluster has --ssh-reach=candidates")
 }
 
-// formerMasterError is the error if the map still names this node as master, but it is
-// no longer the leader.
+// formerMasterError returns the error for a node that the map still lists as the master, but that has
+// lost the raft leadership.
 func formerMasterError() error {
 	return cluster.Errorf(cluster.CodeNoQuorum, "This node was the master, but does not hold that role now").
 		WithHint("gnt-cluster getmaster prints the next one when a majority of the voters has elected it")
@@ -83,7 +84,8 @@ func NoClusterError() error {
 		WithHint(workstationHint + "; on a server, gnt-cluster init NAME creates a cluster, and noded join - joins one")
 }
 
-// clocksError marks a refusal that lasts until somebody sets the voters' clocks.
+// clocksError wraps a refusal that is caused by differences between the voters' clocks. It persists
+// until somebody corrects the clocks.
 type clocksError struct{ error }
 
 // Unwrap returns the cause for errors.As.
@@ -92,16 +94,18 @@ func (e *clocksError) Unwrap() error { return e.error }
 // IsCausedByClocks reports whether there is no master because the voters' clocks differ.
 func IsCausedByClocks(err error) bool { return errors.As(err, new(*clocksError)) }
 
-// StallError marks a refusal that lasts until somebody repairs a voter, usually its disk.
+// StallError wraps a refusal from a cluster that cannot make changes until somebody repairs a voter,
+// usually the voter's disk.
 type StallError struct {
 	error
-	HasMaster bool // the refusal names a master in office
+	HasMaster bool // the error response identifies an active master
 }
 
 // Unwrap returns the cause for errors.As.
 func (e *StallError) Unwrap() error { return e.error }
 
-// decodeRefusal decodes an error response. If it says to try again, the result is retryable.
+// decodeRefusal converts an error response from masterd into an error. The error is retryable if the
+// response says that the cluster is temporarily unavailable.
 func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) error {
 	var e wire.Error
 	if json.Unmarshal(text, &e) != nil || e.Code != status {
@@ -128,12 +132,14 @@ func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) err
 	case e.Reason != cluster.CodeUnavailable:
 		return err
 	case !c.remote && c.isOutsideCluster(ctx):
-		return NoClusterError() // masterd is waiting, because this machine is in no cluster
+		return NoClusterError() // masterd is unavailable because this machine is in no cluster
 	}
 	return &retryableError{err, UnavailableLimit, e.Unsure}
 }
 
-// explainNotMaster returns Ganeti's error text if this node is not the master.
+// explainNotMaster replaces a "not master" or "no map" error with a message for the user, in Ganeti's
+// wording where there is one. It asks noded for the master's name if err lacks it. Other errors are
+// returned unchanged.
 func (c *Client) explainNotMaster(ctx context.Context, err error) error {
 	var e *cluster.Error
 	if !errors.As(err, &e) {
@@ -165,7 +171,8 @@ func (c *Client) explainNotMaster(ctx context.Context, err error) error {
 	return err
 }
 
-// ExplainSilence finds out why masterd does not answer; perhaps it does not need to run here.
+// ExplainSilence returns an error that explains why masterd did not answer, given the connection error
+// cause. For example, masterd may not need to run here, because this machine is not a master candidate.
 func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -181,7 +188,8 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 	}
 
 	frozen, isFrozen := errors.AsType[*daemonsocket.FrozenError](cause)
-	if !isFrozen { // noded would wait for masterd, too
+	// Skip the release check if masterd is frozen: it asks noded, which would wait for masterd, too.
+	if !isFrozen {
 		if err := c.CheckRelease(ctx); err != nil {
 			return err
 		}
@@ -193,7 +201,9 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 		return explainFrozen(frozen, s)
 	case err == nil && IsInNoCluster(s):
 		return NoClusterError()
-	case err == nil && s.State == "member" && s.Role != "" && !IsCandidate(s.Role): // without a role noded is starting
+	case err == nil && s.State == "member" && s.Role != "" && !IsCandidate(s.Role):
+		// This node is not a candidate. An empty role is excluded, since it means that noded is still
+		// starting.
 		return NotMasterError(string(s.Master))
 	case isFrozen:
 		return explainFrozen(frozen, s)
@@ -203,7 +213,8 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 	return &retryableError{explainSilentDaemons(err != nil), SilenceLimit, !wasNeverSent(cause)}
 }
 
-// frozenError is the explained error for a frozen masterd. It has waited already, and is not retryable.
+// frozenError is the user-facing error for a masterd that accepts connections but does not respond. It
+// is not retryable, because the client has already waited for masterd.
 type frozenError struct {
 	error
 	node rpc.LocalStatusReply
@@ -220,7 +231,8 @@ func explainFrozen(cause *daemonsocket.FrozenError, node rpc.LocalStatusReply) e
 	return &frozenError{&silentError{e}, node}
 }
 
-// markSent corrects the error for a frozen masterd if an earlier attempt or request has reached it.
+// markSent rewrites the error for a frozen masterd to say that the request was sent. Callers use it
+// when an earlier attempt or request has reached masterd. Other errors are returned unchanged.
 func markSent(err error) error {
 	if frozen, ok := errors.AsType[*frozenError](err); ok {
 		return explainFrozen(&daemonsocket.FrozenError{Daemon: "masterd", Sent: true}, frozen.node)
@@ -228,7 +240,8 @@ func markSent(err error) error {
 	return err
 }
 
-// explainLostTunnel returns the error if there is no answer through a tunnel.
+// explainLostTunnel returns the error for a request that got no answer through the tunnel to the
+// master. The error is retryable, unless the tunnel could not be opened at all.
 func explainLostTunnel(cause error) error {
 	var failed *TunnelError
 	if errors.As(cause, &failed) {
@@ -256,17 +269,19 @@ func (c *Client) ExplainLocalError(ctx context.Context, err error) error {
 	return c.explainNotMaster(ctx, err)
 }
 
-// explainUnreachable returns the error if there is no answer over the network.
+// explainUnreachable returns the error for a request to the remote API that got no answer.
 func (c *Client) explainUnreachable(err error) error {
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
 		return c.explainUnknownCA()
 	}
+
 	var plain *url.Error
 	if errors.As(err, &plain) {
 		err = plain.Err
 	}
 	why := cluster.Errorf(cluster.CodeUnavailable, "no answer from %s: %v", cmp.Or(c.base, "the master daemon"), err)
+
 	var dialing *net.OpError
 	dialed := !errors.As(err, &dialing) || dialing.Op != "dial"
 	if c.answered.Load() || wasNeverSent(err) || (dialed && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))) {

@@ -59,11 +59,12 @@ func (c *Client) fetchStatusOnce(ctx context.Context) (rpc.LocalStatusReply, err
 	return s, err
 }
 
-// clocksLimit bounds the wait for a noded that hangs. One that works waits less long for other nodes.
+// clocksLimit is the timeout of CompareClocks, in case noded hangs. A working noded answers sooner,
+// because its own timeout for querying other nodes is shorter.
 const clocksLimit = 3 * time.Second
 
-// CompareClocks has this machine's noded compare the clocks of the cluster, which needs no master.
-// It returns nothing if they agree, or if there is no noded to ask.
+// CompareClocks asks the local noded to compare the clocks of the cluster's nodes, which works without
+// a master. It returns no findings if the clocks agree or noded cannot be asked.
 func (c *Client) CompareClocks(ctx context.Context) finding.List {
 	if c.IsRemote() {
 		return nil
@@ -101,8 +102,9 @@ func (c *Client) HasNoMap() bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// CheckRelease returns an error if noded says that this machine has state of a newer release.
-// That explains why masterd refuses or is silent, and no other advice helps.
+// CheckRelease returns an error if noded reports that this machine's state was written by a newer
+// release of Rolekey. That would explain why masterd refuses requests or does not answer, and no other
+// advice would help the user.
 func (c *Client) CheckRelease(ctx context.Context) error {
 	if c.isAway() {
 		return nil
@@ -116,7 +118,7 @@ func (c *Client) CheckRelease(ctx context.Context) error {
 	return nil
 }
 
-// FailOver makes a candidate the master; without a name, this node.
+// FailOver transfers the master role to the candidate named to, or to this node if to is empty.
 func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, err error) {
 	if c.remote {
 		var done wire.FailoverDone
@@ -127,8 +129,10 @@ func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, 
 		r.Version = cluster.Version{Epoch: done.MapEpoch, Version: done.MapVersion}
 		return r, err
 	}
+
 	masterd := c.NewMasterdClient()
 	defer masterd.Close()
+
 	err = Retry(ctx, func(bool) error {
 		if err := masterd.Do(ctx, http.MethodPost, rpc.LocalFailover, rpc.FailoverRequest{To: to}, &r); err != nil {
 			return c.ExplainLocalError(ctx, err)

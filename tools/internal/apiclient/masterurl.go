@@ -12,7 +12,8 @@ import (
 	"rolekey/rpc"
 )
 
-// locateMaster directs a client of the remote API to the master in office.
+// locateMaster finds the active master and points a remote client at it. During an election it keeps
+// trying for up to ElectionLimit.
 func (c *Client) locateMaster(ctx context.Context) error {
 	err := Retry(ctx, func(bool) error {
 		err := c.followMasterURL(ctx)
@@ -20,9 +21,11 @@ func (c *Client) locateMaster(ctx context.Context) error {
 		if !inElection && (!IsRetryable(err) || !c.answered.Load()) {
 			return err
 		}
+
 		c.leaveServer()
 		return MarkRetryable(cluster.Errorf(cluster.CodeNoQuorum, "No master in office was reached within %s\n%v", ElectionLimit, err), ElectionLimit)
 	})
+
 	c.located.Store(err == nil)
 	if err != nil {
 		return &TunnelError{err}
@@ -30,15 +33,19 @@ func (c *Client) locateMaster(ctx context.Context) error {
 	return nil
 }
 
-// followMasterURL returns nil if the server is the master, or names one that is. The client then uses
-// that one. TLS verifies it before it gets the person's certificate or a request.
+// followMasterURL checks whether the current server is the master. If the server instead refers to the
+// master's URL, followMasterURL checks that server and switches the client to it. It returns nil if the
+// client ends up at the master. TLS verifies the new server before the user's certificate or a request
+// is sent to it.
 func (c *Client) followMasterURL(ctx context.Context) error {
 	err := c.probeMaster(ctx)
 	var refused *officeError
 	if !errors.As(err, &refused) || !isServerURL(refused.body.MasterURL) {
 		return err
 	}
-	c.discoverCandidates(ctx) // by address, in case that the name does not resolve here
+	// Learn the candidates' IP addresses first, in case the master's host name does not resolve on this
+	// machine.
+	c.discoverCandidates(ctx)
 	asked := c.base
 	c.base = refused.body.MasterURL
 	if err = c.probeMaster(ctx); err != nil {
@@ -47,8 +54,9 @@ func (c *Client) followMasterURL(ctx context.Context) error {
 	return err
 }
 
-// probeMaster returns nil if the server is the master in office. Otherwise it provokes the refusal that
-// has master_url: of the reads that every caller may make, only the status of grants needs the master.
+// probeMaster returns nil if the current server is the active master. Otherwise it provokes an error
+// response that contains master_url, by requesting the status of grants. That is the only read that
+// every caller may make and that needs the master.
 func (c *Client) probeMaster(ctx context.Context) error {
 	var info wire.Info
 	err := c.send(ctx, &Request{Method: http.MethodGet, Path: "/2/info", Out: &info, ID: rpc.NewRequestID()})
@@ -58,7 +66,8 @@ func (c *Client) probeMaster(ctx context.Context) error {
 	return c.send(ctx, &Request{Method: http.MethodGet, Path: "/2/grants/status", ID: rpc.NewRequestID()})
 }
 
-// leaveServer switches to the next candidate, also from a server that master_url has named.
+// leaveServer switches to the next candidate. If the current server is not in c.candidates because its
+// URL came from master_url, it switches to the first candidate.
 func (c *Client) leaveServer() {
 	if len(c.candidates) > 0 && !slices.Contains(c.candidates, c.base) {
 		c.base = c.candidates[0]
@@ -67,7 +76,7 @@ func (c *Client) leaveServer() {
 	c.switchCandidate()
 }
 
-// isServerURL reports whether a text is https://NAME:PORT and no more.
+// isServerURL reports whether text has exactly the form https://NAME:PORT.
 func isServerURL(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && u.Port() != "" && text == "https://"+u.Host && cluster.Name(u.Hostname()).Check() == nil

@@ -15,7 +15,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// ElectionLimit is how long a client that follows the master waits for one. Tests use a shorter time.
+// ElectionLimit is how long a client that is looking for the master waits for one to be elected. Tests
+// shorten it.
 var ElectionLimit = 30 * time.Second
 
 // Tunnel connects to masterd's socket on the current master.
@@ -23,7 +24,8 @@ type Tunnel interface {
 	Dial(ctx context.Context) (net.Conn, error)
 }
 
-// TunnelError says why the master was not reached, by a Tunnel or by master_url. No request was sent.
+// TunnelError reports that the master could not be reached, either through a Tunnel or at the
+// master_url that another candidate supplied. The request was not sent.
 type TunnelError struct{ Cause error }
 
 // Error implements error.
@@ -32,8 +34,8 @@ func (e *TunnelError) Error() string { return e.Cause.Error() }
 // Unwrap returns the cause for errors.As.
 func (e *TunnelError) Unwrap() error { return e.Cause }
 
-// NewTunneled returns a client that follows the master through a tunnel. here is the client of this
-// machine's daemons; nil means that the command must not use them.
+// NewTunneled returns a client that sends its requests to the current master through t. The parameter
+// here is the client of this machine's daemons, or nil if the command must not use them.
 func NewTunneled(at paths.Layout, t Tunnel, here *Client) *Client {
 	c := &Client{Layout: at, base: "http://masterd", tunnel: t, here: here, follows: true}
 	c.http.Transport = c.newSocketTransport()
@@ -53,7 +55,8 @@ func (c *Client) FollowMaster() error {
 // FollowsMaster reports whether the client sends its requests to the current master.
 func (c *Client) FollowsMaster() bool { return c.follows }
 
-// CheckSendable refuses input that holds a private key, if the client follows the master.
+// CheckSendable returns an error if input contains a private key and the client would forward it to the
+// master (--on-master or --via).
 func (c *Client) CheckSendable(input []byte) error {
 	if c.follows && recipients.HoldsPrivateKey(input) {
 		return usageErrorf("The input holds a private key, which --on-master and --via do not send; nothing was changed.\n" +
@@ -62,8 +65,8 @@ func (c *Client) CheckSendable(input []byte) error {
 	return nil
 }
 
-// checkRequestSendable is CheckSendable for the texts of a request. It does not see into bytes, which
-// JSON has in base64.
+// checkRequestSendable applies CheckSendable to the path and the JSON body of a request. It cannot
+// detect a private key in a []byte field, because JSON encodes those in base64.
 func (c *Client) checkRequestSendable(path string, in any) error {
 	if !c.follows {
 		return nil
@@ -73,7 +76,8 @@ func (c *Client) checkRequestSendable(path string, in any) error {
 	return cmp.Or(c.CheckSendable([]byte(path)), c.CheckSendable(body))
 }
 
-// isAway reports whether this machine may belong to another cluster than the one that is called.
+// isAway reports whether this machine may be outside the cluster that the client calls, so that the
+// local daemons must not be used.
 func (c *Client) isAway() bool { return c.remote || (c.tunnel != nil && c.here == nil) }
 
 // dialMasterd connects to the socket of masterd: through the tunnel, or on this machine.
@@ -88,32 +92,38 @@ func (c *Client) dialMasterd(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
-// sendToMaster makes a request once. If the next master may accept it, the error is retryable.
+// sendToMaster makes one attempt to send r to the current master. The error is retryable if a newly
+// elected master might accept the request.
 func (c *Client) sendToMaster(ctx context.Context, r *Request) error {
 	if c.remote && !c.located.Load() {
 		if err := c.locateMaster(ctx); err != nil {
 			return err
 		}
 	}
+
 	if c.cutOff.Load() && c.readHere(ctx, *r) {
 		return nil
 	}
+
 	err := c.send(ctx, r)
 	if errors.As(err, new(*TunnelError)) && c.readHere(ctx, *r) {
 		return nil
 	}
+
 	if err = classifyRefusal(r, err); IsRetryable(err) {
 		c.located.Store(false)
 		c.http.CloseIdleConnections()
 	}
+
 	if c.remote && cluster.CodeOf(err) == cluster.CodeForbidden {
 		return addViaHint(err)
 	}
 	return err
 }
 
-// readHere lets this node answer a read, and reports whether it has. A command that has reached a master
-// and cannot reach the next thus follows its job at least as far as without the tunnel.
+// readHere tries a GET request on the local masterd instead of the tunnel, and reports whether that
+// succeeded. It is the fallback for a command that has reached one master but cannot reach its
+// successor. The command can then track its job at least as far as it could without the tunnel.
 func (c *Client) readHere(ctx context.Context, r Request) bool {
 	r.allowUnconfirmed = false
 	answered := c.here != nil && r.Method == http.MethodGet && c.answered.Load() && c.here.send(ctx, &r) == nil
@@ -121,7 +131,7 @@ func (c *Client) readHere(ctx context.Context, r Request) bool {
 	return answered
 }
 
-// officeError is a refusal by a node that is not the master in office.
+// officeError wraps an error response from a node that is not the active master.
 type officeError struct {
 	error
 	body wire.Error
@@ -130,8 +140,9 @@ type officeError struct {
 // Unwrap returns the cause for errors.As.
 func (e *officeError) Unwrap() error { return e.error }
 
-// classifyRefusal makes an officeError retryable if the request has certainly not been carried out,
-// or if the next master can tell whether it has.
+// classifyRefusal makes the error from a node that is not the master (an officeError) retryable, if the
+// request was certainly not executed or the next master can tell whether it was. Other errors are
+// returned unchanged.
 func classifyRefusal(r *Request, err error) error {
 	var refused *officeError
 	if !errors.As(err, &refused) {
@@ -139,7 +150,9 @@ func classifyRefusal(r *Request, err error) error {
 	}
 	unsure := refused.body.Unsure || refused.body.Reason == cluster.CodeNoQuorum
 	if refused.body.Reason == cluster.CodeNoQuorum && !r.isExecutedAtMostOnce() {
-		return err // it says what is known
+		// Repeating the request is not safe. err already tells the user what is known about the
+		// outcome.
+		return err
 	}
 	return &retryableError{err, ElectionLimit, unsure}
 }

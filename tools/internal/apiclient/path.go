@@ -8,8 +8,9 @@ import (
 	"rolekey/cluster"
 )
 
-// CheckPath refuses a path of RAPI with a name that cannot be one of its segments. A server
-// would take such a path for that of another object: node2/tags names the tags of node2.
+// CheckPath returns an error if a segment of the RAPI path is empty, "." or "..", or contains an
+// escaped slash or an invalid escape. The server would mistake such a path for that of another object:
+// the node name "node2/tags" would address the tags of node2.
 func CheckPath(path string) error {
 	path, _, _ = strings.Cut(path, "?")
 	segments := strings.Split(path, "/")
@@ -22,7 +23,8 @@ func CheckPath(path string) error {
 	return nil
 }
 
-// explainName returns the rule for the names in a collection of RAPI, which this name breaks.
+// explainName returns a usage error that states the naming rule that name breaks. collection is the
+// preceding segment of the path, such as "nodes".
 func explainName(collection, name string) error {
 	switch collection {
 	case "administrators":

@@ -21,14 +21,21 @@ import (
 	"rolekey/internal/paths"
 )
 
-// Server describes how to reach RAPI from a workstation. It is also the content of a
-// profile, ~/.config/rolekey/NAME.toml. Paths in a profile are relative to its folder.
+// Server describes how to reach RAPI from a workstation. It is also the content of a profile,
+// ~/.config/rolekey/NAME.toml. Paths in a profile are relative to the profile's directory.
 type Server struct {
-	URL  string `toml:"url"`
-	Cert string `toml:"cert"` // the administrator's certificate, and perhaps the CA
+	URL string `toml:"url"`
+
+	// Cert is the file with the administrator's certificate, optionally followed by CA certificates.
+	Cert string `toml:"cert"`
 	Key  string `toml:"key"`
-	CA   string `toml:"ca"`  // verifies the server; empty: the other certificates in Cert, or else the system's
-	Via  string `toml:"via"` // hosts that lead to the master over SSH, with commas
+
+	// CA is the file with the CA certificates that verify the server. If CA is empty, the additional
+	// certificates in Cert are used, or the system's CAs if there are none.
+	CA string `toml:"ca"`
+
+	// Via is a comma-separated list of hosts through which the master is reached over SSH.
+	Via string `toml:"via"`
 }
 
 // MaxPEM limits the size of a file with certificates or a key, and of a profile.
@@ -91,12 +98,13 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 		return nil, err
 	}
 
-	pair.Certificate = pair.Certificate[:1] // the others only verify the server
+	// Present only the first certificate. The others in the file are CAs for verifying the server.
+	pair.Certificate = pair.Certificate[:1]
 	c := &Client{Layout: at, base: "https://" + u.Host, remote: true, server: *r, hasCA: roots != nil}
 	c.http.Transport = &http.Transport{
 		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, RootCAs: roots},
 		DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-		TLSHandshakeTimeout: 20 * time.Second, // the kernel accepts connections for a frozen masterd, too
+		TLSHandshakeTimeout: 20 * time.Second, // needed because connecting succeeds even if masterd is frozen
 		DisableCompression:  true,
 		MaxIdleConnsPerHost: 1,
 		ForceAttemptHTTP2:   true,
@@ -104,7 +112,8 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 	return c, nil
 }
 
-// explainUnknownCA returns the error for a server that the person's CA certificate does not verify.
+// explainUnknownCA returns the error for a server whose certificate was not issued by a CA that the
+// user trusts, with a hint on how to fetch the cluster's current CA.
 func (c *Client) explainUnknownCA() error {
 	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.base, "https://"))
 	file, format := c.server.Cert, caupdate.FormatCertUpdate
@@ -132,7 +141,8 @@ func (r *Server) loadKeyPair() (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// loadRoots returns the certificates that verify the server; nil means the system's.
+// loadRoots returns the CA certificates with which to verify the server: those in r.CA, or else the
+// additional certificates in pair. A nil pool means that the system's CAs are used.
 func (r *Server) loadRoots(pair tls.Certificate) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	if r.CA != "" {
@@ -145,9 +155,11 @@ func (r *Server) loadRoots(pair tls.Certificate) (*x509.CertPool, error) {
 		}
 		return pool, nil
 	}
+
 	if len(pair.Certificate) == 1 {
 		return nil, nil
 	}
+
 	for _, der := range pair.Certificate[1:] {
 		c, err := x509.ParseCertificate(der)
 		if err != nil {

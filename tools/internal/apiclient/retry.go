@@ -11,18 +11,18 @@ import (
 	"rolekey/rpc"
 )
 
-// Daemons that are starting, and a cluster that is electing a master, answer after a
-// moment. So commands try again, at growing intervals up to this one.
+// maxRetryPause caps the growing delay between retries. Commands retry because a daemon that is
+// starting, or a cluster that is electing a master, answers after a moment.
 const maxRetryPause = 250 * time.Millisecond
 
-// How long commands try again. Tests use shorter times.
+// These limits say how long commands keep retrying. Tests shorten them.
 var (
-	SilenceLimit     = 5 * time.Second  // if nobody answers
-	UnavailableLimit = 15 * time.Second // if the answer says to try again
-	JobLimit         = 30 * time.Second // for a job, because the next master continues it
+	SilenceLimit     = 5 * time.Second  // applies when the daemon does not answer
+	UnavailableLimit = 15 * time.Second // applies when the daemon answers "try again"
+	JobLimit         = 30 * time.Second // applies to polling a job, which the next master continues
 )
 
-// MarkRetryable makes Retry try again after this error, for at most limit.
+// MarkRetryable wraps err so that Retry keeps retrying after it, for at most limit.
 func MarkRetryable(err error, limit time.Duration) error { return &retryableError{err, limit, false} }
 
 // IsRetryable reports whether Retry would try again after an error.
@@ -39,26 +39,29 @@ type retryableError struct {
 func (e *retryableError) Unwrap() error { return e.error }
 
 // Retry calls try until it returns nil or an error that is not retryable, or until the time limit
-// of the latest error has passed. Once an attempt may have been executed, repeated is true in all
-// later ones, and try must decide whether it is safe to go on.
+// carried by the latest error has passed. After an attempt that the server may have executed, all later
+// calls get repeated == true, and try must decide whether it is safe to go on.
 //
-// The time counts from the first failure, and again from the first attempt that may have been
-// executed, so that try can find out what became of it.
+// The time limit is measured from the first failure. It restarts at the first attempt that may have
+// been executed, so that try has time to find out the outcome of that attempt.
 func Retry(ctx context.Context, try func(repeated bool) error) error {
 	var start time.Time
 	repeated := false
 	backoff := task.Backoff{First: 10 * time.Millisecond, Max: maxRetryPause}
+
 	for pause := backoff.First; ; pause = backoff.Next(pause) {
 		err := try(repeated)
 		retryable, ok := errors.AsType[*retryableError](err)
 		if !ok {
 			return err
 		}
+
 		isFirstUnsure := retryable.unsure && !repeated
 		repeated = repeated || retryable.unsure
 		if start.IsZero() || isFirstUnsure {
 			start = time.Now()
 		}
+
 		if time.Since(start) >= retryable.within {
 			return retryable.error
 		}
@@ -97,7 +100,8 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 		r.repeated = repeated
 		err := c.CallOnce(ctx, &r)
 
-		// Only the master knows whether the earlier attempt was executed.
+		// If a repeated request reaches a node that is not the master, try the other candidates: only
+		// the master knows whether the earlier attempt was executed.
 		mustFindMaster := repeated && len(c.candidates) > 1 && cluster.CodeOf(err) == cluster.CodeNotMaster
 		if mustFindMaster {
 			err = &retryableError{error: err, within: UnavailableLimit, unsure: true}
@@ -125,27 +129,31 @@ var errAnswerLost = cluster.Errorf(cluster.CodeUnavailable,
 	"the answer was lost, so the command may or may not have been carried out").
 	WithHint("check the cluster before you repeat the command")
 
-// isMasterUnreached reports whether an error means that no master in office has answered.
+// isMasterUnreached reports whether err means that no active master has answered.
 func isMasterUnreached(err error) bool {
 	return errors.As(err, new(*TunnelError)) ||
 		errors.As(err, new(*officeError)) ||
 		cluster.CodeOf(err) == cluster.CodeUnavailable
 }
 
-// PollJob asks about an existing job. It keeps trying for JobLimit while a master is elected or a
-// daemon restarts. own says that the caller has submitted the job. The job then exists, so
-// "not found" is retried too: the candidate that answers may not have received it yet.
+// PollJob sends a GET request about an existing job. It keeps trying for JobLimit while a master is
+// being elected or a daemon restarts. If own is true, the caller has submitted the job itself, so the
+// job must exist. "Not found" is then retried too, because the candidate that answers may not have
+// received the job yet.
 func (c *Client) PollJob(ctx context.Context, path string, in, out any, own bool) error {
 	r := Request{Method: http.MethodGet, Path: path, In: in, Out: out, ID: rpc.NewRequestID()}
 	return Retry(ctx, func(bool) error {
 		err := c.CallOnce(ctx, &r)
 		code := cluster.CodeOf(err)
 		isReplicaBehind := own && code == cluster.CodeNotFound
+
 		switch {
-		case errors.As(err, new(*TunnelError)): // the search for the master has had its own time limit
+		case errors.As(err, new(*TunnelError)):
+			// Do not retry: the search for the master has already had its own timeout.
 		case errors.As(err, new(*frozenError)):
 			return markSent(err)
-		case IsCausedByClocks(err), errors.As(err, new(*StallError)): // no election ends these
+		case IsCausedByClocks(err), errors.As(err, new(*StallError)):
+			// Do not retry: an election fixes neither wrong clocks nor a broken voter.
 		case code == cluster.CodeNoQuorum, code == cluster.CodeUnavailable, isReplicaBehind:
 			c.switchCandidate()
 			return MarkRetryable(err, JobLimit)

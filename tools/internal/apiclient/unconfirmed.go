@@ -8,17 +8,20 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// Unconfirmed describes an answer from a node that could not confirm it with a majority.
+// Unconfirmed describes a response that may be outdated, because the node could not confirm its state
+// with a majority of the voters.
 type Unconfirmed struct {
-	Age    time.Duration // since the node last heard from the cluster
+	Age    time.Duration // time since the node last had contact with the cluster
 	Locked []string      // voters that somebody must unlock
 }
 
-// GetUnconfirmed returns nil if the data that the client has returned is confirmed.
+// GetUnconfirmed returns details if the client has received data that no majority of the voters has
+// confirmed, and nil otherwise.
 func (c *Client) GetUnconfirmed() *Unconfirmed { return c.unconfirmed.Load() }
 
-// recordAge records whether the last answer was confirmed. A successful change also proves
-// that the cluster has a majority.
+// recordAge updates c.unconfirmed from the headers h of a successful response. A response marked as
+// unconfirmed sets it. A successful write clears it, because a write proves that the cluster has a
+// majority.
 func (c *Client) recordAge(r *Request, h http.Header) {
 	if seconds, err := strconv.Atoi(h.Get(wire.UnconfirmedHeader)); err == nil {
 		c.unconfirmed.Store(&Unconfirmed{time.Duration(seconds) * time.Second, h[wire.LockedHeader]})
