@@ -1,4 +1,5 @@
-// Package checkreport gets the result of noded check from the daemon, and prints it.
+// Package checkreport fetches the result of the command "noded check" from the running daemon, and
+// prints it.
 package checkreport
 
 import (
@@ -18,7 +19,7 @@ import (
 // Call makes one call on noded's socket.
 type Call func(verb, path string, req, resp any) error
 
-// Fetch has the running daemon check its machine.
+// Fetch asks the running noded to check its machine, and returns the result.
 func Fetch(req rpc.CheckRequest, call Call) (reply rpc.CheckReply, err error) {
 	err = call(http.MethodPost, rpc.LocalCheck, req, &reply)
 	if cluster.CodeOf(err) == cluster.CodeUnavailable && textform.IsUnknownLocalCall(err) {
@@ -31,8 +32,8 @@ func Fetch(req rpc.CheckRequest, call Call) (reply rpc.CheckReply, err error) {
 	return reply, err
 }
 
-// convertReleased returns the findings of a daemon of release 0.3.0, which does not tell commands
-// from advice.
+// convertReleased converts the findings that a noded of release 0.3.0 reports to the current format.
+// That release does not indicate whether a remedy is a command or plain advice.
 func convertReleased(rows []rpc.CheckFinding) finding.List {
 	list := finding.List{}
 	for _, row := range rows {
@@ -50,7 +51,7 @@ func describeCheck(name rpc.CheckName, severity finding.Severity, text string) f
 	return finding.Finding{Code: finding.Code("check-" + name), Severity: severity, Subjects: finding.About("check", name), Text: text}
 }
 
-// DescribeFailure returns the result of checks that did not run.
+// DescribeFailure returns a reply that reports all checks as not run because of err.
 func DescribeFailure(err error) rpc.CheckReply {
 	reason := err.Error()
 	if hint := cluster.HintOf(err); hint != "" {
@@ -74,7 +75,8 @@ func PrintFaults(w io.Writer, r rpc.CheckReply) {
 	PrintFindings(w, list)
 }
 
-// PrintFindings prints findings about this machine. A remedy follows the last of those that it cures.
+// PrintFindings prints findings about this machine. If consecutive findings have the same remedies, the
+// remedies are printed only once, after the last of them.
 func PrintFindings(w io.Writer, list finding.List) {
 	for i, f := range list {
 		if i+1 < len(list) && slices.Equal(list[i+1].Remedies, f.Remedies) {
