@@ -39,7 +39,7 @@ func WriteKeyPair(t *testing.T) (private string, key cluster.SSHKey) {
 	return d.PrivateFile(), key
 }
 
-// FormatPublicKey returns a key as a line of authorized_keys, and parsed.
+// FormatPublicKey returns k both as a line for authorized_keys and as a parsed public key.
 func FormatPublicKey(t *testing.T, k cluster.SSHKey) (line string, public ssh.PublicKey) {
 	t.Helper()
 	public, err := ssh.ParsePublicKey(k.Blob)
@@ -63,7 +63,7 @@ func MakeCSR(t *testing.T) (csr, private []byte) {
 	return csr, private
 }
 
-// WriteFile writes a private file into a new folder, and returns its path.
+// WriteFile writes text to a file with mode 0600 in a new temporary directory, and returns its path.
 func WriteFile(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -73,7 +73,8 @@ func WriteFile(t *testing.T, name, text string) string {
 	return path
 }
 
-// ListUsers returns a users file.
+// ListUsers returns the text of a file with n users of the remote API, whose names are prefix followed
+// by a number.
 func ListUsers(prefix string, n int) string {
 	var text strings.Builder
 	for i := range n {
@@ -82,7 +83,7 @@ func ListUsers(prefix string, n int) string {
 	return text.String()
 }
 
-// Public keys of two people.
+// Sample public keys for tests.
 const (
 	AgeKey  = "age1eypt8yyawlfu2vqn2wa0nxlzfqsc8fu6heaf9l275kwgftvdzecqx8wgwu"
 	AgeKey2 = "age130d0l0t6emrm3h2dfclw0ze0ukelhgzgn8rmmxr67u93atfs34ysxg2ys6"
@@ -96,11 +97,13 @@ func MakeWebPEM(t *testing.T, end time.Time) (cert, key []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tmpl := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "rapi.lab.test"}, NotBefore: end.AddDate(-1, 0, 0), NotAfter: end}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, k.Public(), k)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := x509.MarshalPKCS8PrivateKey(k)
 	if err != nil {
 		t.Fatal(err)
@@ -108,12 +111,14 @@ func MakeWebPEM(t *testing.T, end time.Time) (cert, key []byte) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: text})
 }
 
-// InstallFakeSSH adds a fake ssh to PATH. It runs commands on this machine, with the host's name in
-// $HOST, and records its arguments. node3 does not answer.
+// InstallFakeSSH adds a fake ssh to PATH, and returns the path of the file in which it records its
+// arguments. The fake runs commands on this machine, with the target host's name in $HOST. It treats
+// node3 as unreachable.
 func InstallFakeSSH(t *testing.T) (seen string) {
 	t.Helper()
 	dir := t.TempDir()
 	seen = filepath.Join(dir, "seen")
+
 	text := `#!/bin/sh
 printf '%s|' "$@" >>` + seen + `; echo >>` + seen + `
 while [ "$1" != -- ]; do shift; done
@@ -125,11 +130,13 @@ exec sh -c "$*"
 	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(text), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	return seen
 }
 
-// EncodeAsEditors returns a text in the encodings that editors use.
+// EncodeAsEditors returns text as various editors would save it (with CRLF, with a byte order mark, as
+// UTF-16 and so on), keyed by the name of the variant.
 func EncodeAsEditors(text string) map[string]string {
 	windows := strings.ReplaceAll(text, "\n", "\r\n")
 	var wide []byte
