@@ -14,7 +14,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewDestroyCommand returns the command destroy.
+// NewDestroyCommand returns the command "gnt-cluster destroy".
 func NewDestroyCommand(a *core.App) *cobra.Command {
 	var yes, deleteKeys bool
 	cmd := &cobra.Command{
@@ -38,7 +38,7 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 					Hint:  "release Ganeti first: rolekey ganeti release",
 				}
 			case i.Rolekey.Nodes > 1:
-				form := "There are still %d node(s) in this cluster." // Ganeti's
+				form := "There are still %d node(s) in this cluster." // same wording as in Ganeti
 				if a.IsInteractive() {
 					form = "The cluster still has %d other node(s)."
 				}

@@ -13,7 +13,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// NewGetMasterCommand returns the command getmaster.
+// NewGetMasterCommand returns the command "gnt-cluster getmaster".
 func NewGetMasterCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "getmaster",
@@ -79,13 +79,14 @@ func printMaster(a *core.App, name string) error {
 	return nil
 }
 
-// oldMaster tells scripts, too, that the printed name may be wrong by now.
+// oldMaster is the message saying that the printed name of the master may be outdated. It is returned
+// as an error, so that scripts notice it, too.
 const oldMaster = "Not confirmed: this node has not heard from the cluster lately; another node may be the master by now\nhint: %s"
 
 var errNoMaster = &core.ExitError{Code: core.ExitFailed, Text: "This node does not know the current master"}
 
-// readMasterFromDisk reads the master from the file that noded wrote for other programs,
-// because noded does not answer.
+// readMasterFromDisk is the fallback for when noded does not answer. It reads the master's name from
+// the ssconf file that noded writes for other programs. cause is the error from contacting noded.
 func readMasterFromDisk(a *core.App, cause error) (string, error) {
 	text, err := os.ReadFile(a.Client.Layout.SSConf("master_node"))
 	switch {

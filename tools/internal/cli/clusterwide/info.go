@@ -15,7 +15,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewInfoCommand returns the command info.
+// NewInfoCommand returns the command "gnt-cluster info".
 func NewInfoCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "info",
@@ -28,9 +28,11 @@ func NewInfoCommand(a *core.App) *cobra.Command {
 			if err := a.Client.Get(cmd.Context(), "/2/info", &i); err != nil {
 				return err
 			}
+
 			if a.AsJSON {
 				return a.PrintJSON(i)
 			}
+
 			items := listInfoItems(i)
 			if output.IsTerminal(a.Out) {
 				items = simplifyInfoItems(items)
@@ -69,7 +71,8 @@ func listInfoItems(i wire.Info) []output.Item {
 	}, describeGanetiMode(r.Ganeti)...)
 }
 
-// simplifyInfoItems spells Ganeti's keys like the others, and puts each list of nodes on one line.
+// simplifyInfoItems adapts items for a terminal. It replaces the underscores in keys taken over from
+// Ganeti with spaces, and puts each list of nodes on one line.
 func simplifyInfoItems(items []output.Item) []output.Item {
 	for i, item := range items {
 		items[i].Key = strings.ReplaceAll(item.Key, "_", " ")
@@ -83,7 +86,8 @@ func simplifyInfoItems(items []output.Item) []output.Item {
 	return items
 }
 
-// describeGanetiMode returns the line of gnt-cluster info about an adopted Ganeti, if there is one.
+// describeGanetiMode returns the "Beside Ganeti" line of gnt-cluster info, or nil if the cluster does
+// not run beside Ganeti.
 func describeGanetiMode(mode cluster.GanetiMode) []output.Item {
 	if mode == "" {
 		return nil

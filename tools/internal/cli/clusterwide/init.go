@@ -23,10 +23,11 @@ import (
 	"rolekey/tools/internal/cli/keyinput"
 )
 
-// awaitMaster is how long init waits for the new cluster's master.
+// awaitMaster is how long "gnt-cluster init" waits for the new cluster's master to become ready.
 const awaitMaster = 20 * time.Second
 
-// chooseRecovery is the error of an init without a decision about the recovery key.
+// chooseRecovery is the error message for a "gnt-cluster init" that was not given exactly one of
+// --recovery-recipient and --no-recovery-key.
 const chooseRecovery = `Say who can save the cluster when a majority of its voters is lost.
 Name a public key that stays with the team, such as the emergency SSH key:
   --recovery-recipient FILE.pub
@@ -41,7 +42,7 @@ type initFlags struct {
 	settings          settingFlags
 }
 
-// NewInitCommand returns the command init.
+// NewInitCommand returns the command "gnt-cluster init".
 func NewInitCommand(a *core.App) *cobra.Command {
 	var f initFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -55,14 +56,17 @@ func NewInitCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			to, err := keyinput.ReadRecipientKeys("recovery-recipient", f.recipients, cmd.InOrStdin(), a.Now())
 			if err != nil {
 				return err
 			}
+
 			req.RecoveryRecipient = to.ListTexts()
 			return initCluster(cmd.Context(), a, req, to)
 		},
 	})
+
 	f.addFlags(cmd)
 	return cmd
 }
@@ -85,11 +89,13 @@ func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
 	if f.noRecovery == (len(f.recipients) > 0) {
 		return req, core.UsageErrorf("%s", chooseRecovery)
 	}
+
 	if f.node == "" {
 		if f.node, err = FindMachineName(HostsFile); err != nil {
 			return req, err
 		}
 	}
+
 	if req.Cluster, err = flagvalue.ParseName(name); err != nil {
 		return req, err
 	}
@@ -99,6 +105,7 @@ func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
 	if req.Addresses, err = flagvalue.ParseAddresses(f.addresses); err != nil {
 		return req, err
 	}
+
 	err = f.settings.fillInitRequest(&req)
 	return req, err
 }
@@ -149,10 +156,11 @@ func noteNextSteps(a *core.App, req rpc.InitRequest) {
   Check the cluster:  gnt-cluster status`)
 }
 
-// AwaitReady asks masterd, at growing intervals, until it is the master.
+// AwaitReady polls masterd at growing intervals until it is the active master, for at most awaitMaster.
 func AwaitReady(ctx context.Context, a *core.App) error {
 	ctx, cancel := context.WithTimeout(ctx, awaitMaster)
 	defer cancel()
+
 	var last error
 	err := task.Retry(ctx, task.Backoff{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}, func() (bool, error) {
 		var info wire.Info
@@ -165,6 +173,7 @@ func AwaitReady(ctx context.Context, a *core.App) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
 	}
+
 	a.PrintWarning("The cluster is created, but its master daemon is not ready after %s.", awaitMaster)
 	if last == nil {
 		last = &core.ExitError{Code: core.ExitFailed, Text: "See the log of masterd."}
@@ -172,8 +181,9 @@ func AwaitReady(ctx context.Context, a *core.App) error {
 	return last
 }
 
-// WarnOfMachine prints what noded check finds on a machine that has just become a node. Only
-// then does noded know the cluster's settings. It has refused earlier if a fault was fatal.
+// WarnOfMachine runs the checks of "noded check" on a machine that has just become a node, and prints
+// any problems as a warning. The checks run this late because noded did not know the cluster's settings
+// before. A fatal problem would already have made noded refuse to become a node.
 func WarnOfMachine(ctx context.Context, a *core.App) {
 	node := a.Client.NewNodedClient()
 	defer node.Close()

@@ -13,9 +13,9 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewMapCommand returns the command map.
+// NewMapCommand returns the command "gnt-cluster map".
 func NewMapCommand(a *core.App) *cobra.Command {
-	votes := map[string]string{} // by the node's name
+	votes := map[string]string{} // node name to "candidate" or "voter"
 	t := newMapTable(votes)
 
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -89,7 +89,8 @@ func printMap(a *core.App, m wire.Map, t *output.Table[wire.MapNode]) error {
 	return nil
 }
 
-// listFormat4Items describes the members that only a map of format 4 has.
+// listFormat4Items returns the output lines for the fields that only maps of format version 4 have, or
+// nil for an older map.
 func listFormat4Items(m wire.Map) []output.Item {
 	if m.MinRSABits == 0 {
 		return nil
@@ -105,7 +106,8 @@ func listFormat4Items(m wire.Map) []output.Item {
 	return append(items, output.Item{Key: "Nodes that are or were in a scope", Value: len(m.Scopes.Nodes)}, output.Item{Key: "Scopes", Value: sets})
 }
 
-// omitUnconfirmed returns a fact about a node, or nil if the node has not confirmed a map.
+// omitUnconfirmed returns fact as the value of a table cell, or nil if version is 0, which means that
+// the node has not confirmed any map.
 func omitUnconfirmed(version uint64, fact any) any {
 	if version == 0 {
 		return nil
@@ -120,7 +122,8 @@ func describeRecovery(r wire.MapRecovery) string {
 	return fmt.Sprintf("with %d of %d keys", r.Threshold, len(r.Keys))
 }
 
-// newMapTable lists the nodes. votes says what those in the map are.
+// newMapTable returns the table of nodes for "gnt-cluster map". votes supplies the column InMap: it
+// maps the name of each candidate to "candidate" or "voter".
 func newMapTable(votes map[string]string) *output.Table[wire.MapNode] {
 	t := &output.Table[wire.MapNode]{Columns: []output.Column[wire.MapNode]{
 		{Name: "name", Title: "Node", Value: func(n wire.MapNode) any { return n.Name }},
@@ -138,6 +141,7 @@ func newMapTable(votes map[string]string) *output.Table[wire.MapNode] {
 		{Name: "fresh", Title: "Fresh", Value: func(n wire.MapNode) any { return omitUnconfirmed(n.Version, n.Fresh) }},
 		{Name: "reachable", Title: "Reachable", Value: func(n wire.MapNode) any { return omitUnconfirmed(n.Version, n.Reachable) }},
 	}}
+
 	t.Defaults, t.JSONDefaults = t.ListNames(), t.ListNames()
 	return t
 }

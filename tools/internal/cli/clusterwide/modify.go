@@ -24,7 +24,7 @@ type clusterChange struct {
 	m        wire.ClusterModify
 }
 
-// NewModifyClusterCommand returns the command modify.
+// NewModifyClusterCommand returns the command "gnt-cluster modify".
 func NewModifyClusterCommand(a *core.App) *cobra.Command {
 	var c clusterChange
 	var lock keys.LockFlags
@@ -84,13 +84,14 @@ func (c *clusterChange) parseFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// checkSettingsLevel refuses the settings and values that a master of release 0.2.0 does not know.
+// checkSettingsLevel returns an error if a given setting or value needs a higher feature level than the
+// cluster has. It checks only those that a master of release 0.2.0 does not know.
 func checkSettingsLevel(ctx context.Context, a *core.App, c *clusterChange, given func(string) bool) error {
 	for _, f := range c.settings {
 		if !given(f.setting.Flag) {
 			continue
 		}
-		v, _ := f.parseValue() // parseFlags has checked it
+		v, _ := f.parseValue() // parseFlags has already validated the value
 		if level := f.setting.FindValueLevel(v); level >= state.LevelScopes {
 			if err := a.RequireLevel(ctx, strings.TrimSpace("--"+f.setting.Flag+" "+v.Word)+" needs", level); err != nil {
 				return err
@@ -102,7 +103,8 @@ func checkSettingsLevel(ctx context.Context, a *core.App, c *clusterChange, give
 
 var errNoChange = core.UsageErrorf("Please give at least one of the parameters.")
 
-// clusterModified is ClusterChanged for a change that may take access away.
+// clusterModified is the JSON output for a change of the cluster that may revoke access. It extends
+// ClusterChanged with the revoked access that may still work.
 type clusterModified struct {
 	jobrun.ClusterChanged
 	Remaining remaining.List `json:"remaining,omitzero"`

@@ -10,7 +10,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// NewQueueCommand returns the command queue.
+// NewQueueCommand returns the command "gnt-cluster queue".
 func NewQueueCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:       "queue drain|undrain|info",

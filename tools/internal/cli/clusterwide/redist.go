@@ -10,10 +10,11 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// NewRedistConfCommand returns the command redist-conf.
+// NewRedistConfCommand returns the command "gnt-cluster redist-conf".
 func NewRedistConfCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var force bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "redist-conf",
 		Short:   "Send the configuration to all nodes again",
@@ -30,6 +31,7 @@ func NewRedistConfCommand(a *core.App) *cobra.Command {
 			})
 		},
 	})
+
 	s.AddFlags(cmd)
 	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if the job queue is drained")
 	return cmd

@@ -12,7 +12,7 @@ import (
 	"rolekey/tools/internal/help"
 )
 
-// NewRenameClusterCommand returns the command rename.
+// NewRenameClusterCommand returns the command "gnt-cluster rename".
 func NewRenameClusterCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var force bool

@@ -17,7 +17,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// settingFlag is the option of one setting. The kind of the setting says which field has the value.
+// settingFlag is the command-line option for one cluster setting. setting.Kind determines which of the
+// other fields holds the value.
 type settingFlag struct {
 	setting  *settings.Setting
 	number   int
@@ -26,13 +27,15 @@ type settingFlag struct {
 	on       *bool
 }
 
-// addTo adds the option to a command. An option of init begins with the default.
+// addTo registers the option in flags. If forInit is true, the option is for "gnt-cluster init" and
+// starts out with the setting's default value.
 func (f *settingFlag) addTo(flags *pflag.FlagSet, forInit bool) {
 	s := f.setting
 	var first settings.Value
 	if forInit {
 		first = s.Default
 	}
+
 	switch s.Kind {
 	case settings.Number:
 		flags.IntVarP(&f.number, s.Flag, s.Shorthand, int(first.Number), s.Help)
@@ -52,13 +55,14 @@ func (f *settingFlag) addTo(flags *pflag.FlagSet, forInit bool) {
 	}
 }
 
-// parseValue returns the option's value. The daemons check its range.
+// parseValue returns the option's value. Checking its range is left to the daemons.
 func (f *settingFlag) parseValue() (settings.Value, error) {
 	switch s := f.setting; {
 	case s.IsDuration():
 		n, err := flagvalue.WholeSeconds(s.Flag, f.duration)
 		return settings.Value{Number: int64(n)}, err
-	case s.IsMinimum && f.number == 0: // in a request, zero means the default
+	case s.IsMinimum && f.number == 0:
+		// Reject zero here, because the daemon would read a zero in the request as "use the default".
 		return settings.Value{}, core.UsageErrorf("%v", s.Check(settings.Value{}))
 	case s.Kind == settings.Switch:
 		return settings.FromBool(*f.on), nil
@@ -67,7 +71,8 @@ func (f *settingFlag) parseValue() (settings.Value, error) {
 	}
 }
 
-// settingFlags holds the options of init or modify that are settings.
+// settingFlags holds those options of "gnt-cluster init" or "gnt-cluster modify" that correspond to
+// cluster settings.
 type settingFlags []*settingFlag
 
 func addSettingFlags(cmd *cobra.Command, list []*settings.Setting, forInit bool) settingFlags {
@@ -100,11 +105,13 @@ func (flags settingFlags) fillModifyRequest(given func(string) bool, m *wire.Clu
 		}
 		settings.Write(f.setting, m, v)
 	}
+
 	if m.SSHKeyType != nil {
 		if _, err := flagvalue.ParseKeySpec(*m.SSHKeyType, flags.findFlag(settings.SSHKeyBits).number); err != nil {
 			return err
 		}
 	}
+
 	m.MasterAddress, err = flags.parseAddress()
 	return err
 }
@@ -118,16 +125,19 @@ func (flags settingFlags) fillInitRequest(req *rpc.InitRequest) error {
 		}
 		settings.WriteSparse(f.setting, req, v)
 	}
+
 	key, err := flagvalue.ParseKeySpec(req.SSHSettings().KeyType, req.SSHKeyBits)
 	if err != nil {
 		return err
 	}
 	req.SSHKeyBits = key.Bits
+
 	req.MasterAddress, err = flags.parseAddress()
 	return err
 }
 
-// parseAddress returns the cluster address, or nil if its options are not set.
+// parseAddress returns the IP address that moves with the master, as given by --master-ip and
+// --master-netdev, or nil if neither option is set.
 func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
 	netdev := flags.findFlag(settings.MasterNetdev).text
 	ip := flags.findFlag(settings.MasterIP).text
@@ -137,6 +147,7 @@ func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
 	case netdev == "" || ip == "":
 		return nil, core.UsageErrorf("Give --master-netdev and --master-ip together")
 	}
+
 	prefix, err := netip.ParsePrefix(ip)
 	if addr, aerr := netip.ParseAddr(ip); aerr == nil {
 		prefix, err = netip.PrefixFrom(addr, addr.BitLen()), nil
@@ -144,6 +155,7 @@ func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
 	if err != nil {
 		return nil, core.UsageErrorf("--master-ip %.60q: want an address with or without a prefix length, such as 192.0.2.9/24", ip)
 	}
+
 	m := &cluster.MasterAddress{Address: prefix, Netdev: netdev}
 	if err := m.Check(); err != nil {
 		return nil, core.UsageErrorf("%v", err)
@@ -151,16 +163,18 @@ func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
 	return m, nil
 }
 
-// DescribeSetting returns the line of gnt-cluster info for a setting.
+// DescribeSetting returns the line that "gnt-cluster info" prints for the setting s.
 func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
 	v, ok := settings.Read(s, i)
 	if !ok {
 		v, _ = settings.Read(s, &i.Rolekey)
 	}
+
 	item := output.Item{Key: cmp.Or(s.Label, s.Name()), Value: v.Word}
 	switch s.Kind {
 	case settings.Number:
-		item.Value = int(cmp.Or(v.Number, s.Default.Number)) // an older master may not know the setting
+		// Fall back to the default, because an older master may not report this setting.
+		item.Value = int(cmp.Or(v.Number, s.Default.Number))
 	case settings.Duration:
 		item.Value = flagvalue.FormatSeconds(uint32(v.Number))
 	case settings.Days:
@@ -173,7 +187,8 @@ func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
 	return item
 }
 
-// describeParams returns the lines for the settings that info does not show with the map.
+// describeParams returns the settings that "gnt-cluster info" prints under "Cluster parameters". It
+// omits the two that are printed under "Candidate map".
 func describeParams(i *wire.Info) (items []output.Item) {
 	for _, s := range settings.ListIn(settings.InParams) {
 		if s != settings.MapLease && s != settings.MapPolicy {

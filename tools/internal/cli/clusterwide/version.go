@@ -11,7 +11,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewVersionCommand returns the command version.
+// NewVersionCommand returns the command "gnt-cluster version".
 func NewVersionCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:   "version",
@@ -40,7 +40,7 @@ func NewVersionCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// formatMapType returns the version in the payloadType of a map, such as v1.
+// formatMapType extracts the format version, such as "v1", from the payload type of a candidate map.
 func formatMapType(payloadType string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(payloadType, "application/vnd.rolekey.map."), "+json")
 }
