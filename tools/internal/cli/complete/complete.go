@@ -16,23 +16,28 @@ import (
 // completeLimit limits how long a shell waits for completions.
 const completeLimit = 2 * time.Second
 
-// sources says where the values of options and arguments come from, by their names in the help.
+// sources maps a placeholder in the help text, such as NODE, to the function that fetches its possible
+// values.
 var sources = map[string]func(context.Context, *core.App) []string{
 	"NODE": FetchNodeNames, "ID": fetchJobNumbers, "TAG": fetchTags, "PERSON": FetchAdminNames,
 	"SCOPE": fetchScopes, "GRANT": fetchGrantNames, "UNIT": fetchRestartedUnits, "CA": fetchAuthorityNames,
 }
 
-// AddCompletion completes the options and arguments of a command with values from the cluster.
+// AddCompletion sets up shell completion for the options and arguments of cmd, with values from the
+// cluster.
 func AddCompletion(a *core.App, cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if fetch := sources[help.NameValue(f)]; fetch != nil {
-			_ = cmd.RegisterFlagCompletionFunc(f.Name, FromCluster(a, fetch)) // the flag is there, and has none yet
+			// This cannot fail: the flag exists and has no completion function yet.
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, FromCluster(a, fetch))
 		}
 	})
 	completeArguments(a, cmd)
 }
 
-// completeArguments completes the arguments with which the usage line begins.
+// completeArguments sets up completion for the positional arguments of cmd, based on the placeholders
+// in cmd.Use. It does nothing if cmd has its own completion, or if the first placeholder is not in
+// sources.
 func completeArguments(a *core.App, cmd *cobra.Command) {
 	words := strings.Fields(cmd.Use)[1:]
 	if cmd.ValidArgsFunction != nil || len(words) == 0 || sources[strings.Trim(words[0], "[.]")] == nil {
@@ -48,7 +53,8 @@ func completeArguments(a *core.App, cmd *cobra.Command) {
 	}
 }
 
-// FromCluster completes values from the cluster. Without an answer there are none.
+// FromCluster returns a completion function that offers the values that list fetches from the cluster.
+// If the cluster does not answer, there are no completions.
 func FromCluster(a *core.App, list func(context.Context, *core.App) []string) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		if a.CreateClient() != nil {

@@ -1,2 +1,3 @@
-// Package complete completes options and arguments in a shell, with names from the cluster.
+// Package complete provides shell completion for options and arguments, with names fetched from the
+// cluster.
 package complete

@@ -15,7 +15,8 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// FetchNodeNames returns the nodes with their roles.
+// FetchNodeNames returns the node names as shell completions, each with the node's role as its
+// description.
 func FetchNodeNames(ctx context.Context, a *core.App) (names []string) {
 	nodes, _ := a.FetchNodes(ctx, nil)
 	for _, n := range nodes {
@@ -24,20 +25,20 @@ func FetchNodeNames(ctx context.Context, a *core.App) (names []string) {
 	return names
 }
 
-// FetchAdminNames returns the administrators.
+// FetchAdminNames returns the names of the administrators as shell completions.
 func FetchAdminNames(ctx context.Context, a *core.App) (names []string) {
 	var list []wire.Person
-	_ = a.Client.Get(ctx, "/2/administrators", &list) // no answer, no names
+	_ = a.Client.Get(ctx, "/2/administrators", &list) // on error, offer no completions
 	for _, d := range list {
 		names = append(names, d.Name)
 	}
 	return names
 }
 
-// FetchUserNames returns the users of the remote API.
+// FetchUserNames returns the names of the remote API's users as shell completions.
 func FetchUserNames(ctx context.Context, a *core.App) (names []string) {
 	var list []wire.User
-	_ = a.Client.Get(ctx, "/2/users", &list) // no answer, no names
+	_ = a.Client.Get(ctx, "/2/users", &list) // on error, offer no completions
 	for _, u := range list {
 		names = append(names, u.Name+"\t"+string(u.Permission))
 	}
@@ -46,17 +47,18 @@ func FetchUserNames(ctx context.Context, a *core.App) (names []string) {
 
 func fetchJobNumbers(ctx context.Context, a *core.App) (ids []string) {
 	var jobs []wire.JobHead
-	_ = a.Client.Get(ctx, "/2/jobs?bulk=1", &jobs) // no answer, no jobs
+	_ = a.Client.Get(ctx, "/2/jobs?bulk=1", &jobs) // on error, offer no completions
 	for _, j := range jobs {
 		ids = append(ids, strconv.FormatInt(j.ID, 10)+"\t"+j.Status+" "+strings.Join(j.Summary, ", "))
 	}
 	return ids
 }
 
-// FetchAdmissionIDs returns the ids of open join tokens with their nodes.
+// FetchAdmissionIDs returns the IDs of the usable join tokens as shell completions, each with the
+// node's name as its description.
 func FetchAdmissionIDs(ctx context.Context, a *core.App) (ids []string) {
 	var list []wire.Admission
-	_ = a.Client.Get(ctx, "/2/admissions", &list) // no answer, no strings
+	_ = a.Client.Get(ctx, "/2/admissions", &list) // on error, offer no completions
 	for _, s := range list {
 		ids = append(ids, s.ID.String()+"\t"+string(s.Name))
 	}
@@ -64,7 +66,7 @@ func FetchAdmissionIDs(ctx context.Context, a *core.App) (ids []string) {
 }
 
 func fetchTags(ctx context.Context, a *core.App) (tags []string) {
-	_ = a.Client.Get(ctx, "/2/tags", &tags) // no answer, no tags
+	_ = a.Client.Get(ctx, "/2/tags", &tags) // on error, leave out the cluster's tags
 	nodes, _ := a.FetchNodes(ctx, nil)
 	for _, n := range nodes {
 		tags = append(tags, n.Tags...)
@@ -77,7 +79,7 @@ func sortUnique(words []string) []string { return slices.Compact(slices.Sorted(s
 // ListProfiles completes the names of the user's profiles.
 func ListProfiles(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
 	if dir, err := os.UserConfigDir(); err == nil {
-		files, _ := os.ReadDir(filepath.Join(dir, "rolekey")) // no directory, no profiles
+		files, _ := os.ReadDir(filepath.Join(dir, "rolekey")) // on error, offer no completions
 		for _, f := range files {
 			if name, ok := strings.CutSuffix(f.Name(), ".toml"); ok {
 				names = append(names, name)
@@ -99,10 +101,11 @@ func fetchScopes(ctx context.Context, a *core.App) []string {
 	return sortUnique(scopes)
 }
 
-// FetchRemainingIDs returns the entries of the list of remaining access.
+// FetchRemainingIDs returns the IDs of the entries that "gnt-cluster remaining" lists, as shell
+// completions.
 func FetchRemainingIDs(ctx context.Context, a *core.App) (ids []string) {
 	var r wire.Remaining
-	_ = a.Client.Get(ctx, "/2/remaining", &r) // no answer, no entries
+	_ = a.Client.Get(ctx, "/2/remaining", &r) // on error, offer no completions
 	for _, e := range r.Remaining {
 		if e.ID != "" {
 			ids = append(ids, e.ID+"\t"+e.Holder.Name+" "+string(e.Node))
@@ -111,10 +114,11 @@ func FetchRemainingIDs(ctx context.Context, a *core.App) (ids []string) {
 	return ids
 }
 
-// FetchSuspendedNames returns those whose access awaits a decision after a recovery.
+// FetchSuspendedNames returns, as shell completions, the names of the holders of suspended access. Such
+// access awaits the administrator's decision after a recovery of the cluster.
 func FetchSuspendedNames(ctx context.Context, a *core.App) (names []string) {
 	var s wire.Suspended
-	_ = a.Client.Get(ctx, "/2/suspended", &s) // no answer, no names
+	_ = a.Client.Get(ctx, "/2/suspended", &s) // on error, offer no completions
 	for _, e := range s.Entries {
 		names = append(names, e.Name)
 	}
@@ -123,7 +127,7 @@ func FetchSuspendedNames(ctx context.Context, a *core.App) (names []string) {
 
 func fetchAuthorityNames(ctx context.Context, a *core.App) (names []string) {
 	var g wire.Grants
-	_ = a.Client.Get(ctx, "/2/grants", &g) // no answer, no names
+	_ = a.Client.Get(ctx, "/2/grants", &g) // on error, offer no completions
 	for _, ca := range g.Authorities {
 		names = append(names, ca.Name)
 	}
@@ -132,7 +136,7 @@ func fetchAuthorityNames(ctx context.Context, a *core.App) (names []string) {
 
 func fetchGrants(ctx context.Context, a *core.App) []grants.Grant {
 	var g wire.Grants
-	_ = a.Client.Get(ctx, "/2/grants", &g) // no answer, no text
+	_ = a.Client.Get(ctx, "/2/grants", &g) // on error, g.Text stays empty
 	config, err := grants.Parse("grants", g.Text)
 	if err != nil {
 		return nil
@@ -142,14 +146,15 @@ func fetchGrants(ctx context.Context, a *core.App) []grants.Grant {
 
 func fetchGrantNames(ctx context.Context, a *core.App) (names []string) {
 	for _, g := range fetchGrants(ctx, a) {
-		if g.Certificate != nil { // the others cannot be renewed
+		if g.Certificate != nil { // only grants with a certificate can be renewed
 			names = append(names, g.Name)
 		}
 	}
 	return names
 }
 
-// FetchPersonalGrants returns the grants that people fetch.
+// FetchPersonalGrants returns, as shell completions, the names of the grants that are fetched by people
+// rather than delivered to nodes.
 func FetchPersonalGrants(ctx context.Context, a *core.App) (names []string) {
 	for _, g := range fetchGrants(ctx, a) {
 		if g.IsForPeople() {
