@@ -10,7 +10,8 @@ import (
 	"rolekey/tools/internal/apiclient"
 )
 
-// AnyPerson stands for a name that the command does not know.
+// AnyPerson is the placeholder that is printed in a suggested command when the person's name is not
+// known.
 const AnyPerson = "NAME"
 
 // AddAdvice adds a text that is printed after the command's error.
@@ -18,14 +19,18 @@ func (a *App) AddAdvice(format string, args ...any) {
 	a.advice = append(a.advice, fmt.Sprintf(format, args...))
 }
 
-// printAdvice says what the failure of a command leaves open, and how to close it.
+// printAdvice prints the texts from AddAdvice after a command has failed. If revoking somebody's SSH
+// access may have failed for lack of a master, it also explains how to block that person on each node
+// with "noded deny".
 func (a *App) printAdvice(err error) {
 	for _, text := range a.advice {
 		fmt.Fprintln(a.Err, text)
 	}
+
 	if len(a.Deniable) == 0 || !MayLackMaster(err) {
 		return
 	}
+
 	fmt.Fprintln(a.Err, "hint: while the cluster can make no changes, this makes a node refuse all SSH keys of a person; "+
 		"run it as root on each node, the master candidates first:")
 	for _, name := range a.Deniable {
@@ -36,8 +41,9 @@ func (a *App) printAdvice(err error) {
 	}
 }
 
-// MayLackMaster reports whether a command may have failed because the cluster has no master. A node
-// that is not a candidate cannot tell: it names the last master that it knows.
+// MayLackMaster reports whether a command may have failed because the cluster has no master. This
+// includes "not master" errors: a node that is not a candidate cannot tell whether there is a master,
+// and just refers to the last one that it knows.
 func MayLackMaster(err error) bool {
 	code := cluster.CodeOf(err)
 	return slices.Contains([]cluster.Code{cluster.CodeNoQuorum, cluster.CodeNotMaster, cluster.CodeUnavailable, cluster.CodeLocked}, code) ||

@@ -15,25 +15,32 @@ import (
 	"rolekey/tools/internal/onmaster"
 )
 
-// App is one run of a command.
+// App holds the state of one run of a command.
 type App struct {
-	In         io.Reader       // nil: standard input
-	Done       <-chan struct{} // closed when the program is interrupted
-	Out, Err   io.Writer       // these escape control characters: see safetext
-	Notes      io.Writer       // for people: err, or held
-	held       bytes.Buffer
-	Now        func() time.Time
-	Args       []string // the command line, without the program's name
-	Root       string
-	Remote     remoteFlags
-	AsJSON     bool
-	IgnoresYes bool                                   // -y is given, but the questions of this command are guards
-	Exec       func(path string, argv []string) error // nil: become another program
-	Client     *apiclient.Client
-	link       *onmaster.Link // nil: the client uses no SSH
-	advice     []string       // printed after an error
-	Deniable   []string       // people whose SSH access the command takes away: see printAdvice
-	// EndsOwnConnection is set if the command has announced that its change ends its SSH connection.
+	In       io.Reader       // nil means standard input
+	Done     <-chan struct{} // closed when the program is interrupted
+	Out, Err io.Writer       // standard output and error, with control characters escaped
+	Notes    io.Writer       // receives progress and hints: Err on a terminal, else the buffer held
+	held     bytes.Buffer
+	Now      func() time.Time
+	Args     []string // the command line, without the program's name
+	Root     string
+	Remote   remoteFlags
+	AsJSON   bool
+
+	// IgnoresYes is set if -y was given, but this command's questions are safety checks, which -y does
+	// not answer.
+	IgnoresYes bool
+
+	// Exec replaces the process with another program. If it is nil, syscall.Exec is used.
+	Exec     func(path string, argv []string) error
+	Client   *apiclient.Client
+	link     *onmaster.Link // SSH connection to the master; nil if Client does not use SSH
+	advice   []string       // printed after an error
+	Deniable []string       // people whose SSH access the command revokes, for printAdvice's hint
+
+	// EndsOwnConnection is set once the command has warned the user that its change will close the SSH
+	// connection that the command itself is using.
 	EndsOwnConnection bool
 }
 
@@ -43,8 +50,8 @@ func (a *App) AddJSONFlag(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// preferUpgrade replaces the error of a daemon that cannot serve, if state of a newer release is
-// the cause.
+// preferUpgrade replaces an "unavailable" or "no map" error with one that asks for an upgrade, if the
+// real cause is that this machine's state was written by a newer release.
 func (a *App) preferUpgrade(ctx context.Context, err error) error {
 	if code := cluster.CodeOf(err); a.Client == nil || (code != cluster.CodeUnavailable && code != cluster.CodeNoMap) {
 		return err
@@ -52,7 +59,8 @@ func (a *App) preferUpgrade(ctx context.Context, err error) error {
 	return cmp.Or(a.Client.CheckRelease(ctx), err)
 }
 
-// OpenOutput begins a run. Notes are held back unless stderr is a terminal.
+// OpenOutput sets up the output streams at the start of a run. Unless stderr is a terminal, the text
+// from PrintNote is buffered instead of printed.
 func (a *App) OpenOutput(ctx context.Context, stdout, stderr io.Writer) {
 	a.Out, a.Err = &safetext.Writer{Out: stdout}, &safetext.Writer{Out: stderr}
 	a.Now = time.Now
@@ -63,19 +71,24 @@ func (a *App) OpenOutput(ctx context.Context, stdout, stderr io.Writer) {
 	}
 }
 
-// FinishRun closes the connection, prints why the command has failed, and returns the exit code.
+// FinishRun closes the connection, prints the error if the command has failed, and returns the exit
+// code.
 func (a *App) FinishRun(ctx context.Context, err error) int {
 	err = a.preferUpgrade(ctx, preferTunnelError(err))
 	a.closeLink()
+
 	if err == nil {
 		err = safetext.Lost(a.Out)
 	}
 	if err == nil {
 		err = a.checkConfirmed()
 	}
+
 	if err != nil {
-		if FindExitCode(err) != ExitPending { // End has said all, and progress would bury it
-			_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // it is escaped already
+		// Print the buffered progress messages, except with ExitPending: App.End has then printed
+		// everything that matters, and they would distract from it.
+		if FindExitCode(err) != ExitPending {
+			_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // the buffered text is already escaped
 		}
 		PrintError(a.Err, a.describeLostConnection(err))
 		a.printAdvice(err)

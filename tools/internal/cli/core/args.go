@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// ExactArgs is cobra.ExactArgs with another error text.
+// ExactArgs is like cobra.ExactArgs, but with Rolekey's own error messages.
 func ExactArgs(n int) cobra.PositionalArgs { return ArgsBetween(n, n) }
 
-// ArgsBetween is cobra.RangeArgs with other error texts.
+// ArgsBetween is like cobra.RangeArgs, but with Rolekey's own error messages.
 func ArgsBetween(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -33,7 +33,9 @@ func ExplainMisuse(cmd *cobra.Command, args []string, fault string) error {
 	return UsageErrorf("%s\nusage: %s\nSee '%s --help'", fault, cmd.UseLine(), cmd.CommandPath())
 }
 
-// NameOnly is ExactArgs(1) for commands that also need a secret. It never prints the secret.
+// NameOnly is like ExactArgs(1), for commands that take a name and read a secret from elsewhere. An
+// extra argument may be that secret, so the error does not print it. what names the secret, and instead
+// tells the user how to supply it.
 func NameOnly(what, instead string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 {
@@ -57,7 +59,8 @@ func AtLeastOne(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// BadValue returns the error for the value of an option.
+// BadValue returns the usage error for an invalid value of an option. wrong explains why the value is
+// invalid.
 func BadValue(c *cobra.Command, option, value string, wrong error) error {
 	return UsageErrorf("--%s %q: %v\nSee '%s --help'", option, value, wrong, c.CommandPath())
 }

@@ -28,12 +28,14 @@ func (f *remoteFlags) addFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&f.Via, "via", "", "reach the master over your own SSH login, asking [USER@]HOST which node that is; separate alternative hosts with commas")
 }
 
-// SelectServer returns the selected server, or nil for this machine.
+// SelectServer returns the server that the flags or $ROLEKEY_PROFILE select, or nil if the command is
+// to use the daemons on this machine.
 func (f *remoteFlags) SelectServer() (*apiclient.Server, error) {
 	name := f.Profile
 	if f.URL == "" && f.Via == "" && name == "" {
 		name = os.Getenv("ROLEKEY_PROFILE")
 	}
+
 	switch {
 	case f.URL != "" && f.Profile != "":
 		return nil, UsageErrorf("Give either --rapi or --profile")
@@ -63,10 +65,12 @@ func (a *App) CreateClient() error {
 		}
 		at.Root = root
 	}
+
 	server, err := a.Remote.SelectServer()
 	if err != nil {
 		return err
 	}
+
 	a.closeLink()
 	if a.Client, err = a.selectClient(at, server); err != nil {
 		return err
@@ -75,8 +79,8 @@ func (a *App) CreateClient() error {
 	return nil
 }
 
-// selectClient returns the client for a server, or for this machine. A profile with both url and via
-// uses SSH only with --on-master.
+// selectClient returns a client for server, or for this machine if server is nil. If a profile sets
+// both url and via, the client uses SSH (via) with --on-master, and HTTPS (url) otherwise.
 func (a *App) selectClient(at paths.Layout, server *apiclient.Server) (*apiclient.Client, error) {
 	switch {
 	case server == nil && a.Remote.OnMaster:
@@ -86,6 +90,7 @@ func (a *App) selectClient(at paths.Layout, server *apiclient.Server) (*apiclien
 	case server.Via != "" && (server.URL == "" || a.Remote.OnMaster):
 		return a.linkVia(at, server.Via)
 	}
+
 	c, err := apiclient.NewRemote(at, server)
 	if err == nil && a.Remote.OnMaster {
 		err = c.FollowMaster()

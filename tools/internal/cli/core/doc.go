@@ -1,4 +1,4 @@
-// Package core is what all commands share: the connection to the cluster, input, printing, errors
-// with their exit codes, checks of arguments, and confirmation. It imports none of the packages
-// beside it. An App is one run of a command, and must not be used concurrently.
+// Package core provides what all commands share: the connection to the cluster, input, printing, errors
+// with their exit codes, checks of arguments, and confirmation prompts. It imports none of its sibling
+// packages. An App holds the state of one run of a command, and must not be used concurrently.
 package core

@@ -14,8 +14,8 @@ import (
 const (
 	ExitOK           = 0
 	ExitFailed       = 1
-	ExitPending      = 3  // committed, not yet effective on all nodes
-	ExitNoQuorum     = 4  // the cluster cannot decide
+	ExitPending      = 3  // the change is committed, but not yet effective on all nodes
+	ExitNoQuorum     = 4  // the cluster has no quorum to make decisions
 	ExitNoCluster    = 5  // this machine is in no cluster
 	ExitNotMaster    = 11 // another node is the master
 	ExitNodeSetup    = 12 // a node could not be set up
@@ -39,7 +39,8 @@ func (e UsageError) Error() string { return string(e) }
 // UsageErrorf formats a UsageError.
 func UsageErrorf(format string, args ...any) error { return UsageError(fmt.Sprintf(format, args...)) }
 
-// ExitError ends the command with an exit code. The text may already be printed.
+// ExitError ends the command with a specific exit code. Text may be empty if the command has already
+// printed its message.
 type ExitError struct {
 	Code int
 	Text string
@@ -56,7 +57,7 @@ type PrereqError struct {
 // Error implements error.
 func (e *PrereqError) Error() string { return e.Text }
 
-// HooksError is the error of a change that the administrator's scripts refused.
+// HooksError is the error for a change that the administrator's hook scripts have vetoed.
 type HooksError string
 
 // Error implements error.
@@ -69,18 +70,20 @@ var ErrNodedSilent = &ExitError{
 		"Is the process running and listening for connections?\nhint: systemctl start rolekey-noded",
 }
 
-// IsUnanswered reports whether a daemon on this machine gave no answer, not even a refusal.
+// IsUnanswered reports whether err means that a daemon on this machine sent no response at all, as
+// opposed to an error response.
 func IsUnanswered(err error) bool {
 	var call *url.Error
 	return errors.As(err, &call) && !errors.Is(err, context.Canceled)
 }
 
-// FindExitCode returns the exit code for an error or nil.
+// FindExitCode returns the exit code for err, which is ExitOK if err is nil.
 func FindExitCode(err error) int {
 	var exit *ExitError
 	if err == nil {
 		return ExitOK
 	}
+
 	if errors.As(err, &exit) {
 		return exit.Code
 	}

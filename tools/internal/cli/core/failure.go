@@ -15,8 +15,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// ganetiClass maps error codes to Ganeti's error classes. Errors without a class happened
-// during the execution.
+// ganetiClass maps error codes to the classes that Ganeti prints for unmet prerequisites. An error
+// whose code is not listed is printed as an execution error.
 var ganetiClass = map[cluster.Code]string{
 	cluster.CodeNotFound:          "unknown_entity",
 	cluster.CodeAlreadyExists:     "already_exists",
@@ -29,7 +29,7 @@ var ganetiClass = map[cluster.Code]string{
 	cluster.CodeBusy:              "temp_insufficient_resources",
 }
 
-// Ganeti's texts, which scripts search for.
+// These messages are worded exactly as in Ganeti, because scripts search for them.
 const (
 	plainPreamble     = "Failure: "
 	executionPreamble = "Failure: command execution error:\n"
@@ -37,13 +37,14 @@ const (
 	drainedText       = "the job queue is marked for drain and doesn't accept new requests"
 )
 
-// failure is an error in the parts that are printed.
+// failure is an error message, split into the parts that PrintError prints.
 type failure struct {
-	preamble   string // in pipes
+	preamble   string // Ganeti-style prefix, used when the output is not a terminal
 	text, hint string
 }
 
-// PrintError prints why a command failed: in Ganeti's form in a pipe, and briefly on a terminal.
+// PrintError prints why a command failed. It uses a brief form if w is a terminal, and Ganeti's format
+// otherwise.
 func PrintError(w io.Writer, err error) {
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		if exit.Text != "" {
@@ -55,11 +56,13 @@ func PrintError(w io.Writer, err error) {
 		fmt.Fprintln(w, "Aborted.")
 		return
 	}
+
 	f := describeFailure(err)
 	if output.IsTerminal(w) {
 		f.preamble = "Error: "
 		f.text = shortenCallError(f.text, err)
 	}
+
 	fmt.Fprintln(w, output.AdaptProse(w, f.preamble+f.text))
 	if hint := strings.TrimSpace(f.hint); hint != "" {
 		fmt.Fprintln(w, output.AdaptProse(w, "hint: "+output.EscapeBlock(hint)))
@@ -102,12 +105,14 @@ func describeFailure(err error) failure {
 	return f
 }
 
-// shortenCallError replaces a failed HTTP call in the text of err with its cause.
+// shortenCallError shortens text, the message for err. If err wraps a *url.Error, it replaces that
+// error's verbose text with a short description of the cause.
 func shortenCallError(text string, err error) string {
 	call, ok := errors.AsType[*url.Error](err)
 	if !ok {
 		return text
 	}
+
 	cause := call.Err.Error()
 	switch errno, isErrno := errors.AsType[syscall.Errno](call); {
 	case call.Timeout():
@@ -119,17 +124,19 @@ func shortenCallError(text string, err error) string {
 	case isErrno:
 		cause = errno.Error()
 	}
+
 	return strings.Replace(text, call.Error(), output.EscapeBlock(cause), 1)
 }
 
-// ExtractMessage returns the message of a coded error, with what was added to it on the way, such
-// as the name of a file.
+// ExtractMessage returns the text of err with the wrapped error coded reduced to its Message. Context
+// that was added by wrapping, such as a file name, is kept.
 func ExtractMessage(err error, coded *cluster.Error) string {
 	return strings.Replace(err.Error(), coded.Error(), coded.Message, 1)
 }
 
-// describeLostConnection keeps a command from reporting a failure when it has announced that its change
-// ends its connection to the master. It returns other errors as they are.
+// describeLostConnection rewords the error for a lost connection as "Result not known", if the command
+// has warned that its change would close its own SSH connection to the master. The loss is then
+// expected, and does not mean that the change failed. Other errors are returned unchanged.
 func (a *App) describeLostConnection(err error) error {
 	isLost := IsUnanswered(err) || cluster.CodeOf(err) == cluster.CodeUnavailable
 	if !a.EndsOwnConnection || a.link == nil || !isLost {

@@ -11,10 +11,12 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// nameLimit limits the wait for this machine's name.
+// nameLimit is the timeout for asking noded for this machine's node name.
 const nameLimit = time.Second
 
-// DescribeReader returns the reader of this run. Its node is empty if noded does not say which this is.
+// DescribeReader returns the context in which the user reads findings, so that suggested commands fit
+// it: the connection options of this run, and this machine's node name. The name is empty if noded does
+// not report it.
 func (a *App) DescribeReader(ctx context.Context) finding.Reader {
 	r := finding.Reader{Options: a.listConnectionOptions(), FormatTime: output.FormatTime}
 	if a.Client == nil {

@@ -11,7 +11,7 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// OpenInput returns standard input, which is a *keyboard.Reader if a person types there.
+// OpenInput returns standard input. The result is a *keyboard.Reader if standard input is a terminal.
 func (a *App) OpenInput() io.Reader {
 	if a.In == nil {
 		return keyboard.Of(os.Stdin, a.Done)
@@ -30,7 +30,8 @@ func (a *App) ReadHidden(in *keyboard.Reader, text string) ([]byte, error) {
 	return password, nil
 }
 
-// RequireConfirmation asks a question, and reads the answer from standard input.
+// RequireConfirmation asks a yes/no question and reads the answer from standard input. Unless the user
+// agrees, it returns an error with ExitDeclined.
 func (a *App) RequireConfirmation(question string) error {
 	if a.AskQuestion(a.OpenInput(), question) {
 		return nil
@@ -40,7 +41,8 @@ func (a *App) RequireConfirmation(question string) error {
 
 // AskQuestion asks a question on standard error. Everything except y or yes means no.
 func (a *App) AskQuestion(in io.Reader, question string) bool {
-	_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // the question may be about these notes
+	// Print the buffered messages from PrintNote first, because the question may refer to them.
+	_, _ = a.held.WriteTo(safetext.Raw(a.Err))
 	if a.IgnoresYes {
 		fmt.Fprintln(a.Err, "The next question is a safety check, so -y does not answer it.")
 	}

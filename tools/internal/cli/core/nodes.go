@@ -11,8 +11,8 @@ import (
 	"rolekey/tools/internal/suggest"
 )
 
-// NormalizeName returns the canonical form of a node's name, because daemons compare names
-// exactly. It returns other texts unchanged.
+// NormalizeName returns the canonical form of a node's name, because daemons compare names exactly. If
+// ref is not a valid name, it is returned unchanged.
 func NormalizeName(ref string) string {
 	if name, err := cluster.ParseName(ref); err == nil {
 		return string(name)
@@ -20,7 +20,7 @@ func NormalizeName(ref string) string {
 	return ref
 }
 
-// FetchNodes returns all nodes, or those that are named.
+// FetchNodes returns the nodes listed in refs, or all nodes if refs is empty.
 func (a *App) FetchNodes(ctx context.Context, refs []string) ([]wire.Node, error) {
 	list := []wire.Node{}
 	if len(refs) == 0 {
@@ -36,7 +36,8 @@ func (a *App) FetchNodes(ctx context.Context, refs []string) ([]wire.Node, error
 	return list, nil
 }
 
-// UnknownNode returns the error text for a node that does not exist.
+// UnknownNode replaces a "not found" error with one saying that the node ref is not known. Other errors
+// are returned unchanged.
 func UnknownNode(err error, ref string) error {
 	if errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
 		return cluster.Errorf(cluster.CodeNotFound, "Node '%s' not known", ref).WithHint("gnt-node list shows all")
@@ -44,13 +45,15 @@ func UnknownNode(err error, ref string) error {
 	return err
 }
 
-// SuggestNodes adds advice if err is the refusal of an unknown node. It returns err.
+// SuggestNodes adds a hint to err if a job was refused because the node ref is unknown. If exactly one
+// node name is similar, the hint suggests it. SuggestNodes returns err.
 func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
 	refusal, ok := errors.AsType[*PrereqError](err)
 	if !ok || refusal.Hint != "" || refusal.Class != ganetiClass[cluster.CodeNotFound] {
 		return err
 	}
-	nodes, _ := a.FetchNodes(ctx, nil) // the refusal matters more
+
+	nodes, _ := a.FetchNodes(ctx, nil) // on error, report the original refusal without a suggestion
 	var names []string
 	for _, n := range nodes {
 		names = append(names, string(n.Name))
@@ -58,6 +61,7 @@ func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
 			names = append(names, strings.Split(string(n.Name), ".")[0])
 		}
 	}
+
 	like := suggest.FindNearest(ref, names)
 	if len(like) > 1 {
 		like = nil
@@ -66,5 +70,6 @@ func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
 	return err
 }
 
-// BuildNodePath returns the path of a node in the API. The reference may be short.
+// BuildNodePath returns the API path of the node ref, followed by rest. ref may be a short name without
+// the domain.
 func BuildNodePath(ref, rest string) string { return "/2/nodes/" + url.PathEscape(ref) + rest }

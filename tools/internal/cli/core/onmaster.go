@@ -24,19 +24,23 @@ var machineCommands = []string{
 	"ssh", "command", "copyfile", "version",
 }
 
-// CheckOnMaster refuses a command that must not go to the master.
+// CheckOnMaster returns an error if cmd would be forwarded to the master (--on-master or --via),
+// although it concerns the local machine or would send a private key.
 func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 	words := strings.Fields(cmd.CommandPath())
 	aboutMachine := len(words) > 1 && words[0] == "gnt-cluster" && slices.Contains(machineCommands, words[1])
 	isFailover := aboutMachine && words[1] == "master-failover"
 
 	switch asked := a.Remote.OnMaster || a.Remote.Via != ""; {
-	case isFailover && cmd.Flag("to").Value.String() != "": // a request to the master
+	case isFailover && cmd.Flag("to").Value.String() != "":
+		// With --to, a failover is an ordinary request to the master, and may be forwarded.
 	case isFailover && (asked || a.link != nil):
 		return UsageErrorf("Without --to NODE, %s is about the machine where it runs: say which candidate shall be master", cmd.CommandPath())
 	case asked && aboutMachine:
 		return UsageErrorf("%s is about the machine where it runs, so it does not work with --on-master or --via", cmd.CommandPath())
-	case aboutMachine && a.link != nil: // the profile has via
+	case aboutMachine && a.link != nil:
+		// The SSH link comes from "via" in the profile, not from a flag. Fail only if the command
+		// actually tries to use it.
 		a.Client = apiclient.NewTunneled(a.Client.Layout, refusingTunnel{}, nil)
 	case a.Client.FollowsMaster() && cmd.Flags().Changed("rapi-certificate"):
 		return UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
@@ -44,8 +48,8 @@ func (a *App) CheckOnMaster(cmd *cobra.Command) error {
 	return nil
 }
 
-// refusingTunnel is the tunnel of a command about this machine, if the profile names a cluster
-// elsewhere.
+// refusingTunnel is a tunnel whose Dial always fails. It is used when a command concerns the local
+// machine, but the profile points to a cluster elsewhere.
 type refusingTunnel struct{}
 
 // Dial implements apiclient.Tunnel.
@@ -53,7 +57,8 @@ func (refusingTunnel) Dial(context.Context) (net.Conn, error) {
 	return nil, UsageErrorf("This command is about the machine where it runs, so it does not work with a profile that has via")
 }
 
-// linkFromNode returns a client that reaches the master with root's SSH key of this node.
+// linkFromNode returns a client that reaches the master over SSH, with the key of this node's root
+// account.
 func (a *App) linkFromNode(at paths.Layout) *apiclient.Client {
 	here := apiclient.New(at)
 	a.link = onmaster.NewFromNode(here, func(ctx context.Context, node cluster.Name) ([]string, error) {
@@ -63,7 +68,8 @@ func (a *App) linkFromNode(at paths.Layout) *apiclient.Client {
 	return apiclient.NewTunneled(at, a.link, here)
 }
 
-// linkVia returns a client that reaches the master with the person's SSH login.
+// linkVia returns a client that reaches the master over the user's own SSH login, starting from the
+// hosts in via.
 func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err error) {
 	if a.link, err = onmaster.NewVia(via); err != nil {
 		return nil, UsageErrorf("--via: %v", err)
@@ -71,8 +77,8 @@ func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err err
 	return apiclient.NewTunneled(at, a.link, nil), nil
 }
 
-// ListSessionKeys returns the fingerprints of the keys of the SSH connections on which this command
-// depends: the one in which it runs on a node, and the one that it has opened to the master.
+// ListSessionKeys returns the fingerprints of the SSH keys on which this command depends: the key of
+// the session in which it runs on a node, and the key with which it has logged in to the master.
 func (a *App) ListSessionKeys(ctx context.Context) (keys []string) {
 	if server, err := a.Remote.SelectServer(); server == nil && err == nil {
 		local := (&http.Request{Header: http.Header{}}).WithContext(ctx)
@@ -85,14 +91,16 @@ func (a *App) ListSessionKeys(ctx context.Context) (keys []string) {
 	return keys
 }
 
-// FetchSSHHosts asks how ssh reaches the nodes. If --via does not reach the master, the node that was
-// asked answers, because the answer may be what ssh lacks.
+// FetchSSHHosts fetches the data that ssh needs to connect to the nodes. If --via cannot reach the
+// master, it falls back to the roster of the first --via host that answered, and sets isFromRoster.
+// This data may be just what ssh lacks to reach the master.
 func (a *App) FetchSSHHosts(ctx context.Context) (hosts *wire.SSHHosts, isFromRoster bool, err error) {
 	hosts = &wire.SSHHosts{}
 	if err = a.Client.Get(ctx, "/2/ssh-hosts", hosts); err == nil {
 		onmaster.AddOwnAccount(ctx, a.Client, hosts)
 		return hosts, false, nil
 	}
+
 	if failed, ok := errors.AsType[*apiclient.TunnelError](err); ok && a.link != nil {
 		if known, from := a.link.FetchHosts(ctx); known != nil {
 			a.PrintWarning("The master was not reached, so this is what %s knows, which may be outdated. %s",
@@ -104,7 +112,8 @@ func (a *App) FetchSSHHosts(ctx context.Context) (hosts *wire.SSHHosts, isFromRo
 	return nil, false, err
 }
 
-// GetLoginAccount returns the account in which --via has logged in, or "".
+// GetLoginAccount returns the remote account that --via has logged in to over SSH, or "" if there is
+// none.
 func (a *App) GetLoginAccount() string {
 	if a.link == nil {
 		return ""
@@ -119,7 +128,8 @@ func (a *App) ForbidLoginPrompts() {
 	}
 }
 
-// SkipOverdueElection keeps --via from waiting for a master that has been missing for long.
+// SkipOverdueElection makes --via give up at once, instead of waiting for an election, if the cluster
+// has already been without a master for a long time.
 func (a *App) SkipOverdueElection() {
 	if a.link != nil {
 		a.link.CountsVacancy.Store(true)
@@ -133,8 +143,9 @@ func (a *App) closeLink() {
 	}
 }
 
-// preferTunnelError removes what a call on masterd's socket says about a daemon that does not
-// answer, if ssh has not reached it.
+// preferTunnelError returns the TunnelError inside err if a call to masterd failed because ssh did not
+// reach the master. This drops the misleading outer message that the daemon does not answer. Other
+// errors are returned unchanged.
 func preferTunnelError(err error) error {
 	var failed *apiclient.TunnelError
 	if IsUnanswered(err) && errors.As(err, &failed) {

@@ -11,21 +11,22 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Commands print four kinds of text. Only the format can contain line breaks; those in the
-// arguments are escaped, because they may come from other nodes.
+// Commands print four kinds of text, with the functions below. Only the format string can produce line
+// breaks. Line breaks in the arguments are escaped, because the arguments may come from other nodes.
 //
 //	function      goes to          without a terminal         with --json
 //	PrintData     standard output  printed                    must not be called
-//	PrintResult   standard error   printed                    like a note: the JSON has the result
+//	PrintResult   standard error   printed                    like PrintNote; the JSON has the result
 //	PrintWarning  standard error   printed                    printed
-//	PrintNote     standard error   only if the command fails  the same
+//	PrintNote     standard error   only if the command fails  same as without --json
 
 // PrintData prints the data that a command returns.
 func (a *App) PrintData(format string, args ...any) {
 	fmt.Fprintf(a.Out, format+"\n", safetext.Args(args)...)
 }
 
-// PrintResult prints what a command has done or would do, if the exit code does not say all of it.
+// PrintResult prints to standard error what a command has done, or would do in a dry run. Use it where
+// the exit code alone does not tell the user enough.
 func (a *App) PrintResult(format string, args ...any) {
 	if a.AsJSON {
 		a.PrintNote(format, args...)
@@ -34,12 +35,12 @@ func (a *App) PrintResult(format string, args ...any) {
 	printProse(a.Err, format, args)
 }
 
-// PrintWarning prints what the user must know although the command succeeds: anything that concerns
-// security, and that a result is incomplete.
+// PrintWarning prints something that the user must know even if the command succeeds, such as a
+// security concern or the fact that a result is incomplete.
 func (a *App) PrintWarning(format string, args ...any) { printProse(a.Err, format, args) }
 
-// PrintNote prints progress, hints and confirmations. Scripts do not get them, because cron and monitoring treat
-// any text on standard error as a failure.
+// PrintNote prints progress, hints and confirmations. Without a terminal they are withheld while the
+// command succeeds, because cron and monitoring treat any text on standard error as a failure.
 func (a *App) PrintNote(format string, args ...any) { printProse(a.Notes, format, args) }
 
 func printProse(w io.Writer, format string, args []any) {
@@ -79,8 +80,9 @@ func PrintColumns[T any](a *App, f output.Format, columns []output.Column[T], ro
 	return a.PrintJSON(objects)
 }
 
-// WantsOverview reports whether a table is for a person at a terminal. Scripts rely on the default
-// columns, so only then may they differ.
+// WantsOverview reports whether a table may use columns chosen for human readers: the output is a
+// terminal, and neither JSON nor a custom format was requested. Otherwise the default columns must
+// stay, because scripts rely on them.
 func (a *App) WantsOverview(f output.Format) bool {
 	return !a.AsJSON && !f.IsCustom() && output.IsTerminal(a.Out)
 }
@@ -91,8 +93,9 @@ func (a *App) IsInteractive() bool { return output.IsTerminal(a.Err) }
 // ShowWait shows on a terminal what the command is waiting for, until stop is called.
 func (a *App) ShowWait(what string) (stop func()) { return output.NewScreen(a.Notes).ShowWait(what) }
 
-// SelectRawOutput returns standard output for the output of programs on nodes. On a terminal it is
-// escaped. In a pipe or a file it is unchanged.
+// SelectRawOutput returns the writer through which the output of programs run on nodes goes to standard
+// output. It escapes control characters on a terminal, and leaves the data unchanged in a pipe or a
+// file.
 func (a *App) SelectRawOutput() io.Writer {
 	if output.IsTerminal(a.Out) {
 		return a.Out
@@ -109,7 +112,8 @@ func ToStrings[T ~string](list []T) []string {
 	return out
 }
 
-// LocalizeTime converts a time in a job's result for people. It returns other texts unchanged.
+// LocalizeTime converts an RFC 3339 time from a job's result to a human-readable form. Any other text
+// is returned unchanged.
 func LocalizeTime(text string) string {
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return output.FormatTime(t)
@@ -117,7 +121,7 @@ func LocalizeTime(text string) string {
 	return text
 }
 
-// OrNone formats a setting that may be missing.
+// OrNone returns v, or "none" if v is nil or the empty string.
 func OrNone(v any) any {
 	if v == nil || v == "" {
 		return "none"
@@ -125,7 +129,8 @@ func OrNone(v any) any {
 	return v
 }
 
-// ListNames prints a line with names, if there are any.
+// ListNames prints a warning that consists of the label what and the names. It prints nothing if names
+// is empty.
 func (a *App) ListNames(what string, names []cluster.Name) {
 	if len(names) > 0 {
 		a.PrintWarning("%s %s", what, strings.Join(ToStrings(names), ", "))

@@ -8,11 +8,11 @@ import (
 // Limits for the programs that commands start.
 const (
 	MaxOutput   = 1 << 20         // the longest output that is kept from one program
-	ProcessWait = 2 * time.Second // how long to wait for a program that must end
+	ProcessWait = 2 * time.Second // how long to wait for a program that is expected to exit
 )
 
-// LimitedBuffer keeps the beginning of an output. exec writes both streams of a command to it, but
-// not concurrently.
+// LimitedBuffer keeps the first MaxOutput bytes written to it. It has no lock: os/exec may write both
+// output streams of a command to it, but does not do so concurrently.
 type LimitedBuffer struct {
 	Kept bytes.Buffer
 	More bool

@@ -13,10 +13,12 @@ import (
 	"rolekey/tools/internal/apiclient"
 )
 
-// FetchSSHRoute asks noded how ssh reaches a node.
+// FetchSSHRoute asks the local noded for the address, keys and other parameters with which ssh can log
+// in to node.
 func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error) {
 	noded := a.Client.NewNodedClient()
 	defer noded.Close()
+
 	var w rpc.SSHWay
 	err := noded.Do(ctx, http.MethodPost, rpc.LocalSSH, rpc.SSHWayRequest{Node: NormalizeName(node)}, &w)
 	var coded *cluster.Error
@@ -33,20 +35,22 @@ func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error
 	return w, err
 }
 
-// explainNoLogin returns the error for a node whose key opens no other. Its hint replaces the usual
-// one, because --on-master needs such a key, too.
+// explainNoLogin returns the error for a node whose SSH key gives no access to other nodes. It replaces
+// the usual hint to use --on-master, because that option needs such access, too.
 func explainNoLogin(master string) error {
 	refusal, _ := errors.AsType[*cluster.Error](apiclient.NotMasterError(master))
 	return refusal.WithHint("the cluster's --ssh-reach does not let this node log in to others; the master may, and so may you from your workstation")
 }
 
-// BuildRouteOptions returns all options that ssh needs to reach this node and no other machine.
+// BuildRouteOptions returns the ssh options for connecting to the node that w describes. They pin its
+// address and host keys, so that ssh cannot end up on another machine.
 func BuildRouteOptions(w rpc.SSHWay) (argv []string) {
 	option := func(name, value string) string { return name + "=" + value }
 	agent := "none"
 	if w.Agent != "" {
 		agent = sshWord(w.Agent)
 	}
+
 	options := []string{
 		option("HostName", w.Address.String()), option("Port", fmt.Sprint(w.Port)), option("User", w.User),
 		option("HostKeyAlias", string(w.Name)), option("UserKnownHostsFile", sshWord(w.KnownHosts)), "GlobalKnownHostsFile=/dev/null",
@@ -59,6 +63,7 @@ func BuildRouteOptions(w rpc.SSHWay) (argv []string) {
 	for _, f := range w.Identities {
 		options = append(options, option("IdentityFile", sshWord(f)))
 	}
+
 	for _, o := range options {
 		argv = append(argv, "-o", o)
 	}

@@ -10,12 +10,14 @@ import (
 	"rolekey/tools/internal/apiclient"
 )
 
-// checkConfirmed returns an error if the command has shown unconfirmed data.
+// checkConfirmed returns an error if the command has shown data that may be outdated, because the node
+// could not confirm it with a majority of the voters.
 func (a *App) checkConfirmed() error {
 	stale := a.GetUnconfirmed()
 	if stale == nil {
 		return nil
 	}
+
 	hint := "run the command on another candidate; if none knows a master, start any voter that is down, or see gnt-cluster recover --help"
 	if names := strings.Join(stale.Locked, " "); names != "" {
 		hint = "too many master candidates are locked; on your workstation: gnt-cluster unlock " + safetext.Line(names) + " --identity FILE"
@@ -27,17 +29,20 @@ func (a *App) checkConfirmed() error {
 	}
 }
 
-// markUnconfirmed adds the member unconfirmed_seconds to an object, or to each object of a list,
-// if the data is unconfirmed.
+// markUnconfirmed adds the JSON field unconfirmed_seconds to v, or to each element if v is a list, when
+// the data came from a node that could not confirm it with a majority. Otherwise it returns v
+// unchanged.
 func (a *App) markUnconfirmed(v any) (any, error) {
 	stale := a.GetUnconfirmed()
 	if stale == nil {
 		return v, nil
 	}
+
 	text, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
+
 	mark := fmt.Appendf(nil, `{"unconfirmed_seconds":%d`, int(stale.Age.Seconds()))
 	var list []json.RawMessage
 	if json.Unmarshal(text, &list) != nil {
@@ -49,7 +54,8 @@ func (a *App) markUnconfirmed(v any) (any, error) {
 	return list, nil
 }
 
-// insertMember inserts a member at the beginning of an object.
+// insertMember inserts a field at the beginning of a JSON object. begin consists of the opening brace
+// and that field. A value that is not an object is returned unchanged.
 func insertMember(object json.RawMessage, begin []byte) json.RawMessage {
 	rest, ok := bytes.CutPrefix(object, []byte("{"))
 	switch {
@@ -61,7 +67,8 @@ func insertMember(object json.RawMessage, begin []byte) json.RawMessage {
 	return append(append(bytes.Clone(begin), ','), rest...)
 }
 
-// GetUnconfirmed returns nil unless the command has read data that no master has confirmed.
+// GetUnconfirmed returns details if the command has read data that no majority of the voters has
+// confirmed, and nil otherwise.
 func (a *App) GetUnconfirmed() *apiclient.Unconfirmed {
 	if a.Client == nil {
 		return nil
