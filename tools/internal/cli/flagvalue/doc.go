@@ -1,3 +1,3 @@
-// Package flagvalue parses and formats the values of options: switches, words, durations, names and
-// addresses.
+// Package flagvalue parses and formats the values of command-line options: yes/no switches, choices
+// from a list of words, durations, names and addresses.
 package flagvalue

@@ -8,7 +8,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Duration is a flag for a duration, also in days, weeks and years.
+// Duration is a flag for a duration. Unlike pflag's own type, it also accepts days, weeks and years.
 type Duration struct{ To *time.Duration }
 
 // String implements pflag.Value.
@@ -28,10 +28,12 @@ func (v Duration) Set(s string) (err error) {
 // Type implements pflag.Value.
 func (Duration) Type() string { return "duration" }
 
-// FormatSeconds formats a duration without zero parts at its end.
+// FormatSeconds formats n seconds as a duration without trailing zero units, such as "2m" instead of
+// "2m0s".
 func FormatSeconds(n uint32) string { return output.FormatHours(time.Duration(n) * time.Second) }
 
-// WholeSeconds converts a duration to seconds, as the map stores it.
+// WholeSeconds converts the value d of an option to seconds, the unit that the candidate map uses. It
+// returns a usage error unless d is a positive, whole number of seconds within range.
 func WholeSeconds(flag string, d time.Duration) (uint32, error) {
 	if d <= 0 || d%time.Second != 0 || d > time.Duration(1<<31)*time.Second {
 		return 0, core.UsageErrorf("--%s %s: want whole seconds, such as 3s or 2m", flag, d)

@@ -26,12 +26,14 @@ func (v *Unit) Set(s string) error {
 // Type implements pflag.Value.
 func (*Unit) Type() string { return "h|m|g|t" }
 
-// FormatSize formats a size in MiB.
+// FormatSize sets the text of c to its value in the unit v. inMiB says that the cell holds a size in
+// MiB; other cells are returned unchanged.
 func (v Unit) FormatSize(c query.Cell, inMiB bool) query.Cell {
 	n, ok := c.Value.(int)
 	if !ok || !inMiB || v == "" || v == "m" {
 		return c
 	}
+
 	g, t := float64(n)/(1<<10), float64(n)/(1<<20)
 	switch {
 	case v == "g":

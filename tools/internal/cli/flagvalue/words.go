@@ -30,7 +30,7 @@ func (v Switch) String() string {
 
 // Set implements pflag.Value.
 func (v Switch) Set(s string) error {
-	switch strings.ToLower(s) { // as Ganeti does
+	switch strings.ToLower(s) { // ignore case, as Ganeti does
 	case "yes", "true":
 		*v.To = new(true)
 	case "no", "false":
@@ -47,11 +47,11 @@ func (Switch) Type() string { return "yes|no" }
 // PermissionWords are the permissions in the remote API.
 const PermissionWords = "read|write|admin"
 
-// Word is a flag with one of several words.
+// Word is a flag whose value must be one of a fixed list of words.
 type Word struct {
 	To    *string
-	Words string // separated by |
-	Empty bool   // an empty value is the same as none
+	Words string // the allowed values, separated by "|"
+	Empty bool   // accept an empty value, as if the flag had not been given
 }
 
 // String implements pflag.Value.
@@ -62,13 +62,14 @@ func (v Word) String() string {
 	return *v.To
 }
 
-// Set implements pflag.Value. It takes any word, so that --help works beside a wrong one.
+// Set implements pflag.Value. It accepts any value, so that --help still works on a command line with
+// an invalid one. CheckWords validates the value later.
 func (v Word) Set(s string) error {
 	*v.To = s
 	return nil
 }
 
-// checkWord returns an error if the word is none of those that the flag can have.
+// checkWord returns an error if the flag's value is not one of the allowed words.
 func (v Word) checkWord() error {
 	words := strings.Split(v.Words, "|")
 	if slices.Contains(words, *v.To) || (*v.To == "" && v.Empty) {
@@ -78,7 +79,7 @@ func (v Word) checkWord() error {
 	return fmt.Errorf("want %s or %s%s", strings.Join(words[:last], ", "), words[last], suggest.FormatQuestion(suggest.FindNearest(*v.To, words)))
 }
 
-// CheckWords checks the words that were given to a command.
+// CheckWords validates the values of all flags of type Word that were set on cmd's command line.
 func CheckWords(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if v, ok := f.Value.(Word); ok && err == nil {
@@ -90,8 +91,8 @@ func CheckWords(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// Type implements pflag.Value. Shells complete the words in it.
+// Type implements pflag.Value. It returns the allowed words, which shell completion then offers.
 func (v Word) Type() string { return v.Words }
 
-// JoinWords returns the values of a setting in the form of Word.Words.
+// JoinWords returns the allowed values of a setting, joined with "|" for use in Word.Words.
 func JoinWords(s *settings.Setting) string { return strings.Join(s.Words, "|") }
