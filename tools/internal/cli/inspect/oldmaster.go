@@ -13,7 +13,8 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// oldPage is the data of the status page up to release 0.3.0, which has no /2/status.
+// oldPage is the JSON of the web status page in releases up to 0.3.0. It is the fallback for masters of
+// those releases, which do not serve /2/status.
 type oldPage struct {
 	Cluster  cluster.Name
 	Master   *struct{ Name cluster.Name }
@@ -30,7 +31,7 @@ type oldPage struct {
 		OK       bool
 		Findings []oldProblem
 	}
-	Remaining     []struct{} // nil: the release does not know it
+	Remaining     []struct{} // nil if the master's release does not track remaining access
 	MoreRemaining int        `json:"more_remaining"`
 }
 
@@ -39,12 +40,14 @@ type oldProblem struct {
 	Text, Detail, Remedy string
 }
 
-// fetchOldStatus asks for /2/info first, because the page's refusals have no code.
+// fetchOldStatus gets the status from a master that does not serve /2/status, by reading its web status
+// page. It requests /2/info first, because error responses from the status page carry no error code.
 func fetchOldStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
 	var page oldPage
 	if err = a.Client.Get(ctx, "/2/info", nil); err == nil {
 		err = a.Client.Get(ctx, "/ui/status", &page)
 	}
+
 	switch {
 	case cluster.CodeOf(err) == cluster.CodeNotFound:
 		return s, cluster.Errorf(cluster.CodeUnavailable, "the master daemon's release has no status").WithHint("use gnt-cluster verify")
@@ -94,7 +97,9 @@ func (p *oldPage) convertToStatus() wire.Status {
 	return s
 }
 
-// listFindings adds what the page's verdict ignores.
+// listFindings converts the page's problems to findings. It adds two things that the page's overall
+// status ignores: the warnings of the last successful verify, and that the release may not track
+// remaining access.
 func (p *oldPage) listFindings() finding.List {
 	problems := p.Problems
 	list := finding.List{}
@@ -106,9 +111,11 @@ func (p *oldPage) listFindings() finding.List {
 			}
 		}
 	}
+
 	if p.Remaining == nil {
 		problems = append(problems, oldProblem{Level: finding.Unknown, Text: "the master's release does not track remaining access", Remedy: "upgrade it"})
 	}
+
 	for _, problem := range problems {
 		list = append(list, finding.Finding{
 			Code:     "reported-by-old-master",

@@ -12,7 +12,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// printReadiness prints the last part of the status. r is nil if the master runs an older release.
+// printReadiness prints the last section of "gnt-cluster status", which shows how well the cluster is
+// prepared for an emergency. r is nil if the master runs an older release.
 func printReadiness(ctx context.Context, a *core.App, r *readiness.Report) {
 	a.PrintData("")
 	if r == nil {

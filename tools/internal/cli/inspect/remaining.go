@@ -19,7 +19,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewRemainingCommand returns the command remaining.
+// NewRemainingCommand returns the command "gnt-cluster remaining".
 func NewRemainingCommand(a *core.App) *cobra.Command {
 	var showEntries bool
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -40,7 +40,8 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 	if err := a.Client.Get(ctx, "/2/remaining", &r); err != nil {
 		return err
 	}
-	if r.Findings == nil { // a master of release 0.3.0
+	if r.Findings == nil {
+		// A master of release 0.3.0 sends no findings, so derive them from the entries.
 		r.Findings = r.Remaining.ListFindings().GroupByCause()
 	}
 
@@ -81,6 +82,7 @@ func summarizeRemaining(r wire.Remaining) string {
 	case len(r.Findings) > 0:
 		text += " found"
 	}
+
 	if unchecked := remaining.FormatUnchecked(r.Findings); unchecked != "" {
 		text += "; " + unchecked
 	}
@@ -96,6 +98,7 @@ func printEntries(a *core.App, list remaining.List) {
 		} else if e.EndUnknown != "" {
 			until = "not known, because " + e.EndUnknown
 		}
+
 		items = append(items, []output.Item{
 			{Key: "ID", Value: core.OrNone(e.ID)},
 			{Key: "Holder", Value: string(e.Holder.Kind) + " " + e.Holder.Name},
@@ -106,6 +109,7 @@ func printEntries(a *core.App, list remaining.List) {
 			{Key: "Remedy", Value: e.Remedy},
 		})
 	}
+
 	output.WriteList(a.Out, items)
 }
 
@@ -129,13 +133,16 @@ func dismissEntries(ctx context.Context, a *core.App, ids []string, dryRun bool)
 		path += "?dry-run=1"
 		verb = "Would dismiss"
 	}
+
 	var r wire.RemainingDismissed
 	if err := a.Client.Call(ctx, http.MethodPost, path, wire.RemainingDismiss{IDs: ids}, &r); err != nil {
 		return err
 	}
+
 	if a.AsJSON {
 		return a.PrintJSON(r)
 	}
+
 	if len(r.Dismissed) == 0 {
 		a.PrintData("These entries are dismissed already, or the removed machine has none.")
 	}

@@ -21,7 +21,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewStatusCommand returns the command status.
+// NewStatusCommand returns the command "gnt-cluster status".
 func NewStatusCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:   "status",
@@ -34,7 +34,7 @@ func NewStatusCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// statusReport is the JSON of the command.
+// statusReport is the JSON output of "gnt-cluster status".
 type statusReport struct {
 	OK bool `json:"ok"`
 	wire.Status
@@ -50,11 +50,13 @@ func showStatus(ctx context.Context, a *core.App) error {
 			return err
 		}
 	}
+
 	if !a.AsJSON {
 		printStatus(ctx, a, s)
 	} else if err := a.PrintJSON(statusReport{code == core.ExitOK, s}); err != nil {
 		return err
 	}
+
 	if code != core.ExitOK {
 		return &core.ExitError{Code: code}
 	}
@@ -68,7 +70,9 @@ func fetchStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
 	if err == nil && a.GetUnconfirmed() != nil {
 		err = errNoMajority
 	}
-	// The master has no readings while it sends no beacons, or from nodes of 0.4.0.
+	// If nodes are stale and the master reports no clock problem, ask the local noded to compare the
+	// clocks. The master may have missed the problem: it gets no clock readings while it sends no
+	// beacons, and none from nodes of release 0.4.0.
 	isStaleUnexplained := len(s.Findings.SelectCode("stale")) > 0 && len(clocks.SelectFindings(s.Findings)) == 0
 	if err == nil && isStaleUnexplained {
 		s.Findings = append(a.Client.CompareClocks(ctx), s.Findings...)
@@ -86,8 +90,8 @@ func chooseStatusExit(level finding.Severity) int {
 	return core.ExitFailed
 }
 
-// printStatus does not group the findings again: those that a reader cannot tell apart are still
-// as many as the headline says.
+// printStatus prints s as text. It prints the findings one by one instead of grouping them again, so
+// that their number matches the headline even if some of them look alike.
 func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	a.PrintData("%s", s.Headline)
 	for _, f := range s.Findings.OmitRepeatedRemedies() {
@@ -128,7 +132,8 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters must be up to elect a master").
 	WithHint("start any voter that is down, and unlock any that is locked")
 
-// missingStatus has the verdict for each refusal that says something about the cluster.
+// missingStatus maps the code of a failed status request to the status that is reported instead. It
+// lists the errors that themselves say something about the cluster.
 var missingStatus = map[cluster.Code]struct {
 	code     finding.Code
 	level    finding.Severity
@@ -141,8 +146,8 @@ var missingStatus = map[cluster.Code]struct {
 	cluster.CodeUnavailable: {"no-answer", finding.Error, "The state of the cluster is not known."},
 }
 
-// explainMissingStatus turns the reason why no master has answered into a verdict. It returns any
-// other error as it is.
+// explainMissingStatus builds a status from err if err explains why no master has answered. Any other
+// error is returned unchanged.
 func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Status, error) {
 	refusal, coded := errors.AsType[*cluster.Error](err)
 	kind, known := missingStatus[cluster.CodeOf(err)]
@@ -160,7 +165,7 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 	var own rpc.LocalStatusReply
 	direct := !a.Client.FollowsMaster()
 	if direct && !a.Client.IsRemote() {
-		own, _ = a.Client.FetchNodeStatus(ctx) // without noded, the refusal is all that is known
+		own, _ = a.Client.FetchNodeStatus(ctx) // if noded does not answer, rely on err alone
 	}
 
 	f := finding.Finding{Code: kind.code, Severity: kind.level, Text: strings.Join(strings.Fields(refusal.Message), " ")}
@@ -192,8 +197,9 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 
 var askMaster = finding.RunInCluster("gnt-cluster status --on-master").WithCondition("to ask the master")
 
-// describeOtherNode says how to ask the master. The option --on-master needs a login there, and only
-// noded knows whether this node has one.
+// describeOtherNode completes the finding f for a node that is not the master, with commands that get
+// the status from the master. It suggests --on-master only if noded confirms that this node can log in
+// to the master, which that option requires.
 func describeOtherNode(ctx context.Context, a *core.App, f finding.Finding, own rpc.LocalStatusReply) finding.Finding {
 	f.Subjects = finding.AboutNode(own.Name, "")
 	f.Text = fmt.Sprintf("has the role %s; by its map, the master is %s", own.Role, own.Master)
@@ -213,6 +219,7 @@ func describeOwnProblem(own rpc.LocalStatusReply) finding.Finding {
 		Text:     "its noded reports a problem",
 		Remedies: []finding.Remedy{finding.RunOnNode("", "noded status").WithCondition("to see more")},
 	}
+
 	if !own.Fresh {
 		f.Code = "stale"
 		f.Severity = finding.Error

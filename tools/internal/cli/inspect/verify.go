@@ -25,10 +25,11 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// VerifyRow is an error, a warning or a repair in the form of --error-codes.
+// VerifyRow is one error, warning or repair, in the machine-readable format of "gnt-cluster verify
+// --error-codes".
 type VerifyRow = textform.VerifyRow
 
-// VerifyReport is the JSON of gnt-cluster verify.
+// VerifyReport is the JSON output of "gnt-cluster verify".
 type VerifyReport struct {
 	Job      int64       `json:"job"`
 	OK       bool        `json:"ok"`
@@ -36,26 +37,32 @@ type VerifyReport struct {
 	Warnings []VerifyRow `json:"warnings"`
 	Lines    []string    `json:"lines"`
 	Repaired []VerifyRow `json:"repaired"`
-	// Remaining is the list of remaining access; null if the master's release has none.
+	// Remaining lists the revoked access that may still work. It is null if the master's release does
+	// not track that.
 	Remaining remaining.List `json:"remaining"`
 	Summary   []string       `json:"summary"`
-	Findings  finding.List   `json:"findings"` // one for each cause
+	Findings  finding.List   `json:"findings"` // grouped so that each cause appears once
 
 	log    textform.VerifyLog
-	result finding.List // the finding with the summary, if there is one
+	result finding.List // the finding that holds verify's summary line, if any
 }
 
-// addOutcome completes the report when the job has ended. The lists of rows repeat its log, which
-// also has what a repair has ended. They decide nothing if the job stores findings.
+// addOutcome completes the report after the job j has finished. repaired is true with --repair.
+//
+// Errors, Warnings and Repaired are copied from the job's log, which also lists problems that a repair
+// has since fixed. The log therefore affects r.OK only if the job has stored no findings.
 func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
 	found := j.Findings
 	if found == nil {
 		found = textform.ParseVerifyLog(r.Lines)
 	}
+
 	r.result = found.SelectCode(textform.CodeVerifySummary)
-	if len(r.result) == 0 { // the list is shortened
+	if len(r.result) == 0 {
+		// The stored findings were truncated and lack the summary, so take it from the log.
 		r.result = textform.ParseVerifyLog(r.Lines).SelectCode(textform.CodeVerifySummary)
 	}
+
 	r.Findings = slices.DeleteFunc(found.GroupByCause(), func(f finding.Finding) bool { return f.Code == textform.CodeVerifySummary })
 	r.OK = !hasVerifyErrors(j) && (repaired || found.FindWorst() != finding.Error)
 	r.Errors = r.selectRows(textform.VerifyError)
@@ -80,10 +87,11 @@ func hasVerifyErrors(j *jobrun.State) bool {
 	return false
 }
 
-// NewVerifyCommand returns the command verify.
+// NewVerifyCommand returns the command "gnt-cluster verify".
 func NewVerifyCommand(a *core.App) *cobra.Command {
 	var body wire.Verify
 	var quiet bool
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "verify",
 		Short: "Check every node in depth and report what is wrong",
@@ -92,10 +100,12 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 		Args: core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return verifyCluster(a, cmd, body, quiet) },
 	})
+
 	f := cmd.Flags()
 	f.BoolVar(&body.ErrorCodes, "error-codes", false, "print errors in a machine-readable format")
 	f.StringArrayVarP(&body.IgnoreErrors, "ignore-errors", "I", []string{}, "report errors of this code as warnings (repeatable)")
-	_ = cmd.RegisterFlagCompletionFunc("ignore-errors", cobra.FixedCompletions(wire.VerifyCodes, cobra.ShellCompDirectiveNoFileComp)) // it has none yet
+	// This cannot fail: the flag has no completion function yet.
+	_ = cmd.RegisterFlagCompletionFunc("ignore-errors", cobra.FixedCompletions(wire.VerifyCodes, cobra.ShellCompDirectiveNoFileComp))
 	f.BoolVar(&body.Repair, "repair", false, "repair what can be repaired safely, and say what to do about the rest")
 	f.BoolVar(&body.DryRun, "dry-run", false, "with --repair: show what would be repaired, but change nothing")
 	f.BoolVarP(&body.Verbose, "verbose", "v", false, "list each node that is checked, and print every finding with its remedy")
@@ -126,13 +136,17 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 	}
 
 	brief := output.IsTerminal(a.Out) && !quiet && !body.Verbose && !body.ErrorCodes
-	var held strings.Builder // the lines, for a job that stores no findings
+	// In brief mode, the log lines are buffered in held. They are printed only after an error, or if
+	// the job stores no findings.
+	var held strings.Builder
 	var lines io.Writer = &held
 	if !brief {
 		lines = a.Out
 	}
 
-	if !quiet && !brief && a.IsInteractive() { // held back, these lines would follow the summary
+	// Print this message only on a terminal. Elsewhere PrintNote would buffer it, and it would appear
+	// after the summary.
+	if !quiet && !brief && a.IsInteractive() {
 		a.PrintNote("Submitted jobs %d\nWaiting for job %d ...", r.Job, r.Job)
 	}
 
@@ -166,16 +180,18 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 	return r.printOutcome(cmd.Context(), a, brief, quiet)
 }
 
-// printClocks prints the clocks that differ if err says that no master has run the job. They may be
-// the cause, and are the one check that needs no master.
+// printClocks prints any differences between the nodes' clocks if err means that no master was
+// available to run the job. The clocks may be the cause, and comparing them is the only check that
+// works without a master.
 func printClocks(ctx context.Context, a *core.App, err error) {
 	if _, lacksMaster := missingStatus[cluster.CodeOf(err)]; lacksMaster {
 		a.PrintFindings(ctx, a.Notes, a.Client.CompareClocks(ctx))
 	}
 }
 
-// printOutcome prints what follows the lines of the log, or if brief replaces them. Its error has the
-// exit code.
+// printOutcome prints the final output of verify: the JSON report, or, if brief is true, the summary
+// and findings that replace the log. If the verification has failed, it returns an error that carries
+// the exit code.
 func (r *VerifyReport) printOutcome(ctx context.Context, a *core.App, brief, quiet bool) error {
 	if brief {
 		for _, f := range r.result {
@@ -183,11 +199,13 @@ func (r *VerifyReport) printOutcome(ctx context.Context, a *core.App, brief, qui
 		}
 		a.PrintFindings(ctx, a.Out, r.Findings)
 	}
+
 	if a.AsJSON {
 		if err := a.PrintJSON(r); err != nil {
 			return err
 		}
 	}
+
 	switch {
 	case r.OK:
 		return nil
@@ -197,8 +215,8 @@ func (r *VerifyReport) printOutcome(ctx context.Context, a *core.App, brief, qui
 	return &core.ExitError{Code: core.ExitFailed, Text: "1 job(s) failed while verifying the cluster."}
 }
 
-// formatLine formats the newest line of the log. The summary at the end has no times, so that it
-// is easy to read.
+// formatLine formats l, the line most recently added to r.log. Lines of the final summary get no
+// timestamp, so that the summary is easy to read.
 func (r *VerifyReport) formatLine(l wire.LogEntry, quiet bool) string {
 	switch {
 	case quiet:
@@ -211,22 +229,25 @@ func (r *VerifyReport) formatLine(l wire.LogEntry, quiet bool) string {
 	return jobrun.FormatLogTime(l.Time) + " " + l.Text
 }
 
-// refreshGanetiReport compares an adopted Ganeti with the cluster, so that verify shows the present state.
-// Where that is impossible, verify shows the report that the timer has stored, and says if it is old.
+// refreshGanetiReport updates the stored comparison between this cluster and the Ganeti cluster that it
+// runs beside, so that verify shows the current state. If that is impossible, verify shows the last
+// report stored by the periodic timer, and says if it is old.
 func refreshGanetiReport(ctx context.Context, a *core.App) {
 	if !canInspectGaneti(ctx, a) {
 		return
 	}
 	defer a.ShowWait("the nodes of Ganeti")()
 	opts := host.SSHOptions{Layout: a.Client.Layout}
-	c := rolesync.Dial(ganeti.Config{}, opts, rolesync.AsSync) // this node is the master
+	// An empty configuration is enough to reach the master, because this node is the master.
+	c := rolesync.Dial(ganeti.Config{}, opts, rolesync.AsSync)
 	defer c.Close()
 	if _, err := status.Refresh(ctx, c, opts); err != nil && ctx.Err() == nil {
 		a.PrintWarning("WARNING: The findings about Ganeti are those of the last stored report, because there is no new one: %s", rolesync.Describe(err))
 	}
 }
 
-// canInspectGaneti reports whether the command runs on the master of an adopted cluster, with a network.
+// canInspectGaneti reports whether the command runs directly on the master of a cluster that runs
+// beside Ganeti, and has network access.
 func canInspectGaneti(ctx context.Context, a *core.App) bool {
 	if a.Client.IsRemote() || a.Client.FollowsMaster() {
 		return false
