@@ -18,10 +18,12 @@ func (j *State) DecodeError(id int64) error {
 	case "canceled":
 		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Job %d has been canceled", id)}
 	}
+
 	text := fmt.Sprintf("Job %d has failed", id)
 	if j.Err != nil {
 		text = *j.Err
 	}
+
 	for _, r := range j.Result {
 		if e := decodeFailure(r, text); e != nil {
 			return e
@@ -30,14 +32,15 @@ func (j *State) DecodeError(id int64) error {
 	return errors.New(text)
 }
 
-// decodeFailure converts the result of a failed opcode to an error, or returns nil if it is no error
-// of a known kind. Ganeti's form has no field for a hint, so the hint is parsed from text, the job's
-// own error, in which it follows the message.
+// decodeFailure converts the result of a job's failed operation to an error. It returns nil if result
+// is not an error of a known kind. result is in Ganeti's format, which has no field for a hint, so the
+// hint is parsed from text, the job's error text, where it follows the message.
 func decodeFailure(result json.RawMessage, text string) error {
 	kind, args := decodeException(result)
 	if len(args) == 0 {
 		return nil
 	}
+
 	msg := fmt.Sprint(args[0])
 	hint := textform.ParseJobHint(text, msg)
 	if kind == "OpPrereqError" && len(args) == 2 {

@@ -18,12 +18,13 @@ type Follower struct {
 	Progress func(wire.Progress) // receives each new line of progress
 	Update   func(*State)        // receives the whole job; may be nil
 
-	own    bool           // this command has submitted the job: see apiclient.Client.PollJob
-	screen *output.Screen // its status line is cleared if the wait fails; may be nil
+	own    bool           // this command submitted the job, so polling retries "not found"
+	screen *output.Screen // screen whose status line is cleared if polling fails; may be nil
 }
 
-// NewOwnFollower returns a follower that prints the progress of this command's job as notes. It
-// leaves warnings and results to App.End or App.EndWithError, one of which must follow.
+// NewOwnFollower returns a Follower for a job that this command has submitted. It prints the job's
+// progress to a.Notes, but skips warnings and results. The caller must print those afterwards with
+// App.End or App.EndWithError.
 func NewOwnFollower(a *core.App, id int64) Follower {
 	s := output.NewScreen(a.Notes)
 	f := buildFollower(s, id, func(text string) {
@@ -33,6 +34,7 @@ func NewOwnFollower(a *core.App, id int64) Follower {
 		}
 	})
 	f.own = true
+
 	printLogLine := f.Line
 	f.Line = func(l wire.LogEntry) {
 		if !jobend.IsKeptForEnd(l.Text) {
@@ -77,11 +79,12 @@ func buildFollower(s *output.Screen, id int64, printProgress func(string)) Follo
 	}
 }
 
-// FormatLogTime formats a time as Ganeti does before a job's messages.
+// FormatLogTime formats the timestamp of a line in a job's log, in the same way as Ganeti.
 func FormatLogTime(t wire.Time) string { return t.Time().Local().Format("Mon Jan _2 15:04:05 2006") }
 
-// NewPlainFollower is NewOwnFollower for a job whose log says what it has done. A terminal gets each
-// line once, without time and label, and the job's phase in the status line.
+// NewPlainFollower is like NewOwnFollower, for a job whose log serves as the command's result. On a
+// terminal, it prints each distinct log line once, without the timestamp and the INFO label, and shows
+// the job's phase in the status line.
 func NewPlainFollower(a *core.App, id int64) Follower {
 	f := NewOwnFollower(a, id)
 	if !a.IsInteractive() {
@@ -89,7 +92,8 @@ func NewPlainFollower(a *core.App, id int64) Follower {
 	}
 
 	screen, update := f.screen, f.Update
-	printed := map[string]bool{} // a new master that resumes the job may log a line again
+	// Skip duplicate lines, because a new master that resumes the job may log a line again.
+	printed := map[string]bool{}
 	f.Line = func(l wire.LogEntry) {
 		if !jobend.IsKeptForEnd(l.Text) && !printed[l.Text] {
 			printed[l.Text] = true
@@ -113,9 +117,9 @@ func NewPlainFollower(a *core.App, id int64) Follower {
 	return f
 }
 
-// ShortenEnding reports whether NewPlainFollower has printed log lines on a terminal. Those lines say
-// how many nodes have the change, so it then removes the job's progress from e, except for lines
-// that name offline nodes.
+// ShortenEnding keeps the final output from repeating the log. If NewPlainFollower has printed log
+// lines on a terminal, they already say how many nodes have the change. ShortenEnding then removes the
+// job's progress lines from e, except those that list offline nodes, and returns true.
 func ShortenEnding(a *core.App, e *jobend.Ending) bool {
 	isPrinted := func(line string) bool { return !jobend.IsKeptForEnd(line) }
 	hasPrintedLog := a.IsInteractive() && slices.ContainsFunc(e.Job.Log, isPrinted)

@@ -9,8 +9,8 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// ChangeLogin changes or removes a user or a certificate of the remote API, and names the waiting
-// jobs that the master has canceled because of that.
+// ChangeLogin sends a request that changes or removes a user or a certificate of the remote API. It
+// prints the IDs of any waiting jobs that the master has canceled as a result.
 func ChangeLogin(ctx context.Context, a *core.App, verb, path string, body any) error {
 	var canceled wire.CanceledJobs
 	err := a.Client.Call(ctx, verb, path, body, &canceled)

@@ -13,9 +13,10 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// ChangeNode is RunJob for a request that may take grants from a node. After a recovery, a node may
-// hold granted files that the recovered state lacks, and it deletes them when it loses the grant.
-// At a terminal, ChangeNode asks before that happens. Scripts get the job's warning.
+// ChangeNode is like RunJob, for a request that may revoke grants from a node. After a recovery of the
+// cluster, a node may hold granted files that the recovered state lacks, and the node deletes them when
+// it loses the grant. On a terminal, ChangeNode asks for confirmation before that happens. Scripts just
+// get the job's warning.
 func ChangeNode(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
 	_, hasKeyboard := a.OpenInput().(*keyboard.Reader)
 	canAsk := hasKeyboard && a.IsInteractive()
@@ -39,8 +40,9 @@ func confirmLostFiles(ctx context.Context, a *core.App, lost finding.List) error
 	return a.RequireConfirmation("Copy what you need from there first. Continue?")
 }
 
-// findLostFiles returns the warnings of a dry run about lost files. It ignores errors, which must
-// not stop a revocation: the real request reports them.
+// findLostFiles sends the request as a dry run, and returns its warnings about granted files that would
+// be deleted although the cluster has no copy. It ignores errors, which must not stop a revocation; the
+// real request reports them.
 func findLostFiles(ctx context.Context, a *core.App, verb, path string, body any) finding.List {
 	var recovery wire.Suspended
 	hasUnknownFiles := a.Client.Get(ctx, "/2/suspended", &recovery) == nil && len(recovery.UnknownFiles) > 0
@@ -55,7 +57,8 @@ func findLostFiles(ctx context.Context, a *core.App, verb, path string, body any
 	return state.ListFindings().SelectCode(jobend.CodeLostFiles)
 }
 
-// ConfirmLosses asks before a confirmation of grants overwrites or deletes what only nodes have.
+// ConfirmLosses asks the user before "gnt-cluster grants confirm" overwrites or deletes files that
+// exist only on nodes. It finds these files with a dry run.
 func ConfirmLosses(ctx context.Context, a *core.App, body wire.GrantsConfirm) error {
 	var plan wire.GrantsPlan
 	body.DryRun = true

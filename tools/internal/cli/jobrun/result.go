@@ -7,7 +7,8 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// LastKeys is the part of the JSON that says whether a change took the last key of a kind.
+// LastKeys is the part of a command's JSON output that says whether the change removed the last
+// administrator login to the master, or the last recipient key.
 type LastKeys struct {
 	LastLogin     bool `json:"last_login,omitempty"` // no administrator can log in to the master afterwards
 	LastRecipient bool `json:"last_recipient,omitempty"`
@@ -21,14 +22,17 @@ func DecodeLastKeys(job jobend.Job) LastKeys {
 	}
 }
 
-// ClusterChanged is the JSON of a change of the cluster.
+// ClusterChanged is the JSON output of a command that changes the cluster.
 type ClusterChanged struct {
 	Job         int64              `json:"job"`
 	Unreachable []wire.Unreachable `json:"unreachable"`
-	Incomplete  []string           `json:"incomplete,omitempty"` // other nodes on which a part of the change is not done
+	// Incomplete lists the nodes, besides the unreachable ones, on which part of the change is not
+	// done.
+	Incomplete []string `json:"incomplete,omitempty"`
 }
 
-// ListNotLocked returns the nodes whose disks do not follow a change yet, by a job's results.
+// ListNotLocked returns the candidates that, according to the job's results, have not yet applied a
+// change of autolock or its keys to their disks.
 func ListNotLocked(job jobend.Job) []cluster.Name {
 	names := []cluster.Name{}
 	for _, name := range job.SelectResults(opcode.ResultNotLocked) {
@@ -37,7 +41,7 @@ func ListNotLocked(job jobend.Job) []cluster.Name {
 	return names
 }
 
-// DescribeClusterChange returns the ClusterChanged of a job.
+// DescribeClusterChange builds the JSON output for a job that has changed the cluster.
 func DescribeClusterChange(job jobend.Job) ClusterChanged {
 	return ClusterChanged{job.ID, job.Unreachable, job.ListIncomplete()}
 }

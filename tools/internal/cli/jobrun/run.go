@@ -16,15 +16,18 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// State is what AwaitJob has received of a job: its newest fields, and its whole log so far.
+// State is the state of a job as far as AwaitJob has received it: the latest values of its fields, and
+// its whole log so far.
 type State struct{ jobend.Job }
 
-// Describer adds a command's JSON and result to the ending of a job that has succeeded, and prints
-// what belongs on standard output. It need not report the job's findings: App.End does that.
+// Describer is a command's callback for a job that has succeeded. It sets the JSON and the result
+// message in the Ending, and prints whatever belongs on standard output. It need not report the job's
+// findings, because App.End does that.
 type Describer func(*jobend.Ending) error
 
-// RunJob submits a job, waits for it, and prints its result. If the job succeeds but leaves something
-// open, the error has the exit code core.ExitPending. With s.Submit, it only prints the job's ID.
+// RunJob submits a job, waits for it, and prints its result. If the job succeeds but its change is not
+// fully in effect, the returned error has the exit code core.ExitPending. If s.Submit is set, RunJob
+// only prints the job's ID and does not wait.
 func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
 	var id int64
 	if err := a.Client.Call(ctx, verb, s.AddQuery(path), body, &id); err != nil {
@@ -33,7 +36,7 @@ func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, b
 	return FollowJob(ctx, a, s, id, describe)
 }
 
-// FollowJob is RunJob for a job that has been submitted already.
+// FollowJob is like RunJob, for a job that has already been submitted.
 func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describe Describer) error {
 	switch {
 	case s.Submit && a.AsJSON:
@@ -64,7 +67,7 @@ func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describ
 
 	findings := e.Job.ListFindings()
 	needsClusterSize := findings.LeavesOpen() && len(findings.ListNames(finding.KindNode)) > 1
-	if needsClusterSize { // for "on 2 of 5 nodes"
+	if needsClusterSize { // the total is needed for messages such as "on 2 of 5 nodes"
 		e.Nodes = countNodes(ctx, a)
 	}
 
@@ -83,11 +86,13 @@ func countNodes(ctx context.Context, a *core.App) int {
 	return len(nodes)
 }
 
-// AwaitJob waits until a job has finished, and passes each change to f. Each request says what the
-// command has seen, and the master delays its answer until there is more or its time limit ends.
+// AwaitJob waits until a job has finished, and passes each change to f. It uses long polling: each
+// request says what the command has already seen, and the master delays its answer until the job
+// changes or a timeout passes.
 //
-// An error means that the job could not be followed; [State.DecodeError] says whether it has failed.
-// A command that changes something uses RunJob or FollowJob, which also report what is left open.
+// An error means that polling has failed; [State.DecodeError] says whether the job itself has failed. A
+// command that changes something uses RunJob or FollowJob instead, which also report the parts of the
+// change that are not yet in effect.
 func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, error) {
 	fields := jobend.ListFields()
 	req := wire.WaitRequest{Fields: fields[0]}
@@ -138,8 +143,8 @@ func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, er
 	}
 }
 
-// explainDetach returns the error of a command that can no longer follow its job. Unless the job is
-// unknown, it also tells the user that the job continues.
+// explainDetach returns the error for a command that has failed to poll its job. Unless the job does
+// not exist, it also tells the user that the job continues.
 func explainDetach(a *core.App, id int64, err error) error {
 	if cluster.CodeOf(err) == cluster.CodeNotFound {
 		return fmt.Errorf("wait for job %d: %w", id, err)
@@ -148,14 +153,18 @@ func explainDetach(a *core.App, id int64, err error) error {
 		a.AddAdvice("Job %d may still run later; after the repair, see gnt-job info %d", id, id)
 		return err
 	}
+
 	a.PrintNote("Job %d continues without this command; see gnt-job info %d", id, id)
 	if errors.As(err, new(*apiclient.TunnelError)) {
-		a.Deniable = nil // a master has accepted the job, so omit the advice for revoking without one
+		// A master has accepted the job, so omit the hint on how to revoke access without a master.
+		a.Deniable = nil
 		return cluster.Errorf(cluster.CodeUnavailable,
 			"The master has accepted job %d, but this command cannot follow it to its end: %v", id, err).
 			WithHint("do not repeat the command; run gnt-job watch %d on the master", id)
 	}
-	if cluster.CodeOf(err) == cluster.CodeNotMaster { // its text says to run the command again, which is wrong here
+	if cluster.CodeOf(err) == cluster.CodeNotMaster {
+		// Replace err, whose text tells the user to run the command again although the job is already
+		// submitted.
 		return cluster.Errorf(cluster.CodeNotMaster,
 			"This node is no longer a master candidate, so it cannot follow job %d to its end", id).
 			WithHint("run gnt-job watch %d on the master; gnt-cluster getmaster prints its name", id)

@@ -15,9 +15,9 @@ type Submission struct {
 	Submit  bool // submit the job and do not wait
 	PrintID bool // print the job's ID before waiting
 	DryRun  bool // only check and print what would change
-	Plain   bool // the job's log is the command's result: see NewPlainFollower
+	Plain   bool // print the job's log as the command's result, with NewPlainFollower
 
-	NoRotate    bool // keep the shared SSH key although a node loses its role
+	NoRotate    bool // do not replace the candidates' shared SSH key when a node is demoted
 	IgnoreHooks bool // run no hooks, so that none can veto or delay a revocation
 }
 
@@ -41,7 +41,8 @@ func (s *Submission) AddHooksFlag(cmd *cobra.Command) {
 		"(only for root on the master; recorded in the audit log)")
 }
 
-// ChooseWording returns was, or would for a dry run.
+// ChooseWording picks one of two wordings of a message: the argument would in a dry run, and the
+// argument was otherwise.
 func (s Submission) ChooseWording(was, would string) string {
 	if s.DryRun {
 		return would
@@ -49,7 +50,7 @@ func (s Submission) ChooseWording(was, would string) string {
 	return was
 }
 
-// AddQuery adds the flags that are parameters of the request to its path.
+// AddQuery returns path with query parameters for the options that the master evaluates.
 func (s Submission) AddQuery(path string) string {
 	if s.DryRun {
 		path = AppendQuery(path, "dry-run=1")
@@ -71,8 +72,9 @@ func AppendQuery(path, param string) string {
 	return path + "?" + param
 }
 
-// WarnOfOwnConnection says that the job will end the command's own SSH connection. It must precede the
-// request, because the connection may end before the answer arrives.
+// WarnOfOwnConnection warns the user that the job will close the SSH connection that the command itself
+// is using. Call it before sending the request, because the connection may close before the answer
+// arrives.
 func (s Submission) WarnOfOwnConnection(a *core.App) {
 	a.EndsOwnConnection = !s.DryRun
 	a.PrintWarning("This change revokes the SSH key with which you are logged in, so this connection %s end.", s.ChooseWording("will", "would"))
