@@ -14,7 +14,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// NewArchiveCommand returns the command archive.
+// NewArchiveCommand returns the command "gnt-job archive".
 func NewArchiveCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "archive ID...",
@@ -59,7 +59,7 @@ func archiveJobs(ctx context.Context, a *core.App, which wire.Archive) (wire.Arc
 	return done, nil
 }
 
-// NewAutoarchiveCommand returns the command autoarchive.
+// NewAutoarchiveCommand returns the command "gnt-job autoarchive".
 func NewAutoarchiveCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "autoarchive AGE|all",
@@ -71,6 +71,7 @@ func NewAutoarchiveCommand(a *core.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			done, err := archiveJobs(cmd.Context(), a, wire.Archive{AgeSeconds: &age})
 			if err == nil && !a.AsJSON {
 				fmt.Fprintf(a.Out, "Archived %d jobs\n", len(done.Archived))
@@ -80,7 +81,8 @@ func NewAutoarchiveCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// parseAge returns the seconds of an age: all, a number of seconds, or a duration.
+// parseAge converts an age to seconds. s is a number of seconds, a duration such as "2w", or "all",
+// which means 0.
 func parseAge(s string) (int64, error) {
 	if s == "all" {
 		return 0, nil

@@ -17,10 +17,11 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// cancelGroups is the number of groups in jobGroups whose jobs can be canceled together.
+// cancelGroups is the number of leading entries in jobGroups that "gnt-job cancel" offers as flags:
+// --pending, --queued and --waiting.
 const cancelGroups = 3
 
-// NewCancelCommand returns the command cancel.
+// NewCancelCommand returns the command "gnt-job cancel".
 func NewCancelCommand(a *core.App) *cobra.Command {
 	var force bool
 	groups := make([]bool, cancelGroups)
@@ -55,18 +56,21 @@ func NewCancelCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// selectJobsToCancel returns the jobs that match a filter, if the user confirms.
+// selectJobsToCancel returns the IDs of the jobs that match filter. Unless force is set, it asks for
+// confirmation, and returns an error if the user declines.
 func selectJobsToCancel(ctx context.Context, a *core.App, filter *query.Filter, force bool) ([]int64, error) {
 	var jobs []wire.JobHead
 	if err := a.Client.Get(ctx, "/2/jobs?bulk=1", &jobs); err != nil {
 		return nil, err
 	}
+
 	var ids []int64
 	for _, j := range query.Jobs.Select(jobs, filter) {
-		if j.Status != "canceling" { // these are being canceled already
+		if j.Status != "canceling" { // skip jobs that are already being canceled
 			ids = append(ids, j.ID)
 		}
 	}
+
 	if len(ids) == 0 || force {
 		return ids, nil
 	}
@@ -79,11 +83,13 @@ func CancelJob(ctx context.Context, a *core.App, id int64) error {
 	if err := a.Client.Call(ctx, http.MethodDelete, fmt.Sprintf("/2/jobs/%d", id), nil, &answer); err != nil {
 		return err
 	}
+
 	var ok bool
 	var text string
 	if err := errors.Join(json.Unmarshal(answer[0], &ok), json.Unmarshal(answer[1], &text)); err != nil {
 		return fmt.Errorf("read the master daemon's answer: %w", err)
 	}
+
 	if !ok {
 		return &core.ExitError{Code: core.ExitFailed, Text: text}
 	}

@@ -19,7 +19,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Report is the JSON of gnt-job info.
+// Report is the JSON output of "gnt-job info".
 type Report struct {
 	ID          int64              `json:"id"`
 	Status      string             `json:"status"`
@@ -46,7 +46,7 @@ type logLine struct {
 	Text string    `json:"text"`
 }
 
-// BuildReport converts a job of the remote API.
+// BuildReport converts a job, as the remote API returns it, to a Report.
 func BuildReport(j wire.Job) Report {
 	r := Report{
 		ID:          j.ID,
@@ -83,7 +83,7 @@ func BuildReport(j wire.Job) Report {
 	return r
 }
 
-// NewJobInfoCommand returns the command info.
+// NewJobInfoCommand returns the command "gnt-job info".
 func NewJobInfoCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "info ID...",
@@ -120,7 +120,7 @@ func NewJobInfoCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// getJob loads an existing job.
+// getJob fetches the job whose ID is arg into j. It returns an error if there is no such job.
 func getJob(a *core.App, cmd *cobra.Command, arg string, j *wire.Job) error {
 	id, err := parseJobID(arg)
 	if err != nil {
@@ -129,13 +129,14 @@ func getJob(a *core.App, cmd *cobra.Command, arg string, j *wire.Job) error {
 	if err := a.Client.Get(cmd.Context(), "/2/jobs/"+strconv.FormatInt(id, 10), j); err != nil {
 		return err
 	}
-	if j.Status == "" { // Ganeti's answer for a missing job
+	if j.Status == "" { // like Ganeti, the API returns an empty status for a missing job
 		return noJob(id)
 	}
 	return nil
 }
 
-// ListItems returns the report as text: an overview on a terminal, and Ganeti's form in a pipe.
+// ListItems returns the report as items for text output: an overview if the output is a terminal, and
+// Ganeti's format otherwise.
 func (r Report) ListItems(a *core.App) []output.Item {
 	if output.IsTerminal(a.Out) {
 		return r.listOverview()
@@ -192,7 +193,8 @@ func (r Report) listUnreachable() (lines []string) {
 	return lines
 }
 
-// PrintFindings prints the findings that ListItems lacks, with all their subjects.
+// PrintFindings prints the job's findings in full, without shortening their lists of subjects. It skips
+// the findings about nodes that have not confirmed the change, which ListItems already covers.
 func (r Report) PrintFindings(ctx context.Context, a *core.App, indent string) {
 	list := slices.DeleteFunc(slices.Clone(r.Findings), func(f finding.Finding) bool { return f.Code == jobend.CodeUnconfirmed })
 	if len(list) == 0 {

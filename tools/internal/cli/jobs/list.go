@@ -12,7 +12,8 @@ import (
 	"rolekey/tools/internal/cli/listing"
 )
 
-// jobGroups are the groups of statuses that have a flag, as in Ganeti.
+// jobGroups lists the flags that select jobs by status, such as --pending, with the statuses that each
+// flag covers. The flags are modeled on Ganeti's.
 var jobGroups = []struct {
 	flag     string
 	statuses []string
@@ -26,7 +27,7 @@ var jobGroups = []struct {
 	{"finished", []string{"success", "error", "canceled"}, "the jobs that have finished"},
 }
 
-// NewListJobsCommand returns the command list.
+// NewListJobsCommand returns the command "gnt-job list".
 func NewListJobsCommand(a *core.App) *cobra.Command {
 	l := &listing.Options[wire.JobHead]{Table: query.Jobs, Defaults: []string{"id", "status", "summary"}, Overview: listOverviewColumns()}
 	for _, f := range query.Jobs.Fields {
@@ -74,7 +75,8 @@ func NewListJobsCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// inGroups returns a filter for the selected groups, or nil.
+// inGroups returns a filter that matches the statuses of each jobGroups[i] for which asked[i] is true.
+// It returns nil if no group is selected.
 func inGroups(asked []bool) *query.Filter {
 	var any []*query.Filter
 	for i, ok := range asked {
@@ -88,12 +90,13 @@ func inGroups(asked []bool) *query.Filter {
 	return query.Any(any...)
 }
 
-// pickJobs returns the jobs with these numbers. All of them must exist.
+// pickJobs returns the jobs with the given IDs, or an error if one of them does not exist.
 func pickJobs(jobs []wire.JobHead, ids []int64) ([]wire.JobHead, error) {
 	byID := map[int64]wire.JobHead{}
 	for _, j := range jobs {
 		byID[j.ID] = j
 	}
+
 	picked := make([]wire.JobHead, len(ids))
 	for i, id := range ids {
 		j, ok := byID[id]

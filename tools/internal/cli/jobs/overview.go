@@ -13,7 +13,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// listOverviewColumns returns the columns that say who did what, and when.
+// listOverviewColumns returns the columns of "gnt-job list" on a terminal, which show who did what and
+// when.
 func listOverviewColumns() []output.Column[wire.JobHead] {
 	return []output.Column[wire.JobHead]{
 		{Title: "ID", Value: func(j wire.JobHead) any { return j.ID }},
@@ -24,7 +25,8 @@ func listOverviewColumns() []output.Column[wire.JobHead] {
 	}
 }
 
-// listOverview describes a job for a terminal: what it did and how it ended, and no empty lists.
+// listOverview returns the description of a job for a terminal: what the job did and how it ended.
+// Empty lists are left out.
 func (r Report) listOverview() []output.Item {
 	head := wire.JobHead{Ops: r.Ops, Summary: r.Summary}
 	out := []output.Item{{Key: "Job ID", Value: r.ID}, {Key: "action", Value: describeAction(head)}, {Key: "status", Value: r.Status}}
@@ -57,7 +59,7 @@ func (r Report) listOverview() []output.Item {
 	var log []string
 	for _, l := range r.Log {
 		if f, ok := textform.ParseJobLine(l.Text); ok && f.Severity == finding.OK {
-			continue // the findings follow
+			continue // this line is a finding, and findings are printed separately
 		}
 		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimLeft(output.TrimInfoLabel(l.Text), " -"))
 	}
@@ -93,6 +95,7 @@ func describeAction(j wire.JobHead) string {
 	if len(ops) != len(j.Summary) {
 		return strings.Join(j.Summary, ", ")
 	}
+
 	actions := make([]string, len(ops))
 	for i := range ops {
 		_, object, _ := strings.Cut(strings.TrimSuffix(j.Summary[i], ")"), "(")
@@ -104,7 +107,8 @@ func describeAction(j wire.JobHead) string {
 	return strings.Join(actions, ", ")
 }
 
-// commandNames has the operations whose ID does not spell their command.
+// commandNames maps operation IDs to command names, for the operations whose command cannot be derived
+// from the ID.
 var commandNames = map[string]string{
 	opcode.NodeSetParams: "node modify", opcode.ClusterSetParams: "cluster modify",
 	opcode.TagsSet: "add-tags", opcode.TagsDel: "remove-tags",
@@ -118,7 +122,7 @@ func nameCommand(op *opcode.Request) string {
 	}
 
 	switch {
-	case op.ID == opcode.ClusterAdmin && op.Name == "": // the reader may not see the details
+	case op.ID == opcode.ClusterAdmin && op.Name == "": // the caller lacks the permission to see the details
 		return "admin"
 	case op.ID == opcode.ClusterAdmin && op.Remove:
 		return "admin remove"

@@ -20,7 +20,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewWatchCommand returns the command watch.
+// NewWatchCommand returns the command "gnt-job watch".
 func NewWatchCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "watch ID...",
@@ -49,7 +49,7 @@ func NewWatchCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// watchJob follows a job to its end, and returns its result.
+// watchJob displays a job through f until it has finished, and then reports its outcome.
 func watchJob(ctx context.Context, a *core.App, id int64, f jobrun.Follower) error {
 	state, err := awaitKnown(ctx, a, id, f)
 	if err != nil {
@@ -62,7 +62,8 @@ func watchJob(ctx context.Context, a *core.App, id int64, f jobrun.Follower) err
 	return a.End(ctx, e)
 }
 
-// awaitKnown is await for a job that may not exist.
+// awaitKnown is like jobrun.AwaitJob, but returns a plain "Job N not found" error if the job does not
+// exist.
 func awaitKnown(ctx context.Context, a *core.App, id int64, f jobrun.Follower) (jobrun.State, error) {
 	state, err := jobrun.AwaitJob(ctx, a, id, f)
 	if errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
@@ -71,12 +72,14 @@ func awaitKnown(ctx context.Context, a *core.App, id int64, f jobrun.Follower) (
 	return state, err
 }
 
-// forEachJob calls do for several jobs. It prints errors and continues. At the end it returns
-// the exit code of the first error other than "pending".
+// forEachJob calls do for each ID. With several IDs, it prints errors and continues, unless the context
+// is done. The returned error then carries the exit code of the first failure, or ExitPending if no job
+// had a worse outcome.
 func forEachJob(a *core.App, ids []int64, do func(id int64) error) error {
 	if len(ids) == 1 {
 		return do(ids[0])
 	}
+
 	code := core.ExitOK
 	for _, id := range ids {
 		err := do(id)
@@ -86,18 +89,20 @@ func forEachJob(a *core.App, ids []int64, do func(id int64) error) error {
 		if err == nil {
 			continue
 		}
+
 		core.PrintError(a.Err, err)
 		if code == core.ExitOK || code == core.ExitPending {
 			code = core.FindExitCode(err)
 		}
 	}
+
 	if code == core.ExitOK {
 		return nil
 	}
 	return &core.ExitError{Code: code, Text: ""}
 }
 
-// NewWaitCommand returns the command wait.
+// NewWaitCommand returns the command "gnt-job wait".
 func NewWaitCommand(a *core.App) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -133,7 +138,8 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// waitSilently waits until a job has finished. It does not report whether the job failed.
+// waitSilently waits until a job has finished, without printing its progress. A failed job is reported
+// only through the exit code.
 func waitSilently(ctx context.Context, a *core.App, id int64) error {
 	silent := jobrun.Follower{Line: func(wire.LogEntry) {}, Progress: func(wire.Progress) {}}
 	state, err := awaitKnown(ctx, a, id, silent)
@@ -146,14 +152,14 @@ func waitSilently(ctx context.Context, a *core.App, id int64) error {
 	return a.End(ctx, jobend.Ending{Job: state.Job, View: jobend.ShowOpen})
 }
 
-// watchedLine is a line of gnt-job watch --json: a message, or a step of the progress.
+// watchedLine is one line of output of "gnt-job watch --json": a log message or a progress update.
 type watchedLine struct {
 	Job  int64     `json:"job"`
 	Time time.Time `json:"time"`
 	Text string    `json:"text"`
 }
 
-// watchedEnd is the last line about a job.
+// watchedEnd is the line that "gnt-job watch --json" prints when a job has finished.
 type watchedEnd struct {
 	Job         int64              `json:"job"`
 	Status      string             `json:"status"`
@@ -163,8 +169,7 @@ type watchedEnd struct {
 	Findings    finding.List       `json:"findings"`
 }
 
-// followJSON returns a follower that prints each message of a job as an object in a line
-// of its own.
+// followJSON returns a Follower that prints each message of a job as a JSON object on its own line.
 func followJSON(a *core.App, id int64) jobrun.Follower {
 	return jobrun.Follower{
 		Line:     func(l wire.LogEntry) { printLine(a, watchedLine{id, l.Time.Time().UTC(), l.Text}) },
