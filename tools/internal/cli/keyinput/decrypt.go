@@ -26,7 +26,8 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// KeyFlags name the files with recovery keys and with the identities that open them.
+// KeyFlags holds the file names given with --recovery-key and --identity. The identities are the
+// private keys that decrypt the recovery keys.
 type KeyFlags struct {
 	Keys, Identities []string
 }
@@ -42,13 +43,13 @@ func (f *KeyFlags) AddFlags(cmd *cobra.Command) {
 			"- for standard input (repeatable; default: gpg decrypts)")
 }
 
-// UsesStdin reports whether a flag names standard input.
+// UsesStdin reports whether one of the files is "-", meaning standard input.
 func (f *KeyFlags) UsesStdin() bool {
 	return slices.Contains(f.Keys, "-") || slices.Contains(f.Identities, "-")
 }
 
-// decrypter opens backups and recovery keys: with the identities, else with gpg. It also takes
-// files that are decrypted already.
+// decrypter decrypts backups and recovery keys. It tries the private keys from --identity first, and
+// then gpg. It also accepts files that are already decrypted.
 type decrypter struct {
 	a          *core.App
 	stdin      io.Reader
@@ -56,11 +57,14 @@ type decrypter struct {
 	gpg        func(message []byte) ([]byte, error)
 }
 
-// NewDecrypter reads the identities. other are the command's other files. The caller calls forget.
+// NewDecrypter returns a decrypter with the private keys from the files in f.Identities. other lists
+// the command's other input files, so that it can check that at most one file is standard input. The
+// caller must call ClearKeys when done.
 func NewDecrypter(ctx context.Context, a *core.App, f KeyFlags, stdin io.Reader, other ...string) (*decrypter, error) {
 	if piped := slices.DeleteFunc(slices.Concat(f.Keys, f.Identities, other), func(s string) bool { return s != "-" }); len(piped) > 1 {
 		return nil, core.UsageErrorf("Standard input can contain only one file")
 	}
+
 	d := &decrypter{a: a, stdin: stdin, gpg: func(message []byte) ([]byte, error) {
 		plain, err := DecryptWithGPG(ctx, message)
 		if err != nil {
@@ -68,6 +72,7 @@ func NewDecrypter(ctx context.Context, a *core.App, f KeyFlags, stdin io.Reader,
 		}
 		return plain, nil
 	}}
+
 	for _, file := range f.Identities {
 		id, err := readIdentityFrom(a, file, stdin)
 		if err != nil {
@@ -79,10 +84,11 @@ func NewDecrypter(ctx context.Context, a *core.App, f KeyFlags, stdin io.Reader,
 	return d, nil
 }
 
-// gpgError says that gpg has not decrypted a message.
+// gpgError wraps the error from a failed attempt to decrypt with gpg.
 type gpgError struct{ error }
 
-// listKeys returns what may open a file of age, in the order in which it is tried.
+// listKeys returns the age identities to try on an encrypted file, in order: those from --identity, and
+// then one that uses gpg.
 func (d *decrypter) listKeys() (keys []age.Identity) {
 	for _, id := range d.identities {
 		keys = append(keys, id)
@@ -90,11 +96,13 @@ func (d *decrypter) listKeys() (keys []age.Identity) {
 	return append(keys, recipients.SealedKey(d.gpg))
 }
 
-// explainFailure adds to an error of decryption what the user can do.
+// explainFailure turns an error from decrypting the file at path into one that tells the user what to
+// do.
 func (d *decrypter) explainFailure(path string, err error) error {
 	name := usertext.NameFile(path)
 	gpg := gpgError{}
 	otherKey := errors.Is(err, recipients.ErrOtherIdentity) || errors.Is(err, age.ErrIncorrectIdentity)
+
 	switch {
 	case errors.As(err, &gpg):
 		return core.UsageErrorf("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
@@ -125,10 +133,12 @@ func (d *decrypter) OpenBackup(path string) (*backup.Backup, error) {
 		return nil, err
 	}
 	defer file.Close()
+
 	plain, err := d.decryptBackup(path, bufio.NewReader(file))
 	if err != nil {
 		return nil, err
 	}
+
 	b, err := backup.Read(plain)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", usertext.NameFile(path), err)
@@ -142,12 +152,14 @@ func (d *decrypter) decryptBackup(path string, in *bufio.Reader) (io.Reader, err
 	} else if err != nil {
 		return nil, err
 	}
+
 	if backup.IsPlain(in) {
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && path != "-" {
 			d.a.PrintWarning("%s is not encrypted, and holds the keys of the cluster: delete it when you are done.", path)
 		}
 		return in, nil
 	}
+
 	plain, err := pki.DecryptWith(in, d.listKeys())
 	switch {
 	case err == nil:
@@ -158,7 +170,8 @@ func (d *decrypter) decryptBackup(path string, in *bufio.Reader) (io.Reader, err
 	return nil, d.explainFailure(path, err)
 }
 
-// ReadRecoveryKeys reads the recovery keys that the flags name. The caller wipes them.
+// ReadRecoveryKeys reads and decrypts the recovery keys in the files f.Keys. The caller must wipe them
+// with ClearKeys.
 func ReadRecoveryKeys(ctx context.Context, a *core.App, f KeyFlags, stdin io.Reader) ([]ed25519.PrivateKey, error) {
 	d, err := NewDecrypter(ctx, a, f, stdin)
 	if err != nil {
@@ -187,26 +200,29 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 		return nil, err
 	}
 	defer clear(text)
+
 	if recipients.IsPGPMessage(text) {
-		message, _ := usertext.Decode(text) // it is a text
+		message, _ := usertext.Decode(text) // cannot fail: a PGP message is valid text
 		if text, err = d.gpg(usertext.Trim(message)); err != nil {
 			return nil, core.UsageErrorf("%s is an OpenPGP message that gpg on this machine cannot decrypt:\n%v\n"+
 				"If your key is elsewhere, run gpg -d there, and give the result", usertext.NameFile(path), err)
 		}
 		defer clear(text)
 	}
+
 	key, err := pki.OpenRecovery(text, d.listKeys())
 	if err == nil {
 		return key, nil
 	}
+
 	if _, other := recipients.Identities(text, nil); other == nil {
 		return nil, core.UsageErrorf("%s is an identity and no recovery key: give it with --identity", usertext.NameFile(path))
 	}
 	return nil, d.explainFailure(path, err)
 }
 
-// DecryptWithGPG has gpg decrypt a small OpenPGP message with one of the user's keys. The
-// caller clears the result.
+// DecryptWithGPG runs gpg to decrypt a small OpenPGP message with one of the user's keys. The caller
+// must clear the result after use.
 func DecryptWithGPG(ctx context.Context, message []byte) ([]byte, error) {
 	var out bytes.Buffer
 	var problem core.LimitedBuffer
@@ -216,12 +232,16 @@ func DecryptWithGPG(ctx context.Context, message []byte) ([]byte, error) {
 	cmd.Stderr = &problem
 	cmd.WaitDelay = core.ProcessWait
 	if tty := findTerminal(); tty != "" && os.Getenv("GPG_TTY") == "" {
-		cmd.Env = append(os.Environ(), "GPG_TTY="+tty) // gpg has only pipes, and could not ask for a passphrase
+		// Tell gpg which terminal to use. Its standard streams are pipes, so it could not ask for a
+		// passphrase otherwise.
+		cmd.Env = append(os.Environ(), "GPG_TTY="+tty)
 	}
+
 	err := cmd.Run()
 	if err == nil {
 		return out.Bytes(), nil
 	}
+
 	clear(out.Bytes())
 	if said := strings.TrimSpace(problem.Kept.String()); said != "" {
 		return nil, errors.New(said)

@@ -18,16 +18,17 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// identity is a file with private keys of a person: age identities, or an ssh key. If it has a
-// passphrase, that is asked for once, when the keys are first needed.
+// identity is a file with a person's private keys: age identities, or an SSH key. If the file is
+// protected by a passphrase, the user is asked for it once, when the keys are first needed.
 type identity struct {
 	a    *core.App
 	file string
 	text []byte
-	keys []age.Identity // nil: the passphrase was not needed yet
+	keys []age.Identity // nil while the file still needs its passphrase
 }
 
-// ReadIdentity reads the file of an identity. The caller calls forget.
+// ReadIdentity reads a file with age identities or an SSH private key. The caller must call ClearKeys
+// on the result when done.
 func ReadIdentity(a *core.App, file string) (*identity, error) {
 	return readIdentityFrom(a, file, a.OpenInput())
 }
@@ -60,7 +61,8 @@ func readKeyFile(path string, stdin io.Reader) ([]byte, error) {
 	return text, err
 }
 
-// explainEmpty returns the error for an empty file that may come from age -d or gpg -d.
+// explainEmpty returns the error for an empty input file, which may be the output of a failed age -d or
+// gpg -d.
 func explainEmpty(path string) error {
 	return fmt.Errorf("%s is empty: if a program was to decrypt it, that has failed", usertext.NameFile(path))
 }
@@ -80,6 +82,7 @@ func (i *identity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 		}
 		i.keys = keys
 	}
+
 	for _, key := range i.keys {
 		if fileKey, err := key.Unwrap(stanzas); !errors.Is(err, age.ErrIncorrectIdentity) {
 			return fileKey, err
@@ -88,8 +91,8 @@ func (i *identity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	return nil, age.ErrIncorrectIdentity
 }
 
-// DecryptFile decrypts the one of these armored files that is for the identity. If there is none,
-// the error is recipients.ErrOtherIdentity.
+// DecryptFile takes the contents of several ASCII-armored files, and decrypts the first one that is
+// encrypted to this identity. If there is none, it returns recipients.ErrOtherIdentity.
 func (i *identity) DecryptFile(files []string) (cluster.Secret, error) {
 	for _, file := range files {
 		if IsPGP(file) {
@@ -103,7 +106,7 @@ func (i *identity) DecryptFile(files []string) (cluster.Secret, error) {
 	return cluster.Secret{}, recipients.ErrOtherIdentity
 }
 
-// askPassphrase asks at the terminal, also if standard input is a pipe.
+// askPassphrase prompts for the file's passphrase on the terminal, even if standard input is a pipe.
 func (i *identity) askPassphrase() ([]byte, error) {
 	in := i.a.OpenInput()
 	if _, typed := in.(*keyboard.Reader); !typed && findTerminal() != "" {
@@ -112,6 +115,7 @@ func (i *identity) askPassphrase() ([]byte, error) {
 			in = keyboard.Of(tty, i.a.Done)
 		}
 	}
+
 	terminal, ok := in.(*keyboard.Reader)
 	if !ok {
 		return nil, fmt.Errorf("%s has a passphrase, and there is no terminal to ask for it: "+
@@ -134,5 +138,5 @@ func ClearKeys(keys []ed25519.PrivateKey) {
 	}
 }
 
-// IsPGP reports whether a text is in OpenPGP's armor.
+// IsPGP reports whether the content of a file is ASCII-armored OpenPGP data.
 func IsPGP(file string) bool { return strings.HasPrefix(file, "-----BEGIN PGP") }

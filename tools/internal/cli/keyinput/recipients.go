@@ -18,8 +18,8 @@ import (
 // RecipientKeys are the public keys that a file is encrypted to.
 type RecipientKeys []recipients.Recipient
 
-// ReadRecipientKeys returns the keys that the values of an option give, each once. A value is a
-// key, or a file of such keys.
+// ReadRecipientKeys returns the public keys given in the values of a command-line option, without
+// duplicates. Each value is either a key or the name of a file with keys.
 func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time.Time) (RecipientKeys, error) {
 	var all RecipientKeys
 	for _, given := range values {
@@ -27,6 +27,7 @@ func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time
 		if err != nil {
 			return nil, err
 		}
+
 		for _, key := range keys {
 			if !slices.Contains(all.ListTexts(), key.Text) {
 				all = append(all, key)
@@ -39,7 +40,8 @@ func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time
 	return all, nil
 }
 
-// ReadOneRecipient returns the only key that a value gives, in one line.
+// ReadOneRecipient returns the public key that the option value given specifies, as one line of text.
+// It returns an error if the value specifies several keys.
 func ReadOneRecipient(a *core.App, option, given string) (string, error) {
 	keys, err := readRecipientValue(option, given, a.OpenInput(), a.Now())
 	if err != nil {
@@ -59,8 +61,9 @@ func readRecipientValue(option, given string, stdin io.Reader, now time.Time) (k
 	if err == nil {
 		return keys, nil
 	}
+
 	if failed := (*os.PathError)(nil); errors.As(err, &failed) {
-		err = failed.Err // the message names the file already
+		err = failed.Err // drop the path, which the message below already contains
 	}
 	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && in.Path == "" && !strings.Contains(given, "\n") {
 		err = at.Err
@@ -68,13 +71,13 @@ func readRecipientValue(option, given string, stdin io.Reader, now time.Time) (k
 	return nil, core.UsageErrorf("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
 }
 
-// NamesStdin reports whether a value stands for standard input.
+// NamesStdin reports whether the option value given refers to standard input.
 func NamesStdin(given string) bool {
 	path, _ := pubkeys.FindFile(given)
 	return path == "-"
 }
 
-// ListTexts returns the keys as the daemons take them.
+// ListTexts returns the keys in the text form that the daemons accept.
 func (keys RecipientKeys) ListTexts() []string {
 	texts := []string{}
 	for _, key := range keys {
@@ -83,7 +86,7 @@ func (keys RecipientKeys) ListTexts() []string {
 	return texts
 }
 
-// ListNames returns the keys as people know them.
+// ListNames returns a human-readable description of each key.
 func (keys RecipientKeys) ListNames() []string {
 	names := []string{}
 	for _, key := range keys {
@@ -92,7 +95,8 @@ func (keys RecipientKeys) ListNames() []string {
 	return names
 }
 
-// NoteRecoveryReaders says who can open the file with a recovery key, and how if age -d cannot.
+// NoteRecoveryReaders prints the keys to which the recovery key at path is encrypted. If there are
+// OpenPGP keys, for which age -d does not work, it also explains how to decrypt the file with gpg.
 func NoteRecoveryReaders(a *core.App, keys RecipientKeys, path string) {
 	pgp := 0
 	for i, name := range keys.ListNames() {
@@ -101,6 +105,7 @@ func NoteRecoveryReaders(a *core.App, keys RecipientKeys, path string) {
 			pgp++
 		}
 	}
+
 	switch pgp {
 	case 0:
 	case len(keys):
