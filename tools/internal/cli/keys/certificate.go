@@ -14,8 +14,9 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// ownRAPICertificate reads and checks the administrator's own certificate, or returns nil
-// if none is given. If it fails, nothing has been changed.
+// ownRAPICertificate reads and checks the server certificate that the administrator supplies with
+// --rapi-certificate. It returns nil if the option is not given. It is called before the renewal
+// changes anything.
 func ownRAPICertificate(a *core.App, f *renewFlags) (*wire.RAPICertificate, error) {
 	if f.certFile == "" {
 		return nil, nil
@@ -51,12 +52,13 @@ func ownRAPICertificate(a *core.App, f *renewFlags) (*wire.RAPICertificate, erro
 	return &wire.RAPICertificate{Certificate: chain, Key: key}, nil
 }
 
-// readPEM separates the blocks of a file into certificates and a key.
+// readPEM reads a PEM file, and separates its blocks into the certificate chain and the private key.
 func readPEM(path string) (chain, key []byte, err error) {
 	text, err := usertext.ReadPEM(path, nil, apiclient.MaxPEM)
 	if err != nil {
 		return nil, nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", path, err)
 	}
+
 	var certs, keys bytes.Buffer
 	for {
 		var block *pem.Block
@@ -64,11 +66,12 @@ func readPEM(path string) (chain, key []byte, err error) {
 		if block == nil {
 			return certs.Bytes(), keys.Bytes(), nil
 		}
+
 		into := &certs
 		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			into = &keys
 		} else if block.Type != "CERTIFICATE" {
-			continue // such as the parameters of a curve
+			continue // skip other blocks, such as EC PARAMETERS
 		}
 		if err := pem.Encode(into, block); err != nil {
 			return nil, nil, fmt.Errorf("read %s: %w", path, err)

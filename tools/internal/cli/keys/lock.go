@@ -24,7 +24,8 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// LockFlags are the flags of gnt-cluster modify that lock the candidates' disks.
+// LockFlags holds the flags of "gnt-cluster modify" for autolock, which keeps the secrets on the
+// candidates' disks unreadable after a reboot until they are unlocked.
 type LockFlags struct {
 	On              *bool
 	identity, proof string
@@ -38,8 +39,8 @@ func (f *LockFlags) AddFlags(cmd *cobra.Command) {
 	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (- for standard input)")
 }
 
-// CheckFlags refuses flags that do not belong together. others says whether the command changes
-// something else, too.
+// CheckFlags returns an error for an invalid combination of flags. others is true if the command also
+// changes settings other than autolock.
 func (f *LockFlags) CheckFlags(others bool) error {
 	switch {
 	case f.On == nil && (f.identity != "" || f.proof != ""):
@@ -52,18 +53,21 @@ func (f *LockFlags) CheckFlags(others bool) error {
 	return nil
 }
 
-// lockChanged is the JSON of a change of the locks.
+// lockChanged is the JSON output of a command that changes autolock or the unlock key.
 type lockChanged struct {
 	jobrun.ClusterChanged
-	NotLocked []cluster.Name `json:"not_locked"` // nodes whose disks do not follow yet
+	NotLocked []cluster.Name `json:"not_locked"` // nodes that have not yet applied the change to their disks
 	Remaining remaining.List `json:"remaining"`
-	Waiting   []string       `json:"waiting,omitempty"` // rotations of authorities that are not finished
+	Waiting   []string       `json:"waiting,omitempty"` // unfinished CA rotations
 }
 
-// ChangeLock has the candidates lock or unlock their disks.
+// ChangeLock turns autolock on or off. To turn it on, the user must first prove that they will be able
+// to unlock the candidates.
 func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFlags) error {
 	body := wire.LockSet{On: f.On}
-	if *f.On && (!s.DryRun || f.identity != "" || f.proof != "") { // a dry run asks for no proof, but checks a given one
+	// A dry run does not prompt for the proof that the user can unlock, but checks it if --identity or
+	// --proof is given.
+	if *f.On && (!s.DryRun || f.identity != "" || f.proof != "") {
 		var i wire.Info
 		if err := a.Client.Get(ctx, "/2/info", &i); err != nil {
 			return err
@@ -76,10 +80,12 @@ func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFla
 			body.Proof = code
 		}
 	}
+
 	return putLock(ctx, a, s, body)
 }
 
-// putLock submits the job, and lists the nodes whose disks do not follow yet.
+// putLock runs the job that changes autolock or the unlock key. The output lists the nodes that have
+// not yet applied the change to their disks.
 func putLock(ctx context.Context, a *core.App, s jobrun.Submission, body wire.LockSet) error {
 	return jobrun.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body, func(e *jobend.Ending) error {
 		e.JSON = lockChanged{jobrun.DescribeClusterChange(e.Job), jobrun.ListNotLocked(e.Job), e.Job.Remaining, e.Job.ListWaiting()}
@@ -87,7 +93,9 @@ func putLock(ctx context.Context, a *core.App, s jobrun.Submission, body wire.Lo
 	})
 }
 
-// provenBy returns a code that only somebody who can unlock candidates can read.
+// provenBy returns the code that proves that the user can unlock candidates. The master encrypts this
+// code to the keys that can unlock them. It is taken from --proof, decrypted with --identity, or typed
+// in by the user.
 func provenBy(ctx context.Context, a *core.App, f LockFlags) (string, error) {
 	switch f.proof {
 	case "":
@@ -96,23 +104,26 @@ func provenBy(ctx context.Context, a *core.App, f LockFlags) (string, error) {
 	default:
 		return f.proof, nil
 	}
+
 	messages, err := lockMessages(ctx, a)
 	if err != nil {
 		return "", err
 	}
+
 	if f.identity != "" {
 		return decryptOne(a, messages, f.identity)
 	}
 	return askCode(a, messages)
 }
 
-// lockMessages returns the messages that can be decrypted, and names the people who could
-// decrypt none.
+// lockMessages fetches the proof code for autolock from the master, as one encrypted message per
+// recipient key. It prints a warning for each key that cannot be used, and fails if none can.
 func lockMessages(ctx context.Context, a *core.App) (list []wire.LockMessage, err error) {
 	var p wire.LockProof
 	if err := a.Client.Call(ctx, http.MethodPost, "/2/lock/proof", nil, &p); err != nil {
 		return nil, err
 	}
+
 	for _, m := range p.Messages {
 		if m.Sealed == "" {
 			a.PrintWarning("The recipient key of %s cannot be used: %s", ownerOf(m), m.Problem)
@@ -120,6 +131,7 @@ func lockMessages(ctx context.Context, a *core.App) (list []wire.LockMessage, er
 		}
 		list = append(list, m)
 	}
+
 	if len(list) == 0 {
 		return nil, cluster.Errorf(cluster.CodeConflict, "Nobody has a recipient key that can be used, so nobody could unlock the master candidates").
 			WithHint("gnt-cluster admin modify NAME --recipient KEY, or gnt-cluster unlock-key new")
@@ -134,18 +146,21 @@ func ownerOf(m wire.LockMessage) string {
 	return m.Name
 }
 
-// decryptOne decrypts the message that is for an identity.
+// decryptOne finds the message that is encrypted to the private key in file, and returns the code that
+// it contains.
 func decryptOne(a *core.App, messages []wire.LockMessage, file string) (string, error) {
 	key, err := keyinput.ReadIdentity(a, file)
 	if err != nil {
 		return "", err
 	}
 	defer key.ClearKeys()
+
 	var sealed, owners []string
 	for _, m := range messages {
 		sealed = append(sealed, m.Sealed)
 		owners = append(owners, fmt.Sprintf("%s (%s)", ownerOf(m), m.Key))
 	}
+
 	code, err := key.DecryptFile(sealed)
 	switch {
 	case errors.Is(err, recipients.ErrOtherIdentity):
@@ -157,7 +172,8 @@ func decryptOne(a *core.App, messages []wire.LockMessage, file string) (string, 
 	return strings.TrimSpace(string(code.Reveal())), nil
 }
 
-// askCode prints the messages for other programs, and asks for the code on a terminal.
+// askCode prints the encrypted messages, so that the user can decrypt one with gpg or age, and prompts
+// for the code in it. Without a terminal, it returns an error that explains --proof.
 func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 	for _, m := range messages {
 		a.PrintWarning("For %s, %s:", ownerOf(m), m.Key)
@@ -165,6 +181,7 @@ func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 			return "", fmt.Errorf("print message: %w", err)
 		}
 	}
+
 	in, ok := a.OpenInput().(*keyboard.Reader)
 	if !ok {
 		return "", &core.ExitError{
@@ -174,6 +191,7 @@ func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
 				"and within 15 minutes run: gnt-cluster modify --autolock=yes --proof CODE",
 		}
 	}
+
 	a.PrintWarning("Prove that you can unlock the master candidates: decrypt a message on your workstation (gpg -d, or age -d -i KEY).")
 	fmt.Fprint(a.Err, "Code: ")
 	return readCode(in)

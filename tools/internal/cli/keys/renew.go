@@ -28,7 +28,7 @@ type renewFlags struct {
 	status, abort, resume bool
 }
 
-// NewRenewCommand returns the command renew-crypto.
+// NewRenewCommand returns the command "gnt-cluster renew-crypto".
 func NewRenewCommand(a *core.App) *cobra.Command {
 	f := renewFlags{Submission: jobrun.Submission{Plain: true}}
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -43,6 +43,7 @@ func NewRenewCommand(a *core.App) *cobra.Command {
 		Args: core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return renewCrypto(a, cmd, &f) },
 	})
+
 	f.addRenewFlags(cmd)
 	return cmd
 }
@@ -81,6 +82,7 @@ func renewCrypto(a *core.App, cmd *cobra.Command, f *renewFlags) error {
 	if err := f.checkFlags(cmd); err != nil {
 		return err
 	}
+
 	switch {
 	case f.status:
 		return showRenewalStatus(cmd.Context(), a)
@@ -89,21 +91,24 @@ func renewCrypto(a *core.App, cmd *cobra.Command, f *renewFlags) error {
 	case f.resume:
 		return resumeRenewal(cmd.Context(), a)
 	}
+
 	own, err := ownRAPICertificate(a, f)
 	if err != nil {
 		return err
 	}
+
 	if err := confirmRenewal(a, f); err != nil {
 		return err
 	}
 	if err := omitUnmanagedSSHKeys(cmd.Context(), a, f); err != nil {
 		return err
 	}
+
 	return renewNow(cmd.Context(), a, f, own)
 }
 
-// omitUnmanagedSSHKeys takes the SSH keys out of --all if the cluster has none, because the master
-// would refuse the whole renewal.
+// omitUnmanagedSSHKeys excludes the SSH keys from --all if the cluster does not manage SSH keys.
+// Otherwise the master would refuse the whole renewal.
 func omitUnmanagedSSHKeys(ctx context.Context, a *core.App, f *renewFlags) error {
 	if !f.all || f.SSHKeyType != nil || f.SSHKeyBits != nil {
 		return nil
@@ -119,7 +124,8 @@ func omitUnmanagedSSHKeys(ctx context.Context, a *core.App, f *renewFlags) error
 	return nil
 }
 
-// CheckFlags refuses invalid combinations of flags, and sets flags that others imply.
+// checkFlags refuses invalid combinations of flags, and sets the flags that are implied by others, such
+// as by --all.
 func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	modes := 0
 	for _, mode := range []bool{f.status, f.abort, f.resume} {
@@ -176,9 +182,9 @@ func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// confirmRenewal asks for confirmation if clients of the remote API must be changed,
-// because they identify the cluster by the certificate that is replaced. The cluster
-// itself keeps running.
+// confirmRenewal asks for confirmation if the renewal replaces a certificate by which clients of the
+// remote API identify the cluster, since those clients must then be updated. The cluster itself keeps
+// running.
 func confirmRenewal(a *core.App, f *renewFlags) error {
 	if f.force || f.DryRun {
 		return nil
@@ -194,18 +200,21 @@ func confirmRenewal(a *core.App, f *renewFlags) error {
 	return nil
 }
 
-// RenewReport is the JSON of gnt-cluster renew-crypto.
+// RenewReport is the JSON output of "gnt-cluster renew-crypto".
 type RenewReport struct {
-	Job         *int64             `json:"job"` // null: no job was necessary
+	Job         *int64             `json:"job"` // null if no job was necessary
 	Own         bool               `json:"rapi_certificate_installed"`
 	Unreachable []wire.Unreachable `json:"unreachable"`
-	Incomplete  []string           `json:"incomplete,omitempty"` // other nodes that keep old keys, and who may know new ones
-	Waiting     []string           `json:"waiting,omitempty"`    // rotations of authorities that are not finished
-	Remaining   remaining.List     `json:"remaining"`
+
+	// Incomplete lists the nodes, besides the unreachable ones, that still have old keys. It also lists
+	// anyone who may know the new keys but should not.
+	Incomplete []string       `json:"incomplete,omitempty"`
+	Waiting    []string       `json:"waiting,omitempty"` // unfinished CA rotations
+	Remaining  remaining.List `json:"remaining"`
 }
 
 func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICertificate) error {
-	if !a.IsInteractive() { // a terminal has the status line
+	if !a.IsInteractive() { // on a terminal, the status line shows the progress instead
 		a.PrintNote("%s", f.ChooseWording("Replacing the selected keys. Run gnt-cluster verify afterwards.", "Checking what would be replaced."))
 	}
 	if f.verbose {
@@ -246,7 +255,8 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 	})
 }
 
-// describeSuccess returns the result of a renewal that leaves nothing open, if its log does not say it.
+// describeSuccess returns the message for a fully completed renewal, for use when the job's log has not
+// been shown. It returns "" for a dry run or --step.
 func (f *renewFlags) describeSuccess() string {
 	if f.DryRun || f.Step {
 		return ""
@@ -254,8 +264,9 @@ func (f *renewFlags) describeSuccess() string {
 	return "All requested certificates and keys have been replaced."
 }
 
-// checkOwnCertificate asks the master whether it would install a certificate. Below
-// state.LevelVerbatim the master may be of a release that would install it in a dry run, too.
+// checkOwnCertificate asks the master in a dry run whether it would accept the certificate own. It
+// skips the check below feature level state.LevelVerbatim, where the master may run a release that
+// installs the certificate even in a dry run.
 func checkOwnCertificate(ctx context.Context, a *core.App, own *wire.RAPICertificate) error {
 	level, err := a.FetchFeatureLevel(ctx)
 	if err != nil || level < state.LevelVerbatim {

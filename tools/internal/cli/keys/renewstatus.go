@@ -24,6 +24,7 @@ func fetchNewestRenewal(ctx context.Context, a *core.App) (wire.Job, error) {
 	if err := a.Client.Get(ctx, "/2/jobs?bulk=1", &heads); err != nil {
 		return job, err
 	}
+
 	for _, h := range slices.Backward(heads) {
 		for _, raw := range h.Ops {
 			if opcode.ID(raw) == opcode.ClusterRenewCrypto {
@@ -39,10 +40,12 @@ func showRenewalStatus(ctx context.Context, a *core.App) error {
 	if err != nil {
 		return err
 	}
+
 	var left wire.Renewals
 	if err := a.Client.Get(ctx, "/2/renew-crypto", &left); err != nil {
 		return err
 	}
+
 	r := jobs.BuildReport(j)
 	if a.AsJSON {
 		return a.PrintJSON(struct {
@@ -50,12 +53,14 @@ func showRenewalStatus(ctx context.Context, a *core.App) error {
 			wire.Renewals
 		}{r, left})
 	}
+
 	output.WriteItems(a.Out, append(r.ListItems(a), listLaggingNodes(left)...))
 	r.PrintFindings(ctx, a, "")
 	return nil
 }
 
-// listLaggingNodes lists the nodes that a renewal has not reached.
+// listLaggingNodes returns the output item that lists the nodes whose certificates or signing keys have
+// not been renewed yet.
 func listLaggingNodes(left wire.Renewals) []output.Item {
 	var nodes []string
 	for _, n := range left.Behind {
@@ -68,13 +73,15 @@ func listLaggingNodes(left wire.Renewals) []output.Item {
 		}
 		nodes = append(nodes, n.Node+": "+strings.Join(what, ", "))
 	}
+
 	if len(nodes) == 0 {
 		return []output.Item{{Key: "Nodes still to be renewed", Value: "none"}}
 	}
 	return []output.Item{{Key: "Nodes still to be renewed", Value: nodes}}
 }
 
-// fetchRunningRenewal returns the newest renewal, which must still be running.
+// fetchRunningRenewal returns the newest job that renews keys, or an error if that job has already
+// finished.
 func fetchRunningRenewal(ctx context.Context, a *core.App) (wire.Job, error) {
 	j, err := fetchNewestRenewal(ctx, a)
 	if state := (jobend.Job{Status: j.Status}); err == nil && state.IsFinished() {
@@ -89,11 +96,13 @@ func abortRenewal(ctx context.Context, a *core.App) error {
 	if err != nil {
 		return err
 	}
+
 	if j.Status != "canceling" {
 		if err := jobs.CancelJob(ctx, a, j.ID); err != nil {
 			return err
 		}
 	}
+
 	state, err := jobrun.AwaitJob(ctx, a, j.ID, jobrun.NewPlainFollower(a, j.ID))
 	switch {
 	case err != nil || state.Status == "canceled":
@@ -102,10 +111,10 @@ func abortRenewal(ctx context.Context, a *core.App) error {
 	default:
 		err = state.DecodeError(j.ID)
 	}
-	return a.EndWithError(ctx, jobend.Ending{Job: state.Job}, err) // nil if the job is canceled, as the command asked
+	return a.EndWithError(ctx, jobend.Ending{Job: state.Job}, err) // err is nil if the job was canceled as requested
 }
 
-// resumeRenewal waits for the renewal, and returns its exit code.
+// resumeRenewal waits for the newest job that renews keys, and reports its outcome.
 func resumeRenewal(ctx context.Context, a *core.App) error {
 	j, err := fetchNewestRenewal(ctx, a)
 	if err != nil {

@@ -10,17 +10,21 @@ import (
 	"rolekey/tools/internal/cli/core"
 )
 
-// enrollTPM has this node seal its lock key with the TPM.
+// enrollTPM asks the local masterd to encrypt its lock key with the TPM, so that this node unlocks
+// itself after a reboot.
 func enrollTPM(ctx context.Context, a *core.App) error {
-	// Asking first gives the usual errors to those who are not root, or on no node.
+	// Query masterd before calling tpm.Permit, so that a user who is not root, or not on a node, gets
+	// the usual error message.
 	if err := askUnlock(ctx, a, http.MethodGet, rpc.LocalEnrollTPM, nil, nil); err != nil {
 		return err
 	}
+
 	revoke, err := tpm.Permit(a.Client.Layout)
 	if err != nil {
 		return err
 	}
 	defer revoke()
+
 	if err := askUnlock(ctx, a, http.MethodPost, rpc.LocalEnrollTPM, struct{}{}, nil); err != nil {
 		return err
 	}
@@ -28,7 +32,7 @@ func enrollTPM(ctx context.Context, a *core.App) error {
 	return nil
 }
 
-// enrollNodes enrolls nodes from a workstation, through ssh.
+// enrollNodes runs "unlock --enroll-tpm" on each of the nodes over SSH, from a workstation.
 func enrollNodes(ctx context.Context, a *core.App, nodes []string) error {
 	return visitNodes(a, nodes, "enrolled", func(node string) (string, error) {
 		text, err := rootShell(ctx, node, "rolekey cluster unlock --enroll-tpm", nil)

@@ -20,7 +20,7 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// NewUnlockCommand returns the command unlock.
+// NewUnlockCommand returns the command "gnt-cluster unlock".
 func NewUnlockCommand(a *core.App) *cobra.Command {
 	var sealed string
 	var enroll bool
@@ -76,7 +76,8 @@ func printSealed(ctx context.Context, a *core.App, name string) error {
 	return nil
 }
 
-// MaxLockKey is more than the text of a lock key, also as people paste it.
+// MaxLockKey limits the size of the input from which a lock key is read. It leaves room for extra
+// characters in a pasted key.
 const MaxLockKey = 4 << 10
 
 // takeLockKey unlocks this node with the key on standard input.
@@ -86,10 +87,12 @@ func takeLockKey(ctx context.Context, a *core.App) error {
 		return err
 	}
 	defer clear(key)
+
 	var reply rpc.UnlockReply
 	if err := askUnlock(ctx, a, http.MethodPost, rpc.LocalUnlock, rpc.UnlockRequest{Key: key}, &reply); err != nil {
 		return err
 	}
+
 	if reply.Unlocked {
 		a.PrintData("unlocked")
 	} else {
@@ -112,7 +115,8 @@ func readLockKey(a *core.App) ([]byte, error) {
 	return key, nil
 }
 
-// promptLockKey asks for more lines while the key is too short. An empty line ends it.
+// promptLockKey prompts for a lock key, which may span several lines. It asks for further lines while
+// the key is too short, until the user enters an empty line.
 func promptLockKey(prompt func(text string) ([]byte, error)) ([]byte, error) {
 	key := make([]byte, 0, MaxLockKey)
 	for text := "Lock key of this node: "; ; text = "The rest of the key: " {
@@ -121,6 +125,7 @@ func promptLockKey(prompt func(text string) ([]byte, error)) ([]byte, error) {
 			clear(key)
 			return nil, err
 		}
+
 		key = append(append(key, line...), '\n')
 		clear(line)
 		if _, err := seal.ParseLockKey(key, seal.Context{}); len(line) == 0 || !errors.Is(err, seal.ErrLockShort) {
@@ -129,8 +134,8 @@ func promptLockKey(prompt func(text string) ([]byte, error)) ([]byte, error) {
 	}
 }
 
-// askUnlock makes a call to masterd. After a reboot masterd needs a moment to learn from
-// noded which node this is.
+// askUnlock makes a call to the local masterd, and retries while masterd is unavailable. After a
+// reboot, masterd needs a moment to learn from noded which node it is running on.
 func askUnlock(ctx context.Context, a *core.App, verb, path string, req, reply any) error {
 	masterd := a.Client.NewMasterdClient()
 	defer masterd.Close()

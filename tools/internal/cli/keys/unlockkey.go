@@ -18,7 +18,7 @@ import (
 	"rolekey/tools/internal/cli/jobrun"
 )
 
-// NewUnlockKeyCommand returns the command unlock-key.
+// NewUnlockKeyCommand returns the command "gnt-cluster unlock-key".
 func NewUnlockKeyCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "unlock-key",
@@ -27,6 +27,7 @@ func NewUnlockKeyCommand(a *core.App) *cobra.Command {
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+
 	var dryRun bool
 	create := &cobra.Command{
 		Use:   "new",
@@ -37,6 +38,7 @@ func NewUnlockKeyCommand(a *core.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return newUnlockKey(cmd.Context(), a, dryRun) },
 	}
 	create.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be done, but create no key and change nothing")
+
 	cmd.AddCommand(create)
 	return cmd
 }
@@ -45,7 +47,9 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	var info wire.Info
 	var usable wire.LockProof
 	err := a.Client.Get(ctx, "/2/info", &info)
-	if err == nil { // refused where the key could not be replaced
+	if err == nil {
+		// Make this call only to fail before a key is printed: it is refused where replacing the key
+		// would be refused.
 		err = a.Client.Call(ctx, "POST", "/2/lock/proof", nil, &usable)
 	}
 	if err != nil {
@@ -76,9 +80,10 @@ func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	return err
 }
 
-// warnIfUnused says what to do with the printed key after an error. Only a change that was
-// refused certainly did not happen: the job may go on without this command, and may fail after
-// its commit. Then the printed key may be the only one that unlocks the cluster.
+// warnIfUnused tells the user after an error whether to keep the unlock key that was just printed. The
+// key is certainly unused only if the change was refused. After other errors, the job may still be
+// running, or may have failed after committing the change. The printed key may then be the only one
+// that unlocks the cluster.
 func warnIfUnused(a *core.App, err error) {
 	if errors.As(err, new(*core.PrereqError)) || errors.As(err, new(core.HooksError)) {
 		a.PrintWarning("The printed key is not in use: destroy it.")
@@ -87,7 +92,8 @@ func warnIfUnused(a *core.App, err error) {
 	a.PrintWarning("The printed key may be in use. Keep it, and the key before it, until this command has succeeded: run it again.")
 }
 
-// printWhole prints a text that exists nowhere else. It fails if a file does not hold it.
+// printWhole writes text, of which no other copy exists, to standard output. If the output is a regular
+// file, it syncs the file, so that success means that the text is on disk.
 func printWhole(a *core.App, text string) error {
 	if _, err := io.Copy(a.Out, strings.NewReader(text)); err != nil {
 		return err

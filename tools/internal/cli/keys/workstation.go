@@ -19,7 +19,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// unlocker says with which private key a person unlocks nodes.
+// unlocker holds the options --identity and --as: the private key file and the administrator name with
+// which a person unlocks nodes.
 type unlocker struct{ identity, as string }
 
 // unlockNodes unlocks nodes from a workstation, through ssh.
@@ -39,6 +40,7 @@ func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) e
 			return text, err
 		}
 	}
+
 	name := u.as
 	if name == "" {
 		name = "*"
@@ -46,7 +48,8 @@ func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) e
 	return visitNodes(a, nodes, "unlocked", func(node string) (string, error) { return unlockNode(ctx, node, name, open) })
 }
 
-// visitNodes does something for each node and prints the results. A node that fails stops no other.
+// visitNodes calls visit for each node and prints the results. It continues after a failure, and
+// returns an error at the end. done names the action in that error, such as "unlocked".
 func visitNodes(a *core.App, nodes []string, done string, visit func(node string) (said string, err error)) error {
 	failed := 0
 	for _, node := range nodes {
@@ -58,50 +61,58 @@ func visitNodes(a *core.App, nodes []string, done string, visit func(node string
 		}
 		a.PrintData("%s: %s", node, said)
 	}
+
 	if failed > 0 {
 		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("%d of %d node(s) could not be %s", failed, len(nodes), done)}
 	}
 	return nil
 }
 
-// unlockNode fetches the encrypted lock key, and sends the open one back.
+// unlockNode fetches a node's encrypted lock key over SSH, decrypts it with open, and sends the
+// decrypted key back to the node.
 func unlockNode(ctx context.Context, node, name string, open func(context.Context, []string) (cluster.Secret, error)) (said string, err error) {
 	text, err := rootShell(ctx, node, "rolekey cluster unlock --sealed "+safetext.QuoteWordAlways(name), nil)
 	if err != nil {
 		return "", err
 	}
+
 	copies := splitArmoredFiles(text)
 	if len(copies) == 0 {
 		return "", errors.New("it sent no encrypted lock key")
 	}
+
 	key, err := open(ctx, copies)
 	if err != nil {
 		return "", err
 	}
 	defer clear(key.Reveal())
+
 	if !isLockKey(key) {
 		return "", errors.New("it sent something encrypted that is no lock key. " +
 			"You have decrypted it, and it was not sent back. Find out who is root on that machine")
 	}
+
 	text, err = rootShell(ctx, node, "rolekey cluster unlock -", key.Reveal())
 	return lastLine(text), err
 }
 
-// lastLine returns the answer of a remote command. Other lines are of the login.
+// lastLine returns the last line of the output of ssh, which is the remote command's answer. Earlier
+// lines were printed during the login.
 func lastLine(text string) string {
 	text = strings.TrimSpace(text)
 	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
-// isLockKey reports whether a text is the lock key of any node. Root on a node could send
-// other files that are encrypted to this person, and would get them back decrypted.
+// isLockKey reports whether text is a well-formed lock key, of whichever node. Without this check, root
+// on a node could send any file that is encrypted to the user, and would get it back decrypted.
 func isLockKey(text cluster.Secret) bool {
 	_, err := seal.ParseLockKey(text.Reveal(), seal.Context{})
 	return err == nil || errors.Is(err, seal.ErrLockForeign)
 }
 
-// rootShell runs a command as root on [USER@]NODE, and returns what it prints. It chooses the account
-// as --via does. ssh may ask at the terminal.
+// rootShell runs command as root on target, which has the form [USER@]NODE, and returns its standard
+// output. It chooses the login account in the same way as --via. ssh may prompt the user on the
+// terminal.
 func rootShell(ctx context.Context, target, command string, stdin []byte) (string, error) {
 	user, node, hasUser := strings.Cut(target, "@")
 	accounts := []string{user}
@@ -134,7 +145,7 @@ func rootShell(ctx context.Context, target, command string, stdin []byte) (strin
 	return "", errors.Join(failures...)
 }
 
-// splitArmoredFiles returns the encrypted files in a text.
+// splitArmoredFiles extracts the ASCII-armored blocks from text. Each block is one encrypted file.
 func splitArmoredFiles(text string) (files []string) {
 	for {
 		at := strings.Index(text, "-----BEGIN ")
@@ -142,17 +153,20 @@ func splitArmoredFiles(text string) (files []string) {
 			return files
 		}
 		text = text[at:]
+
 		end := strings.Index(text, "\n-----END ")
 		if end < 0 {
 			return files
 		}
+
 		end += 1 + strings.IndexByte(text[end+1:]+"\n", '\n')
 		files = append(files, text[:end]+"\n")
 		text = text[end:]
 	}
 }
 
-// openWithGPG has gpg decrypt the file that is for one of the user's keys.
+// openWithGPG runs gpg on each OpenPGP message in files, and returns the content of the first one that
+// the user's keys can decrypt.
 func openWithGPG(ctx context.Context, a *core.App, files []string) (cluster.Secret, error) {
 	said := "its lock key is not encrypted to an OpenPGP key: give --identity FILE, your age identity or SSH private key"
 	for _, file := range files {
