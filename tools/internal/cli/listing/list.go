@@ -15,7 +15,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// Options prints rows as Ganeti's list commands do.
+// Options holds the fields and flags of a list command, which prints rows in the same way as Ganeti's
+// list commands.
 type Options[T any] struct {
 	Table    *query.Table[T]
 	Defaults []string // default fields of the text output
@@ -24,10 +25,13 @@ type Options[T any] struct {
 	verbose  bool
 	Filter   string
 	Units    flagvalue.Unit
-	// Readable replaces the text of fields that have a value. It is for terminals only, because
-	// scripts read the released form.
+
+	// Readable maps field names to functions that format the field's value for human readers. Set it
+	// only if the output is a terminal, because scripts rely on the format of earlier releases.
 	Readable map[string]func(T) string
-	// Overview replaces Defaults on a terminal, unless an option asks for a certain table.
+
+	// Overview, if set, replaces the default columns on a terminal, unless the user asks for JSON or a
+	// custom format.
 	Overview []output.Column[T]
 }
 
@@ -46,6 +50,7 @@ func (l *Options[T]) selectColumns(defaults []string) (columns []output.Column[T
 		if !ok {
 			unknown = append(unknown, name)
 		}
+
 		columns = append(columns, output.Column[T]{
 			Name:  f.Name,
 			Title: f.Title,
@@ -93,17 +98,20 @@ func (l *Options[T]) checkFilter(f *query.Filter) error {
 	return nil
 }
 
-// PrintRows prints the rows. For unknown fields it prints a mark and returns a special exit
-// code. With --json it prints nothing in that case.
+// PrintRows prints the rows. If the user has requested an unknown field, its column shows a
+// placeholder, and the returned error has the exit code ExitUnknownField. With --json, nothing is
+// printed in that case.
 func (l *Options[T]) PrintRows(a *core.App, rows []T) error {
 	if l.Overview != nil && a.WantsOverview(l.format) {
 		return core.PrintColumns(a, l.format, l.Overview, rows)
 	}
+
 	usual := l.Defaults
 	if a.AsJSON {
 		usual = l.Object
 	}
 	columns, unknown := l.selectColumns(usual)
+
 	var err error
 	if len(unknown) > 0 {
 		err = explainUnknown(unknown, l.Table.Names())
@@ -111,6 +119,7 @@ func (l *Options[T]) PrintRows(a *core.App, rows []T) error {
 	if err != nil && (a.AsJSON || (len(unknown) == len(columns) && output.IsTerminal(a.Out))) {
 		return err
 	}
+
 	return errors.Join(core.PrintColumns(a, l.format, columns, rows), err)
 }
 
@@ -125,7 +134,8 @@ func explainUnknown(unknown, known []string) error {
 	return &core.ExitError{Code: core.ExitUnknownField, Text: text}
 }
 
-// marks are the short and the verbose texts for missing values.
+// marks holds the placeholders that are printed for missing values: the short form, and the form for
+// --verbose.
 var marks = map[query.Status][2]string{
 	query.StatusUnknown:     {"??", "(unknown)"},
 	query.StatusNoData:      {"?", "(nodata)"},
@@ -140,6 +150,7 @@ func formatCell(c query.Cell, verbose bool) string {
 	} else if ok {
 		return mark[0]
 	}
+
 	if c.Text != "" {
 		return c.Text
 	}
@@ -151,7 +162,7 @@ func formatCell(c query.Cell, verbose bool) string {
 	return output.JoinLines(output.FormatValue(c.Value))
 }
 
-// FieldReport is the JSON of list-fields for one field.
+// FieldReport is the JSON output of the command list-fields for one field.
 type FieldReport struct {
 	Name        string `json:"name"`
 	Type        string `json:"type"` // Ganeti's name of the type
@@ -159,11 +170,12 @@ type FieldReport struct {
 	Description string `json:"description"`
 }
 
-// NewListFieldsCommand returns the command that prints the fields of a list. what describes
-// one row.
+// NewListFieldsCommand returns the command list-fields, which prints the available fields of table.
+// what is the noun for one row, such as "node" or "job".
 func NewListFieldsCommand[T any](a *core.App, table *query.Table[T], what string) *cobra.Command {
 	var noHeaders bool
 	var separator string
+
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:               "list-fields [FIELD...]",
 		Short:             "List the fields that can be shown for a " + what,
@@ -176,6 +188,7 @@ func NewListFieldsCommand[T any](a *core.App, table *query.Table[T], what string
 			return listFields(a, table, names, noHeaders, separator)
 		},
 	})
+
 	cmd.Flags().BoolVar(&noHeaders, "no-headers", false, "do not print the column headers")
 	cmd.Flags().StringVar(&separator, "separator", "", "separate the columns with TEXT instead of aligning them")
 	return cmd
@@ -212,5 +225,6 @@ func listFields[T any](a *core.App, table *query.Table[T], names []string, noHea
 	return err
 }
 
-// IsFilter reports whether an argument contains characters that no name contains.
+// IsFilter reports whether arg is a filter expression rather than a name, judging by characters that
+// cannot occur in names.
 func IsFilter(arg string) bool { return strings.ContainsAny(arg, "()=!<>~'\"\\/ \t\n") }
