@@ -29,7 +29,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewAddCommand returns the command add.
+// NewAddCommand returns the command "gnt-node add".
 func NewAddCommand(a *core.App) *cobra.Command {
 	var req wire.Admit
 	var at addressOptions
@@ -115,32 +115,42 @@ func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time
 	return err
 }
 
-// AddReport is the JSON of gnt-node add.
+// AddReport is the JSON output of "gnt-node add".
 type AddReport struct {
 	Token string `json:"token"`
 	wire.Admission
-	Unreachable []wire.Unreachable `json:"unreachable,omitempty"` // nodes that did not confirm the node's loss of its former role
-	Remaining   remaining.List     `json:"remaining,omitempty"`   // of the access that this role gave it
+
+	// Unreachable lists the nodes that have not confirmed that --readd has revoked the node's previous
+	// role.
+	Unreachable []wire.Unreachable `json:"unreachable,omitempty"`
+
+	// Remaining lists the access from the node's previous role that may still work.
+	Remaining remaining.List `json:"remaining,omitempty"`
 }
 
 func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.Admit) error {
 	if err := checkKnown(ctx, a, &req); err != nil {
 		return err
 	}
-	if len(req.Tags) > 0 { // before --readd takes the node's role away
+	// Check the feature level first, so that this error cannot occur after --readd has revoked the
+	// node's role.
+	if len(req.Tags) > 0 {
 		if err := a.RequireLevel(ctx, "--tags needs", state.LevelScopes); err != nil {
 			return err
 		}
 	}
+
 	if s.DryRun {
 		return previewAdmission(ctx, a, req)
 	}
+
 	admit := func(e *jobend.Ending) error { return printAdmission(ctx, a, req, e) }
 	if req.Readd {
 		warnOfOwnKey(ctx, a, s, string(req.Name))
 		s.Plain = true
 		return jobrun.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{}, admit)
 	}
+
 	var e jobend.Ending
 	if err := admit(&e); err != nil {
 		return err
@@ -148,7 +158,7 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 	return a.End(ctx, e)
 }
 
-// addPreview is the JSON of gnt-node add --dry-run.
+// addPreview is the JSON output of "gnt-node add --dry-run".
 type addPreview struct {
 	Name   cluster.Name `json:"name"`
 	Readd  bool         `json:"readd"`
@@ -163,10 +173,12 @@ func previewAdmission(ctx context.Context, a *core.App, req wire.Admit) error {
 	if !a.AsJSON && req.Readd {
 		a.PrintResult("If the node is a master candidate, it would first be set offline and lose its keys and its vote.")
 	}
+
 	var info wire.Info
 	if err := a.Client.Get(ctx, "/2/info", &info); err != nil {
 		return err
 	}
+
 	others := slices.DeleteFunc(info.Rolekey.Candidates, func(name cluster.Name) bool { return name == req.Name })
 	mayPromote := len(others) < info.PoolSize && (req.MasterCapable == nil || *req.MasterCapable)
 	if m := fetchMap(ctx, a); m != nil && mayPromote {
@@ -176,10 +188,12 @@ func previewAdmission(ctx context.Context, a *core.App, req wire.Admit) error {
 		}
 		e.Findings = finding.List{textform.DescribePromotion(verb, req.Name, findReach(m))}
 	}
+
 	return a.End(ctx, e)
 }
 
-// printAdmission asks for a join token, and prints it or adds it to the JSON.
+// printAdmission requests a join token from the master and prints it. With --json, it stores the token
+// in e.JSON instead.
 func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.Ending) error {
 	var r wire.Admitted
 	if err := a.Client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
@@ -210,19 +224,20 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.
 	return nil
 }
 
-// joinsStreams reports whether a script reads standard error together with the token, which any other
-// text would spoil.
+// joinsStreams reports whether standard output and standard error go to the same pipe or file. A script
+// then reads both together, so any warning would corrupt the join token that it expects.
 func joinsStreams(a *core.App) bool {
 	stat := func(w io.Writer) os.FileInfo {
 		file, _ := safetext.Raw(w).(*os.File)
-		info, _ := file.Stat() // nil if it is no file
+		info, _ := file.Stat() // info is nil if w is not a file
 		return info
 	}
 	return !a.IsInteractive() && os.SameFile(stat(a.Out), stat(a.Err))
 }
 
-// checkKnown checks the request against the existing nodes, with Ganeti's error texts. It
-// completes the short name of a known node.
+// checkKnown checks the request against the existing nodes: the node must exist with --readd, and must
+// not exist otherwise. The errors use Ganeti's wording. For an existing node, it replaces a short
+// req.Name with the full name.
 func checkKnown(ctx context.Context, a *core.App, req *wire.Admit) error {
 	var n wire.Node
 	err := a.Client.Get(ctx, core.BuildNodePath(string(req.Name), ""), &n)
@@ -241,12 +256,14 @@ func checkKnown(ctx context.Context, a *core.App, req *wire.Admit) error {
 	case n.RoleName == cluster.RoleMaster:
 		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Node %s is the master, cannot readd", req.Name)}
 	}
+
 	req.Name = n.Name
 	return nil
 }
 
-// adviseOnMember says what to do instead of adding a member. It names --readd, which revokes the
-// keys of the node, only if the node is not known to run.
+// adviseOnMember returns the hint for a user who tries to add a node that is already in the cluster. It
+// suggests --readd only if the node is not known to be running, because that option revokes the node's
+// keys.
 func adviseOnMember(n wire.Node) string {
 	if n.RoleName == cluster.RoleMaster || (n.Reachable && !n.Offline) {
 		return fmt.Sprintf("it runs; gnt-node info %s shows its state. Another machine needs another name", n.Name)
@@ -255,16 +272,18 @@ func adviseOnMember(n wire.Node) string {
 		"repeat the command with --readd, which revokes the node's keys", n.Name)
 }
 
-// checkStyle refuses a short name if all nodes have full names, because ssh, hooks and
-// scripts would find two kinds of names.
+// checkStyle refuses a name without a domain if all existing nodes have fully qualified names.
+// Otherwise ssh, hooks and scripts would have to deal with a mix of both.
 func checkStyle(ctx context.Context, a *core.App, name cluster.Name) error {
 	if strings.Contains(string(name), ".") {
 		return nil
 	}
+
 	nodes, err := a.FetchNodes(ctx, nil)
 	if err != nil || len(nodes) == 0 || slices.ContainsFunc(nodes, func(n wire.Node) bool { return !strings.Contains(string(n.Name), ".") }) {
 		return err
 	}
+
 	_, domain, _ := strings.Cut(string(nodes[0].Name), ".")
 	return &core.PrereqError{
 		Class: "wrong_input",
@@ -273,20 +292,23 @@ func checkStyle(ctx context.Context, a *core.App, name cluster.Name) error {
 	}
 }
 
-// warnOfTwo explains the consequences of having two candidates. Only one of them votes,
-// because a second vote would add risk but no safety.
+// warnOfTwo explains the consequences if the cluster will have exactly two master candidates after the
+// join. Only one of them votes, because a second voter would add risk but no fault tolerance.
 func warnOfTwo(a *core.App, o wire.VoterOutlook, joining cluster.Name) {
 	if o.Candidates != 2 || len(o.Voters) == 0 {
 		return
 	}
+
 	voter := strings.Join(core.ToStrings(o.Voters), ", ")
 	a.PrintNote("Warning: with two master candidates only one has a vote, at present %s.", voter)
 	a.PrintNote("  If the other one is lost or down, the cluster continues.")
+
 	stale := "refuse all calls except repairs"
 	if o.Policy == cluster.PolicyBestEffort {
 		stale = "continue with the map that they have"
 	}
 	a.PrintNote("  If %s is down, nothing can be changed until it is back, and after %s the nodes %s.", voter, flagvalue.FormatSeconds(o.LeaseSeconds), stale)
+
 	if o.Recovery {
 		a.PrintNote("  If %s is lost for good, %s can take over only with the recovery key.", voter, joining)
 	} else {

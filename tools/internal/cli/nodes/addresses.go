@@ -33,6 +33,7 @@ func (p *addressOptions) fillRequest(m *wire.NodeModify) error {
 		}
 		m.Addresses = append(m.Addresses, a.String())
 	}
+
 	if p.secondary != "" {
 		a, err := cluster.ParseAddr(p.secondary)
 		if err != nil {
@@ -40,6 +41,7 @@ func (p *addressOptions) fillRequest(m *wire.NodeModify) error {
 		}
 		m.SecondaryIP = new(a.String())
 	}
+
 	port, err := p.sshPort()
 	if port != 0 {
 		m.NDParams = map[string]any{"ssh_port": port}
@@ -47,7 +49,7 @@ func (p *addressOptions) fillRequest(m *wire.NodeModify) error {
 	return err
 }
 
-// sshPort parses --node-parameters; zero if it is not set.
+// sshPort returns the SSH port given with --node-parameters, or 0 if that option is not set.
 func (p *addressOptions) sshPort() (uint16, error) {
 	if p.parameters == "" {
 		return 0, nil

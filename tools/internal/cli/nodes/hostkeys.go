@@ -16,7 +16,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewAcceptHostKeysCommand returns the command accept-host-keys.
+// NewAcceptHostKeysCommand returns the command "gnt-node accept-host-keys".
 func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var reject, force bool
@@ -68,7 +68,8 @@ func decideHostKeys(a *core.App, cmd *cobra.Command, s jobrun.Submission, node s
 	})
 }
 
-// buildHostKeysQuestion returns the question with the keys to decide on.
+// buildHostKeysQuestion returns the confirmation prompt, which shows the node's old and new SSH host
+// keys.
 func buildHostKeysQuestion(node string, d wire.NodeDetails, reject bool) string {
 	p := d.PendingHostKeys
 	var b strings.Builder
@@ -77,6 +78,7 @@ func buildHostKeysQuestion(node string, d wire.NodeDetails, reject bool) string 
 		b.WriteString("They have been rejected before.\n")
 	}
 	fmt.Fprintf(&b, "It had:\n%sIt has:\n%s  port %d\n", indentLines(d.HostKeys), indentLines(p.HostKeys), p.SSHPort)
+
 	if reject {
 		b.WriteString("Reject them?")
 	} else {
@@ -93,11 +95,13 @@ func indentLines(lines []string) string {
 	return b.String()
 }
 
-// pendingHostKeys returns the pending keys for gnt-node info.
+// pendingHostKeys formats, for "gnt-node info", a node's changed SSH host keys that have not been
+// accepted.
 func pendingHostKeys(p *wire.PendingHostKeys) any {
 	if p == nil {
 		return []string{}
 	}
+
 	state := "to be accepted or rejected"
 	if p.Rejected {
 		state = "rejected"

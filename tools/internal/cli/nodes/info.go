@@ -17,19 +17,19 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// maxAsked limits the nodes that are asked at the same time.
+// maxAsked limits how many nodes "gnt-node info" queries concurrently.
 const maxAsked = 16
 
-// nodeReport is the JSON of gnt-node info for one node.
+// nodeReport is the JSON output of "gnt-node info" for one node.
 type nodeReport struct {
 	wire.Node
-	State json.RawMessage `json:"state"` // the node's own answer; null: it did not answer
-	Error string          `json:"error"` // why it did not answer
+	State json.RawMessage `json:"state"` // state reported by the node itself; null if it did not answer
+	Error string          `json:"error"` // why the node's state could not be fetched
 
-	Details wire.NodeDetails `json:"details"` // what the cluster knows about it
+	Details wire.NodeDetails `json:"details"` // what the cluster has recorded about the node
 }
 
-// NewNodeInfoCommand returns the command info.
+// NewNodeInfoCommand returns the command "gnt-node info".
 func NewNodeInfoCommand(a *core.App) *cobra.Command {
 	var verbose bool
 	cmd := a.AddJSONFlag(&cobra.Command{
@@ -67,7 +67,7 @@ func NewNodeInfoCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// inspectNodes asks several nodes at the same time.
+// inspectNodes fetches the details and the live state of each node, several nodes at a time.
 func inspectNodes(ctx context.Context, a *core.App, nodes []wire.Node) []nodeReport {
 	reports := make([]nodeReport, len(nodes))
 	task.ForEach(nodes, maxAsked, func(i int, n wire.Node) {
@@ -85,7 +85,7 @@ func inspectNodes(ctx context.Context, a *core.App, nodes []wire.Node) []nodeRep
 	return reports
 }
 
-// nodeState is the part of a node's answer that the text output shows.
+// nodeState is the part of a node's self-reported state that the text output shows.
 type nodeState struct {
 	Software   string          `json:"software"`
 	Version    cluster.Version `json:"version"`
@@ -100,7 +100,8 @@ type nodeState struct {
 	MasterAddress *rpc.AddressState `json:"master_address"`
 }
 
-// ListItems describes a node. The first items are Ganeti's, in its order and with its names.
+// listItems returns the full description of a node. The first items have the same names and order as in
+// Ganeti's output.
 func (r nodeReport) listItems() []output.Item {
 	n, d := r.Node, r.Details
 	out := []output.Item{
@@ -133,6 +134,7 @@ func (r nodeReport) listItems() []output.Item {
 		{Key: "ssh trust expires", Value: output.FormatTimeOr(d.SSHUntil, explainUnknown(d.EndUnknown))},
 		{Key: "pending", Value: append([]string{}, d.Pending...)},
 	}
+
 	return append(out, output.Item{Key: "answer", Value: r.describeAnswer()})
 }
 
@@ -165,6 +167,7 @@ func listCertificateItems(certs []wire.NodeCertificate) []output.Item {
 		for _, p := range c.Pins {
 			pins = append(pins, p.String())
 		}
+
 		out = append(out, output.Item{Key: c.Kind, Value: []output.Item{
 			{Key: "digest", Value: c.Digest.String()},
 			{Key: "key pins", Value: pins},
@@ -176,7 +179,8 @@ func listCertificateItems(certs []wire.NodeCertificate) []output.Item {
 	return out
 }
 
-// DescribeAnswer returns the node's own answer, or why there is none.
+// describeAnswer returns the state that the node itself has reported, as output items, or a string that
+// says why the state is missing.
 func (r nodeReport) describeAnswer() any {
 	var s nodeState
 	if r.Error == "" && json.Unmarshal(r.State, &s) != nil {
@@ -185,6 +189,7 @@ func (r nodeReport) describeAnswer() any {
 	if r.Error != "" {
 		return r.Error
 	}
+
 	return []output.Item{
 		{Key: "software", Value: s.Software},
 		{Key: "map", Value: fmt.Sprintf("%s %s", s.Version, s.Hash.Short())},
@@ -198,7 +203,8 @@ func (r nodeReport) describeAnswer() any {
 	}
 }
 
-// clusterAddress describes what a node does with the cluster address.
+// clusterAddress describes whether a node holds the cluster address, the IP address that moves with the
+// master.
 func clusterAddress(a *rpc.AddressState) string {
 	switch {
 	case a == nil:
@@ -211,7 +217,8 @@ func clusterAddress(a *rpc.AddressState) string {
 	return "not held"
 }
 
-// describeIsolation says whether a node can be in a scope.
+// describeIsolation describes the state of a node's isolation, the step that the node must complete
+// before an administrator with a limited scope can be root on it.
 func describeIsolation(d wire.NodeDetails) string {
 	switch d.Isolation {
 	case "":

@@ -18,12 +18,13 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// nodeObject is the JSON of gnt-node list without -o. Later releases may add members.
+// nodeObject lists the fields that "gnt-node list --json" prints unless -o selects others. Later
+// releases may add fields.
 var nodeObject = []string{
 	"uuid", "name", "role", "address", "master_candidate", "drained", "offline", "master_capable", "vm_capable", "voter", "map_version", "health",
 }
 
-// NewListNodesCommand returns the command list.
+// NewListNodesCommand returns the command "gnt-node list".
 func NewListNodesCommand(a *core.App) *cobra.Command {
 	l := &listing.Options[wire.Node]{
 		Table:    query.Nodes,
@@ -67,10 +68,11 @@ func NewListNodesCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// mostUnhealthy limits the names in the note below the list.
+// mostUnhealthy is the maximum number of unhealthy nodes that the message below the node list mentions
+// by name.
 const mostUnhealthy = 10
 
-// noteUnhealthy names the nodes that are not healthy.
+// noteUnhealthy prints a message that lists the unhealthy nodes, and warns about locked ones.
 func noteUnhealthy(a *core.App, nodes []wire.Node) {
 	var names []string
 	for _, n := range nodes {
@@ -78,14 +80,16 @@ func noteUnhealthy(a *core.App, nodes []wire.Node) {
 			names = append(names, fmt.Sprintf("%s (%s)", n.Name, n.Health))
 		}
 	}
+
 	switch {
-	case a.AsJSON: // it has the member health
+	case a.AsJSON: // no message needed: the JSON has the field "health"
 	case len(nodes) > 1 && !slices.ContainsFunc(nodes, func(n wire.Node) bool { return n.MapVersion > 0 }):
 		a.PrintNote("The health of these nodes is not known here. On the master: gnt-node list -o +health")
 	case len(names) > 0:
 		a.PrintNote("Not healthy: %s. On the master, gnt-cluster verify says what to do.",
 			safetext.JoinItems(names, mostUnhealthy, ", "))
 	}
+
 	noteLocked(a, nodes)
 }
 
@@ -131,7 +135,7 @@ func fetchMatchingNodes(ctx context.Context, a *core.App, refs []string) ([]wire
 	return query.Nodes.Select(all, query.Any(any...)), nil
 }
 
-// noteLocked names the nodes of a list that wait to be unlocked.
+// noteLocked prints a warning for each of the nodes that is waiting to be unlocked.
 func noteLocked(a *core.App, nodes []wire.Node) {
 	for _, n := range nodes {
 		if n.Locked {
@@ -141,7 +145,8 @@ func noteLocked(a *core.App, nodes []wire.Node) {
 	}
 }
 
-// listOverview describes a node for a terminal: its health first, and no keys or digests.
+// listOverview returns the short description of a node for a terminal. It begins with the node's
+// health, and leaves out details such as keys and digests.
 func (r nodeReport) listOverview() []output.Item {
 	n, d := r.Node, r.Details
 	var s nodeState

@@ -17,7 +17,7 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// NewModifyCommand returns the command modify.
+// NewModifyCommand returns the command "gnt-node modify".
 func NewModifyCommand(a *core.App) *cobra.Command {
 	var m wire.NodeModify
 	var at addressOptions
@@ -64,7 +64,8 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// hasOtherSettings reports whether m sets a flag other than MasterCandidate, or moves the node.
+// hasOtherSettings reports whether m sets a flag other than MasterCandidate, or changes the node's
+// addresses or SSH port.
 func hasOtherSettings(m wire.NodeModify) bool {
 	setsState := m.Drained != nil || m.Offline != nil
 	setsCapability := m.MasterCapable != nil || m.VMCapable != nil
@@ -80,11 +81,14 @@ func modifyNode(
 	if len(noPromote) > 0 {
 		path = jobrun.AppendQuery(path, url.Values{"no-promote": noPromote}.Encode())
 	}
+
 	if takesRole(m) {
 		warnOfOwnKey(ctx, a, s, node)
 	}
+
 	describe := func(e *jobend.Ending) error { return describeModification(ctx, a, s, e, node, m) }
 	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, path, m, describe)
+
 	refusal, isRefused := errors.AsType[*core.PrereqError](err)
 	lacksHint := isRefused && refusal.Hint == ""
 	if lacksHint && isDemotionOfMaster(ctx, a, node, m) {
@@ -93,7 +97,7 @@ func modifyNode(
 	return a.SuggestNodes(ctx, err, node)
 }
 
-// takesRole reports whether m would take the role of a candidate.
+// takesRole reports whether applying m to a master candidate would demote it.
 func takesRole(m wire.NodeModify) bool {
 	return opcode.Request{
 		ID:        opcode.NodeSetParams,
@@ -104,8 +108,8 @@ func takesRole(m wire.NodeModify) bool {
 	}.TakesRole()
 }
 
-// isDemotionOfMaster reports whether m would take the role of candidate from the current master.
-// It returns false if the node cannot be read.
+// isDemotionOfMaster reports whether node is the current master and m would demote it. It returns false
+// if fetching the node fails.
 func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
 	if !takesRole(m) {
 		return false
@@ -115,21 +119,23 @@ func isDemotionOfMaster(ctx context.Context, a *core.App, node string, m wire.No
 	return err == nil && n.RoleName == cluster.RoleMaster
 }
 
-// confirmMasterCapable asks before a node that is or was in a scope becomes master capable, and
-// passes the consent on as m.Force. If the node cannot be read, m.Force stays false, so the master
-// still refuses such a node.
+// confirmMasterCapable asks for confirmation before making a node master capable if it is or was in a
+// scope, meaning that administrators with limited rights were root on it. It passes the consent on as
+// m.Force. If fetching the node fails, m.Force stays false, so the master still refuses such a node.
 func confirmMasterCapable(ctx context.Context, a *core.App, s jobrun.Submission, node string, m *wire.NodeModify) error {
 	becomesCapable := m.MasterCapable != nil && *m.MasterCapable
 	mayNeedConsent := becomesCapable && !m.Force && !a.Client.IsRemote()
 	if !mayNeedConsent {
 		return nil
 	}
+
 	var d wire.NodeDetails
 	err := a.Client.Get(ctx, core.BuildNodePath(node, "/details"), &d)
 	m.Force = err == nil && d.WasScoped
 	if !m.Force || s.DryRun {
 		return nil
 	}
+
 	a.PrintWarning("WARNING: Node %s is or was in a scope. Scoped people were root there, "+
 		"and what they left behind is root on all nodes once it is a master candidate.", node)
 	a.PrintWarning("Unless you trust them with that, install the machine again first. They lose their access to it.")

@@ -13,7 +13,7 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// NewRemoveCommand returns the command remove.
+// NewRemoveCommand returns the command "gnt-node remove".
 func NewRemoveCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var force bool
@@ -54,15 +54,16 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 	return cmd
 }
 
-// hasLastingAccess reports whether access to a removed machine has no end. Its finding then says how to leave.
+// hasLastingAccess reports whether the job lists access to the removed machine that never expires. In
+// that case, the job's finding already tells the user to run "noded leave".
 func hasLastingAccess(job jobend.Job, node string) bool {
 	return slices.ContainsFunc(job.Remaining, func(e remaining.Entry) bool {
 		return e.Reason == remaining.RemovedMachine && e.Until == nil && namesNode(node, e.Node)
 	})
 }
 
-// describeRemoval sets the result of a removal. Without a terminal, it is printed only if the job
-// has a summary of remaining access, or leaves something open.
+// describeRemoval sets the result message for the removal of a node. Without a terminal, the message is
+// printed only if the job has a summary of remaining access, or its change is not fully in effect.
 func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
 	e.Result = "Node " + node + " is removed."
 	e.Quiet = len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0

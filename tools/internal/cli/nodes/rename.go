@@ -12,7 +12,7 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// NewRenameCommand returns the command rename.
+// NewRenameCommand returns the command "gnt-node rename".
 func NewRenameCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	cmd := a.AddJSONFlag(&cobra.Command{

@@ -19,33 +19,37 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// ModifyReport is the JSON of gnt-node modify.
+// ModifyReport is the JSON output of "gnt-node modify".
 type ModifyReport struct {
 	Job         int64              `json:"job"`
 	Node        string             `json:"node"`
-	Changes     [][2]string        `json:"changes"` // flag, and True or False
+	Changes     [][2]string        `json:"changes"` // pairs of name and new value, such as ["drained", "True"]
 	Unreachable []wire.Unreachable `json:"unreachable"`
 }
 
-// roleChanged is the JSON of a command that may take a role away, or remove a node.
+// roleChanged is the JSON output of a command that may demote or remove a node.
 type roleChanged struct {
 	ModifyReport
-	Remaining  remaining.List `json:"remaining"`
-	Incomplete []string       `json:"incomplete,omitempty"` // other nodes on which a part of the change is not done
+	Remaining remaining.List `json:"remaining"`
+
+	// Incomplete lists the nodes, besides the unreachable ones, on which part of the change is not
+	// done.
+	Incomplete []string `json:"incomplete,omitempty"`
 	jobrun.LastKeys
 }
 
-// decodeNodeChange returns the changes that a job has made to a node. The job's result also has a
-// pair for each node on which it is incomplete; those pairs are left out.
+// decodeNodeChange returns the changes that a job has made to a node. The job's result is a list of
+// name-value pairs. Pairs that only report a node on which the job is incomplete are left out.
 func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
 	changes, err := job.DecodeChanges()
 	changes = slices.DeleteFunc(changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
 	return ModifyReport{job.ID, node, changes, job.Unreachable}, err
 }
 
-// describeModification reports a successful job of modifyNode in one of three forms: JSON, a sentence
-// for a person at a terminal, or Ganeti's list of changed flags, which scripts parse. A terminal
-// also gets the list for a dry run, and for changes that no sentence covers.
+// describeModification reports the result of a successful job of modifyNode. The output is JSON with
+// --json, a sentence such as "Demoted node2" on a terminal, and otherwise Ganeti's list of changed
+// flags, which scripts parse. A terminal also gets that list for a dry run, and for changes that have
+// no sentence.
 func describeModification(
 	ctx context.Context, a *core.App, s jobrun.Submission, e *jobend.Ending, node string, m wire.NodeModify,
 ) error {
@@ -56,14 +60,17 @@ func describeModification(
 	if a.AsJSON || err != nil {
 		return err
 	}
+
 	if len(report.Changes) == 0 {
 		a.PrintNote("%s", describeUnchanged(e.Job, node, m))
 		return nil
 	}
+
 	prefersSentence := wantsSentence(a) && !s.DryRun
 	if prefersSentence && describeRoleChange(ctx, a, e, node, report.Changes) {
 		return nil
 	}
+
 	a.PrintData("%s node %s", s.ChooseWording("Modified", "Would modify"), node)
 	for _, c := range report.Changes {
 		a.PrintData(" - %-5s -> %s", c[0], c[1])
@@ -71,7 +78,8 @@ func describeModification(
 	return nil
 }
 
-// The changes in a job's result for which describeRoleChange has a sentence.
+// The flag changes in a job's result that describeRoleChange can report as a sentence, such as "Drained
+// node2".
 var (
 	promoted   = [2]string{"master_candidate", "True"}
 	demoted    = [2]string{"master_candidate", "False"}
@@ -81,13 +89,14 @@ var (
 	setOnline  = [2]string{"offline", "False"}
 )
 
-// wantsSentence reports whether the output is text, and both output streams are terminals.
+// wantsSentence reports whether to print the result as a sentence for a human reader: --json is not
+// set, and both output streams are terminals.
 func wantsSentence(a *core.App) bool {
 	return !a.AsJSON && a.IsInteractive() && output.IsTerminal(a.Out)
 }
 
-// describeRoleChange sets the result of a command that has changed flags of a node. It returns false
-// if no sentence says all of these changes.
+// describeRoleChange sets the result in e to a sentence about the node's changed flags, such as
+// "Demoted node2". It returns false if no single sentence covers all the changes.
 func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node string, changes [][2]string) bool {
 	var m *wire.Map
 	if slices.Contains(changes, promoted) || slices.Contains(changes, demoted) {
@@ -95,10 +104,12 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 		noteSingleVoter(e, m)
 	}
 
-	// Another flag may demote or promote the node. The result names that flag, and a finding the promotion.
+	// Changing another flag, such as drained, may demote or promote the node as a side effect. The
+	// result message then mentions that other flag, and a promotion is reported in a separate finding.
 	others := slices.DeleteFunc(slices.Clone(changes), func(c [2]string) bool { return c == demoted || c == promoted })
 	isPromoted := slices.Contains(changes, promoted)
-	if isPromoted && len(e.Job.ListFindings().SelectCode(textform.CodePromotion)) == 0 { // a master up to 0.5.0
+	if isPromoted && len(e.Job.ListFindings().SelectCode(textform.CodePromotion)) == 0 {
+		// Masters up to release 0.5.0 send no finding for a promotion, so create it here.
 		if m == nil {
 			return false
 		}
@@ -125,8 +136,9 @@ func describeRoleChange(ctx context.Context, a *core.App, e *jobend.Ending, node
 	return true
 }
 
-// setResultWithReceipt sets the result to done, followed by the job's receipt: the finding that says
-// what the nodes have revoked. It removes that finding, which would otherwise be printed twice.
+// setResultWithReceipt sets e.Result to the text done, followed by the job's receipt, which is the
+// finding that says what the nodes have revoked. It removes that finding from e, so that it is not
+// printed twice.
 func setResultWithReceipt(e *jobend.Ending, done string) {
 	e.Result = done
 	isReceipt := func(f finding.Finding) bool { return f.Code == remaining.CodeReceipt }
@@ -136,8 +148,8 @@ func setResultWithReceipt(e *jobend.Ending, done string) {
 	}
 }
 
-// useTypedName replaces the node's full name with the one that the user typed, in the summary of its
-// remaining access and in its promotion. JSON keeps the full name.
+// useTypedName replaces the node's full name with the name that the user typed, in the findings that
+// summarize the node's remaining access or report its promotion. JSON output keeps the full name.
 func useTypedName(a *core.App, e *jobend.Ending, node string) {
 	for i, f := range e.Job.Findings {
 		if a.AsJSON || len(f.Subjects) != 1 {
@@ -158,7 +170,8 @@ func findReach(m *wire.Map) cluster.SSHReach {
 	return m.SSHReach
 }
 
-// namesNode reports whether an argument is a node's name, or the first labels of it.
+// namesNode reports whether ref is the node's full name or its leading DNS labels, such as "node2" for
+// "node2.example.org".
 func namesNode(ref string, name cluster.Name) bool {
 	return strings.HasPrefix(string(name)+".", strings.ToLower(ref)+".")
 }
@@ -172,7 +185,8 @@ func noteSingleVoter(e *jobend.Ending, m *wire.Map) {
 	}
 }
 
-// fetchMap returns the newest map, or nil. The change is made, so an error must not fail the command.
+// fetchMap returns the newest candidate map, or nil after an error. The map is needed only for
+// messages, often after the change has been made, so an error must not fail the command.
 func fetchMap(ctx context.Context, a *core.App) *wire.Map {
 	ctx, cancel := slack.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -183,16 +197,20 @@ func fetchMap(ctx context.Context, a *core.App) *wire.Map {
 	return &m
 }
 
-// describeUnchanged says why a command has changed no flag.
+// describeUnchanged returns the message for a job that has changed none of the node's flags.
 func describeUnchanged(job jobend.Job, node string, m wire.NodeModify) string {
 	isOnlyRole := m.MasterCandidate != nil && !hasOtherSettings(m)
 	switch {
-	case len(job.Progress) > 0: // it may have filled the pool, or replaced a shared key
+	case len(job.Progress) > 0:
+		// Do not say "Nothing changed": the job may have filled the candidate pool, or replaced a
+		// shared key.
 		return "The role and settings of " + node + " are unchanged."
 	case !isOnlyRole:
 		return "Nothing changed: " + node + " has these settings already."
 	case *m.MasterCandidate:
 		return "Nothing changed: " + node + " is a master candidate already."
 	}
-	return "The role is unchanged: " + node + " is not a master candidate." // the job may have stored that it stays out
+	// Do not say "Nothing changed": the job may have recorded that the node is to stay out of the
+	// candidate pool.
+	return "The role is unchanged: " + node + " is not a master candidate."
 }

@@ -10,7 +10,7 @@ import (
 	"rolekey/tools/internal/cli/jobrun"
 )
 
-// NewPromoteCommand returns the command promote.
+// NewPromoteCommand returns the command "gnt-node promote".
 func NewPromoteCommand(a *core.App) *cobra.Command {
 	return newRoleCommand(a, true, &cobra.Command{
 		Use:     "promote NODE...",
@@ -19,7 +19,7 @@ func NewPromoteCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// NewDemoteCommand returns the command demote.
+// NewDemoteCommand returns the command "gnt-node demote".
 func NewDemoteCommand(a *core.App) *cobra.Command {
 	return newRoleCommand(a, false, &cobra.Command{
 		Use:     "demote NODE...",
@@ -28,11 +28,12 @@ func NewDemoteCommand(a *core.App) *cobra.Command {
 	})
 }
 
-// newRoleCommand adds arguments, flags and action to cmd, which then makes nodes master candidates
-// or regular nodes. Each node gets a job of its own.
+// newRoleCommand completes cmd as a command that promotes the given nodes if candidate is true, and
+// demotes them otherwise. It runs a separate job for each node.
 func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Command {
 	m := wire.NodeModify{MasterCandidate: &candidate}
 	var s jobrun.Submission
+
 	cmd = a.AddJSONFlag(cmd)
 	cmd.Args = core.AtLeastOne
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -44,6 +45,7 @@ func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Comm
 			return modifyNode(cmd.Context(), a, s, node, m, noPromote...)
 		})
 	}
+
 	if !candidate {
 		cmd.Flags().BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
 		s.AddRotateFlag(cmd)
@@ -52,11 +54,11 @@ func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Comm
 	return cmd
 }
 
-// forEachNode calls do for each node in turn. It continues after an error unless ctx is done, so
-// that one refusal does not leave the other nodes with their roles.
+// forEachNode calls do for each node in turn. It continues after an error unless ctx is done, so that a
+// refusal for one node does not keep the other nodes from changing their roles.
 //
-// With several nodes, it prints each error at once, and returns only an exit code: that of the
-// first failure, or else ExitPending if a change leaves something open.
+// With several nodes, it prints each error at once, and the returned error carries only an exit code:
+// that of the first failure, or else ExitPending if a change is not yet fully in effect.
 func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node string) error) error {
 	if len(nodes) == 1 {
 		return do(nodes[0])
@@ -70,7 +72,7 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 		}
 
 		nodeCode := core.FindExitCode(err)
-		if nodeCode != core.ExitPending { // App.End has printed what is open
+		if nodeCode != core.ExitPending { // for ExitPending, App.End has already printed the details
 			a.PrintWarning("Node %s:", node)
 			core.PrintError(a.Err, err)
 		}

@@ -18,11 +18,11 @@ import (
 	"rolekey/tools/internal/jobend"
 )
 
-// tagTarget is a kind of object with tags.
+// tagTarget describes what a tag command acts on: a node or the cluster.
 type tagTarget struct {
 	program string
-	args    string // how the object is named in a usage line
-	named   int    // how many arguments name it
+	args    string // placeholder for the target in the usage line, such as "NODE "
+	named   int    // number of leading arguments that identify the target
 	path    func(args []string) string
 }
 
@@ -95,7 +95,7 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 
 // isNodeName reports whether a word is the full or the short name of a node.
 func isNodeName(ctx context.Context, a *core.App, word string) bool {
-	nodes, _ := a.FetchNodes(ctx, nil) // only a warning depends on it
+	nodes, _ := a.FetchNodes(ctx, nil) // ignore errors: the result only decides whether to warn
 	for _, n := range nodes {
 		if strings.HasPrefix(string(n.Name)+".", word+".") {
 			return true
@@ -104,18 +104,21 @@ func isNodeName(ctx context.Context, a *core.App, word string) bool {
 	return false
 }
 
-// MaxTagFile limits the size of a file with tags. A job accepts no more.
+// MaxTagFile limits the size of a file with tags. A job could not accept more data than this.
 const MaxTagFile = 64 << 10
 
-// withFile adds the lines of a file to tags.
+// withFile returns tags plus the tags in the file named from, one per line. If from is empty, it
+// returns tags unchanged.
 func withFile(tags []string, from string, stdin io.Reader) ([]string, error) {
 	if from == "" {
 		return tags, nil
 	}
+
 	text, err := usertext.Read(from, stdin, MaxTagFile)
 	if err != nil {
 		return nil, core.UsageErrorf("read tags: %v", err)
 	}
+
 	tags = slices.Clone(tags)
 	for _, tag := range usertext.Lines(text) {
 		tags = append(tags, tag)
@@ -205,11 +208,13 @@ func searchTags(ctx context.Context, a *core.App, pattern *regexp.Regexp) ([]fou
 			}
 		}
 	}
+
 	var tags []string
 	if err := a.Client.Get(ctx, "/2/tags", &tags); err != nil {
 		return nil, err
 	}
 	add("/cluster", tags)
+
 	nodes, err := a.FetchNodes(ctx, nil)
 	for _, n := range nodes {
 		add("/nodes/"+string(n.Name), n.Tags)

@@ -13,7 +13,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// NewTokensCommand returns the command tokens.
+// NewTokensCommand returns the command "gnt-node tokens".
 func NewTokensCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "tokens",
