@@ -10,9 +10,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Owner returns the nodes that the map lets log in with a key, as one entry. In the cluster's
-// shared mode several nodes have the same key: then the entry has the addresses of all. ok is
-// false if the map lets nobody in with this key.
+// Owner returns the authorized_keys entry of the node that m allows to log in with the public key. If
+// several nodes have that key, as in the shared key mode, the entry has the source addresses of all of
+// them. ok is false if m allows no node to log in with the key.
 func Owner(m *candmap.Map, key []byte) (entry sshkeys.Authorized, ok bool) {
 	for _, a := range sshd.Authorized(m) {
 		for _, k := range a.Keys {

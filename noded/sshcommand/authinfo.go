@@ -17,22 +17,23 @@ import (
 	"rolekey/sshkeys"
 )
 
-// noteAuthInfo marks that the sshd that runs may not have ExposeAuthInfo in force, in the folder
-// of the node's identity.
+// noteAuthInfo is the name of a marker file in the node directory. It exists while the running sshd may
+// not have loaded the setting ExposeAuthInfo yes.
 const noteAuthInfo = "sshd-authinfo"
 
-// authInfo is the setting ExposeAuthInfo of this machine's sshd. With it sshd tells each
-// session by which key it was made. noded sets it in a drop-in of its own, whether sshd asks
-// noded for keys or not. The administrator may set it instead.
+// authInfo is the state of sshd's ExposeAuthInfo setting, which makes sshd tell each session which key
+// authenticated it. noded turns the setting on in a separate drop-in file, whether or not sshd asks
+// noded for keys. The administrator may turn it on instead.
 type authInfo struct {
-	dropIn  bool      // the drop-in was right after the last look
-	answer  int       // Settings.Answer at the last look
-	problem error     // why sshd does not tell
-	retry   time.Time // the earliest time of the next attempt
+	dropIn  bool      // whether the drop-in had the expected content after the last check
+	answer  int       // the value of sshd.Settings.Answer at the last check
+	problem error     // why sshd does not expose the sessions' keys; nil if it does
+	retry   time.Time // earliest time of the next attempt after a failure
 }
 
-// Expose makes sshd tell by which keys the sessions of the account were made, if the cluster
-// manages SSH. Like Follow it must not run at the same time as other changes.
+// Expose turns on sshd's ExposeAuthInfo for the managed account, so that noded can find out which key
+// authenticated each session. If the cluster does not manage SSH, it calls Conceal instead. Like
+// Follow, it must not run concurrently with other methods that change sshd's configuration.
 func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.NodeID) {
 	if !sshd.Managed(v) {
 		if err := c.Conceal(ctx); err != nil {
@@ -43,7 +44,7 @@ func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.Node
 
 	set, err := c.cfg.SSHD.CurrentFor(ctx, v, node)
 	if err != nil || !set.Told() {
-		return // the files of keys report an error
+		return // the code that writes the key files reports the error
 	}
 
 	last := c.authInfo()
@@ -62,7 +63,7 @@ func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.Node
 	c.settleAuthInfo(next)
 }
 
-// settleAuthInfo notes the result of an attempt.
+// settleAuthInfo stores the result of an attempt to turn on ExposeAuthInfo, and logs a new problem.
 func (c *Command) settleAuthInfo(next authInfo) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +73,7 @@ func (c *Command) settleAuthInfo(next authInfo) {
 	c.info = next
 }
 
-// hasAuthInfo reports whether the drop-in is right.
+// hasAuthInfo reports whether the ExposeAuthInfo drop-in exists and has the expected content.
 func (c *Command) hasAuthInfo(set *sshd.Settings) bool {
 	text, err := sshkeys.AuthInfoDropIn(set.Account.Name)
 	return err == nil && sshkeys.HasDropIn(c.cfg.Paths.SSHDAuthInfo(), text)
@@ -84,7 +85,8 @@ func (c *Command) authInfo() authInfo {
 	return c.info
 }
 
-// Tells reports whether sshd tells by which keys sessions were made. problem says why not.
+// Tells reports whether sshd exposes which key authenticated each session, as of the last check by
+// Expose. If that check found that it does not, problem gives the reason.
 func (c *Command) Tells() (tells bool, problem error) {
 	info := c.authInfo()
 	return info.answer != 0 && info.problem == nil, info.problem
@@ -92,8 +94,9 @@ func (c *Command) Tells() (tells bool, problem error) {
 
 func (c *Command) noteAuthInfo() string { return filepath.Join(c.cfg.Paths.NodeDir(), noteAuthInfo) }
 
-// applyAuthInfo writes the drop-in where it can, and has sshd read its configuration when that
-// has come to say ExposeAuthInfo yes, by whatever means. problem says why it does not.
+// applyAuthInfo writes the ExposeAuthInfo drop-in if possible. It reloads sshd after writing, and also
+// when the setting has been turned on in another way, such as by the administrator. problem explains
+// why the setting is still off in sshd's configuration; err is a failure of the attempt itself.
 func (c *Command) applyAuthInfo(ctx context.Context, set *sshd.Settings) (problem, err error) {
 	wrote, err := c.writeAuthInfo(set)
 	if err == nil {
@@ -102,9 +105,11 @@ func (c *Command) applyAuthInfo(ctx context.Context, set *sshd.Settings) (proble
 	if err == nil && (wrote || (problem == nil && atomicfile.Exists(c.noteAuthInfo()))) {
 		err = c.reload(ctx, set.PidFile())
 	}
+
 	switch {
 	case err != nil && wrote:
-		return nil, errors.Join(err, atomicfile.Remove(c.cfg.Paths.SSHDAuthInfo())) // it must not keep sshd from starting
+		// Remove the new drop-in again, so that it cannot keep sshd from starting.
+		return nil, errors.Join(err, atomicfile.Remove(c.cfg.Paths.SSHDAuthInfo()))
 	case err != nil:
 		return nil, err
 	case problem != nil:
@@ -113,14 +118,16 @@ func (c *Command) applyAuthInfo(ctx context.Context, set *sshd.Settings) (proble
 	return nil, atomicfile.Remove(c.noteAuthInfo())
 }
 
-// writeAuthInfo writes the drop-in, unless it is right or has no folder. An sshd that does not
-// know the setting would refuse to start.
+// writeAuthInfo writes the ExposeAuthInfo drop-in, unless it is up to date, or its directory is missing
+// and not included by sshd_config. It returns errNoAuthInfo if sshd does not support the setting,
+// because such an sshd would refuse to start with the drop-in.
 func (c *Command) writeAuthInfo(set *sshd.Settings) (wrote bool, err error) {
 	path := c.cfg.Paths.SSHDAuthInfo()
 	text, err := sshkeys.AuthInfoDropIn(set.Account.Name)
 	if err != nil || sshkeys.HasDropIn(path, text) {
 		return false, err
 	}
+
 	for _, q := range c.cfg.SSHD.Questions() {
 		if !q.Answer.KnowsAuthInfo() {
 			return false, errNoAuthInfo
@@ -129,6 +136,7 @@ func (c *Command) writeAuthInfo(set *sshd.Settings) (wrote bool, err error) {
 	if exists, err := c.makeFolder(path); err != nil || !exists {
 		return false, err
 	}
+
 	if err := mark(c.noteAuthInfo(), c.cfg.Paths.NodeDir()); err != nil {
 		return false, err
 	}
@@ -138,8 +146,8 @@ func (c *Command) writeAuthInfo(set *sshd.Settings) (wrote bool, err error) {
 	return true, sshkeys.WriteDropIn(path, text)
 }
 
-// Conceal takes the drop-in for ExposeAuthInfo away. An sshd that has not heard of that
-// yet tells more than it must, and does no harm.
+// Conceal removes the ExposeAuthInfo drop-in and reloads sshd. A failed reload is only logged, because
+// it does no harm if sshd keeps exposing the sessions' keys.
 func (c *Command) Conceal(ctx context.Context) error {
 	path := c.cfg.Paths.SSHDAuthInfo()
 	if !atomicfile.Exists(path) {

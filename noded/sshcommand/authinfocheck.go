@@ -12,18 +12,22 @@ import (
 
 var errNoAuthInfo = errors.New("sshd does not say that it has the setting ExposeAuthInfo, which came with OpenSSH 7.6")
 
-// CheckAuthInfo returns why sshd does not tell the keys of sessions. It returns nil if sshd
-// does, or will when Expose has written the drop-in. It changes nothing and needs no cluster.
+// CheckAuthInfo returns an error that explains why ExposeAuthInfo is off in sshd's configuration. It
+// returns nil if the setting is on, or will be once Expose has written its drop-in. It changes nothing,
+// and works on a machine that is not in a cluster.
 func (c *Command) CheckAuthInfo(ctx context.Context) error {
 	set, err := c.cfg.SSHD.Current(ctx)
 	if err != nil {
 		return err
 	}
-	hadDropIn := c.hasAuthInfo(set) // before sshd is asked, because Expose may write it meanwhile
+
+	// Check for the drop-in before querying sshd, because Expose may write it in the meantime.
+	hadDropIn := c.hasAuthInfo(set)
 	problem, err := c.findHiding(ctx)
 	if err != nil || problem == nil {
 		return err
 	}
+
 	if errors.Is(problem, errNoAuthInfo) || hadDropIn || !c.includes(c.cfg.Paths.SSHDAuthInfo()) {
 		return problem
 	}
@@ -33,7 +37,8 @@ func (c *Command) CheckAuthInfo(ctx context.Context) error {
 	return nil
 }
 
-// findHiding asks sshd about every kind of login. problem says why it hides the keys of one.
+// findHiding queries sshd's configuration for each kind of login that its Match blocks distinguish. If
+// ExposeAuthInfo is off for any of them, problem explains why. err is a failure to query sshd.
 func (c *Command) findHiding(ctx context.Context) (problem, err error) {
 	for _, q := range c.cfg.SSHD.Questions() {
 		conf, err := c.cfg.SSHD.Program(ctx).Ask(ctx, q.Login)
@@ -47,10 +52,11 @@ func (c *Command) findHiding(ctx context.Context) (problem, err error) {
 	return nil, nil
 }
 
-// explainHiding says why sshd hides keys under a configuration, and what cures that.
+// explainHiding returns an error that says why ExposeAuthInfo is off in conf, and how to turn it on.
 func (c *Command) explainHiding(ctx context.Context, conf sshkeys.Config) error {
 	path := c.cfg.Paths.SSHDAuthInfo()
 	cause := fault.Fault{Code: fault.SSHDSetup, Text: conf.HidesKeys(), Setting: "ExposeAuthInfo", Place: conf.At("ExposeAuthInfo")}
+
 	switch {
 	case !conf.KnowsAuthInfo():
 		return errNoAuthInfo
@@ -67,7 +73,8 @@ func (c *Command) explainHiding(ctx context.Context, conf sshkeys.Config) error 
 	return fmt.Errorf("%w, and %w", cause, c.explainUnread(ctx, path))
 }
 
-// logsKeys reports whether the journal has the key of each login. Of several methods it has only the last.
+// logsKeys reports whether the systemd journal records the key of each login. That is not so if sshd
+// requires several authentication methods, because it logs only the last one.
 func (c *Command) logsKeys(ctx context.Context, conf sshkeys.Config) bool {
 	host := systemd.Open(c.cfg.Paths)
 	return host != nil && !conf.IsQuiet() && !conf.DemandsSeveralMethods() && !c.cfg.SSHD.DemandsSeveralMethods() && host.HasJournal(ctx)

@@ -10,24 +10,26 @@ import (
 	"rolekey/sshkeys"
 )
 
-// errForeignCommand says that the administrator uses AuthorizedKeysCommand.
+// errForeignCommand means that the administrator has configured another AuthorizedKeysCommand.
 var errForeignCommand = errors.New("sshd_config has an AuthorizedKeysCommand of its own")
 
-// install writes the drop-in and makes sshd read it, unless the administrator has
-// configured something else. After a failure the drop-in is gone, and sshd is reloaded only if
-// it may have read one.
+// install writes the AuthorizedKeysCommand drop-in and reloads sshd. It fails if the administrator has
+// configured another command. After a failure it removes the drop-in, and reloads sshd only if sshd may
+// have loaded this drop-in or an earlier one.
 func (c *Command) install(ctx context.Context, set *sshd.Settings) error {
 	known := c.leftover()
 	err := c.writeDropIn(ctx, set)
 	if err != nil && !known {
 		return errors.Join(err, atomicfile.Remove(c.cfg.Paths.SSHDDropIn()), c.unmark())
 	}
+
 	if err == nil {
 		err = c.reload(ctx, set.PidFile())
 	}
 	if err != nil {
 		return errors.Join(err, c.Withdraw(ctx))
 	}
+
 	c.setInstalled(true)
 	return nil
 }
@@ -38,7 +40,8 @@ func (c *Command) setInstalled(installed bool) {
 	c.installed = installed
 }
 
-// writeDropIn writes the drop-in, and checks that it will have effect.
+// writeDropIn writes the AuthorizedKeysCommand drop-in, and checks that it will take effect when sshd
+// reloads.
 func (c *Command) writeDropIn(ctx context.Context, set *sshd.Settings) error {
 	kc := c.keyCommand(set)
 	text, err := kc.Render()
@@ -76,14 +79,15 @@ func (c *Command) writeDropIn(ctx context.Context, set *sshd.Settings) error {
 	return c.checkIncluded(ctx, set, path)
 }
 
-// checkIncluded asks sshd again about each kind of login, and reports one for which the
-// drop-in has no effect.
+// checkIncluded queries sshd's configuration again for each kind of login. It returns an error if any
+// of them does not get its AuthorizedKeysCommand from the drop-in at path.
 func (c *Command) checkIncluded(ctx context.Context, set *sshd.Settings, path string) error {
 	kc := c.keyCommand(set)
 	line, err := kc.Line()
 	if err != nil {
 		return err
 	}
+
 	for _, q := range c.cfg.SSHD.Questions() {
 		conf, err := c.cfg.SSHD.Program(ctx).Ask(ctx, q.Login)
 		if err != nil {
@@ -96,18 +100,20 @@ func (c *Command) checkIncluded(ctx context.Context, set *sshd.Settings, path st
 	return nil
 }
 
-// checkForeign reports an AuthorizedKeysCommand of the administrator's, for any kind of
-// login.
+// checkForeign returns errForeignCommand if the administrator has configured another
+// AuthorizedKeysCommand for any kind of login.
 func (c *Command) checkForeign(ctx context.Context, set *sshd.Settings) error {
 	kc := c.keyCommand(set)
 	own, err := kc.Line()
 	if err != nil {
 		return err
 	}
+
 	asked := map[sshkeys.Login]bool{}
 	for _, q := range c.cfg.SSHD.Questions() {
 		found := q.Answer.Source.Command
-		// Where ours is in force it may hide another one.
+		// noded's drop-in may mask the administrator's command, so also query sshd about a login to
+		// which the drop-in does not apply.
 		if l := q.Login.Besides(); (found == "" || found == own) && !asked[l] {
 			asked[l] = true
 			other, err := c.cfg.SSHD.Program(ctx).Ask(ctx, l)
@@ -116,6 +122,7 @@ func (c *Command) checkForeign(ctx context.Context, set *sshd.Settings) error {
 			}
 			found = other.Source.Command
 		}
+
 		if found != "" && found != own {
 			return fmt.Errorf("%w (%.200s), which Rolekey leaves as it is", errForeignCommand, found)
 		}
@@ -123,13 +130,15 @@ func (c *Command) checkForeign(ctx context.Context, set *sshd.Settings) error {
 	return nil
 }
 
-// Withdraw makes sshd stop asking noded. The keys must be in authorized_keys before.
+// Withdraw removes the AuthorizedKeysCommand drop-in and reloads sshd, so that sshd stops asking noded
+// for keys. The caller must first write the keys to authorized_keys.
 func (c *Command) Withdraw(ctx context.Context) error {
 	c.endTrial()
 	c.setInstalled(false)
 	if !c.leftover() {
 		return nil
 	}
+
 	if err := c.mark(); err != nil {
 		return err
 	}
@@ -139,16 +148,18 @@ func (c *Command) Withdraw(ctx context.Context) error {
 	if err := atomicfile.Remove(c.cfg.Paths.SSHDDropIn()); err != nil {
 		return fmt.Errorf("stop sshd from asking noded for keys: %w", err)
 	}
+
 	if err := c.cfg.Step("sshd withdrawn"); err != nil {
 		return err
 	}
 	if err := c.reloadOwn(ctx); err != nil {
 		return fmt.Errorf("stop sshd from asking noded for keys: %w", err)
 	}
+
 	return c.unmark()
 }
 
-// reloadOwn finds out which sshd to reload.
+// reloadOwn looks up the pid file in sshd's configuration, and reloads the sshd that it identifies.
 func (c *Command) reloadOwn(ctx context.Context) error {
 	account, err := c.cfg.SSHD.Account()
 	if err != nil {
@@ -161,13 +172,14 @@ func (c *Command) reloadOwn(ctx context.Context) error {
 	return c.reload(ctx, conf.Source.PidFile)
 }
 
-// leftover reports whether sshd was told to ask, or may have been.
+// leftover reports whether sshd may be configured to ask noded for keys: either the drop-in exists, or
+// the marker file of an unfinished change does.
 func (c *Command) leftover() bool {
 	return atomicfile.Exists(c.cfg.Paths.SSHDDropIn()) || atomicfile.Exists(c.note())
 }
 
-// reload makes sshd read its configuration again. It checks the configuration first, because
-// a mistake in it would end sshd.
+// reload makes sshd read its configuration again. It validates the configuration first, because sshd
+// exits if it reloads an invalid one.
 func (c *Command) reload(ctx context.Context, pidFile string) error {
 	if err := c.cfg.SSHD.Program(ctx).Check(ctx); err != nil {
 		return err
@@ -182,11 +194,12 @@ func (c *Command) reload(ctx context.Context, pidFile string) error {
 	return c.cfg.Step("sshd reloaded")
 }
 
-// ownMachine reports whether every sshd of the machine is this node's. In a development
-// cluster other nodes share the machine.
+// ownMachine reports whether this node has the machine to itself, so that every sshd on it belongs to
+// this node. In a development cluster, several nodes share one machine.
 func (c *Command) ownMachine() bool { return c.cfg.Paths.Root == "" }
 
-// mark notes that sshd may not have read its configuration, and unmark that it has.
+// mark creates the marker file which records that sshd may not have loaded the latest change of the
+// drop-in. unmark removes the file.
 func (c *Command) mark() error { return mark(c.note(), c.cfg.Paths.NodeDir()) }
 
 func mark(note, dir string) error {

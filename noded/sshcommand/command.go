@@ -19,62 +19,63 @@ import (
 	"rolekey/sshkeys"
 )
 
-// NoteFile is the name of the note that marks an unfinished change, in the folder of the node's
-// identity.
+// NoteFile is the name of a marker file in the node directory. It exists while a change of sshd's
+// AuthorizedKeysCommand is unfinished.
 const NoteFile = "sshd-reload"
 
-// Config says how sshd is told to ask noded.
+// Config holds the parameters and dependencies of a Command.
 type Config struct {
 	SSHD    *sshd.Server
 	Paths   paths.Layout
-	Program string           // noded, as sshd starts it
-	From    netip.Addr       // this node's address; zero: the system chooses one
-	DialSSH sshprobe.Network // nil: this machine's
+	Program string           // path of the noded program for sshd to run
+	From    netip.Addr       // source address for test logins; if zero, the system chooses one
+	DialSSH sshprobe.Network // connects to sshd; nil means this machine's network
 	// Reload makes sshd read its configuration again.
 	Reload func(ctx context.Context, pidFile string) error
 	Now    func() time.Time
 	Log    *zap.Logger
-	Step   func(name string) error // is called before each step of a change; an error ends the change
+	Step   func(name string) error // called before each step of a change; an error aborts the change
 }
 
-// Command is the setting AuthorizedKeysCommand of this machine's sshd. Follow and Withdraw
-// change it, and must not run at the same time. The other methods may be called at any
-// time.
+// Command manages the AuthorizedKeysCommand setting of this machine's sshd. Follow and Withdraw change
+// the setting, and must not run concurrently with each other or with Expose. The other methods may be
+// called at any time.
 type Command struct {
 	cfg   Config
 	baits baits
-	news  chan struct{} // for Watch
-	ends  []time.Time   // when noded has lately ended an sshd that systemd has to start again
+	news  chan struct{} // wakes Watch when a test of sshd ends or a postponed reload is due
+	ends  []time.Time   // the last times at which noded terminated a socket-activated sshd
 
 	mu        sync.Mutex
 	loaded    bool
-	want      bool          // the cluster's setting at the last look
-	answer    int           // Settings.Answer at the last look
-	stamp     string        // Settings.Stamp at the last look
-	installed bool          // this run has had sshd read the drop-in
-	asks      bool          // sshd follows the drop-in
-	proven    bool          // this run has tested that
-	round     int           // grows whenever earlier trials cease to count
-	trial     *trial        // nil: none runs or waits for Follow
-	problem   error         // why sshd does not follow the cluster's setting
-	retry     time.Time     // the earliest time of the next attempt; zero: it is the first
-	pause     time.Duration // of the last back-off
-	postponed time.Time     // until when a reload of sshd waits; zero: none does
+	want      bool          // whether the cluster wanted ssh_authorize=command at the last Follow
+	answer    int           // the last seen value of sshd.Settings.Answer
+	stamp     string        // the last seen value of sshd.Settings.Stamp
+	installed bool          // this noded process has written the drop-in and reloaded sshd
+	asks      bool          // sshd is considered to ask noded for keys
+	proven    bool          // a test login by this process has confirmed that sshd asks noded
+	round     int           // incremented to invalidate the results of earlier trials
+	trial     *trial        // the trial that is running or whose result awaits Follow; nil if none
+	problem   error         // why the cluster's ssh_authorize setting is not in effect
+	retry     time.Time     // earliest time of the next attempt; zero for the first attempt
+	pause     time.Duration // length of the last back-off delay
+	postponed time.Time     // when a postponed reload of sshd is due; zero if none is postponed
 	info      authInfo
 }
 
-// New returns the setting. It changes nothing yet.
+// New returns a Command for cfg. It does not change sshd's configuration yet.
 func New(cfg Config) *Command { return &Command{cfg: cfg, news: make(chan struct{}, 1)} }
 
-// State reports whether sshd asks noded for keys. problem says why that is not as the
-// cluster wants it.
+// State reports whether sshd asks noded for keys. problem, if not nil, explains why the cluster's
+// ssh_authorize setting is not in effect or could not be confirmed.
 func (c *Command) State() (asks bool, problem error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.asks, c.problem
 }
 
-// ListPending reports a switch or a trial that has not succeeded yet, and a postponed reload.
+// ListPending returns the unfinished work on sshd: a switch of its key source or a test login that has
+// not succeeded yet, or a postponed reload.
 func (c *Command) ListPending() []pending.Work {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +85,8 @@ func (c *Command) ListPending() []pending.Work {
 	return pending.ReportIf(c.trial != nil || !c.postponed.IsZero(), pending.SSHD)
 }
 
-// Recheck has the next map test again whether sshd asks noded.
+// Recheck discards the results of earlier checks, so that the next calls of Follow and Expose test sshd
+// again.
 func (c *Command) Recheck() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,7 +94,8 @@ func (c *Command) Recheck() {
 	c.info = authInfo{}
 }
 
-// wanted reports whether the cluster wants sshd to ask. Without a roster nothing changes.
+// wanted reports whether the cluster's settings say that sshd should ask noded for keys. The setting is
+// in the roster; if v has no roster, wanted returns the current state, so that nothing changes.
 func (c *Command) wanted(v *candmap.View) bool {
 	if v.Roster == nil {
 		asks, _ := c.State()
@@ -101,8 +104,9 @@ func (c *Command) wanted(v *candmap.View) bool {
 	return sshd.Managed(v) && v.Roster.SSH().Authorize == cluster.AuthorizeCommand
 }
 
-// Replaces reports whether sshd asks noded and shall go on doing so. Then no key of the
-// cluster belongs in authorized_keys.
+// Replaces reports whether AuthorizedKeysCommand replaces authorized_keys: sshd asks noded for keys,
+// and the cluster still wants that. If so, the caller must leave the cluster's keys out of
+// authorized_keys.
 func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 	if !c.wanted(v) {
 		return false
@@ -119,7 +123,9 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 		c.stamp = set.Stamp
 		c.startOver()
 	}
-	if set.Answer != c.answer { // a new sshd may have other options; noded's own reloads cause that, too
+	if set.Answer != c.answer {
+		// Test again, because a restarted sshd may have other options. noded's own reloads of sshd lead
+		// here, too.
 		c.answer = set.Answer
 		c.proven = false
 	}
@@ -148,10 +154,12 @@ func (c *Command) keyCommand(set *sshd.Settings) sshkeys.KeyCommand {
 	return k
 }
 
-// settle notes the result of an attempt. After a problem the next attempt waits.
+// settle stores the result of an attempt to switch sshd's key source. If problem is not nil, it delays
+// the next attempt by retryAfter.
 func (c *Command) settle(asks, proven bool, problem error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if problem != nil {
 		c.retry = c.cfg.Now().Add(retryAfter)
 		c.cfg.Log.Warn("sshd does not follow the cluster's ssh_authorize", zap.Error(problem))
@@ -159,13 +167,15 @@ func (c *Command) settle(asks, proven bool, problem error) {
 	if asks != c.asks {
 		c.cfg.Log.Info("sshd takes the cluster's keys from another source", zap.Bool("asks noded", asks))
 	}
+
 	c.loaded = true
 	c.asks = asks
 	c.proven = proven
 	c.problem = problem
 }
 
-// addressOf returns where other nodes reach this node's sshd.
+// addressOf returns the address and port at which other nodes reach this node's sshd, or a loopback
+// address if the roster lists none.
 func addressOf(v *candmap.View, node cluster.NodeID, set *sshd.Settings) netip.AddrPort {
 	if v.Roster != nil {
 		if n := v.Roster.Node(node); n != nil && len(n.Addresses) > 0 {

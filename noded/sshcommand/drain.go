@@ -15,14 +15,16 @@ import (
 
 const (
 	drainTime  = 3 * time.Second
-	drainPause = 20 * time.Millisecond // between two looks
+	drainPause = 20 * time.Millisecond // polling interval of drainLogins
 )
 
-// selectLogins returns a filter for the logins to this node that the cluster's keys can open.
+// selectLogins returns a filter that matches SSH logins to this node from the addresses at which the
+// cluster's keys are valid.
 func (c *Command) selectLogins(v *candmap.View, node cluster.NodeID) (f processes.LoginFilter) {
 	for _, a := range sshd.Authorized(v.Map.Map) {
 		f.From = append(f.From, a.From...)
 	}
+
 	if v.Roster == nil {
 		return f
 	}
@@ -35,13 +37,14 @@ func (c *Command) selectLogins(v *candmap.View, node cluster.NodeID) (f processe
 	return f
 }
 
-// drainLogins waits for logins that began before sshd read its new configuration. They
-// follow the old one, and so need the keys in authorized_keys. It waits for drainTime at
-// most.
+// drainLogins waits, for at most drainTime, until the logins in progress that match f have finished
+// authenticating. Logins that began before sshd's reload use the old configuration, so they still need
+// the keys in authorized_keys.
 func drainLogins(ctx context.Context, f processes.LoginFilter) {
 	ctx, cancel := slack.WithTimeout(ctx, drainTime)
 	defer cancel()
-	waiting, _ := processes.System.UndecidedLogins(f) // without a list there is nothing to wait for
+	// If the logins cannot be listed, there is nothing to wait for.
+	waiting, _ := processes.System.UndecidedLogins(f)
 	for len(waiting) > 0 && wake.Pause(ctx, drainPause, nil) == nil {
 		if now, err := processes.System.UndecidedLogins(f); err == nil {
 			maps.DeleteFunc(waiting, func(name string, _ bool) bool { return !now[name] })

@@ -15,21 +15,29 @@ import (
 )
 
 const (
-	changeTime = 10 * time.Second // for a change of the drop-ins, and for a trial
-	switchWait = 2 * time.Second  // how long a map waits for a switch; the master waits for three
-	retryAfter = 25 * time.Second // after a failure
+	// changeTime is the timeout for one change of sshd's drop-ins, and for one trial.
+	changeTime = 10 * time.Second
 
-	// After sshd was reloaded in vain the pause doubles, from the first to the longest.
+	// switchWait is how long a switch to AuthorizedKeysCommand may delay the acknowledgement of a map.
+	// The master waits three seconds for that acknowledgement.
+	switchWait = 2 * time.Second
+
+	// retryAfter is the delay before the next attempt after a failure.
+	retryAfter = 25 * time.Second
+
+	// If sshd was reloaded but still does not ask noded for keys, the delay before the next attempt
+	// starts at firstBackOff and doubles up to longestBackOff.
 	firstBackOff   = 5 * time.Minute
 	longestBackOff = 6 * time.Hour
 )
 
 var errUnderWay error = fault.Fault{Code: fault.SSHDTrial, Text: textform.NodeSSHDTrial}
 
-// Follow makes sshd ask noded or not, as the roster says. The caller must have written
-// authorized_keys by the last answer of Replaces. It must do so again if Follow returns
-// true: then that answer has changed. A switch that takes long goes on in the background,
-// and a later call completes it; see Watch.
+// Follow applies the roster's ssh_authorize setting: it makes sshd ask noded for keys, or stop asking.
+//
+// The caller must first write authorized_keys according to the latest result of Replaces. If Follow
+// returns true, that result has changed, and the caller must write the file again. A slow switch
+// continues in the background, and a later call completes it; see Watch.
 func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.NodeID) (changed bool) {
 	want := c.wanted(v)
 	c.mu.Lock()
@@ -41,15 +49,18 @@ func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.Node
 	asks := c.asks
 	proven := c.proven
 	c.mu.Unlock()
+
 	if !due || (want && asks && proven) {
 		return false
 	}
+
 	ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), changeTime)
 	defer cancel()
 	if !want {
 		c.disable(ctx)
 		return false
 	}
+
 	c.enable(ctx, v, node)
 	now, _ := c.State()
 	return now != asks
@@ -64,8 +75,8 @@ func (c *Command) disable(ctx context.Context) {
 	c.settle(false, false, c.Withdraw(ctx))
 }
 
-// enable makes sshd ask noded and tests that it does. It waits for the test only at the first
-// attempt.
+// enable makes sshd ask noded for keys, and runs a trial to confirm that it does. Only the first
+// attempt waits for the trial, for up to switchWait; otherwise a later call picks up the result.
 func (c *Command) enable(ctx context.Context, v *candmap.View, node cluster.NodeID) {
 	c.mu.Lock()
 	t := c.trial
@@ -75,6 +86,7 @@ func (c *Command) enable(ctx context.Context, v *candmap.View, node cluster.Node
 		deadline = deadline.Add(slack.Add(switchWait))
 	}
 	c.mu.Unlock()
+
 	if t != nil && t.round == round {
 		deadline = time.Time{}
 	} else {
@@ -83,28 +95,33 @@ func (c *Command) enable(ctx context.Context, v *candmap.View, node cluster.Node
 	if t == nil {
 		return
 	}
+
 	if !t.awaitEnd(deadline) {
 		c.noteUnderWay()
 		return
 	}
+
 	c.endTrial()
 	c.conclude(ctx, t)
 }
 
-// beginAttempt installs the drop-in unless sshd has read it, and starts a trial. It returns nil
-// if it does not get that far.
+// beginAttempt installs the drop-in, unless sshd has already loaded it, and starts a trial of whether
+// sshd asks noded for keys. It returns nil if the attempt fails or is postponed before the trial
+// starts.
 func (c *Command) beginAttempt(ctx context.Context, v *candmap.View, node cluster.NodeID, round int) *trial {
 	c.endTrial()
 	set, err := c.cfg.SSHD.Settings(ctx)
 	if err != nil {
-		return nil // the files of keys report it
+		return nil // the code that writes the key files reports the error
 	}
 
 	c.mu.Lock()
 	asks, installed := c.asks, c.installed
 	c.mu.Unlock()
 
-	if asks || installed { // sshd may have got a command by its options meanwhile
+	if asks || installed {
+		// Since the drop-in was installed, sshd may have been given another AuthorizedKeysCommand on
+		// its command line.
 		if err := c.checkForeign(ctx, set); errors.Is(err, errForeignCommand) {
 			installed = false
 			if asks {
@@ -128,7 +145,8 @@ func (c *Command) beginAttempt(ctx context.Context, v *candmap.View, node cluste
 	return c.startTrial(ctx, target{set, addressOf(v, node, set), c.selectLogins(v, node), asks}, round)
 }
 
-// noteUnderWay reports an unfinished switch, unless an earlier attempt left a better reason.
+// noteUnderWay records errUnderWay as the reason why sshd does not ask noded for keys yet. It keeps the
+// more specific error of an earlier attempt, if there is one.
 func (c *Command) noteUnderWay() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,8 +155,8 @@ func (c *Command) noteUnderWay() {
 	}
 }
 
-// conclude acts on the result of a trial. An sshd that asked before counts as asking until a
-// trial proves the contrary.
+// conclude acts on the result of a finished trial. If sshd asked noded for keys before the trial, it is
+// assumed to keep doing so unless the trial conclusively failed.
 func (c *Command) conclude(ctx context.Context, t *trial) {
 	switch {
 	case t.err == nil:
@@ -155,13 +173,15 @@ func (c *Command) conclude(ctx context.Context, t *trial) {
 	}
 }
 
-// returnToFile has the keys written to authorized_keys first; then the next attempt starts anew.
+// returnToFile records that sshd does not ask noded for keys, so that Follow's caller writes them to
+// authorized_keys again. The next attempt to switch then starts from the beginning.
 func (c *Command) returnToFile(why error) {
 	c.settle(false, false, fmt.Errorf("the keys return to authorized_keys: %w", why))
 	c.Recheck()
 }
 
-// backOff delays the next attempt, because each one reloads sshd twice.
+// backOff delays the next attempt by a growing interval, because each failed attempt reloads sshd
+// twice.
 func (c *Command) backOff() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,7 +189,8 @@ func (c *Command) backOff() {
 	c.retry = c.cfg.Now().Add(c.pause)
 }
 
-// startOver makes the next attempt due, whatever earlier ones found. c.mu is held.
+// startOver discards the results of earlier attempts, and makes the next attempt due at once. The
+// caller must hold c.mu.
 func (c *Command) startOver() {
 	c.round++
 	c.proven = false

@@ -12,8 +12,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// includes reports whether an Include line of sshd's configuration matches the path. If sshd
-// does not log these lines, those of the main file still count.
+// includes reports whether an Include line of sshd's configuration matches path. It takes the patterns
+// from sshd's debug output and, since sshd may not log them, also from the main configuration file.
 func (c *Command) includes(path string) bool {
 	patterns := readIncludes(c.cfg.SSHD.ConfigFile())
 	for _, q := range c.cfg.SSHD.Questions() {
@@ -29,7 +29,7 @@ func (c *Command) includes(path string) bool {
 }
 
 func readIncludes(file string) (patterns []string) {
-	text, _ := os.ReadFile(file) // sshd reports a file that it cannot read
+	text, _ := os.ReadFile(file) // if the file is unreadable, sshd itself reports that
 	for line := range strings.Lines(string(text)) {
 		if words := strings.Fields(strings.ReplaceAll(line, `"`, "")); len(words) > 1 && strings.EqualFold(words[0], "Include") {
 			patterns = append(patterns, words[1:]...)
@@ -38,8 +38,8 @@ func readIncludes(file string) (patterns []string) {
 	return patterns
 }
 
-// makeFolder makes the folder of a drop-in, if it is missing and sshd would read the drop-in.
-// exists reports whether there is a folder then.
+// makeFolder creates the directory of the file dropIn, if the directory is missing and sshd's
+// configuration would include the file. exists reports whether the directory exists afterwards.
 func (c *Command) makeFolder(dropIn string) (exists bool, err error) {
 	if !sshkeys.MissingDir(dropIn) {
 		return true, nil
@@ -52,11 +52,11 @@ func (c *Command) makeFolder(dropIn string) (exists bool, err error) {
 		return false, fmt.Errorf("make the directory that sshd_config includes: %w", err)
 	}
 	selinux.LabelNew(dir)
-	return true, os.Chmod(dir, 0o755) // whatever the umask says
+	return true, os.Chmod(dir, 0o755) // the umask may have cleared bits of the mode
 }
 
-// lacksInclude reports whether sshd is known to be older than the keyword Include, which
-// would keep it from starting.
+// lacksInclude reports whether sshd is known to be too old for the Include keyword. Such an sshd would
+// refuse to start with an Include line.
 func (c *Command) lacksInclude(ctx context.Context) bool {
 	v := c.cfg.SSHD.Program(ctx).Version
 	return v != sshkeys.Version{} && !v.AtLeast(8, 2)
@@ -66,7 +66,7 @@ func includeLine(dropIn string) string {
 	return "Include " + filepath.Join(filepath.Dir(dropIn), "*.conf")
 }
 
-// explainUnread says why a drop-in has no effect, and how to change that.
+// explainUnread returns an error that says why sshd does not read the file dropIn, and how to fix that.
 func (c *Command) explainUnread(ctx context.Context, dropIn string) error {
 	if c.lacksInclude(ctx) && !c.includes(dropIn) {
 		return fmt.Errorf("sshd %s cannot include %s: upgrade to OpenSSH 8.2 or later, "+

@@ -21,17 +21,23 @@ import (
 )
 
 const (
-	proveTries    = 4
-	proveRefusals = 2                      // sshd 9.8 and later block a client that fails often
-	provePause    = 100 * time.Millisecond // before the second try; it triples each time
+	proveTries = 4
+
+	// proveRefusals is the number of refused test logins after which noded concludes that sshd does not
+	// ask it for keys. It is low because sshd 9.8 and later block a client that fails often.
+	proveRefusals = 2
+
+	// provePause is the delay before the second test login. It triples for each further one.
+	provePause = 100 * time.Millisecond
 )
 
 var errNoKeyType = errors.New("sshd accepts no type of key that a cluster can use")
 
-// baits are the keys that noded offers to sshd only to see whether sshd asks about them.
+// baits holds the throwaway keys that noded offers in test logins, to see whether sshd asks noded about
+// them.
 type baits struct {
 	mu      sync.Mutex
-	waiting map[string]chan struct{} // by public key; closed when sshd asks
+	waiting map[string]chan struct{} // keyed by public key; closed when sshd asks about that key
 }
 
 func (b *baits) expect(blob []byte) (asked <-chan struct{}, end func()) {
@@ -49,8 +55,8 @@ func (b *baits) expect(blob []byte) (asked <-chan struct{}, end func()) {
 	}
 }
 
-// Tried notes that sshd asks about a key. It returns true if noded offered that key only as
-// a test: such a key opens nothing.
+// Tried records that sshd has asked noded about key. It returns true if key is a throwaway key from one
+// of noded's own test logins. Such a key grants no access.
 func (c *Command) Tried(key []byte) bool {
 	c.baits.mu.Lock()
 	defer c.baits.mu.Unlock()
@@ -66,8 +72,10 @@ func (c *Command) Tried(key []byte) bool {
 	return true
 }
 
-// prove tests whether sshd asks noded. The test is a login that fails, so it comes from a loopback
-// address. This node's own address is the last resort, for an sshd that admits root only from some.
+// prove tests whether sshd asks noded for keys; a nil error means that it does. The test is a login
+// that fails, so it first connects from a loopback address, to keep this node's address from being
+// blocked. It falls back to this node's address, for an sshd that admits root only from certain
+// addresses.
 func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPort) (conclusive bool, err error) {
 	if from := loopback.PickAddress(at.Addr()); from.IsValid() {
 		first, cancel := slack.WithTimeout(ctx, changeTime/2)
@@ -79,19 +87,22 @@ func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPo
 	return c.proveFrom(ctx, set, at, c.cfg.From)
 }
 
-// proveFrom offers sshd a key that nobody has, until sshd asks noded about it. sshd may need a
-// moment to reload, so one refusal without a question proves nothing. Several do: then
-// conclusive is true.
+// proveFrom makes up to proveTries test logins from the address from, each with a throwaway key, and
+// returns a nil error once sshd asks noded about a key. sshd may need a moment to reload, so it proves
+// nothing if sshd refuses one key without asking. conclusive is true after a success, after
+// proveRefusals such refusals, and if sshd accepts no usable key type.
 func (c *Command) proveFrom(ctx context.Context, set *sshd.Settings, at netip.AddrPort, from netip.Addr) (conclusive bool, err error) {
 	kind, ok := set.AcceptedKeySpec()
 	if !ok {
 		return true, errNoKeyType
 	}
+
 	for try, refusals, wait := 1, 0, provePause; ; try, wait = try+1, 3*wait {
 		offered, err := c.tryProof(ctx, kind, set, at, from)
 		if offered {
 			refusals++
 		}
+
 		conclusive = err == nil || refusals == proveRefusals
 		if conclusive || try == proveTries {
 			return conclusive, err
@@ -102,7 +113,8 @@ func (c *Command) proveFrom(ctx context.Context, set *sshd.Settings, at netip.Ad
 	}
 }
 
-// tryProof offers one key. offered says that sshd has seen it.
+// tryProof makes one test login with a new throwaway key. err is nil if sshd asked noded about the key.
+// offered reports whether the login got far enough for sshd to see the key.
 func (c *Command) tryProof(ctx context.Context, kind cluster.SSHKeySpec, set *sshd.Settings, at netip.AddrPort, from netip.Addr) (offered bool, err error) {
 	bait, err := sshprobe.NewBaitOf(kind)
 	if err != nil {
@@ -110,6 +122,7 @@ func (c *Command) tryProof(ctx context.Context, kind cluster.SSHKeySpec, set *ss
 	}
 	asked, end := c.baits.expect(bait.Signer.PublicKey().Marshal())
 	defer end()
+
 	target := rpc.SSHTarget{Address: at.Addr(), Port: at.Port(), Keys: set.HostKeys}
 	err = c.cfg.DialSSH.Offer(ctx, target, set.Account.Name, []ssh.Signer{bait}, from)
 	select {
@@ -117,8 +130,9 @@ func (c *Command) tryProof(ctx context.Context, kind cluster.SSHKeySpec, set *ss
 		return true, nil
 	default:
 	}
+
 	if err == nil {
-		return true, errors.New("sshd accepts every key") // even with a key that nobody has
+		return true, errors.New("sshd accepts every key") // the login succeeded with a throwaway key
 	}
 	if bait.Offered.Load() && strings.Contains(err.Error(), "unable to authenticate") {
 		return true, fmt.Errorf("sshd at %s refuses a key without asking noded about it; its log may say why", at)

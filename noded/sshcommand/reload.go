@@ -14,18 +14,18 @@ import (
 	"rolekey/noded/sshd"
 )
 
-// Reload makes the sshd that accept connections follow their configuration anew. all says
-// that every sshd of the machine counts if the pid file names none. An sshd that starts
-// later reads its configuration anyway.
+// Reload makes the listening sshd that pidFile identifies read its configuration again. If pidFile
+// identifies none and all is true, it reloads every listening sshd of the machine. An sshd that starts
+// later reads the current configuration anyway.
 //
-// An sshd that got its socket from another process, such as systemd (ssh.socket), is ended
-// instead. If it were told to reload it would open the port itself, and fail because the
-// port is in use. The other process goes on listening and starts a new sshd at the next
-// connection. Sessions have processes of their own and go on. A login that is just beginning
-// can fail, because systemd removes /run/sshd with the service.
+// An sshd that inherited its socket from another process, such as systemd (ssh.socket), is terminated
+// instead. On a reload it would open the port itself, and fail because the port is in use. The other
+// process keeps listening and starts a new sshd at the next connection. Existing sessions have their
+// own processes and continue. A login that is just beginning can fail, because systemd removes
+// /run/sshd when the service stops.
 //
-// Reload waits a moment until sshd listens again, and has said so: until then it refuses
-// connections, and another Reload would not find it.
+// Reload waits a few seconds at most until a reloaded sshd listens again and sshd.Listeners finds it.
+// Until then sshd refuses connections, and a second Reload would miss it.
 func Reload(pidFile string, all bool) error {
 	all = all && len(sshd.Listeners(pidFile, false)) == 0
 	for _, pid := range sshd.Listeners(pidFile, all) {
@@ -34,9 +34,11 @@ func Reload(pidFile string, all bool) error {
 		if borrowsSocket(pid) {
 			signal = syscall.SIGTERM
 		}
+
 		if err := syscall.Kill(pid, signal); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("signal process %d: %w", pid, err)
 		}
+
 		if signal == syscall.SIGTERM {
 			awaitClosed(pid)
 		} else {
@@ -47,12 +49,13 @@ func Reload(pidFile string, all bool) error {
 }
 
 const (
-	reloadTime  = 5 * time.Second      // a busy machine takes long
-	reloadPause = 2 * time.Millisecond // between two looks
+	reloadTime  = 5 * time.Second      // timeout for sshd's reload, which is slow on a busy machine
+	reloadPause = 2 * time.Millisecond // polling interval while waiting for the reload
 )
 
-// awaitAnew waits until a process listens at other sockets than before, and Listeners finds it
-// in the same way as before. sshd heeds signals by then.
+// awaitAnew waits, for at most reloadTime, until the sshd process pid has finished reloading: it
+// listens on new sockets, none of which is in before, and sshd.Listeners finds it again. By then sshd
+// is ready to handle further signals.
 func awaitAnew(pid int, pidFile string, all bool, before []string) {
 	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
@@ -65,7 +68,8 @@ func awaitAnew(pid int, pidFile string, all bool, before []string) {
 	}
 }
 
-// lenderOf returns the parent of a process if both listen on the same socket.
+// lenderOf returns the parent of process pid. ok reports whether the parent also holds one of pid's
+// listening sockets, as with socket activation.
 func lenderOf(pid int) (parent int, ok bool) {
 	parent, _ = processes.System.Stat(pid)
 	theirs := processes.System.Sockets(parent)
@@ -88,22 +92,24 @@ func awaitClosed(pid int) {
 	}
 }
 
-// By default systemd starts a service at most five times in ten seconds. After that it closes
-// the socket, and nobody can log in until an administrator starts it again.
+// noded terminates a socket-activated sshd at most maxEnds times within endWindow. By default, systemd
+// starts a service at most five times in ten seconds. Beyond that it closes the socket, and nobody can
+// log in until an administrator starts the socket again.
 const (
 	maxEnds   = 3
 	endWindow = 12 * time.Second
 )
 
-// countEnd notes the time if Reload is about to end an sshd.
+// countEnd records the current time in c.ends if the coming reload will terminate a socket-activated
+// sshd. postponeReload uses these times to limit the rate of restarts.
 func (c *Command) countEnd(pidFile string) {
 	if slices.ContainsFunc(sshd.Listeners(pidFile, c.ownMachine()), borrowsSocket) {
 		c.ends = append(c.ends[max(0, len(c.ends)-maxEnds+1):], time.Now())
 	}
 }
 
-// postponeReload reports whether sshd was ended too often lately. Then Watch tells when that
-// is over.
+// postponeReload reports whether a reload must wait because sshd has been terminated maxEnds times
+// within endWindow. If so, it sets a timer that wakes Watch when the wait is over.
 func (c *Command) postponeReload() bool {
 	if len(c.ends) < maxEnds || time.Since(c.ends[0]) >= endWindow {
 		return false
@@ -115,8 +121,8 @@ func (c *Command) postponeReload() bool {
 	return true
 }
 
-// endPostponement stops reporting a postponed reload as pending, if it was due by the given time.
-// Watch calls it after it has passed the work on.
+// endPostponement stops reporting a postponed reload as pending work, if the reload was scheduled no
+// later than due. Watch calls it after the callback that triggers the reload.
 func (c *Command) endPostponement(due time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

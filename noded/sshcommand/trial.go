@@ -17,19 +17,19 @@ import (
 type target struct {
 	set    *sshd.Settings
 	at     netip.AddrPort
-	logins processes.LoginFilter // those that need the keys in authorized_keys
-	asked  bool                  // sshd counted as asking noded before
+	logins processes.LoginFilter // selects the logins that may still need the keys in authorized_keys
+	asked  bool                  // sshd was considered to ask noded for keys before this trial
 }
 
-// trial tests whether sshd asks noded. That may take seconds and changes nothing, so it runs
-// in the background, and no map waits for its end.
+// trial is one test of whether sshd asks noded for keys. The test may take seconds and changes nothing,
+// so it runs in the background, and applying a map does not depend on its completion.
 type trial struct {
 	asked bool
-	round int // Command.round at its start
+	round int // value of Command.round when the trial started
 	stop  context.CancelFunc
 	done  chan struct{} // closed when the fields below are set
 
-	conclusive bool // another trial would end in the same way
+	conclusive bool // true if repeating the trial would give the same result
 	err        error
 }
 
@@ -39,7 +39,8 @@ func (c *Command) startTrial(ctx context.Context, to target, round int) *trial {
 	c.mu.Lock()
 	c.trial = t
 	c.mu.Unlock()
-	go func() { // endTrial waits for it
+
+	go func() { // endTrial waits for this goroutine
 		defer wake.Poke(c.news)
 		defer close(t.done)
 		t.err = task.CatchPanic(func() (err error) {
@@ -50,7 +51,8 @@ func (c *Command) startTrial(ctx context.Context, to target, round int) *trial {
 	return t
 }
 
-// test finds out whether sshd asks noded, and no other program.
+// test checks that sshd asks noded for keys, and that no other AuthorizedKeysCommand has appeared.
+// After a successful switch from authorized_keys, it also waits for the logins in progress.
 func (c *Command) test(ctx context.Context, to target) (conclusive bool, err error) {
 	if to.asked {
 		if err := c.checkForeign(ctx, to.set); err != nil {
@@ -63,13 +65,14 @@ func (c *Command) test(ctx context.Context, to target) (conclusive bool, err err
 	return conclusive, err
 }
 
-// awaitEnd reports whether the trial has ended by the deadline.
+// awaitEnd waits until the trial ends or the deadline passes, and reports whether the trial has ended.
 func (t *trial) awaitEnd(deadline time.Time) bool {
 	select {
 	case <-t.done:
 		return true
 	default:
 	}
+
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
 	select {
@@ -92,8 +95,8 @@ func (c *Command) endTrial() {
 	}
 }
 
-// Watch calls again whenever Follow or Expose has work to do that it could not wait for. When
-// ctx ends, it stops what runs in the background.
+// Watch invokes its callback whenever Follow or Expose must be run once more: a background trial has
+// finished, or a postponed reload is due. When ctx is done, Watch stops any running trial and returns.
 func (c *Command) Watch(ctx context.Context, again func()) error {
 	defer c.endTrial()
 	for {
