@@ -11,10 +11,12 @@ import (
 // Managed reports whether the cluster manages SSH.
 func Managed(v *candmap.View) bool { return v.Map != nil && v.Map.ManagesSSH() }
 
-// ForbidsReach reports whether no node may log in to another. Then root's ssh client is left alone.
+// ForbidsReach reports whether the map forbids SSH logins between nodes (--ssh-reach=none). In that
+// case noded does not configure root's ssh client.
 func ForbidsReach(v *candmap.View) bool { return v.Map != nil && v.Map.SSHReach == cluster.ReachNone }
 
-// Authorized returns the keys with which the map lets nodes log in to every node.
+// Authorized returns an entry, with keys and source addresses, for each candidate that m allows to log
+// in to all nodes.
 func Authorized(m *candmap.Map) []sshkeys.Authorized {
 	var list []sshkeys.Authorized
 	for _, c := range m.Candidates {
@@ -26,16 +28,17 @@ func Authorized(m *candmap.Map) []sshkeys.Authorized {
 	return list
 }
 
-// People returns the administrators whom the map lets log in to every node at that time.
-// Until is when that ends, or zero. ListPeopleOn adds those who have a scope.
+// People returns the administrators whom m allows to log in to every node at the time now. Each entry's
+// Until is the expiry of the access, or zero if it does not expire. Administrators who are limited to a
+// scope of nodes are left out; ListPeopleOn includes them.
 func People(m *candmap.Map, now time.Time) []sshkeys.Person { return SelectUnexpired(m.People, now) }
 
-// ListPeopleOn returns the administrators whom the map lets log in to a node at that time.
+// ListPeopleOn returns the administrators whom m allows to log in to node at the time now.
 func ListPeopleOn(m *candmap.Map, node cluster.NodeID, now time.Time) []sshkeys.Person {
 	return SelectUnexpired(m.ListPeopleOn(node), now)
 }
 
-// SelectUnexpired returns the people whose access has not ended at that time.
+// SelectUnexpired returns the people whose access has not expired at the time now.
 func SelectUnexpired(people []candmap.Person, now time.Time) []sshkeys.Person {
 	var list []sshkeys.Person
 	for _, p := range people {

@@ -14,14 +14,16 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Account returns the account whose SSH files the cluster manages: the one that noded.toml names if it
-// exists, or else the recorded one. The default is root, or the daemon's own user.
+// Account returns the account whose SSH files the cluster manages. That is the user set in noded.toml,
+// if that user exists, or else the account for which keys were last written. The default is the user
+// that noded runs as, normally root.
 func (s *Server) Account() (sshkeys.Account, error) {
 	a, _, err := s.chooseAccount()
 	return a, err
 }
 
-// ListAccountFaults says why the account is not the one that noded.toml means.
+// ListAccountFaults returns a fault if noded cannot find, or does not use, the account that noded.toml
+// selects. Otherwise it returns nil.
 func (s *Server) ListAccountFaults() fault.List {
 	if _, why, _ := s.chooseAccount(); why != "" {
 		return fault.MakeList(fault.UnusedAccount, why)
@@ -29,13 +31,15 @@ func (s *Server) ListAccountFaults() fault.List {
 	return nil
 }
 
-// chooseAccount also says why it does not follow noded.toml.
+// chooseAccount implements Account. If the account that noded.toml selects is missing or not used, why
+// is a message for the administrator that gives the reason and the fix.
 func (s *Server) chooseAccount() (a sshkeys.Account, why string, err error) {
 	name := s.cfg.Overrides.User
 	kept := sshkeys.Account(s.recallRecord().Account)
 	u, err := lookUpUser(name)
 	_, isUnknown := errors.AsType[user.UnknownUserError](err)
-	if onlySSHDKnows := isUnknown && s.cfg.Paths.Root != "" && cmp.Or(kept.Name, name) == name; onlySSHDKnows { // a development cluster
+	if onlySSHDKnows := isUnknown && s.cfg.Paths.Root != "" && cmp.Or(kept.Name, name) == name; onlySSHDKnows {
+		// In a development cluster, the account may exist only for sshd. Give it this process's IDs.
 		u, err = &user.User{Username: name, Uid: strconv.Itoa(os.Geteuid()), Gid: strconv.Itoa(os.Getegid())}, nil
 	}
 
@@ -71,6 +75,7 @@ func (s *Server) describeUser(u *user.User) (sshkeys.Account, error) {
 	if err := errors.Join(err1, err2); err != nil {
 		return sshkeys.Account{}, fmt.Errorf("look up user %s: %w", u.Username, err)
 	}
+
 	home := s.cfg.Overrides.Home
 	switch {
 	case home != "":
@@ -79,10 +84,11 @@ func (s *Server) describeUser(u *user.User) (sshkeys.Account, error) {
 	default:
 		home = u.HomeDir
 	}
+
 	return sshkeys.Account{Name: u.Username, UID: uid, GID: gid, Home: home}, nil
 }
 
-// lookUpUser returns the daemon's own user for an empty name.
+// lookUpUser returns the user with the given name or, if name is empty, the user that noded runs as.
 func lookUpUser(name string) (*user.User, error) {
 	u, err := user.LookupId(strconv.Itoa(os.Geteuid()))
 	if name != "" && (err != nil || u.Username != name) {
@@ -115,11 +121,11 @@ func listGroupIDs(a sshkeys.Account) []string {
 	if err != nil {
 		return nil
 	}
-	ids, _ := u.GroupIds() // then none is known
+	ids, _ := u.GroupIds() // on error, the account is treated as having no groups
 	return ids
 }
 
-// locked reports whether sshd finds the account's password locked.
+// locked reports whether the account's password is locked in /etc/shadow, by the rule that sshd uses.
 func (s *Server) locked(a sshkeys.Account) bool {
 	text, err := os.ReadFile(s.cfg.Paths.In("/etc/shadow"))
 	if err != nil {

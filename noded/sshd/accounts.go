@@ -13,12 +13,14 @@ import (
 	"rolekey/sshkeys"
 )
 
-// maxAccounts limits the accounts with a shell about which sshd is asked for one file.
+// maxAccounts is the maximum number of accounts with a login shell that FindOtherAccount checks for one
+// key file.
 const maxAccounts = 8
 
-// FindOtherAccount returns another account that the keys in a file open, or "": sshd reads the file
-// for that account and lets it log in, and the account may read the file. setting says where sshd's
-// configuration names the file, if that is known.
+// FindOtherAccount returns the name of an account, other than the managed one, to which the keys in the
+// file at path also give access. That is so if sshd reads the file for the account and lets it log in,
+// and the account may read the file. It checks a sample of the local accounts, and returns "" if it
+// finds none. setting is the location of AuthorizedKeysFile in sshd's configuration, if known.
 func (s *Server) FindOtherAccount(ctx context.Context, set *Settings, path string) (name, setting string, err error) {
 	for _, a := range sampleAccounts(set.Account, func(a sshkeys.Account) bool { return mayRead(a, path) }) {
 		for _, q := range s.Questions() {
@@ -27,6 +29,7 @@ func (s *Server) FindOtherAccount(ctx context.Context, set *Settings, path strin
 			if err != nil {
 				return "", "", fmt.Errorf("ask sshd for which accounts it reads %s: %w", path, err)
 			}
+
 			who := s.describeVisitor(a)
 			who.From, who.Host = q.Login.From, q.Login.Host
 			if c.ReadsFile(a, set.version, path) && len(c.JudgePerson(a, who)) == 0 {
@@ -37,10 +40,13 @@ func (s *Server) FindOtherAccount(ctx context.Context, set *Settings, path strin
 	return "", "", nil
 }
 
-// askAboutAccount keeps its answers with those for people, and does not hold up a map while sshd runs.
+// askAboutAccount returns sshd's configuration for a login to an arbitrary account with the given
+// groups, and caches it in s.askedForPeople. It releases s.mu during the query, so that a slow sshd
+// does not delay applying a map.
 func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login, groups []string) (sshkeys.Config, error) {
 	s.askingAboutAccounts.Lock()
 	defer s.askingAboutAccounts.Unlock()
+
 	s.mu.Lock()
 	kind := s.found.conf.ClassifyAccount(l.User, groups) + ":" + s.found.conf.Alike(l)
 	answers := s.askedForPeople
@@ -49,6 +55,7 @@ func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login, groups []
 	if ok {
 		return c, nil
 	}
+
 	program := s.Program(ctx)
 	c, err := program.Ask(ctx, l)
 	if err == nil {
@@ -59,8 +66,9 @@ func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login, groups []
 	return c, err
 }
 
-// sampleAccounts returns some of the local accounts that fit, except root and own. The last is one
-// without a shell, which can still forward ports, and stands for the accounts of a directory service.
+// sampleAccounts returns a sample of the local accounts for which fits is true, leaving out root and
+// own: up to maxAccounts with a login shell, followed by one without. An account without a shell can
+// still forward ports, and it also represents the accounts of a directory service.
 func sampleAccounts(own sshkeys.Account, fits func(sshkeys.Account) bool) []sshkeys.Account {
 	var shells, others []sshkeys.Account
 	for _, a := range listLocalAccounts() {
@@ -82,12 +90,13 @@ type localAccount struct {
 }
 
 func listLocalAccounts() (list []localAccount) {
-	text, _ := os.ReadFile("/etc/passwd") // then no account is known
+	text, _ := os.ReadFile("/etc/passwd") // on error, the list is empty
 	for l := range strings.Lines(string(text)) {
 		field := strings.Split(strings.TrimSpace(l), ":")
 		if len(field) != 7 {
 			continue
 		}
+
 		uid, errUID := strconv.Atoi(field[2])
 		gid, errGID := strconv.Atoi(field[3])
 		if errUID == nil && errGID == nil {
@@ -97,15 +106,16 @@ func listLocalAccounts() (list []localAccount) {
 	return list
 }
 
-// mayRead reports whether the modes let an account read a file. sshd opens key files with the rights
-// of the account that logs in.
+// mayRead reports whether the permission bits of path and its parent directories let account a read the
+// file. This matters because sshd opens key files with the rights of the account that logs in.
 func mayRead(a sshkeys.Account, path string) bool {
 	path, err := filepath.EvalSymlinks(path)
 	return err == nil && len(listDenying(a, path)) == 0
 }
 
-// ListUnreadable returns the paths that keep a key file's account from reading it: the file, and folders
-// above it. A missing file has none, and a path with an access control list is not judged.
+// ListUnreadable returns the paths whose permissions keep f.Account from reading the key file f: the
+// file itself, or directories above it. It returns nil for a missing file, and leaves out paths that
+// have an access control list.
 func ListUnreadable(f sshkeys.File) []string {
 	path, err := filepath.EvalSymlinks(f.Path)
 	if err != nil || f.Account.UID == 0 {

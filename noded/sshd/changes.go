@@ -9,24 +9,24 @@ import (
 	"strings"
 )
 
-// ConfigFile returns sshd_config.
+// ConfigFile returns the path of sshd's main configuration file, sshd_config.
 func (s *Server) ConfigFile() string {
 	return cmp.Or(s.cfg.Overrides.SSHDConfig, s.cfg.Paths.SSHDConfig())
 }
 
-// configFiles returns patterns of the files that configure sshd. set is nil until sshd has
-// answered.
+// configFiles returns glob patterns for sshd's configuration files. set is nil if sshd has not been
+// queried successfully yet; the result then has only the usual locations.
 func (s *Server) configFiles(set *Settings) []string {
 	main := s.ConfigFile()
-	patterns := []string{main, main + ".d/*"} // most systems have this folder of drop-ins
+	patterns := []string{main, main + ".d/*"} // most systems keep their drop-ins in this directory
 	if set != nil {
 		patterns = append(patterns, set.conf.Files()...)
 	}
 	return patterns
 }
 
-// Files returns patterns of the files on which the settings depend, and of the files that
-// sshd reads keys from.
+// Files returns glob patterns for the files on which set depends, and for the files that sshd reads
+// keys from.
 func (s *Server) Files(set *Settings) []string {
 	files := append(s.configFiles(set), set.Reads()...)
 	if !set.Options.ExpiryZ {
@@ -35,11 +35,12 @@ func (s *Server) Files(set *Settings) []string {
 	return files
 }
 
-// optionsSeparator separates the files in a stamp from sshd's options and the account.
+// optionsSeparator divides the result of newStamp in two: the file metadata comes before it, sshd's
+// options and the account after it.
 const optionsSeparator = "\x00"
 
-// newStamp returns a text that changes with sshd, its configuration and its host keys. The
-// drop-ins that noded itself writes do not count.
+// newStamp returns a fingerprint for detecting changes to sshd's program, configuration files, host
+// keys and options, and to the managed account. It ignores the drop-ins that noded itself writes.
 func (s *Server) newStamp() string {
 	files := []string{s.programPath()}
 	for _, p := range s.configFiles(s.found) {
@@ -52,6 +53,7 @@ func (s *Server) newStamp() string {
 		}
 		files = append(files, s.cfg.Overrides.HostKeys...)
 	}
+
 	own := []string{s.cfg.Paths.SSHDDropIn(), s.cfg.Paths.SSHDAuthInfo()}
 	slices.Sort(files)
 	var b strings.Builder
@@ -60,6 +62,7 @@ func (s *Server) newStamp() string {
 			fmt.Fprintf(&b, "%s %d %d\n", path, info.Size(), info.ModTime().UnixNano())
 		}
 	}
-	account, _ := s.Account() // ask returns the error
+
+	account, _ := s.Account() // Server.ask reports this error
 	return fmt.Sprint(b.String(), optionsSeparator, s.runningOptions(), account)
 }

@@ -15,24 +15,28 @@ import (
 type Config struct {
 	Paths     paths.Layout
 	Overrides Overrides
-	Addresses []netip.Addr // of this node; empty: all addresses of the machine
-	Port      uint16       // of sshd, if its configuration names none
-	FixedPort bool         // Port is right even if the configuration names another one
+	Addresses []netip.Addr // this node's addresses; empty means all addresses of the machine
+	Port      uint16       // sshd's port, used if its configuration specifies none
+	FixedPort bool         // use Port even if sshd's configuration specifies another port
 	Log       *zap.Logger
 }
 
-// Overrides replace what sshd says about itself.
+// Overrides holds the settings from noded.toml that take precedence over the defaults and over what
+// sshd reports.
 type Overrides struct {
-	AuthorizedKeys string   // may have the tokens of AuthorizedKeysFile; empty: ask sshd
-	KnownHosts     string   // empty: .ssh/known_hosts in the home
-	User           string   // empty: root, or the daemon's own user
-	Home           string   // empty: the user's
-	HostKeys       []string // files with public keys; empty: ask sshd
-	SSHD           string   // empty: /usr/sbin/sshd
-	SSHDConfig     string   // empty: sshd's own default
+	// AuthorizedKeys is the file for the cluster's keys. It may contain the % tokens of sshd's
+	// AuthorizedKeysFile. If it is empty, the file is taken from sshd's configuration.
+	AuthorizedKeys string
+
+	KnownHosts string   // path of known_hosts; defaults to .ssh/known_hosts in Home
+	User       string   // account to manage; defaults to noded's own user, normally root
+	Home       string   // home directory; defaults to that of User
+	HostKeys   []string // public host key files; if empty, sshd's configuration decides
+	SSHD       string   // path of the sshd program; defaults to /usr/sbin/sshd
+	SSHDConfig string   // path of sshd_config; if empty, sshd uses its default
 }
 
-// Check reports a path that is not absolute.
+// Check returns an error if any path in o is not absolute.
 func (o Overrides) Check() error {
 	files := append([]string{strings.Replace(o.AuthorizedKeys, "%h/", "/", 1), o.KnownHosts, o.Home, o.SSHD, o.SSHDConfig}, o.HostKeys...)
 	for _, f := range files {

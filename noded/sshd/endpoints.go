@@ -14,21 +14,25 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Endpoint is a place at which an sshd of this machine takes connections.
+// Endpoint is an address or socket at which an sshd of this machine accepts connections.
 type Endpoint struct {
-	Name string // for people
-	// Either Address or Path says how this program reaches it. Without both it cannot.
+	Name string // human-readable description
+
+	// noded connects to the endpoint at either the TCP address Address or the unix socket Path. If
+	// neither is set, noded cannot reach it.
 	Address netip.AddrPort
 	Path    string
-	// Persistent says that one sshd sees all connections, so that it can block a client.
+
+	// Persistent is true if one long-running sshd process accepts all connections, so that it can block
+	// a client after failed logins. It is false if systemd starts an sshd for each connection.
 	Persistent bool
 
 	command      string // sshd's command line
-	isIdle       bool   // it is the socket of the machine's standard listener, which does not run
-	isIncomplete bool   // command lacks a value
+	isIdle       bool   // systemd holds this socket for the standard sshd service, which is not running
+	isIncomplete bool   // command lacks an option's value that the systemd unit takes from a variable
 }
 
-// listing is the result of the first ListEndpoints with a context of ShareEndpoints.
+// listing caches the result of ListEndpoints in a context that ShareEndpoints has returned.
 type listing struct {
 	once      sync.Once
 	endpoints []Endpoint
@@ -37,14 +41,16 @@ type listing struct {
 
 type listingKey struct{ *Server }
 
-// ShareEndpoints returns a context for one report. With it ListEndpoints looks at the machine's processes
-// only once, so that all parts of the report are about the same sshd.
+// ShareEndpoints returns a context in which ListEndpoints scans the machine's processes only once and
+// then reuses the result. Use one such context for a whole report, so that all its parts describe the
+// same sshd processes.
 func (s *Server) ShareEndpoints(ctx context.Context) context.Context {
 	return context.WithValue(ctx, listingKey{s}, new(listing))
 }
 
-// ListEndpoints returns those of all running sshd, and those for which systemd starts one. Only
-// root's count. With an error some may be missing.
+// ListEndpoints returns the endpoints of all running sshd processes, and the sockets for which systemd
+// starts an sshd on demand. It ignores sshd processes of users other than root. If it returns an error,
+// the list may be incomplete.
 func (s *Server) ListEndpoints(ctx context.Context, set *Settings) ([]Endpoint, error) {
 	l, ok := ctx.Value(listingKey{s}).(*listing)
 	if !ok {
@@ -55,7 +61,9 @@ func (s *Server) ListEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 }
 
 func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, error) {
-	if s.cfg.Paths.Root != "" { // other nodes share the machine
+	if s.cfg.Paths.Root != "" {
+		// In a development cluster, other nodes share the machine, so consider only the sshd in this
+		// node's pid file.
 		if pid, ok := listener(set.PidFile()); ok {
 			return describeProcess(pid, ""), nil
 		}
@@ -79,7 +87,8 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 	sockets, socketErr := s.host.ListSSHSockets(ctx)
 	for _, unit := range sockets {
 		for _, address := range unit.Addresses {
-			// A running sshd may have got this socket, and knows its options better than the unit does.
+			// Skip a socket that a running sshd already serves: the process shows its options more
+			// reliably than the systemd unit does.
 			if e := describeSocket(unit, address); !slices.ContainsFunc(list, func(o Endpoint) bool { return o.Name == e.Name }) {
 				list = append(list, e)
 			}
@@ -93,7 +102,8 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 func listOwnListeners(ctx context.Context) ([]processes.Process, error) {
 	all, err := proctable.System.ListInvolved(proctable.FindLook(ctx))
 	all = slices.DeleteFunc(all, func(p processes.Process) bool { return p.ServesConnection() || !processes.System.IsOwnSSHD(p) })
-	return slices.DeleteFunc(slices.Clone(all), func(p processes.Process) bool { // a copy for one connection
+	return slices.DeleteFunc(slices.Clone(all), func(p processes.Process) bool {
+		// Drop the children that a listening sshd has forked to serve one connection.
 		return slices.ContainsFunc(all, func(parent processes.Process) bool { return parent.PID == p.Parent })
 	}), err
 }
@@ -122,8 +132,9 @@ func describeSocket(unit systemd.SSHSocket, address string) Endpoint {
 	return e
 }
 
-// IsTwinOf reports whether o answers for e: they have the same sshd, and e is for IPv6 and o for IPv4
-// at the same port, or e is for vsock and o a unix socket. sshd knows no client's address at these two.
+// IsTwinOf reports whether a test login at o also covers e. Both must have the same sshd command line.
+// In addition, either e is IPv6 and o is IPv4 on the same port, or e is a vsock and o a unix socket;
+// sshd sees no client address on either of these two socket types.
 func (e Endpoint) IsTwinOf(o Endpoint) bool {
 	samePort := e.Address.Addr().Is6() && o.Address.Addr().Is4() && e.Address.Port() == o.Address.Port()
 	bothLocal := strings.HasPrefix(e.Name, "vsock:") && o.Path != ""

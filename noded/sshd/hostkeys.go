@@ -31,17 +31,20 @@ func (s *Server) Shown(ctx context.Context) (port uint16, keys []cluster.SSHKey,
 	return port, slices.Clone(set.HostKeys), err
 }
 
-// HostKeys reads the public host keys from their files. It leaves out keys that cannot be
-// used, and fails if no other is there. ports are those that sshd listens on; empty: unknown.
+// HostKeys reads sshd's public host keys from their files. It leaves out keys that cannot be used, and
+// fails if no usable key remains. ports lists the ports that sshd listens on, and is empty if they are
+// unknown.
 func (s *Server) HostKeys(ctx context.Context) (keys []cluster.SSHKey, ports []uint16, err error) {
 	set, err := s.Current(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	ports = set.conf.Port
 	if s.cfg.FixedPort {
 		ports = []uint16{s.cfg.Port}
 	}
+
 	keys, err = s.readHostKeys(set.conf)
 	if len(keys) == 0 {
 		return nil, nil, errors.Join(errors.New("sshd has no host key of a kind that Rolekey uses"), err)
@@ -53,6 +56,7 @@ func (s *Server) readHostKeys(conf sshkeys.Config) ([]cluster.SSHKey, error) {
 	if len(s.cfg.Overrides.HostKeys) == 0 {
 		return conf.HostKeys()
 	}
+
 	var keys []cluster.SSHKey
 	var errs []error
 	for _, path := range s.cfg.Overrides.HostKeys {
@@ -64,6 +68,7 @@ func (s *Server) readHostKeys(conf sshkeys.Config) ([]cluster.SSHKey, error) {
 			errs = append(errs, fmt.Errorf("read host key: %w", err))
 			continue
 		}
+
 		k, err := sshkeys.ParsePublicLine(text)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read host key %s: %w", path, err))
@@ -74,8 +79,9 @@ func (s *Server) readHostKeys(conf sshkeys.Config) ([]cluster.SSHKey, error) {
 	return keys, errors.Join(errs...)
 }
 
-// logOmittedHostKeys logs the error of readHostKeys. A post-quantum key is no fault, because OpenSSH
-// makes one by default.
+// logOmittedHostKeys logs err, an error from readHostKeys, as a warning. If only unsupported
+// post-quantum keys were left out, it logs once at info level instead, because OpenSSH generates such a
+// key by default.
 func (s *Server) logOmittedHostKeys(err error) {
 	isFault := func(err error) bool { return !errors.Is(err, errors.ErrUnsupported) }
 	joined, ok := err.(interface{ Unwrap() []error })

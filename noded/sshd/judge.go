@@ -9,22 +9,23 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Question is a login that sshd was asked about, and the configuration that holds for it.
+// Question is one query to sshd (sshd -T): a hypothetical login, and the configuration that sshd would
+// apply to it.
 type Question struct {
 	Login  sshkeys.Login
 	Answer sshkeys.Config
 }
 
-// Questions returns what sshd was asked: one question for each kind of login that its
-// Match lines distinguish.
+// Questions returns the cached queries to sshd, one for each kind of login that the Match lines of its
+// configuration distinguish.
 func (s *Server) Questions() []Question {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Collect(maps.Values(s.asked))
 }
 
-// askAbout asks sshd about a login, unless it has answered for one that no Match line
-// distinguishes from it.
+// askAbout returns the configuration that sshd applies to the login l. It reuses the cached result for
+// an earlier login if no Match line distinguishes the two.
 func (s *Server) askAbout(ctx context.Context, set *Settings, l sshkeys.Login) (sshkeys.Config, error) {
 	kind := set.conf.Alike(l)
 	if q, ok := s.asked[kind]; ok {
@@ -37,7 +38,8 @@ func (s *Server) askAbout(ctx context.Context, set *Settings, l sshkeys.Login) (
 	return c, err
 }
 
-// judge finds out how sshd treats the logins of each peer.
+// judge works out, for each candidate in s.peers, whether sshd would accept its login and which key
+// files sshd would read.
 func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 	l := &Logins{}
 	if err := l.read(set.conf, set.Account, set.version, s.cfg.Overrides.AuthorizedKeys); err != nil {
@@ -47,6 +49,7 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 		l.place(set.Account, s.recallRecord())
 		return l, nil
 	}
+
 	ends := s.peers.ends(set.conf, s.cfg.Addresses)
 	who := s.describeVisitor(set.Account)
 	for _, p := range s.peers.list {
@@ -56,6 +59,7 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 		}
 		l.verdicts = append(l.verdicts, v)
 	}
+
 	l.place(set.Account, s.recallRecord())
 	return l, nil
 }
@@ -71,10 +75,12 @@ func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p
 		if set.conf.UseDNS() {
 			who.Host = p.name
 		}
+
 		answers, err := s.askFrom(ctx, set, who, ends)
 		if err != nil {
 			return v, err
 		}
+
 		for i, c := range answers {
 			if err := l.read(c, set.Account, set.version, s.cfg.Overrides.AuthorizedKeys); err != nil {
 				return v, err
@@ -87,8 +93,8 @@ func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p
 	return v, nil
 }
 
-// likeFirst sorts a peer's addresses: first those of the same family as the first end. ssh
-// connects from one of them.
+// likeFirst returns the source addresses in from, sorted so that those of the same IP family as ends[0]
+// come first. Other nodes connect to ends[0], so their ssh uses a source address of that family.
 func likeFirst(from []netip.Addr, ends []netip.AddrPort) []netip.Addr {
 	return slices.SortedStableFunc(slices.Values(from), func(a, b netip.Addr) int {
 		other := func(a netip.Addr) int { return map[bool]int{true: 1}[len(ends) > 0 && a.Is4() != ends[0].Addr().Is4()] }
@@ -96,7 +102,8 @@ func likeFirst(from []netip.Addr, ends []netip.AddrPort) []netip.Addr {
 	})
 }
 
-// askFrom asks about logins from one address to every end of the same family.
+// askFrom returns sshd's configuration for a login from who.From to each local address in ends that has
+// the same IP family.
 func (s *Server) askFrom(ctx context.Context, set *Settings, who sshkeys.Visitor, ends []netip.AddrPort) (answers []sshkeys.Config, err error) {
 	for _, to := range ends {
 		if who.From.Is4() != to.Addr().Is4() {

@@ -15,13 +15,16 @@ func (s *Server) describeVisitor(a sshkeys.Account) sshkeys.Visitor {
 	return sshkeys.Visitor{Groups: groupsOf(a), Locked: s.locked(a)}
 }
 
-// JudgePeople returns the keys that sshd refuses from wherever their owners may come.
+// JudgePeople returns each key of the given people that sshd would refuse from every address that its
+// owner may log in from.
 func (s *Server) JudgePeople(ctx context.Context, people []sshkeys.Person) (refused []rpc.RefusedKey, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if len(people) == 0 || s.found == nil || !s.found.Told() || s.problem != nil {
-		return nil, nil // Problem says why
+		return nil, nil // Server.Problem reports a failure to query sshd
 	}
+
 	who := s.describeVisitor(s.found.Account)
 	for _, p := range people {
 		for _, k := range p.Keys {
@@ -30,6 +33,7 @@ func (s *Server) JudgePeople(ctx context.Context, people []sshkeys.Person) (refu
 			if err != nil {
 				return refused, fmt.Errorf("ask sshd whether it accepts the keys of administrators: %w", err)
 			}
+
 			if unknown := s.program(ctx).Version.ExplainUnknown(p.Options.Find(k)); unknown != "" {
 				why = append(why, unknown)
 			}
@@ -41,15 +45,16 @@ func (s *Server) JudgePeople(ctx context.Context, people []sshkeys.Person) (refu
 	return refused, nil
 }
 
-// KnowsOptions reports whether sshd reads a line with these options, as far as that is known.
+// KnowsOptions reports whether this version of sshd supports the authorized_keys options in o. It
+// returns true if the version has not been determined yet.
 func (s *Server) KnowsOptions(o cluster.KeyOptions) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.version == nil || s.version.ExplainUnknown(o) == ""
 }
 
-// judgePerson returns the reasons that hold for the first origin, or none if sshd lets the
-// visitor in from any.
+// judgePerson checks whether sshd would let who log in from sample addresses of the networks in from.
+// It returns nil if sshd accepts any of them, and otherwise the reasons why it refuses the first.
 func (s *Server) judgePerson(ctx context.Context, who sshkeys.Visitor, from []netip.Prefix) (why []string, err error) {
 	set := s.found
 	ends := s.peers.ends(set.conf, s.cfg.Addresses)
@@ -59,6 +64,7 @@ func (s *Server) judgePerson(ctx context.Context, who sshkeys.Visitor, from []ne
 			if err != nil {
 				return nil, err
 			}
+
 			found := c.JudgePerson(set.Account, who)
 			if len(found) == 0 {
 				return nil, nil
@@ -71,7 +77,8 @@ func (s *Server) judgePerson(ctx context.Context, who sshkeys.Visitor, from []ne
 	return why, nil
 }
 
-// askAboutPerson keeps its answers apart from Questions, which are about the cluster's keys.
+// askAboutPerson returns the configuration that sshd applies to a person's login l. It caches new
+// results in s.askedForPeople, because Questions must list only logins with the cluster's keys.
 func (s *Server) askAboutPerson(ctx context.Context, l sshkeys.Login) (sshkeys.Config, error) {
 	kind := s.found.conf.Alike(l)
 	if q, ok := s.asked[kind]; ok {
@@ -87,8 +94,9 @@ func (s *Server) askAboutPerson(ctx context.Context, l sshkeys.Login) (sshkeys.C
 	return c, err
 }
 
-// proposeKeyType returns a kind of key that sshd accepts in place of the present ones, or "". bits is
-// 0 if a change of the type gives the right size.
+// proposeKeyType suggests a key type and size that sshd accepts, to replace the keys in present.
+// keyType is "" if there is none. bits is 0 if changing the type is enough, because its default size is
+// accepted.
 func proposeKeyType(c sshkeys.Config, present []cluster.SSHKey) (keyType string, bits int) {
 	spec, ok := c.AcceptedKeySpec()
 	if !ok {

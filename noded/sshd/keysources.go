@@ -14,18 +14,18 @@ import (
 	"rolekey/sshkeys"
 )
 
-// KeySources are the places from which sshd takes the keys that open the account.
+// KeySources lists where sshd looks for the keys that may log in to the managed account.
 type KeySources struct {
-	Files       []string // of AuthorizedKeysFile
-	Authorities []string // files of TrustedUserCAKeys
-	Commands    []string // AuthorizedKeysCommand, unless it is noded's
-	Unknown     []string // endpoints of an sshd that does not tell its configuration
-	NoLogin     string   // why the sshd for which noded writes keys accepts none at all; empty: it may
+	Files       []string // files set by AuthorizedKeysFile
+	Authorities []string // files set by TrustedUserCAKeys
+	Commands    []string // values of AuthorizedKeysCommand, except noded's own command
+	Unknown     []string // names of the endpoints whose sshd configuration could not be determined
+	NoLogin     string   // why the sshd that noded manages refuses all keys; empty if it may accept some
 }
 
-// ListKeySources returns the sources of every sshd of this machine, for logins from anywhere. Match
-// blocks may give people other ones than the candidates, for whom set names the files. With an error
-// some may be missing.
+// ListKeySources returns the key sources of every sshd of this machine, for logins from any address.
+// These can go beyond the files in set, which are for the candidates' logins, because Match blocks may
+// give people other sources. If it returns an error, the result may be incomplete.
 func (s *Server) ListKeySources(ctx context.Context, set *Settings) (KeySources, error) {
 	out := KeySources{Files: set.Reads()}
 	if !set.Told() {
@@ -50,9 +50,10 @@ func (s *Server) addOwnSources(ctx context.Context, set *Settings, out *KeySourc
 	return err
 }
 
-// ListKeyFilesOf returns the key files that any sshd reads for another account. It may look into the
-// account's home, and so may block. sshd is asked once for accounts that it treats alike.
-// With an error some may be missing, and sshd's default files stand in for them.
+// ListKeyFilesOf returns the key files that any sshd of this machine reads for account a, which is a
+// member of groups. It may access the account's home directory, and so may block. sshd is queried only
+// once for accounts that its configuration treats alike. After an error the list may be incomplete, and
+// sshd's default files are added to it.
 func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
 	for _, server := range append(s.others.list(), s) {
 		found, askErr := server.askForKeyFiles(ctx, a, groups)
@@ -67,7 +68,8 @@ func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups [
 
 var errNotTold = errors.New("an sshd does not tell its configuration")
 
-// askForKeyFiles uses the settings that were read last, so that a failing sshd is not run for each account.
+// askForKeyFiles returns the key files that this sshd reads for account a. It does not refresh the
+// cached settings, so that a failing sshd is not run again for each account.
 func (s *Server) askForKeyFiles(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
 	s.mu.Lock()
 	set := s.found
@@ -75,6 +77,7 @@ func (s *Server) askForKeyFiles(ctx context.Context, a sshkeys.Account, groups [
 	if set == nil || !set.Told() {
 		return nil, errNotTold
 	}
+
 	ends := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port)}
 	for _, l := range set.conf.SampleLogins(a.Name, append(ends, set.conf.Listen...)) {
 		c, err := s.askAboutAccount(ctx, l, groups)
@@ -86,8 +89,8 @@ func (s *Server) askForKeyFiles(ctx context.Context, a sshkeys.Account, groups [
 	return files, nil
 }
 
-// askAboutAnybody returns the configuration for each kind of login to the account. With an error
-// some are missing.
+// askAboutAnybody returns sshd's configuration for each kind of login to the managed account, from any
+// address. If it returns an error, the list is incomplete.
 func (s *Server) askAboutAnybody(ctx context.Context, set *Settings) ([]sshkeys.Config, error) {
 	answers := []sshkeys.Config{set.conf}
 	ends := append(s.peers.ends(set.conf, s.cfg.Addresses), netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port))
@@ -109,7 +112,7 @@ func (s *Server) addSources(out *KeySources, c sshkeys.Config, a sshkeys.Account
 	}
 }
 
-// appendNonEmpty appends the texts that are neither empty nor in the list.
+// appendNonEmpty appends texts to list, skipping empty strings and duplicates.
 func appendNonEmpty(list []string, texts ...string) []string {
 	return lists.AppendNew(list, slices.DeleteFunc(slices.Clone(texts), func(t string) bool { return t == "" })...)
 }

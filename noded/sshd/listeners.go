@@ -13,8 +13,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Listeners returns the processes of sshd that accept connections: the one that the pid
-// file names, or, if it names none and all is true, every one of this machine.
+// Listeners returns the process IDs of listening sshd processes. If pidFile identifies a running sshd,
+// it returns only that one. Otherwise it returns every listening sshd of the machine if all is true,
+// and nil if not.
 func Listeners(pidFile string, all bool) []int {
 	if pid, ok := listener(pidFile); ok {
 		return []int{pid}
@@ -37,51 +38,62 @@ func listener(pidFile string) (pid int, ok bool) {
 	return pid, err == nil && pid > 1 && processes.System.RunsSSHD(pid)
 }
 
-// runningOptions returns the options on the command line of the sshd in the pid file. While none
-// runs they are those of the last one, or else what its unit shows.
+// runningOptions returns the command-line options of the sshd that the pid file identifies. If that
+// sshd is not running, it returns the options of the last one seen, or else the options in sshd's
+// systemd unit.
 func (s *Server) runningOptions() []string {
 	if s.options != nil {
 		return s.options
 	}
+
 	var pidFile string
 	if s.found != nil {
 		pidFile = s.found.PidFile()
-		if pidFile == "" && s.found.Told() { // no listener could ever correct the record
+		if pidFile == "" && s.found.Told() {
+			// sshd is configured without a pid file, so the recorded options could never be updated.
+			// Discard them.
 			s.seen = &recordedProcess{}
 		}
 	} else if last := s.recallListener(); last != nil {
 		pidFile = last.PidFile
 	}
+
 	if pid, ok := listener(pidFile); ok {
-		if text, _ := os.ReadFile(processes.System.File(pid, "cmdline")); len(text) > 0 { // it is empty during a reload
+		if text, _ := os.ReadFile(processes.System.File(pid, "cmdline")); len(text) > 0 { // cmdline is empty while sshd reloads
 			s.seen = &recordedProcess{pidFile, sshkeys.RunningOptions(string(text))}
 			return s.seen.Options
 		}
 	}
+
 	if last := s.recallListener(); last != nil && !s.socket.Accepts {
 		return last.Options
 	}
 	return sshkeys.RunningOptions(s.socket.Command)
 }
 
-// recallListener returns the last listener that this or an earlier run has seen, or nil.
+// recallListener returns the pid file and options of the last listening sshd that noded has seen, even
+// before its own restart. It returns nil if noded has never seen one.
 func (s *Server) recallListener() *recordedProcess { return cmp.Or(s.seen, s.recallRecord().Listener) }
 
-// mayHaveUnknownOptions reports whether systemd has yet to start the first listener that noded sees.
-// Its unit may take options from variables.
+// mayHaveUnknownOptions reports whether systemd may start a listening sshd with options that noded
+// cannot know. That is so until noded has seen such a process, because the unit may take options from
+// environment variables.
 func (s *Server) mayHaveUnknownOptions() bool {
 	return s.host != nil && !s.socket.Accepts && s.recallListener() == nil
 }
 
-// findOwnSocket returns the socket unit that starts this sshd, if no listener runs.
+// findOwnSocket returns the systemd socket unit that starts this sshd on demand. It returns the zero
+// value if there is none, or if sshd is already listening.
 func (s *Server) findOwnSocket(ctx context.Context) (none systemd.SSHSocket) {
 	if s.host == nil || s.found == nil || len(Listeners(s.found.PidFile(), false)) > 0 {
 		return none
 	}
+
 	units, err := s.host.ListSSHSockets(ctx)
-	if err != nil { // ListEndpoints reports it
+	if err != nil { // keep the previous result; ListEndpoints reports the error
 		return s.socket
 	}
+
 	for _, u := range units {
 		if u.IsStandard() && cmp.Or(sshkeys.FindConfigFile(u.Command), s.cfg.Paths.SSHDConfig()) == s.ConfigFile() {
 			return u

@@ -10,24 +10,25 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Logins tells how sshd treats the logins of the candidates, and from which files it reads
+// Logins describes whether sshd accepts the logins of the candidates, and from which files it reads
 // their keys.
 type Logins struct {
-	// Targets are the files that the cluster's keys belong in: for each login, one of
-	// those that sshd reads. There is none if sshd reads no file, or only patterns.
+	// Targets are the files to which noded writes the cluster's keys: for each kind of login, one of
+	// the files that sshd reads. It is empty if AuthorizedKeysFile has no files, or only glob patterns.
 	Targets []sshkeys.File
+
 	// Others are the other files that sshd reads keys from. The cluster's keys stay there
 	// only while the running sshd may need them.
 	Others []sshkeys.File
 
 	verdicts []verdict
-	ignored  []string   // why sshd may not read the cluster's keys
-	unplaced []string   // the settings that have only patterns
-	lists    [][]string // the plain files that sshd reads for a login, in their order
-	unusable []string   // patterns, and paths of noded.toml with tokens: they are never targets
-	skipped  []string   // sshd reads them before a target
-	unread   string     // the file that noded.toml names, if sshd does not read it for the account
-	chosen   bool       // noded.toml names the first file of each list
+	ignored  []string   // messages about an authorized_keys setting in noded.toml that has no effect
+	unplaced []string   // messages about AuthorizedKeysFile settings that have only glob patterns
+	lists    [][]string // for each kind of login, the non-pattern files that sshd reads, in order
+	unusable []string   // glob patterns and unexpanded paths from noded.toml; never chosen as Targets
+	skipped  []string   // files that sshd reads before one of Targets, but that were not chosen
+	unread   string     // the key file set in noded.toml, if sshd does not read it for the account
+	chosen   bool       // true if each element of lists starts with the key file set in noded.toml
 	lax      bool       // sshd runs with StrictModes no
 }
 
@@ -40,9 +41,10 @@ func (l *Logins) Reads() []string {
 	return list
 }
 
-// ListPossibleFiles returns the paths besides the targets at which the configuration suggests that
-// a block may be: the other files, those that patterns match, and those named like a pattern or
-// with tokens, which releases up to 0.3 have created.
+// ListPossibleFiles returns the paths, other than Targets, that may contain Rolekey's block of keys
+// according to the configuration. They are the paths in Others, the files that match a glob pattern,
+// and files whose literal name is a pattern or has unexpanded % tokens. Releases up to 0.3 created
+// files with such names.
 func (l *Logins) ListPossibleFiles() []string {
 	var list []string
 	for _, f := range l.Others {
@@ -54,8 +56,8 @@ func (l *Logins) ListPossibleFiles() []string {
 	return list
 }
 
-// read notes the files that sshd reads under a configuration. The file that noded.toml
-// names, if it names one, goes before them.
+// read adds to l the key files that sshd reads for account a under the configuration c. named is the
+// authorized_keys setting of noded.toml; if it is set, that file is put first.
 func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, named string) error {
 	all, err := c.AllAuthorizedKeys(a)
 	l.lax = len(c.AuthorizedKeysFile) > 0 && !c.StrictModes
@@ -65,7 +67,8 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, na
 	case errors.Is(err, sshkeys.ErrNoAuthorizedKeysFile) && (chosen == "" || len(c.AuthorizedKeysFile) > 0):
 		return nil
 	case chosen != "":
-		// sshd does not quote in its output, so a path with a space comes in pieces.
+		// Do not complain about a path with a space: sshd prints paths without quotes, so such a path
+		// looks like several.
 		if err == nil && !c.ReadsFile(a, v, chosen) && !strings.Contains(chosen, " ") {
 			l.unread = chosen
 			l.ignore(fmt.Sprintf("sshd does not read %s, which noded.toml names, but %s", chosen, strings.Join(all, ", ")))
@@ -94,16 +97,20 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, na
 	return nil
 }
 
-// expandNamed returns the file that authorized_keys in noded.toml means, with the tokens of
-// AuthorizedKeysFile. It returns "" if the setting is empty, or names no plain file.
+// expandNamed expands the % tokens in named, the authorized_keys setting of noded.toml, as sshd does
+// for AuthorizedKeysFile. It returns "" if named is empty, is a glob pattern or has an unknown token.
 func (l *Logins) expandNamed(c sshkeys.Config, a sshkeys.Account, named string) string {
 	if named == "" {
 		return ""
 	}
+
 	path, err := sshkeys.Config{AuthorizedKeysFile: []string{named}}.AuthorizedKeys(a)
-	if c.ReadsFile(a, sshkeys.Version{}, named) { // sshd's own setting gives this very name, by %%
+	if c.ReadsFile(a, sshkeys.Version{}, named) {
+		// sshd reads a file with literally this name (its setting escapes % as %%), so do not expand
+		// it.
 		path, err = filepath.Clean(named), nil
 	}
+
 	if err != nil || sshkeys.IsPattern(path) {
 		l.ignore(fmt.Sprintf("noded does not use %s, which noded.toml names as authorized_keys: it is a pattern, or has an unknown token", named))
 		path = ""
@@ -120,10 +127,12 @@ func (l *Logins) ignore(why string) {
 	}
 }
 
-// place chooses a target from each list.
+// place chooses from each of l.lists the file that gets the cluster's keys, and adds it to l.Targets.
+// The remaining files go to l.Others.
 func (l *Logins) place(a sshkeys.Account, r record) {
 	file := func(path string) sshkeys.File {
-		mayBeForeign := path == l.unread && !isInHome(a, path) // then its owner must stay
+		// The file may belong to another account. If so, Lax keeps a write from changing its owner.
+		mayBeForeign := path == l.unread && !isInHome(a, path)
 		return sshkeys.File{Path: path, Account: a, Lax: l.lax || mayBeForeign}
 	}
 	isFit := func(path string) bool { return file(path).Fit() == nil }
@@ -152,7 +161,8 @@ func (l *Logins) place(a sshkeys.Account, r record) {
 	}
 }
 
-// ListNotes names the usable files that sshd reads before the one in which the cluster's keys stay.
+// ListNotes returns a notice for each usable key file that sshd reads before the file that holds the
+// cluster's keys. The notice says how to move the keys there.
 func (l *Logins) ListNotes() (notes []string) {
 	for _, f := range l.Others {
 		if slices.Contains(l.skipped, f.Path) && f.Fit() == nil {

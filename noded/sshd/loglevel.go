@@ -10,11 +10,12 @@ import (
 	"rolekey/sshkeys"
 )
 
-// notesTime limits the questions to sshd that ListNotes needs after a change of the configuration.
+// notesTime is the timeout for the sshd queries that ListNotes makes after the configuration has
+// changed.
 const notesTime = 2 * time.Second
 
-// ListNotes returns what is unusual about sshd and no fault: the notes of Logins, and a LogLevel
-// that hides logins to the account.
+// ListNotes returns notices about sshd settings that are unusual but not errors: those of
+// Logins.ListNotes, and one if sshd's LogLevel is too low to log the logins to the managed account.
 func (s *Settings) ListNotes() []string {
 	notes := s.Logins.ListNotes()
 	if s.server == nil || !s.Told() {

@@ -13,8 +13,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// otherServers are the sshd of this machine that have another configuration file or other options than
-// the one for which noded writes keys. noded asks its own sshd program about them, and changes none.
+// otherServers holds this machine's additional sshd instances, whose configuration file or options
+// differ from those of the sshd that noded manages. noded finds out their settings by running the
+// managed sshd's program with their arguments. It never changes them.
 type otherServers struct {
 	mu     sync.Mutex
 	byArgs map[string]*Server
@@ -26,25 +27,30 @@ func (o *otherServers) list() []*Server {
 	return slices.Collect(maps.Values(o.byArgs))
 }
 
-// keepOnly forgets the others.
+// keepOnly removes the servers that are not in running.
 func (o *otherServers) keepOnly(running []*Server) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	maps.DeleteFunc(o.byArgs, func(_ string, s *Server) bool { return !slices.Contains(running, s) })
 }
 
-// findServer returns the sshd that serves an endpoint. Mostly that is s itself.
+// findServer returns the Server for the sshd that listens at e. That is s itself, unless e's sshd has
+// another configuration file or other options.
 func (s *Server) findServer(e Endpoint) *Server {
 	file := cmp.Or(sshkeys.FindConfigFile(e.command), s.cfg.Paths.SSHDConfig())
 	options := sshkeys.RunningOptions(e.command)
 	s.mu.Lock()
 	own := s.runningOptions()
 	s.mu.Unlock()
+
 	addsOption := slices.ContainsFunc(options, func(word string) bool { return !slices.Contains(own, word) })
-	hasOwnOptions := slices.Equal(options, own) || (e.isIdle && !addsOption) // a unit does not show what its variables add
+	// If sshd is not running, e's options come from its systemd unit and lack those set by variables. A
+	// subset of s's options is then a match.
+	hasOwnOptions := slices.Equal(options, own) || (e.isIdle && !addsOption)
 	if e.command == "" || (file == s.ConfigFile() && hasOwnOptions) {
 		return s
 	}
+
 	s.others.mu.Lock()
 	defer s.others.mu.Unlock()
 	args := fmt.Sprintf("%q %q", file, options)
@@ -58,7 +64,7 @@ func (s *Server) findServer(e Endpoint) *Server {
 	return s.others.byArgs[args]
 }
 
-// addOtherSources adds the key sources of the other sshd.
+// addOtherSources adds to out the key sources of every sshd of this machine other than s.
 func (s *Server) addOtherSources(ctx context.Context, set *Settings, out *KeySources) error {
 	endpoints, err := s.ListEndpoints(ctx, set)
 	asked := []*Server{s}
@@ -67,6 +73,7 @@ func (s *Server) addOtherSources(ctx context.Context, set *Settings, out *KeySou
 			out.Unknown = append(out.Unknown, e.Name)
 			continue
 		}
+
 		other := s.findServer(e)
 		if slices.Contains(asked, other) {
 			continue
@@ -76,11 +83,13 @@ func (s *Server) addOtherSources(ctx context.Context, set *Settings, out *KeySou
 			out.Unknown = append(out.Unknown, e.Name)
 		}
 	}
+
 	s.others.keepOnly(asked)
 	return cmp.Or(err, ctx.Err())
 }
 
-// FindPenalties returns how the sshd at an endpoint blocks clients; ok is false if that is not known.
+// FindPenalties returns the rules by which the sshd at e blocks clients after failed logins
+// (PerSourcePenalties). ok is false if they are unknown.
 func (s *Server) FindPenalties(ctx context.Context, e Endpoint) (p sshkeys.Penalties, ok bool) {
 	if !e.Persistent {
 		return p, true
@@ -92,7 +101,7 @@ func (s *Server) FindPenalties(ctx context.Context, e Endpoint) (p sshkeys.Penal
 	return set.conf.ReadPenalties(), set.Told()
 }
 
-// FindMaxAuthTries returns that setting of the sshd at an endpoint, or 0 if it is not known.
+// FindMaxAuthTries returns the MaxAuthTries setting of the sshd at e, or 0 if it is unknown.
 func (s *Server) FindMaxAuthTries(ctx context.Context, e Endpoint) int {
 	set, err := s.findServer(e).Settings(ctx)
 	if err != nil {
@@ -101,13 +110,15 @@ func (s *Server) FindMaxAuthTries(ctx context.Context, e Endpoint) int {
 	return set.conf.ReadMaxAuthTries()
 }
 
-// ReadsTargets reports whether the sshd at an endpoint reads a file with the cluster's lines, or may.
+// ReadsTargets reports whether the sshd at e reads one of set.Targets, the files with the cluster's
+// keys. It also returns true if that sshd's settings cannot be read.
 func (s *Server) ReadsTargets(ctx context.Context, set *Settings, e Endpoint) bool {
 	theirs, err := s.findServer(e).Settings(ctx)
 	return err != nil || slices.ContainsFunc(theirs.Reads(), func(path string) bool { return HasPath(set.Targets, path) })
 }
 
-// DemandsSeveralMethods reports whether any sshd has said that of a login to the account.
+// DemandsSeveralMethods reports whether any known sshd of this machine has, since noded started, been
+// configured to require several authentication methods for a login to the managed account.
 func (s *Server) DemandsSeveralMethods() bool {
 	return s.several.Load() || slices.ContainsFunc(s.others.list(), (*Server).DemandsSeveralMethods)
 }

@@ -17,20 +17,23 @@ type peer struct {
 	keys []cluster.SSHKey
 }
 
-// peers are all of them, and the addresses at which they reach this node's sshd.
+// peers holds the candidates that may log in to this node, and the addresses at which they reach its
+// sshd.
 type peers struct {
 	list []peer
-	here []netip.AddrPort // ssh connects to the first one
+	here []netip.AddrPort // this node's SSH addresses from the roster; peers connect to the first
 }
 
 func peersOf(v *candmap.View, self cluster.NodeID) (p peers) {
 	if v.Map == nil {
 		return p
 	}
+
 	for _, a := range Authorized(v.Map.Map) {
 		c := v.Map.Candidate(a.Node)
 		p.list = append(p.list, peer{node: a.Node, name: string(c.Name), from: sourcesOf(a.From, c.Addresses), keys: a.Keys})
 	}
+
 	if v.Roster != nil {
 		if n := v.Roster.Node(self); n != nil {
 			for _, addr := range n.Addresses {
@@ -41,8 +44,8 @@ func peersOf(v *candmap.View, self cluster.NodeID) (p peers) {
 	return p
 }
 
-// sourcesOf returns the single addresses that a key is accepted from, and those of the
-// node's own addresses that lie in an accepted network.
+// sourcesOf returns the addresses from which a candidate is expected to log in: each single address in
+// accepted, and each of the candidate's addresses (own) that lies in an accepted network.
 func sourcesOf(accepted []netip.Prefix, own []netip.Addr) (from []netip.Addr) {
 	for _, p := range accepted {
 		if p.IsSingleIP() {
@@ -57,9 +60,9 @@ func sourcesOf(accepted []netip.Prefix, own []netip.Addr) (from []netip.Addr) {
 	return from
 }
 
-// ends returns the addresses and ports at which sshd serves this node. The first one is
-// where the others connect. The roster's port may belong to a gateway, so sshd's own port
-// goes before it.
+// ends returns the local addresses and ports at which sshd accepts connections for this node.
+// Connections from other nodes arrive at the first. If sshd does not listen on the port in the roster,
+// which may be a gateway's, sshd's own port is listed first.
 func (p peers) ends(c sshkeys.Config, own []netip.Addr) []netip.AddrPort {
 	var ends []netip.AddrPort
 	add := func(e netip.AddrPort) {

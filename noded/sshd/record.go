@@ -16,7 +16,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Files in the node's folder. Package sshfiles writes the second.
+// Names of files in the node directory. Package sshfiles writes placesFile, which lists the key files
+// that it has used.
 const (
 	recordFile = "sshd-settings.json"
 	placesFile = "authorized_keys_files"
@@ -24,14 +25,15 @@ const (
 
 const recordFormat = 1
 
-// record has the settings with which the cluster's keys were last written. They hold until there is
-// evidence of a change: an unknown name, an sshd that does not run and a failed probe are none.
+// record holds the sshd settings with which the cluster's keys were last written. noded keeps using
+// them until there is evidence of a change. An unknown account name, a stopped sshd or a failed version
+// query is not such evidence.
 type record struct {
 	Format   int              `json:"format"`
 	Account  recordedAccount  `json:"account"`
-	Files    []string         `json:"files"`              // the targets
-	Skipped  []string         `json:"skipped,omitempty"`  // sshd reads them before a target
-	Listener *recordedProcess `json:"listener,omitempty"` // nil: none has been seen
+	Files    []string         `json:"files"`              // the files that got the cluster's keys
+	Skipped  []string         `json:"skipped,omitempty"`  // unused key files that sshd reads before Files
+	Listener *recordedProcess `json:"listener,omitempty"` // the last listening sshd seen; nil if none
 	Version  recordedVersion  `json:"version,omitzero"`
 }
 
@@ -52,19 +54,22 @@ type recordedVersion struct {
 	Minor int `json:"minor"`
 }
 
-// isInferred reports whether the record comes from inferRecord, which does not know what was skipped.
+// isInferred reports whether r was reconstructed by inferRecord rather than saved. In that case
+// r.Skipped is unknown.
 func (r record) isInferred() bool { return r.Format == 0 }
 
-// recordStore holds the record, also while the disk does not take it.
+// recordStore keeps the record in memory, so that it is available even while it cannot be saved to
+// disk.
 type recordStore struct {
-	mu      sync.Mutex // is taken after Server.mu
-	current *record    // nil: not read yet
+	mu      sync.Mutex // lock order: Server.mu first, then this mutex
+	current *record    // nil until the record is first read
 	unsaved bool
 }
 
 func (s *Server) locateRecord() string { return filepath.Join(s.cfg.Paths.NodeDir(), recordFile) }
 
-// recallRecord returns the record. It is empty on a machine where noded has written no keys.
+// recallRecord returns the settings with which the cluster's keys were last written, and reads them
+// from disk on first use. The result is empty if noded has never written keys on this machine.
 func (s *Server) recallRecord() record {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
@@ -85,11 +90,13 @@ func (s *Server) readRecord() (r record) {
 	return s.inferRecord()
 }
 
-// inferRecord finds the key files and the account of an earlier run by what that has written.
+// inferRecord reconstructs a missing or damaged record. It derives the key files and the account from
+// the files that an earlier run of noded has written.
 func (s *Server) inferRecord() (r record) {
-	dropIn, _ := atomicfile.ReadSmall(s.cfg.Paths.SSHDAuthInfo()) // what cannot be read is no evidence
+	dropIn, _ := atomicfile.ReadSmall(s.cfg.Paths.SSHDAuthInfo()) // an unreadable file is treated as empty
 	places, _ := atomicfile.ReadSmall(filepath.Join(s.cfg.Paths.NodeDir(), placesFile))
 	r.Files = slices.DeleteFunc(strings.Split(string(places), "\n"), lacksBlock)
+
 	u, err := user.Lookup(inferAccount(listLocalAccounts(), dropIn, r.Files))
 	if err != nil {
 		return r
@@ -103,8 +110,9 @@ func (s *Server) inferRecord() (r record) {
 	return r
 }
 
-// inferAccount returns the account for which the drop-in was written, or else that in whose home the
-// newest of the key files is, or "".
+// inferAccount returns the name of the account that an earlier run of noded managed, or "". It first
+// looks for the account that matches dropIn, the content of the ExposeAuthInfo drop-in. Failing that,
+// it takes the account whose .ssh directory contains the last, and newest, of files.
 func inferAccount(accounts []localAccount, dropIn []byte, files []string) string {
 	for _, a := range accounts {
 		if text, err := sshkeys.AuthInfoDropIn(a.Name); err == nil && bytes.Equal(text, dropIn) {
@@ -120,26 +128,30 @@ func inferAccount(accounts []localAccount, dropIn []byte, files []string) string
 }
 
 func lacksBlock(path string) bool {
-	text, _ := atomicfile.ReadPlain(path, sshkeys.MaxFile) // what cannot be read is no evidence
+	text, _ := atomicfile.ReadPlain(path, sshkeys.MaxFile) // an unreadable file is treated as empty
 	return !bytes.Contains(text, []byte("# BEGIN ROLEKEY "))
 }
 
-// RecordSettings notes that the cluster's keys have been written with these settings. If the record
-// cannot be saved, it holds for this run, and the next call tries again. Calls must not overlap.
+// RecordSettings records on disk that the cluster's keys have been written with the settings in set. If
+// saving fails, the record is still used until noded stops, and the next call tries again. Calls must
+// not overlap.
 func (s *Server) RecordSettings(set *Settings) {
 	if isFallback := set.Answer == 0; isFallback {
 		return
 	}
+
 	r := record{Format: recordFormat, Account: recordedAccount(set.Account), Skipped: set.skipped, Version: recordedVersion(set.version)}
 	for _, f := range set.Targets {
 		r.Files = append(r.Files, f.Path)
 	}
+
 	s.mu.Lock()
 	r.Listener = s.recallRecord().Listener
 	if s.problem == nil {
 		r.Listener = s.recallListener()
 	}
 	s.mu.Unlock()
+
 	err := writeRecord(s.locateRecord(), r)
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
@@ -158,9 +170,10 @@ func writeRecord(path string, r record) error {
 	return atomicfile.Write(path, text, atomicfile.Durable(0o600))
 }
 
-// chooseFile returns the target among the files that sshd reads for a login. The recorded file stays
-// while it exists and is fit, unless sshd's configuration has put a new one before it. If none is fit,
-// the error of writing the result says why.
+// chooseFile picks the file for the cluster's keys from list, the files that sshd reads for a login. It
+// returns the first for which isFit is true. But while the recorded file exists and is fit, only a file
+// that was newly configured before it can replace it. If no file is fit, chooseFile still returns one,
+// so that the error from writing it explains the problem.
 func (r record) chooseFile(list []string, isFit func(string) bool) string {
 	isRecorded := func(path string) bool { return slices.Contains(r.Files, path) && isPresent(path) }
 	canStay := slices.ContainsFunc(list, func(path string) bool { return isRecorded(path) && isFit(path) })

@@ -14,9 +14,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// SelectSuperseded returns those of the key files that the running sshd is known not to need: it has
-// read the configuration that set describes, and there every login that reads the file also reads a
-// target. In doubt it returns none.
+// SelectSuperseded returns the key files in paths in which the running sshd does not need the cluster's
+// keys. That requires that sshd has loaded the configuration that set describes, and that every login
+// that reads the file also reads one of set.Targets. If this cannot be established, it returns nil.
 func (s *Server) SelectSuperseded(ctx context.Context, set *Settings, paths []string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,8 +47,9 @@ func (s *Server) SelectSuperseded(ctx context.Context, set *Settings, paths []st
 	return paths
 }
 
-// isInForce reports whether every listener has read its configuration since that was changed, and
-// set describes it. An sshd that starts later, as for each connection, reads it anyway.
+// isInForce reports whether set describes sshd's current configuration, and every listening sshd has
+// started or reloaded since that configuration last changed. An sshd that starts later, such as one per
+// connection, reads the current configuration anyway.
 func (s *Server) isInForce(set *Settings) bool {
 	loads, known := s.listLoadTimes(set.PidFile())
 	if len(loads) == 0 && s.mayHaveUnknownOptions() {
@@ -60,13 +61,15 @@ func (s *Server) isInForce(set *Settings) bool {
 	return known && !stale && set.Answer == s.answers && s.stamp == s.newStamp()
 }
 
-// listLoadTimes returns for each listener a time at which it has read its configuration: that of its
-// pid file, which a reload writes again, or else its start.
+// listLoadTimes returns, for each listening sshd, a time at which it read its configuration. That is
+// the modification time of its pid file, which a reload rewrites, or else the start of the process.
+// known is false if the list may be incomplete.
 func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
 	all, err := proctable.System.ListInvolved(proctable.BeginFull())
 	named, _ := listener(pidFile)
 	boot := time.Now().Add(-processes.SinceBoot())
 	ownMachine := s.cfg.Paths.Root == ""
+
 	for _, p := range all {
 		listens := !p.ServesConnection() && processes.System.IsOwnSSHD(p)
 		if p.PID == named {
@@ -79,7 +82,9 @@ func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
 		}
 		times = append(times, boot.Add(p.Began))
 	}
-	// Where nodes share a machine, only a pid file can show that this node has no listener.
+
+	// If several nodes share the machine, an empty list is reliable only if this node's sshd is
+	// configured to write a pid file.
 	return times, err == nil && (ownMachine || pidFile != "" || len(times) > 0)
 }
 
@@ -89,17 +94,19 @@ func isInContainer(pid int) bool {
 	return errOwn == nil && err == nil && theirs != own
 }
 
-// findLastChange returns when sshd's program or configuration was changed last. It goes by the times
-// of the inodes, because a copy or a rename may keep an old time of modification.
+// findLastChange returns when sshd's program or configuration last changed. It uses inode change times,
+// because a copy or a rename may preserve an old modification time.
 func (s *Server) findLastChange(set *Settings) (last time.Time) {
 	paths := []string{s.programPath()}
 	for _, pattern := range s.configFiles(set) {
 		found := sshkeys.ExpandPattern(pattern)
 		paths = append(paths, found...)
 		if len(found) == 0 || sshkeys.IsPattern(pattern) {
-			paths = append(paths, sshkeys.ExpandPattern(filepath.Dir(pattern))...) // a file may have been deleted
+			// Check the directory, too, because only its time shows that a file was deleted.
+			paths = append(paths, sshkeys.ExpandPattern(filepath.Dir(pattern))...)
 		}
 	}
+
 	for _, path := range paths {
 		for _, info := range statWithLinks(path) {
 			if st, ok := info.Sys().(*syscall.Stat_t); ok && time.Unix(st.Ctim.Unix()).After(last) {
@@ -110,7 +117,8 @@ func (s *Server) findLastChange(set *Settings) (last time.Time) {
 	return last
 }
 
-// statWithLinks describes a file, and the symbolic links in its path.
+// statWithLinks returns the FileInfo of the file at path, and of each symbolic link among the
+// components of path.
 func statWithLinks(path string) (list []os.FileInfo) {
 	if info, err := os.Stat(path); err == nil {
 		list = append(list, info)

@@ -18,39 +18,39 @@ import (
 // read again after a failure and after a change of sshd or its configuration.
 type Server struct {
 	cfg     Config
-	host    *systemd.Host // nil: systemd does not run
-	store   *recordStore  // the other sshd share it
+	host    *systemd.Host // nil if the machine does not run systemd
+	store   *recordStore  // shared with the Servers in others
 	others  otherServers
-	options []string    // of the command line; nil: those of the process in the pid file
-	several atomic.Bool // during this run, a login to the account has needed several methods
+	options []string    // sshd's command-line options; if nil, they are read from the running process
+	several atomic.Bool // set once sshd has been seen to require several authentication methods
 
 	mu      sync.Mutex
-	found   *Settings // the newest ones; nil: none yet
-	stamp   string    // of sshd and its configuration when found was read
-	old     bool      // sshd or its configuration has changed since
-	look    bool      // the next call of Settings updates found
-	problem error     // of the last update
-	peers   peers     // the candidates whose logins found.Logins judges
-	judged  bool      // found.Logins is about peers
+	found   *Settings // the latest settings; nil until sshd has been queried successfully
+	stamp   string    // result of newStamp when found was read, for detecting changes
+	old     bool      // found is outdated, so sshd must be queried again
+	look    bool      // the next call of Settings must update found
+	problem error     // error of the last update of found
+	peers   peers     // the candidates whose logins are evaluated in found.Logins
+	judged  bool      // found.Logins is up to date for peers
 	asked   map[string]Question
 	version *sshkeys.Version
 	answers int
-	seen    *recordedProcess  // the last listener of this run
-	socket  systemd.SSHSocket // see findOwnSocket
+	seen    *recordedProcess  // the last listening sshd seen since noded started
+	socket  systemd.SSHSocket // the systemd socket unit that starts this sshd; see findOwnSocket
 
 	askedForPeople    map[string]sshkeys.Config
 	unsupportedKeyLog sync.Once
 
-	askingAboutAccounts sync.Mutex // is taken before mu
+	askingAboutAccounts sync.Mutex // serializes askAboutAccount; locked before mu
 }
 
-// New returns the sshd that cfg describes. It asks sshd nothing yet.
+// New returns a Server for the sshd that cfg describes. It does not query sshd yet.
 func New(cfg Config) *Server {
 	return &Server{cfg: cfg, store: new(recordStore), host: systemd.Open(cfg.Paths), others: otherServers{byArgs: map[string]*Server{}}}
 }
 
-// Settings returns the settings as they were read last. It reads them first if that has
-// not succeeded yet, or after Forget.
+// Settings returns sshd's cached settings. It queries sshd first if no query has succeeded yet, or
+// after Forget.
 func (s *Server) Settings(ctx context.Context) (*Settings, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,15 +64,15 @@ func (s *Server) Settings(ctx context.Context) (*Settings, error) {
 	return s.found, nil
 }
 
-// Current returns the settings after it has looked for changes of sshd and its
-// configuration.
+// Current is like Settings, but first checks whether sshd or its configuration has changed, and if so
+// reads the settings again.
 func (s *Server) Current(ctx context.Context) (*Settings, error) {
 	s.checkStamp()
 	return s.Settings(ctx)
 }
 
-// CurrentFor does what Current does. From now on Settings.Logins tells how sshd treats the
-// candidates of this map when they log in to this node.
+// CurrentFor is like Current, but also sets which logins are evaluated. From this call on,
+// Settings.Logins describes the logins of the candidates in v's map to node, the local node.
 func (s *Server) CurrentFor(ctx context.Context, v *candmap.View, node cluster.NodeID) (*Settings, error) {
 	s.expect(peersOf(v, node))
 	return s.Current(ctx)
@@ -87,7 +87,8 @@ func (s *Server) Forget() {
 	s.look = true
 }
 
-// Problem says why sshd does not tell its configuration at present, or returns "".
+// Problem returns a message that says why the last attempt to read sshd's configuration failed, or ""
+// if it did not fail.
 func (s *Server) Problem() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,8 +123,10 @@ func (s *Server) update(ctx context.Context) error {
 		if err := s.read(ctx); err != nil {
 			return err
 		}
-		s.old = len(s.found.HostKeys) == 0 // ask again: they may still be generated
+		// Without host keys, query sshd again next time: the keys may not have been generated yet.
+		s.old = len(s.found.HostKeys) == 0
 	}
+
 	if s.judged {
 		return nil
 	}
@@ -131,6 +134,7 @@ func (s *Server) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	next := *s.found
 	next.Logins = l
 	s.found = &next
@@ -138,11 +142,11 @@ func (s *Server) update(ctx context.Context) error {
 	return nil
 }
 
-// read replaces the settings. If sshd does not answer, as after a mistake in
-// sshd_config, the old settings stay: the sshd that runs still follows them, too.
+// read queries sshd and replaces s.found. If the query fails, as after a mistake in sshd_config, the
+// old settings are kept, because the running sshd still uses them, too.
 func (s *Server) read(ctx context.Context) error {
 	for range 3 {
-		stamp := s.newStamp() // before the answer, so that a later change is seen
+		stamp := s.newStamp() // taken before the query, so that a change during it is detected
 		s.version = nil
 		s.asked = map[string]Question{}
 		s.askedForPeople = map[string]sshkeys.Config{}
@@ -165,14 +169,16 @@ func (s *Server) read(ctx context.Context) error {
 		s.judged = false
 		s.socket = s.findOwnSocket(ctx)
 
-		if s.newStamp() == stamp { // the answer named no further files to watch
+		if s.newStamp() == stamp {
+			// Nothing changed during the query, and sshd's output revealed no further files to watch.
 			break
 		}
 	}
 	return nil
 }
 
-// noteMethods is never undone, because sessions outlast a change of the configuration.
+// noteMethods sets s.several if c requires several authentication methods. The flag is never cleared,
+// because sessions outlast a change of the configuration.
 func (s *Server) noteMethods(c sshkeys.Config) {
 	if c.DemandsSeveralMethods() {
 		s.several.Store(true)

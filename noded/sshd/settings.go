@@ -15,26 +15,26 @@ import (
 
 const defaultProgram = "/usr/sbin/sshd"
 
-// Settings are what this machine's sshd has said about itself.
+// Settings is the effective configuration of this machine's sshd, as sshd reports it.
 type Settings struct {
 	*Logins
-	Account    sshkeys.Account // whose SSH files the cluster manages
+	Account    sshkeys.Account // the account whose SSH files the cluster manages
 	KnownHosts sshkeys.File
-	Options    sshkeys.Options // for lines of authorized_keys
+	Options    sshkeys.Options // how to format authorized_keys lines for this version of sshd
 	HostKeys   []cluster.SSHKey
-	Port       uint16 // 0: unknown
-	Answer     int    // a number that grows each time that sshd is asked again
-	Stamp      string // changes only with the files of sshd, its configuration and its host keys
+	Port       uint16 // sshd's first port, or 0 if unknown
+	Answer     int    // generation number; grows each time the settings are read from sshd
+	Stamp      string // fingerprint of sshd's program, configuration and host key files only
 
-	server  *Server // that has answered; nil for fallback settings
+	server  *Server // the Server that read these settings; nil if they come from Fallback
 	version sshkeys.Version
-	conf    sshkeys.Config // for a login from this machine
+	conf    sshkeys.Config // sshd's configuration for a login from this machine
 }
 
-// PidFile returns the file in which sshd notes its process, or "".
+// PidFile returns the path of sshd's pid file, or "" if it has none.
 func (s *Settings) PidFile() string { return s.conf.Source.PidFile }
 
-// IsQuiet reports whether sshd does not log who logs in.
+// IsQuiet reports whether sshd's LogLevel is too low to log successful logins.
 func (s *Settings) IsQuiet() bool { return s.conf.IsQuiet() }
 
 // AcceptedKeySpec returns a kind of key that sshd accepts from this machine.
@@ -42,33 +42,36 @@ func (s *Settings) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 	return s.conf.AcceptedKeySpec()
 }
 
-// OffersHostKey reports whether sshd's configuration lets it use a host key.
+// OffersHostKey reports whether sshd's configuration allows it to present the host key k to clients.
 func (s *Settings) OffersHostKey(k cluster.SSHKey) bool { return s.conf.OffersHostKey(k) }
 
-// HasStrictPenalties reports whether sshd would block a node for the logins of verify that must fail.
-// A node makes at most two of them in 15 seconds.
+// HasStrictPenalties reports whether sshd's penalties for failed logins would block a node during
+// gnt-cluster verify. Verify has nodes make test logins that are meant to fail, at most two per node in
+// 15 seconds.
 func (s *Settings) HasStrictPenalties() bool {
 	p := s.conf.ReadPenalties()
 	return p.Failure > 0 && (2*p.Failure >= min(p.Least, 15*time.Second) || p.Bits < 32)
 }
 
-// Told reports whether sshd has told its configuration. If not, noded.toml has what is needed.
+// Told reports whether these settings come from a successful query of sshd. If not, they come from the
+// overrides in noded.toml or from Fallback.
 func (s *Settings) Told() bool { return s.conf.Answered() }
 
 // ReadOrder returns the account's key files in the order in which sshd reads them, or nil if
 // that is not known.
 func (s *Settings) ReadOrder() []string {
-	paths, _ := s.conf.AllAuthorizedKeys(s.Account) // the error is reported with the logins
+	paths, _ := s.conf.AllAuthorizedKeys(s.Account) // this error is reported when the logins are evaluated
 	return paths
 }
 
-// File returns an authorized_keys file of the account.
+// File returns the sshkeys.File for an authorized_keys file of the managed account at path.
 func (s *Settings) File(path string) sshkeys.File {
 	return sshkeys.File{Path: path, Account: s.Account, Lax: s.lax}
 }
 
-// EarlierFile returns a file that has had the cluster's keys. It may be another account's, so a write
-// repairs it only if it is in this account's home, or if sshd reads it for this account.
+// EarlierFile is like File, for a path that held the cluster's keys in the past. Such a file may belong
+// to another account. So a write repairs its owner and mode only if it is in the managed account's
+// home, or if sshd reads it for that account.
 func (s *Settings) EarlierFile(path string) sshkeys.File {
 	f := s.File(path)
 	isOwn := isInHome(s.Account, path) || s.conf.ReadsFile(s.Account, s.version, path)
@@ -76,12 +79,13 @@ func (s *Settings) EarlierFile(path string) sshkeys.File {
 	return f
 }
 
-// ask asks sshd for everything but Logins.
+// ask queries sshd and returns new Settings. It does not fill in their Logins field.
 func (s *Server) ask(ctx context.Context) (*Settings, error) {
 	account, err := s.Account()
 	if err != nil {
 		return nil, err
 	}
+
 	set := s.newSettings(ctx, account)
 	set.server = s
 	if set.conf, err = s.askConfig(ctx, account.Name); err != nil {
@@ -90,15 +94,17 @@ func (s *Server) ask(ctx context.Context) (*Settings, error) {
 	if len(set.conf.Port) > 0 {
 		set.Port = set.conf.Port[0]
 	}
-	// A node cannot join without host keys, but the keys that sshd accepts do not depend
-	// on them.
+
+	// Only log an error in the host keys. A node cannot join without them, but they do not affect which
+	// login keys sshd accepts.
 	set.HostKeys, err = s.readHostKeys(set.conf)
 	s.logOmittedHostKeys(err)
 	return set, nil
 }
 
-// askConfig asks for the configuration that holds for a login from this machine. An sshd
-// that does not answer is no failure if noded.toml has all that is needed.
+// askConfig queries sshd for the configuration that applies to a login from this machine. If the query
+// fails but noded.toml specifies both the key file and the host keys, it returns an empty configuration
+// and no error.
 func (s *Server) askConfig(ctx context.Context, account string) (sshkeys.Config, error) {
 	o := &s.cfg.Overrides
 	l := sshkeys.Login{User: account, From: s.cfg.bindAddress(), To: s.cfg.bindAddress(), Port: s.cfg.Port}
@@ -113,16 +119,19 @@ func (s *Server) askConfig(ctx context.Context, account string) (sshkeys.Config,
 	return conf, err
 }
 
-// Fallback returns settings for files in which an earlier run of noded authorized keys. It
-// serves to revoke keys while sshd has not told its configuration to this run. It returns
-// nil without such files. A path that looks like a pattern, or has tokens, is no target.
+// Fallback returns substitute settings, so that noded can revoke keys even if it has not been able to
+// query sshd since it started. files are the key files that an earlier run wrote. They become the
+// Targets, except for paths that look like a glob pattern or contain % tokens. Fallback returns nil if
+// files is empty.
 func (s *Server) Fallback(ctx context.Context, files []string) *Settings {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	account, _ := s.Account() // keys are revoked without one, too
+
+	account, _ := s.Account() // keys must be revoked even if the account is unknown
 	if len(files) == 0 {
 		return nil
 	}
+
 	set := s.newSettings(ctx, account)
 	set.Logins = &Logins{}
 	for _, path := range files {
@@ -143,7 +152,7 @@ func (s *Server) knownHosts(a sshkeys.Account) sshkeys.File {
 	return sshkeys.File{Path: cmp.Or(s.cfg.Overrides.KnownHosts, filepath.Join(a.Home, ".ssh", "known_hosts")), Account: a}
 }
 
-// Program returns sshd with the arguments that a question to it needs.
+// Program returns sshd's path and version, and the arguments needed to query its configuration.
 func (s *Server) Program(ctx context.Context) sshkeys.SSHD {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,6 +165,7 @@ func (s *Server) program(ctx context.Context) sshkeys.SSHD {
 		p.Args = []string{"-f", s.cfg.Overrides.SSHDConfig}
 	}
 	p.Args = append(p.Args, s.runningOptions()...)
+
 	if s.version == nil {
 		v, err := sshkeys.ProbeSSHD(ctx, p.Path)
 		if err != nil {

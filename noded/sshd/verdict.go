@@ -10,13 +10,13 @@ import (
 	"rolekey/sshkeys"
 )
 
-// verdict says how sshd treats the logins of a peer.
+// verdict records whether sshd would accept the logins of one candidate.
 type verdict struct {
 	peer
-	heard   bool       // sshd has answered for at least one address
-	refused fault.List // why sshd refuses the peer from each address that ssh uses
-	unread  fault.List // why sshd reads the peer's keys from no file
-	forced  string     // the command that sshd runs instead of the peer's
+	heard   bool       // sshd was queried for at least one of the peer's addresses
+	refused fault.List // reasons why sshd refuses the peer; empty if any address that ssh uses works
+	unread  fault.List // reasons why sshd reads no key file for the peer's login
+	forced  string     // the forced command that sshd runs instead of the requested one, if any
 }
 
 func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor) {
@@ -28,6 +28,7 @@ func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor
 			}
 		}
 	}
+
 	v.unread = nil
 	v.forced = c.Forced()
 	v.heard = true
@@ -36,13 +37,14 @@ func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor
 	}
 }
 
-// Refusals returns ListFaults as texts.
+// Refusals returns the result of ListFaults formatted as messages.
 func (l *Logins) Refusals(asksNoded bool) []string {
 	return textform.FormatBlockProblems(l.ListFaults(asksNoded))
 }
 
-// ListFaults returns why sshd refuses candidates, each reason once. asksNoded says that sshd
-// asks noded for the keys: then it does not have to read them from a file.
+// ListFaults returns the reasons why sshd refuses logins of candidates, each reason once. asksNoded is
+// true if sshd gets the keys from noded through AuthorizedKeysCommand; it is then no fault that sshd
+// reads no key file.
 func (l *Logins) ListFaults(asksNoded bool) fault.List {
 	names := map[string][]string{}
 	var faults fault.List
@@ -54,11 +56,13 @@ func (l *Logins) ListFaults(asksNoded bool) fault.List {
 			names[f.Text] = append(names[f.Text], v.name)
 		}
 	}
+
 	for i, f := range faults {
 		if len(names[f.Text]) < len(l.verdicts) {
 			faults[i].Text += "; that holds for logins from " + strings.Join(names[f.Text], ", ")
 		}
 	}
+
 	return slices.Concat(faults, fault.MakeList(fault.UnusedFile, l.ignored...), fault.MakeList(fault.NoPlainFile, l.unplaced...))
 }
 
@@ -69,7 +73,8 @@ func (v verdict) reasons(asksNoded bool) fault.List {
 	return slices.Concat(v.refused, v.unread)
 }
 
-// Verdicts returns how sshd treats each candidate.
+// Verdicts returns, for each candidate, the reasons why sshd refuses its login and any forced command.
+// asksNoded is as for ListFaults.
 func (l *Logins) Verdicts(asksNoded bool) []rpc.SSHVerdict {
 	var list []rpc.SSHVerdict
 	for _, v := range l.verdicts {

@@ -13,8 +13,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// environmentFiles are the files in which systems set sshd's environment. It cannot be read
-// from the running process: sshd writes its title there.
+// environmentFiles are the files in which distributions set sshd's environment. The environment cannot
+// be read from the running process, because sshd overwrites that memory with its process title.
 var environmentFiles = []string{
 	"/etc/systemd/system.conf", "/etc/systemd/system.conf.d/*.conf",
 	"/etc/systemd/system/ssh.service", "/etc/systemd/system/sshd.service",
@@ -26,8 +26,8 @@ var setsZone = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+|(?:Default)?Environment=(?:.*[ \t])?)?["']?TZ=["']?([^"'\s]*)`)
 })
 
-// Zone returns the time zone in which sshd reads the expiry times of a login that begins
-// at this moment. Versions before 9.1 read them as local time.
+// Zone returns the time zone in which sshd would interpret the expiry times in authorized_keys for a
+// login that begins now. OpenSSH before 9.1 interprets them as local time.
 func (s *Server) Zone() *time.Location {
 	if name, ok := s.zoneOfEnvironment(); ok {
 		zone, err := sshkeys.ZoneOf(name)
@@ -36,6 +36,7 @@ func (s *Server) Zone() *time.Location {
 		}
 		s.cfg.Log.Warn("the time zone of sshd is not understood; the machine's is used", zap.Error(err))
 	}
+
 	zone, err := sshkeys.Zone(s.localtime())
 	if err != nil {
 		s.cfg.Log.Warn("the machine's time zone is not known; that of noded's start is used", zap.Error(err))
@@ -44,7 +45,8 @@ func (s *Server) Zone() *time.Location {
 	return zone
 }
 
-// zoneOfEnvironment returns the value of TZ in sshd's environment. The last setting counts.
+// zoneOfEnvironment returns the value that environmentFiles give to sshd's TZ variable. If it is set
+// several times, the last value wins.
 func (s *Server) zoneOfEnvironment() (name string, ok bool) {
 	for _, pattern := range environmentFiles {
 		paths, _ := filepath.Glob(s.cfg.Paths.In(pattern))
