@@ -11,19 +11,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxWritePause is less than the time after its creation from which noded takes a change of an
-// authentication file for a forgery.
+// maxWritePause is the longest acceptable delay between sshd's creation of a session's authentication
+// file ($SSH_USER_AUTH) and its write to it. It is below the delay at which noded treats the file as
+// forged.
 const maxWritePause = 30 * time.Millisecond
 
-// LoginUnpaused is Login for tests in which noded must believe the authentication file. It returns
-// when sshd has written that. If the machine has paused sshd between creating and writing the
-// file, it looks forged. Then LoginUnpaused replaces the connection.
+// LoginUnpaused is like Login, for tests in which noded must trust the session's authentication file
+// ($SSH_USER_AUTH). It returns once sshd has written that file. If a busy machine stalled sshd between
+// creating and writing the file, noded would treat it as forged, so LoginUnpaused disconnects and logs
+// in again.
 func (d *Server) LoginUnpaused(from, key string) (c *Client) {
 	d.t.Helper()
+
 	soon.UntilTrue(d.t, "a login without a pause of sshd", func() bool {
 		earlier := d.listAuthFiles(key)
 		c = d.Login(from, key)
 		c.Alive() // sshd answers only after it has written the file
+
 		for _, path := range d.listAuthFiles(key) {
 			if !slices.Contains(earlier, path) && measureWritePause(path) > maxWritePause {
 				_ = c.Close()
@@ -36,8 +40,9 @@ func (d *Server) LoginUnpaused(from, key string) (c *Client) {
 	return c
 }
 
-// listAuthFiles returns the files that may be of logins with a key. Only root's sshd has a /tmp
-// of its own, and asks for passwords.
+// listAuthFiles returns the authentication files that may belong to logins with the named key. If the
+// test runs as root, sshd has a private /tmp and also accepts passwords, so all files there are
+// returned. Otherwise the files in the shared /tmp are filtered by key.
 func (d *Server) listAuthFiles(key string) []string {
 	if os.Geteuid() == 0 {
 		paths, _ := filepath.Glob(filepath.Join(d.Dir, "tmp", "sshauth.*")) // the pattern is valid
@@ -52,8 +57,8 @@ func namesKey(path string, key ssh.Signer) bool {
 	return err == nil && bytes.Contains(text, bytes.TrimSpace(ssh.MarshalAuthorizedKey(key.PublicKey())))
 }
 
-// measureWritePause returns the time from the creation of a file to its last change, or 0 if the
-// file system does not tell.
+// measureWritePause returns the time from the creation of a file to its last change, or 0 if the file
+// system does not record creation times.
 func measureWritePause(path string) time.Duration {
 	var st unix.Statx_t
 	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME|unix.STATX_CTIME, &st) != nil || st.Mask&unix.STATX_BTIME == 0 {

@@ -8,8 +8,9 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Manage makes the path program answer questions as this sshd, and the path dropIns the
-// folder that an option "Include dropins/*.conf" names.
+// Manage lets the code under test query and configure this sshd. It writes a script at the path program
+// that runs sshd with this server's configuration. It also makes dropIns a symbolic link to the
+// directory that the option "Include dropins/*.conf" refers to.
 func (d *Server) Manage(program, dropIns string) {
 	d.t.Helper()
 	words := d.Command().Args

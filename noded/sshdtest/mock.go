@@ -12,32 +12,33 @@ import (
 	"rolekey/cluster"
 )
 
-// Shell returns what the login shell prints for a command. If it is nil, a session
-// fails the test.
+// Shell stands in for the login shell of a Mock server: it returns the output of a command. If the
+// Shell is nil, opening a session fails the test.
 type Shell func(command string) string
 
-// RealShell runs the command.
+// RealShell is a Shell that runs the command with sh and returns its combined output.
 func RealShell(command string) string {
 	out, _ := exec.Command("sh", "-c", command).CombinedOutput()
 	return string(out)
 }
 
-// Only accepts one key.
+// Only returns a key check for Mock that accepts only the key allowed.
 func Only(allowed cluster.SSHKey) func(ssh.PublicKey) bool {
 	return func(k ssh.PublicKey) bool { return string(k.Marshal()) == string(allowed.Blob) }
 }
 
-// Everybody accepts all keys.
+// Everybody is a key check for Mock that accepts all keys.
 func Everybody(ssh.PublicKey) bool { return true }
 
-// Mock serves SSH in this process with a host key and a shell. It returns its
-// address.
+// Mock runs an in-process SSH server until the test ends, and returns its address. The server presents
+// the host key host, accepts the client keys for which allows is true, and passes commands to sh.
 func Mock(t *testing.T, host ssh.Signer, allows func(ssh.PublicKey) bool, sh Shell) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cfg := &ssh.ServerConfig{PublicKeyCallback: func(_ ssh.ConnMetadata, k ssh.PublicKey) (*ssh.Permissions, error) {
 		if allows(k) {
 			return nil, nil
@@ -45,6 +46,7 @@ func Mock(t *testing.T, host ssh.Signer, allows func(ssh.PublicKey) bool, sh She
 		return nil, net.ErrClosed
 	}}
 	cfg.AddHostKey(host)
+
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -53,11 +55,13 @@ func Mock(t *testing.T, host ssh.Signer, allows func(ssh.PublicKey) bool, sh She
 			if err != nil {
 				return
 			}
+
 			conn, chans, reqs, err := ssh.NewServerConn(raw, cfg)
 			if err != nil {
 				raw.Close()
 				continue
 			}
+
 			go ssh.DiscardRequests(reqs)
 			for c := range chans {
 				if sh == nil {
@@ -70,6 +74,7 @@ func Mock(t *testing.T, host ssh.Signer, allows func(ssh.PublicKey) bool, sh She
 			conn.Close()
 		}
 	}()
+
 	t.Cleanup(func() { l.Close(); <-ended })
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
@@ -80,11 +85,13 @@ func serveShell(c ssh.NewChannel, sh Shell) {
 		return
 	}
 	defer ch.Close()
+
 	for r := range reqs {
 		var m struct{ Command string }
 		if r.Type != "exec" || ssh.Unmarshal(r.Payload, &m) != nil {
 			continue
 		}
+
 		_ = r.Reply(true, nil)
 		_, _ = io.WriteString(ch, sh(m.Command))
 		_, _ = ch.SendRequest("exit-status", false, make([]byte, 4))

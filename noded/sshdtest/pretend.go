@@ -10,17 +10,17 @@ import (
 	"testing"
 )
 
-// Pretender is a process that looks like one of sshd and holds a connection.
+// Pretender is a dummy process that looks like an sshd process and holds a TCP connection open.
 type Pretender struct {
 	Title  string
 	From   netip.Prefix
-	Exited chan error // receives how the process ended
+	Exited chan error // receives the result of Wait when the process exits
 
 	cmd *exec.Cmd
 }
 
-// Pretend starts a Pretender with the title that sshd would give it. It serves a
-// connection from the address to l.
+// Pretend starts a Pretender with the given process title, which should have the form that sshd uses.
+// The process holds the server side of a new connection from the address from to l.
 func Pretend(t *testing.T, l net.Listener, title string, from netip.Addr) *Pretender {
 	t.Helper()
 	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
@@ -29,6 +29,7 @@ func Pretend(t *testing.T, l net.Listener, title string, from netip.Addr) *Prete
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close() })
+
 	server, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -37,6 +38,7 @@ func Pretend(t *testing.T, l net.Listener, title string, from netip.Addr) *Prete
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p := &Pretender{Title: title, From: netip.PrefixFrom(from, 32), Exited: make(chan error, 1)}
 	p.cmd = &exec.Cmd{Path: CopyAsSSHD(t, "/bin/sleep"), Args: []string{title, "600"}, ExtraFiles: []*os.File{f}}
 	if err := p.cmd.Start(); err != nil {
@@ -46,6 +48,7 @@ func Pretend(t *testing.T, l net.Listener, title string, from netip.Addr) *Prete
 		t.Error(err)
 	}
 	server.Close()
+
 	go func() { p.Exited <- p.cmd.Wait() }()
 	t.Cleanup(func() { _ = p.cmd.Process.Kill() })
 	return p
@@ -54,7 +57,8 @@ func Pretend(t *testing.T, l net.Listener, title string, from netip.Addr) *Prete
 // Alive reports whether the process runs.
 func (p *Pretender) Alive() bool { return p.cmd.Process.Signal(syscall.Signal(0)) == nil }
 
-// CopyAsSSHD returns a copy of a program whose file name lets it pass for sshd, if its title does.
+// CopyAsSSHD copies program to a temporary file and returns its path. The file is named so that noded
+// takes the running copy for sshd, provided that its process title also looks like sshd's.
 func CopyAsSSHD(t *testing.T, program string) string {
 	t.Helper()
 	text, err := os.ReadFile(program)

@@ -9,22 +9,23 @@ import (
 	"testing"
 )
 
-// Program makes path a program that answers questions as sshd does: with a version, and with
-// the content of the file config as its configuration.
+// Program writes a fake sshd script to path. The script prints version when run with -V. Otherwise it
+// prints the content of the file config, in place of the output of sshd -T.
 func Program(t *testing.T, path, version, config string) {
 	t.Helper()
 	WriteScript(t, path, fmt.Sprintf("#!/bin/sh\ncase \"$*\" in -V) echo '%s' >&2; exit 1;; esac\ncat '%s'\n", version, config))
 }
 
-// Matching makes path a program that answers like an sshd with a Match block: it gives one
-// answer for logins from the address, and another one for all others. While the file broken
-// is in dir, it complains about its configuration. It writes each question as a line into the
-// file asked in dir.
+// Matching writes a script to path that imitates sshd -T for a configuration with a Match block. The
+// script prints matched for logins from the address from, and others for all other logins. While a file
+// named "broken" exists in the returned directory, it fails with a configuration error. It appends the
+// arguments of each query to the file "asked" there.
 func Matching(t *testing.T, path string, from netip.Addr, matched, others string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	write(t, filepath.Join(dir, "matched"), []byte(matched))
 	write(t, filepath.Join(dir, "others"), []byte(others))
+
 	WriteScript(t, path, fmt.Sprintf(`#!/bin/sh
 case "$*" in -V) echo 'OpenSSH_9.2p1' >&2; exit 1;; esac
 [ -e '%[1]s/broken' ] && { echo 'line 1: Bad configuration option: broken' >&2; exit 255; }
@@ -36,9 +37,9 @@ case "$*" in *,addr=%[2]s,*) cat '%[1]s/matched';; *) cat '%[1]s/others';; esac
 	return dir
 }
 
-// WriteScript makes path a program with this text, and replaces an earlier one atomically. No
-// process starts meanwhile: it would inherit the open file, and running that would fail with
-// ETXTBSY.
+// WriteScript atomically creates or replaces the executable file path with the content text. It blocks
+// forks while it writes: a child process would inherit the open file, and executing the file would then
+// fail with ETXTBSY.
 func WriteScript(t *testing.T, path, text string) {
 	t.Helper()
 	syscall.ForkLock.RLock()

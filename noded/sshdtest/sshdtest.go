@@ -1,8 +1,8 @@
 // Package sshdtest runs a real sshd for tests, and logs in to it.
 //
-// The program is the one that ROLEKEY_SSHD names, that of the machine, or the one
-// in the folder .cache of the source. A test is skipped if none of them exists, or if root
-// runs it and may not create namespaces. It fails if sshd does not start.
+// It uses the sshd program given in $ROLEKEY_SSHD, the machine's own, or the one in the .cache
+// directory of the source tree. A test is skipped if none of them exists, or if it runs as root but may
+// not create namespaces. A test fails if sshd does not start.
 package sshdtest
 
 import (
@@ -34,50 +34,50 @@ import (
 	"rolekey/sshkeys"
 )
 
-// An sshd that root runs needs an account "sshd" and /run/sshd, and here root needs
-// a password. A mount namespace provides that, and a separate /tmp, since the /tmp
-// of noded's unit is not that of sshd either. It changes nothing outside. An sshd
-// that was unpacked below /tmp stays visible. Upstream's builds have /var/empty for /run/sshd.
+// When run as root, sshd needs an account "sshd" and the directory /run/sshd (/var/empty in upstream
+// builds), and the tests need root to have a password. The shell script asRoot provides these in a
+// mount namespace, and changes nothing outside it. It also gives sshd a separate /tmp, since in
+// production noded's unit does not share sshd's /tmp either. An sshd that was unpacked below /tmp stays
+// visible.
 const (
 	asRoot = `mount --make-rprivate / && mount --bind "$1/passwd" /etc/passwd && mount --bind "$1/shadow" /etc/shadow && ` +
 		`mount -t tmpfs tmpfs /run && mkdir -m 0755 /run/sshd /run/test /run/own && mount --bind "$1" /run/test && mount --bind "$2" /run/own && ` +
 		`if grep -qs /var/empty "$3"; then mount -t tmpfs -o mode=0755 tmpfs /var && mkdir -m 0755 /var/empty; fi && ` +
 		`mount --bind /run/test/tmp /tmp && { [ -d "$2" ] || mkdir -p "$2" && mount --bind /run/own "$2"; } && shift 2 && exec "$@"`
 
-	password   = "secret" // its hash:
+	password   = "secret" // root's password in the tests; passwdHash is its hash
 	passwdHash = "$6$rolekey$5ErMXs31bx9hpAz93dzqQ6QHhPu5OYuLCEIPKX7dpyqy/BLcj6h8Q4AbXZp9JxFHZYtrfJChu5LnCKr1bdfKW/"
 )
 
-// Server is an sshd that lets in the account of the test.
+// Server is a real sshd that accepts logins to the account that runs the test.
 type Server struct {
-	Dir     string // for its files: config, authorized_keys, host/id, pid, tmp
+	Dir     string // directory of sshd's files: config, authorized_keys, host/id, pid, tmp
 	Account string
 	Addr    netip.AddrPort
-	Keys    map[string]ssh.Signer // by the names that Start was given
-	Close   func()                // stops listening; sessions go on
+	Keys    map[string]ssh.Signer // client keys, indexed by the names passed to Start
+	Close   func()                // stops the listening sshd; open sessions continue
 
 	t *testing.T
 }
 
-// patience is how long Dies waits.
+// patience is how long Client.Dies waits for a connection to close.
 const patience = time.Minute
 
-// soon waits for what sshd does not announce.
+// soon polls for changes in sshd's state for which there is no notification.
 var soon = waittest.Wait{Limit: time.Minute, Every: time.Millisecond}
 
-// addresses counts those that OwnAddress has given.
+// addresses counts the addresses that OwnAddress has handed out.
 var addresses atomic.Uint32
 
-// OwnAddress returns an address that no other test uses, in any process. Tests that
-// end sessions need it, so that they find only their own sessions.
+// OwnAddress returns a loopback address that no other test uses, in any process. Tests that end
+// sessions need it, so that they find only their own sessions.
 func OwnAddress() string {
 	pid := os.Getpid()
 	return fmt.Sprintf("127.%d.%d.%d", 10+pid%40, pid/40%250, addresses.Add(1)%250+1)
 }
 
-// Start runs an sshd at the address until the test ends. options are further lines
-// of its configuration. Start makes a key for each name, and the account accepts
-// these keys.
+// Start runs an sshd on a free port of addr until the test ends. options holds additional lines for its
+// configuration. For each name in keys, Start generates a key and adds it to authorized_keys.
 func Start(t *testing.T, addr string, options string, keys ...string) *Server {
 	t.Helper()
 	me, err := user.Current()
@@ -85,18 +85,21 @@ func Start(t *testing.T, addr string, options string, keys ...string) *Server {
 		t.Fatal(err)
 	}
 	d := &Server{t: t, Dir: t.TempDir(), Account: me.Username, Keys: map[string]ssh.Signer{}}
+
 	l, err := net.Listen("tcp", netip.AddrPortFrom(netip.MustParseAddr(addr), 0).String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.Addr = l.Addr().(*net.TCPAddr).AddrPort()
 	l.Close()
+
 	var lines []string
 	for _, name := range keys {
 		d.Keys[name] = NewKey(t)
 		lines = append(lines, string(ssh.MarshalAuthorizedKey(d.Keys[name].PublicKey())))
 	}
-	there := d.Dir // as sshd sees it
+
+	there := d.Dir // the path under which sshd sees d.Dir
 	if os.Geteuid() == 0 {
 		there = "/run/test"
 	}
@@ -106,10 +109,12 @@ func Start(t *testing.T, addr string, options string, keys ...string) *Server {
 		}
 	}
 	options = strings.ReplaceAll(options, "Include dropins/", "Include "+there+"/dropins/")
+
 	host := sshkeys.KeyDir{Path: filepath.Join(d.Dir, "host")}
 	if _, _, err := host.Ensure(cluster.NewUUID()); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, text := range map[string]string{
 		"authorized_keys": strings.Join(lines, ""),
 		"passwd":          "root:x:0:0::" + there + ":/bin/sh\nsshd:x:65533:65534::/run/sshd:/usr/sbin/nologin\n",
@@ -122,11 +127,12 @@ func Start(t *testing.T, addr string, options string, keys ...string) *Server {
 	if err := os.Chmod(filepath.Join(d.Dir, "passwd"), 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	d.run()
 	return d
 }
 
-// NewKey makes a key.
+// NewKey generates an Ed25519 key.
 func NewKey(t *testing.T) ssh.Signer {
 	t.Helper()
 	_, key, err := ed25519.GenerateKey(rand.Reader)
@@ -140,7 +146,7 @@ func NewKey(t *testing.T) ssh.Signer {
 	return signer
 }
 
-// LetIn makes the account accept these keys and no others.
+// LetIn replaces the content of authorized_keys with the given keys.
 func (d *Server) LetIn(keys ...cluster.SSHKey) {
 	d.t.Helper()
 	var text []byte
@@ -161,7 +167,7 @@ func write(t *testing.T, path string, text []byte) {
 	}
 }
 
-// Command returns the command that starts sshd, with more arguments.
+// Command returns the command that starts this sshd, with the arguments in more appended.
 func (d *Server) Command(more ...string) *exec.Cmd {
 	d.t.Helper()
 	program := findProgram(d.t)
@@ -173,7 +179,8 @@ func (d *Server) Command(more ...string) *exec.Cmd {
 	return exec.Command(args[0], args[1:]...)
 }
 
-// findProgram returns the sshd for tests. One that does not start is a failure.
+// findProgram returns the path of the sshd program for tests. It fails the test if that program cannot
+// be run.
 func findProgram(t *testing.T) string {
 	t.Helper()
 	path := checkout.RequireSSHD(t)
@@ -196,9 +203,10 @@ func (d *Server) run() {
 	if err := cmd.Start(); err != nil {
 		d.t.Fatal("sshd does not start:", err)
 	}
+
 	ready, done := make(chan struct{}), make(chan struct{})
 	var log []string
-	var once sync.Once // it listens again after a reload
+	var once sync.Once // sshd logs "Server listening" again after each reload
 	go func() {
 		defer close(done)
 		for scan := bufio.NewScanner(out); scan.Scan(); {
@@ -207,25 +215,29 @@ func (d *Server) run() {
 			}
 		}
 	}()
+
 	d.Close = func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		soon.UntilTrue(d.t, "the end of sshd", func() bool { return refuses(d.Addr) })
 	}
 	d.t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
-		<-done // every session has ended, too
+		<-done // sshd's stderr closes only when all sessions have ended, too
 		_ = cmd.Wait()
 		d.tidy()
 		if d.t.Failed() {
 			d.t.Logf("sshd:\n%s", strings.Join(log, "\n"))
 		}
 	})
+
 	select {
 	case <-ready:
 	case <-done:
 		d.t.Fatalf("sshd does not start: %s", strings.Join(log, "; "))
 	}
-	soon.UntilTrue(d.t, "the pid file of sshd", d.hasPid) // it follows the message
+
+	// sshd writes its pid file only after it has logged that it is listening.
+	soon.UntilTrue(d.t, "the pid file of sshd", d.hasPid)
 }
 
 // hasPid reports whether sshd has written its pid file. At first the file is empty.
@@ -234,7 +246,8 @@ func (d *Server) hasPid() bool {
 	return err == nil && bytes.HasSuffix(text, []byte("\n"))
 }
 
-// tidy removes what an sshd that was killed has left in /tmp: who has logged in, and how.
+// tidy removes the authentication files of this server's keys, which a killed sshd leaves behind in
+// /tmp.
 func (d *Server) tidy() {
 	left, _ := filepath.Glob("/tmp/sshauth.*") // the pattern is valid
 	for _, path := range left {
@@ -263,6 +276,7 @@ func (d *Server) Inetd() uint16 {
 	if err != nil {
 		d.t.Skip("SKIP: no IPv6:", err)
 	}
+
 	served := make(chan struct{})
 	d.t.Cleanup(func() { l.Close(); <-served })
 	go func() {
@@ -284,10 +298,10 @@ func (d *Server) Inetd() uint16 {
 	return l.Addr().(*net.TCPAddr).AddrPort().Port()
 }
 
-// Public returns the public half of a key, as the map has it.
+// Public returns the public key of the named client key, in the form that the candidate map uses.
 func (d *Server) Public(name string) cluster.SSHKey { return sshkeys.KeyOf(d.Keys[name].PublicKey()) }
 
-// Connect logs in from an address.
+// Connect logs in to sshd from the source address from, with the authentication method how.
 func (d *Server) Connect(from string, how ssh.AuthMethod) (*Client, error) {
 	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(from), 0))}
 	conn, err := dialer.DialContext(d.t.Context(), "tcp", d.Addr.String())
@@ -295,12 +309,14 @@ func (d *Server) Connect(from string, how ssh.AuthMethod) (*Client, error) {
 		return nil, err
 	}
 	d.t.Cleanup(func() { conn.Close() })
+
 	c, chans, reqs, err := ssh.NewClientConn(conn, d.Addr.String(), &ssh.ClientConfig{
 		User: d.Account, Auth: []ssh.AuthMethod{how}, HostKeyCallback: ssh.InsecureIgnoreHostKey(),
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	out := &Client{t: d.t, Client: ssh.NewClient(c, chans, reqs), ended: make(chan struct{})}
 	go func() {
 		defer close(out.ended)
@@ -309,8 +325,8 @@ func (d *Server) Connect(from string, how ssh.AuthMethod) (*Client, error) {
 	return out, nil
 }
 
-// Login logs in from an address with the key of that name, or with the password if
-// the name is empty.
+// Login logs in from the source address from with the named key, or with the password if key is empty.
+// It fails the test on error.
 func (d *Server) Login(from, key string) *Client {
 	d.t.Helper()
 	how := ssh.Password(password)
@@ -324,19 +340,20 @@ func (d *Server) Login(from, key string) *Client {
 	return c
 }
 
-// Client is a connection that sshd has let in.
+// Client is an authenticated SSH connection to a Server.
 type Client struct {
 	*ssh.Client
 	t     *testing.T
 	ended chan struct{}
 }
 
-// Forges runs a command that writes its own authentication file. An sshd that is killed does
-// not remove it.
+// Forges runs command, which is expected to tamper with the session's authentication file
+// ($SSH_USER_AUTH). It removes the file when the test ends, because a killed sshd does not.
 func (c *Client) Forges(command string) {
 	c.t.Helper()
 	file := c.Runs(command + "; echo $SSH_USER_AUTH; exec cat")
-	c.t.Cleanup(func() { _ = os.Remove(file) }) // if root runs the test, it is in another /tmp
+	// The removal fails if the test runs as root, since the file is then in sshd's private /tmp.
+	c.t.Cleanup(func() { _ = os.Remove(file) })
 }
 
 // Runs starts a command and returns the first line that it prints. The command
@@ -347,13 +364,15 @@ func (c *Client) Runs(command string) string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if _, err := s.StdinPipe(); err != nil { // it ends with the connection
+
+	if _, err := s.StdinPipe(); err != nil { // keeps stdin open until the connection ends
 		c.t.Fatal(err)
 	}
 	out, err := s.StdoutPipe()
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	if err := s.Start(command); err != nil {
 		c.t.Fatal(err)
 	}
@@ -364,7 +383,7 @@ func (c *Client) Runs(command string) string {
 	return strings.TrimSpace(line)
 }
 
-// Forwards makes sshd forward a connection, which needs no session.
+// Forwards opens a forwarded TCP connection through sshd, without opening a session.
 func (c *Client) Forwards() {
 	c.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -378,6 +397,7 @@ func (c *Client) Forwards() {
 			c.t.Cleanup(func() { conn.Close() })
 		}
 	}()
+
 	conn, err := c.Dial("tcp", l.Addr().String())
 	if err != nil {
 		c.t.Fatal(err)
@@ -393,7 +413,7 @@ func (c *Client) Alive() bool {
 	return err == nil
 }
 
-// Dies waits for the end of the connection, and reports whether it came.
+// Dies waits up to a minute for the connection to close, and reports whether it did.
 func (c *Client) Dies() bool {
 	select {
 	case <-c.ended:
