@@ -19,63 +19,71 @@ import (
 	"rolekey/sshkeys"
 )
 
-// A file that another process is writing is not replaced. Mostly it is free again after a
-// moment.
+// noded does not replace a key file that another process has open for writing. The file is usually free
+// again soon, so noded tries writerTries times, writerWait apart.
 const (
 	writerTries = 10
 	writerWait  = 50 * time.Millisecond
 )
 
-// countWriterTries returns writerTries with the slack.
+// countWriterTries returns writerTries, increased to cover the extra time that package slack adds to
+// timeouts.
 func countWriterTries() int { return int(slack.Add(writerTries*writerWait) / writerWait) }
 
-// keyFiles is what this run knows of the authorized_keys files. Files.mu guards it.
+// keyFiles is the in-memory state of the authorized_keys files. Files.mu guards it.
 //
-// wrote, text and keys describe the last write that succeeded for all files. A write that fails may still
-// have reached some of them, so it can extend until and lease but does not shorten them: the master
-// concludes from these times when the keys have expired on a node that it cannot reach.
+// The fields wrote, text and keys describe the last write that succeeded for all files. A failed write
+// may still have reached some files, so it can extend the fields until and lease, but never shortens
+// them. The master uses these times to conclude when the keys have expired on a node that it cannot
+// reach.
 type keyFiles struct {
-	until   time.Time        // the expiry time of the nodes' keys; zero: unknown
-	lease   time.Time        // the latest expiry time of people's keys; zero: unknown
-	wrote   []string         // the files that hold the block
-	text    string           // the block
+	until   time.Time        // expiry time of the nodes' keys; zero if unknown
+	lease   time.Time        // latest expiry time of people's keys; zero if unknown
+	wrote   []string         // paths of the files that hold the cluster's block of keys
+	text    string           // the text of the cluster's block
 	keys    string           // the nodes' entries in the block, without the expiry time
-	tried   string           // the same for the last attempt, which may have failed
-	report  sshkeys.Report   // says why sshd may refuse the files
-	problem error            // of the last attempt to write them
-	former  []cluster.SSHKey // keys that maps of this run have revoked
+	tried   string           // like keys, but for the last attempt to write, even a failed one
+	report  sshkeys.Report   // reasons why sshd may refuse to read the files
+	problem error            // error of the last attempt to write the files
+	former  []cluster.SSHKey // nodes' keys that have been revoked since noded started
 	waited  bool             // the last attempt found a file that another process is writing
-	heard   bool             // this run has heard from the cluster
+	heard   bool             // keys may be added: the map has been fresh, or this is noded's first run
 
-	withheld limitsByKey // the denied keys that the newest enforced map allows; nil until it is read
+	// withheld holds the keys that the newest enforced map allows but that are denied on this node,
+	// with their restrictions. It is nil until loadWithheld has run.
+	withheld limitsByKey
 
-	accepted bool // the last attempt wrote all targets, and StrictModes accepts them
-	checked  bool // Expose has just looked for changes of sshd
-	recorded bool // the history has the keys that an earlier run has written
-	unsaved  bool // the last attempt to save the history failed
+	accepted bool // the last attempt wrote all target files, and they pass sshd's StrictModes checks
+	checked  bool // Command.Expose has just refreshed sshd's settings, so readSettings need not
+	recorded bool // the keys that an earlier run wrote have been added to the key history
+	unsaved  bool // the last attempt to save the key history failed
 }
 
-// Authorize makes authorized_keys follow the map. It writes only if something has to
-// change.
+// Authorize updates authorized_keys to match the map in v. It writes only if something has to change.
 func (f *Files) Authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.recordMap(v)
-	defer f.saveHistory() // last, so that it delays no revocation
+	defer f.saveHistory() // deferred, so that saving does not delay a revocation
+
 	f.cfg.Command.Expose(ctx, v, f.cfg.Node)
 	f.keys.checked = sshd.Managed(v)
-	for range 3 { // again if sshd begins to ask noded, or ceases to
+	for range 3 {
+		// Write the files again if Follow switches sshd to or from AuthorizedKeysCommand.
 		f.keys.problem = f.authorizePatiently(ctx, v, t)
 		if f.keys.problem != nil || !f.cfg.Command.Follow(ctx, v, f.cfg.Node) {
 			break
 		}
 	}
+
 	f.repairs.writeAuditLines()
 	return f.keys.problem
 }
 
-// authorizePatiently waits a moment for another process that writes the file. It does not
-// wait a second time for a process that never ends, because maps would be delayed.
+// authorizePatiently calls authorize, and retries briefly while another process is writing a key file.
+// If the previous call gave up for that reason, it tries only once, so that a process that keeps the
+// file open does not delay every map.
 func (f *Files) authorizePatiently(ctx context.Context, v *candmap.View, t Trust) (err error) {
 	tries := countWriterTries()
 	if f.keys.waited {
@@ -90,8 +98,8 @@ func (f *Files) authorizePatiently(ctx context.Context, v *candmap.View, t Trust
 	}
 }
 
-// authorize makes one attempt to build the block and write it. If some entries are invalid, it writes the
-// others and returns an error. The caller holds mu.
+// authorize makes one attempt to build the cluster's block of keys and write it to the key files. If
+// some entries are invalid, it writes the others and returns an error. The caller must hold f.mu.
 func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	set, err := f.findSettings(ctx, v)
 	if set == nil {
@@ -114,8 +122,9 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 
 	keys := fmt.Sprintf("%v", list)
 	until, options := f.chooseExpiry(v, set, t, keys != f.keys.tried)
-	// A node that admits no other nodes by design keeps its time. Without one, the master would assume
-	// that no key expires here.
+	// Without keys of nodes there is no expiry time to report. The exception is ssh_reach=none, where
+	// the list is empty by design: keep the time, or the master would assume that no key expires on
+	// this node.
 	hasNoExpiry := len(list) == 0 && !sshd.ForbidsReach(v)
 	if hasNoExpiry {
 		until = time.Time{}
@@ -146,8 +155,9 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	return errors.Join(blockErr, peopleErr, err, noteErr)
 }
 
-// findSettings returns sshd's settings. If they cannot be read, it returns a guess together with the error, so
-// that keys are still revoked in the known files. It returns nil if there is nothing to write, or nowhere.
+// findSettings returns sshd's settings. If they cannot be read, it returns fallback settings for the
+// known key files, so that keys can still be revoked there, together with the error. The settings are
+// nil if there is nothing to write, or no key file is known.
 func (f *Files) findSettings(ctx context.Context, v *candmap.View) (*sshd.Settings, error) {
 	set, err := f.readSettings(ctx, v)
 	switch {
@@ -159,7 +169,8 @@ func (f *Files) findSettings(ctx context.Context, v *candmap.View) (*sshd.Settin
 	return f.guessSettings(ctx), err
 }
 
-// guessSettings returns settings for the files that an earlier run has written, or nil if none is known.
+// guessSettings returns fallback settings whose targets are the key files that an earlier run of noded
+// wrote. It returns nil if no such file is known.
 func (f *Files) guessSettings(ctx context.Context) *sshd.Settings {
 	paths := f.places().list()
 	if account, err := f.cfg.SSHD.Account(); err == nil && len(paths) == 0 {
@@ -168,7 +179,8 @@ func (f *Files) guessSettings(ctx context.Context) *sshd.Settings {
 	return f.cfg.SSHD.Fallback(ctx, paths)
 }
 
-// readSettings looks for changes of sshd and its configuration, unless that has just been done.
+// readSettings returns sshd's settings. It first checks whether sshd or its configuration has changed,
+// unless Command.Expose has just done that.
 func (f *Files) readSettings(ctx context.Context, v *candmap.View) (*sshd.Settings, error) {
 	if f.keys.checked {
 		f.keys.checked = false
@@ -180,21 +192,25 @@ func (f *Files) readSettings(ctx context.Context, v *candmap.View) (*sshd.Settin
 // recordSSHDState records why sshd would refuse candidates, and which files must be watched.
 func (f *Files) recordSSHDState(set *sshd.Settings) {
 	f.said.refusals = set.ListFaults(f.said.asks)
-	if p := f.cfg.SSHD.Problem(); p != "" { // this has to be mended first
+	if p := f.cfg.SSHD.Problem(); p != "" {
+		// If sshd cannot be queried, report that instead, because it has to be fixed first.
 		f.said.refusals = fault.MakeList(fault.SSHDSetup, p)
 	}
 	f.said.refusals = append(f.cfg.SSHD.ListAccountFaults(), f.said.refusals...)
+
 	f.said.client = []string{set.KnownHosts.Path, f.cfg.Paths.SSHDropIn()}
 	f.said.files = slices.Concat(f.said.client, f.cfg.SSHD.Files(set))
 	if earlier := f.listEarlier(set); len(earlier) > 0 {
 		f.said.files = appendMissing(f.said.files, earlier...)
-		if pid := set.PidFile(); pid != "" { // a reload writes it
+		if pid := set.PidFile(); pid != "" {
+			// Watch the pid file to notice a reload of sshd, which rewrites it.
 			f.said.files = append(f.said.files, pid)
 		}
 	}
 }
 
-// chooseExpiry returns the expiry time to write, and the options to write it with.
+// chooseExpiry returns the expiry time for the nodes' keys, and the options for formatting their lines.
+// changed is true if the keys differ from those of the last attempt to write them.
 func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
 	now := f.cfg.Now()
 	options := set.Options
@@ -206,15 +222,17 @@ func (f *Files) chooseExpiry(v *candmap.View, set *sshd.Settings, t Trust, chang
 	return until, options
 }
 
-// write puts the block into the files, and remembers what they hold then.
+// write writes block to the key files, and records the result in f.keys. until is the expiry time of
+// the nodes' keys in the block, and keys identifies their entries.
 func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Block, until time.Time, keys string) error {
 	reports, err := f.writeBlock(ctx, set, block)
 	f.keys.tried = keys
 	text := string(block.Bytes())
 	f.recordRepairs(reports, text == f.keys.text)
 	if errors.Is(err, sshkeys.ErrUnsafe) {
-		f.cfg.SSHD.Forget() // sshd may accept another file by now
+		f.cfg.SSHD.Forget() // choose the target again; sshd may accept another file by now
 	}
+
 	f.quick.Lock()
 	defer f.quick.Unlock()
 	if err == nil {
@@ -222,7 +240,9 @@ func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Blo
 		f.keys.text = text
 		f.keys.until, f.keys.keys = until, keys
 	} else if until.After(f.keys.until) {
-		f.keys.until = until // one of the files may have it, so the cluster has to know
+		// The failed write may have put the later expiry time into some file, so the master must be
+		// told that time.
+		f.keys.until = until
 	}
 	if set.Options.NoExpiry {
 		f.keys.until = time.Time{}
@@ -268,8 +288,8 @@ func (f *Files) Expires() time.Time {
 	return f.keys.until
 }
 
-// PeopleUntil returns the time at which the keys of people expire if the node hears nothing
-// more. It is zero if the map lists nobody for this node.
+// PeopleUntil returns the time at which people's keys expire if the node receives no further
+// confirmation of the map. It is zero if the map lists nobody for this node.
 func (f *Files) PeopleUntil() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -17,17 +17,18 @@ import (
 	"rolekey/sshkeys"
 )
 
-// clientFiles is what this run knows of the files by which ssh reaches other nodes.
+// clientFiles is the in-memory state of the ssh client's files: known_hosts and the drop-in for
+// ssh_config.
 type clientFiles struct {
 	wrote map[string]string // the content that was written last, by path
-	from  *clientFacts      // what it was made from; nil: the files may be wrong
-	since time.Time         // when from has changed
+	from  *clientFacts      // the inputs of the last successful write; nil if the files may be out of date
+	since time.Time         // when the inputs last changed
 }
 
-// clientFacts are what the files are made from.
+// clientFacts holds the inputs from which known_hosts and the ssh_config drop-in are generated.
 type clientFacts struct {
 	hosts  []sshkeys.Host
-	config sshkeys.ClientConfig // without Bind, because functions cannot be compared
+	config sshkeys.ClientConfig // its Bind field is left nil, because functions cannot be compared
 	own    []netip.Addr         // addresses to connect from
 }
 
@@ -40,8 +41,9 @@ func isSameHost(a, b sshkeys.Host) bool {
 		slices.Equal(a.Addresses, b.Addresses) && slices.EqualFunc(a.Keys, b.Keys, cluster.SSHKey.Equal)
 }
 
-// FindClientDelay returns how long Derive may be put off. In a burst of joins it may, if this node has no key
-// with which to log in, and the files only lack new nodes.
+// FindClientDelay returns how long the caller may postpone Derive, so that a burst of joins causes
+// fewer writes. The delay is zero unless this node has no key for logging in to others, and the only
+// change to the files would be to add new nodes.
 func (f *Files) FindClientDelay(v *candmap.View) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -56,7 +58,8 @@ func (f *Files) FindClientDelay(v *candmap.View) time.Duration {
 	return delay
 }
 
-// onlyAddsHosts needs lists of the same order.
+// onlyAddsHosts reports whether next consists of all hosts of old, unchanged, and at least one more.
+// Both lists must be in the same order.
 func onlyAddsHosts(old, next []sshkeys.Host) bool {
 	kept := 0
 	for _, h := range next {
@@ -67,9 +70,9 @@ func onlyAddsHosts(old, next []sshkeys.Host) bool {
 	return kept == len(old) && len(next) > kept
 }
 
-// Derive makes known_hosts and the drop-in of ssh_config follow the roster. With check it
-// reads the files. Without check it writes only if the roster, the node's keys or its
-// addresses have changed.
+// Derive updates known_hosts and the ssh_config drop-in to match the roster. If check is true, it reads
+// the files and repairs any difference. Otherwise it touches them only if the roster, or this node's
+// keys or addresses, have changed.
 func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 	if v.Roster == nil {
 		return nil
@@ -120,8 +123,9 @@ func (f *Files) clientFacts(set *sshd.Settings, v *candmap.View) (clientFacts, e
 	return clientFacts{Hosts(v.Roster), c, SourcesOf(f.cfg.Addresses, v.Roster, f.cfg.Node).own}, err
 }
 
-// noteClient remembers what a file holds. If it was written although it should have held the
-// same content before, somebody else had changed it.
+// noteClient records that text was written to path, unless err is set. If the write changed the file
+// although the same text had been written before, another program must have edited it, and noteClient
+// counts a repair.
 func (f *Files) noteClient(path, text string, changed bool, err error) {
 	if changed && f.client.wrote[path] == text {
 		f.repairs.count(path, 1)
@@ -162,7 +166,8 @@ func (f *Files) writeDropIn(from clientFacts) error {
 	return errors.Join(renderErr, err)
 }
 
-// listClientFiles returns those files of ssh that have something of the cluster.
+// listClientFiles returns the paths of the ssh client's files that currently have entries for the
+// cluster id: known_hosts, the ssh_config drop-in, or both.
 func (f *Files) listClientFiles(set *sshd.Settings, id cluster.UUID) (paths []string) {
 	if hasHostBlock(set, id) {
 		paths = append(paths, set.KnownHosts.Path)
@@ -174,12 +179,13 @@ func (f *Files) listClientFiles(set *sshd.Settings, id cluster.UUID) (paths []st
 }
 
 func hasHostBlock(set *sshd.Settings, id cluster.UUID) bool {
-	text, _ := readKeys(set.KnownHosts.Path) // noded has not written what it cannot read
+	text, _ := readKeys(set.KnownHosts.Path) // if noded cannot read the file, it has not written to it either
 	return bytes.Contains(text, []byte(" ROLEKEY "+id.String()))
 }
 
-// removeClient touches the files only if they have something of the cluster. The site's own
-// tools may keep them, as links or read-only.
+// removeClient removes the cluster's entries from known_hosts, and deletes the ssh_config drop-in. It
+// does not touch a file without such entries, because the site's own tools may manage it as a link or a
+// read-only file.
 func (f *Files) removeClient(set *sshd.Settings, id cluster.UUID) error {
 	f.client = clientFiles{}
 	empty, err := sshkeys.KnownHostsBlock(id, nil)

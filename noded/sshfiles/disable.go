@@ -17,19 +17,20 @@ import (
 	"rolekey/sshkeys"
 )
 
-// disabling is one request to comment out lines.
+// disabling holds the state of one DisableLines request.
 type disabling struct {
 	*Files
 	current *candmap.Map
-	wanted  map[string]bool  // fingerprints
-	earlier []cluster.SSHKey // of people in the maps of the request
+	wanted  map[string]bool  // fingerprints of the keys whose lines should be commented out
+	earlier []cluster.SSHKey // people's keys from the older maps that came with the request
 	dryRun  bool
-	last    bool // no other key lets a person in
+	last    bool // no person could log in if the requested keys were disabled
 }
 
-// DisableLines comments out the lines of others that hold keys which a signed map has revoked,
-// or has limited to other nodes. This is the one exception to G8, so the node decides by its own
-// maps which keys these are.
+// DisableLines comments out the unmanaged lines (lines that Rolekey did not write) that hold the keys
+// in q. This is the only exception to guarantee G8, that such lines are left alone. So the node does
+// not rely on the request: it checks for itself that a signed map has revoked each key, or has limited
+// it to other nodes.
 func (f *Files) DisableLines(ctx context.Context, v *candmap.View, q *rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
 	out := rpc.DisableLinesReply{Lines: []rpc.DisabledLine{}}
 	if v.Map == nil {
@@ -67,7 +68,8 @@ func (f *Files) DisableLines(ctx context.Context, v *candmap.View, q *rpc.Disabl
 	return out, nil
 }
 
-// newDisabling returns an error, too, if some maps of the request prove nothing.
+// newDisabling prepares the handling of the request q. If some of the maps in q cannot be verified, it
+// returns an error together with a usable result.
 func (f *Files) newDisabling(v *candmap.View, q *rpc.DisableLinesRequest) (d *disabling, err error) {
 	f.recordMap(v)
 	d = &disabling{Files: f, current: v.Map.Map, wanted: map[string]bool{}, dryRun: q.DryRun}
@@ -80,19 +82,21 @@ func (f *Files) newDisabling(v *candmap.View, q *rpc.DisableLinesRequest) (d *di
 
 func (d *disabling) isWanted(k cluster.SSHKey) bool { return d.wanted[sshkeys.Fingerprint(k)] }
 
-// disableIn returns the lines of a file that hold the keys. It has commented out those that are
-// not skipped, except in a dry run.
+// disableIn comments out the lines of the file s that hold the requested keys, except in a dry run. It
+// returns all lines with these keys; Skipped is set on those that it must not or could not change.
 func (d *disabling) disableIn(ctx context.Context, s keySource) ([]rpc.DisabledLine, error) {
 	text, err := readKeys(s.file.Path)
 	lines := d.judgeLines(s, text)
 	if d.dryRun || len(listChosen(lines)) == 0 {
 		return lines, err
 	}
+
 	failure := commentOutPatiently(ctx, s.file, func(text []byte) []int {
 		lines = d.judgeLines(s, text)
 		return listChosen(lines)
 	})
 	d.auditLines(ctx, lines, failure)
+
 	for i := range lines {
 		if failure != nil && lines[i].Skipped == "" {
 			lines[i].Skipped = failure.Error()
@@ -101,13 +105,15 @@ func (d *disabling) disableIn(ctx context.Context, s keySource) ([]rpc.DisabledL
 	return lines, err
 }
 
-// commentOutPatiently waits a moment for another process that writes the file.
+// commentOutPatiently comments out the lines that choose selects, and retries briefly while another
+// process is writing the file.
 func commentOutPatiently(ctx context.Context, file sshkeys.File, choose func([]byte) []int) error {
 	return writePatiently(ctx, func() error { return file.CommentOut(choose) })
 }
 
-// writePatiently repeats a write for a moment while another process has the file open. That may be a
-// child of noded, which has a copy of the last write's descriptor until it has executed its program.
+// writePatiently calls write, and retries briefly while another process has the file open for writing.
+// That process may be a child of noded, which holds a copy of the previous write's file descriptor
+// between fork and exec.
 func writePatiently(ctx context.Context, write func() error) error {
 	for try := 1; ; try++ {
 		err := write()
@@ -117,7 +123,7 @@ func writePatiently(ctx context.Context, write func() error) error {
 	}
 }
 
-// listChosen returns the numbers of the lines that are not skipped.
+// listChosen returns the line numbers of the lines to comment out: those whose Skipped is empty.
 func listChosen(lines []rpc.DisabledLine) (numbers []int) {
 	for _, l := range lines {
 		if l.Skipped == "" {
@@ -137,14 +143,14 @@ func (d *disabling) judgeLines(s keySource, text []byte) (lines []rpc.DisabledLi
 	return lines
 }
 
-// Reasons for which a line stays.
+// Reasons why DisableLines does not comment out a line.
 const (
 	notRevoked  = "no signed map that this node knows has revoked the key for a person"
 	stillListed = "the map of this node still lists the key"
 	lastKey     = "it is the last key by which a person can log in to this node"
 )
 
-// explainSkip says why a line stays, or returns "".
+// explainSkip returns the reason why the line k must not be commented out, or "" if it may be.
 func (d *disabling) explainSkip(k rpc.RootKey) string {
 	has := func(keys []cluster.SSHKey) bool { return slices.ContainsFunc(keys, k.Key.Equal) }
 	ofPerson := slices.ContainsFunc(d.current.ListPeopleOn(d.cfg.Node), func(p candmap.Person) bool { return has(p.SSH) })
@@ -160,8 +166,8 @@ func (d *disabling) explainSkip(k rpc.RootKey) string {
 	return k.Skipped
 }
 
-// hasOtherKey reports whether a person can log in without the wanted keys. The keys of nodes do
-// not count: they are of use only to somebody who is logged in to a candidate.
+// hasOtherKey reports whether some person could still log in after the requested keys are disabled. It
+// ignores the keys of nodes, which only help somebody who is already logged in to a candidate.
 func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
 	var usable, hidden []cluster.SSHKey
 	files := d.listFiles(set)
@@ -180,14 +186,16 @@ func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
 	})
 }
 
-// listUsable returns the keys of a file that open a shell for a person, and those whose shell a
-// forced command hides.
+// listUsable classifies the keys in text, the content of the key file s. usable lists the keys that
+// give a person a shell. hidden lists the keys for which a line with a forced command takes precedence,
+// so that they give no shell.
 func (d *disabling) listUsable(s keySource, text []byte) (usable, hidden []cluster.SSHKey) {
 	for _, p := range s.owner.ListPersonLines(text, d.cfg.SSHD.Zone()) {
 		if p.Until.IsZero() || p.Until.After(d.cfg.Now()) {
 			usable = append(usable, p.Key)
 		}
 	}
+
 	for l := range d.listUnmanaged(s, text) {
 		if l.unrestricted {
 			usable = append(usable, l.Key)

@@ -10,10 +10,12 @@ import (
 	"rolekey/sshkeys"
 )
 
-// ListEmergencyKeys returns the fingerprints of the keys that open the account without Rolekey, by
-// sshd's configuration. Revoked keys are left out, and those of administrators come last. isCertain is
-// false if an unreadable file may have the only one, or if the running sshd may read only an earlier
-// file that has none.
+// ListEmergencyKeys returns the fingerprints of the emergency keys: unrestricted keys that Rolekey did
+// not write and that sshd's configuration accepts. Revoked keys are left out, and administrators' keys
+// come last.
+//
+// isCertain is false if no key was found but a file was unreadable. It is also false if the running
+// sshd may still read only a previously configured key file that has no such key.
 func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fingerprints []string, isCertain bool) {
 	fingerprints = []string{}
 	isCertain = true
@@ -36,7 +38,7 @@ func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fing
 	}
 
 	earlier := slices.DeleteFunc(f.listEarlier(set), func(path string) bool {
-		found, _ := f.readEmergencyKeys(set, path, isRevoked) // an unreadable file has none
+		found, _ := f.readEmergencyKeys(set, path, isRevoked) // an unreadable file is treated as having no keys
 		return len(found) > 0 || !f.hasBlock(path)
 	})
 	return fingerprints, len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) == len(earlier)
@@ -50,8 +52,9 @@ func (f *Files) readEmergencyKeys(set *sshd.Settings, path string, isRevoked fun
 	return slices.DeleteFunc(f.selectUnrestricted(path, text), func(k cluster.SSHKey) bool { return isRevoked(k) || !f.isAccepted(k) }), nil
 }
 
-// ListUnrestrictedKeys returns the keys that the files with the cluster's lines admit from any address, and
-// will for another minute: those of people, and then emergency keys.
+// ListUnrestrictedKeys returns the keys in the files set.Targets that sshd accepts from any address,
+// and that stay valid for at least another minute. People's keys come first, followed by emergency
+// keys.
 func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
 	var ofPeople, others []cluster.SSHKey
 	for _, file := range set.Targets {
@@ -65,13 +68,15 @@ func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
 				ofPeople = append(ofPeople, p.Key)
 			}
 		}
+
 		others = append(others, f.selectUnrestricted(file.Path, text)...)
 	}
+
 	asked := f.cfg.SSHD.Questions()
 	return slices.DeleteFunc(append(ofPeople, others...), func(k cluster.SSHKey) bool { return !isAcceptedByAll(asked, k) })
 }
 
-// hasOwnKey reports whether an emergency key surely opens the account.
+// hasOwnKey reports whether the account certainly has an emergency key, which works without Rolekey.
 func (f *Files) hasOwnKey(ctx context.Context, set *sshd.Settings) bool {
 	keys, isCertain := f.ListEmergencyKeys(ctx, set)
 	return isCertain && len(keys) > 0

@@ -12,15 +12,16 @@ type Trust struct {
 	Last  time.Time // the newest time at which the cluster confirmed the map
 }
 
-// computeExpiry returns the time at which sshd shall stop accepting the keys of nodes. A new time
-// is due when half of the lease is over.
+// computeExpiry returns the time at which sshd should stop accepting the keys of nodes. The current
+// expiry time, until, is renewed when less than half of the lease is left. See renewLease for the other
+// rules.
 func computeExpiry(m *candmap.Map, until, now time.Time, t Trust, changed bool) time.Time {
 	lease := m.SSHLease()
 	return renewLease(lease, lease/2, until, now, t, changed)
 }
 
-// dateByOwnClock returns t with the time of the last confirmation by this node's clock. Leases
-// count from that time, because sshd compares them with the same clock.
+// dateByOwnClock returns t with Last replaced by the time of the map's last confirmation on this node's
+// clock. Expiry times are computed from that time, because sshd checks them against the same clock.
 func (f *Files) dateByOwnClock(t Trust) Trust {
 	if f.cfg.ConfirmedAt != nil {
 		t.Last = f.cfg.ConfirmedAt()
@@ -28,11 +29,15 @@ func (f *Files) dateByOwnClock(t Trust) Trust {
 	return t
 }
 
-// renewLease returns the time at which a lease ends. until is the present one. While the map is
-// fresh, a new time is due when the lines change anyway, when less than least is left, and
-// when the lease was shortened. Without a fresh map the lease never gets longer. It follows
-// from t.Last if until is from before that time: unknown after a restart, or written by a slow
-// clock that has been corrected since.
+// renewLease returns the expiry time to write for keys whose current expiry time is until.
+//
+// While the map is fresh, the expiry is reset to now+lease in three cases: the lines are rewritten
+// anyway (changed), less than least is left, or more than lease is left because the lease was
+// shortened.
+//
+// While the map is stale, until is kept, but capped at t.Last+lease. The result is also t.Last+lease if
+// until is not after t.Last. That happens if until is unknown after a restart, or was computed from a
+// slow clock that has since been corrected.
 func renewLease(lease, least time.Duration, until, now time.Time, t Trust, changed bool) time.Time {
 	if t.Fresh {
 		if left := until.Sub(now); !changed && left >= least && left <= lease {

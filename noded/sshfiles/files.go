@@ -20,36 +20,40 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Config says for which node of which cluster the files are kept.
+// Config identifies the node and cluster whose SSH files are managed, and holds the dependencies of
+// Files.
 type Config struct {
 	Cluster   cluster.UUID
 	Node      cluster.NodeID
 	SSHD      *sshd.Server
 	Command   *sshcommand.Command
 	Paths     paths.Layout
-	Addresses []netip.Addr // of noded.toml; empty: those of the machine's devices
-	// Identities returns the files by which ssh chooses the node's listed keys, and
-	// the socket of the agent that holds their private halves, if one does.
+	Addresses []netip.Addr // this node's addresses from noded.toml; if empty, those of its interfaces
+
+	// Identities returns the identity files that make ssh use listed, the keys that the map lists for
+	// the node. If an SSH agent holds the private keys, agent is the path of its socket.
 	Identities func(node cluster.NodeID, listed []cluster.SSHKey) (files []string, agent string, err error)
 	Audit      *audit.Log
 	Log        *zap.Logger
 	Now        func() time.Time
-	// ConfirmedAt returns when the cluster last confirmed the map, by the clock Now. If it is nil,
-	// Trust.Last stands for that time.
+
+	// ConfirmedAt returns when the cluster last confirmed the map, measured on the same clock as Now.
+	// If ConfirmedAt is nil, Trust.Last is used instead.
 	ConfirmedAt func() time.Time
 }
 
-// Files are the SSH files of this machine. Nothing else in noded writes them, so every key that
-// Rolekey authorizes passes through Authorize, and comes from a verified map (G10).
+// Files manages the SSH files of this machine. Nothing else in noded writes them, so every key that
+// Rolekey authorizes passes through Authorize, and comes from a verified map (guarantee G10).
 type Files struct {
 	cfg     Config
-	history func() *keyhistory.History // opens it at the first call
-	places  func() *keyPlaces          // likewise
+	history func() *keyhistory.History // the keys that maps have listed; loaded on first use
+	places  func() *keyPlaces          // the key files that noded has written; loaded on first use
 
 	foreign foreignCache
 
-	// quick is never held during I/O, so that sessions can be ended while the disk stalls. It guards
-	// keys.former. Whoever changes filter, keys.until or keys.lease holds both quick and mu.
+	// quick is a mutex that is never held during I/O, so that SSH sessions can be ended while the disk
+	// stalls. It guards keys.former. Changing filter, keys.until or keys.lease requires both quick and
+	// mu.
 	quick sync.Mutex
 
 	// mu guards the fields below. Authorize holds it while it writes the files.
@@ -59,18 +63,18 @@ type Files struct {
 	keys           keyFiles
 	client         clientFiles
 	said           said
-	filter         func([]sshkeys.Person) []sshkeys.Person // nil: all people of the map are admitted
+	filter         func([]sshkeys.Person) []sshkeys.Person // set by FilterPeople; nil admits all people in the map
 }
 
-// said is what sshd's settings implied at the last attempt to write authorized_keys.
+// said holds what was derived from sshd's settings at the last attempt to write authorized_keys.
 type said struct {
-	asks     bool       // sshd asks noded at each login
-	refusals fault.List // why sshd refuses candidates
+	asks     bool       // sshd asks noded for keys at each login (AuthorizedKeysCommand)
+	refusals fault.List // reasons why sshd refuses logins of candidates
 	files    []string   // patterns of the files to watch
-	client   []string   // those of them that ssh reads
+	client   []string   // the watched files that belong to the ssh client
 }
 
-// New returns the files. It changes nothing yet.
+// New returns a Files for cfg. It does not change any file yet.
 func New(cfg Config) *Files {
 	f := &Files{cfg: cfg, repairs: repairs{now: cfg.Now, audit: cfg.Audit}}
 	f.history = sync.OnceValue(f.openHistory)
@@ -79,61 +83,64 @@ func New(cfg Config) *Files {
 	return f
 }
 
-// asWriter returns the file for writes by this node.
+// asWriter returns a copy of file whose Writer is this node.
 func (f *Files) asWriter(file sshkeys.File) sshkeys.File {
 	file.Writer = f.cfg.Node
 	return file
 }
 
-// Hold keeps everybody else from reading or writing the files until release is called. Tests
-// use it to make calls of Authorize overlap.
+// Hold locks f until release is called, which blocks Authorize and the other methods that need the
+// lock. Tests use it to make calls of Authorize overlap.
 func (f *Files) Hold() (release func()) {
 	f.mu.Lock()
 	return f.mu.Unlock
 }
 
-// Repairs returns how many changes by others this run has undone.
+// Repairs returns how many times noded has undone other programs' changes to the SSH files since it
+// started.
 func (f *Files) Repairs() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.repairs.all
 }
 
-// Warnings say why sshd may refuse keys although authorized_keys has them.
+// Warnings returns the reasons why sshd may refuse keys although they are in authorized_keys.
 func (f *Files) Warnings() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Concat(f.keys.report.Unsafe, textform.FormatBlockProblems(f.said.refusals))
 }
 
-// Watched returns patterns of the files to watch for changes by others.
+// Watched returns glob patterns for the files that should be watched for changes by other programs.
 func (f *Files) Watched() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.said.files
 }
 
-// ListClientPaths returns those of the watched files that Derive writes.
+// ListClientPaths returns the watched files that Derive writes: known_hosts and the ssh_config drop-in.
 func (f *Files) ListClientPaths() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.said.client
 }
 
-// Revoked remembers the keys that a newer map no longer has. If they stand in lines that
-// others wrote, the node's state reports them.
+// Revoked records the candidates' keys that are in the map of old but not in that of next. State
+// reports these keys if they appear in lines that Rolekey did not write.
 func (f *Files) Revoked(old, next *candmap.View) {
 	f.recordMap(old)
 	f.recordMap(next)
 	if old.Map == nil {
 		return
 	}
+
 	current := map[string]bool{}
 	for _, c := range next.Map.Candidates {
 		for _, k := range c.SSH {
 			current[string(k.Blob)] = true
 		}
 	}
+
 	f.quick.Lock()
 	defer f.quick.Unlock()
 	for _, c := range old.Map.Candidates {

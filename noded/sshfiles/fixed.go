@@ -9,8 +9,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// explainFixed says why noded must leave the lines of others in a file even on request, or returns
-// "". A change of a linked or shared file would reach accounts or machines that nobody has named.
+// explainFixed returns the reason why noded must not comment out other programs' lines in file, even on
+// request, or "" if it may. Changing a linked or shared file would affect accounts or machines that the
+// request did not cover.
 func (f *Files) explainFixed(file sshkeys.File) string {
 	if why := file.ExplainLinks(); why != "" {
 		return "the file is linked: " + why
@@ -25,7 +26,7 @@ func (f *Files) explainFixed(file sshkeys.File) string {
 	return ""
 }
 
-// networkKinds are the numbers by which statfs(2) names such file systems.
+// networkKinds holds the statfs(2) type numbers of file systems that several machines can mount.
 var networkKinds = []uint32{
 	unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.V9FS_MAGIC,
 	unix.AFS_SUPER_MAGIC, unix.AFS_FS_MAGIC, unix.OCFS2_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC,

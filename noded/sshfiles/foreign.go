@@ -11,8 +11,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// foreignCache has the keys that others have written, for each file while its bytes stay the same.
-// Every report needs them several times, and a file may have 100,000.
+// foreignCache caches, for each key file, the parsed keys of the lines that Rolekey did not write. An
+// entry is dropped when the file's content changes. Every report needs these keys several times, and a
+// file may have 100,000 of them.
 type foreignCache struct {
 	mu    sync.Mutex // held while a file is parsed, so that it is parsed once
 	files map[string]*foreignKeys
@@ -20,16 +21,18 @@ type foreignCache struct {
 
 type foreignKeys struct {
 	digest [sha256.Size]byte
-	own    int            // the number of the cluster's keys, which also depends on the history
-	zone   *time.Location // of sshd; nil: no key expires
+	own    int            // number of the cluster's keys in the file; can change with the key history
+	zone   *time.Location // sshd's time zone when the file was parsed; nil if no key has an expiry time
 	keys   []sshkeys.ForeignKey
 }
 
-// listForeignKeys returns the keys in the lines of others. The caller must not change the list.
+// listForeignKeys returns the keys in the lines of text that Rolekey did not write. text is the content
+// of the file at path. The result is cached, so the caller must not modify it.
 func (f *Files) listForeignKeys(path string, owner sshkeys.Owner, text []byte) []sshkeys.ForeignKey {
 	const maxFiles = 32
 	next := &foreignKeys{digest: sha256.Sum256(text), own: len(owner.ListOwnKeys(text))}
-	findZone := sync.OnceValue(f.cfg.SSHD.Zone) // it reads a dozen files
+	findZone := sync.OnceValue(f.cfg.SSHD.Zone) // Zone reads a dozen files, so call it at most once
+
 	c := &f.foreign
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -37,10 +40,12 @@ func (f *Files) listForeignKeys(path string, owner sshkeys.Owner, text []byte) [
 		last.own == next.own && (last.zone == nil || reflect.DeepEqual(last.zone, findZone())) {
 		return last.keys
 	}
+
 	delete(c.files, path)
 	if c.files == nil || len(c.files) >= maxFiles {
 		c.files = map[string]*foreignKeys{}
 	}
+
 	next.keys = owner.ListForeignKeys(text, time.UTC)
 	if slices.ContainsFunc(next.keys, func(k sshkeys.ForeignKey) bool { return !k.Expires.IsZero() }) {
 		next.zone = findZone()
@@ -50,7 +55,7 @@ func (f *Files) listForeignKeys(path string, owner sshkeys.Owner, text []byte) [
 	return next.keys
 }
 
-// selectUnrestricted returns what [sshkeys.UnrestrictedKeys] does.
+// selectUnrestricted is like [sshkeys.UnrestrictedKeys], but uses the cache of parsed key files.
 func (f *Files) selectUnrestricted(path string, text []byte) (keys []cluster.SSHKey) {
 	foreign := f.listForeignKeys(path, f.owner(), text)
 	keys = slices.Grow(keys, len(foreign))

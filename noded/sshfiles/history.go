@@ -20,29 +20,31 @@ func (f *Files) openHistory() *keyhistory.History {
 	return h
 }
 
-// owner tells the cluster's lines from those of others.
+// owner returns the sshkeys.Owner that distinguishes this cluster's lines in a key file from all other
+// lines.
 func (f *Files) owner() sshkeys.Owner {
 	return sshkeys.Owner{Cluster: f.cfg.Cluster, Listed: f.history().HasKey}
 }
 
-// recordMap adds the keys of a view to the history.
+// recordMap adds the keys in v's map to the history of keys that the cluster has listed.
 func (f *Files) recordMap(v *candmap.View) {
 	if v.Map != nil {
 		f.history().RecordMap(v.Map.Map)
 	}
 }
 
-// recordBlock adds the keys that an earlier run has written to the history, once.
+// recordBlock adds to the key history the keys that an earlier run of noded wrote to the key files.
+// Only the first call has an effect.
 func (f *Files) recordBlock(set *sshd.Settings, at cluster.Version) {
 	if !f.keys.recorded {
-		keys, _ := f.readPresentKeys(set) // what cannot be read is reported when it is written
+		keys, _ := f.readPresentKeys(set) // an unreadable file is reported later, when writing it fails
 		f.history().RecordBlock(keys, at)
 		f.keys.recorded = true
 	}
 }
 
-// saveHistory logs only the first of a series of failures. Until a write succeeds the history is
-// in memory.
+// saveHistory writes the key history to disk. Of consecutive failures it logs only the first. The
+// history remains available in memory in the meantime.
 func (f *Files) saveHistory() {
 	err := f.history().Save()
 	if err != nil && !f.keys.unsaved {
@@ -51,22 +53,23 @@ func (f *Files) saveHistory() {
 	f.keys.unsaved = err != nil
 }
 
-// ListLostKeys returns the keys with which people could log in to this node and must not any more,
-// the latest first.
+// ListLostKeys returns the revoked keys of people, the latest first: keys that could once log in to
+// this node and are not allowed to any more.
 func (f *Files) ListLostKeys(v *candmap.View, t Trust) []cluster.SSHKey {
 	ofPeople, _ := f.history().ListGivenKeys()
 	return f.omitAdmitted(ofPeople, v, t)
 }
 
-// ListLostNodeKeys returns the keys that nodes had before they lost their role, the latest first. A
-// shared key is among them when it has been replaced.
+// ListLostNodeKeys returns the keys that nodes held before they lost the candidate role, the latest
+// first. A key that all candidates shared is included once it has been replaced.
 func (f *Files) ListLostNodeKeys(v *candmap.View, t Trust) []cluster.SSHKey {
 	_, ofNodes := f.history().ListGivenKeys()
 	return f.omitAdmitted(ofNodes, v, t)
 }
 
-// omitAdmitted deletes the keys of the people who may log in, and those that the map gives to
-// candidates, even if their lines have expired or are not written.
+// omitAdmitted removes from keys the ones that are still allowed: the keys of people who may log in,
+// and the candidates' keys in the map. A candidate's key is removed even if its line has expired or is
+// not written.
 func (f *Files) omitAdmitted(keys []cluster.SSHKey, v *candmap.View, t Trust) []cluster.SSHKey {
 	admitted := map[string]bool{}
 	for _, p := range f.People(v, t) {
@@ -74,6 +77,7 @@ func (f *Files) omitAdmitted(keys []cluster.SSHKey, v *candmap.View, t Trust) []
 			admitted[string(k.Blob)] = true
 		}
 	}
+
 	if v.Map != nil && !sshd.ForbidsReach(v) {
 		for _, c := range v.Map.Candidates {
 			for _, k := range c.SSH {
@@ -81,8 +85,9 @@ func (f *Files) omitAdmitted(keys []cluster.SSHKey, v *candmap.View, t Trust) []
 			}
 		}
 	}
+
 	return slices.DeleteFunc(keys, func(k cluster.SSHKey) bool { return admitted[string(k.Blob)] })
 }
 
-// IsPersonKey reports whether a map that this node has held lists a key for a person.
+// IsPersonKey reports whether any map that this node has held lists k as a person's key.
 func (f *Files) IsPersonKey(k cluster.SSHKey) bool { return f.history().HasPersonKey(k) }

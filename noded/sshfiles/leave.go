@@ -13,14 +13,15 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Remove takes everything of the cluster out of the files, also root's last key.
+// Remove removes all of the cluster's entries from the SSH files, even if no key is then left with
+// which to log in as root.
 func (f *Files) Remove(ctx context.Context) error {
 	_, err := f.Leave(ctx, true)
 	return err
 }
 
-// Leave takes the cluster out of the files. If root has no unrestricted key of its own, the lines
-// of the administrators stay until they expire, unless deleteAdminKeys is set.
+// Leave removes the cluster's entries from the SSH files. If root has no unrestricted key outside
+// Rolekey's lines, the administrators' lines are kept until they expire, unless deleteAdminKeys is set.
 func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -47,7 +48,8 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	}
 
 	if len(kept) == 0 {
-		revokedKeys = nil // the note only protects kept lines
+		// The saved list of revoked keys serves only to keep a purge from deleting the kept lines.
+		revokedKeys = nil
 	}
 	f.noteRevokedKeys(revokedKeys)
 
@@ -65,7 +67,8 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	return reply, errors.Join(err, f.deleteWithheld(holders), writePatiently(ctx, func() error { return f.removeClient(set, f.cfg.Cluster) }))
 }
 
-// DeleteKept deletes the lines that clusters have left behind. The machine need not be in one.
+// DeleteKept deletes the administrators' lines that were kept when this machine left earlier clusters.
+// found reports whether there were any. The machine need not be in a cluster.
 func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,6 +100,7 @@ func (f *Files) currentPeople(set *sshd.Settings) (lines []sshkeys.PersonLine, e
 		if err != nil {
 			return nil, fmt.Errorf("read the keys of the administrators: %w", err)
 		}
+
 		for _, p := range f.owner().ListPersonLines(text, f.cfg.SSHD.Zone()) {
 			known := slices.ContainsFunc(lines, func(l sshkeys.PersonLine) bool { return l.Key.Equal(p.Key) })
 			if !known && p.Until.After(f.cfg.Now()) {
@@ -107,9 +111,10 @@ func (f *Files) currentPeople(set *sshd.Settings) (lines []sshkeys.PersonLine, e
 	return lines, nil
 }
 
-// replaceKept deletes the lines that other clusters have left behind for people whom this cluster
-// lists, by name or by key. Otherwise these lines would outlast a person's removal, or reach
-// beyond a scope. They stay if the cluster admits nobody here.
+// replaceKept deletes the lines that were kept from this machine's earlier clusters for people whom the
+// current cluster lists, by name or by key. Otherwise such a line would still work after the person's
+// removal, or on a node outside the person's scope. It does nothing if the cluster admits nobody to
+// this node.
 func (f *Files) replaceKept(set *sshd.Settings, m *candmap.Map, admitted []sshkeys.Person) error {
 	if len(admitted) == 0 {
 		return nil
@@ -125,14 +130,16 @@ func (f *Files) replaceKept(set *sshd.Settings, m *candmap.Map, admitted []sshke
 	})
 }
 
-// dropKept deletes some of the lines that other clusters have left behind.
+// dropKept goes through the administrators' lines that were kept when this machine left other clusters,
+// and deletes those for which drop returns true.
 func (f *Files) dropKept(set *sshd.Settings, drop func(sshkeys.PersonLine) bool) error {
 	var errs []error
 	for _, path := range appendMissing(f.listFiles(set), append(set.ListPossibleFiles(), f.listDefaultFiles(set.Account)...)...) {
 		text, err := readKeys(path)
 		if err != nil {
-			continue // verify reports a file that cannot be read
+			continue // gnt-cluster verify reports unreadable files
 		}
+
 		for _, id := range sshkeys.KeptClusters(text) {
 			lines := sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())
 			if rest := slices.DeleteFunc(slices.Clone(lines), drop); id != f.cfg.Cluster && len(rest) < len(lines) {

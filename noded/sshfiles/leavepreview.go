@@ -9,15 +9,17 @@ import (
 	"rolekey/sshkeys"
 )
 
-// PreviewLeave returns what Leave would answer without deleteAdminKeys, and changes nothing. On a
-// machine that is in no cluster, the lines that clusters have left behind count as kept.
+// PreviewLeave returns what Leave would return with deleteAdminKeys false, and changes nothing. On a
+// machine that is in no cluster, the reply's Kept lists the lines left over from earlier clusters.
 func (f *Files) PreviewLeave(ctx context.Context) (rpc.LeaveReply, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil {
 		return rpc.LeaveReply{}, err
 	}
+
 	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set)}
 	var kept []sshkeys.PersonLine
 	if f.cfg.Cluster.IsZero() {
@@ -25,19 +27,21 @@ func (f *Files) PreviewLeave(ctx context.Context) (rpc.LeaveReply, error) {
 	} else if reply.NoOwnKey {
 		kept, err = f.currentPeople(set)
 	}
+
 	reply.Kept = describeKeys(kept, nil)
 	reply.Deleted = describeKeys(f.listPresentPeople(set, false), kept)
 	return reply, err
 }
 
-// listPresentPeople returns the cluster's lines by which people can log in, and with withKept also
-// those that other clusters have left behind. It skips files that cannot be read.
+// listPresentPeople returns the unexpired lines that this cluster has written for people. If withKept
+// is true, it adds the lines left over from earlier clusters. It skips files that cannot be read.
 func (f *Files) listPresentPeople(set *sshd.Settings, withKept bool) (lines []sshkeys.PersonLine) {
 	for _, path := range f.listFiles(set) {
 		text, err := readKeys(path)
 		if err != nil {
 			continue
 		}
+
 		if !f.cfg.Cluster.IsZero() {
 			lines = append(lines, f.owner().ListPersonLines(text, f.cfg.SSHD.Zone())...)
 		}
@@ -47,10 +51,12 @@ func (f *Files) listPresentPeople(set *sshd.Settings, withKept bool) (lines []ss
 			}
 		}
 	}
+
 	return slices.DeleteFunc(lines, func(l sshkeys.PersonLine) bool { return !l.Until.IsZero() && !l.Until.After(f.cfg.Now()) })
 }
 
-// describeKeys returns each key of some lines once, except those that other lines have.
+// describeKeys returns one entry for each distinct key in lines, leaving out the keys that also appear
+// in except.
 func describeKeys(lines, except []sshkeys.PersonLine) (keys []rpc.KeptKey) {
 	seen := map[string]bool{}
 	for _, l := range except {

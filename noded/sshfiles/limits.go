@@ -12,8 +12,8 @@ import (
 
 // limits are the restrictions in the authorized_keys line of a person's key.
 type limits struct {
-	From    []netip.Prefix     `json:"from,omitempty"` // none: anywhere
-	Until   time.Time          `json:"until,omitzero"` // zero: no end
+	From    []netip.Prefix     `json:"from,omitempty"` // allowed source networks; empty means any
+	Until   time.Time          `json:"until,omitzero"` // expiry time; zero means that the key does not expire
 	Options cluster.KeyOptions `json:"options,omitzero"`
 }
 
@@ -30,7 +30,7 @@ func listLimits(people []sshkeys.Person) limitsByKey {
 	return out
 }
 
-// readLimits returns the limits of people's keys in the cluster's lines of a file.
+// readLimits returns the restrictions on each person's key in the cluster's lines of the file at path.
 func (f *Files) readLimits(path string) (limitsByKey, error) {
 	text, err := readKeys(path)
 	out := limitsByKey{}
@@ -42,17 +42,19 @@ func (f *Files) readLimits(path string) (limitsByKey, error) {
 	return out, err
 }
 
-// narrowKey returns a person with one key, and what both the person's limits and l allow. ok is false if
-// no address is left.
+// narrowKey returns a copy of p that has only the key k, and is restricted to what both p and l allow
+// in options, expiry and source addresses. ok is false if no source address satisfies both.
 func (l limits) narrowKey(p sshkeys.Person, k cluster.SSHKey) (_ sshkeys.Person, ok bool) {
 	o := p.Options.Find(k)
 	o.NoTouchRequired = o.NoTouchRequired && l.Options.NoTouchRequired
 	o.VerifyRequired = o.VerifyRequired || l.Options.VerifyRequired
 	p.Keys = []cluster.SSHKey{k}
 	p.Options = p.Options.With(k, o)
+
 	if !l.Until.IsZero() && l.Until.Before(p.Until) {
 		p.Until = l.Until
 	}
+
 	if len(p.From) == 0 || len(l.From) == 0 {
 		p.From = slices.Concat(p.From, l.From)
 		return p, true
@@ -63,7 +65,7 @@ func (l limits) narrowKey(p sshkeys.Person, k cluster.SSHKey) (_ sshkeys.Person,
 	return p, len(p.From) > 0
 }
 
-// selectWithin returns the networks of list that lie in one of outer.
+// selectWithin returns the networks in list that are contained in some network in outer.
 func selectWithin(list, outer []netip.Prefix) []netip.Prefix {
 	return slices.DeleteFunc(slices.Clone(list), func(p netip.Prefix) bool {
 		return !slices.ContainsFunc(outer, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) })

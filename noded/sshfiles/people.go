@@ -11,8 +11,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// People returns the administrators whose keys open this node now, each with the time at
-// which that ends if the node hears nothing more.
+// People returns the administrators who may currently log in to this node. Each entry's Until is when
+// the access expires if the node receives no further confirmation of the map.
 func (f *Files) People(v *candmap.View, t Trust) []sshkeys.Person {
 	f.quick.Lock()
 	defer f.quick.Unlock()
@@ -27,7 +27,8 @@ func (f *Files) applyFilter(list []sshkeys.Person) []sshkeys.Person {
 	return f.filter(list)
 }
 
-// FilterPeople makes the files admit only the keys of people that filter keeps.
+// FilterPeople sets a filter for the people in the map. Only the keys that filter returns are
+// authorized.
 func (f *Files) FilterPeople(filter func([]sshkeys.Person) []sshkeys.Person) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -36,8 +37,8 @@ func (f *Files) FilterPeople(filter func([]sshkeys.Person) []sshkeys.Person) {
 	f.filter = filter
 }
 
-// ListPossiblePeople returns the people of the map whom an earlier run may have let in: also those
-// whose time is over, and those whose scope this node may have left.
+// ListPossiblePeople returns the people in m whom an earlier run of noded may have let in. That
+// includes people whose access has expired, and people whose scope may once have included this node.
 func (f *Files) ListPossiblePeople(m *candmap.Map) []sshkeys.Person {
 	if m.IsScopeNode(f.cfg.Node) {
 		return sshd.SelectUnexpired(m.ListAllPeople(), time.Time{})
@@ -45,7 +46,8 @@ func (f *Files) ListPossiblePeople(m *candmap.Map) []sshkeys.Person {
 	return sshd.People(m, time.Time{})
 }
 
-// ListWorkingKeys returns the keys of People that sshd's configuration accepts.
+// ListWorkingKeys returns the keys of the administrators who may currently log in (see People), leaving
+// out keys that sshd would refuse.
 func (f *Files) ListWorkingKeys(v *candmap.View, t Trust) (keys []cluster.SSHKey) {
 	for _, p := range f.People(v, t) {
 		for _, k := range p.Keys {
@@ -57,19 +59,21 @@ func (f *Files) ListWorkingKeys(v *candmap.View, t Trust) (keys []cluster.SSHKey
 	return keys
 }
 
-// ListKeysByFile returns, for each file that has the block, the keys of ListWorkingKeys that have an
-// unexpired line in it.
+// ListKeysByFile returns one list for each key file that holds the cluster's block. Each list has the
+// keys from ListWorkingKeys that have an unexpired line in that file.
 func (f *Files) ListKeysByFile(ctx context.Context, v *candmap.View, t Trust) (lists [][]cluster.SSHKey, err error) {
 	working := f.ListWorkingKeys(v, t)
 	set, err := f.recallSettings(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, path := range f.listHolders(set) {
 		lines, err := f.readLimits(path)
 		if err != nil {
 			return nil, err
 		}
+
 		lists = append(lists, slices.DeleteFunc(slices.Clone(working), func(k cluster.SSHKey) bool {
 			l, ok := lines[sshkeys.Fingerprint(k)]
 			return !ok || (!l.Until.IsZero() && !f.cfg.Now().Before(l.Until))
@@ -78,7 +82,8 @@ func (f *Files) ListKeysByFile(ctx context.Context, v *candmap.View, t Trust) (l
 	return lists, nil
 }
 
-// listAllowed returns the people whom the map admits, without the filter, and until when their lease lasts.
+// listAllowed returns the people whom the map admits to this node, before f.filter is applied, and the
+// time at which the lease on their keys expires.
 func (f *Files) listAllowed(v *candmap.View, t Trust) ([]sshkeys.Person, time.Time) {
 	if v.Map == nil {
 		return nil, time.Time{}
@@ -92,16 +97,17 @@ func (f *Files) listAllowed(v *candmap.View, t Trust) ([]sshkeys.Person, time.Ti
 	return listAdmitted(listed, lease, now, t.Last), lease
 }
 
-// peopleLease returns until when people's keys are accepted. They have to repair a cluster
-// without a master, so a stale map does not shorten this time.
+// peopleLease returns the time until which people's keys are accepted; until is the current value. A
+// stale map does not shorten this time, because people must be able to log in to repair a cluster that
+// has no master.
 func peopleLease(m *candmap.Map, until, now time.Time, t Trust) time.Time {
 	lease := m.PeopleLease()
 	return renewLease(lease, lease/10*9, until, now, t, false)
 }
 
-// listAdmitted lists the people whose access has not ended. last is the newest time that the
-// cluster confirmed: if somebody's access had ended by then, a clock that is set back does not
-// give it again.
+// listAdmitted returns the people whose access has not expired, with each expiry time capped at lease.
+// last is the latest time at which the cluster confirmed the map. Access that had expired by then stays
+// expired, even if the local clock is set back.
 func listAdmitted(people []candmap.Person, lease, now, last time.Time) []sshkeys.Person {
 	ended := now
 	if last.After(now) {

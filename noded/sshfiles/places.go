@@ -17,12 +17,13 @@ import (
 	"rolekey/sshkeys"
 )
 
-// placesFile lists the files to which the cluster's block was written, one on each line. By it a
-// later run of noded finds the files that sshd's configuration does not name any more. The running
-// sshd may still read them, and revoked keys must not stay there.
+// placesFile is the name of the file that lists the key files to which the cluster's block was written,
+// one per line. It lets a later run of noded find files that have been dropped from sshd's
+// configuration. The running sshd may still read them, so revoked keys must be removed there, too.
 const placesFile = "authorized_keys_files"
 
-// keyPlaces are those files. The methods may be called concurrently.
+// keyPlaces is the list of key files to which the cluster's block was written, as stored in placesFile.
+// Its methods may be called concurrently.
 type keyPlaces struct {
 	file string
 	log  *zap.Logger
@@ -39,6 +40,7 @@ func (f *Files) openPlaces() *keyPlaces {
 		p.log.Warn("old keys may be left in files that an earlier run has written",
 			zap.Error(fmt.Errorf("read the list of files with keys of the cluster: %w", err)))
 	}
+
 	for l := range strings.Lines(string(text)) {
 		l = strings.TrimSuffix(l, "\n")
 		if filepath.IsAbs(l) {
@@ -54,16 +56,18 @@ func (p *keyPlaces) list() []string {
 	return slices.Clone(p.paths)
 }
 
-// replace stores another list. A failure does not keep the keys from being written, and the next
-// call tries again. Calls must not overlap.
+// replace sets the list to paths and saves it. A failure to save is only logged, so that the keys are
+// still written, and the next call tries again. Calls must not overlap.
 func (p *keyPlaces) replace(paths []string) {
 	p.mu.Lock()
 	same := slices.Equal(p.paths, paths)
 	p.paths = slices.Clone(paths)
 	p.mu.Unlock()
+
 	if same && !p.unsaved {
 		return
 	}
+
 	var text []byte
 	for _, path := range paths {
 		text = append(text, path+"\n"...)
@@ -75,12 +79,13 @@ func (p *keyPlaces) replace(paths []string) {
 	p.unsaved = err != nil
 }
 
-// listEarlier returns the files besides the targets that have the block, or had it in this or an
-// earlier run.
+// listEarlier returns the key files, other than the current targets in set, that contain the cluster's
+// block or contained it in this or an earlier run of noded.
 func (f *Files) listEarlier(set *sshd.Settings) []string {
 	paths := f.places().list()
 	search := set.ListPossibleFiles()
-	if len(paths) == 0 { // the list may be lost
+	if len(paths) == 0 {
+		// The saved list may have been lost, so search sshd's default files, too.
 		search = append(search, f.listDefaultFiles(set.Account)...)
 	}
 	for _, path := range search {
@@ -91,26 +96,30 @@ func (f *Files) listEarlier(set *sshd.Settings) []string {
 	return slices.DeleteFunc(paths, func(path string) bool { return sshd.HasPath(set.Targets, path) })
 }
 
-// listDefaultFiles returns the files that sshd reads by default, unless another node writes them.
+// listDefaultFiles returns the key files that sshd reads by default for account a, leaving out any that
+// another node writes.
 func (f *Files) listDefaultFiles(a sshkeys.Account) []string {
 	paths := []string{filepath.Join(a.Home, ".ssh/authorized_keys"), filepath.Join(a.Home, ".ssh/authorized_keys2")}
 	return slices.DeleteFunc(paths, func(path string) bool {
-		nodes, _ := listOtherWriters(path, f.cfg.Cluster, f.cfg.Node) // then the file cannot be read either
+		nodes, _ := listOtherWriters(path, f.cfg.Cluster, f.cfg.Node) // on error, the key file itself is unreadable, too
 		return len(nodes) > 0
 	})
 }
 
-// listHolders returns the files that the block may be in: the targets, then the earlier files.
+// listHolders returns the key files that may contain the cluster's block: first the current targets,
+// then the files that were used earlier.
 func (f *Files) listHolders(set *sshd.Settings) []string {
 	return append(listPaths(set.Targets), f.listEarlier(set)...)
 }
 
-// listFiles returns the files that the running sshd may read for the candidates.
+// listFiles returns the key files that the running sshd may read when a candidate logs in: the files in
+// its current configuration, and the files that were used earlier.
 func (f *Files) listFiles(set *sshd.Settings) []string {
 	return appendMissing(set.Reads(), f.listEarlier(set)...)
 }
 
-// hasBlock reports whether a file has lines of the cluster, or may have because it cannot be read.
+// hasBlock reports whether the file at path contains lines of the cluster. It also returns true for an
+// unreadable file, which may contain some.
 func (f *Files) hasBlock(path string) bool {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return false

@@ -20,22 +20,25 @@ import (
 	"rolekey/rpc"
 )
 
-// A node that has keys in a file puts a presence file beside it: an empty file whose name says which file,
-// cluster and node. Whoever sees the presence file of another node shares the folder with it.
+// Presence files detect key files that several nodes share, for example over NFS. A node that writes
+// keys to a file creates an empty file beside it, whose name identifies the key file, the cluster and
+// the node. A node that sees another node's presence file shares the directory with it.
 //
-// A presence file may be left over, for example in a copy of the folder. So nodes that see each other's
-// presence files renew their own, and delete those that nobody renews. Each compares only times of its own
-// clock. A node that is alone writes its presence file once.
+// A presence file may be a leftover, for example in a copied directory. So nodes that see each other's
+// presence files touch their own every presenceRenewal, and delete any that stays unchanged for
+// presenceLife. Each node measures this on its own clock. A node that is alone writes its presence file
+// only once.
 const (
 	presenceRenewal = time.Minute
-	presenceLife    = 5 * time.Minute // longer than a renewal and the attribute cache of NFS
+	presenceLife    = 5 * time.Minute // must exceed presenceRenewal plus the time that NFS caches attributes
 )
 
 var presenceName = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\.(.+)\.rolekey-([0-9a-f-]{36})-([0-9a-f-]{36})$`)
 })
 
-// presenceFile says that a node writes a key file.
+// presenceFile identifies an empty marker file, which shows that a certain node writes the key file
+// beside it.
 type presenceFile struct {
 	file          string
 	cluster, node cluster.UUID
@@ -45,12 +48,14 @@ func (m presenceFile) path() string {
 	return filepath.Join(filepath.Dir(m.file), fmt.Sprintf(".%s.rolekey-%s-%s", filepath.Base(m.file), m.cluster, m.node))
 }
 
-// listForeignPresence returns the presence files of other nodes than own in a folder.
+// listForeignPresence returns the presence files in dir that belong to nodes other than own. Each shows
+// that the node writes a key file there.
 func listForeignPresence(dir string, own cluster.NodeID) (list []presenceFile, err error) {
 	entries, err := os.ReadDir(dir)
 	if isMissing(err) {
 		return nil, nil
 	}
+
 	for _, e := range entries {
 		if part := presenceName().FindStringSubmatch(e.Name()); part != nil {
 			id, errID := cluster.ParseUUID(part[2])
@@ -67,7 +72,8 @@ func isMissing(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// ListSharedFiles returns the files that sshd reads, and that other nodes of the cluster write.
+// ListSharedFiles returns the key files that this machine's sshd reads and that other nodes of the
+// cluster id write. own is this node.
 func ListSharedFiles(set *sshd.Settings, id cluster.UUID, own cluster.NodeID) (list []rpc.SharedFile, err error) {
 	return selectShared(set.Reads(), id, own)
 }
@@ -98,23 +104,26 @@ func listOtherWriters(path string, id cluster.UUID, own cluster.NodeID) (nodes [
 	return nodes, err
 }
 
-// presenceKeeper keeps the presence files of this node.
+// presenceKeeper maintains this node's presence files, the markers that show other nodes which key
+// files it writes.
 type presenceKeeper struct {
 	cfg     *Config
-	renewed map[string]time.Time      // by key file
-	seen    map[presenceFile]sighting // presence files of others
+	renewed map[string]time.Time      // when this node last touched its presence file, by key file path
+	seen    map[presenceFile]sighting // the last observed state of other nodes' presence files
 }
 
-// sighting is the modification time of a presence file, and since when this node has seen it.
+// sighting holds the modification time of another node's presence file, and the local time at which
+// this node first saw that value.
 type sighting struct{ modified, since time.Time }
 
 func (k *presenceKeeper) describeOwn(file string) presenceFile {
 	return presenceFile{file, k.cfg.Cluster, k.cfg.Node}
 }
 
-// keepPresence puts a presence file beside a key file. first says that this node has not written the file before: it then deletes
-// the presence files that it finds, which may be those of its former identity. Nodes that share the folder
-// put theirs back.
+// keepPresence creates or renews this node's presence file, the marker which shows that it writes the
+// key file. first is true if this node has not written that key file before. It then deletes all other
+// presence files in the directory, which may stem from this machine's previous identity. Nodes that
+// really share the directory recreate theirs.
 func (k *presenceKeeper) keepPresence(file string, first bool) {
 	others, _ := listForeignPresence(filepath.Dir(file), k.cfg.Node) // RootKeys reports the error
 	k.deleteUnrenewed(others, first)
@@ -139,28 +148,31 @@ func touchFile(path string, now time.Time) error {
 	return errors.Join(h.Close(), os.Chtimes(path, now, now))
 }
 
-// deleteUnrenewed deletes the presence files that have not changed for presenceLife, or all of them.
+// deleteUnrenewed deletes each of presenceFiles that has not been modified for presenceLife. If all is
+// true, it deletes them regardless of age.
 func (k *presenceKeeper) deleteUnrenewed(presenceFiles []presenceFile, all bool) {
 	for _, m := range presenceFiles {
 		info, err := os.Lstat(m.path())
 		if err != nil {
 			continue
 		}
+
 		if !k.seen[m].modified.Equal(info.ModTime()) {
 			k.seen[m] = sighting{info.ModTime(), k.cfg.Now()}
 		}
 		if all || k.cfg.Now().Sub(k.seen[m].since) >= presenceLife {
-			_ = os.Remove(m.path()) // a presence file that stays is reported
+			_ = os.Remove(m.path()) // if this fails, the key file is still reported as shared
 			delete(k.seen, m)
 		}
 	}
 }
 
-// deletePresence deletes this node's presence files of the files, except those in keep.
+// deletePresence deletes this node's presence file beside each key file in files, except for the key
+// files in keep.
 func (k *presenceKeeper) deletePresence(files, keep []string) {
 	for _, file := range files {
 		if !slices.Contains(keep, file) {
-			_ = os.Remove(k.describeOwn(file).path()) // mostly there is none
+			_ = os.Remove(k.describeOwn(file).path()) // usually the file does not exist
 		}
 	}
 }

@@ -14,19 +14,20 @@ import (
 	"rolekey/sshkeys"
 )
 
-// putting is one attempt to bring a block into all files.
+// putting holds the state of one attempt to write the cluster's block to all key files.
 type putting struct {
 	*Files
 	set   *sshd.Settings
 	block sshkeys.Block
 
-	reports map[string]sshkeys.Report // of the files that get the block
-	marked  []string                  // those of them that have keys
+	reports map[string]sshkeys.Report // the result for each file that gets the block, by path
+	marked  []string                  // the files that got keys, and so need this node's presence file
 }
 
-// writeBlock writes the block to the targets, and to each earlier file until the running sshd is known not
-// to need that. It returns a report for each of these files. If sshd reads no file at all no key is
-// accepted, and that is no error: nobody gets in who should not.
+// writeBlock writes the block b to the files in set.Targets. It also writes b to each key file that was
+// used earlier, until the running sshd is known not to need that file. It returns a report for each of
+// these files. It is not an error if sshd reads no key file at all, because then nobody gains access
+// who should not have it.
 func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (map[string]sshkeys.Report, error) {
 	b.Listed = f.history().HasKey
 	p := putting{Files: f, set: set, block: b, reports: map[string]sshkeys.Report{}}
@@ -36,7 +37,8 @@ func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Bl
 	if b.Len() > 0 {
 		all = appendMissing(all, listPaths(set.Targets)...)
 	}
-	f.places().replace(all) // before a file is written, so that the next run finds it after a crash
+	// Save the list before writing any key file, so that the next run finds them all after a crash.
+	f.places().replace(all)
 
 	var superseded, done []string
 	accepted, err := p.writeTargets()
@@ -62,7 +64,8 @@ func (f *Files) writeBlock(ctx context.Context, set *sshd.Settings, b sshkeys.Bl
 	return p.reports, err
 }
 
-// writeTargets also reports whether all targets have the block, and StrictModes accepts them.
+// writeTargets writes the block to each file in p.set.Targets. accepted is true if all writes succeeded
+// and the files pass sshd's StrictModes checks.
 func (p *putting) writeTargets() (accepted bool, err error) {
 	accepted = true
 	for _, file := range p.set.Targets {
@@ -77,8 +80,8 @@ func (p *putting) writeTargets() (accepted bool, err error) {
 	return accepted, err
 }
 
-// writeEarlier writes the block to an earlier file, or takes it out. It never creates the file, and
-// fails only if old keys may be left.
+// writeEarlier updates the block in a key file that was used earlier, or removes the block if unused is
+// true. It never creates the file, and returns an error only if old keys may be left in it.
 func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 	if isTarget(p.set, file.Path) || atomicfile.Missing(file.Path) {
 		return nil
@@ -95,7 +98,8 @@ func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 
 	report, err := p.asWriter(file).Apply(b)
 	if err == nil && b.Len() > 0 {
-		report.Unsafe = nil // the modes of a file that sshd may not read keep nobody out
+		// Do not report unsafe permissions: sshd may not even read this file, so they lock nobody out.
+		report.Unsafe = nil
 		p.reports[file.Path] = report
 		p.marked = append(p.marked, file.Path)
 	}
@@ -110,7 +114,8 @@ func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 	return err
 }
 
-// resolveLink returns the real path of a file that noded does not write because of a symbolic link, or "".
+// resolveLink returns the real path of file if a symbolic link keeps noded from writing it. Otherwise
+// it returns "".
 func resolveLink(file sshkeys.File) string {
 	file.Lax = true
 	target, err := filepath.EvalSymlinks(file.Path)
@@ -120,8 +125,8 @@ func resolveLink(file sshkeys.File) string {
 	return target
 }
 
-// ListLinkedBlocks returns the real paths of the files in which noded cannot revoke the cluster's keys,
-// because they are behind a link.
+// ListLinkedBlocks returns the real paths of the key files that contain the cluster's keys but lie
+// behind a symbolic link. noded does not write such files, so it cannot revoke keys there.
 func (f *Files) ListLinkedBlocks(set *sshd.Settings) (paths []string) {
 	for _, path := range f.listEarlier(set) {
 		if target := resolveLink(set.File(path)); target != "" && !isTarget(set, path) && f.hasBlock(path) {

@@ -16,9 +16,10 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Admitted returns the keys of nodes that open this node by the map, and foreign keys by
-// lines that others wrote in authorized_keys. Keys that a map of this run has revoked are
-// never foreign, whatever line has them.
+// Admitted returns keys that can log in to this node. ours holds the nodes' keys that the map
+// authorizes, unless their lines have expired. foreign holds the keys in authorized_keys lines that
+// Rolekey did not write. A node's key that was revoked since noded started is never in foreign,
+// whichever line has it.
 func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.Authorized, foreign []cluster.SSHKey) {
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil || v.Map == nil {
@@ -55,8 +56,8 @@ func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.A
 	return ours, slices.DeleteFunc(all, func(k cluster.SSHKey) bool { return known[string(k.Blob)] })
 }
 
-// listForbiddenKeys returns the keys of nodes that no line may have: those that this run has
-// revoked, and all others if no node may log in.
+// listForbiddenKeys returns the nodes' keys that must not appear in any line of a key file: the keys
+// revoked since noded started and, with ssh_reach=none, the keys of all candidates.
 func (f *Files) listForbiddenKeys(v *candmap.View) []cluster.SSHKey {
 	keys := f.listFormer()
 	if sshd.ForbidsReach(v) {
@@ -80,7 +81,8 @@ func (f *Files) Written(ctx context.Context) (nodes []sshkeys.Authorized, people
 	return f.readWrittenKeys(set)
 }
 
-// recallSettings returns sshd's settings, or else those for the files that an earlier run has written.
+// recallSettings returns sshd's settings. If they cannot be read, it returns fallback settings for the
+// key files that an earlier run of noded wrote.
 func (f *Files) recallSettings(ctx context.Context) (*sshd.Settings, error) {
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err == nil {
@@ -116,17 +118,20 @@ func Texts(set *sshd.Settings) (texts [][]byte, err error) {
 	return texts, nil
 }
 
-// groupNodes returns the keys of nodes, by node.
+// groupNodes merges the entries of keys that belong to nodes into one entry per node. It ignores
+// people's keys.
 func groupNodes(keys []sshkeys.OwnKey) (list []sshkeys.Authorized) {
 	for _, k := range keys {
 		if k.Node.IsZero() {
 			continue
 		}
+
 		i := slices.IndexFunc(list, func(a sshkeys.Authorized) bool { return a.Node == k.Node })
 		if i < 0 {
 			i = len(list)
 			list = append(list, sshkeys.Authorized{Node: k.Node})
 		}
+
 		list[i].Keys = append(list[i].Keys, k.Key)
 		for _, p := range k.From {
 			if !slices.Contains(list[i].From, p) {
@@ -137,7 +142,7 @@ func groupNodes(keys []sshkeys.OwnKey) (list []sshkeys.Authorized) {
 	return list
 }
 
-// selectPeople returns the keys of people, one in each entry.
+// selectPeople returns one Person for each entry of keys that belongs to a person.
 func selectPeople(keys []sshkeys.OwnKey) (list []sshkeys.Person) {
 	for _, k := range keys {
 		if k.Person != "" {
@@ -147,8 +152,9 @@ func selectPeople(keys []sshkeys.OwnKey) (list []sshkeys.Person) {
 	return list
 }
 
-// readKeys reads authorized_keys or known_hosts. A missing file is an empty one, and so are
-// devices and pipes, which sshd does not read. With an error it may return a part of the text.
+// readKeys reads an authorized_keys or known_hosts file. It treats a missing file as empty, and
+// likewise a device or pipe, which sshd does not read. It may return part of the content together with
+// an error.
 func readKeys(path string) (_ []byte, err error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if isMissing(err) {
@@ -158,10 +164,12 @@ func readKeys(path string) (_ []byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	info, err := f.Stat()
 	if err != nil || info.Mode()&(fs.ModeDevice|fs.ModeNamedPipe) != 0 {
 		return nil, err
 	}
+
 	text, err := atomicfile.ReadSized(f, info.Size(), sshkeys.MaxFile+1)
 	if len(text) > sshkeys.MaxFile {
 		err = fmt.Errorf("%s has more than %d MiB, and the rest was not read", path, sshkeys.MaxFile>>20)

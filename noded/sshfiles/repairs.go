@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	auditEvery  = time.Minute      // the audit log gets one line for a file in this time
-	rivalWindow = 10 * time.Minute // the time in which repairs are counted
-	rivalMany   = 3                // so many repairs in the window are a problem
+	auditEvery  = time.Minute      // minimum interval between audit log entries about repairs of one file
+	rivalWindow = 10 * time.Minute // the period over which a file's recent repairs are counted
+	rivalMany   = 3                // this many repairs of a file within rivalWindow are reported as a fault
 )
 
-// repairs counts how often noded has undone changes by others.
+// repairs counts how often noded has undone other programs' changes to the SSH files.
 type repairs struct {
 	now    func() time.Time
 	audit  *audit.Log
@@ -23,12 +23,12 @@ type repairs struct {
 }
 
 type repairCount struct {
-	untold int64 // since the last line in the audit log
+	untold int64 // number of repairs since the last audit log entry
 	told   time.Time
-	times  []time.Time // within the window
+	times  []time.Time // times of the repairs within the last rivalWindow
 }
 
-// count notes n repairs of a file.
+// count records n repairs of the file at path.
 func (r *repairs) count(path string, n int) {
 	if r.byPath == nil {
 		r.byPath = map[string]*repairCount{}
@@ -38,15 +38,18 @@ func (r *repairs) count(path string, n int) {
 		c = &repairCount{}
 		r.byPath[path] = c
 	}
+
 	c.untold += int64(n)
 	r.all++
 	if len(c.times) < 1000 {
 		c.times = append(c.times, r.now())
 	}
+
 	r.writeAuditLines()
 }
 
-// writeAuditLines writes the lines that are due into the audit log.
+// writeAuditLines writes an audit log entry for each file with unreported repairs, at most once per
+// auditEvery.
 func (r *repairs) writeAuditLines() {
 	if len(r.byPath) == 0 {
 		return
@@ -61,7 +64,7 @@ func (r *repairs) writeAuditLines() {
 	}
 }
 
-// listContestedFiles says which files another program keeps rewriting.
+// listContestedFiles returns a message for each file that another program keeps rewriting.
 func (r *repairs) listContestedFiles() []string {
 	var list []string
 	for path, c := range r.byPath {

@@ -15,12 +15,12 @@ import (
 	"rolekey/sshkeys"
 )
 
-// newRevocationCheck returns a function that reports whether the cluster has listed a key, and
-// admits no person with it here. The cluster's own lines decide that, because they follow removals,
-// expiries, scopes and denials, and need neither a map nor a master. own_keys in the package's scripts
-// has the same rule.
+// newRevocationCheck returns a function that reports whether a key is revoked on this node: the cluster
+// has listed it at some time, but none of the cluster's lines admits a person with it now. The check
+// uses the lines in the key files because they reflect removals, expiries, scopes and denials, and are
+// available without a map or a master. own_keys in the packaging scripts applies the same rule.
 func (f *Files) newRevocationCheck(set *sshd.Settings) func(cluster.SSHKey) bool {
-	note, _ := atomicfile.ReadPlain(f.locateRevokedNote(), sshkeys.MaxFile) // most machines have none
+	note, _ := atomicfile.ReadPlain(f.locateRevokedNote(), sshkeys.MaxFile) // on most machines this file does not exist
 	listAdmitted := sync.OnceValue(func() []sshkeys.PersonLine { return f.listPresentPeople(set, false) })
 	return func(k cluster.SSHKey) bool {
 		hasKey := func(l sshkeys.PersonLine) bool { return l.Key.Equal(k) }
@@ -29,12 +29,12 @@ func (f *Files) newRevocationCheck(set *sshd.Settings) func(cluster.SSHKey) bool
 	}
 }
 
-// findRevokedLines describes the lines of others that open the account for a revoked key, and
-// returns their keys.
+// findRevokedLines finds the lines that Rolekey did not write and that still let a revoked key log in.
+// It returns a description of each line, and the keys.
 func (f *Files) findRevokedLines(set *sshd.Settings) (lines []string, keys []cluster.SSHKey) {
 	isRevoked := f.newRevocationCheck(set)
 	for _, path := range set.Reads() {
-		text, _ := readKeys(path) // an unreadable file has no emergency key either
+		text, _ := readKeys(path) // skip an unreadable file, as the search for emergency keys does
 		for _, k := range f.listForeignKeys(path, f.owner(), text) {
 			isOpen := !k.Refuses && !k.HasExpired(f.cfg.Now())
 			if isOpen && isRevoked(k.Key) && f.isAccepted(k.Key) {
@@ -46,9 +46,11 @@ func (f *Files) findRevokedLines(set *sshd.Settings) (lines []string, keys []clu
 	return lines, keys
 }
 
-// noteRevokedKeys replaces the note that outlasts the history when the machine leaves. Without it, a
-// purge would take these keys for root's own, and delete the kept lines. A full disk must not keep
-// the machine from leaving, so a failure is only logged.
+// noteRevokedKeys saves the digests of the revoked keys in a file that, unlike the key history, remains
+// after the machine leaves the cluster. If keys is empty, it removes the file. Without the file, a
+// purge of the package would mistake these keys for root's emergency keys, and delete the
+// administrators' lines that were kept. A failure is only logged, because a full disk must not keep the
+// machine from leaving.
 func (f *Files) noteRevokedKeys(keys []cluster.SSHKey) {
 	var err error
 	if len(keys) == 0 {

@@ -15,7 +15,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Limits of what is reported of a line. sshd knows fewer options, with shorter names.
+// Limits on the comment length, option name length and number of options that are reported for one
+// authorized_keys line. The options that sshd supports are fewer and shorter than that.
 const (
 	longComment = 200
 	longOption  = 24
@@ -25,10 +26,10 @@ const (
 // keySource is a file from which sshd takes keys.
 type keySource struct {
 	file      sshkeys.File
-	owner     sshkeys.Owner // zero if noded does not keep the file, so that no line is its own
-	first     bool          // sshd reads it before the file with the cluster's lines
-	authority bool          // its keys sign certificates
-	fixed     string        // why noded disables no line in it
+	owner     sshkeys.Owner // recognizes the cluster's lines; zero if noded does not manage the file
+	first     bool          // sshd reads this file before the file with the cluster's lines
+	authority bool          // the file lists CA keys (TrustedUserCAKeys)
+	fixed     string        // why noded must not comment out lines in this file; empty if it may
 }
 
 // unmanagedLine is a line that Rolekey did not write, and that has not expired.
@@ -37,8 +38,8 @@ type unmanagedLine struct {
 	unrestricted bool
 }
 
-// RootKeys lists the keys in all files that sshd reads for the account, or may still read, except
-// those in the lines of the cluster.
+// RootKeys lists the keys that Rolekey did not write, from all files that sshd reads, or may still
+// read, for the managed account.
 func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	set, err := f.cfg.SSHD.Current(ctx)
 	if err != nil {
@@ -84,13 +85,14 @@ func appendProblem(list []string, err error) []string {
 	return append(list, err.Error())
 }
 
-// describeUnlisted names the ways by which sshd may accept keys that are in no known file.
+// describeUnlisted returns a message for each way in which sshd may accept keys that are in no known
+// key file.
 func describeUnlisted(set *sshd.Settings, found sshd.KeySources) (list []string) {
 	if !set.Told() {
 		list = append(list, "sshd does not tell its configuration, and may accept keys from other files than noded.toml names")
 	}
 	for _, command := range found.Commands {
-		program, _, _ := strings.Cut(command, " ") // its arguments may hold a password
+		program, _, _ := strings.Cut(command, " ") // omit the command's arguments, which may contain a password
 		list = append(list, "sshd also accepts the keys that "+safetext.Shorten(program, longComment)+" prints (AuthorizedKeysCommand)")
 	}
 	for _, path := range found.Authorities {
@@ -112,6 +114,7 @@ func (f *Files) describeSources(set *sshd.Settings, found sshd.KeySources) (list
 		s.fixed = f.explainFixed(s.file)
 		list = append(list, s)
 	}
+
 	for _, path := range found.Authorities {
 		list = append(list, keySource{file: set.File(path), authority: true, fixed: "the file lists the site's certificate authorities (TrustedUserCAKeys)"})
 	}
@@ -131,7 +134,8 @@ func isReadFirst(set *sshd.Settings, path string) bool {
 	return slices.Contains(order[:max(own, 0)], path)
 }
 
-// listUnmanaged returns the lines of others in the text of a file.
+// listUnmanaged iterates over the unexpired lines that Rolekey did not write in text, the content of
+// the file s.
 func (f *Files) listUnmanaged(s keySource, text []byte) iter.Seq[unmanagedLine] {
 	return func(yield func(unmanagedLine) bool) {
 		now := f.cfg.Now()
@@ -155,7 +159,8 @@ func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 		Skipped: s.fixed,
 	}
 
-	if k.Expires.UTC().Year() < farFuture.Year() { // JSON has no form for some later times
+	if k.Expires.UTC().Year() < farFuture.Year() {
+		// Later expiry times are left out, because JSON cannot encode years beyond 9999.
 		out.Expires = k.Expires.UTC()
 	}
 	if len(k.From) <= rpc.MaxFromAddresses {
@@ -172,7 +177,8 @@ func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 	return out
 }
 
-// clipOptions returns each name once, and no more than a line can have that sshd accepts.
+// clipOptions returns the option names without duplicates, limited to manyOptions names of longOption
+// bytes each. A line that sshd accepts stays within these limits.
 func clipOptions(names []string) (list []string) {
 	for _, name := range names {
 		name = safetext.CutToValidUTF8(name, longOption)
@@ -183,12 +189,14 @@ func clipOptions(names []string) (list []string) {
 	return list
 }
 
-// truncateKeys cuts a list that is too long. The keys that maps have listed come first then,
-// because the revoked ones are among them.
+// truncateKeys cuts out.Keys to rpc.MaxRootKeys entries if all, the total number of keys found, exceeds
+// that limit. It keeps first the keys that a map has ever listed, because these include the revoked
+// keys.
 func (f *Files) truncateKeys(out *rpc.RootKeysReply, all int) {
 	if all <= rpc.MaxRootKeys {
 		return
 	}
+
 	var listed, others []rpc.RootKey
 	for _, k := range out.Keys {
 		if f.history().HasKey(k.Key) {
@@ -197,6 +205,7 @@ func (f *Files) truncateKeys(out *rpc.RootKeysReply, all int) {
 			others = append(others, k)
 		}
 	}
+
 	out.Keys = append(listed, others...)[:rpc.MaxRootKeys]
 	out.Truncated = true
 	out.Problems = append(out.Problems, fmt.Sprintf("there are %d keys, of which the first %d are listed", all, rpc.MaxRootKeys))

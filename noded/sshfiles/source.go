@@ -14,22 +14,25 @@ import (
 // another one: a second address of the network, a temporary IPv6 address, the cluster's
 // address.
 type Sources struct {
-	own   []netip.Addr                // of this machine, and in the roster
-	route func(netip.Addr) netip.Addr // the kernel's choice for a target; zero: unknown
+	own   []netip.Addr                // this node's addresses in the roster that the machine really has
+	route func(netip.Addr) netip.Addr // returns the kernel's source address for a target, or zero if unknown
 }
 
-// SourcesOf returns the roster's addresses of a node that this machine has: those of listed,
-// or if that is empty those of its devices.
+// SourcesOf returns a Sources that chooses among the node's addresses in the roster r, as far as this
+// machine has them. The machine's addresses are given by listed or, if that is empty, taken from its
+// network interfaces. If none of them is in the roster, the Sources uses listed.
 func SourcesOf(listed []netip.Addr, r *candmap.Roster, node cluster.NodeID) Sources {
 	s := Sources{route: routeFrom}
 	here := listed
 	if len(here) == 0 {
 		here = deviceAddresses()
 	}
+
 	if r == nil || r.Node(node) == nil {
 		s.own = listed
 		return s
 	}
+
 	for _, a := range r.Node(node).Addresses {
 		if slices.Contains(here, a) {
 			s.own = append(s.own, a)
@@ -41,9 +44,9 @@ func SourcesOf(listed []netip.Addr, r *candmap.Roster, node cluster.NodeID) Sour
 	return s
 }
 
-// To returns the address from which to connect to target: the kernel's choice if it is one
-// of ours, or else the one that is most like the target. It returns zero if there is none of
-// target's family.
+// To returns the source address for a connection to target. That is the kernel's choice if it is one of
+// s's addresses, and otherwise the address that shares the longest prefix with target. To returns the
+// zero address if s has none of target's IP family.
 func (s Sources) To(target netip.Addr) netip.Addr {
 	var list []netip.Addr
 	for _, a := range s.own {
@@ -51,12 +54,14 @@ func (s Sources) To(target netip.Addr) netip.Addr {
 			list = append(list, a)
 		}
 	}
+
 	switch len(list) {
 	case 0:
 		return netip.Addr{}
 	case 1:
 		return list[0]
 	}
+
 	if a := s.route(target); slices.Contains(list, a) {
 		return a
 	}
@@ -76,11 +81,11 @@ func countCommonBits(a, b netip.Addr) int {
 	return n
 }
 
-// deviceAddresses returns the addresses of this machine's devices.
+// deviceAddresses returns the addresses of this machine's network interfaces.
 func deviceAddresses() (list []netip.Addr) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
-		return nil // then the kernel chooses
+		return nil // without a list, the kernel chooses the source address
 	}
 	for _, a := range all {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {

@@ -16,10 +16,12 @@ import (
 	"rolekey/sshkeys"
 )
 
-// farFuture is an expiry time for a block that is only compared.
+// farFuture is a placeholder expiry time, for a block of keys that is only compared with a file and
+// never written.
 var farFuture = time.Date(9989, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// State adds to out which keys authorized_keys really has, and what is wrong with it.
+// State adds to out the keys that authorized_keys actually contains, and any problems with the file or
+// with sshd's configuration.
 func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -52,7 +54,8 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	}
 	block.Former = f.listForbiddenKeys(v)
 	block.Listed = f.history().HasKey
-	for _, c := range v.Map.Candidates { // also those that ssh_reach=master leaves out
+	for _, c := range v.Map.Candidates {
+		// Also look for the keys of the candidates that ssh_reach=master leaves out of the block.
 		block.Former = append(block.Former, c.SSH...)
 	}
 
@@ -72,13 +75,15 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 		}
 	}
 
-	// People's keys may stand in lines of their own as well; see RootKeys.
+	// It is not a fault if a person's key also appears in a line that Rolekey did not write. RootKeys
+	// reports such lines.
 	out.Foreign = slices.DeleteFunc(out.Foreign, func(print string) bool {
 		return slices.ContainsFunc(out.People, func(k cluster.SSHKey) bool { return sshkeys.Fingerprint(k) == print })
 	})
 }
 
-// stateOfFile adds the keys of one file.
+// stateOfFile adds to out the cluster's keys that are in the file at path, and any copies of block's
+// keys in lines that Rolekey did not write.
 func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState) {
 	text, err := readKeys(path)
 	if err != nil {
@@ -98,7 +103,9 @@ func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState
 	}
 
 	for _, k := range f.listForeignKeys(path, f.owner(), text) {
-		if k.InBlock { // noded has not been able to move it out
+		if k.InBlock {
+			// Another program put this key into the cluster's block, and noded has not been able to
+			// move it out.
 			out.Authorized = append(out.Authorized, k.Key)
 		}
 	}
@@ -118,7 +125,8 @@ func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState
 	}
 }
 
-// Differences says which of the files that ssh reads differ from the roster.
+// Differences returns a message for each of the ssh client's files (known_hosts and the ssh_config
+// drop-in) that does not match the roster.
 func (f *Files) Differences(ctx context.Context, v *candmap.View) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

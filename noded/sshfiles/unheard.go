@@ -11,23 +11,28 @@ import (
 	"rolekey/sshkeys"
 )
 
-// omitUnconfirmedKeys leaves out what the key files and the note of denied keys do not allow, as long as this run of
-// noded has heard nothing from the cluster. Its map may be older than the one that an earlier run has
-// enforced: a disk that is full or read-only does not keep the newer one. Before the first run, there was
-// no such map.
+// omitUnconfirmedKeys keeps a restarted noded from restoring revoked keys. Until the map has been fresh
+// once, it reduces nodes and people to what the key files, or the saved list of denied keys, already
+// allow. The stored map may be older than the one that the previous run enforced, because a full or
+// read-only disk cannot store the newer one. On the very first run there is no such risk, and nothing
+// is omitted.
 func (f *Files) omitUnconfirmedKeys(set *sshd.Settings, t Trust, nodes []sshkeys.Authorized, people []sshkeys.Person) ([]sshkeys.Authorized, []sshkeys.Person) {
 	f.keys.heard = f.keys.heard || t.Fresh || len(f.places().list()) == 0
 	if f.keys.heard {
 		return nodes, people
 	}
+
 	there, err := f.readPresentKeys(set)
 	if err != nil {
-		return nodes, people // what cannot be read may have them, and nobody must be locked out
+		// An unreadable file may contain the keys, so keep them all rather than lock anybody out.
+		return nodes, people
 	}
+
 	nodes = slices.Clone(nodes)
 	for i, n := range nodes {
 		nodes[i].Keys = slices.DeleteFunc(slices.Clone(n.Keys), func(k cluster.SSHKey) bool { return !slices.ContainsFunc(there, k.Equal) })
 	}
+
 	narrowed := f.narrowPeople(set, people)
 	if left := len(listLimits(people)) - len(narrowed); left > 0 {
 		f.cfg.Log.Info("keys of people that authorized_keys does not have wait until this node hears from the cluster", zap.Int("keys", left))
@@ -35,14 +40,15 @@ func (f *Files) omitUnconfirmedKeys(set *sshd.Settings, t Trust, nodes []sshkeys
 	return slices.DeleteFunc(nodes, func(n sshkeys.Authorized) bool { return len(n.Keys) == 0 }), narrowed
 }
 
-// narrowPeople returns an entry for each key that has a line or is in the note, within the limits
-// that it has there.
+// narrowPeople reduces people to the keys that already have a line in a key file or are in
+// f.keys.withheld, and applies the restrictions recorded there. The result has one entry per key.
 func (f *Files) narrowPeople(set *sshd.Settings, people []sshkeys.Person) (list []sshkeys.Person) {
 	enforced := maps.Clone(f.keys.withheld)
-	for _, path := range slices.Backward(f.listFiles(set)) { // the targets decide
-		lines, _ := f.readLimits(path) // present has reported the error
+	for _, path := range slices.Backward(f.listFiles(set)) { // in reverse, so that the target files take precedence
+		lines, _ := f.readLimits(path) // the caller has already checked that the files are readable
 		maps.Copy(enforced, lines)
 	}
+
 	for _, p := range people {
 		for _, k := range p.Keys {
 			l, known := enforced[sshkeys.Fingerprint(k)]

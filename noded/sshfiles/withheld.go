@@ -14,14 +14,16 @@ import (
 	"rolekey/sshkeys"
 )
 
-// A denied key has no line, so the key file cannot show a later run whether the newest map allowed
-// it. A note beside the file has the limits that its line would have. The note follows each map like
-// the key file, on the same disk, or is deleted: a full disk permits that. It has no keys, only
-// fingerprints, and allows nothing that the stored map does not.
+// A key that is denied on this node has no line in the key file. After a restart, that file therefore
+// cannot show whether the newest map allowed the key. So a small file beside the key file lists the
+// denied keys with the restrictions that their lines would have. The list is on the same disk as the
+// key file and is updated with each map. If the update fails, the list is deleted, which works even on
+// a full disk. It holds only fingerprints, and allows nothing that the stored map does not.
 
 const withheldFormat = 1
 
-// withheldNote is the content of the note.
+// withheldNote is the JSON content of the file that lists the keys which the map allows but this node
+// denies.
 type withheldNote struct {
 	Format int         `json:"format"`
 	Keys   limitsByKey `json:"keys"`
@@ -31,7 +33,9 @@ func (f *Files) locateWithheld(keyFile string) string {
 	return f.presenceKeeper.describeOwn(keyFile).path() + "-denied"
 }
 
-// loadWithheld reads the note of an earlier run, once. Without it the keys wait for the cluster.
+// loadWithheld reads the list of denied keys that an earlier run saved beside one of the key files in
+// holders. Only the first call has an effect. Without that list, a denied key cannot be restored until
+// the cluster has confirmed the map.
 func (f *Files) loadWithheld(holders []string) {
 	if f.keys.withheld != nil {
 		return
@@ -47,8 +51,9 @@ func (f *Files) loadWithheld(holders []string) {
 	}
 }
 
-// recordWithheld notes the keys that the map allows and the filter has taken out. If the block was
-// not written, keys that the filter has released stay in the note.
+// recordWithheld saves the list of denied keys: those that are in allowed, from the map, but not in
+// admitted, the result of f.filter. written is false if the key files could not be written. A key whose
+// denial was lifted then stays in the list, since it has no line yet.
 func (f *Files) recordWithheld(holders []string, allowed, admitted []sshkeys.Person, written bool) error {
 	next, lines := listLimits(allowed), listLimits(admitted)
 	for print := range lines {
@@ -57,6 +62,7 @@ func (f *Files) recordWithheld(holders []string, allowed, admitted []sshkeys.Per
 		}
 	}
 	f.keys.withheld = next
+
 	if len(next) == 0 || len(holders) == 0 {
 		return f.deleteWithheld(holders)
 	}
@@ -64,6 +70,7 @@ func (f *Files) recordWithheld(holders []string, allowed, admitted []sshkeys.Per
 		f.cfg.Log.Debug("after a restart, only the cluster can restore denied keys", zap.Error(err))
 		return f.deleteWithheld(holders)
 	}
+
 	return f.deleteWithheld(slices.DeleteFunc(slices.Clone(holders), func(path string) bool {
 		return isSameFile(f.locateWithheld(path), f.locateWithheld(holders[0]))
 	}))
@@ -78,7 +85,7 @@ func writeWithheld(path string, keys limitsByKey) error {
 	return atomicfile.Write(path, text, atomicfile.Durable(0o600))
 }
 
-// deleteWithheld deletes the notes beside the key files.
+// deleteWithheld deletes the saved list of denied keys beside each key file in holders.
 func (f *Files) deleteWithheld(holders []string) error {
 	var errs []error
 	for _, path := range holders {
