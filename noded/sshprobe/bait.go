@@ -13,8 +13,8 @@ import (
 	"rolekey/sshkeys"
 )
 
-// NewBaitOf returns a new random key of a kind. sshd refuses a type that it does not accept
-// without looking the key up, and such a refusal would prove nothing.
+// NewBaitOf returns a new throwaway key of the type and size in spec. Choose a type that sshd accepts:
+// it refuses other types without looking the key up, so such a refusal would prove nothing.
 func NewBaitOf(spec cluster.SSHKeySpec) (*Bait, error) {
 	if spec.Type == "rsa" {
 		return newRSABait(spec.Bits)
@@ -30,7 +30,8 @@ func NewBaitOf(spec cluster.SSHKeySpec) (*Bait, error) {
 	return &Bait{Signer: signer}, nil
 }
 
-// newBaitLike returns a new key of the same kind as the first of these.
+// newBaitLike returns a new throwaway key of the same type and size as keys[0], or an Ed25519 key if
+// that is not possible.
 func newBaitLike(keys []ssh.Signer) (*Bait, error) {
 	if len(keys) > 0 {
 		if spec, err := sshkeys.SpecOf(sshkeys.KeyOf(keys[0].PublicKey())); err == nil {
@@ -40,8 +41,9 @@ func newBaitLike(keys []ssh.Signer) (*Bait, error) {
 	return NewBait()
 }
 
-// newRSABait takes a random odd number for the modulus, because a real key takes up to a
-// minute. sshd decides about a key before it wants a signature.
+// newRSABait returns a throwaway RSA public key that cannot sign. Its modulus is just a random odd
+// number, because generating a real key takes up to a minute. That is enough, since sshd accepts or
+// refuses a key before it asks for a signature.
 func newRSABait(bits int) (*Bait, error) {
 	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), uint(bits)))
 	if err != nil {
@@ -54,7 +56,7 @@ func newRSABait(bits int) (*Bait, error) {
 	return &Bait{Signer: publicHalf{key}}, nil
 }
 
-// publicHalf is a key without a private half.
+// publicHalf is an ssh.Signer that has only a public key. Its Sign method always fails.
 type publicHalf struct{ key ssh.PublicKey }
 
 func (p publicHalf) PublicKey() ssh.PublicKey { return p.key }
@@ -73,5 +75,5 @@ func (b *Bait) Algorithms() []string {
 
 // SignWithAlgorithm implements ssh.AlgorithmSigner.
 func (b *Bait) SignWithAlgorithm(random io.Reader, data []byte, _ string) (*ssh.Signature, error) {
-	return b.Sign(random, data) // the types that can sign have one algorithm
+	return b.Sign(random, data) // every key type for which a Bait can sign has only one algorithm
 }

@@ -20,14 +20,14 @@ import (
 	"rolekey/rpc"
 )
 
-// Client asks ssh(1) for its configuration. It keeps the answer until one of the known
-// configuration files changes, or until plainFor is over, because ssh may read other
-// files as well.
+// Client checks the configuration of the ssh(1) client. It caches the result until one of the known
+// configuration files changes. Since ssh may read other files as well, the cache also expires after
+// plainFor.
 type Client struct {
 	mu    sync.Mutex
-	stamp string // identifies the question and the state of the files
+	stamp string // cache key: the expected settings, and the sizes and times of the files
 	at    time.Time
-	said  []string // the last answer
+	said  []string // the cached result of Problems
 }
 
 const (
@@ -35,9 +35,9 @@ const (
 	plainWait = 3 * time.Second
 )
 
-// Problems returns what keeps ssh from reaching a node without options, as people use it.
-// It runs ssh -G, which prints the configuration and makes no connection. home is root's
-// home folder.
+// Problems returns the reasons why a plain "ssh NODE", without options, would not use the settings in
+// want. It runs ssh -G, which prints the configuration and makes no connection. home is root's home
+// directory.
 func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now time.Time, want rpc.SSHWay) []string {
 	program, err := exec.LookPath("ssh")
 	if err != nil {
@@ -60,7 +60,7 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 		ctx, cancel := slack.WithTimeout(ctx, plainWait)
 		defer cancel()
 		said := askSSH(ctx, program, at, home, want)
-		if len(said) > 0 && ctx.Err() != nil { // no answer that could be kept
+		if len(said) > 0 && ctx.Err() != nil { // ssh timed out; do not cache this result
 			return []string{"root's ssh did not print its configuration in time: the machine is busy, or a 'Match exec' hangs"}
 		}
 
@@ -76,20 +76,23 @@ func askSSH(ctx context.Context, program string, at paths.Layout, home string, w
 	config := at.In("/etc/ssh/ssh_config")
 	_, err := os.Stat(config)
 	missing := errors.Is(err, fs.ErrNotExist)
+
 	cmd := exec.CommandContext(ctx, program, clientArgs(at, config, missing, want.Name)...)
 	var out, problem bytes.Buffer
 	cmd.Env = append(os.Environ(), "HOME="+home)
 	cmd.Stdout = &out
 	cmd.Stderr = &problem
 	cmd.WaitDelay = slack.Add(time.Second)
+
 	if err := cmd.Run(); err != nil {
 		return []string{fmt.Sprintf("root's ssh refuses its configuration: %.300s", strings.Join(strings.Fields(problem.String()+" "+err.Error()), " "))}
 	}
 	return plainProblems(out.String(), want, at.SSHDropIn(), includeAdvice(config, missing, at.SSHDropIn()))
 }
 
-// clientArgs returns the arguments with which ssh prints its configuration for a node. ssh
-// does without a system-wide configuration, but not without a file that -F names.
+// clientArgs returns the arguments that make ssh print its configuration for node. If the file config
+// is missing, it is not passed with -F: ssh tolerates a missing default configuration, but not a
+// missing -F file.
 func clientArgs(at paths.Layout, config string, missing bool, node cluster.Name) []string {
 	args := []string{"-G", string(node)}
 	switch {
@@ -101,7 +104,8 @@ func clientArgs(at paths.Layout, config string, missing bool, node cluster.Name)
 	return append([]string{"-F", config}, args...)
 }
 
-// includeAdvice says how to make ssh read the drop-in.
+// includeAdvice returns instructions for making the ssh configuration file config include dropIn.
+// missing is true if config does not exist.
 func includeAdvice(config string, missing bool, dropIn string) string {
 	line := fmt.Sprintf("'Include %s/*.conf'", filepath.Dir(dropIn))
 	if missing {
@@ -110,8 +114,8 @@ func includeAdvice(config string, missing bool, dropIn string) string {
 	return fmt.Sprintf("put %s at the beginning of %s", line, config)
 }
 
-// plainProblems compares the output of ssh -G with the settings that reach the node. advice
-// says how to make ssh read the drop-in.
+// plainProblems compares said, the output of ssh -G, with the settings in want, and describes the
+// differences. advice is the fix to suggest if ssh does not read the file dropIn at all.
 func plainProblems(said string, want rpc.SSHWay, dropIn, advice string) (problems []string) {
 	has := map[string][]string{}
 	for line := range strings.Lines(said) {

@@ -1,6 +1,6 @@
-// Package sshprobe tests SSH between nodes: a login with this node's own key, a login
-// with an unknown key, which must fail, the host key of a node, and ssh(1) without
-// options.
+// Package sshprobe tests SSH between nodes. It checks that a login with this node's key works, that a
+// login with an unknown key fails, that a node has the expected host key, and that ssh(1) is configured
+// to reach a node without options.
 package sshprobe
 
 import (
@@ -24,8 +24,8 @@ import (
 	"rolekey/rpc"
 )
 
-// Network connects to an sshd from an address, which may be invalid. The nil Network is that
-// of this machine.
+// Network is a function that opens a connection to an sshd. The source address from may be the zero
+// Addr. A nil Network uses this machine's real network.
 type Network func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
 
 // Offer is [Network.Offer] on this machine's network.
@@ -35,7 +35,8 @@ func Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Sign
 	return Network(nil).Offer(ctx, t, user, signers, from)
 }
 
-// Offer logs in with the keys, but opens no session.
+// Offer tries to log in to t as user with the keys in signers, but opens no session. It returns nil if
+// sshd accepts the login.
 func (n Network) Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Signer, from netip.Addr) error {
 	ctx, cancel := slack.WithTimeout(ctx, callTime)
 	defer cancel()
@@ -96,7 +97,8 @@ func algorithms(keys []cluster.SSHKey) []string {
 // dialer connects to an sshd.
 type dialer func(ctx context.Context, to netip.AddrPort) (net.Conn, error)
 
-// dialFrom connects from an address, if that is of the target's family.
+// dialFrom returns a dialer that uses from as its source address, provided that from has the same IP
+// family as the target.
 func (n Network) dialFrom(from netip.Addr) dialer {
 	return func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		if n != nil {
@@ -110,15 +112,17 @@ func (n Network) dialFrom(from netip.Addr) dialer {
 	}
 }
 
-// errConnect marks the error of a connection that did not come about.
+// errConnect wraps errors that occur before the TCP connection is established.
 var errConnect = errors.New("connect")
 
-// probeWith logs in to an sshd, which must have one of the host keys in the roster. Then
-// it calls use, unless that is nil. An sshd that has answered has time until ctx ends.
+// probeWith logs in to the sshd at t, which must present one of the host keys in t.Keys. It then calls
+// use with the client, unless use is nil. sshd must send its first bytes within callTime; after that,
+// only ctx limits the time.
 func probeWith(ctx context.Context, t rpc.SSHTarget, user string, dial dialer, auth ssh.AuthMethod, use func(*ssh.Client) error) error {
 	if len(t.Keys) == 0 {
 		return fault.Fault{Code: fault.UnknownHostKey, Text: "the roster lists no " + textform.LoginHostKey + " for this node"}
 	}
+
 	to := netip.AddrPortFrom(t.Address, t.Port)
 	raw, err := openConnection(ctx, dial, to)
 	if err != nil {
@@ -126,10 +130,12 @@ func probeWith(ctx context.Context, t rpc.SSHTarget, user string, dial dialer, a
 	}
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
+
 	conn, channels, requests, err := ssh.NewClientConn(raw, to.String(), clientConfig(t, user, auth))
 	if err != nil {
 		return raw.explainFailure(ctx, "authentication", fmt.Errorf("log in: %w", err))
 	}
+
 	if use == nil {
 		return conn.Close()
 	}

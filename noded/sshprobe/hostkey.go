@@ -20,19 +20,22 @@ import (
 // errShown ends the handshake when the host key is verified.
 var errShown = errors.New("host key shown")
 
-// ShowsKey returns nil if the sshd at an address proves that it has the private half of a
-// host key. It does not log in, so it connects to this machine from a loopback address, unless sshd
-// does not answer that.
+// ShowsKey returns nil if the sshd at the address at proves that it holds the private key of the host
+// key want. It disconnects without logging in, which sshd may penalize. So if sshd is on this machine,
+// ShowsKey connects from a loopback address, and uses the default address only if it gets no answer.
 func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error {
 	dialer := loopback.NewDialer(at.Addr())
 	answered, err := scanHostKey(ctx, dialer, at, want)
-	if !answered && dialer.LocalAddr != nil { // a firewall or hosts.deny may admit only real addresses
+	if !answered && dialer.LocalAddr != nil {
+		// Retry from the default address, because a firewall or hosts.deny may refuse the loopback
+		// address.
 		_, err = scanHostKey(ctx, new(net.Dialer), at, want)
 	}
 	return err
 }
 
-// scanHostKey makes one connection. answered says that sshd has taken part in the key exchange.
+// scanHostKey connects to sshd once and checks that its host key is want. answered reports whether sshd
+// took part in the key exchange.
 func scanHostKey(ctx context.Context, dialer *net.Dialer, at netip.AddrPort, want cluster.SSHKey) (answered bool, err error) {
 	ctx, cancel := slack.WithTimeout(ctx, callTime)
 	defer cancel()

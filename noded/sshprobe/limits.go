@@ -17,34 +17,36 @@ import (
 	"rolekey/rpc"
 )
 
-// callTime limits the wait for the first bytes of an sshd, so that a dead node costs little. It
-// also limits a whole attempt that its caller repeats.
+// callTime is the timeout for receiving the first bytes from an sshd, so that a dead node causes little
+// delay. It is also the total timeout for those probes that their callers retry.
 const callTime = 5 * time.Second
 
-// errSlow ends a login that has used up its time.
+// errSlow is the cause with which a login's context is cancelled when the login times out.
 var errSlow error = fault.Fault{Code: fault.TooSlow, Text: textform.LoginTooSlow}
 
 // errBlocked says that sshd closed the connection before the handshake, on purpose.
 var errBlocked error = fault.Fault{Code: fault.Blocked, Text: textform.LoginBlocked + " temporarily (PerSourcePenalties or MaxStartups)"}
 
-// blockNotices are what sshd then sends instead of its version, from OpenSSH 9.8 on and before.
+// blockNotices are the messages that sshd sends instead of its version banner when it blocks a client.
+// The first is from OpenSSH 9.8 and later, the second from older versions.
 var blockNotices = []string{"Not allowed at this time", "Exceeded MaxStartups"}
 
 // maxGreeting is how many of the server's first bytes are compared with blockNotices.
 const maxGreeting = 32
 
-// limitLogin returns the context for a login. On a busy machine, sshd, PAM, an
-// AuthorizedKeysCommand and root's shell together take many seconds.
+// limitLogin returns a context with the timeout for one test login. The timeout is long because, on a
+// busy machine, sshd, PAM, an AuthorizedKeysCommand and root's shell together take many seconds.
 func limitLogin(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, rpc.MaxSSHProbeTime, errSlow)
 }
 
-// connection is a connection whose deadline ends with the first bytes of the server.
+// connection wraps a connection to sshd. It clears the deadline when the server's first bytes arrive,
+// and detects whether they say that the client is blocked.
 type connection struct {
 	net.Conn
 	answered atomic.Bool
 	blocked  atomic.Bool
-	greeting []byte // only Read uses it
+	greeting []byte // the server's first bytes; accessed only by Read
 }
 
 // openConnection connects to an sshd, which has callTime to answer.
@@ -76,8 +78,9 @@ func (c *connection) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// explainFailure replaces the error of a step if sshd blocks this client, or if this side has closed
-// the connection. The library reports both only as a lost connection.
+// explainFailure turns err, the error of the named step of a login, into a more specific error if sshd
+// has blocked this client, or if the connection was closed because ctx is done. The ssh library reports
+// both cases only as a lost connection.
 func (c *connection) explainFailure(ctx context.Context, step string, err error) error {
 	switch cause := context.Cause(ctx); {
 	case err != nil && c.blocked.Load():

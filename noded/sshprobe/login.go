@@ -35,12 +35,14 @@ func (n Network) TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own
 func (n Network) TryOwnKeys(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, from netip.Addr) rpc.SSHProbeResult {
 	ctx, cancel := limitLogin(ctx)
 	defer cancel()
+
 	r := rpc.SSHProbeResult{Node: t.Node}
-	asked := false // sshd wants a public key
+	asked := false // set when sshd asks for public key authentication
 	keys := ssh.PublicKeysCallback(func() ([]ssh.Signer, error) {
 		asked = true
 		return preferSHA512(own), nil
 	})
+
 	err := probeWith(ctx, t, user, n.dialFrom(from), keys, func(c *ssh.Client) error {
 		if !asked {
 			r.Stranger = rpc.LoginAdmitted
@@ -69,19 +71,24 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 	accepted := false
 	err = probeWith(ctx, t, user, dial, ssh.PublicKeys(append([]ssh.Signer{bait}, own...)...), func(c *ssh.Client) error {
 		accepted = true
-		if bait.taken.Load() || !bait.Offered.Load() { // the own keys were not needed
+		if bait.taken.Load() || !bait.Offered.Load() {
+			// sshd accepted the throwaway key, or required no key at all.
 			r.Stranger = rpc.LoginAdmitted
 			return nil
 		}
 		return answers(c)
 	})
 
-	if bait.taken.Load() { // a bait that cannot sign ends the connection
+	if bait.taken.Load() {
+		// sshd accepted the throwaway key. Ignore the error, which arises if that key cannot sign.
 		r.Stranger, err = rpc.LoginAdmitted, nil
 	}
-	if tooMany(err) { // sshd accepts only one key per connection
+	if tooMany(err) {
+		// sshd allows only one attempt per connection, so try again without the throwaway key.
 		err = probeWith(ctx, t, user, dial, ssh.PublicKeys(own...), answers)
-	} else if bait.Offered.Load() && r.Stranger == "" && (accepted || ctx.Err() == nil) { // else sshd may not have decided
+	} else if bait.Offered.Load() && r.Stranger == "" && (accepted || ctx.Err() == nil) {
+		// sshd refused the throwaway key. The condition excludes a timeout, after which sshd may not
+		// have decided yet.
 		r.Stranger = rpc.LoginRefused
 	}
 
@@ -96,7 +103,7 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 func preferSHA512(keys []ssh.Signer) (list []ssh.Signer) {
 	for _, k := range keys {
 		if a, ok := k.(ssh.AlgorithmSigner); ok {
-			if first, err := ssh.NewSignerWithAlgorithms(a, []string{ssh.KeyAlgoRSASHA512}); err == nil { // else it is no RSA key
+			if first, err := ssh.NewSignerWithAlgorithms(a, []string{ssh.KeyAlgoRSASHA512}); err == nil { // fails for keys other than RSA
 				list = append(list, first)
 			}
 		}
@@ -105,24 +112,27 @@ func preferSHA512(keys []ssh.Signer) (list []ssh.Signer) {
 	return list
 }
 
-// classifyError returns why a login has failed.
+// classifyError returns the fault code for the error of a failed login.
 func classifyError(err error) fault.Code {
 	if f, ok := errors.AsType[fault.Fault](err); ok {
 		return f.Code
 	}
+
 	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok {
 		if e.What == textform.LoginHostKey {
 			return fault.UnknownHostKey
 		}
 		return fault.NoCommonAlgorithm
 	}
+
 	if errors.Is(err, io.EOF) || isRefusal(err) {
 		return fault.LoginRefused
 	}
 	return fault.Unreachable
 }
 
-// isRefusal reports whether sshd has refused all keys, by the words of the library.
+// isRefusal reports whether err means that sshd refused all keys. It matches the text of the ssh
+// library's error.
 func isRefusal(err error) bool { return strings.Contains(err.Error(), "unable to authenticate") }
 
 // tooMany reports whether sshd ended the connection after MaxAuthTries keys.
@@ -130,11 +140,12 @@ func tooMany(err error) bool {
 	return err != nil && strings.Contains(strings.ToLower(err.Error()), "too many authentication failures")
 }
 
-// Bait is a new key, which nobody can have authorized.
+// Bait is a newly generated throwaway key, which nobody can have authorized. It records whether it was
+// offered to sshd, and whether sshd accepted it.
 type Bait struct {
 	ssh.Signer
-	Offered atomic.Bool // sshd was told the public key
-	taken   atomic.Bool // sshd wanted a signature
+	Offered atomic.Bool // set when the public key is offered to sshd
+	taken   atomic.Bool // set when sshd accepts the key and asks for a signature
 }
 
 // NewBait returns a new random Ed25519 key.
@@ -162,23 +173,26 @@ func (b *Bait) Sign(random io.Reader, data []byte) (*ssh.Signature, error) {
 	return b.Signer.Sign(random, data)
 }
 
-// errNoAnswer says that a login worked, but no command did.
+// errNoAnswer means that the login succeeded, but the test command did not produce its expected output.
 var errNoAnswer error = fault.Fault{Code: fault.NoCommand, Text: "root can log in, and " + textform.LoginNoCommand}
 
-// maxSaid limits how much of an answer is kept, in bytes.
+// maxSaid is the maximum number of bytes kept of the test command's output.
 const maxSaid = 16 << 10
 
-// answers checks that the shell of the account runs commands: it must join two random
-// words. A program that only repeats its input, or runs another command, fails.
+// answers checks that the account's shell runs commands. It sends an echo command in which the shell
+// must join two random words, so a program that only repeats its input, or runs a different command,
+// fails the check.
 func answers(client *ssh.Client) error {
 	session, err := client.NewSession()
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
+
 	first, second := rand.Text(), rand.Text()
 	said := new(firstWords)
 	session.Stdout, session.Stderr = said, said
 	err = session.Run("echo " + first + `""` + second)
+
 	text := said.String()
 	switch {
 	case strings.Contains(text, first+second):

@@ -12,23 +12,25 @@ import (
 	"rolekey/internal/sshparse"
 )
 
-// maxAuthTries is sshd's default. It logs an error when it has refused that many keys on one connection.
+// maxAuthTries is the default of sshd's MaxAuthTries. sshd logs an error when it has refused that many
+// keys on one connection.
 const maxAuthTries = 6
 
 // ErrNoKeyNeeded says that an sshd lets a client in before it offers a key.
 var ErrNoKeyNeeded = errors.New("it accepts logins without a key")
 
-// OfferPublicKeys asks an sshd whether it would accept keys, which needs no private half. It returns
-// the answers for the first keys, and an error if those are not all. The caller must know whose socket
-// connect reaches, because the host key is not checked.
+// OfferPublicKeys asks an sshd whether it would accept each of keys for user. No private keys are
+// needed. accepted[i] is the answer for keys[i]; if accepted is shorter than keys, err says why. The
+// host key is not checked, so the caller must be sure which server connect reaches.
 //
-// Up to six keys share one connection, so a sixth should be one that sshd is expected to accept. A longer
-// list is offered in groups of five.
+// Up to six keys share one connection. By default sshd logs an error after six refusals, so a sixth key
+// should be one that it is expected to accept. A longer list is offered in groups of five.
 func OfferPublicKeys(ctx context.Context, connect func(context.Context) (net.Conn, error), user string, keys []cluster.SSHKey) (accepted []bool, err error) {
 	keysPerConnection := maxAuthTries
 	if len(keys) > maxAuthTries {
 		keysPerConnection--
 	}
+
 	for len(accepted) < len(keys) {
 		rest := keys[len(accepted):]
 		answers, err := offerOnOneConnection(ctx, connect, user, rest[:min(len(rest), keysPerConnection)])
@@ -40,8 +42,9 @@ func OfferPublicKeys(ctx context.Context, connect func(context.Context) (net.Con
 	return accepted, nil
 }
 
-// offerOnOneConnection offers keys until sshd accepts one, or closes the connection. The error says why
-// there is no answer.
+// offerOnOneConnection offers keys in order until sshd accepts one or closes the connection, and
+// returns sshd's answers so far. The error matters only if there are no answers; it then gives the
+// reason.
 func offerOnOneConnection(ctx context.Context, connect func(context.Context) (net.Conn, error), user string, keys []cluster.SSHKey) ([]bool, error) {
 	var baits []*Bait
 	var signers []ssh.Signer
@@ -78,8 +81,9 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	return readAnswers(baits, isRefusal(err) || tooMany(err)), raw.explainFailure(ctx, "authentication", err)
 }
 
-// readAnswers returns sshd's answers. A key is refused if the next one was offered. For the last one,
-// a lost connection is no answer.
+// readAnswers returns whether sshd accepted each of baits, up to the first for which it gave no answer.
+// A key was refused if the next one was offered. The last offered key is considered refused only if
+// lastRefused is true, because a lost connection is not a refusal.
 func readAnswers(baits []*Bait, lastRefused bool) (accepted []bool) {
 	for i, b := range baits {
 		hasNext := i+1 < len(baits) && baits[i+1].Offered.Load()

@@ -7,9 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// acknowledgeReceived makes the kernel acknowledge what has arrived, which it would delay by 40 ms.
-// Until a session begins, sshd sends a small packet only when the last one is acknowledged (Nagle's
-// algorithm). The kernel resets the option by itself, so each read needs it. A failure costs only time.
+// acknowledgeReceived sets TCP_QUICKACK on conn, so that the kernel acknowledges received data at once
+// instead of after 40 ms. This speeds up logins: until a session begins, sshd sends a small packet only
+// when the previous one is acknowledged (Nagle's algorithm). The kernel resets the option by itself, so
+// it must be set before each read. Errors are ignored, since they only cost time.
 func acknowledgeReceived(conn net.Conn) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {

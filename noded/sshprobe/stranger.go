@@ -27,7 +27,8 @@ func TryStrangerWith(ctx context.Context, kind cluster.SSHKeySpec, t rpc.SSHTarg
 	return Network(nil).TryStranger(ctx, kind, t, user, from)
 }
 
-// TryStranger offers a new key of a kind to an sshd, which must refuse it.
+// TryStranger tests that the sshd at t refuses an unknown key. It offers a newly generated key of the
+// given kind, and returns the outcome of the login.
 func (n Network) TryStranger(ctx context.Context, kind cluster.SSHKeySpec, t rpc.SSHTarget, user string, from netip.Addr) (rpc.LoginOutcome, error) {
 	signer, err := NewBaitOf(kind)
 	if err != nil {
@@ -40,7 +41,8 @@ func (n Network) TryStranger(ctx context.Context, kind cluster.SSHKeySpec, t rpc
 	return out, err
 }
 
-// TryForbidden offers keys to an sshd, which must refuse them. It opens no session.
+// TryForbidden tests that the sshd at t refuses the given keys, and returns the outcome of the login.
+// It opens no session.
 func (n Network) TryForbidden(ctx context.Context, t rpc.SSHTarget, user string, keys []ssh.Signer, from netip.Addr) (rpc.LoginOutcome, error) {
 	return n.expectRefusal(ctx, t, user, preferSHA512(keys), from)
 }
@@ -48,11 +50,13 @@ func (n Network) TryForbidden(ctx context.Context, t rpc.SSHTarget, user string,
 func (n Network) expectRefusal(ctx context.Context, t rpc.SSHTarget, user string, keys []ssh.Signer, from netip.Addr) (rpc.LoginOutcome, error) {
 	ctx, cancel := limitLogin(ctx)
 	defer cancel()
-	asked := false // sshd has shown its host key and wants a public key
+
+	asked := false // set once sshd has presented its host key and asks for a public key
 	err := probeWith(ctx, t, user, n.dialFrom(from), ssh.PublicKeysCallback(func() ([]ssh.Signer, error) {
 		asked = true
 		return keys, nil
 	}), nil)
+
 	switch {
 	case err == nil:
 		return rpc.LoginAdmitted, nil
@@ -67,8 +71,8 @@ func (n Network) expectRefusal(ctx context.Context, t rpc.SSHTarget, user string
 	return rpc.LoginUndecided, err
 }
 
-// Strangers remembers failed logins, so that none is repeated too soon. The zero value is
-// ready to use.
+// Strangers limits the rate of test logins that are meant to fail, so that the target's sshd does not
+// block this node. It caches the last refusal by each node. The zero value is ready to use.
 type Strangers struct {
 	mu   sync.Mutex
 	last map[cluster.NodeID]strangeLogin
@@ -76,11 +80,11 @@ type Strangers struct {
 
 type strangeLogin struct {
 	at  time.Time
-	out rpc.LoginOutcome // empty while the attempt runs
+	out rpc.LoginOutcome // the login's outcome; empty while the attempt is running
 }
 
-// Attempt calls attempt. If the last failed attempt for this node was less than
-// loginPause ago, it returns that outcome instead.
+// Attempt calls attempt, a test login to the node id, and returns its result. If that node refused such
+// a login less than loginPause ago, it returns the cached outcome instead.
 func (s *Strangers) Attempt(id cluster.NodeID, now time.Time, attempt func() (rpc.LoginOutcome, error)) rpc.ProbedLogin {
 	if p, known := s.begin(id, now); known {
 		return p
@@ -97,19 +101,23 @@ func (s *Strangers) Attempt(id cluster.NodeID, now time.Time, attempt func() (rp
 func (s *Strangers) begin(id cluster.NodeID, now time.Time) (p rpc.ProbedLogin, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for other, l := range s.last {
 		if l.out != "" && now.Sub(l.at).Abs() >= loginPause {
 			delete(s.last, other)
 		}
 	}
+
 	switch l, ok := s.last[id]; {
 	case !ok:
 	case l.out == "":
 		return rpc.ProbedLogin{Node: id, Outcome: rpc.LoginUndecided, Error: "another attempt is under way"}, true
-	default: // rounded up: it was not now
+	default:
+		// Round the age up, so that a cached outcome never has the age 0 of a new one.
 		age := max(now.Sub(l.at).Abs(), 1)
 		return rpc.ProbedLogin{Node: id, Outcome: l.out, AgeSeconds: int((age + time.Second - 1) / time.Second)}, true
 	}
+
 	if s.last == nil {
 		s.last = map[cluster.NodeID]strangeLogin{}
 	}
@@ -117,7 +125,8 @@ func (s *Strangers) begin(id cluster.NodeID, now time.Time) (p rpc.ProbedLogin, 
 	return rpc.ProbedLogin{}, false
 }
 
-// end keeps the outcome if it was a failed login for the target's sshd.
+// end finishes the attempt for the node id. It caches the outcome only if sshd refused the login, since
+// that is what sshd counts as a failure.
 func (s *Strangers) end(id cluster.NodeID, at time.Time, out rpc.LoginOutcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
