@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// kind says what a change needs.
+// kind is the action that a unit needs after a change of its files.
 type kind string
 
 const (
 	kindReload  kind = "reload"
 	kindRestart kind = "restart"
-	kindCRL     kind = "crl"  // nothing: the unit reads the lists when it starts again
-	kindLoss    kind = "loss" // no restart: the files of a grant are gone
+	kindCRL     kind = "crl"  // no action: the unit reads the new revocation lists at its next start
+	kindLoss    kind = "loss" // a grant's files were removed, so the unit must not be restarted
 )
 
-// change is a complete change of a unit's files.
+// change records a completed change of a unit's files.
 type change struct {
 	Kind     kind          `json:"kind"`
 	Grant    string        `json:"grant,omitempty"`
-	At       time.Duration `json:"at"` // by the monotonic clock; 0: before this boot
+	At       time.Duration `json:"at"` // monotonic time of the change; 0 if it was before this boot
 	Replaced Validity      `json:"replaced,omitzero"`
 }
 
@@ -29,16 +29,18 @@ type Validity struct {
 	NotAfter  time.Time `json:"not_after"`
 }
 
-// computeMargin returns how long before its end a certificate is about to expire.
+// computeMargin returns the period before NotAfter in which the certificate is treated as about to
+// expire: a tenth of its lifetime, but at most a day.
 func (v Validity) computeMargin() time.Duration {
 	return min(v.NotAfter.Sub(v.NotBefore)/10, 24*time.Hour)
 }
 
-// backlog has the changes that a unit has not loaded, the oldest first.
+// backlog lists the file changes that a unit has not loaded yet, oldest first.
 type backlog []change
 
-// addChange adds a change. Of similar ones, it keeps the first, which tells what the unit has
-// loaded, and the last, which tells when it has loaded all.
+// addChange appends c to the backlog. Among similar changes (same kind and grant), it keeps only the
+// first and the last. The first shows which certificate the unit still uses, and the last shows after
+// what time it must load its files.
 func (b *backlog) addChange(c change) {
 	similar := 0
 	*b = append(slices.DeleteFunc(*b, func(o change) bool {
@@ -56,7 +58,7 @@ func (b backlog) hasKind(k kind) bool {
 	return slices.ContainsFunc(b, func(c change) bool { return c.Kind == k })
 }
 
-// listGrants returns the grants with changes of a kind, sorted.
+// listGrants returns the sorted names of the grants that have changes of kind k in the backlog.
 func (b backlog) listGrants(k kind) (names []string) {
 	for _, c := range b {
 		if c.Kind == k {
@@ -66,8 +68,8 @@ func (b backlog) listGrants(k kind) (names []string) {
 	return sortUnique(names)
 }
 
-// findLoaded returns the certificate that expires first among those that the unit has loaded and
-// that were replaced on the disk.
+// findLoaded looks at the certificates that the unit still uses although they were replaced on disk,
+// and returns the validity of the one that expires first. ok is false if there is none.
 func (b backlog) findLoaded() (first Validity, ok bool) {
 	seen := map[string]bool{}
 	for _, c := range b {
@@ -88,8 +90,9 @@ func (b backlog) isUrgent(now time.Time) bool {
 	return ok && v.NotAfter.Sub(now) <= v.computeMargin()
 }
 
-// isLastChance reports whether a node that reaches no master must restart the unit. place is from
-// 0 to 1: the nodes share the time from half of the margin to a tenth of it.
+// isLastChance reports whether a certificate that the unit uses is so close to expiry that the unit
+// must be restarted even though no master answers. place, from 0 to 1, staggers the nodes: the
+// threshold ranges from half of computeMargin at 0 to a tenth of it at 1.
 func (b backlog) isLastChance(now time.Time, place float64) bool {
 	v, ok := b.findLoaded()
 	return ok && v.NotAfter.Sub(now) <= time.Duration(float64(v.computeMargin())*(0.5-0.4*place))

@@ -10,14 +10,16 @@ import (
 
 var allParts = []grants.Part{grants.PartRoots, grants.PartCertificate, grants.PartCRL, grants.PartValue}
 
-// hasPart reports whether a change writes a part. Content of which it names no part may be any.
+// hasPart reports whether c writes the given part of a grant's files. A change that has Content set but
+// specifies no part is assumed to write every part.
 func (c Change) hasPart(part grants.Part) bool {
 	named := map[grants.Part]bool{grants.PartRoots: c.Roots, grants.PartCertificate: c.Certificate, grants.PartCRL: c.CRL, grants.PartValue: c.Value}
 	isUnspecific := c.Content && !c.Roots && !c.Certificate && !c.Value
 	return named[part] || isUnspecific
 }
 
-// findLastChange returns a time after which a part has not changed.
+// findLastChange returns the latest monotonic time at which the given part of the grant's files may
+// have changed.
 func (g *grant) findLastChange(part grants.Part) time.Duration {
 	at, isOlder := g.Older[part]
 	if !isOlder {
@@ -29,7 +31,8 @@ func (g *grant) findLastChange(part grants.Part) time.Duration {
 	return at
 }
 
-// dateChange notes when a change was complete.
+// dateChange records at as the time of the last change for the parts of the grant's files that c has
+// written.
 func (g *grant) dateChange(c Change, at time.Duration) {
 	if c.Content {
 		older := map[grants.Part]time.Duration{}
@@ -45,19 +48,24 @@ func (g *grant) dateChange(c Change, at time.Duration) {
 	}
 }
 
-// listConfirmed returns the parts of each grant that are older than the unit's main process. The
-// beginning of the start counts, because ExecStartPre or a parent that forks may read the files.
+// listConfirmed returns, by grant name, the parts of the grant's files that u certainly uses, because
+// they last changed before its running main process was started. It compares with the beginning of the
+// unit's start, because ExecStartPre or a forking parent may already read the files.
 func (r *Reloader) listConfirmed(u *unit) (confirmed map[string][]grants.Part) {
 	s := u.status
 	isDated := s.Started != 0 && s.Started <= r.readClock()
 	if s.State != unitctl.Active || !s.HasMainProcess || !isDated || r.findFailure(u) != "" {
 		return nil
 	}
-	started := max(s.Started, u.starts.stopped) // systemd dates an automatic restart by the crash
+
+	// For an automatic restart, systemd reports the time of the crash as the start time. The real start
+	// was no earlier than when the unit was last seen stopped.
+	started := max(s.Started, u.starts.stopped)
 	for name, g := range r.grants {
 		if g.Unit != u.name || g.Changed == noFiles {
 			continue
 		}
+
 		if confirmed == nil {
 			confirmed = map[string][]grants.Part{}
 		}

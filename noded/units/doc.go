@@ -1,23 +1,30 @@
-// Package units reloads or restarts systemd units after their files changed.
+// Package units reloads or restarts systemd units after their files have changed.
 //
-// A Reloader remembers on disk which changes each unit has not loaded. A unit has loaded a change
-// if a reload or a start began after it, or if the unit is stopped. The order is that of
-// CLOCK_MONOTONIC within one boot, so the wall clock does not matter. Only a main process that
-// started after a change confirms it. After a reload it reports whether the new files were opened.
+// The files come from grants. A grant gives a node the certificates or secrets for a service, and may
+// specify a unit to reload or restart. Its files fall into parts: root certificates, certificate,
+// revocation list (CRL) and value.
 //
-// It runs "systemctl show", "reload", "reset-failed" and "try-restart", and no other command. So it
-// never starts or stops a unit. It restarts a unit with a turn from the master, or if no master answers and the
-// certificate that the unit has loaded is about to expire.
+// A Reloader records on disk which changes each unit has not loaded yet. A unit is considered to have
+// loaded a change if a reload or a start began after the change, or if the unit is stopped. Events are
+// ordered by CLOCK_MONOTONIC within one boot, so the wall clock does not matter. A change is confirmed
+// only if the unit's main process started after it. After a reload, the Reloader merely reports whether
+// the new files were opened.
 //
-// To miss no change, also not by a crash, announce it first:
+// The Reloader runs "systemctl show", "reload", "reset-failed" and "try-restart", and no other command,
+// so it never starts or stops a unit. A restart needs a turn, the master's permission for one node to
+// restart a service. A unit is restarted without a turn only if no master answers and the certificate
+// that the unit has loaded is about to expire.
 //
-//	release, err := r.Hold("nginx.service") // on disk
+// Announce a change before making it, so that even a crash cannot lose the reload:
+//
+//	release, err := r.Hold("nginx.service") // recorded on disk
 //	changed := write the files
 //	release(changed)                        // Run reloads the unit
 //
-// After a crash in between, the unit is reloaded, even if no file was changed. Need is for
-// changes that are complete. TrackGrants and AnnounceChanges do the same for restarts.
+// After a crash between these calls, the unit is reloaded even if no file was changed. Use Need for
+// changes that are already complete. TrackGrants and AnnounceChanges give the same protection for
+// restarts.
 //
-// All methods may be called concurrently. Each unit is handled by itself, so one that hangs
-// delays no other.
+// All methods may be called concurrently. Each unit is handled independently, so one that hangs delays
+// no other.
 package units

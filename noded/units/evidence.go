@@ -10,42 +10,47 @@ import (
 	"rolekey/rpc"
 )
 
-// systemctl reload succeeds even if the program keeps its former files, or reads the new ones later. So
-// a unit that has read a file at its start holds a rotation until the file is opened around a reload.
-// That confirms nothing: anybody may open a file, and a program may reject what it has read. All durations
-// in this file's types are times by the monotonic clock.
+// systemctl reload succeeds even if the program keeps using its old files, or reads the new ones only
+// later. So noded watches when the files are opened. If a unit was seen to read a file at its start, a
+// CA rotation waits until that file is opened again around a reload. An open does not confirm that the
+// file is in use: any process may open it, and a program may reject what it has read.
+//
+// All time.Duration fields in this file are readings of the monotonic clock.
 
 const (
-	// startTime is how long after a unit has become active an open belongs to its start. It includes pollPause.
+	// startTime is how long after a unit has become active a file open is still attributed to its
+	// start. It allows for the polling delay, pollPause.
 	startTime = 3 * time.Second
 	// loadTime is how long a program may take to use a file that it has opened.
 	loadTime = time.Second
-	// openTime is how long an open is awaited after a reload. staleTime takes its place if the unit has
-	// read the file at its start.
+	// openTime is how long noded waits after a reload for a changed file to be opened. It waits for
+	// staleTime instead if the unit was seen to read that file at its start.
 	openTime  = 5 * time.Second
 	staleTime = 20 * time.Second
-	// maxOpens is the number of times that are kept to compare them with a start.
+	// maxOpens is how many recent open times are kept for each part of a grant's files, for comparison
+	// with the unit's start time.
 	maxOpens = 32
 )
 
-// evidence is what is known of how the unit of a grant reads its files.
+// evidence records when the files of a grant were opened, to judge whether the grant's unit reads them
+// on a reload.
 type evidence struct {
 	Parts map[grants.Part]reading `json:"parts,omitempty"`
 
-	watched time.Duration // since when; 0: the files are not watched
-	start   time.Duration // the last one that was watched
+	watched time.Duration // when watching the files began; 0 if they are not watched
+	start   time.Duration // time of the unit's last start during which the files were watched
 }
 
-// reading is what is known of one part.
+// reading tracks the changes and opens of one part of a grant's files, such as its certificate.
 type reading struct {
-	AtStart bool          `json:"at_start,omitempty"` // the unit was seen to read it at its start
-	Changed time.Duration `json:"changed,omitempty"`  // 0: the unit has started or stopped since the last change
-	Since   time.Time     `json:"since,omitzero"`     // of the first change that was not opened
-	Opened  bool          `json:"opened,omitempty"`   // the last change was opened within staleTime of a reload
+	AtStart bool          `json:"at_start,omitempty"` // the unit was seen to read this file at its start
+	Changed time.Duration `json:"changed,omitempty"`  // time of the last change; 0 if the unit has started or stopped since
+	Since   time.Time     `json:"since,omitzero"`     // time of the first change after which the file was not opened
+	Opened  bool          `json:"opened,omitempty"`   // the changed file was opened within staleTime of a reload
 
 	reloaded    time.Duration // when the first reload after the change ended
-	from, until time.Duration // between which an open belongs to the last reload
-	opened      time.Duration // the open that has set Opened
+	from, until time.Duration // the interval in which an open is attributed to the last reload
+	opened      time.Duration // time of the file open that set Opened
 	opens       []time.Duration
 }
 
@@ -73,6 +78,7 @@ func (e *evidence) noteChange(c Change, at time.Duration, now time.Time) {
 		if !c.hasPart(part) {
 			continue
 		}
+
 		e.updatePart(part, func(r *reading) {
 			if r.Changed == 0 || r.Opened {
 				r.Since = now
@@ -99,7 +105,9 @@ func (e *evidence) noteReload(began, ended time.Duration) {
 			return
 		}
 		r.from, r.until = began, ended+staleTime
-		if r.reloaded == 0 { // a program that watches its files opens them before the reload
+		if r.reloaded == 0 {
+			// For the first reload after a change, also accept earlier opens: a program that watches
+			// its files opens them before it is reloaded.
 			r.reloaded = ended
 			r.from = max(r.Changed, began-staleTime)
 		}
@@ -107,15 +115,18 @@ func (e *evidence) noteReload(began, ended time.Duration) {
 	e.matchOpens()
 }
 
-// noteOpen reports whether the open belongs to a reload that had none.
+// noteOpen records that a file of the given part was opened at the time at. It reports whether that was
+// the first open to match a reload after a change.
 func (e *evidence) noteOpen(part grants.Part, at time.Duration) bool {
 	e.updatePart(part, func(r *reading) { r.opens = append(r.opens[max(0, len(r.opens)+1-maxOpens):], at) })
 	return e.matchOpens()
 }
 
-// matchOpens sets Opened, and reports whether it did. If a unit repeats what it did at its start, no open
-// is awaited of the parts that it has never opened, such as the roots of a server without client
-// certificates.
+// matchOpens sets Opened on each changed part of the grant's files that was opened around the last
+// reload, and reports whether it set any.
+//
+// A unit may never read some parts, such as the root certificates on a server that does not check
+// clients. Such a part is treated as opened when the unit reopens a file that it read at its start.
 func (e *evidence) matchOpens() (found bool) {
 	var repeated []time.Duration
 	for _, r := range e.Parts {
@@ -145,12 +156,15 @@ func (e *evidence) matchOpens() (found bool) {
 	return found
 }
 
-// noteStatus takes what systemd has said of the unit between asked and now. Of a start that was not
-// watched, such as one during the boot, it assumes that it was like the last one.
+// noteStatus updates e from the unit's status s, which systemd reported between the times asked and
+// now. It clears the changes that a start or stop has made irrelevant, and records which files the unit
+// read at its start. If the start was not watched, as during boot, it assumes that the unit read the
+// same files as at the last watched start.
 func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 	if s.State == unitctl.Unknown || s.Started > now {
 		return
 	}
+
 	isWatched := s.State == unitctl.Active && e.watched != 0 && e.watched < s.Started
 	isInStart := func(at time.Duration) bool { return s.Started < at && at <= max(s.Started, s.Activated)+startTime }
 	e.updateParts(func(r *reading) {
@@ -161,18 +175,22 @@ func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 			r.AtStart = (r.AtStart && e.start == s.Started) || slices.ContainsFunc(r.opens, isInStart)
 		}
 	})
+
 	if isWatched {
 		e.start = s.Started
 	}
 }
 
-// judgePart returns "" if there is nothing to report. Many programs read no list of revoked certificates.
-// While systemd is silent, it is not known whether earlier opens belong to a start.
+// judgePart returns the state to report for one part of the grant's files after a reload, or "" if
+// there is nothing to report. A revocation list is reported only if the unit read it at its start,
+// because many programs never read one. silent is true if systemd does not answer. It is then unknown
+// whether earlier opens belong to a start, so the part may be reported as still loading.
 func (e *evidence) judgePart(part grants.Part, now time.Duration, silent bool) rpc.UnopenedState {
 	r := e.Parts[part]
 	waited := now - max(r.Changed, r.reloaded)
 	isExpected := r.AtStart && e.watched != 0
 	isLoaded := r.Opened && (r.opened == 0 || now-r.opened >= loadTime)
+
 	switch {
 	case r.Changed == 0, part == grants.PartCRL && !isExpected:
 		return ""

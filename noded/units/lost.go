@@ -11,21 +11,23 @@ import (
 	"rolekey/rpc"
 )
 
-// lostGrant is a grant that the node has lost, and whose unit has not been reloaded, started or stopped
-// since. The reload fails if the unit's configuration names the deleted files.
+// lostGrant is a grant that was removed from this node, and whose unit has not been reloaded, started
+// or stopped since. The reload fails if the unit's configuration still refers to the deleted files.
 type lostGrant struct {
 	Unit string        `json:"unit"`
-	At   time.Duration `json:"at"` // by the monotonic clock
+	At   time.Duration `json:"at"` // monotonic time at which the grant was removed
 }
 
-// forgetLostGrants forgets the losses that a unit has loaded. isLoaded is as for dropChanges.
+// forgetLostGrants deletes from r.lost the removed grants of u that need no reload any more. isLoaded
+// reports whether the unit has loaded a given change.
 func (r *Reloader) forgetLostGrants(u *unit, isLoaded func(change) bool) {
 	maps.DeleteFunc(r.lost, func(_ string, l lostGrant) bool {
 		return l.Unit == u.name && isLoaded(change{Kind: kindReload, At: l.At})
 	})
 }
 
-// describeReload reports a reload that is due. If it has failed, the report names the unit's lost grants.
+// describeReload returns the report for a unit that needs a reload. If the reload has failed, the
+// report lists the unit's grants that were removed from this node, as the likely cause.
 func (r *Reloader) describeReload(u *unit) rpc.UnitReport {
 	var lost []string
 	for name, l := range r.lost {

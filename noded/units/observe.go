@@ -10,22 +10,25 @@ import (
 	"rolekey/internal/unitctl"
 )
 
-// A unit has died of a reload or restart if it is found stopped before it was seen to run for
-// cleanExitTime, or failed before it was seen to run for failureTime.
+// A reload or restart is considered to have killed a unit in two cases: the unit is found stopped
+// before it was seen to run for cleanExitTime, or it is found failed before it was seen to run for
+// failureTime.
 const (
 	cleanExitTime = 3 * time.Second
 	failureTime   = 9 * time.Second
 )
 
-// showLimit is how long Run waits for the status of a unit.
+// showLimit is the timeout for querying systemd for the status of one unit.
 const showLimit = 30 * time.Second
 
-// inspectUnits asks systemd about units, by one command, and notes what follows from the answer.
+// inspectUnits queries systemd for the status of the named units with a single command, and updates
+// their records from the result.
 func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]unitctl.Status, error) {
 	r.mu.Lock()
 	asked := r.readClock()
 	r.mu.Unlock()
 	list, err := showUnits(ctx, r.cfg.Manager, names...)
+
 	r.update(func() {
 		r.collectOpens()
 		for n, name := range names {
@@ -33,6 +36,7 @@ func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]unitctl
 				u.status = list[n]
 				u.seen = asked
 				u.silent = err != nil && !errors.Is(err, ErrNoSystemd)
+
 				r.noteStarts(u)
 				r.noteLoading(u)
 				r.noteDeath(u)
@@ -52,18 +56,21 @@ func (r *Reloader) inspectUnit(ctx context.Context, u *unit) (unitctl.Status, er
 	return list[0], err
 }
 
-// noteLoading drops the changes that a unit has read at its start, or will read at the next one.
+// noteLoading removes from u's backlog the changes that the unit read when it last started or, if it is
+// stopped, will read at its next start.
 func (r *Reloader) noteLoading(u *unit) {
 	switch s := u.status; {
 	case s.State == unitctl.Stopped:
 		r.dropChanges(u, func(c change) bool { return c.At < u.seen })
-	case s.State == unitctl.Unknown, s.Started > r.readClock(): // by another clock than ours
+	case s.State == unitctl.Unknown, s.Started > r.readClock():
+		// Nothing can be concluded. A start time in the future must come from a different clock.
 	default:
 		r.dropChanges(u, func(c change) bool { return c.At < s.Started })
 	}
 }
 
-// dropChanges removes changes from a unit's backlog, and ends the activities that they needed.
+// dropChanges removes the matching changes from u's backlog. If no reload or no restart is needed
+// afterwards, it resets the retry state of that action.
 func (r *Reloader) dropChanges(u *unit, match func(change) bool) {
 	u.Backlog.dropChanges(match)
 	r.forgetLostGrants(u, match)
@@ -84,12 +91,14 @@ func (r *Reloader) endActivity(u *unit, a *activity) {
 	a.reset()
 }
 
-// noteDeath finds out whether a unit has died of a reload or restart, or has run since.
+// noteDeath sets u.Died if the unit's status shows that its last reload or restart killed it, and
+// clears u.Died once the unit has run again.
 func (r *Reloader) noteDeath(u *unit) {
 	s := u.status
 	if u.Died != 0 && (s.State == unitctl.Active || (s.State == unitctl.Stopped && !s.Failed && s.Started > u.Died)) {
 		u.Died = 0
 	}
+
 	switch age := u.seen - u.Touched; {
 	case u.Touched == 0:
 	case s.State == unitctl.Stopped && (s.Failed || !u.survived):
@@ -107,7 +116,8 @@ func (r *Reloader) noteDeath(u *unit) {
 	}
 }
 
-// touchUnit runs a reload or restart, and has the unit watched afterwards.
+// touchUnit runs command, which reloads or restarts u, and schedules checks of whether the unit
+// survives it.
 func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 	watched := false
 	mark := func() {
@@ -125,7 +135,7 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 				u.process = u.status.Started
 			}
 			mark()
-			_ = r.saveRecords() // Run tries again, and logs a failure
+			_ = r.saveRecords() // on failure, Run saves again and logs the error
 		}
 	})
 
@@ -143,11 +153,11 @@ func (u *unit) needsWatch() bool {
 	return (u.Touched != 0 || u.Died != 0 || u.Failing || u.Turn != nil) && u.acting == 0
 }
 
-// watchUnit looks whether a unit has survived: one second after it was touched, after
-// cleanExitTime, and after failureTime. During a turn it looks each second. If the unit has died or
-// failed, it looks whether it runs again.
+// watchUnit checks once whether u is running, and schedules the next check. Checks take place one
+// second, cleanExitTime and failureTime after a reload or restart, and every second during a restart
+// turn. A unit that has died or failed is checked until it runs again.
 func (r *Reloader) watchUnit(ctx context.Context, u *unit) {
-	_, _ = r.inspectUnit(ctx, u) // without an answer, it is asked again
+	_, _ = r.inspectUnit(ctx, u) // on error, the next check queries systemd again
 	r.endTurnIfServing(ctx, u)
 	r.update(func() {
 		pause := computeWatchPause(u.seen - u.Touched)

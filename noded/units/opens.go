@@ -15,10 +15,12 @@ import (
 )
 
 const (
-	// pollPause is the time between two looks at the kernel's queue. Waiting for each event would wake
-	// noded for each connection of some services.
+	// pollPause is the interval at which the kernel's queue of file open events is read. Blocking on
+	// the queue instead would wake noded for every connection to a service that opens its files each
+	// time.
 	pollPause = time.Second
-	// startPause is the least time between two questions whether opens belong to a start.
+	// startPause is the minimum interval between two queries to systemd that check whether a unit's
+	// files were opened because it started.
 	startPause = time.Minute
 )
 
@@ -26,7 +28,9 @@ func (r *Reloader) needsEvidence(g *grant) bool {
 	return r.cfg.Locate != nil && g.Unit != "" && !g.Restart
 }
 
-// selectWatched returns the grants that reload a unit, by name. "" stands for any unit.
+// selectWatched returns, by name, the grants of unit whose files should be watched for opens: those
+// that reload the unit rather than restart it. The watch itself may have failed. If unit is "", it
+// returns such grants of all units.
 func (r *Reloader) selectWatched(unit string) map[string]*grant {
 	found := map[string]*grant{}
 	for name, g := range r.grants {
@@ -37,7 +41,8 @@ func (r *Reloader) selectWatched(unit string) map[string]*grant {
 	return found
 }
 
-// watchGrants must be called when the grants or their files have changed.
+// watchGrants updates the set of grant directories that are watched for file opens. It must be called
+// whenever the grants or their files have changed.
 func (r *Reloader) watchGrants() {
 	all := r.selectWatched("")
 	folders := map[string]string{}
@@ -47,6 +52,7 @@ func (r *Reloader) watchGrants() {
 	if err := r.opens.SetFolders(folders); err != nil {
 		r.cfg.Log.Warn("The files of grants cannot be watched, so an ignored reload holds no rotation", zap.Error(err))
 	}
+
 	for name, g := range all {
 		g.watched = cmp.Or(g.watched, r.readClock())
 		if !r.opens.IsWatching(name) {
@@ -55,7 +61,9 @@ func (r *Reloader) watchGrants() {
 	}
 }
 
-// resumeWatching repeats the reloads that a unit may have followed while noded did not run.
+// resumeWatching starts watching for file opens when noded starts. It schedules another reload of each
+// unit that was still expected to open a changed file, because an open while noded was down would have
+// been missed.
 func (r *Reloader) resumeWatching() {
 	r.watchGrants()
 	for _, g := range r.selectWatched("") {
@@ -66,7 +74,7 @@ func (r *Reloader) resumeWatching() {
 	}
 }
 
-// collectOpens notes the files that were opened since its last call.
+// collectOpens records which of the grants' files have been opened since its last call.
 func (r *Reloader) collectOpens() {
 	for name, files := range r.opens.TakeOpens() {
 		g := r.grants[name]
@@ -74,33 +82,37 @@ func (r *Reloader) collectOpens() {
 		if g == nil || !r.needsEvidence(g) {
 			continue
 		}
+
 		r.ensureUnit(g.Unit).opened = now
 		for _, file := range files {
 			if g.noteOpen(grants.FindPart(file), now) {
-				r.news.Ring() // Run saves it
+				r.news.Ring() // wake Run, which saves the updated record
 			}
 		}
 	}
 }
 
-// followOpens dates the opens, and compares them with the starts of the units, until ctx ends.
+// followOpens polls for opens of the grants' files until ctx is done. It records their times, and
+// queries systemd to see whether they belong to a start of the unit.
 func (r *Reloader) followOpens(ctx context.Context) {
 	defer r.update(r.opens.Close)
 	for ctx.Err() == nil {
 		news := r.news.Wait()
 		units, isWatching := r.pollOpens()
 		for _, u := range units {
-			_, _ = r.inspectUnit(ctx, u) // without an answer, the next report compares them
+			_, _ = r.inspectUnit(ctx, u) // on error, the next ReportUnits queries systemd again
 		}
+
 		if isWatching {
-			_ = wake.Pause(ctx, pollPause, nil) // the loop looks at ctx
+			_ = wake.Pause(ctx, pollPause, nil) // the loop condition handles cancellation
 		} else {
 			_ = wake.Pause(ctx, time.Hour, news)
 		}
 	}
 }
 
-// pollOpens returns the units that may have started unseen.
+// pollOpens collects new file opens, and returns the units whose opens suggest a start that noded has
+// not seen yet. isWatching reports whether any grant needs watching.
 func (r *Reloader) pollOpens() (units []*unit, isWatching bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -113,7 +125,9 @@ func (r *Reloader) pollOpens() (units []*unit, isWatching bool) {
 	return units, len(r.selectWatched("")) > 0
 }
 
-// listUnopened returns nothing while a reload is due, which the report says instead.
+// listUnopened returns the changed parts of u's files that the unit is not confirmed to use after a
+// reload, each with its state. It returns nil while a reload is still due, because the report shows the
+// pending reload instead.
 func (r *Reloader) listUnopened(u *unit) (list []rpc.UnopenedPart) {
 	all := r.selectWatched(u.name)
 	now := r.readClock()

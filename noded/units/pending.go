@@ -2,8 +2,8 @@ package units
 
 import "rolekey/internal/pending"
 
-// ListPending reports the units that have not loaded their files, without those that only root can
-// reload. It does not ask systemd.
+// ListPending returns the units that have not loaded their current files, as pending work. It leaves
+// out units that must be reloaded by hand because systemd is not running. It does not query systemd.
 func (r *Reloader) ListPending() (list []pending.Work) {
 	for _, u := range r.State() {
 		if !u.Manual {

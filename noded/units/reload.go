@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	attempts  = 3                // how often a unit may be found busy
-	lookPause = 10 * time.Second // at most, between looks at a unit that only a start can help
+	attempts  = 3                // maximum number of reloads in a row of a unit that is always busy
+	lookPause = 10 * time.Second // longest interval between checks of a unit that needs a new start
 )
 
-// reloadIfRunning reloads a unit, and makes sure that it reads its files after this call began.
-// systemd merges a reload into a start or a reload that is running. So the unit may have read its
-// files earlier, and must be reloaded again.
+// reloadIfRunning reloads a unit unless it is stopped, and ensures that it reads its files after this
+// call began. systemd merges a reload into a start or reload that is already in progress, which may
+// have read the files earlier. So a unit that was busy is reloaded again.
 func reloadIfRunning(ctx context.Context, unit string, show func() unitctl.Status, reload func() error) error {
 	for range attempts {
 		before := show()
@@ -28,12 +28,15 @@ func reloadIfRunning(ctx context.Context, unit string, show func() unitctl.Statu
 			return describeAbsence(unit, kindReload)
 		case before.IsIdle():
 			return nil
-		case before.CannotReload && !before.Busy: // a start that runs may make it unnecessary
+		case before.CannotReload && !before.Busy:
+			// A busy unit is not an error yet, because a start in progress may make the reload
+			// unnecessary.
 			return cluster.Errorf(cluster.CodeConflict, "%s cannot be reloaded, because it has no ExecReload", unit).
 				WithHint("restart it, and write \"restart\" for \"reload\" in the grant; or add ExecReload with: systemctl edit %s", unit)
 		}
+
 		switch err := reload(); {
-		case err != nil && ctx.Err() == nil && show().IsIdle(): // it has ended since
+		case err != nil && ctx.Err() == nil && show().IsIdle(): // the unit has stopped in the meantime
 			return nil
 		case err != nil || !before.Busy:
 			return err
@@ -54,10 +57,12 @@ func (r *Reloader) attemptReload(ctx context.Context, u *unit) {
 	one, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := reloadIfRunning(one, u.name, func() unitctl.Status {
-		status, _ := r.inspectUnit(one, u) // the reload tells why systemd does not answer
+		status, _ := r.inspectUnit(one, u) // if systemd does not answer, the reload reports why
 		return status
 	}, func() error { return r.reloadIfDue(one, u) })
-	if err == nil || ctx.Err() == nil { // otherwise noded ends, and the unit remains due
+	if err == nil || ctx.Err() == nil {
+		// Record the result, unless noded's shutdown interrupted the reload. In that case it remains
+		// due.
 		r.update(func() { r.finishReload(u, began, err) })
 	}
 }
@@ -80,9 +85,10 @@ func (r *Reloader) finishReload(u *unit, began time.Duration, err error) {
 		for _, g := range r.selectWatched(u.name) {
 			g.noteReload(began, r.readClock())
 		}
-	case !u.Backlog.hasKind(kindReload): // it has started meanwhile
+	case !u.Backlog.hasKind(kindReload): // the unit has started in the meantime
 	case slices.ContainsFunc(u.Backlog, func(c change) bool { return c.Kind == kindReload && !covered(c) }):
-		r.noteProblem(u, &u.reload, err) // the later change gets its own attempt at once
+		// The files changed again during this reload, so retry at once, without a back-off.
+		r.noteProblem(u, &u.reload, err)
 	case u.reload.failures > 1 && r.named != nil && !r.named[u.name] && isPermanent(err):
 		r.cfg.Log.Info("A unit that no grant reloads any more is forgotten", zap.String("unit", u.name))
 		u.reload.reset()

@@ -14,21 +14,24 @@ import (
 	"rolekey/rpc"
 )
 
-// reportLimit is how long a report waits for systemd.
+// reportLimit is how long ReportUnits waits for systemd to answer.
 const reportLimit = 2 * time.Second
 
-// State lists the units that have not loaded their files, and says why. It does not ask systemd.
+// State returns the units that have not loaded their current files, each with the reason. It does not
+// query systemd.
 func (r *Reloader) State() []rpc.UnitReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.listUnloaded()
 }
 
-// CountBehind returns how many units have not loaded their files or have died, without those that
-// only root can reload. It does not ask systemd.
+// CountBehind returns the number of units that have not loaded their current files, or that have died
+// or failed. A reload that must be done by hand, because systemd is not running, is not counted. It
+// does not query systemd.
 func (r *Reloader) CountBehind() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	behind := map[string]bool{}
 	for _, u := range r.listUnloaded() {
 		if !u.Manual {
@@ -40,6 +43,7 @@ func (r *Reloader) CountBehind() int {
 			behind[name] = true
 		}
 	}
+
 	return len(behind)
 }
 
@@ -76,16 +80,19 @@ func (r *Reloader) describeRestart(u *unit) rpc.UnitReport {
 	return report
 }
 
-// ReportUnits asks systemd, once, about the units that the grants name and about further ones. It
-// returns State and those units, both of one moment. Without units, it runs no command.
+// ReportUnits queries systemd once for the status of the grants' units and of the units in further.
+// services describes these units, and unloaded is the result of State at the same moment. If there are
+// no units, it does not run systemctl.
 func (r *Reloader) ReportUnits(further ...string) (unloaded []rpc.UnitReport, services []rpc.ServiceReport) {
 	names := r.listNames(further)
 	if len(names) == 0 {
 		return r.State(), nil
 	}
+
 	ctx, cancel := slack.WithTimeout(context.Background(), reportLimit)
 	defer cancel()
-	list, _ := r.inspectUnits(ctx, names...) // without an answer, the states are unknown
+	list, _ := r.inspectUnits(ctx, names...) // on error, the units are reported with an unknown state
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for n, name := range names {
@@ -104,7 +111,8 @@ func (r *Reloader) listNames(further []string) []string {
 		}
 	}
 
-	// The unit of a lost grant is included, so that a report shows at once that it was stopped.
+	// Include units whose reload has failed, even if their grant has been removed, so that a report
+	// shows at once when such a unit has been stopped.
 	for name, u := range r.units {
 		if u.reload.failures > 0 && !u.reload.manual {
 			names = append(names, name)
@@ -117,7 +125,7 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 	report := rpc.ServiceReport{Unit: name}
 	if u := r.units[name]; u != nil {
 		if u.seen != 0 {
-			s = u.status // it may be newer
+			s = u.status // the stored status may be newer than s
 		}
 		report.Died = u.Died != 0
 		report.StaleCRL = u.Backlog.listGrants(kindCRL)
@@ -127,6 +135,7 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 			s.State, s.Failed = unitctl.Stopped, true
 		}
 	}
+
 	report.NoProcess = s.State == unitctl.Active && s.NoProcess
 	report.State = rpc.ServiceState(s.State)
 	report.CannotReload = s.CannotReload

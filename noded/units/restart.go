@@ -17,7 +17,8 @@ func (r *Reloader) mayRestart(u *unit) bool {
 	return u.Backlog.hasKind(kindRestart) && !r.isInTurn(u) && !r.isWriting(u) && (r.paused == 0 || u.Backlog.isUrgent(r.cfg.Now()))
 }
 
-// attemptRestart asks for a turn, and restarts a unit if it gets one.
+// attemptRestart asks the master for a turn, the permission to restart u, and restarts the unit if it
+// is granted.
 func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	var loads int
 	r.update(func() { loads = u.loads })
@@ -26,10 +27,11 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	}
 
 	granted := time.Now()
-	before, ok := r.prepareRestart(ctx, u) // the answer may have taken seconds
+	before, ok := r.prepareRestart(ctx, u) // check again: the master's answer may have taken seconds
 	var began time.Duration
 	r.update(func() {
-		// If a report has not listed the unit meanwhile, the master has passed the turn on.
+		// Use the turn only if u.loads is unchanged. Otherwise the unit briefly needed no restart, and
+		// if a report showed that, the master has given the turn to another node.
 		u.restarting = ok && u.loads == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < turnLife
 		ok, began = u.restarting, u.seen
 		if ok {
@@ -50,13 +52,15 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	})
 }
 
-// prepareRestart looks at a unit, and reports whether only a turn is missing for its restart.
+// prepareRestart queries the status of u. ok is true if the unit needs a restart and is ready for it,
+// so that only the master's permission is missing.
 func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.Status, ok bool) {
 	status, err := r.inspectUnit(ctx, u)
 	r.update(func() {
 		if err == nil {
 			err = findObstacle(u, status)
 		}
+
 		switch {
 		case !u.Backlog.hasKind(kindRestart) || ctx.Err() != nil:
 		case err != nil:
@@ -70,7 +74,8 @@ func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.
 	return status, ok
 }
 
-// findObstacle returns why a unit cannot be restarted.
+// findObstacle returns an error that says why u, which has the status s, cannot be restarted, or nil if
+// it can.
 func findObstacle(u *unit, s unitctl.Status) error {
 	switch lost := u.Backlog.listGrants(kindLoss); {
 	case s.State == unitctl.Absent:
@@ -86,7 +91,8 @@ func findObstacle(u *unit, s unitctl.Status) error {
 	return nil
 }
 
-// awaitJob lets a restart wait for a start, stop or reload that systemd runs.
+// awaitJob postpones the restart of u while systemd is starting, stopping or reloading the unit. If
+// that takes too long, it records the restart as failed.
 func (r *Reloader) awaitJob(u *unit) {
 	if u.turn.busySince.IsZero() {
 		u.turn.busySince = time.Now()
@@ -110,18 +116,24 @@ func (r *Reloader) failRestart(u *unit, err error) {
 	}
 }
 
-// restartUnit restarts a unit that had the status before at the time began. watchUnit ends the turn.
+// restartUnit restarts u, checks that it really was restarted, and removes the changes older than began
+// from its backlog. before is the unit's status at the time began. The restart turn stays open until
+// watchUnit sees that the unit works.
 func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Status, began time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	r.cfg.Log.Info("A unit is restarted, because its files have changed", zap.String("unit", u.name))
-	if err := r.cfg.Manager.ResetUnit(ctx, u.name); err != nil { // the limit is seldom near, so the restart goes on
+	if err := r.cfg.Manager.ResetUnit(ctx, u.name); err != nil {
+		// Restart anyway, because a unit is rarely close to systemd's start limit.
 		r.cfg.Log.Warn("The start limit of a unit cannot be reset", zap.String("unit", u.name), zap.Error(err))
 	}
 	if err := r.touchUnit(u, kindRestart, func() error { return r.cfg.Manager.RestartUnit(ctx, u.name) }); err != nil {
-		_, _ = r.inspectUnit(ctx, u) // if it has died, that is the problem
+		// Refresh the status, so that a unit that the restart has killed is reported as dead.
+		_, _ = r.inspectUnit(ctx, u)
 		return err
 	}
+
 	after, err := r.inspectUnit(ctx, u)
 	if err != nil {
 		return err
@@ -129,6 +141,7 @@ func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Stat
 	if after.State == unitctl.Active && after.Started != 0 && after.Started == before.Started {
 		return fmt.Errorf("systemctl try-restart %s has not restarted it", u.name)
 	}
+
 	r.update(func() { r.dropChanges(u, func(c change) bool { return c.At < began }) })
 	return nil
 }

@@ -14,19 +14,20 @@ import (
 )
 
 const (
-	limit      = 5 * time.Minute // of one reload or restart; systemd's own limit is shorter by default
-	firstPause = time.Second     // after a failure; each further one doubles it
+	limit      = 5 * time.Minute // timeout for one reload or restart; systemd's default is shorter
+	firstPause = time.Second     // delay before the first retry; doubles with each further failure
 	maxPause   = 5 * time.Minute
 )
 
-// activity is something that Run repeats for a unit as long as it is needed.
+// activity is the retry state of one action on a unit: reloading, restarting or watching it. Run
+// repeats the action for as long as it is needed.
 type activity struct {
 	running  bool
-	next     time.Time // of the next attempt
+	next     time.Time // earliest time of the next attempt
 	pause    time.Duration
-	failures int    // in a row, after the last change
-	problem  string // of the last attempt, or ""
-	manual   bool   // because systemd does not run
+	failures int    // consecutive failures since the unit's files last changed
+	problem  string // error message of the last attempt, or ""
+	manual   bool   // systemd is not running, so the administrator has to act
 }
 
 func (a *activity) resetFailures() {
@@ -35,7 +36,7 @@ func (a *activity) resetFailures() {
 	a.next = time.Time{}
 }
 
-// reset forgets all attempts.
+// reset clears the failures and the retry delay of earlier attempts.
 func (a *activity) reset() { *a = activity{running: a.running} }
 
 // postpone counts a failure, and sets the time of the next attempt.
@@ -45,7 +46,8 @@ func (a *activity) postpone(longest time.Duration) {
 	a.next = time.Now().Add(a.pause)
 }
 
-// noteProblem notes why an attempt has failed. It logs each problem once.
+// noteProblem records err in a as the reason why the last attempt failed. It logs the error unless it
+// is the same as the previous one.
 func (r *Reloader) noteProblem(u *unit, a *activity, err error) {
 	was := a.problem
 	a.problem = err.Error()
@@ -58,7 +60,8 @@ func (r *Reloader) noteProblem(u *unit, a *activity, err error) {
 	}
 }
 
-// Run reloads and restarts the units that are due, until ctx ends. It tries again after a failure.
+// Run carries out the pending reloads and restarts of units until ctx is done. It retries those that
+// fail.
 func (r *Reloader) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -66,12 +69,13 @@ func (r *Reloader) Run(ctx context.Context) error {
 	running.Go(func() { r.followOpens(ctx) })
 	for ctx.Err() == nil {
 		news := r.news.Wait()
-		_ = wake.Pause(ctx, r.startAttempts(ctx, &running), news) // the loop looks at ctx
+		_ = wake.Pause(ctx, r.startAttempts(ctx, &running), news) // the loop condition handles cancellation
 	}
 	return context.Cause(ctx)
 }
 
-// startAttempts starts what is due, and returns when to look again.
+// startAttempts starts a goroutine for each reload, restart or check of a unit that is due. It returns
+// how long Run may sleep before calling it again.
 func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,7 +85,7 @@ func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) t
 	for _, u := range r.units {
 		start := func(a *activity, needed bool, attempt func(context.Context, *unit)) {
 			switch wait := time.Until(a.next); {
-			case !needed || a.running: // its end wakes Run
+			case !needed || a.running: // a running attempt wakes Run when it finishes
 			case wait > 0:
 				pause = min(pause, wait)
 			default:
@@ -100,13 +104,14 @@ func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) t
 		r.pruneUnit(u)
 	}
 
-	if !started { // the disk must not delay an attempt
+	if !started {
+		// Save only if nothing was started, so that a slow disk cannot delay an attempt.
 		r.saveAll()
 	}
 	return pause
 }
 
-// pruneUnit forgets a unit that no grant names, once nothing is left to do for it.
+// pruneUnit removes u from r.units if no grant refers to it and no work is pending for it.
 func (r *Reloader) pruneUnit(u *unit) {
 	busy := u.reload.running || u.restart.running || u.watch.running || u.needsReload() || u.Touched != 0 || r.isInTurn(u)
 	if !busy && !r.hasGrant(u, func(*grant) bool { return true }) {
@@ -114,7 +119,7 @@ func (r *Reloader) pruneUnit(u *unit) {
 	}
 }
 
-// update calls do under the lock, and wakes those who wait for a change.
+// update calls do with r.mu held, and then wakes the goroutines that wait for a change of r's state.
 func (r *Reloader) update(do func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,8 +127,8 @@ func (r *Reloader) update(do func()) {
 	do()
 }
 
-// Tried waits until each unit that is due was reloaded, or until that failed once. It does not
-// wait for restarts. Run must be running.
+// Tried waits until every pending reload has either succeeded or failed at least once. It does not wait
+// for restarts. Run must be running.
 func (r *Reloader) Tried(ctx context.Context) error {
 	for {
 		news := r.news.Wait()

@@ -15,28 +15,33 @@ import (
 )
 
 const (
-	steadyTime   = 10 * time.Second // that one start must last to end a turn
-	recoveryTime = 30 * time.Second // that one start must last after starts that failed
-	turnLimit    = 2 * time.Minute  // after which a turn has failed; the master waits longer
-	probeLimit   = 5 * time.Second  // for the ports of a unit to answer
+	steadyTime   = 10 * time.Second // how long a restarted unit must stay active before its turn ends
+	recoveryTime = 30 * time.Second // how long a unit must stay active to recover from failing starts
+	turnLimit    = 2 * time.Minute  // timeout for a restart turn; the master's own timeout is longer
+	probeLimit   = 5 * time.Second  // timeout for checking that a unit's ports answer
 )
 
-// starts is what was seen of the starts of a unit. The times are by the monotonic clock.
+// starts holds what noded has observed about the starts of a unit. The times are readings of the
+// monotonic clock.
 type starts struct {
-	activated time.Duration // as systemd dates the last start that was seen active
-	since     time.Duration // from when that start is known to have been active
+	activated time.Duration // systemd's timestamp of the last start that was seen active
+	since     time.Duration // since when the unit is known to have been active after that start
 	stopped   time.Duration // when the unit was last seen stopped
-	tolerated int           // the Status.Restarts that one crash after a lasting start explains
+	tolerated int           // Status.Restarts up to this value is not a failure; allows one crash after a stable run
 }
 
-// openTurn is a restart after which the unit has not been seen to serve.
+// openTurn is a restart turn that has not ended: the unit was restarted, but has not yet been seen to
+// run steadily and answer on its ports.
 type openTurn struct {
-	Began time.Duration `json:"began"`          // by the monotonic clock
-	Down  bool          `json:"down,omitempty"` // a start has failed, so the unit blocks other nodes by its state
+	Began time.Duration `json:"began"` // monotonic time at which the turn began
+	// Down is true if a start has failed. The unit's failed state, rather than the turn, then blocks
+	// restarts on other nodes.
+	Down bool `json:"down,omitempty"`
 }
 
-// measureUptime returns how long the present start had been active when systemd was asked, so a late
-// answer adds nothing.
+// measureUptime returns how long the unit had been active when systemd was last queried, or 0 if it was
+// not active. It measures to the beginning of the query, so that a slow answer does not inflate the
+// result.
 func (u *unit) measureUptime() time.Duration {
 	if u.status.State != unitctl.Active {
 		return 0
@@ -44,7 +49,8 @@ func (u *unit) measureUptime() time.Duration {
 	return u.seen - u.starts.since
 }
 
-// noteStarts finds out whether the starts of a unit keep failing.
+// noteStarts works out from u's latest status whether the unit's starts keep failing, and updates
+// u.Failing and u.Turn accordingly.
 func (r *Reloader) noteStarts(u *unit) {
 	s := u.status
 	now := r.readClock()
@@ -75,10 +81,11 @@ func (r *Reloader) noteStarts(u *unit) {
 
 	switch {
 	case u.Turn == nil:
-	case u.restarting && !s.Failed: // the count may be that of the former process
+	case u.restarting && !s.Failed: // s.Restarts may still refer to the previous process
 	case s.Failed, u.Failing && s.Restarts > 0:
 		u.Turn.Down = true
-	case u.Turn.Down && !u.Failing: // it has started again, and has yet to serve
+	case u.Turn.Down && !u.Failing:
+		// The failed unit has started again. Reopen the turn until the unit is seen to work.
 		u.Turn = &openTurn{Began: now}
 	}
 }
@@ -87,12 +94,13 @@ func (r *Reloader) isTurnOverdue(u *unit) bool {
 	return u.Turn != nil && !u.Turn.Down && r.readClock()-u.Turn.Began >= turnLimit
 }
 
-// isInTurn reports whether a unit has a turn that has neither ended nor failed.
+// isInTurn reports whether u is in a restart turn that has not yet ended, failed or timed out.
 func (r *Reloader) isInTurn(u *unit) bool {
 	return u.Turn != nil && !u.Turn.Down && !r.isTurnOverdue(u)
 }
 
-// findFailure returns "" for a unit whose state in systemd says all.
+// findFailure returns a failure that systemd's state of the unit does not show: its starts keep
+// failing, or its restart turn has timed out. It returns "" if there is none.
 func (r *Reloader) findFailure(u *unit) rpc.ServiceFailure {
 	switch {
 	case u.Failing && !u.status.StartLimit:
@@ -103,7 +111,8 @@ func (r *Reloader) findFailure(u *unit) rpc.ServiceFailure {
 	return ""
 }
 
-// endTurnIfServing ends a turn, also one that has failed, if one start has lasted and the ports answer.
+// endTurnIfServing ends u's restart turn, even a failed one, if the unit has been active for steadyTime
+// and the ports that its grants specify answer.
 func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	isSteady := func() bool { return !u.restarting && !u.status.Busy && u.measureUptime() >= steadyTime }
 	var turn *openTurn
@@ -114,12 +123,16 @@ func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 			ports = r.listPorts(u)
 		}
 	})
+
 	if turn == nil || !r.probePorts(ctx, ports) {
 		return
 	}
 	if len(ports) > 0 {
-		_, _ = r.inspectUnit(ctx, u) // it may have ended meanwhile; without an answer, it is not steady
+		// The unit may have stopped during the probe, so query it again. After an error its state is
+		// unknown, and isSteady is false.
+		_, _ = r.inspectUnit(ctx, u)
 	}
+
 	r.update(func() {
 		if u.Turn == turn && isSteady() {
 			r.endTurn(u)
@@ -127,8 +140,9 @@ func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	})
 }
 
-// endTurn dates a restart anew that became due during the turn. The master tells restarts apart by that
-// time, so neither the turn nor root's override covers the next one.
+// endTurn ends u's restart turn. If another restart became due during the turn, it sets u.Since to the
+// time of that change. The master identifies a restart by this time, so neither the finished turn nor
+// an administrator's override carries over to the next restart.
 func (r *Reloader) endTurn(u *unit) {
 	first := slices.IndexFunc(u.Backlog, func(c change) bool { return c.Kind == kindRestart || c.Kind == kindReload })
 	if first >= 0 && u.Backlog[first].At > u.Turn.Began {
@@ -151,7 +165,7 @@ func (r *Reloader) probePorts(ctx context.Context, ports []handshake.Target) boo
 	ctx, cancel := slack.WithTimeout(ctx, probeLimit)
 	defer cancel()
 	return !slices.ContainsFunc(ports, func(port handshake.Target) bool {
-		result, _ := r.cfg.probe(ctx, port) // the report's own handshake tells the error
+		result, _ := r.cfg.probe(ctx, port) // the status report makes its own probe, and shows the error
 		return !result.Answered
 	})
 }

@@ -16,42 +16,44 @@ import (
 	"rolekey/internal/grants"
 )
 
-// files is what the two files have.
+// files caches the content of the Reloader's two state files.
 //
-// Config.File lists the units to reload. Release 0.2.0 reads it, too, and refuses further members.
-// The other file has the records. They need not survive a loss of power, because all units start
-// after that.
+// The first, Config.File, lists the units to reload. Release 0.2.0 reads it, too, and rejects unknown
+// JSON fields, so everything else is in a second file (see records). That file need not survive a power
+// failure, because all units start afresh after one.
 type files struct {
 	boot    string
 	due     []note
 	records []byte
-	deaths  int  // in records
-	failing bool // the last attempt to write either has failed
+	deaths  int  // number of units that the saved records list as dead
+	failing bool // the last attempt to write one of the two files failed
 }
 
-// note is a unit in Config.File.
+// note is an entry of Config.File: a unit that needs a reload, and since when.
 type note struct {
 	Unit  string    `json:"unit"`
 	Since time.Time `json:"since"`
 }
 
-// records is the content of the second file.
+// records is the JSON content of the state file that tracks which changes of the grants each unit has
+// loaded.
 type records struct {
-	Boot   string               `json:"boot"` // in which the monotonic times count
+	Boot   string               `json:"boot"` // ID of the boot to which the monotonic times refer
 	Grants map[string]*grant    `json:"grants"`
 	Former map[string]*grant    `json:"former,omitempty"`
 	Lost   map[string]lostGrant `json:"lost,omitempty"`
 	Units  map[string]record    `json:"units"`
 }
 
-// record is what is remembered about a unit. Durations are times by the monotonic clock.
+// record is the part of a unit's state that is saved to disk. Its time.Duration fields are readings of
+// the monotonic clock.
 type record struct {
-	Since   time.Time     `json:"since,omitzero"` // of the first change that it has not loaded
+	Since   time.Time     `json:"since,omitzero"` // time of the first change that the unit has not loaded
 	Backlog backlog       `json:"backlog,omitempty"`
-	Held    bool          `json:"held,omitempty"`    // in the file only: unit.held is not 0
-	Touched time.Duration `json:"touched,omitempty"` // its last reload or restart, as long as it may die of that
-	Died    time.Duration `json:"died,omitempty"`    // when it was found dead; 0: it has run since
-	Failing bool          `json:"failing,omitempty"` // its starts keep failing
+	Held    bool          `json:"held,omitempty"`    // set only in the saved copy, if unit.held was not 0
+	Touched time.Duration `json:"touched,omitempty"` // time of the last reload or restart; 0 once its outcome is known
+	Died    time.Duration `json:"died,omitempty"`    // when the unit was found dead after Touched; 0 if it has run since
+	Failing bool          `json:"failing,omitempty"` // the unit's starts keep failing
 	Turn    *openTurn     `json:"turn,omitempty"`
 }
 
@@ -73,8 +75,8 @@ func (r *Reloader) readRecords() (all records, err error) {
 	return all, err
 }
 
-// loadRecords takes up what an earlier run knew. Without records, TrackGrants makes all units due
-// that grants restart.
+// loadRecords restores the state that an earlier run of noded saved. If there is none, TrackGrants
+// later schedules a restart of every unit that a grant is configured to restart.
 func (r *Reloader) loadRecords() {
 	r.files.boot = r.cfg.Manager.ReadBootID()
 	all, err := r.readRecords()
@@ -103,7 +105,9 @@ func (r *Reloader) loadRecords() {
 		r.moveTimes(r.readClock())
 	case all.Boot != r.files.boot:
 		r.moveTimes(0)
-	case r.findLatestTime() > r.readClock(): // no reload or start could come after it
+	case r.findLatestTime() > r.readClock():
+		// A saved time is in the future. Reset the times, or no reload or start would count as coming
+		// after the change.
 		r.moveTimes(r.readClock())
 	}
 }
@@ -118,13 +122,15 @@ func (r *Reloader) findLatestTime() (latest time.Duration) {
 			latest = max(latest, c.At)
 		}
 	}
+
 	for _, g := range r.grants {
 		latest = max(latest, g.Changed, g.Revised)
 	}
 	return latest
 }
 
-// completeInterrupted takes changes for complete that a crash has interrupted.
+// completeInterrupted handles the file changes that were announced but not finished when noded last
+// stopped. It treats them as completed now.
 func (r *Reloader) completeInterrupted() {
 	for _, u := range r.units {
 		if u.Held {
@@ -140,7 +146,8 @@ func (r *Reloader) completeInterrupted() {
 	}
 }
 
-// moveTimes replaces times that cannot be compared with those of this boot.
+// moveTimes resets the recorded times of changes to the monotonic time to. It is used when the saved
+// times cannot be compared with the clock of the current boot.
 func (r *Reloader) moveTimes(to time.Duration) {
 	for _, u := range r.units {
 		for n := range u.Backlog {
@@ -154,6 +161,7 @@ func (r *Reloader) moveTimes(to time.Duration) {
 			u.Died = max(to, 1)
 		}
 	}
+
 	for _, g := range r.grants {
 		g.Revised = min(g.Revised, to)
 		if g.Changed != noFiles {
@@ -161,31 +169,36 @@ func (r *Reloader) moveTimes(to time.Duration) {
 		}
 		g.moveChanges(to)
 	}
+
 	for name, l := range r.lost {
 		r.lost[name] = lostGrant{Unit: l.Unit, At: to}
 	}
 }
 
-// DistrustRecords says that a release which keeps no records may have changed files since they
-// were written. Only a start after this call counts as loading.
+// DistrustRecords tells r that an older release, which does not update r's records, may have changed
+// the grants' files since the records were saved. Only a unit that starts after this call is then
+// considered to have loaded its files.
 func (r *Reloader) DistrustRecords() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.moveTimes(r.readClock())
 }
 
-// loadDueList reads Config.File, which decides which units are reloaded.
+// loadDueList reads the list of pending reloads from Config.File. The list takes precedence over the
+// reloads in the units' saved backlogs.
 func (r *Reloader) loadDueList() error {
 	if _, err := atomicfile.ReadJSON(r.cfg.File, &r.files.due); err != nil {
 		r.cfg.Log.Error("Services may have missed a change of their files: the list of units to reload is damaged", zap.Error(err))
 		r.files.due = nil
 		return r.writeDueList(r.listDue())
 	}
+
 	for _, u := range r.units {
 		if !r.isNoted(u.name) {
 			u.Backlog.dropChanges(func(c change) bool { return c.Kind == kindReload })
 		}
 	}
+
 	for _, n := range r.files.due {
 		if grants.CheckUnit(n.Unit) != nil {
 			continue
@@ -220,20 +233,22 @@ func (r *Reloader) writeDueList(due []note) error {
 	return err
 }
 
-// saveNewReloads makes sure that the files have all units that are due. Run removes the others
-// later: if a crash comes first, they are reloaded once more.
+// saveNewReloads ensures that every pending reload is recorded on disk. It leaves it to Run to remove
+// finished reloads from the file; if noded crashes before that, these units are just reloaded once
+// more.
 func (r *Reloader) saveNewReloads() error {
 	if due := r.listDue(); slices.ContainsFunc(due, func(n note) bool { return !r.isNoted(n.Unit) }) {
 		if err := r.writeDueList(due); err != nil {
 			return err
 		}
 	}
-	_ = r.saveRecords() // Run tries again, and logs a failure
+	_ = r.saveRecords() // on failure, Run saves again and logs the error
 	return nil
 }
 
-// saveRecords writes the records if they have changed. It syncs them only for a death, and for as
-// long as they hold one, because a power failure can leave an unsynced file empty.
+// saveRecords writes the records of units and grants if they have changed. It syncs the file only if
+// the old or new records list a dead unit. That fact must survive a power failure, which can leave an
+// unsynced file empty.
 func (r *Reloader) saveRecords() error {
 	all := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Lost: r.lost, Units: map[string]record{}}
 	deaths := 0
@@ -245,10 +260,12 @@ func (r *Reloader) saveRecords() error {
 		}
 		all.Units[name] = rec
 	}
+
 	text, err := json.Marshal(all)
 	if err != nil || bytes.Equal(text, r.files.records) || (r.files.records == nil && len(all.Grants)+len(all.Units) == 0) {
 		return err
 	}
+
 	how := atomicfile.Derived(0o600)
 	how.Sync = deaths > 0 || r.files.deaths > 0
 	if err = atomicfile.Write(r.locateRecords(), text, how); err == nil {
@@ -257,7 +274,8 @@ func (r *Reloader) saveRecords() error {
 	return err
 }
 
-// saveAll brings both files up to date.
+// saveAll writes the units' records and the list of pending reloads, if they have changed. Of
+// consecutive failures it logs only the first.
 func (r *Reloader) saveAll() {
 	err := r.saveRecords()
 	if due := r.listDue(); !slices.EqualFunc(due, r.files.due, func(a, b note) bool { return a.Unit == b.Unit }) {

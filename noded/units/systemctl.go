@@ -21,29 +21,31 @@ import (
 // ErrNoSystemd says that this machine does not run systemd, such as in a container.
 var ErrNoSystemd = unitctl.ErrNoSystemd
 
-// Systemctl has systemd reload a unit. A unit that does not run needs no reload, because it
-// reads its files when it starts.
+// Systemctl reloads a unit by running systemctl. It skips a unit that is not running, which reads its
+// files when it starts anyway.
 //
 // Deprecated: Rolekey does not use it.
 func Systemctl(ctx context.Context, unit string) error { return In(paths.Layout{})(ctx, unit) }
 
-// In returns Systemctl for a machine whose files are below another root, such as a node of a
-// development cluster. It runs only a systemctl that is below that root.
+// In returns a function like Systemctl for a machine whose files are below the root directory of at,
+// such as a node of a development cluster. The function runs only a systemctl program that is below
+// that directory.
 func In(at paths.Layout) func(ctx context.Context, unit string) error {
 	m := NewManager(at)
 	return func(ctx context.Context, unit string) error {
 		show := func() unitctl.Status {
-			list, _ := showUnits(ctx, m, unit) // the reload tells why systemd does not answer
+			list, _ := showUnits(ctx, m, unit) // if systemd does not answer, the reload reports why
 			return list[0]
 		}
 		return reloadIfRunning(ctx, unit, show, func() error { return m.ReloadUnit(ctx, unit) })
 	}
 }
 
-// NewManager returns the systemd of the machine whose files are below a root.
+// NewManager returns a unitctl.Manager that runs the systemctl program below the root directory of at.
 func NewManager(at paths.Layout) unitctl.Manager { return systemctl{at} }
 
-// showUnits returns a status for each unit, also after an error.
+// showUnits returns one status for each of units. If the query fails, it returns the error and the
+// state Unknown for each.
 func showUnits(ctx context.Context, m unitctl.Manager, units ...string) ([]unitctl.Status, error) {
 	list, err := m.ShowUnits(ctx, units...)
 	if err != nil {
@@ -52,7 +54,7 @@ func showUnits(ctx context.Context, m unitctl.Manager, units ...string) ([]unitc
 	return list, nil
 }
 
-// systemctl is a unitctl.Manager that runs the program of that name.
+// systemctl implements unitctl.Manager by running systemctl(1).
 type systemctl struct{ at paths.Layout }
 
 const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,Result,MainPID,NRestarts," +
@@ -90,7 +92,7 @@ func (c systemctl) ShowUnits(ctx context.Context, units ...string) (list []unitc
 	return list, nil
 }
 
-// parseStatus reads the properties of one unit.
+// parseStatus parses the output of "systemctl show" for one unit.
 func parseStatus(block string) unitctl.Status {
 	p := map[string]string{}
 	for line := range strings.SplitSeq(block, "\n") {
@@ -103,7 +105,7 @@ func parseStatus(block string) unitctl.Status {
 	s.Activated = parseMicroseconds(p["ActiveEnterTimestampMonotonic"])
 	s.HasMainProcess = p["MainPID"] != "" && p["MainPID"] != "0"
 	s.NoProcess = p["SubState"] == "exited"
-	s.Restarts, _ = strconv.Atoi(p["NRestarts"]) // systemd before 235 does not count them
+	s.Restarts, _ = strconv.Atoi(p["NRestarts"]) // stays 0 before systemd 235, which lacks NRestarts
 
 	switch active := p["ActiveState"]; {
 	case active == "active":
@@ -120,7 +122,7 @@ func parseStatus(block string) unitctl.Status {
 		s.Stopping = active == "deactivating"
 	case active != "inactive" && active != "failed":
 		s.State = unitctl.Unknown
-	case s.Busy: // its start waits for other units
+	case s.Busy: // the unit's start is queued and waits for other units
 		s.State, s.Stopping = unitctl.Starting, true
 	default:
 		s.State = unitctl.Stopped
@@ -132,7 +134,7 @@ func parseStatus(block string) unitctl.Status {
 }
 
 func parseMicroseconds(text string) time.Duration {
-	micros, _ := strconv.ParseUint(text, 10, 53) // 0 stands for an unknown time
+	micros, _ := strconv.ParseUint(text, 10, 53) // unparsable text gives 0, which means an unknown time
 	return time.Duration(micros) * time.Microsecond
 }
 
@@ -159,7 +161,9 @@ func (c systemctl) runCommand(ctx context.Context, args []string, units ...strin
 	cmd.WaitDelay = time.Second
 
 	switch err := cmd.Run(); {
-	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it has ended; a process that it started has not
+	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+		// ErrWaitDelay means that systemctl succeeded, but a process that it started still holds its
+		// output open.
 		return out.String(), nil
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("systemctl %s %s did not finish: %w", args[0], units[0], ctx.Err())

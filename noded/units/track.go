@@ -11,44 +11,47 @@ import (
 	"rolekey/noded/internal/handshake"
 )
 
-// Grant is a grant of this node.
+// Grant describes a set of files that this node receives for a service, and the systemd unit that uses
+// them.
 type Grant struct {
 	Name     string
-	Unit     string // "": none
+	Unit     string // the unit to reload or restart; empty if there is none
 	Restart  bool   // the unit is restarted, not reloaded
 	HasFiles bool
-	Check    handshake.Target // zero: none
+	Check    handshake.Target // the port at which to check the service; zero if there is none
 }
 
 // Change says how the files of a grant are going to change.
 type Change struct {
 	Grant    string   `json:"grant"`
-	Content  bool     `json:"content,omitempty"` // something changes that needs a restart
+	Content  bool     `json:"content,omitempty"` // the change requires a restart, unlike a change of the CRL alone
 	CRL      bool     `json:"crl,omitempty"`     // the lists of revoked certificates change
-	Replaced Validity `json:"replaced,omitzero"` // of the certificate that goes; zero: none does
-	// These say which parts are written; see grants.Part.
+	Replaced Validity `json:"replaced,omitzero"` // validity of the certificate being replaced; zero if none is
+
+	// Roots, Certificate and Value say which parts of the grant's files are written; see grants.Part.
 	Roots       bool `json:"roots,omitempty"`
 	Certificate bool `json:"certificate,omitempty"`
 	Value       bool `json:"value,omitempty"`
 }
 
-// grant is what is remembered about a Grant. The times are by the monotonic clock.
+// grant is the saved state of a Grant. Its times are readings of the monotonic clock.
 type grant struct {
 	Unit    string        `json:"unit,omitempty"`
 	Restart bool          `json:"restart,omitempty"`
-	Changed time.Duration `json:"changed"`           // the last Change with Content
-	Revised time.Duration `json:"revised"`           // the last Change with CRL
-	Writing *Change       `json:"writing,omitempty"` // announced, and not complete
-	// Older has the last changes of the parts that the one at Changed has left alone.
+	Changed time.Duration `json:"changed"`           // time of the last Change with Content set, or noFiles
+	Revised time.Duration `json:"revised"`           // time of the last Change with CRL set
+	Writing *Change       `json:"writing,omitempty"` // the change that is announced but not finished, if any
+	// Older holds the time of the last change for each part of the files that the most recent change
+	// (at Changed) did not write.
 	Older map[grants.Part]time.Duration `json:"older,omitempty"`
 	Check handshake.Target              `json:"check,omitzero"`
-	Lost  bool                          `json:"lost,omitempty"` // it has been without its files after it had some
+	Lost  bool                          `json:"lost,omitempty"` // the grant's files have been removed at some point
 	evidence
 }
 
-// TrackGrants says which grants this node has. It must be called before their files are written
-// or removed. A unit that a grant begins to name is due, unless it started after the last change
-// of the files.
+// TrackGrants sets the list of grants that this node has. It must be called before their files are
+// written or removed. When a unit is newly assigned to a grant, it is reloaded or restarted, unless it
+// started after the last change of the grant's files.
 func (r *Reloader) TrackGrants(list ...Grant) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,25 +131,27 @@ func (r *Reloader) trackGrant(next Grant) {
 		g.Changed = noFiles
 	case g.Restart:
 		r.addChanges(g, Change{Grant: next.Name, Content: true, CRL: g.Revised > 0})
-	case g.Unit != "" && known: // an earlier release has reloaded the units of unknown grants
+	case g.Unit != "" && known:
+		// Skip the reload for a grant that has files but no record: an earlier release wrote the files,
+		// and has already reloaded the unit.
 		u := r.ensureUnit(g.Unit)
 		r.markDue(u)
 		u.addReload(max(g.Changed, g.Revised))
 	}
 }
 
-// noFiles is grant.Changed of a grant without files.
+// noFiles is the value of grant.Changed while the grant has no files.
 const noFiles time.Duration = -1
 
-// releaseGrant frees a unit from restarts for a grant.
+// releaseGrant cancels any pending restart of g's unit for changes of the grant with the given name.
 func (r *Reloader) releaseGrant(name string, g *grant) {
 	if g.Restart {
 		r.dropChanges(r.ensureUnit(g.Unit), func(c change) bool { return c.Grant == name })
 	}
 }
 
-// noteLoss notes that the files of a grant go. Its unit may be unable to start without them, so it
-// is not restarted for other grants either.
+// noteLoss records that the files of the grant g are being removed. Its unit may be unable to start
+// without them, so this also blocks restarts of the unit for other grants.
 func (r *Reloader) noteLoss(name string, g *grant) {
 	if g.Restart && g.Changed != noFiles {
 		r.ensureUnit(g.Unit).Backlog.addChange(change{Kind: kindLoss, Grant: name, At: r.readClock()})
@@ -155,7 +160,7 @@ func (r *Reloader) noteLoss(name string, g *grant) {
 	g.Changed = noFiles
 }
 
-// hasGrant reports whether a matching grant names a unit.
+// hasGrant reports whether match is true for any grant whose unit is u.
 func (r *Reloader) hasGrant(u *unit, match func(*grant) bool) bool {
 	for _, g := range r.grants {
 		if g.Unit == u.name && match(g) {
@@ -165,7 +170,7 @@ func (r *Reloader) hasGrant(u *unit, match func(*grant) bool) bool {
 	return false
 }
 
-// isWriting reports whether files are being written after which a unit is restarted.
+// isWriting reports whether a change of files is in progress that will require a restart of u.
 func (r *Reloader) isWriting(u *unit) bool {
 	return r.hasGrant(u, func(g *grant) bool { return g.Restart && g.Writing != nil && g.Writing.Content })
 }
@@ -174,12 +179,13 @@ func (r *Reloader) needsRestart(u *unit) bool {
 	return r.isInTurn(u) || u.Backlog.hasKind(kindRestart) || r.isWriting(u)
 }
 
-// AnnounceChanges announces changes of tracked grants, one of each at a time. It returns when they
-// would survive the end of this process. The caller must call finish, once, with the grants whose
-// files did change.
+// AnnounceChanges records that the files of tracked grants are about to change. Each grant may have
+// only one change in progress. It returns once the record would survive a crash of this process. The
+// caller must then call finish exactly once, with the names of the grants whose files did change.
 func (r *Reloader) AnnounceChanges(changes ...Change) (finish func(changed ...string), err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.collectOpens()
 	restarts := false
 	for _, c := range changes {
@@ -191,10 +197,14 @@ func (r *Reloader) AnnounceChanges(changes ...Change) (finish func(changed ...st
 			restarts = restarts || (g.Restart && c.Content)
 		}
 	}
-	if err := r.saveRecords(); err != nil && restarts { // a revocation is not held back
+
+	if err := r.saveRecords(); err != nil && restarts {
+		// Fail only if a restart could be lost. Other changes go ahead, so that a disk error cannot
+		// hold back a revocation.
 		r.finishChanges(changes, nil)
 		return nil, fmt.Errorf("remember units to restart: %w", err)
 	}
+
 	return func(changed ...string) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -204,7 +214,7 @@ func (r *Reloader) AnnounceChanges(changes ...Change) (finish func(changed ...st
 
 func (r *Reloader) finishChanges(changes []Change, changed []string) {
 	r.watchGrants()
-	r.collectOpens() // these may be of the former files
+	r.collectOpens() // record these opens before the change, since they may be of the old files
 	for _, c := range changes {
 		if g := r.grants[c.Grant]; g != nil {
 			if slices.Contains(changed, c.Grant) {
@@ -222,13 +232,16 @@ func (r *Reloader) completeChange(g *grant, c Change, at time.Duration) {
 	if g.Restart {
 		r.addChanges(g, c)
 	}
-	if r.needsEvidence(g) && (hadFiles || g.Lost) { // of its first files, the unit has no former content
+	if r.needsEvidence(g) && (hadFiles || g.Lost) {
+		// A grant's very first files are not tracked, because the unit cannot be using an older version
+		// of them.
 		c.CRL = c.CRL || (!hadFiles && c.Roots)
 		g.noteChange(c, at, r.cfg.Now().UTC())
 	}
 }
 
-// addChanges adds the last change of a grant to the backlog of the unit that it restarts.
+// addChanges adds c, the latest change of g, to the backlog of g's unit. It is for grants that restart
+// their unit.
 func (r *Reloader) addChanges(g *grant, c Change) {
 	u := r.ensureUnit(g.Unit)
 	if c.Content {

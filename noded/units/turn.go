@@ -13,23 +13,27 @@ import (
 )
 
 const (
-	askLimit    = 10 * time.Second       // of one request for a turn
-	turnLife    = 10 * time.Second       // within which a turn must be used
-	askPause    = 500 * time.Millisecond // between requests, at first
+	askLimit    = 10 * time.Second       // timeout for asking the master for a restart turn
+	turnLife    = 10 * time.Second       // a granted restart turn must be used within this time
+	askPause    = 500 * time.Millisecond // initial interval between requests for a restart turn
 	maxAskPause = 5 * time.Second
-	silenceTime = 30 * time.Second // without an answer, until there may be no master; twice that for the last node
+
+	// silenceTime is how long requests for a restart turn must go unanswered before the node assumes
+	// that there is no master. It grows with Config.Place, up to twice this value.
+	silenceTime = 30 * time.Second
 )
 
-// turnWait says how a restart waits.
+// turnWait records since when, and why, the restart of a unit has been waiting.
 type turnWait struct {
 	since       time.Time
-	silentSince time.Time // no master has answered; zero: the last request had an answer
-	busySince   time.Time // systemd has run a job for the unit; zero: it does not
+	silentSince time.Time // since when no master has answered; zero if the last request was answered
+	busySince   time.Time // since when systemd has been running a job for the unit; zero if it is not
 	reason      string
 	blocked     bool
 }
 
-// awaitTurn notes that a restart waits, which is no failure. The pauses grow with the wait.
+// awaitTurn records why u's restart has to wait, and schedules the next attempt. Waiting is not counted
+// as a failure. The longer the wait has lasted, the longer the delay, up to maxAskPause.
 func (u *unit) awaitTurn(reason string, blocked bool) {
 	if u.turn.since.IsZero() {
 		u.turn.since = time.Now()
@@ -39,17 +43,20 @@ func (u *unit) awaitTurn(reason string, blocked bool) {
 	u.restart.next = time.Now().Add(min(max(time.Since(u.turn.since)/30, askPause), maxAskPause))
 }
 
-// obtainTurn asks the master once, and reports whether a unit may be restarted.
+// obtainTurn asks the master once for a turn to restart u, and reports whether the restart may go
+// ahead.
 func (r *Reloader) obtainTurn(ctx context.Context, u *unit) (ok bool) {
 	request := rpc.RestartTurnRequest{Unit: u.name}
 	r.update(func() {
 		request.Urgent = u.Backlog.isUrgent(r.cfg.Now())
 		u.turn.busySince = time.Time{}
 	})
+
 	asking, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	reply, err := r.cfg.AskTurn(asking, request)
 	place := r.cfg.Place()
+
 	r.update(func() {
 		switch {
 		case ctx.Err() != nil || !u.Backlog.hasKind(kindRestart):
@@ -73,7 +80,9 @@ func (u *unit) acceptAnswer(reply rpc.RestartTurnReply, refusal error) (granted 
 	return refusal == nil && reply.Granted
 }
 
-// endureSilence notes that no master has answered, and reports whether the restart can wait no longer.
+// endureSilence handles a request for a restart turn that no master answered. It returns true if u must
+// be restarted anyway, because the master has been unresponsive for long enough and the unit's
+// certificate is about to expire.
 func (r *Reloader) endureSilence(u *unit, place float64, err error) (restart bool) {
 	if u.turn.silentSince.IsZero() {
 		u.turn.silentSince = time.Now()

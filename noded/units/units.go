@@ -18,21 +18,31 @@ import (
 	"rolekey/rpc"
 )
 
-// Config is what a Reloader needs.
+// Config holds the settings and dependencies of a Reloader.
 type Config struct {
-	File   string                                       // remembers the units that are due; a second file is beside it
-	Reload func(ctx context.Context, unit string) error // nil: that of Manager
-	Log    *zap.Logger                                  // nil: none
-	Now    func() time.Time                             // nil: the clock of the machine
+	// File is the path of the state file that lists the pending reloads. A second state file is created
+	// beside it.
+	File string
 
-	// Manager is systemd. nil: that of this machine; or, if Reload is set, none.
+	Reload func(ctx context.Context, unit string) error // reloads a unit; defaults to Manager.ReloadUnit
+	Log    *zap.Logger                                  // nil disables logging
+	Now    func() time.Time                             // defaults to time.Now
+
+	// Manager is the interface to systemd. If it is nil, this machine's systemd is used, unless Reload
+	// is set: the Reloader then works without systemd.
 	Manager unitctl.Manager
-	// AskTurn asks the master for a turn. nil: there is no master.
+
+	// AskTurn asks the master for a turn, the permission to restart a unit. If it is nil, the Reloader
+	// acts as if there were no master.
 	AskTurn func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error)
-	// Place is from 0 to 1 and differs between nodes. It orders restarts without a master. nil: 0.
+
+	// Place returns a number from 0 to 1 that differs between nodes. It staggers their restarts when no
+	// master answers. If Place is nil, 0 is used.
 	Place func() float64
-	// Locate returns the folder in which services open the files of a grant, and this program does
-	// not. nil: opens are not watched.
+
+	// Locate returns the directory in which to watch for opens of a grant's files. Services must open
+	// the files through that directory, and noded itself must not. If Locate is nil, opens are not
+	// watched.
 	Locate func(grant string) string
 
 	probe func(context.Context, handshake.Target) (handshake.Result, error)
@@ -71,7 +81,8 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// noManager has the clocks of this machine and runs no command.
+// noManager is a unitctl.Manager for use without systemd. It reads this machine's clock and boot ID,
+// but its queries and restarts fail with ErrNoSystemd.
 type noManager struct{ systemctl }
 
 func (noManager) ShowUnits(context.Context, ...string) ([]unitctl.Status, error) {
@@ -82,46 +93,48 @@ func (noManager) ResetUnit(context.Context, string) error { return ErrNoSystemd 
 
 func (noManager) RestartUnit(context.Context, string) error { return ErrNoSystemd }
 
-// Reloader knows which units must be reloaded or restarted. Run does that.
+// Reloader tracks which systemd units must be reloaded or restarted. Its Run method carries out these
+// actions.
 type Reloader struct {
 	cfg  Config
-	news wake.Bell // rings after each change of units
+	news wake.Bell // signals each change of the units' state
 
 	mu     sync.Mutex
 	units  map[string]*unit
 	grants map[string]*grant
-	former map[string]*grant    // lost grants that reloaded a unit, which may still have their files loaded
-	lost   map[string]lostGrant // by the name of the grant
-	named  map[string]bool      // the units that the present grants reload; nil: not known
+	former map[string]*grant    // removed grants with a reloaded unit, which may still use their files
+	lost   map[string]lostGrant // removed grants whose unit has not been reloaded yet, by name
+	named  map[string]bool      // the units that the current grants reload; nil until Only is called
 	paused int                  // how many callers of PauseRestarts have not resumed
 	clock  time.Duration        // the last result of readClock
 	files  files
 	opens  filewatch.Opens
 }
 
-// unit is a unit that a grant names, or that has not loaded a change.
+// unit is the state of a systemd unit that belongs to a grant, or that has yet to load a change of its
+// files.
 type unit struct {
 	record
 	name   string
-	held   int // how many changes that need a reload are not complete
+	held   int // number of Hold calls for this unit that have not been released
 	status unitctl.Status
-	seen   time.Duration // when status was asked for
-	silent bool          // systemd runs, and has not answered
+	seen   time.Duration // monotonic time at which status was requested from systemd
+	silent bool          // systemd is running, but the last status query failed
 	starts starts
 
 	reload, restart, watch activity
 
-	acting     int           // how many reloads and restarts run
-	restarting bool          // the commands of its restart run
-	loads      int           // how often it ceased to need a restart
-	survived   bool          // it has run for cleanExitTime after Touched
-	process    time.Duration // when the process started that was reloaded; 0: not known
+	acting     int           // number of reload and restart commands in progress
+	restarting bool          // noded is running the commands that restart the unit
+	loads      int           // generation counter; grows whenever the unit is found to need no restart
+	survived   bool          // the unit has run for cleanExitTime since its last reload or restart
+	process    time.Duration // start time of the process that was last reloaded; 0 if unknown
 	turn       turnWait
-	opened     time.Duration // when one of its files was last seen to be opened
+	opened     time.Duration // when one of the unit's files was last seen to be opened
 }
 
-// Open reads which units are due since an earlier run. If the file is damaged, it is
-// replaced, because it must not keep noded from its other work.
+// Open returns a Reloader with the pending reloads and restarts that an earlier run saved. A damaged
+// state file is replaced, because it must not keep noded from its other work.
 func Open(cfg Config) (*Reloader, error) {
 	cfg.setDefaults()
 	r := &Reloader{cfg: cfg, units: map[string]*unit{}, grants: map[string]*grant{}, former: map[string]*grant{}, lost: map[string]lostGrant{}}
@@ -129,7 +142,7 @@ func Open(cfg Config) (*Reloader, error) {
 	return r, r.loadDueList()
 }
 
-// readClock returns the monotonic time, and never the same twice.
+// readClock returns the monotonic time. Each result is strictly greater than the previous one.
 func (r *Reloader) readClock() time.Duration {
 	r.clock = max(r.clock+1, r.cfg.Manager.ReadMonotonic())
 	return r.clock
@@ -142,7 +155,8 @@ func (r *Reloader) ensureUnit(name string) *unit {
 	return r.units[name]
 }
 
-// markDue notes the time of the first change that a unit has not loaded.
+// markDue sets u.Since, the time of the first change that the unit has not loaded, to now, unless an
+// earlier change is still pending.
 func (r *Reloader) markDue(u *unit) {
 	if u.Since.IsZero() || (!u.needsReload() && !r.needsRestart(u)) {
 		u.Since = r.cfg.Now().UTC()
@@ -151,13 +165,15 @@ func (r *Reloader) markDue(u *unit) {
 
 func (u *unit) needsReload() bool { return u.held > 0 || u.Backlog.hasKind(kindReload) }
 
-// addReload notes a complete change after which a unit is reloaded.
+// addReload schedules a reload of u for a change of its files that was completed at the monotonic time
+// at.
 func (u *unit) addReload(at time.Duration) {
 	u.Backlog.addChange(change{Kind: kindReload, At: at})
 	u.reload.resetFailures()
 }
 
-// Need has units reloaded whose files have changed. It returns when that is on disk.
+// Need schedules a reload of units whose files have already changed. It returns once the pending
+// reloads are recorded on disk.
 func (r *Reloader) Need(units ...string) error {
 	release, err := r.Hold(units...)
 	if err != nil {
@@ -167,13 +183,15 @@ func (r *Reloader) Need(units ...string) error {
 	return nil
 }
 
-// Hold announces a change of the files of units. It returns when that is on disk. The caller
-// must call release, once, and say whether there was a change.
+// Hold announces that the files of units are about to change, and holds back their reloads until
+// release is called. It returns once the announcement is recorded on disk. The caller must call release
+// exactly once, with changed set if any file did change.
 func (r *Reloader) Hold(units ...string) (release func(changed bool), err error) {
 	if err := checkUnits(units); err != nil {
 		return nil, err
 	}
 	units = sortUnique(units)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, name := range units {
@@ -181,10 +199,12 @@ func (r *Reloader) Hold(units ...string) (release func(changed bool), err error)
 		r.markDue(u)
 		u.held++
 	}
+
 	if err := r.saveNewReloads(); err != nil {
 		r.releaseUnits(units, false)
 		return nil, fmt.Errorf("remember units to reload: %w", err)
 	}
+
 	return func(changed bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -192,7 +212,7 @@ func (r *Reloader) Hold(units ...string) (release func(changed bool), err error)
 	}, nil
 }
 
-// releaseUnits ends a change of units.
+// releaseUnits ends a Hold on units, and schedules their reloads if changed is true.
 func (r *Reloader) releaseUnits(units []string, changed bool) {
 	for _, name := range units {
 		u := r.units[name]
@@ -204,17 +224,19 @@ func (r *Reloader) releaseUnits(units []string, changed bool) {
 	r.news.Ring()
 }
 
-// Only says which units the present grants reload. Others that are due are still reloaded, because
-// their services may have lost a grant. But if that is impossible, they are forgotten: root may
-// have corrected the name of a unit.
+// Only tells r which units the current grants reload. Pending reloads of other units are still
+// attempted, because their services may just have lost a grant. But such a reload is dropped if it
+// fails permanently, since the administrator may have corrected a wrong unit name.
 func (r *Reloader) Only(units ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	before := r.named
 	r.named = map[string]bool{}
 	for _, name := range units {
 		r.named[name] = true
 	}
+
 	for name, u := range r.units {
 		if !r.named[name] && (before == nil || before[name]) {
 			u.reload.next = time.Time{}
@@ -223,5 +245,5 @@ func (r *Reloader) Only(units ...string) {
 	r.news.Ring()
 }
 
-// isPermanent reports whether a failure remains until root changes something.
+// isPermanent reports whether err will persist until the administrator changes something.
 func isPermanent(err error) bool { return errors.As(err, new(*cluster.Error)) }
