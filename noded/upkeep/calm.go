@@ -7,9 +7,10 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// A file that somebody has changed is read after a moment of quiet. A program that writes it
-// in place may not be done yet, and would lose the rest if the file were replaced. A program
-// that never stops is answered now and then.
+// After another program changes an SSH file, noded waits until there has been no change for quietFor
+// before it reads the file. A program that writes in place may not be done yet, and would lose the rest
+// of its output if the file were replaced. If the changes never stop, noded waits at most quietMost.
+// After a burst of answerOnce repairs, it makes at most one per answerRate.
 const (
 	quietFor   = time.Second
 	quietMost  = 5 * time.Second
@@ -17,29 +18,31 @@ const (
 	answerOnce = 3
 )
 
-// calm decides when to read SSH's files again.
+// calm debounces and rate-limits file change events, to decide when to read the SSH files again.
 type calm struct {
-	events  <-chan struct{} // of the file watch; nil: there is none
-	noticed func()          // is called at each event
+	events  <-chan struct{} // change events from the file watcher; nil without a watcher
+	noticed func()          // called for each event
 	limit   *rate.Limiter
-	next    time.Time // the earliest time to answer an event
+	next    time.Time // earliest time at which the rate limit allows handling an event
 
-	first, last time.Time // of the events that are not answered yet; zero: there is none
+	first, last time.Time // times of the first and last unhandled event; first is zero if there is none
 }
 
 func newCalm(events <-chan struct{}) *calm {
 	return &calm{events: events, noticed: func() {}, limit: rate.NewLimiter(rate.Every(answerRate), answerOnce)}
 }
 
-// answered must be called after each look that found something to repair. It delays the answer
-// to later events.
+// answered must be called after each check that repaired a file. It charges the repair to the rate
+// limit, which may delay the handling of later events.
 func (c *calm) answered() { c.next = time.Now().Add(min(c.limit.Reserve().Delay(), answerRate)) }
 
-// wait returns when events are to be answered, after the time every if there is none, or when ring is
-// closed. news says that it was ring. That does not wait for quiet, and the next call answers the events.
+// wait blocks until pending file events are due to be handled or, if there are none, for the duration
+// every. If ring is closed first, it returns at once with news set to true, and leaves any pending
+// events for the next call.
 func (c *calm) wait(ctx context.Context, every time.Duration, ring <-chan struct{}) (news bool, err error) {
 	timer := time.NewTimer(every)
 	defer timer.Stop()
+
 	for {
 		if c.hasEvents() {
 			timer.Reset(c.untilAnswer())
@@ -58,7 +61,7 @@ func (c *calm) wait(ctx context.Context, every time.Duration, ring <-chan struct
 	}
 }
 
-// hasEvents reports whether an event is not answered yet.
+// hasEvents reports whether a file change event is waiting to be handled.
 func (c *calm) hasEvents() bool { return !c.first.IsZero() }
 
 func (c *calm) noteEvent() {
@@ -69,7 +72,8 @@ func (c *calm) noteEvent() {
 	}
 }
 
-// untilAnswer returns the time until the files have been quiet for a moment, and an answer is due.
+// untilAnswer returns how long to wait before handling the pending events: until the files have been
+// quiet for long enough, and the rate limit allows it.
 func (c *calm) untilAnswer() time.Duration {
 	quiet := min(time.Until(c.last.Add(quietFor)), time.Until(c.first.Add(quietMost)))
 	return max(quiet, time.Until(c.next))

@@ -1,11 +1,11 @@
-// Package upkeep decides when to write SSH's files: after each new map, before the keys in
-// them expire, and when others have changed them. It also ends the sessions of keys that the
-// files no longer have.
+// Package upkeep decides when to write the SSH files: after each new map, before the keys in them
+// expire, and when other programs have changed them. It also ends the sessions of keys that have been
+// removed from the files.
 //
-// Package sshfiles writes the files, and package logins ends the sessions. This package keeps the
-// two in order. A key is marked as revoked before it is removed from authorized_keys, because the
-// file may be the only record that it was valid. Package logins learns that sshd refuses the key
-// only after the removal, because it keeps looking for new sessions until then.
+// Package sshfiles writes the files, and package logins ends the sessions. This package calls the two
+// in the right order. A key is marked as revoked before it is removed from authorized_keys, because the
+// file may be the only record that the key was valid. Only after the removal is package logins told
+// that sshd refuses the key, because it must keep looking for new sessions until then.
 //
 // The kernel reports changes of the files. In case it does not, Run also reads them regularly.
 package upkeep
@@ -33,15 +33,15 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Config is what Upkeep needs.
+// Config holds the dependencies of an Upkeep.
 type Config struct {
 	Files     *sshfiles.Files
 	Sessions  *logins.Sessions
 	View      func() *candmap.View
 	Trust     func() sshfiles.Trust
-	Until     func() time.Time // when the sessions of nodes' keys expire; zero: never
-	News      *wake.Bell       // rings when the view or its freshness changed
-	Unwatched bool             // do not ask the kernel about changes of files
+	Until     func() time.Time // returns when sessions opened with nodes' keys expire; zero means never
+	News      *wake.Bell       // signals that the view or its freshness has changed
+	Unwatched bool             // if true, only poll the files, without kernel notifications
 	Now       func() time.Time
 	Log       *zap.Logger
 }
@@ -50,22 +50,22 @@ type Config struct {
 // need a goroutine that executes Run.
 type Upkeep struct {
 	cfg   Config
-	watch *filewatch.Watcher // nil: the files are not watched
+	watch *filewatch.Watcher // nil if Config.Unwatched is set
 
-	// authorizing is held from reading the view to writing the file, so that an older view never
-	// overwrites a newer one. It guards began, allowed and the stores to followed.
+	// authorizing is held from reading the view until authorized_keys is written, so that an older view
+	// never overwrites a newer one. It guards the fields began and allowed, and writes to followed.
 	authorizing sync.Mutex
 	began       bool                     // Authorize has been called
-	allowed     logins.Access            // by the view of the last call
-	followed    atomic.Pointer[followed] // nil before the first write, and after one that failed
+	allowed     logins.Access            // the access that the map allowed at the last call of Authorize
+	followed    atomic.Pointer[followed] // the view last written; nil before the first write and after a failure
 
-	checked  time.Time                         // by the wall clock: when Run last called Authorize; only Run uses it
-	derived  *candmap.View                     // the view of the last call of followRoster; only Run uses it
-	lookNow  atomic.Bool                       // set by Recheck
-	progress pending.Progress[<-chan struct{}] // which ring of News Run has handled
+	checked  time.Time                         // wall-clock time of Run's last call of Authorize; used only by Run
+	derived  *candmap.View                     // the view last passed to followRoster; used only by Run
+	lookNow  atomic.Bool                       // set by Recheck to force a check of all files
+	progress pending.Progress[<-chan struct{}] // tracks which signal of Config.News Run has handled
 }
 
-// New returns the upkeep of a node's files.
+// New returns an Upkeep for the SSH files in cfg. The caller must start its Run method.
 func New(cfg Config) *Upkeep {
 	u := &Upkeep{cfg: cfg}
 	if !cfg.Unwatched {
@@ -74,22 +74,24 @@ func New(cfg Config) *Upkeep {
 	return u
 }
 
-// Recheck makes Run look at all files when News rings next.
+// Recheck makes Run check all files at the next signal of Config.News.
 func (u *Upkeep) Recheck() { u.lookNow.Store(true) }
 
-// ListPending reports news and changes of files that Run has not answered successfully.
+// ListPending reports pending work if Run has not yet successfully handled a new view or a change of
+// the files.
 func (u *Upkeep) ListPending() []pending.Work {
 	return u.progress.Report(pending.SSHFiles, u.cfg.News.Wait())
 }
 
-// Follows reports whether authorized_keys follows the view's map, or a newer one.
+// Follows reports whether authorized_keys has been written for v's map, or for a newer one.
 func (u *Upkeep) Follows(v *candmap.View) bool {
 	f := u.followed.Load()
 	return f != nil && !v.At().Newer(f.view.At())
 }
 
-// Authorize makes authorized_keys follow the current view, which must have a map. It marks the sessions of
-// the keys that it removes as revoked, but does not wait for their end; see [logins.Sessions.Settle].
+// Authorize updates authorized_keys to match the current view, which must have a map. It marks the
+// sessions of the removed keys as revoked, but does not wait until they have ended; see
+// [logins.Sessions.Settle].
 func (u *Upkeep) Authorize(ctx context.Context) error {
 	u.authorizing.Lock()
 	defer u.authorizing.Unlock()
@@ -100,8 +102,8 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 	revoked := u.revokeWritten(ctx, v, admitted)
 	err := u.cfg.Files.Authorize(ctx, v, t)
 
-	// A person whose access expired during the write may be gone from the file, so the next call
-	// would not find that key.
+	// Revoke the sessions of people whose access expired during the write. Their keys may already be
+	// gone from the file, so the next call would not find them.
 	expired := u.cfg.Sessions.RevokePeople(admitted, u.cfg.Files.People(v, t))
 	if expired || revoked {
 		defer u.cfg.Sessions.Wake()
@@ -116,50 +118,56 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 	}
 
 	u.followed.Store(&followed{v, t.Fresh})
-	if u.cfg.View() == v { // otherwise a newer map has revoked keys that the file still has
+	if u.cfg.View() == v {
+		// Report that sshd refuses the revoked keys only if the view is still current. A newer map may
+		// have revoked keys that are still in the file.
 		u.cfg.Sessions.RefusedFor(0)
 	}
 	return nil
 }
 
-// revokeWritten marks as revoked the keys that authorized_keys allows and v does not, and reports whether
-// any mark is new. admitted are the people whom v allows. Comparing maps does not find all such keys: this
-// node may have missed a map, somebody may have restored an old file, or a person's access has expired.
+// revokeWritten marks as revoked the keys that authorized_keys allows but v does not, and reports
+// whether it marked any new key. admitted lists the people whom v allows. It reads the file because
+// comparing maps would miss some keys: this node may have missed a map, somebody may have restored an
+// old file, or a person's access may have expired.
 func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []sshkeys.Person) bool {
-	nodes, people, _ := u.cfg.Files.Written(ctx) // what cannot be read is reported when it is written
+	nodes, people, _ := u.cfg.Files.Written(ctx) // an unreadable file is reported later, when writing it fails
 	if !u.began {
-		// An earlier run may have stopped after writing the file and before ending the sessions.
+		// On the first call, include everybody who may have had access: an earlier run may have stopped
+		// after writing the file but before ending the sessions.
 		people = append(people, u.cfg.Files.ListPossiblePeople(v.Map.Map)...)
 		u.began = true
 	}
-	// The last call has withdrawn the marks of all keys that its view allowed. A newer map may have set one
-	// of them a moment before, and the file need not have that key.
+	// Also include the keys that the previous call allowed, even if they are not in the file. That call
+	// cleared their revocation marks, and may thereby have undone a mark that a newer map had just set.
 	last := u.allowed
 	u.allowed = logins.Access{Ours: sshd.Authorized(v.Map.Map), People: admitted}
 	revoked := u.cfg.Sessions.Revoke(append(nodes, last.Ours...), u.allowed.Ours)
 	return u.cfg.Sessions.RevokePeople(append(people, last.People...), admitted) || revoked
 }
 
-// hasOnlyAllowedKeys reports whether authorized_keys allows nothing that the view does not. That may be so
-// although the file does not follow the view: on a full disk new keys are missing.
+// hasOnlyAllowedKeys reports whether v allows all of the cluster's keys in authorized_keys. That can be
+// true even after a failed write: on a full disk, revoked keys are disabled, while new keys are
+// missing.
 func (u *Upkeep) hasOnlyAllowedKeys(ctx context.Context, v *candmap.View, t sshfiles.Trust) bool {
 	nodes, people, err := u.cfg.Files.Written(ctx)
 	allowed := logins.Access{Ours: sshd.Authorized(v.Map.Map), People: u.cfg.Files.People(v, t)}
 	return err == nil && u.cfg.View() == v && allowed.Includes(logins.Access{Ours: nodes, People: people})
 }
 
-// followed says which view authorized_keys was written for.
+// followed records the view for which authorized_keys was last written, and whether its map was fresh
+// then.
 type followed struct {
 	view  *candmap.View
 	fresh bool
 }
 
-// round is the longest time for which a change by others stays if the kernel does not report
-// it.
+// round is the longest interval between full checks of the SSH files. It bounds how long another
+// program's change can last if the kernel does not report it.
 const round = 25 * time.Second
 
-// Run renews the expiry time of the keys while the map is fresh, and undoes changes by others
-// in the cluster's part of SSH's files.
+// Run maintains the SSH files until ctx is done. It renews the keys' expiry time while the map is
+// fresh, and undoes other programs' changes to the cluster's entries.
 func (u *Upkeep) Run(ctx context.Context) error {
 	g := task.New(ctx)
 	g.Go("files", u.maintainFiles)
@@ -172,8 +180,10 @@ func (u *Upkeep) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// maintainFiles updates the files after news, after a change by others, when a person's access expires, and
-// at least once in a round. News is frequent, so it alone causes no search for changes by others.
+// maintainFiles is the loop that updates the SSH files. It runs when Config.News signals an update,
+// when another program changes a file, when a person's access expires, and periodically (see
+// chooseRound). Updates are frequent, so an update alone does not make it check the files for outside
+// changes.
 func (u *Upkeep) maintainFiles(ctx context.Context) error {
 	var events <-chan struct{}
 	if u.watch != nil {
@@ -182,7 +192,7 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 	calm := newCalm(events)
 	calm.noticed = u.progress.Reopen
 
-	var due time.Time // when all files are read again
+	var due time.Time // time of the next full check of all files
 	for onlyNews := false; ; {
 		news := u.cfg.News.Wait()
 		repairs := u.cfg.Files.Repairs()
@@ -221,13 +231,15 @@ func (u *Upkeep) maintainFiles(ctx context.Context) error {
 	}
 }
 
-// haveClientFilesChanged reports whether an event was about ssh's files. They grow with the roster, and
-// most events are noded's own writes to authorized_keys.
+// haveClientFilesChanged reports whether known_hosts or the ssh_config drop-in may have changed since
+// the last call. It saves reading these files, which grow with the roster, after every event: most
+// events are noded's own writes to authorized_keys.
 func (u *Upkeep) haveClientFilesChanged() bool {
 	return u.watch == nil || u.watch.PopChanged(u.cfg.Files.ListClientPaths()...)
 }
 
-// chooseRound returns the longest time until all files are read again.
+// chooseRound returns the interval between full checks of the SSH files. It is at most an eighth of the
+// lease on the nodes' keys.
 func chooseRound(v *candmap.View) time.Duration {
 	if v.Map == nil {
 		return round
@@ -235,11 +247,13 @@ func chooseRound(v *candmap.View) time.Duration {
 	return min(round, v.Map.SSHLease()/8)
 }
 
-// followKeys makes authorized_keys and the sessions follow a view. Without check it does not read the file
-// again, and writes only what has not been written for this view, unless the clock was set.
+// followKeys brings authorized_keys and the SSH sessions up to date with v. If check is false, it skips
+// the file if that was already written for v, unless the wall clock has jumped.
 func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
 	last := u.followed.Load()
-	// Timers do not notice that the clock was set, but sshd compares the keys' expiry times with it.
+
+	// Detect a jump of the wall clock. Timers do not notice one, but sshd checks the keys' expiry times
+	// against that clock.
 	now := u.cfg.Now().Round(0)
 	isOverdue := now.Sub(u.checked).Abs() > round
 	isDue := check || isOverdue || last == nil || *last != (followed{v, u.cfg.Trust().Fresh})
@@ -250,6 +264,7 @@ func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (k
 			u.cfg.Log.Warn("SSH's files are not up to date", zap.Error(keysErr))
 		}
 	}
+
 	u.endExpired(v)
 	if u.watch != nil {
 		u.watch.Set(u.cfg.Files.Watched())
@@ -257,11 +272,12 @@ func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (k
 	return keysErr
 }
 
-// followRoster makes ssh's client files follow a view. With check it also undoes changes by others.
+// followRoster updates known_hosts and the ssh_config drop-in to match v. If check is true, it also
+// undoes other programs' changes to them.
 func (u *Upkeep) followRoster(ctx context.Context, v *candmap.View, check bool) error {
-	// Revoked sessions must not wait while known_hosts is synced.
+	// End revoked sessions first, so that they do not stay open while known_hosts is synced to disk.
 	if len(u.cfg.Sessions.ListPending()) > 0 && changesKnownHosts(u.derived, v) {
-		_ = u.cfg.Sessions.Settle(ctx) // package logins repeats a failed sweep, and reports it
+		_ = u.cfg.Sessions.Settle(ctx) // on failure, package logins retries and reports the error
 	}
 	u.derived = v
 
@@ -285,7 +301,7 @@ func changesKnownHosts(old, next *candmap.View) bool {
 	return old.Roster != next.Roster && !reflect.DeepEqual(sshfiles.Hosts(old.Roster), sshfiles.Hosts(next.Roster))
 }
 
-// untilNextEnd returns how long it takes until the next person's access ends.
+// untilNextEnd returns the time until the next person's access expires, but at most the constant round.
 func (u *Upkeep) untilNextEnd(v *candmap.View) time.Duration {
 	next := round
 	for _, p := range u.cfg.Files.People(v, u.cfg.Trust()) {
@@ -294,8 +310,8 @@ func (u *Upkeep) untilNextEnd(v *candmap.View) time.Duration {
 	return next
 }
 
-// endExpired ends the sessions whose keys have expired. sshd looks at the expiry time only when
-// somebody logs in.
+// endExpired ends the sessions opened with nodes' keys once these keys have expired. sshd does not do
+// that itself, since it checks the expiry time only at login.
 func (u *Upkeep) endExpired(v *candmap.View) {
 	until := u.cfg.Until()
 	if until.IsZero() || u.cfg.Now().Before(until) {
